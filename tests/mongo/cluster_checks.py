@@ -136,4 +136,4 @@ def check_sql(client: Any, node: Node) -> None:
     same(sql(node, """SELECT string_agg(id, ',') FROM generate_series(98, 101) n,
                       cairn.documents('shop', 'pages', jsonb_build_object('_id', n))"""), "98,99")
     assert 'collection "shop.absent" does not exist' in sql(node, "SELECT * FROM cairn.documents('shop', 'absent')")
-    assert "$near" in sql(node, """SELECT * FROM cairn.documents('shop', 'pages', '{"a": {"$near": 1}}')""")
+    assert "$nearby" in sql(node, """SELECT * FROM cairn.documents('shop', 'pages', '{"a": {"$nearby": 1}}')""")

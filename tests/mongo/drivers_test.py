@@ -33,11 +33,11 @@ def until_not_aborted(check, *arguments):
 def check_refusals(db):
     db.c.insert_one({})
     for name, action in [
-        ("$graphLookup", lambda: db.c.aggregate([{"$graphLookup": {}}])),
-        ("$zip", lambda: db.c.aggregate([{"$project": {"a": {"$zip": []}}}])),
-        ("collation", lambda: db.c.find_one({}, collation={"locale": "fr"})),
-        ("text", lambda: db.c.create_index([("a", "text")])),
-        ("capped", lambda: db.create_collection("log", capped=True)),
+        ("$densify", lambda: db.c.aggregate([{"$densify": {}}])),
+        ("$function", lambda: db.c.aggregate([{"$project": {"a": {"$function": {}}}}])),
+        ("returnKey", lambda: db.c.find_one({}, return_key=True)),
+        ("turkish", lambda: db.c.create_index([("a", "text")], default_language="turkish")),
+        ("timeseries", lambda: db.command("create", "log", timeseries={"timeField": "at"})),
         ("$expr", lambda: db.c.create_index("a", partialFilterExpression={"$expr": {"$lt": ["$a", "$$NOW"]}})),
         ("strongest", lambda: db.command("find", "c", readConcern={"level": "strongest"})),
         ("extra", lambda: db.c.update_one({}, {"$push": {"a": {"extra": 1, "$each": [1]}}})),

@@ -13,22 +13,31 @@ import reprlib
 import sys
 from pathlib import Path
 
-from bson import ObjectId
-from pymongo import MongoClient
+from bson import ObjectId, Timestamp
+from pymongo import IndexModel, MongoClient
 from pymongo.errors import OperationFailure
 from watched import watched_node
 
 SOURCE = "".join(path.read_text() for path in (Path(__file__).parents[2] / "src/query/document").glob("*.c"))
 OPERATORS = sorted(set(re.findall(r"\$[a-z][a-zA-Z]+", SOURCE)))
 # Options of other operators, and words of extended JSON and of messages.
-NO_OPERATORS = {"$each", "$position", "$options", "$date", "$oid", "$path", "$variable", "$id", "$ref", "$db"}
+NO_OPERATORS = {"$each", "$position", "$options", "$date", "$oid", "$path", "$variable", "$id", "$ref", "$db", "$value",
+                "$natural", "$search", "$language", "$caseSensitive", "$diacriticSensitive", "$geometry", "$box",
+                "$polygon",
+                "$center", "$centerSphere", "$uniqueDocs", "$minDistance", "$maxDistance"}
+# These have commands of their own, or read no documents.
+ELSEWHERE = {"$collStats", "$indexStats", "$currentOp"}
 TIME_EXPIRED = 50
 reprlib.aRepr.maxlevel = 8
 
 NUMBERS = [i * 7919 % 1000003 for i in range(200000)]
+CURVE = [[i / 1000, i * i / 10**8] for i in range(20000)]
+AREA = {"$geometry": {"type": "Polygon", "coordinates": [[[-1, 50], [-1, -1], [40, -1], [40, 50], [-1, 50]]]}}
 VALUES = {"text": "a" * 2000000, "numbers": NUMBERS, "object": {f"f{i}": i for i in range(50000)},
           "pairs": [[f"f{i}", i] for i in range(30000)], "count": 2000000000, "one": 1,
-          "date": datetime.datetime(2024, 1, 1), "id": ObjectId(b"123456789012")}
+          "date": datetime.datetime(2024, 1, 1), "id": ObjectId(b"123456789012"), "stamp": Timestamp(1, 1),
+          "words": " ".join(f"walk{i % 50000}ing" for i in range(100000)),
+          "at": {"type": "LineString", "coordinates": CURVE}}
 DOCUMENT = {"_id": 1, **VALUES}
 PATHS = ["$" + name for name in VALUES]
 
@@ -45,13 +54,38 @@ NAMED = {
     "$rtrim": {"input": "$text", "chars": "b" * 4000 + "a"},
     "$regexMatch": {"input": "$text", "regex": r"\w+\s"},
     "$dateToString": {"date": "$date", "format": "%Y" * 1000000},
+    "$dateFromString": {"dateString": "$text", "onError": 0},
+    "$dateToParts": {"date": "$date", "timezone": "Europe/Paris"},
+    "$dateFromParts": {"year": 2000, "second": "$count"},
+    "$dateDiff": {"startDate": "$date", "endDate": "$id", "unit": "day"},
+    "$dateTrunc": {"date": "$date", "unit": "day", "binSize": "$count"},
+    "$convert": {"input": "$text", "to": "decimal", "onError": 0},
+    "$getField": {"input": "$object", "field": "absent"},
+    "$unsetField": {"input": "$object", "field": "f1"},
+    "$setField": {"input": "$object", "field": "f1", "value": "$text"},
+    "$zip": {"inputs": ["$numbers"] * 20},
+    "$sortArray": {"input": "$numbers", "sortBy": -1},
+    "$meta": "randVal",
+    "$rand": {},
+    **dict.fromkeys(["$dateAdd", "$dateSubtract"], {"startDate": "$date", "unit": "day", "amount": "$count"}),
+    **dict.fromkeys(["$regexFind", "$regexFindAll"], {"input": "$text", "regex": "(a)"}),
+    **dict.fromkeys(["$replaceOne", "$replaceAll"], {"input": "$text", "find": "a", "replacement": "bb"}),
+    **dict.fromkeys(["$firstN", "$lastN", "$minN", "$maxN"], {"input": "$numbers", "n": "$count"}),
 }
 CONDITIONS = [NUMBERS, VALUES["text"], VALUES["object"], r"\w+\s", "a{60000}b", [7, 3], {"$in": NUMBERS}, 1, "string"]
+QUERIES = [{"$size": "$numbers"}, {"$search": VALUES["words"]}, 0.5,
+           {"properties": {"numbers": {"uniqueItems": True, "items": {"enum": NUMBERS}}}}]
+BEST = {"sortBy": {"n": 1}, "output": "$n"}
+WINDOWS = [{}, "$n", ["$n", "$n"], {"input": "$n"}, {"input": "$n", "N": 2}, {"output": "$n", "by": 1}]
 ALTERNATIVES = [{"object.absent": i} for i in range(20000)]
 CHANGES = [NUMBERS, {"$each": NUMBERS}, {"$each": NUMBERS, "$sort": 1}, {"$in": NUMBERS}, 1, "text", True, {"or": 1}]
 STAGES = ["$numbers", "$object", "text", 1, {"numbers": 1}, {"_id": "$numbers"}, {"newRoot": "$object"}, {"size": 1},
           {f"f{i}": "$numbers" for i in range(15000)}, {"a": [{"$unwind": "$numbers"}]},
-          {"from": "large", "localField": "numbers", "foreignField": "numbers", "as": "joined"}]
+          {"from": "large", "localField": "numbers", "foreignField": "numbers", "as": "joined"}, "large",
+          {"from": "large", "startWith": "$numbers", "connectFromField": "numbers", "connectToField": "one",
+           "as": "up"},
+          "$$DESCEND", {"groupBy": "$one", "boundaries": list(range(20000))}, {"groupBy": "$numbers", "buckets": 2},
+          {"output": {"n": {"$push": "$numbers"}}}, {"near": [0, 0], "spherical": True, "distanceField": "far"}]
 
 
 def aggregate(*stages):
@@ -71,11 +105,19 @@ def places(name):
     yield [aggregate({"$project": {"v": {"$type": {name: operand}}}}, {"$match": {"v": {"$ne": 0}}})
            for operand in expressions(name)]
     yield [aggregate({"$project": {"n": "$numbers"}}, {"$unwind": "$n"},
-                     {"$group": {"_id": 0, "v": {name: operand}}}) for operand in ("$n", {}, {"a": "$n"})]
+                     {"$group": {"_id": 0, "v": {name: operand}}})
+           for operand in ("$n", {}, {"a": "$n"}, BEST, {**BEST, "n": 100000})]
+    yield [aggregate({"$project": {"n": "$numbers"}}, {"$unwind": "$n"},
+                     {"$setWindowFields": {"sortBy": {"n": 1}, "output": {"v": {name: operand, **window}}}})
+           for operand in WINDOWS for window in ({}, {"window": {"documents": [-1000, 1000]}})]
+    yield [{"aggregate": "large", "pipeline": [{name: "copy"}], "cursor": {}}] * (name in ("$out", "$merge"))
+    yield [{"aggregate": 1, "pipeline": [{name: [VALUES["object"]] * 6}, {"$count": "n"}],
+            "cursor": {}}] * (name == "$documents")
+    yield [{"count": "large", "query": {"at": {name: operand}}} for operand in (AREA, [0, 0])]
     yield [aggregate({name: operand}) for operand in STAGES]
     yield [{"count": "large", "query": {field: {name: operand}}}
            for field in ("text", "numbers") for operand in CONDITIONS]
-    yield [{"count": "large", "query": {name: operand}} for operand in (ALTERNATIVES, {"$size": "$numbers"})]
+    yield [{"count": "large", "query": {name: operand}} for operand in (ALTERNATIVES, *QUERIES)]
     yield [{"findAndModify": "changed", "query": {}, "fields": {"_id": 1}, "update": {name: {field: operand}}}
            for field in ("numbers", "other") for operand in CHANGES]
 
@@ -90,7 +132,7 @@ def outcome(database, command, milliseconds):
 
 def shrunk(value):
     if isinstance(value, dict):
-        return {key: shrunk(part) for key, part in itertools.islice(value.items(), 10)}
+        return {key: shrunk(part) for key, part in itertools.islice(value.items(), 12)}
     if isinstance(value, list):
         return [shrunk(part) for part in value[:6]]
     return value[:20] if isinstance(value, str) else value
@@ -119,6 +161,12 @@ def main(binary, calls="2", milliseconds="150", names=""):
         assert outcome(database, command, 100) == TIME_EXPIRED, "a search must notice its time-out"
 
         client.small.large.insert_one({**shrunk(DOCUMENT), "count": 3})
+        indexes = [IndexModel([("words", "text")]), IndexModel([("at", "2dsphere")])]
+        client.small.large.create_indexes(indexes)
+        watched.request("createIndexes", lambda: database.large.create_indexes(indexes),
+                        prepare=database.large.drop_indexes)
+        collated = {**aggregate({"$sort": {"text": 1, "object": 1}}), "collation": {"locale": "en"}}
+        watched.request("a collation", lambda: database.command(collated))
         called = set()
         for name in filter(re.compile(names).search, OPERATORS):
             for commands in places(name):
@@ -128,7 +176,7 @@ def main(binary, calls="2", milliseconds="150", names=""):
                                     lambda: outcome(database, command, int(milliseconds)),
                                     prepare=lambda: restore(database, command))
                     called.add(name)
-        missed = set(OPERATORS) - called - NO_OPERATORS
+        missed = set(OPERATORS) - called - NO_OPERATORS - ELSEWHERE
         assert names or not missed, f"no operand fits {sorted(missed)}"
 
 

@@ -332,9 +332,13 @@ static void put_text_key(struct buf *out, struct bytes text)
     buf_put_u16(out, 0);
 }
 
-static void put_key(struct buf *out, struct bson value, bool exact)
+static void put_key(struct buf *out, struct bson value, bool exact, const struct text_keys *texts)
 {
     buf_put_u8(out, bson_rank(value));
+    if (texts != NULL && (value.type == BSON_STRING || value.type == BSON_SYMBOL)) {
+        texts->put(texts->ctx, bson_string(value), out);
+        return;
+    }
     if (bson_is_number(value)) {
         if (exact && is_finite_decimal(value)) put_decimal_key(out, decimal_read(value.data.p));
         else put_number_key(out, bson_number(value));
@@ -351,7 +355,7 @@ static void put_key(struct buf *out, struct bson value, bool exact)
                 buf_put_u8(out, bson_rank(field.value));
                 buf_put(out, field.name, strlen(field.name) + 1);
             }
-            put_key(out, field.value, exact);
+            put_key(out, field.value, exact, texts);
         }
         buf_put_u8(out, 0);
         break;
@@ -365,9 +369,14 @@ static void put_key(struct buf *out, struct bson value, bool exact)
     }
 }
 
-void bson_put_key(struct buf *out, struct bson value) { put_key(out, value, true); }
+void bson_put_key(struct buf *out, struct bson value) { put_key(out, value, true, NULL); }
 
-void bson_put_rounded_key(struct buf *out, struct bson value) { put_key(out, value, false); }
+void bson_put_collated_key(struct buf *out, struct bson value, const struct text_keys *texts)
+{
+    put_key(out, value, true, texts);
+}
+
+void bson_put_rounded_key(struct buf *out, struct bson value) { put_key(out, value, false, NULL); }
 
 bool bson_key_is_rounded(struct bson value)
 {
@@ -375,8 +384,8 @@ bool bson_key_is_rounded(struct bson value)
         if (bson_key_is_rounded(field.value)) return true;
     if (value.type != BSON_DECIMAL) return false;
     struct buf exact = {0}, rounded = {0};
-    put_key(&exact, value, true);
-    put_key(&rounded, value, false);
+    put_key(&exact, value, true, NULL);
+    put_key(&rounded, value, false, NULL);
     bool differ = !bytes_equal(buf_view(&exact), buf_view(&rounded));
     buf_deinit(&exact);
     buf_deinit(&rounded);

@@ -87,6 +87,12 @@ const char *bson_type_name(enum bson_type type);  /* as $type spells it; "" for 
 uint8_t bson_rank(struct bson value);
 /* Appends bytes that sort as MongoDB sorts values. Equal values have equal keys, and no key is a prefix of another. */
 void bson_put_key(struct buf *out, struct bson value);
+/* The same, with the keys of strings from `put`. None of those may be a prefix of another. */
+struct text_keys {
+    void (*put)(void *ctx, struct bytes text, struct buf *out);
+    void *ctx;
+};
+void bson_put_collated_key(struct buf *out, struct bson value, const struct text_keys *texts);
 /* The key that indexes had below cluster version 3, in which a decimal is rounded to about 19 digits. */
 void bson_put_rounded_key(struct buf *out, struct bson value);
 bool bson_key_is_rounded(struct bson value); /* whether its two keys differ */

@@ -4,13 +4,15 @@
 #include "base/mem.h"
 #include "data/erase.h"
 #include "data/reserve.h"
+#include "query/document/collation.h"
 #include "query/document/collection_internal.h"
+#include "query/func/collator.h"
 #include "session/gate/gate.h"
 
 enum {
     DATABASE_NAME_MAX = 63,
     COLLECTION_NAME_MAX = 255,
-    INDEX_FIELDS_MAX = 32,
+
     CACHED_MAX = 4096,
     CACHED_BYTES_MAX = 16 << 10
 };
@@ -19,10 +21,7 @@ enum {
 
 struct bytes stored_key_join(struct doc_context *context, struct bytes a, struct bytes b)
 {
-    uint8_t *key = arena_alloc(&context->arena, a.n + b.n);
-    if (a.n != 0) memcpy(key, a.p, a.n);
-    if (b.n != 0) memcpy(key + a.n, b.p, b.n);
-    return bytes_of(key, a.n + b.n);
+    return doc_join(context, a, b);
 }
 
 struct bytes stored_key(struct doc_context *context, const struct collection_index *index, enum index_space space,
@@ -134,22 +133,12 @@ void collection_confirm_failure(struct collection *collection)
     doc_check_status(context, st, &err);
 }
 
-static struct collection_index parse_index(struct doc_context *context, uint64_t id, struct bson definition)
-{
-    struct bson partial = bson_get(definition, "partialFilterExpression");
-    return (struct collection_index){.id = id,
-                                     .definition = definition,
-                                     .pattern = bson_get(definition, "key"),
-                                     .unique = bson_is_true(bson_get(definition, "unique")),
-                                     .sparse = bson_is_true(bson_get(definition, "sparse")),
-                                     .partial = partial.type != BSON_MISSING ? filter_parse(context, partial) : NULL};
-}
-
 struct collection *collection_open(struct doc_context *context, uint32_t table, const char *database, const char *name,
                                    bool writing)
 {
     struct collection *collection = ARENA_NEW(&context->arena, struct collection);
-    *collection = (struct collection){.context = context, .table = table, .database = database, .name = name};
+    *collection = (struct collection){
+        .context = context, .table = table, .database = database, .name = name, .options = BSON_EMPTY};
     if (*database == 0 || strlen(database) > DATABASE_NAME_MAX || strpbrk(database, "/\\. \"$") != NULL || *name == 0 ||
         strlen(name) > COLLECTION_NAME_MAX || strchr(name, '$') != NULL)
         doc_fail(context, DOC_INVALID_NAMESPACE, "Invalid namespace specified '%s.%s'", database, name);
@@ -170,13 +159,16 @@ struct collection *collection_open(struct doc_context *context, uint32_t table, 
         cache_keep(collection, key, &stored);
     }
     collection->exists = true;
-    struct bson indexes = bson_get(doc_copy(context, (struct bson){BSON_DOCUMENT, stored.value}), "indexes");
+    struct bson descriptor = doc_copy(context, (struct bson){BSON_DOCUMENT, stored.value}),
+                indexes = bson_get(descriptor, "indexes");
+    collection_take_options(collection, bson_get(descriptor, "options"), writing);
     for (struct bson_field field = bson_fields(indexes); bson_next(&field);) {
         ASSERT(collection->index_count < COLLECTION_INDEXES_MAX);
         uint64_t id = (uint64_t)(int64_t)bson_number(bson_get(field.value, "id"));
         struct collection_index *index = &collection->indexes[collection->index_count++];
-        *index = parse_index(context, id, bson_get(field.value, "definition"));
+        *index = index_parse(context, id, bson_get(field.value, "definition"));
         index->keys = (enum index_keys)bson_number(bson_get(field.value, "keys"));
+        if (index->collation != NULL) index->collator_version = (uint32_t)bson_number(bson_get(field.value, "icu"));
     }
     return collection;
 }
@@ -190,11 +182,14 @@ void collection_save(struct collection *collection)
         doc_put(&index, "id", doc_wide(context, BSON_INT64, (int64_t)collection->indexes[i].id));
         doc_put(&index, "definition", collection->indexes[i].definition);
         if (collection->indexes[i].keys != KEYS_ROUNDED) doc_put_integer(&index, "keys", collection->indexes[i].keys);
+        if (collection->indexes[i].collation != NULL)
+            doc_put_integer(&index, "icu", collection->indexes[i].collator_version);
         doc_put(&indexes, "", doc_end(&index));
     }
     doc_put_text(&descriptor, "database", collection->database);
     doc_put_text(&descriptor, "name", collection->name);
     doc_put(&descriptor, "indexes", doc_end(&indexes));
+    if (bson_count(collection->options) != 0) doc_put(&descriptor, "options", collection->options);
     struct bytes key = descriptor_key(context, collection->database, collection->name);
     struct data_value old;
     struct error err;
@@ -213,10 +208,28 @@ uint64_t collection_new_index_id(struct doc_context *context)
     return env_random_u64(env_loop_env(data_loop(data_of(context->session))));
 }
 
+void collection_require_version_3(struct doc_context *context, const char *what)
+{
+    struct error err;
+    doc_check_status(context, gate_require_version(data_gate(data_of(context->session)), CLUSTER_VERSION_3, what, &err),
+                     &err);
+}
+
+bool index_is_outdated(const struct collection_index *index)
+{
+    return index->collation != NULL && index->collator_version != collator_version();
+}
+
+size_t collection_id_index(const struct collection *collection)
+{
+    return !collection->is_view && !collation_is_simple(&collection->collation);
+}
+
 static struct collection_index new_index(struct doc_context *context, struct bson definition)
 {
-    struct collection_index index = parse_index(context, collection_new_index_id(context), definition);
+    struct collection_index index = index_parse(context, collection_new_index_id(context), definition);
     if (gate_cluster_version(data_gate(data_of(context->session))) >= CLUSTER_VERSION_3) index.keys = KEYS_EXACT;
+    index.collator_version = collator_version();
     return index;
 }
 
@@ -230,6 +243,13 @@ void collection_create(struct collection *collection)
     doc_put_text(&definition, "name", "_id_");
     collection->indexes[0] = new_index(context, doc_end(&definition));
     collection->index_count = 1;
+    if (collection_id_index(collection) != 0) {
+        struct doc_builder collated = doc_begin(context, BSON_DOCUMENT);
+        doc_put_all(&collated, doc_end(&definition));
+        doc_put(&collated, "unique", bson_bool(true));
+        doc_put(&collated, "collation", bson_get(collection->options, "collation"));
+        collection->indexes[collection->index_count++] = new_index(context, doc_end(&collated));
+    }
     collection->exists = true;
     collection_save(collection);
 }
@@ -259,49 +279,23 @@ struct doc_list collection_list(struct doc_context *context, uint32_t table, con
 
 /* ---- indexes ---- */
 
-static void check_expiry(struct doc_context *context, struct bson pattern, struct bson seconds)
-{
-    if (!bson_is_number(seconds) || !(bson_number(seconds) >= 0 && bson_number(seconds) <= INT32_MAX))
-        doc_fail(context, DOC_CANNOT_CREATE_INDEX, "expireAfterSeconds must be a number from 0 to %d", INT32_MAX);
-    if (bson_count(pattern) != 1 || strcmp(bson_first(pattern).name, "_id") == 0)
-        doc_fail(context, DOC_CANNOT_CREATE_INDEX, "a TTL index has one field, which is not _id");
-}
-
-static struct bson check_definition(struct doc_context *context, struct bson given)
-{
-    struct bson pattern = bson_get(given, "key"), expiry = bson_get(given, "expireAfterSeconds");
-    doc_check_fields(context, given, "an index",
-                     "key name unique sparse partialFilterExpression expireAfterSeconds background v ns");
-    if (expiry.type != BSON_MISSING) check_expiry(context, pattern, expiry);
-    if (pattern.type != BSON_DOCUMENT || bson_count(pattern) == 0 || bson_count(pattern) > INDEX_FIELDS_MAX ||
-        *bson_text(bson_get(given, "name")) == 0)
-        doc_fail(context, DOC_CANNOT_CREATE_INDEX, "an index needs a name, and a key of 1 to %d fields",
-                 INDEX_FIELDS_MAX);
-    for (struct bson_field field = bson_fields(pattern); bson_next(&field) && doc_check_path(context, field.name);)
-        if (bson_number(field.value) == 0) doc_unsupported(context, "index type", bson_text(field.value));
-    struct doc_builder definition = doc_begin(context, BSON_DOCUMENT);
-    doc_put_integer(&definition, "v", 2);
-    doc_put(&definition, "key", pattern);
-    doc_put(&definition, "name", bson_get(given, "name"));
-    if (bson_is_true(bson_get(given, "unique"))) doc_put(&definition, "unique", bson_bool(true));
-    if (bson_is_true(bson_get(given, "sparse"))) doc_put(&definition, "sparse", bson_bool(true));
-    doc_put(&definition, "partialFilterExpression", bson_get(given, "partialFilterExpression"));
-    doc_put(&definition, "expireAfterSeconds", expiry);
-    return doc_end(&definition);
-}
-
 static bool is_new_index(struct collection *collection, const struct collection_index *index)
 {
     struct doc_context *context = collection->context;
     struct bson name = bson_get(index->definition, "name");
     if (bson_compare(index->pattern, collection->indexes[0].pattern) == 0) return false;
     for (size_t i = 0; i < collection->index_count; i++) {
-        struct bson other = collection->indexes[i].definition, other_name = bson_get(other, "name");
+        struct bson other = doc_path_set(context, collection->indexes[i].definition, "hidden",
+                                         bson_get(index->definition, "hidden"));
+        struct bson other_name = bson_get(other, "name");
         if (bson_compare(other, index->definition) == 0) return false;
         other = doc_path_set(context, other, "expireAfterSeconds", bson_get(index->definition, "expireAfterSeconds"));
         if (bson_compare(doc_path_set(context, other, "name", name), index->definition) == 0)
             return doc_fail(context, DOC_INDEX_OPTIONS_CONFLICT,
                             "Index already exists with a different name or expiry: %s", bson_text(other_name));
+        if (index->type == INDEX_TEXT && collection->indexes[i].type == INDEX_TEXT)
+            return doc_fail(context, DOC_INDEX_OPTIONS_CONFLICT, "a collection has at most one text index, and has %s",
+                            bson_text(other_name));
         if (bson_compare(other_name, name) == 0)
             return doc_fail(context, DOC_INDEX_KEY_CONFLICT, "A different index is already named %s", bson_text(name));
     }
@@ -309,31 +303,42 @@ static bool is_new_index(struct collection *collection, const struct collection_
            doc_fail(context, DOC_CANNOT_CREATE_INDEX, "a collection has at most %d indexes", COLLECTION_INDEXES_MAX);
 }
 
-static bool has_expression(const struct filter *filter)
-{
-    for (const struct filter *child = filter->children; child != NULL; child = child->next)
-        if (has_expression(child)) return true;
-    return filter->kind == FILTER_EXPRESSION;
-}
-
 void collection_add_index(struct collection *collection, struct bson definition)
 {
     struct doc_context *context = collection->context;
-    struct collection_index index = new_index(context, check_definition(context, definition));
+    if (!collection_require_stored(collection)) return;
+    struct collection_index index = new_index(context, index_check_definition(collection, definition));
     /* With $$NOW, a document's entry would no longer be found when it has to be deleted. */
-    if (index.partial != NULL && has_expression(index.partial))
+    if (index.partial != NULL && filter_has(index.partial, FILTER_EXPRESSION))
         doc_unsupported(context, "in a partialFilterExpression, the operator", "$expr");
+    for (enum filter_kind kind = FILTER_BITS_ALL_SET; index.partial != NULL && kind <= FILTER_NEAR; kind++)
+        if ((kind < FILTER_SIZE || kind >= FILTER_SCHEMA) && filter_has(index.partial, kind))
+            doc_fail(context, DOC_CANNOT_CREATE_INDEX,
+                     "a partialFilterExpression takes no operator on bits, schemas, text or places");
+    if (index.type != INDEX_ORDINARY || index.collation != NULL || index.hidden)
+        collection_require_version_3(context, "this kind of index");
     if (!doc_ok(context) || !is_new_index(collection, &index)) return;
     collection->indexes[collection->index_count++] = index;
     collection_save(collection);
     collection_build_index(collection, &index);
 }
 
-void collection_set_expiry(struct collection *collection, size_t position, struct bson seconds)
+void collection_change_index(struct collection *collection, size_t position, struct bson change)
 {
+    struct doc_context *context = collection->context;
     struct collection_index *index = &collection->indexes[position];
-    check_expiry(collection->context, index->pattern, seconds);
-    index->definition = doc_path_set(collection->context, index->definition, "expireAfterSeconds", seconds);
+    struct bson seconds = bson_get(change, "expireAfterSeconds"), hidden = bson_get(change, "hidden");
+    if (position <= collection_id_index(collection))
+        doc_fail(context, DOC_BAD_VALUE, "the index on _id can't be changed");
+    if (seconds.type != BSON_MISSING || hidden.type == BSON_MISSING) {
+        index_check_expiry(context, index->pattern, seconds);
+        index->definition = doc_path_set(context, index->definition, "expireAfterSeconds", seconds);
+    }
+    if (hidden.type != BSON_MISSING) {
+        collection_require_version_3(context, "hidden indexes");
+        index->definition = doc_path_set(context, index->definition, "hidden",
+                                         bson_is_true(hidden) ? bson_bool(true) : BSON_NONE);
+    }
     collection_save(collection);
 }
 
@@ -404,6 +409,15 @@ void collection_drop(struct collection *collection, struct doc_list *garbage)
     while (collection->index_count != 0) collection_drop_index(collection, 0, garbage);
 }
 
+void collection_truncate(struct collection *collection, struct doc_list *garbage)
+{
+    for (size_t i = 0; i < collection->index_count; i++) {
+        collection_retire(collection, collection->indexes[i].id, garbage);
+        collection->indexes[i] = new_index(collection->context, collection->indexes[i].definition);
+    }
+    collection_save(collection);
+}
+
 void collection_reindex(struct collection *collection, struct doc_list *garbage)
 {
     struct doc_context *context = collection->context;
@@ -431,6 +445,7 @@ void collection_rename(struct collection *from, struct collection *to)
 {
     memcpy(to->indexes, from->indexes, sizeof to->indexes);
     to->index_count = from->index_count;
+    to->options = from->options;
     to->exists = true;
     from->exists = false;
     collection_save(from);

@@ -11,9 +11,14 @@
 #include "query/document/language.h"
 #include "query/storage/findings.h"
 
-#define DOCUMENT_TABLE "documents"
+#define DOCUMENT_TABLE     "documents"
 
-enum { COLLECTION_INDEXES_MAX = 64 };
+#define COLLECTION_OPTIONS "capped size max validator validationLevel validationAction collation viewOn pipeline"
+
+enum { COLLECTION_INDEXES_MAX = 64, VIEW_DEPTH_MAX = 20 };
+
+/* Of a field of an index, and of an index that has such a field. */
+enum index_type { INDEX_ORDINARY, INDEX_HASHED, INDEX_TEXT, INDEX_GEO, INDEX_WILDCARD };
 
 /* How an index's keys hold decimals (collection_rekey.c). The numbers are stored. */
 enum index_keys {
@@ -28,8 +33,11 @@ struct collection_index {
     enum index_keys keys;
     struct bson definition; /* as listIndexes shows it */
     struct bson pattern;
-    bool unique, sparse;
-    const struct filter *partial; /* NULL: all documents */
+    enum index_type type;
+    bool unique, sparse, hidden;
+    const struct doc_collation *collation; /* NULL: the simple one */
+    uint32_t collator_version;             /* that made its keys, if it has a collation */
+    const struct filter *partial;          /* NULL: all documents */
 };
 
 struct collection {
@@ -37,7 +45,12 @@ struct collection {
     uint32_t table;
     const char *database, *name;
     bool exists, is_cached;
-    const struct collection_index *hint;                     /* the only index that plans may use; NULL: any */
+    struct bson options; /* as listCollections shows them */
+    bool is_view, is_capped;
+    struct doc_collation collation;      /* the default of its commands and indexes */
+    const struct filter *validator;      /* NULL: none is enforced */
+    int natural_order;                   /* 1 or -1: a hint asks for a scan of all documents, in this direction */
+    const struct collection_index *hint; /* the only index that plans may use; NULL: any */
     struct collection_index indexes[COLLECTION_INDEXES_MAX]; /* the first is on _id, and holds the documents */
     size_t index_count;
     uint64_t keys_examined, documents_examined; /* by its scans so far */
@@ -57,16 +70,29 @@ void collection_cache_clear(struct collection_cache *cache);
 struct collection *collection_open(struct doc_context *context, uint32_t table, const char *database, const char *name,
                                    bool writing);
 void collection_create(struct collection *collection); /* unless it exists */
+/* Documents are stored under the bytes of their _id, which no new version of ICU changes. With a default collation, a second
+ * index named _id_ keeps them unique under that. Clients see only the last of these; this is its position. */
+size_t collection_id_index(const struct collection *collection);
 /* Each entry's value is a document with the strings "database" and "name". A NULL database lists all. */
 struct doc_list collection_list(struct doc_context *context, uint32_t table, const char *database);
 void collection_add_index(struct collection *collection, struct bson definition); /* unless it has the same one */
-void collection_set_expiry(struct collection *collection, size_t position, struct bson seconds);
+void collection_change_index(struct collection *collection, size_t position,
+                             struct bson change); /* expireAfterSeconds, hidden */
 /* These add what is no longer referred to to `garbage`. Give that to collection_purge after the commit. */
 void collection_drop_index(struct collection *collection, size_t position, struct doc_list *garbage);
 void collection_drop(struct collection *collection, struct doc_list *garbage);
+void collection_truncate(struct collection *collection, struct doc_list *garbage);
 void collection_reindex(struct collection *collection, struct doc_list *garbage); /* all indexes but that on _id */
 void collection_purge(struct doc_context *context, uint32_t table, struct doc_list garbage);
 void collection_rename(struct collection *from, struct collection *to);
+
+/* ---- collection_options.c ---- */
+
+/* Sets those of the fields that are COLLECTION_OPTIONS, and creates the collection unless it exists. */
+void collection_configure(struct collection *collection, struct bson changes);
+bool collection_require_stored(struct collection *collection); /* fails for a view */
+/* Gives the context this collation, or if it is missing the collection's. Do that before a filter is parsed. */
+void collection_use_collation(struct collection *collection, struct bson given);
 
 /* ---- collection_write.c ---- */
 
@@ -91,7 +117,10 @@ struct collection_size collection_measure(struct collection *collection, size_t 
 
 /* ---- collection_plan.c ---- */
 
-void collection_hint(struct collection *collection, struct bson hint); /* an index's name or pattern; may be missing */
+void collection_hint(struct collection *collection,
+                     struct bson hint); /* an index's name or pattern, or $natural; may be missing */
+/* Checks a sort order. One by $natural becomes a hint, and gives a missing order. */
+struct bson collection_order(struct collection *collection, struct bson order);
 
 /* ---- collection_scan.c ---- */
 
@@ -105,8 +134,14 @@ struct scan_place {
 };
 void scan_place_keep(struct scan_place *place, struct buf *memory); /* copies new candidates there */
 /* Visits the matching documents in the order of _id, until `visit` returns false. A document is valid during its visit.
- * `place` may be NULL. */
+ * `place` may be NULL, and then the collection may be a view. */
 void collection_scan(struct collection *collection, const struct filter *filter, struct scan_place *place,
+                     bool (*visit)(void *ctx, struct bson document), void *ctx);
+
+size_t collection_count(struct collection *collection, const struct filter *filter);
+/* Visits the matching documents of a capped collection that were inserted after *place, which is 0 at first. It moves on past each
+ * document for which `visit` returns true. */
+void collection_tail(struct collection *collection, const struct filter *filter, uint64_t *place,
                      bool (*visit)(void *ctx, struct bson document), void *ctx);
 
 struct selection {

@@ -1,6 +1,9 @@
 /* collection_plan.c - chooses the index that serves a filter and an order. It reads nothing.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/collation.h"
 #include "query/document/collection_internal.h"
+#include "query/document/geo_query.h"
+#include "query/document/text_query.h"
 
 enum { BOUND_BYTES_MAX = 4096 };
 /* What an index gains by each thing that it serves. */
@@ -77,6 +80,8 @@ static bool implies(struct doc_context *context, const struct filter *given, con
 
 static bool can_bound(const struct field_bounds *bounds, struct bson value)
 {
+    if (bounds->forbids_text && collation_matters(value)) return false;
+    if (bounds->type == INDEX_WILDCARD && value.type == BSON_DOCUMENT) return false; /* it has only the leaves */
     return value.type == BSON_NULL ? bounds->allows_null : is_plain(value);
 }
 
@@ -91,6 +96,7 @@ static void note_condition(void *ctx, const struct filter *condition)
     }
     if (!can_bound(bounds, condition->operand)) return;
     if (condition->kind == FILTER_EQ) bounds->equal = condition;
+    if (bounds->type == INDEX_HASHED) return;
     if (is_lower_bound(condition)) bounds->low = condition;
     if (is_upper_bound(condition)) bounds->high = condition;
 }
@@ -110,6 +116,106 @@ static bool gives_order(const struct collection_index *index, struct bson_field 
     return direction != 0;
 }
 
+static bool has_collation_of_query(const struct collection *collection, const struct collection_index *index)
+{
+    return collation_equal(index->collation, &collection->context->collation);
+}
+
+static unsigned score_of(const struct field_bounds *bounds)
+{
+    return bounds->among != NULL ? SCORE_AMONG : SCORE_BOUND * ((bounds->low != NULL) + (bounds->high != NULL));
+}
+
+/* ---- text, geo and wildcard indexes. They lack some documents, so each serves only a condition on its own field ---- */
+
+struct special_search {
+    struct collection *collection;
+    const struct filter *filter;
+    struct bson_field field; /* of the pattern */
+    struct index_plan plan;
+};
+
+static void add_range(struct special_search *search, struct bson first, struct bson last)
+{
+    struct doc_context *context = search->collection->context;
+    struct index_plan *plan = &search->plan;
+    struct bytes end = stored_range(context, doc_join(context, plan->prefix, index_key(context, plan->index, last))).hi;
+    doc_list_add(context, &plan->ranges, (struct bson){.data = end})->key = doc_join(
+        context, plan->prefix, index_key(context, plan->index, first));
+}
+
+static void note_ranges(void *ctx, const struct filter *condition)
+{
+    struct special_search *search = ctx;
+    struct doc_context *context = search->collection->context;
+    const struct collection_index *index = search->plan.index;
+    if (search->plan.has_ranges || condition->compiled == NULL) return;
+    if (index->type == INDEX_TEXT && condition->kind == FILTER_TEXT) {
+        struct doc_list terms = text_query_terms(condition->compiled);
+        for (size_t i = 0; i < terms.count && doc_poll(context); i++)
+            add_range(search, terms.entries[i].value, terms.entries[i].value);
+        search->plan.has_ranges = true;
+    } else if (condition->kind >= FILTER_GEO && condition->path != NULL &&
+               strcmp(condition->path, search->field.name) == 0) {
+        struct doc_list cells = geo_query_cells(context, index->definition, condition->path, condition->compiled);
+        for (size_t i = 0; i < cells.count; i += 2)
+            add_range(search, cells.entries[i].value, cells.entries[i + 1].value);
+        search->plan.has_ranges = true;
+    }
+}
+
+/* `plan` has the prefix of the fields before. With a second geo field, a document that lacks it has no entries. */
+static struct index_plan plan_ranges(struct collection *collection, struct index_plan plan, const struct filter *filter,
+                                     struct bson_field field)
+{
+    struct special_search search = {collection, filter, field, plan};
+    while (bson_next(&field))
+        if (index_field_type(field) != INDEX_ORDINARY) return (struct index_plan){0};
+    filter_each_conjunct(filter, note_ranges, &search);
+    search.plan.next.path = search.field.name;
+    search.plan.score += SCORE_AMONG + 1;
+    return search.plan.has_ranges ? search.plan : (struct index_plan){0};
+}
+
+/* A number in a path may be a position in an array, which the index does not record. */
+static bool has_number(const char *path)
+{
+    uint64_t number;
+    while (path != NULL && !bytes_to_u64(doc_path_head(path), &number)) path = doc_path_tail(path);
+    return path != NULL;
+}
+
+static void note_wildcard(void *ctx, const struct filter *condition)
+{
+    struct special_search *search = ctx;
+    struct doc_context *context = search->collection->context;
+    const struct collection_index *index = search->plan.index;
+    if (condition->path == NULL || has_number(condition->path) || !index_covers_path(index, condition->path)) return;
+    struct field_bounds bounds = {condition->path, .forbids_text = !has_collation_of_query(search->collection, index),
+                                  .type = INDEX_WILDCARD};
+    note_condition(&bounds, condition);
+    unsigned score = bounds.equal != NULL ? SCORE_EQUAL - 1 : score_of(&bounds);
+    if (score <= search->plan.score) return;
+    struct bytes prefix = stored_key(
+        context, index, INDEX_ENTRIES,
+        index_field_key(context, index, INDEX_WILDCARD, doc_string(context, bytes_str(condition->path))));
+    search->plan = (struct index_plan){index, prefix, .score = score};
+    if (bounds.equal == NULL) search->plan.next = bounds;
+    else
+        search->plan.prefix = doc_join(context, prefix,
+                                       index_field_key(context, index, INDEX_WILDCARD, condition->operand));
+}
+
+static struct index_plan plan_wildcard(struct collection *collection, const struct collection_index *index,
+                                       const struct filter *filter)
+{
+    struct special_search search = {collection, filter, .plan.index = index};
+    filter_each_conjunct(filter, note_wildcard, &search);
+    return search.plan;
+}
+
+/* ---- choosing ---- */
+
 static struct index_plan plan_index(struct collection *collection, const struct collection_index *index,
                                     const struct filter *filter, struct bson order)
 {
@@ -119,23 +225,27 @@ static struct index_plan plan_index(struct collection *collection, const struct 
     plan.is_whole_key = is_id || index->unique;
     struct bson_field before = bson_fields(index->pattern);
     for (struct bson_field field = before; bson_next(&field); before = field) {
-        struct field_bounds bounds = {field.name, is_id};
+        struct field_bounds bounds = {field.name, is_id, !has_collation_of_query(collection, index),
+                                      index_field_type(field)};
+        if (bounds.type >= INDEX_TEXT) return plan_ranges(collection, plan, filter, field);
         filter_each_conjunct(filter, note_condition, &bounds);
         if (index->keys != KEYS_EXACT) { /* rounding can reverse the order of two documents, by making a field equal */
             if (bounds.low != NULL && bounds.low->operand.type == BSON_DOCUMENT) bounds.low = NULL;
             if (bounds.high != NULL && bounds.high->operand.type == BSON_DOCUMENT) bounds.high = NULL;
         }
         if (bounds.equal == NULL || plan.prefix.n > DATA_KEY_MAX / 2) {
+            if (index->type >= INDEX_TEXT) return (struct index_plan){0};
             plan.next = bounds;
-            plan.score += bounds.among != NULL ? SCORE_AMONG
-                                               : SCORE_BOUND * ((bounds.low != NULL) + (bounds.high != NULL));
+            plan.score += score_of(&bounds);
             plan.is_whole_key &= bounds.among != NULL && field.rest.n == 0;
             break;
         }
-        plan.prefix = stored_key_join(context, plan.prefix, index_key(context, index, bounds.equal->operand));
+        plan.prefix = stored_key_join(context, plan.prefix,
+                                      index_field_key(context, index, bounds.type, bounds.equal->operand));
         plan.score += SCORE_EQUAL;
     }
     plan.gives_order = !plan.is_whole_key && plan.next.among == NULL && (plan.score != 0 || !index->sparse) &&
+                       index->type == INDEX_ORDINARY && has_collation_of_query(collection, index) &&
                        gives_order(index, before, order);
     plan.score += (plan.is_whole_key ? SCORE_WHOLE_KEY : 0) + (plan.gives_order ? SCORE_ORDER : 0);
     return plan;
@@ -146,12 +256,19 @@ struct index_plan plan_choose(struct collection *collection, const struct filter
     struct index_plan best = {0};
     for (size_t i = 0; i < collection->index_count; i++) {
         const struct collection_index *index = &collection->indexes[i];
-        if (collection->hint != NULL && collection->hint != index) continue;
+        if ((collection->hint != NULL ? collection->hint != index : index->hidden) || collection->natural_order != 0 ||
+            index_is_outdated(index))
+            continue;
+        if (index->partial != NULL && !has_collation_of_query(collection, index) &&
+            collation_matters(index->partial->operand))
+            continue;
         /* Its filter was judged by rounded numbers when some of its entries were left out. */
         if (index->partial != NULL && index->keys == KEYS_STAY_ROUNDED) continue;
         if (index->partial != NULL && !implies(collection->context, filter, index->partial)) continue;
-        struct index_plan plan = plan_index(collection, index, filter, order);
-        if (index->partial != NULL && !index->sparse) plan.score++; /* it has fewer entries than there are documents */
+        struct index_plan plan = index->type == INDEX_WILDCARD ? plan_wildcard(collection, index, filter)
+                                                               : plan_index(collection, index, filter, order);
+        if (index->partial != NULL && !index->sparse && index->type < INDEX_TEXT)
+            plan.score++; /* it has fewer entries than there are documents */
         if (plan.score > best.score) best = plan;
         if (i == 0 && plan.is_whole_key) break;
     }
@@ -184,16 +301,31 @@ const struct filter *plan_union(struct collection *collection, const struct filt
 
 void collection_hint(struct collection *collection, struct bson hint)
 {
+    struct bson direction = bson_get(hint, "$natural");
+    if (direction.type != BSON_MISSING) {
+        collection->natural_order = bson_number(direction) < 0 ? -1 : 1;
+        if (bson_count(hint) != 1 || bson_number(direction) != collection->natural_order)
+            doc_fail(collection->context, DOC_BAD_VALUE, "$natural takes 1 or -1, and no other field beside it");
+        if (collection->is_view && collection->natural_order < 0)
+            doc_unsupported(collection->context, "on a view, the order", "$natural");
+        return;
+    }
     if (bson_is_nullish(hint) || (hint.type == BSON_DOCUMENT && bson_count(hint) == 0) || !collection->exists) return;
     for (size_t i = 0; i < collection->index_count; i++) {
         const struct collection_index *index = &collection->indexes[i];
-        if (bson_compare(hint, bson_get(index->definition, hint.type == BSON_STRING ? "name" : "key")) == 0)
+        if (!index->hidden &&
+            bson_compare(hint, bson_get(index->definition, hint.type == BSON_STRING ? "name" : "key")) == 0)
             collection->hint = index;
     }
     if (collection->hint == NULL)
         doc_fail(collection->context, DOC_BAD_VALUE, "hint provided does not correspond to an existing index");
-    else if (collection->hint->sparse || collection->hint->partial != NULL)
-        doc_unsupported(collection->context, "a hint of the sparse or partial index",
-                        bson_text(bson_get(collection->hint->definition, "name")));
     collection_confirm_failure(collection);
+}
+
+struct bson collection_order(struct collection *collection, struct bson order)
+{
+    if (bson_get(order, "$natural").type == BSON_MISSING)
+        return sort_check(collection->context, order) ? order : BSON_NONE;
+    collection_hint(collection, order);
+    return BSON_NONE;
 }

@@ -10,27 +10,19 @@
  * 3. One transaction reads the mark and validates it. Without one the index becomes KEYS_EXACT; with one it is built again,
  *    under a new id. A writer that sets the mark meanwhile makes one of the two transactions fail. */
 #include "base/mutation.h"
+#include "query/document/collation.h"
 #include "query/document/collection_internal.h"
 
 enum { REVIEW_BATCH = 1000 };
 
 struct bytes index_key(struct doc_context *context, const struct collection_index *index, struct bson value)
 {
-    if (index->keys == KEYS_EXACT) return doc_key(context, value);
     struct buf key = {0};
-    bson_put_rounded_key(&key, value);
+    if (index->keys == KEYS_EXACT) collation_put_key(context, index->collation, value, &key);
+    else bson_put_rounded_key(&key, value);
     struct bytes kept = stored_key_join(context, buf_view(&key), BYTES_LIT(""));
     buf_deinit(&key);
     return kept;
-}
-
-struct doc_list index_key_set(struct doc_context *context, const struct collection_index *index, struct doc_list values)
-{
-    if (index->keys == KEYS_EXACT) return doc_set_of(context, values);
-    for (size_t i = 0; i < values.count && doc_poll(context); i++)
-        values.entries[i].key = index_key(context, index, values.entries[i].value);
-    doc_list_unique(&values);
-    return values;
 }
 
 /* ---- marks ---- */

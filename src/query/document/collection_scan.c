@@ -4,9 +4,11 @@
  * An index only narrows the candidates; the whole filter is applied to each of them. */
 #include "query/document/collection_internal.h"
 
+#include "query/document/aggregate.h"
+#include "query/document/geo_query.h"
 #include "query/document/spool.h"
 
-enum { FETCH_BATCH = 64, CHANGE_PAGE_BYTES = 4 << 20 };
+enum { FETCH_BATCH = 64, CHANGE_PAGE_BYTES = 4 << 20, NEAR_TRIES = 5, NEAR_GROWTH = 8 };
 
 struct scan {
     struct collection *collection;
@@ -16,6 +18,7 @@ struct scan {
     size_t expected;          /* how many documents `visit` is likely to take; 0: many */
     struct bytes after;       /* the key of the _id after which to start; empty: at the beginning */
     bool wants_locks;         /* the caller will lock what it gets */
+    bool in_natural_order;    /* a scan of all documents need not follow _id */
     bool has_locked;          /* the scan has done that itself */
     struct scan_place *place; /* gets the candidates if the scan stops early; may be NULL */
     struct spool *candidates; /* the keys of their _ids, while they are gathered */
@@ -42,9 +45,11 @@ static struct data_range plan_range(struct collection *collection, const struct 
     if (low == NULL && high == NULL) return stored_range(context, plan->prefix);
     if (low != NULL && high != NULL && may_be_multikey && is_multikey(collection, plan->index)) high = NULL;
     uint8_t rank = bson_rank((low != NULL ? low : high)->operand), next_rank = rank + 1;
-    struct bytes from = low != NULL ? index_key(context, plan->index, low->operand) : bytes_of(&rank, 1);
-    struct bytes to = high != NULL ? stored_range(context, index_key(context, plan->index, high->operand)).hi
-                                   : bytes_of(&next_rank, 1);
+    struct bytes from = low != NULL ? index_field_key(context, plan->index, plan->next.type, low->operand)
+                                    : bytes_of(&rank, 1);
+    struct bytes to =
+        high != NULL ? stored_range(context, index_field_key(context, plan->index, plan->next.type, high->operand)).hi
+                     : bytes_of(&next_rank, 1);
     return (struct data_range){stored_key_join(context, plan->prefix, from),
                                stored_key_join(context, plan->prefix, to)};
 }
@@ -56,6 +61,8 @@ static bool offer_document(void *ctx, const struct data_row *row)
     struct scan *scan = ctx;
     struct bson document = {BSON_DOCUMENT, row->value};
     scan->collection->documents_examined++;
+    const struct collection_index *hint = scan->collection->hint;
+    if (hint != NULL && !index_holds(scan->collection->context, hint, document)) return true;
     return !filter_match(scan->collection->context, scan->filter, document, NULL) || scan->visit(scan->ctx, document);
 }
 
@@ -148,10 +155,15 @@ static void gather(struct scan *scan, const struct index_plan *plan)
     const struct filter *among = plan->next.among;
     bool is_id = plan->index == collection->indexes;
     struct doc_list unique_keys = {0};
-    for (size_t i = 0; i < (among != NULL ? among->set.count : 1) && doc_poll(context); i++) {
+    for (size_t i = 0; i < plan->ranges.count && doc_poll(context); i++)
+        stored_each(context, collection->table,
+                    (struct data_range){plan->ranges.entries[i].key, plan->ranges.entries[i].value.data}, 0,
+                    add_by_entry, scan);
+    for (size_t i = 0; !plan->has_ranges && i < (among != NULL ? among->set.count : 1) && doc_poll(context); i++) {
         struct bytes key = plan->prefix;
         if (among != NULL)
-            key = stored_key_join(context, key, index_key(context, plan->index, among->set.entries[i].value));
+            key = stored_key_join(context, key,
+                                  index_field_key(context, plan->index, plan->next.type, among->set.entries[i].value));
         if (plan->is_whole_key) {
             if (is_id) add_by_key(scan, &(struct data_row){key});
             else doc_list_add(context, &unique_keys, BSON_NONE)->key = key;
@@ -252,10 +264,14 @@ static void read_in_id_order(struct scan *scan, struct index_plan plan)
     struct collection *collection = scan->collection;
     struct doc_context *context = collection->context;
     const struct filter *branches = plan.index == NULL ? plan_union(collection, scan->filter) : NULL;
+    bool is_natural = plan.index == NULL && branches == NULL && scan->in_natural_order;
     if (plan.index == NULL)
         plan = (struct index_plan){collection->indexes,
                                    stored_key(context, collection->indexes, INDEX_ENTRIES, BYTES_LIT(""))};
-    if (plan.index == collection->indexes && plan.is_whole_key && plan.next.among == NULL && scan->after.n == 0) {
+    if (is_natural && collection->is_capped) {
+        capped_each(collection, collection->natural_order < 0, &(uint64_t){0}, offer_document, scan);
+    } else if (plan.index == collection->indexes && plan.is_whole_key && plan.next.among == NULL &&
+               scan->after.n == 0) {
         read_by_id(scan, plan.prefix);
     } else if (branches == NULL && is_in_id_order(collection, &plan)) {
         struct data_range range = plan_range(collection, &plan, false);
@@ -263,7 +279,7 @@ static void read_in_id_order(struct scan *scan, struct index_plan plan)
             struct bytes next = stored_range(context, stored_key_join(context, plan.prefix, scan->after)).hi;
             if (bytes_compare(range.lo, next) < 0) range.lo = next;
         }
-        read_in_index_order(scan, plan.index, range, 0);
+        read_in_index_order(scan, plan.index, range, is_natural && collection->natural_order < 0 ? DATA_REVERSE : 0);
     } else {
         scan->candidates = spool_new(context, 0);
         if (branches == NULL) gather(scan, &plan);
@@ -292,14 +308,70 @@ void scan_place_keep(struct scan_place *place, struct buf *memory)
     place->candidates = buf_view(memory);
 }
 
+/* Returns whether there may be documents to read. */
+static bool prepare(struct collection *collection, const struct filter *filter)
+{
+    struct doc_context *context = collection->context;
+    if (!collection->exists || !collection_require_stored(collection)) return false;
+    const struct filter *near = filter_near(filter);
+    bool lacks_text = filter_has(filter, FILTER_TEXT), lacks_geo = near != NULL;
+    if (!lacks_text && !lacks_geo) return true;
+    for (const struct collection_index *index = collection->indexes;
+         index < collection->indexes + collection->index_count; index++) {
+        if (lacks_geo && doc_name_in(bson_text(bson_get(index->pattern, near->path)), "2d 2dsphere")) lacks_geo = false;
+        if (!lacks_text || index->type != INDEX_TEXT) continue;
+        filter_bind_text(context, filter, index->definition);
+        lacks_text = false;
+    }
+    if (lacks_text) doc_fail(context, DOC_INDEX_NOT_FOUND, "text index required for $text query");
+    /* Parse Server reads the field from these words, and creates the index. */
+    if (lacks_geo)
+        doc_fail(context, DOC_NO_PLAN, "field=%s has no 2d or 2dsphere index: unable to find index for $geoNear query",
+                 near->path);
+    collection_confirm_failure(collection);
+    return doc_ok(context);
+}
+
 void collection_scan(struct collection *collection, const struct filter *filter, struct scan_place *place,
                      bool (*visit)(void *ctx, struct bson document), void *ctx)
 {
-    if (!collection->exists || !doc_ok(collection->context)) return;
+    if (collection->is_view && place == NULL) {
+        collection_each(collection, (struct selection){filter}, visit, ctx);
+        return;
+    }
+    if (!prepare(collection, filter)) return;
     struct scan scan = {collection, filter, visit, ctx, .place = place};
     if (place != NULL && place->after.type != BSON_MISSING)
         scan.after = index_key(collection->context, collection->indexes, place->after);
     read_from_place(&scan);
+}
+
+struct counting {
+    size_t count, count_max;
+};
+
+static bool count_one(void *ctx, struct bson document)
+{
+    struct counting *counting = ctx;
+    return ++counting->count < counting->count_max;
+}
+
+size_t collection_count(struct collection *collection, const struct filter *filter)
+{
+    struct counting counting = {0, SIZE_MAX};
+    collection_scan(collection, filter, NULL, count_one, &counting);
+    return counting.count;
+}
+
+void collection_tail(struct collection *collection, const struct filter *filter, uint64_t *place,
+                     bool (*visit)(void *ctx, struct bson document), void *ctx)
+{
+    if (collection->exists && !collection->is_capped) {
+        doc_fail(collection->context, DOC_BAD_VALUE, "tailable cursor requested on non capped collection");
+        collection_confirm_failure(collection);
+    }
+    if (prepare(collection, filter))
+        capped_each(collection, false, place, offer_document, &(struct scan){collection, filter, visit, ctx});
 }
 
 /* ---- selecting ---- */
@@ -312,7 +384,8 @@ static struct index_plan plan_selection(struct collection *collection, const str
     bool sorts = bson_count(selection->order) != 0;
     struct index_plan plan = plan_choose(collection, selection->filter,
                                          selection->limit != 0 ? selection->order : BSON_NONE);
-    bool is_range = plan.index != NULL && !plan.is_whole_key && plan.next.among == NULL;
+    bool is_range = plan.index != NULL && !plan.is_whole_key && plan.next.among == NULL && !plan.has_ranges &&
+                    filter_near(selection->filter) == NULL;
     *out_in_index_order = selection->limit != 0 && (sorts ? plan.gives_order : is_range) &&
                           (plan.next.path == NULL || !is_multikey(collection, plan.index));
     if (plan.gives_order && !*out_in_index_order) return plan_choose(collection, selection->filter, BSON_NONE);
@@ -346,6 +419,45 @@ static bool add_to_sort(void *ctx, struct bson document)
     return doc_ok(sorting->context);
 }
 
+struct nearness {
+    struct doc_context *context;
+    const struct filter *near;
+    struct spool *spool;
+};
+
+static bool add_by_distance(void *ctx, struct bson document)
+{
+    const struct nearness *nearness = ctx;
+    struct doc_context *context = nearness->context;
+    struct arena_mark mark = arena_mark(&context->arena);
+    double distance = geo_query_distance(context, nearness->near->compiled, document, nearness->near->path, NULL);
+    spool_add(context, nearness->spool, doc_key(context, doc_double(context, distance)), document.data);
+    arena_release(&context->arena, mark);
+    return doc_ok(context);
+}
+
+/* If only the nearest documents are wanted, the circle first grows from a small one until it holds enough. */
+static void visit_nearest(struct collection *collection, const struct filter *filter, size_t wanted,
+                          struct window *window)
+{
+    struct doc_context *context = collection->context;
+    struct nearness nearness = {context, filter_near(filter), spool_new(context, wanted)};
+    struct geo_query *query = nearness.near->compiled;
+    double most = query->most, step = query->test == GEO_CIRCLE ? 1e-4 * query->unit : 1e-2;
+    for (int tries = 0; wanted != 0 && tries < NEAR_TRIES && query->least + step < most; tries++, step *= NEAR_GROWTH) {
+        struct counting counting = {0, wanted};
+        query->most = query->least + step;
+        struct index_plan plan = plan_choose(collection, filter, BSON_NONE);
+        if (plan.has_ranges) read_in_id_order(&(struct scan){collection, filter, count_one, &counting}, plan);
+        if (counting.count == wanted) break;
+        query->most = most;
+    }
+    read_in_id_order(&(struct scan){collection, filter, add_by_distance, &nearness},
+                     plan_choose(collection, filter, BSON_NONE));
+    query->most = most;
+    spool_drain(context, nearness.spool, visit_in_window, window);
+}
+
 /* Returns whether the documents have been locked. */
 static bool visit_selected(struct collection *collection, struct selection selection,
                            bool (*visit)(void *ctx, struct bson document), void *ctx)
@@ -359,7 +471,10 @@ static bool visit_selected(struct collection *collection, struct selection selec
     if (in_index_order) {
         read_in_index_order(&scan, plan.index, plan_range(collection, &plan, false),
                             bson_number(bson_first(selection.order).value) < 0 ? DATA_REVERSE : 0);
+    } else if (bson_count(selection.order) == 0 && filter_near(selection.filter) != NULL) {
+        visit_nearest(collection, selection.filter, wanted, &window);
     } else if (bson_count(selection.order) == 0) {
+        scan.in_natural_order = true;
         read_in_id_order(&scan, plan);
     } else {
         struct sorting sorting = {context, selection.order, spool_new(context, wanted)};
@@ -374,7 +489,8 @@ void collection_each(struct collection *collection, struct selection selection,
                      bool (*visit)(void *ctx, struct bson document), void *ctx)
 {
     ASSERT(!selection.locks);
-    if (collection->exists && doc_ok(collection->context)) visit_selected(collection, selection, visit, ctx);
+    if (collection->is_view && doc_ok(collection->context)) view_each(collection, selection, visit, ctx);
+    else if (prepare(collection, selection.filter)) visit_selected(collection, selection, visit, ctx);
 }
 
 struct collector {
@@ -392,7 +508,7 @@ static bool collect(void *ctx, struct bson document)
 struct doc_list collection_find(struct collection *collection, struct selection selection)
 {
     struct collector collector = {collection->context};
-    if (!collection->exists || !doc_ok(collection->context)) return collector.found;
+    if (!prepare(collection, selection.filter)) return collector.found;
     bool has_locked = visit_selected(collection, selection, collect, &collector);
     if (!doc_ok(collection->context)) collector.found.count = 0;
     if (selection.locks && !has_locked) collection_lock(collection, collector.found);
@@ -421,7 +537,7 @@ void collection_change_each(struct collection *collection, const struct filter *
     struct doc_context *context = collection->context;
     struct buf after = {0}, candidates = {0};
     struct scan_place place = {0};
-    for (bool has_more = collection->exists; has_more && doc_poll(context);) {
+    for (bool has_more = prepare(collection, filter); has_more && doc_poll(context);) {
         struct arena_mark mark = arena_mark(&context->arena);
         struct change_page page = {0};
         struct scan scan = {collection,          filter,         add_to_change_page, &page, .after = buf_view(&after),
@@ -452,6 +568,7 @@ void collection_change_each(struct collection *collection, const struct filter *
 struct doc_list collection_explain(struct collection *collection, struct selection selection, bool *out_sorts)
 {
     struct doc_list definitions = {0};
+    if (collection->is_view || !prepare(collection, selection.filter)) return definitions;
     bool in_index_order = false;
     struct index_plan plan = plan_selection(collection, &selection, &in_index_order);
     const struct filter *branches = plan.index == NULL ? plan_union(collection, selection.filter) : NULL;
@@ -461,6 +578,6 @@ struct doc_list collection_explain(struct collection *collection, struct selecti
         plan = plan_choose(collection, branch, BSON_NONE);
         if (plan.index != NULL) doc_list_add(collection->context, &definitions, plan.index->definition);
     }
-    *out_sorts = bson_count(selection.order) != 0 && !in_index_order;
+    *out_sorts = (bson_count(selection.order) != 0 || filter_near(selection.filter) != NULL) && !in_index_order;
     return definitions;
 }

@@ -33,10 +33,20 @@ struct bson collection_prepare(struct doc_context *context, struct bson document
 
 /* ---- index entries ---- */
 
-static bool is_indexed(struct doc_context *context, const struct collection_index *index, struct bson document)
+static bool is_in_partial(struct doc_context *context, const struct collection_index *index, struct bson document)
+{
+    struct doc_collation outer = context->collation;
+    context->collation = index->collation != NULL ? *index->collation : (struct doc_collation){0};
+    bool matches = filter_match(context, index->partial, document, NULL);
+    context->collation = outer;
+    return matches;
+}
+
+bool index_holds(struct doc_context *context, const struct collection_index *index, struct bson document)
 {
     if (document.type == BSON_MISSING) return false;
-    if (index->partial != NULL && !filter_match(context, index->partial, document, NULL)) return false;
+    if (index->partial != NULL && !is_in_partial(context, index, document)) return false;
+    if (index->type >= INDEX_TEXT) return true; /* a document without such a field has no entries anyway */
     for (struct bson_field field = bson_fields(index->pattern); index->sparse && bson_next(&field);) {
         struct filter exists = {.kind = FILTER_EXISTS, .path = field.name};
         if (filter_match(context, &exists, document, NULL)) return true;
@@ -60,12 +70,12 @@ static struct doc_list index_entries(struct doc_context *context, const struct c
 {
     struct doc_list entries = {0};
     const char *array_path = NULL;
-    if (!is_indexed(context, index, document)) return entries;
+    if (!index_holds(context, index, document)) return entries;
     doc_list_add(context, &entries, BSON_EMPTY)->key = stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""));
     for (struct bson_field field = bson_fields(index->pattern); bson_next(&field) && doc_ok(context);) {
-        struct doc_list values = index_key_set(context, index, doc_path_elements(context, document, field.name)),
-                        longer = {0};
-        if (values.count > 1 && array_path != NULL) check_arrays(context, index, array_path, field.name);
+        struct doc_list values = index_field_keys(context, index, field, document), longer = {0};
+        if (values.count > 1 && array_path != NULL && index->type == INDEX_ORDINARY)
+            check_arrays(context, index, array_path, field.name);
         if (values.count > 1) array_path = field.name;
         if (entries.count * values.count > ENTRIES_PER_DOCUMENT_MAX)
             doc_fail(context, DOC_TOO_LARGE, "a document has at most %d entries in an index", ENTRIES_PER_DOCUMENT_MAX);
@@ -209,7 +219,8 @@ static void perform(struct collection *collection, struct key_writes writes, boo
 void collection_write(struct collection *collection, struct bson before, struct bson after, bool deferred)
 {
     struct doc_context *context = collection->context;
-    if (!doc_ok(context)) return;
+    if (!collection_require_stored(collection)) return;
+    collection_validate(collection, before, after);
     struct bson id = bson_get(after.type != BSON_MISSING ? after : before, "_id");
     struct bytes id_key = index_key(context, collection->indexes, id);
     struct key_writes writes = {0};
@@ -218,10 +229,16 @@ void collection_write(struct collection *collection, struct bson before, struct 
     add_write(context, &writes,
               (struct key_write){stored_key(context, collection->indexes, INDEX_ENTRIES, id_key), after.data,
                                  before.type == BSON_MISSING ? collection->indexes : NULL, doc_of(context, "_id", id)});
-    for (size_t i = 1; i < collection->index_count; i++)
+    for (size_t i = 1; i < collection->index_count; i++) {
+        if (index_is_outdated(&collection->indexes[i]))
+            doc_fail(context, DOC_OPERATION_FAILED, "the index %s was built with another version of ICU; run reIndex",
+                     bson_text(bson_get(collection->indexes[i].definition, "name")));
         add_index_writes(context, &collection->indexes[i], before, after, id_key, &writes);
+    }
     collection_confirm_failure(collection);
-    perform(collection, writes, deferred);
+    /* An eviction could delete a duplicate before the commit finds it. */
+    perform(collection, writes, deferred && !collection->is_capped);
+    if (doc_ok(context) && collection->is_capped) capped_note_write(collection, before, after, id_key);
     if (doc_ok(context) && after.type != BSON_MISSING) rekey_note_write(collection, after);
 }
 
@@ -255,6 +272,7 @@ bool collection_expire(struct collection *collection, size_t limit)
         struct doc_builder both = doc_begin(context, BSON_ARRAY);
         doc_put(&both, "", doc_of(context, bson_first(index->pattern).name, doc_of(context, "$lte", cutoff)));
         doc_put(&both, "", bson_get(index->definition, "partialFilterExpression"));
+        context->collation = index->collation != NULL ? *index->collation : (struct doc_collation){0};
         const struct filter *filter = filter_parse(context, doc_of(context, "$and", doc_end(&both)));
         collection->hint = index;
         struct doc_list found = collection_find(collection, (struct selection){filter, .limit = limit, .locks = true});

@@ -4,9 +4,9 @@
 
 #include <math.h>
 #include <stdlib.h>
-#include <time.h>
 
-#include "env/fiber.h"
+#include "query/document/calendar.h"
+#include "query/document/decimal.h"
 #include "query/value/scalar.h"
 
 #define HEX_DIGITS "0123456789abcdef"
@@ -21,34 +21,11 @@ void convert_put_hex(struct buf *out, struct bytes data)
     }
 }
 
-bool convert_put_date(struct buf *out, const char *format, int64_t time_ms)
+static void put_date(struct buf *out, int64_t time_ms)
 {
-    int milliseconds = (int)(time_ms % 1000 + 1000) % 1000;
-    time_t seconds = (time_t)(time_ms / 1000 - (time_ms % 1000 < 0));
-    struct tm parts = {0};
-    gmtime_r(&seconds, &parts);
-    for (size_t step = 1; *format != 0; format++, step++) {
-        if (step % 4096 == 0 && fiber_current() != NULL) fiber_yield();
-        if (*format != '%') {
-            buf_put_u8(out, (uint8_t)*format);
-            continue;
-        }
-        switch (*++format) {
-        case 'Y': buf_printf(out, "%04d", parts.tm_year + 1900); break;
-        case 'm': buf_printf(out, "%02d", parts.tm_mon + 1); break;
-        case 'd': buf_printf(out, "%02d", parts.tm_mday); break;
-        case 'H': buf_printf(out, "%02d", parts.tm_hour); break;
-        case 'M': buf_printf(out, "%02d", parts.tm_min); break;
-        case 'S': buf_printf(out, "%02d", parts.tm_sec); break;
-        case 'L': buf_printf(out, "%03d", milliseconds); break;
-        case 'j': buf_printf(out, "%03d", parts.tm_yday + 1); break;
-        case 'w': buf_printf(out, "%d", parts.tm_wday + 1); break;
-        case 'u': buf_printf(out, "%d", parts.tm_wday != 0 ? parts.tm_wday : 7); break;
-        case '%': buf_put_u8(out, '%'); break;
-        default: return false;
-        }
-    }
-    return true;
+    struct local_time time = calendar_local(NULL, time_ms);
+    buf_printf(out, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", time.year, time.month, time.day, time.hour, time.minute,
+               time.second, time.millisecond);
 }
 
 /* A finite decimal128, exactly, by IEEE 754's rule for choosing between plain and scientific notation. */
@@ -75,7 +52,7 @@ bool convert_put_text(struct buf *out, struct bson value)
     if (value.type == BSON_STRING) buf_put_bytes(out, bson_string(value));
     else if (value.type == BSON_BOOL) buf_printf(out, "%s", bson_is_true(value) ? "true" : "false");
     else if (value.type == BSON_OBJECT_ID) convert_put_hex(out, value.data);
-    else if (value.type == BSON_DATE) convert_put_date(out, ISO_DATE_FORMAT, (int64_t)number);
+    else if (value.type == BSON_DATE) put_date(out, (int64_t)number);
     else if (bson_is_integer(value)) buf_printf(out, "%lld", (long long)number);
     else if (value.type == BSON_DECIMAL && (value.data.p[15] >> 3 & 15) != 15) put_decimal(out, value.data.p);
     else if (bson_is_number(value)) float_format(TYPE_FLOAT8, (double)number, 1, out);
@@ -94,42 +71,6 @@ static struct bson parse_object_id(struct doc_context *context, const char *text
     return doc_copy(context, (struct bson){BSON_OBJECT_ID, bytes_of(id, sizeof id)});
 }
 
-/* Reads one of the separators (unless there are none), and then exactly so many digits. */
-static bool take_field(const char **text, const char *separators, size_t width, int most, int *out)
-{
-    const char *digits = *text + (*separators != 0);
-    uint64_t number = 0;
-    if (**text == 0 || (*separators != 0 && strchr(separators, **text) == NULL)) return false;
-    if (strspn(digits, "0123456789") < width) return false;
-    for (size_t i = 0; i < width; i++) number = number * 10 + (uint64_t)(digits[i] - '0');
-    if (number > (uint64_t)most) return false;
-    *text = digits + width;
-    *out = (int)number;
-    return true;
-}
-
-/* ISO 8601: a date, and perhaps a time with its offset. */
-static struct bson parse_date(struct doc_context *context, const char *text)
-{
-    struct tm parts = {0};
-    int milliseconds = 0, offset_hours = 0, offset_minutes = 0;
-    if (!take_field(&text, "", 4, 9999, &parts.tm_year) || !take_field(&text, "-", 2, 12, &parts.tm_mon) ||
-        !take_field(&text, "-", 2, 31, &parts.tm_mday))
-        return BSON_NONE;
-    if (take_field(&text, "T ", 2, 23, &parts.tm_hour) && take_field(&text, ":", 2, 59, &parts.tm_min) &&
-        take_field(&text, ":", 2, 59, &parts.tm_sec) && *text == '.')
-        for (int weight = 100; *++text >= '0' && *text <= '9'; weight /= 10) milliseconds += (*text - '0') * weight;
-    int sign = *text == '-' ? -1 : 1;
-    if (*text == 'Z') text++;
-    else if (take_field(&text, "+-", 2, 23, &offset_hours))
-        take_field(&text, *text == ':' ? ":" : "", 2, 59, &offset_minutes);
-    parts.tm_year -= 1900;
-    int month = --parts.tm_mon;
-    int64_t seconds = (int64_t)timegm(&parts) - (int64_t)sign * (offset_hours * 3600 + offset_minutes * 60);
-    return *text == 0 && parts.tm_mon == month ? doc_wide(context, BSON_DATE, seconds * 1000 + milliseconds)
-                                               : BSON_NONE;
-}
-
 static struct bson parse_number(struct doc_context *context, const char *text, bool whole)
 {
     int64_t integer = 0;
@@ -146,15 +87,30 @@ static struct bson to_number(struct doc_context *context, struct bson value, enu
     if (value.type == BSON_STRING) value = parse_number(context, bson_text(value), type != BSON_DOUBLE);
     if (value.type == BSON_BOOL) value = doc_integer(context, bson_is_true(value));
     if (!bson_is_number(value) && (value.type != BSON_DATE || type == BSON_INT32)) return BSON_NONE;
-    if (type == BSON_DOUBLE) return doc_double(context, bson_double(value));
+    if (type == BSON_DOUBLE) {
+        double real = bson_double(value);
+        bool is_out_of_range = (isinf(real) || real == 0) && real != bson_number(value);
+        return is_out_of_range ? BSON_NONE : doc_double(context, real);
+    }
     long double number = bson_truncated(value), limit = type == BSON_INT32 ? 0x1p31L : 0x1p63L;
     if (!(number >= -limit && number < limit)) return BSON_NONE;
     return type == BSON_INT32 ? doc_integer(context, (int64_t)number) : doc_wide(context, type, (int64_t)number);
 }
 
+static struct bson to_decimal(struct doc_context *context, struct bson value)
+{
+    struct doc_decimal parsed;
+    if (value.type == BSON_STRING)
+        return decimal_parse(bson_text(value), &parsed) ? decimal_value(context, parsed) : BSON_NONE;
+    if (value.type == BSON_BOOL) value = doc_integer(context, bson_is_true(value));
+    return bson_is_number(value) || value.type == BSON_DATE
+               ? decimal_value(context, decimal_of(value, DECIMAL_DIGITS_OF_DOUBLE))
+               : BSON_NONE;
+}
+
 static struct bson to_date(struct doc_context *context, struct bson value)
 {
-    if (value.type == BSON_STRING) return parse_date(context, bson_text(value));
+    if (value.type == BSON_STRING) return calendar_parse(context, bson_text(value), NULL, NULL);
     if (value.type == BSON_OBJECT_ID) return doc_wide(context, BSON_DATE, (int64_t)get_be32(value.data.p) * 1000);
     if (value.type == BSON_TIMESTAMP) return doc_wide(context, BSON_DATE, (int64_t)get_u32(value.data.p + 4) * 1000);
     return bson_is_number(value) && value.type != BSON_INT32 ? to_number(context, value, BSON_DATE) : BSON_NONE;
@@ -168,11 +124,21 @@ struct bson convert(struct doc_context *context, struct bson value, enum bson_ty
     if (type == BSON_BOOL) return bson_bool(bson_is_true(value));
     if (type == BSON_OBJECT_ID) result = parse_object_id(context, bson_text(value));
     else if (type == BSON_DATE) result = to_date(context, value);
-    else if (type != BSON_STRING) result = to_number(context, value, type);
-    else if (convert_put_text(&text, value)) result = doc_string(context, buf_view(&text));
+    else if (type == BSON_DECIMAL) result = to_decimal(context, value);
+    else if (bson_is_number((struct bson){type})) result = to_number(context, value, type);
+    else if (type == BSON_STRING && convert_put_text(&text, value)) result = doc_string(context, buf_view(&text));
     buf_deinit(&text);
     if (result.type == BSON_MISSING)
         doc_fail(context, DOC_CONVERSION_FAILURE, "this %s cannot be converted to %s", bson_type_name(value.type),
                  bson_type_name(type));
     return bson_or_null(result);
+}
+
+struct bytes convert_coerce_text(struct doc_context *context, struct bson value)
+{
+    if (value.type == BSON_DOUBLE) return bytes_str(arena_printf(&context->arena, "%g", bson_double(value)));
+    if (bson_is_number(value) || value.type == BSON_DATE) return bson_string(convert(context, value, BSON_STRING));
+    if (!bson_is_nullish(value) && value.type != BSON_SYMBOL)
+        doc_expect(context, value, BSON_STRING, "the argument of an operator on strings");
+    return bson_string(value);
 }

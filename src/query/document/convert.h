@@ -7,12 +7,12 @@
 
 #define ISO_DATE_FORMAT "%Y-%m-%dT%H:%M:%S.%LZ"
 
-/* To a string, bool, int, long, double, date or ObjectId. */
+/* To a string, bool, int, long, double, decimal, date or ObjectId. */
 struct bson convert(struct doc_context *context, struct bson value, enum bson_type type);
+/* The text that the operators on strings take a value for. It differs from $toString for a double. */
+struct bytes convert_coerce_text(struct doc_context *context, struct bson value);
 /* Returns false unless the value is a string, number, bool, date or ObjectId. */
 bool convert_put_text(struct buf *out, struct bson value);
-/* In UTC. Returns false if the format has a specifier other than %Y %m %d %H %M %S %L %j %w %u %%. */
-bool convert_put_date(struct buf *out, const char *format, int64_t time_ms);
 void convert_put_hex(struct buf *out, struct bytes data);
 
 #endif

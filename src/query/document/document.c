@@ -9,6 +9,8 @@
 
 #include "base/mem.h"
 #include "env/fiber_pages.h"
+#include "query/document/collation.h"
+#include "query/document/decimal.h"
 
 enum { ARRAY_PADDING_MAX = 1500000, SORT_WORK_PER_YIELD = 4 << 20, ENTRIES_PER_YIELD = 1 << 14 };
 
@@ -69,7 +71,7 @@ void doc_clear_error(struct doc_context *context)
 {
     context->code = 0;
     context->status = ST_OK;
-    context->duplicate_pattern = context->duplicate_value = BSON_NONE;
+    context->duplicate_pattern = context->duplicate_value = context->error_info = BSON_NONE;
 }
 
 const char *doc_code_name(enum doc_code code)
@@ -115,6 +117,17 @@ const char *doc_code_name(enum doc_code code)
     case DOC_INTERRUPTED: return "Interrupted";
     case DOC_ROLE_EXISTS: return "Location51002";
     case DOC_USER_EXISTS: return "Location51003";
+    case DOC_VIEW_CYCLE: return "GraphContainsCycle";
+    case DOC_VALIDATION_FAILURE: return "DocumentValidationFailure";
+    case DOC_CAPPED_POSITION_LOST: return "CappedPositionLost";
+    case DOC_VIEW_TOO_DEEP: return "ViewDepthLimitExceeded";
+    case DOC_IS_A_VIEW: return "CommandNotSupportedOnView";
+    case DOC_OPTION_ON_VIEW: return "OptionNotSupportedOnView";
+    case DOC_NO_PLAN: return "NoQueryExecutionPlans";
+    case DOC_NO_MERGE_MATCH: return "MergeStageNoMatchingDocument";
+    case DOC_BAD_GEO_KEY: return "Location16755";
+    case DOC_HASHED_ARRAY: return "Location16766";
+    case DOC_UNDEFINED_VARIABLE: return "Location17276";
     default: return "InternalError";
     }
 }
@@ -213,17 +226,43 @@ struct bson doc_string(struct doc_context *context, struct bytes text)
 struct bytes doc_key(struct doc_context *context, struct bson value)
 {
     struct buf key = {0};
-    bson_put_key(&key, value);
+    collation_put_key(context, &context->collation, value, &key);
     struct bytes kept = bytes_of(arena_copy(&context->arena, key.p, key.n), key.n);
     buf_deinit(&key);
     return kept;
 }
 
+int doc_compare(struct doc_context *context, struct bson a, struct bson b)
+{
+    if (collation_is_simple(&context->collation) || bson_rank(a) != bson_rank(b)) return bson_compare(a, b);
+    struct arena_mark mark = arena_mark(&context->arena);
+    int order = bytes_compare(doc_key(context, a), doc_key(context, b));
+    arena_release(&context->arena, mark);
+    return order;
+}
+
+struct bytes doc_join(struct doc_context *context, struct bytes a, struct bytes b)
+{
+    uint8_t *joined = arena_alloc(&context->arena, a.n + b.n);
+    if (a.n != 0) memcpy(joined, a.p, a.n);
+    if (b.n != 0) memcpy(joined + a.n, b.p, b.n);
+    return bytes_of(joined, a.n + b.n);
+}
+
+uint64_t doc_random(struct doc_context *context)
+{
+    if (context->session != NULL) return env_random_u64(env_loop_env(data_loop(data_of(context->session))));
+    return doc_unsupported(context, "in this place, the operator", "$rand");
+}
+
 struct bson doc_arithmetic(struct doc_context *context, char operation, struct bson a, struct bson b)
 {
-    if (a.type == BSON_DECIMAL || b.type == BSON_DECIMAL) doc_unsupported(context, "arithmetic on type", "decimal");
+
     if (operation == '%' && bson_number(b) == 0) doc_fail(context, DOC_BAD_VALUE, "can't $mod by zero");
     if (!doc_ok(context)) return BSON_NULL_VALUE;
+    if (a.type == BSON_DECIMAL || b.type == BSON_DECIMAL)
+        return decimal_value(context, decimal_compute(operation, decimal_of(a, DECIMAL_DIGITS_OF_DOUBLE),
+                                                      decimal_of(b, DECIMAL_DIGITS_OF_DOUBLE)));
     if (bson_is_integer(a) && bson_is_integer(b)) {
         __int128 x = (int64_t)bson_number(a), y = (int64_t)bson_number(b);
         __int128 exact = operation == '+' ? x + y : operation == '-' ? x - y : operation == '*' ? x * y : x % y;
@@ -443,7 +482,10 @@ bool doc_check_path(struct doc_context *context, const char *path)
 {
     size_t depth = 0;
     for (const char *part = path; part != NULL; part = doc_path_tail(part)) {
-        if (*part == '$') return doc_unsupported(context, "a part with '$' in the field path", path);
+        bool is_of_reference = part != path && *part == '$' &&
+                               doc_name_in(arena_string(&context->arena, doc_path_head(part)), "$ref $id $db");
+        if (*part == '$' && !is_of_reference)
+            return doc_unsupported(context, "a part with '$' in the field path", path);
         if (doc_path_head(part).n == 0 || ++depth > BSON_DEPTH_MAX)
             return doc_fail(context, DOC_BAD_VALUE, "field path '%s' has an empty part or too many parts", path);
     }

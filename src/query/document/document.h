@@ -17,6 +17,7 @@ enum { DOC_MEMORY_BYTES_MAX = 256 << 20, DOC_BUILT_BYTES_MAX = 48000000 /* of a 
 enum doc_code {
     DOC_INTERNAL_ERROR = 1,
     DOC_BAD_VALUE = 2,
+    DOC_VIEW_CYCLE = 5,
     DOC_FAILED_TO_PARSE = 9,
     DOC_USER_NOT_FOUND = 11,
     DOC_UNAUTHORIZED = 13,
@@ -43,7 +44,12 @@ enum doc_code {
     DOC_SHUTTING_DOWN = 91,
     DOC_OPERATION_FAILED = 96,
     DOC_WRITE_CONFLICT = 112,
+    DOC_VALIDATION_FAILURE = 121,
+    DOC_CAPPED_POSITION_LOST = 136,
     DOC_MEMORY_EXCEEDED = 146,
+    DOC_VIEW_TOO_DEEP = 165,
+    DOC_IS_A_VIEW = 166,
+    DOC_OPTION_ON_VIEW = 167,
     DOC_PARALLEL_ARRAYS = 171,
     DOC_TRANSACTION_TOO_OLD = 225,
     DOC_NOT_IMPLEMENTED = 238,
@@ -51,29 +57,49 @@ enum doc_code {
     DOC_NO_SUCH_TRANSACTION = 251,
     DOC_UNAVAILABLE = 262,
     DOC_NOT_IN_TRANSACTION = 263,
+    DOC_NO_PLAN = 291,
     DOC_TOO_LARGE = 10334,
     DOC_DUPLICATE_KEY = 11000,
     DOC_INTERRUPTED = 11601,
+    DOC_NO_MERGE_MATCH = 13113,
+    DOC_BAD_GEO_KEY = 16755,
+    DOC_HASHED_ARRAY = 16766,
+    DOC_UNDEFINED_VARIABLE = 17276,
     DOC_ROLE_EXISTS = 51002,
     DOC_USER_EXISTS = 51003,
 };
 
 struct collection_cache;
+struct map;
 struct query_budget;
+struct text_query;
 struct variable;
+
+enum { COLLATION_LOCALE_BYTES = 96 };
+
+/* How strings compare (collation.h). Zero: by their bytes. */
+struct doc_collation {
+    char locale[COLLATION_LOCALE_BYTES]; /* a language tag, with the options */
+};
 
 struct doc_context {
     struct arena arena;
     struct data_session *session;     /* NULL where nothing is stored, as in a fuzz target */
     struct data_session *caller;      /* another session whose cancel and deadline apply too; may be NULL */
     struct collection_cache *cache;   /* set only if the transaction is one statement that can be run again */
-    const struct variable *variables; /* of the $lookup stages that are running */
+    const struct variable *variables; /* of the command's `let`, and of the $lookup stages that are running */
     struct query_budget *budget;      /* the node's, for what can spill (spool.h); may be NULL */
+    struct doc_collation collation;
+    const struct text_query *text_query; /* of the last scan with $text; may be NULL */
+    struct map *text_scores;             /* of its matches, by _id, where later stages change them; may be NULL */
+    unsigned view_depth;                 /* of the views that are being read */
+    bool reads_nearby;                   /* from any replica, without a snapshot */
     uint64_t now_ms;
     enum doc_code code; /* 0: no error */
     enum status status; /* of the data API, if the error came from there */
     char message[512];
     struct bson duplicate_pattern, duplicate_value; /* with DOC_DUPLICATE_KEY */
+    struct bson error_info;                         /* with DOC_VALIDATION_FAILURE */
 };
 
 static inline bool doc_ok(const struct doc_context *context) { return context->code == 0; }
@@ -109,8 +135,12 @@ struct bson doc_integer(struct doc_context *context, int64_t number);           
 struct bson doc_wide(struct doc_context *context, enum bson_type type, int64_t number); /* a long, date or timestamp */
 struct bson doc_double(struct doc_context *context, double number);
 struct bson doc_string(struct doc_context *context, struct bytes text);
+struct bytes doc_join(struct doc_context *context, struct bytes a, struct bytes b);
+uint64_t doc_random(struct doc_context *context);
+/* These follow the context's collation. */
 struct bytes doc_key(struct doc_context *context, struct bson value);
-/* `operation` is one of + - * %. The result has the wider type of the two numbers, or a wider one if it overflows. */
+int doc_compare(struct doc_context *context, struct bson a, struct bson b);
+/* `operation` is one of + - * %, or / with a decimal. The result has the wider type of the two numbers, or a wider one if it overflows. */
 struct bson doc_arithmetic(struct doc_context *context, char operation, struct bson a, struct bson b);
 
 struct doc_builder {

@@ -1,8 +1,8 @@
 /* expression.c - aggregation expressions and accumulators.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
-#include <time.h>
 
+#include "query/document/convert.h"
 #include "query/document/expression_internal.h"
 #include "query/document/group.h"
 
@@ -14,7 +14,12 @@ enum { LONG_VALUE_BYTES = 4096 };
 void running_sum_add(struct doc_context *context, struct running_sum *sum, struct bson value)
 {
     if (!bson_is_number(value)) return;
-    if (value.type == BSON_DECIMAL) doc_unsupported(context, "arithmetic on type", "decimal");
+    if (value.type == BSON_DECIMAL) {
+        sum->decimal = decimal_compute('+', sum->decimal, decimal_of(value, DECIMAL_DIGITS_MAX));
+        sum->has_decimal = true;
+        sum->count++;
+        return;
+    }
     long double number = bson_number(value), real = sum->real, next = real + number;
     sum->count++;
     if (bson_is_integer(value)) {
@@ -29,6 +34,12 @@ void running_sum_add(struct doc_context *context, struct running_sum *sum, struc
 
 struct bson running_sum_result(struct doc_context *context, const struct running_sum *sum, bool average)
 {
+    if (sum->has_decimal) {
+        struct doc_decimal total = decimal_compute('+', sum->decimal, decimal_of_whole(sum->whole));
+        total = decimal_compute('+', total,
+                                decimal_of(doc_double(context, (double)(sum->real + sum->lost)), DECIMAL_DIGITS_MAX));
+        return decimal_value(context, average ? decimal_compute('/', total, decimal_of_whole(sum->count)) : total);
+    }
     double total = (double)((long double)sum->whole + sum->real + sum->lost);
     if (average) return sum->count != 0 ? doc_double(context, total / (double)sum->count) : BSON_NULL_VALUE;
     if (sum->has_double || sum->whole < INT64_MIN || sum->whole > INT64_MAX) return doc_double(context, total);
@@ -100,13 +111,14 @@ struct bson expression_accumulate(struct doc_context *context, const char *accum
     if (strcmp(accumulator, "$push") == 0) return doc_array_of(context, values);
     if (strcmp(accumulator, "$addToSet") == 0) return doc_array_of(context, doc_set_of(context, values));
     if (strcmp(accumulator, "$mergeObjects") == 0) return merge_objects(context, values);
+    if (doc_name_in(accumulator, CHOOSING_ACCUMULATORS)) return choice_result(context, accumulator, values);
     if (values.count != 0 && doc_name_in(accumulator, "$first $last"))
         return bson_or_null(values.entries[accumulator[1] == 'f' ? 0 : values.count - 1].value);
     struct bson best = BSON_NULL_VALUE;
     bool smallest = strcmp(accumulator, "$min") == 0;
     for (size_t i = 0; i < values.count && doc_poll(context); i++) {
         struct bson value = values.entries[i].value;
-        if (!bson_is_nullish(value) && (best.type == BSON_NULL || (bson_compare(value, best) < 0) == smallest))
+        if (!bson_is_nullish(value) && (best.type == BSON_NULL || (doc_compare(context, value, best) < 0) == smallest))
             best = value;
     }
     return best;
@@ -170,7 +182,11 @@ static struct bson run_each(const struct operator_call *call)
     const char *name = bson_text(bson_get(call->operand, "as"));
     bool maps = is(call, "$map");
     struct doc_builder array = doc_begin(call->context, BSON_ARRAY);
-    for (struct bson_field element = bson_fields(input); bson_next(&element) && doc_poll(call->context);) {
+    struct bson limit = run(call, bson_get(call->operand, "limit"));
+    size_t count_max = bson_is_nullish(limit) ? SIZE_MAX : doc_size(call->context, limit, "the limit of $filter");
+    if (count_max == 0) doc_fail(call->context, DOC_BAD_VALUE, "the limit of $filter must be greater than 0");
+    for (struct bson_field element = bson_fields(input);
+         array.count < count_max && bson_next(&element) && doc_poll(call->context);) {
         struct variable variable = {*name != 0 ? name : "this", element.value, call->variables};
         struct bson value = expression_run(call->context, bson_get(call->operand, maps ? "in" : "cond"), call->root,
                                            &variable);
@@ -181,7 +197,7 @@ static struct bson run_each(const struct operator_call *call)
 
 static struct bson run_comparison(const struct operator_call *call)
 {
-    int order = bson_compare(argument(call, 0), argument(call, 1));
+    int order = doc_compare(call->context, argument(call, 0), argument(call, 1));
     if (is(call, "$cmp")) return doc_integer(call->context, (order > 0) - (order < 0));
     return bson_bool(is(call, order == 0 ? "$eq $gte $lte" : order < 0 ? "$ne $lt $lte" : "$ne $gt $gte"));
 }
@@ -200,7 +216,7 @@ static struct bson run_in(const struct operator_call *call)
 {
     if (argument(call, 1).type != BSON_ARRAY) return mismatch(call, argument(call, 1));
     for (struct bson_field element = bson_fields(argument(call, 1)); bson_next(&element) && doc_poll(call->context);)
-        if (bson_compare(element.value, argument(call, 0)) == 0) return bson_bool(true);
+        if (doc_compare(call->context, element.value, argument(call, 0)) == 0) return bson_bool(true);
     return bson_bool(false);
 }
 
@@ -226,34 +242,12 @@ static struct bson run_arithmetic(const struct operator_call *call)
     return doc_wide(context, BSON_DATE, time_ms);
 }
 
-static struct bson run_math(const struct operator_call *call)
-{
-    for (size_t i = 0; i < call->arguments.count; i++)
-        if (!bson_is_integer(argument(call, i)) && argument(call, i).type != BSON_DOUBLE)
-            return mismatch(call, argument(call, i));
-    struct bson value = argument(call, 0);
-    double number = (double)bson_number(value), second = (double)bson_number(argument(call, 1));
-    if (is(call, "$divide")) {
-        if (second != 0) return doc_double(call->context, number / second);
-        doc_fail(call->context, DOC_BAD_VALUE, "can't $divide by zero");
-        return value;
-    }
-    if (is(call, "$abs"))
-        return number < 0 ? doc_arithmetic(call->context, '*', value, doc_integer(call->context, -1)) : value;
-    if (is(call, "$round $trunc") && (second < 0 || second > 20 || second != floor(second)))
-        doc_fail(call->context, DOC_NOT_IMPLEMENTED, "%s supports only 0 to 20 decimal places", call->name);
-    if (bson_is_integer(value)) return value;
-    if (is(call, "$ceil $floor")) return doc_double(call->context, is(call, "$ceil") ? ceil(number) : floor(number));
-    long double scale = powl(10, second);
-    return doc_double(call->context, (double)((is(call, "$round") ? nearbyintl : truncl)(number * scale) / scale));
-}
-
 static struct bson run_power(const struct operator_call *call)
 {
     struct doc_context *context = call->context;
     for (size_t i = 0; i < call->arguments.count; i++)
-        if (!bson_is_integer(argument(call, i)) && argument(call, i).type != BSON_DOUBLE)
-            return mismatch(call, argument(call, i));
+        if (argument(call, i).type == BSON_DECIMAL) doc_unsupported(context, "on a decimal, the operator", call->name);
+        else if (!bson_is_number(argument(call, i))) return mismatch(call, argument(call, i));
     struct bson base = argument(call, 0), exponent = argument(call, 1);
     double number = (double)bson_number(base);
     if (is(call, "$pow") ? number == 0 && bson_number(exponent) < 0 : number < 0)
@@ -293,9 +287,7 @@ static struct bson run_concatenation(const struct operator_call *call)
 
 static struct bson run_case(const struct operator_call *call)
 {
-    struct bson value = argument(call, 0);
-    if (value.type != BSON_STRING && !bson_is_nullish(value)) return mismatch(call, value);
-    value = doc_string(call->context, bson_string(value));
+    struct bson value = doc_string(call->context, convert_coerce_text(call->context, argument(call, 0)));
     uint8_t first = is(call, "$toLower") ? 'A' : 'a', *text = (uint8_t *)value.data.p;
     for (size_t i = 4; i < value.data.n; i++)
         if (text[i] >= first && text[i] < first + 26) text[i] ^= 'a' - 'A';
@@ -311,24 +303,6 @@ static struct bson run_element(const struct operator_call *call)
     for (struct bson_field element = bson_fields(argument(call, 0)); index >= 0 && bson_next(&element); index--)
         if (index == 0) return element.value;
     return BSON_NONE;
-}
-
-static struct bson run_date_part(const struct operator_call *call)
-{
-    if (argument(call, 0).type != BSON_DATE) return mismatch(call, argument(call, 0));
-    time_t seconds = (time_t)floorl(bson_number(argument(call, 0)) / 1000);
-    if (is(call, "$millisecond"))
-        return doc_integer(call->context, (int64_t)(bson_number(argument(call, 0)) - (long double)seconds * 1000));
-    struct tm parts = {0};
-    gmtime_r(&seconds, &parts);
-    return doc_integer(call->context, is(call, "$year")         ? parts.tm_year + 1900
-                                      : is(call, "$month")      ? parts.tm_mon + 1
-                                      : is(call, "$dayOfMonth") ? parts.tm_mday
-                                      : is(call, "$dayOfWeek")  ? parts.tm_wday + 1
-                                      : is(call, "$dayOfYear")  ? parts.tm_yday + 1
-                                      : is(call, "$hour")       ? parts.tm_hour
-                                      : is(call, "$minute")     ? parts.tm_min
-                                                                : parts.tm_sec);
 }
 
 enum evaluation {
@@ -348,9 +322,10 @@ static const struct expression_operator {
     {"$and $or", run_logic, LAZY, 0, SIZE_MAX},
     {"$add $multiply", run_arithmetic, EAGER, 0, SIZE_MAX},
     {"$subtract $mod", run_arithmetic, STRICT, 2, 2},
-    {"$divide", run_math, STRICT, 2, 2},
-    {"$abs $ceil $floor", run_math, STRICT, 1, 1},
-    {"$round $trunc", run_math, STRICT, 1, 2},
+    {"$divide", operator_divide, STRICT, 2, 2},
+    {"$abs", operator_absolute, STRICT, 1, 1},
+    {"$ceil $floor", operator_round, STRICT, 1, 1},
+    {"$round $trunc", operator_round, STRICT, 1, 2},
     {"$pow", run_power, STRICT, 2, 2},
     {"$sqrt", run_power, STRICT, 1, 1},
     {"$literal", run_literal, LAZY, 0, SIZE_MAX},
@@ -358,7 +333,7 @@ static const struct expression_operator {
     {"$cond", run_condition, LAZY, 3, 3, "if then else"},
     {"$switch", run_switch, LAZY, 1, 0, "branches", "default"},
     {"$map", run_each, LAZY, 1, 0, "input in", "as"},
-    {"$filter", run_each, LAZY, 1, 0, "input cond", "as"},
+    {"$filter", run_each, LAZY, 1, 0, "input cond", "as limit"},
     {"$let", run_let, LAZY, 1, 0, "vars in"},
     {"$reduce", operator_reduce, LAZY, 1, 0, "input initialValue in"},
     {"$not $type $isNumber $isArray $size", run_inspection, EAGER, 1, 1},
@@ -366,17 +341,17 @@ static const struct expression_operator {
     {"$sum $avg $min $max $mergeObjects $stdDevPop $stdDevSamp", run_accumulator, EAGER, 0, SIZE_MAX},
     {"$concat $concatArrays", run_concatenation, EAGER, 0, SIZE_MAX},
     {"$toLower $toUpper", run_case, EAGER, 1, 1},
-    {"$toString $toBool $toInt $toLong $toDouble $toDate $toObjectId", operator_convert, STRICT, 1, 1},
+    {"$toString $toBool $toInt $toLong $toDouble $toDecimal $toDate $toObjectId", operator_convert, STRICT, 1, 1},
     {"$strLenCP $strLenBytes", operator_length, EAGER, 1, 1},
     {"$substrCP $substrBytes $substr", operator_substring, EAGER, 3, 3},
     {"$split", operator_split, STRICT, 2, 2},
     {"$trim $ltrim $rtrim", operator_trim, LAZY, 1, 0, "input", "chars"},
-    {"$regexMatch", operator_regex_match, LAZY, 1, 0, "input regex", "options"},
-    {"$dateToString", operator_date_to_string, LAZY, 1, 0, "date", "format onNull"},
+    {"$regexMatch $regexFind $regexFindAll", operator_regex, LAZY, 1, 0, "input regex", "options"},
+    {"$dateToString", operator_date_to_string, LAZY, 1, 0, "date", "format timezone onNull"},
     {"$slice", operator_slice, EAGER, 2, 3},
     {"$range", operator_range, EAGER, 2, 3},
     {"$reverseArray", operator_reverse, STRICT, 1, 1},
-    {"$indexOfArray", operator_index_of, EAGER, 2, 2},
+    {"$indexOfArray", operator_index_of, EAGER, 2, 4},
     {"$setUnion $setIntersection", operator_set, STRICT, 0, SIZE_MAX},
     {"$setDifference", operator_set, STRICT, 2, 2},
     {"$setIsSubset", operator_set, EAGER, 2, 2},
@@ -386,7 +361,32 @@ static const struct expression_operator {
     {"$arrayToObject", operator_array_to_object, STRICT, 1, 1},
     {"$arrayElemAt", run_element, STRICT, 2, 2},
     {"$first $last", run_element, STRICT, 1, 1},
-    {"$year $month $dayOfMonth $dayOfWeek $dayOfYear $hour $minute $second $millisecond", run_date_part, STRICT, 1, 1},
+    {"$year $month $dayOfMonth $dayOfWeek $dayOfYear $hour $minute $second $millisecond $week $isoWeek $isoWeekYear $isoDayOfWeek",
+     operator_date_part, LAZY, 1, 1, "date", "timezone"},
+    {"$dateFromString", operator_date_from_string, LAZY, 1, 0, "dateString", "format timezone onNull onError"},
+    {"$dateToParts", operator_date_to_parts, LAZY, 1, 0, "date", "timezone iso8601"},
+    {"$dateFromParts", operator_date_from_parts, LAZY, 1, 0, "",
+     "year month day isoWeekYear isoWeek isoDayOfWeek hour minute second millisecond timezone"},
+    {"$dateAdd $dateSubtract", operator_date_add, LAZY, 1, 0, "startDate unit amount", "timezone"},
+    {"$dateDiff", operator_date_difference, LAZY, 1, 0, "startDate endDate unit", "timezone startOfWeek"},
+    {"$dateTrunc", operator_date_truncate, LAZY, 1, 0, "date unit", "binSize timezone startOfWeek"},
+    {"$tsSecond $tsIncrement", operator_timestamp_part, STRICT, 1, 1},
+    {"$convert", operator_convert_to, LAZY, 1, 0, "input to", "onError onNull"},
+    {"$getField", operator_field, LAZY, 1, 1, "field input"},
+    {"$setField", operator_field, LAZY, 1, 0, "field input value"},
+    {"$unsetField", operator_field, LAZY, 1, 0, "field input"},
+    {"$binarySize $bsonSize", operator_byte_size, STRICT, 1, 1},
+    {"$meta", operator_meta, LAZY, 1, 1},
+    {"$rand", operator_random, LAZY, 0, 0, ""},
+    {"$strcasecmp", operator_compare_text, EAGER, 2, 2},
+    {"$indexOfBytes $indexOfCP", operator_index_in_text, EAGER, 2, 4},
+    {"$replaceOne $replaceAll", operator_replace, LAZY, 1, 0, "input find replacement"},
+    {"$zip", operator_zip, LAZY, 1, 0, "inputs", "useLongestLength defaults"},
+    {"$sortArray", operator_sort, LAZY, 1, 0, "input sortBy"},
+    {"$firstN $lastN $minN $maxN", operator_choose, LAZY, 1, 0, "input n"},
+    {"$log $atan2", operator_real_function, STRICT, 2, 2},
+    {"$exp $ln $log10 $sin $cos $tan $asin $acos $atan $sinh $cosh $tanh $asinh $acosh $atanh $degreesToRadians $radiansToDegrees",
+     operator_real_function, STRICT, 1, 1},
 };
 
 static const struct expression_operator *find_operator(struct doc_context *context, const char *name)
@@ -428,10 +428,10 @@ bool expression_check(struct doc_context *context, struct bson expression)
     if (found == NULL) return false;
     if (first.rest.n != 0) return doc_fail(context, DOC_BAD_VALUE, "%s must be its object's only field", first.name);
     if (found->run == run_literal) return true;
-    if (found->required != NULL && first.value.type == BSON_DOCUMENT) {
+    if (found->required != NULL && first.value.type == BSON_DOCUMENT && *bson_first(first.value).name != '$') {
         for (struct bson_field field = bson_fields(first.value); bson_next(&field);)
             if (!doc_name_in(field.name, found->required) &&
-                !(strcmp(field.name, "timezone") == 0 && strcmp(bson_text(field.value), "UTC") == 0) &&
+
                 (found->optional == NULL || !doc_name_in(field.name, found->optional)))
                 doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
                          first.name);
@@ -442,6 +442,8 @@ bool expression_check(struct doc_context *context, struct bson expression)
             name += word.n;
         }
         if (found->run == run_switch) check_branches(context, bson_get(first.value, "branches"));
+        if (found->run == operator_sort)
+            return expression_check(context, bson_get(first.value, "input")); /* sortBy has paths */
         return check_children(context, first.value);
     }
     size_t count = first.value.type == BSON_ARRAY ? bson_count(first.value) : 1;
@@ -490,6 +492,7 @@ static struct bson read_variable(struct doc_context *context, const char *path, 
     if (found != NULL) return follow(context, found->value, doc_path_tail(path));
     if (doc_name_in(name, "ROOT CURRENT")) return follow(context, root, doc_path_tail(path));
     if (strcmp(path, "NOW") == 0) return doc_wide(context, BSON_DATE, (int64_t)context->now_ms);
+    if (*name < 'A' || *name > 'Z') doc_fail(context, DOC_UNDEFINED_VARIABLE, "Use of undefined variable: %s", name);
     if (strcmp(name, "REMOVE") != 0) doc_unsupported(context, "variable", name);
     return BSON_NONE;
 }

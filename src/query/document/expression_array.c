@@ -77,10 +77,52 @@ struct bson operator_index_of(const struct operator_call *call)
 {
     if (bson_is_nullish(argument(call, 0))) return BSON_NULL_VALUE;
     struct doc_list elements = array_argument(call, 0);
-    for (size_t i = 0; i < elements.count && doc_poll(call->context); i++)
-        if (bson_compare(elements.entries[i].value, argument(call, 1)) == 0)
+    int64_t start = call->arguments.count > 2 ? integer_argument(call, 2) : 0,
+            end = call->arguments.count > 3 ? integer_argument(call, 3) : INT32_MAX;
+    if (start < 0 || end < 0) doc_fail(call->context, DOC_BAD_VALUE, "the range of $indexOfArray must not be negative");
+    for (size_t i = (size_t)start; i < elements.count && i < (size_t)end && doc_poll(call->context); i++)
+        if (doc_compare(call->context, elements.entries[i].value, argument(call, 1)) == 0)
             return doc_integer(call->context, (int64_t)i);
     return doc_integer(call->context, -1);
+}
+
+struct bson operator_zip(const struct operator_call *call)
+{
+    struct doc_context *context = call->context;
+    struct bson inputs = bson_get(call->operand, "inputs"), defaults = run(call, bson_get(call->operand, "defaults"));
+    bool takes_longest = bson_is_true(bson_get(call->operand, "useLongestLength"));
+    size_t count = bson_count(inputs), length = takes_longest ? 0 : SIZE_MAX;
+    if (inputs.type != BSON_ARRAY || count == 0 ||
+        (defaults.type != BSON_MISSING && (!takes_longest || bson_count(defaults) != count)))
+        doc_fail(context, DOC_BAD_VALUE, "$zip takes an array of inputs, and with useLongestLength a default for each");
+    struct bson_field *arrays = ARENA_ARRAY(&context->arena, struct bson_field, count), *next = arrays;
+    for (struct bson_field input = bson_fields(inputs); bson_next(&input) && doc_poll(context);) {
+        struct bson array = run(call, input.value);
+        if (array.type != BSON_ARRAY) return bson_is_nullish(array) ? BSON_NULL_VALUE : mismatch(call, array);
+        size_t own = bson_count(array);
+        length = takes_longest ? MAX(length, own) : MIN(length, own);
+        *next++ = bson_fields(array);
+    }
+    struct doc_builder zipped = doc_begin(context, BSON_ARRAY);
+    while (zipped.count < length && doc_poll(context)) {
+        struct doc_builder row = doc_begin(context, BSON_ARRAY);
+        struct bson_field usual = bson_fields(defaults);
+        for (size_t i = 0; i < count && doc_poll_at(context, i); i++) {
+            bson_next(&usual);
+            doc_append(&row, bson_next(&arrays[i]) ? arrays[i].value : bson_or_null(usual.value));
+        }
+        doc_append(&zipped, doc_end(&row));
+    }
+    return doc_end(&zipped);
+}
+
+struct bson operator_sort(const struct operator_call *call)
+{
+    struct bson input = run(call, bson_get(call->operand, "input"));
+    if (input.type != BSON_ARRAY) return bson_is_nullish(input) ? BSON_NULL_VALUE : mismatch(call, input);
+    struct doc_list elements = doc_list_of(call->context, input);
+    sort_elements(call->context, bson_get(call->operand, "sortBy"), &elements);
+    return doc_array_of(call->context, elements);
 }
 
 /* The elements of `kept` that are in `other`, or those that are not. */

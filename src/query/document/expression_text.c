@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/document/convert.h"
 #include "query/document/expression_internal.h"
+#include "query/value/scalar.h"
 
 enum { TRIMMED_BYTES_MAX = 4096 };
 
@@ -26,8 +27,9 @@ struct bson operator_convert(const struct operator_call *call)
     static const struct {
         const char *name;
         enum bson_type type;
-    } targets[] = {{"$toString", BSON_STRING}, {"$toBool", BSON_BOOL},     {"$toInt", BSON_INT32},
-                   {"$toLong", BSON_INT64},    {"$toDouble", BSON_DOUBLE}, {"$toDate", BSON_DATE}};
+    } targets[] = {{"$toString", BSON_STRING},  {"$toBool", BSON_BOOL},     {"$toInt", BSON_INT32},
+                   {"$toLong", BSON_INT64},     {"$toDouble", BSON_DOUBLE}, {"$toDate", BSON_DATE},
+                   {"$toDecimal", BSON_DECIMAL}};
     for (size_t i = 0; i < ARRAY_COUNT(targets); i++)
         if (is(call, targets[i].name)) return convert(call->context, argument(call, 0), targets[i].type);
     return convert(call->context, argument(call, 0), BSON_OBJECT_ID);
@@ -45,9 +47,7 @@ struct bson operator_length(const struct operator_call *call)
 struct bson operator_substring(const struct operator_call *call)
 {
     struct doc_context *context = call->context;
-    struct bson value = argument(call, 0);
-    if (value.type == BSON_BOOL || value.type == BSON_OBJECT_ID) return mismatch(call, value);
-    struct bytes text = bson_string(bson_is_nullish(value) ? value : convert(context, value, BSON_STRING));
+    struct bytes text = convert_coerce_text(context, argument(call, 0));
     bool by_characters = is(call, "$substrCP");
     int64_t first = 0, count = 0;
     if (!bson_whole(argument(call, 1), &first) || !bson_whole(argument(call, 2), &count) || first < 0 ||
@@ -107,37 +107,123 @@ struct bson operator_trim(const struct operator_call *call)
     return doc_string(call->context, bytes_of(text.p + start, end - start));
 }
 
-struct bson operator_regex_match(const struct operator_call *call)
+static size_t count_characters(const uint8_t *from, const uint8_t *to)
+{
+    size_t count = 0;
+    for (; from < to; from++) count += !continues_character(*from);
+    return count;
+}
+
+static void *regex_of(const struct operator_call *call, struct bson regex, struct bson options)
+{
+    const char *letters = bson_is_nullish(options) ? "" : (const char *)text_of(call, options).p;
+    if (regex.type != BSON_REGEX) return doc_regex_compile(call->context, text_of(call, regex), letters);
+    struct bytes pattern = bytes_str((const char *)regex.data.p);
+    return doc_regex_compile(call->context, pattern, *letters != 0 ? letters : (const char *)pattern.p + pattern.n + 1);
+}
+
+static struct bson describe_match(struct doc_context *context, struct doc_list groups, size_t index)
+{
+    struct doc_builder match = doc_begin(context, BSON_DOCUMENT), captures = doc_begin(context, BSON_ARRAY);
+    for (size_t i = 1; i < groups.count; i++)
+        doc_put(&captures, "",
+                groups.entries[i].key.p != NULL ? doc_string(context, groups.entries[i].key) : BSON_NULL_VALUE);
+    doc_put(&match, "match", doc_string(context, groups.entries[0].key));
+    doc_put_integer(&match, "idx", (int64_t)index);
+    doc_put(&match, "captures", doc_end(&captures));
+    return doc_end(&match);
+}
+
+struct bson operator_regex(const struct operator_call *call)
 {
     struct doc_context *context = call->context;
     struct bson input = run(call, bson_get(call->operand, "input")),
-                regex = run(call, bson_get(call->operand, "regex"));
-    if (!bson_is_nullish(input)) text_of(call, input);
-    if (bson_is_nullish(input) || bson_is_nullish(regex)) return bson_bool(false);
+                pattern = run(call, bson_get(call->operand, "regex"));
+    struct bytes text = bson_is_nullish(input) ? BYTES_LIT("") : text_of(call, input);
+    struct doc_builder matches = doc_begin(context, BSON_ARRAY);
     struct arena_mark mark = arena_mark(&context->arena);
-    struct doc_builder condition = doc_begin(context, BSON_DOCUMENT);
-    doc_put(&condition, "$regex", regex);
-    doc_put(&condition, "$options", run(call, bson_get(call->operand, "options")));
-    const struct filter *filter = filter_parse_element(context, doc_end(&condition));
-    bool matches = doc_ok(context) && filter_match(context, filter, input, NULL);
-    arena_release(&context->arena, mark);
-    return bson_bool(matches);
+    void *regex = bson_is_nullish(input) || bson_is_nullish(pattern)
+                      ? NULL
+                      : regex_of(call, pattern, run(call, bson_get(call->operand, "options")));
+    if (is(call, "$regexMatch")) {
+        bool is_found = regex != NULL && doc_ok(context) && doc_regex_find(context, regex, text, 0, NULL);
+        arena_release(&context->arena, mark);
+        return bson_bool(is_found);
+    }
+    const uint8_t *counted = text.p;
+    for (size_t start = 0, index = 0; regex != NULL && doc_poll(context);) {
+        struct doc_list groups = {0};
+        if (!doc_regex_find(context, regex, text, start, &groups) || groups.entries[0].key.p == NULL) break;
+        struct bytes whole = groups.entries[0].key;
+        index += count_characters(counted, whole.p);
+        counted = whole.p;
+        doc_append(&matches, describe_match(context, groups, index));
+        start = advance(text, (size_t)(whole.p - text.p) + whole.n, whole.n == 0);
+        if (start == text.n || is(call, "$regexFind")) break;
+    }
+    return is(call, "$regexFind") ? bson_or_null(bson_first(doc_end(&matches)).value) : doc_end(&matches);
 }
 
-struct bson operator_date_to_string(const struct operator_call *call)
+struct bson operator_compare_text(const struct operator_call *call)
 {
-    struct doc_context *context = call->context;
-    struct bson date = run(call, bson_get(call->operand, "date")), format = bson_get(call->operand, "format");
-    struct bson on_null = bson_get(call->operand, "onNull");
-    if (bson_is_nullish(date)) return on_null.type != BSON_MISSING ? run(call, on_null) : BSON_NULL_VALUE;
-    if (date.type != BSON_DATE && date.type != BSON_OBJECT_ID && date.type != BSON_TIMESTAMP)
-        return mismatch(call, date);
-    format = format.type != BSON_MISSING ? run(call, format) : doc_string(context, BYTES_LIT(ISO_DATE_FORMAT));
-    if (format.type != BSON_STRING) return bson_is_nullish(format) ? BSON_NULL_VALUE : mismatch(call, format);
-    struct buf text = {0};
-    if (!convert_put_date(&text, bson_text(format), (int64_t)bson_number(convert(context, date, BSON_DATE))))
-        doc_unsupported(context, "a specifier of the date format", bson_text(format));
-    struct bson result = doc_string(context, buf_view(&text));
-    buf_deinit(&text);
+    struct bytes a = convert_coerce_text(call->context, argument(call, 0)),
+                 b = convert_coerce_text(call->context, argument(call, 1));
+    size_t same = 0;
+    while (same < MIN(a.n, b.n) && ascii_upper(a.p[same]) == ascii_upper(b.p[same])) same++;
+    int left = same < a.n ? (uint8_t)ascii_upper(a.p[same]) : -1,
+        right = same < b.n ? (uint8_t)ascii_upper(b.p[same]) : -1;
+    return doc_integer(call->context, (left > right) - (left < right));
+}
+
+struct bson operator_index_in_text(const struct operator_call *call)
+{
+    if (bson_is_nullish(argument(call, 0))) return BSON_NULL_VALUE;
+    struct bytes text = text_of(call, argument(call, 0)), wanted = text_of(call, argument(call, 1));
+    int64_t range[] = {0, INT32_MAX};
+    for (size_t i = 2; i < call->arguments.count; i++)
+        if (!bson_whole(argument(call, i), &range[i - 2]) || range[i - 2] < 0 || range[i - 2] > INT32_MAX)
+            doc_fail(call->context, DOC_BAD_VALUE, "the range of %s takes whole numbers from 0 to 2147483647",
+                     call->name);
+    if (!doc_ok(call->context)) return BSON_NULL_VALUE;
+    bool by_characters = is(call, "$indexOfCP");
+    size_t length = by_characters ? count_characters(text.p, text.p + text.n) : text.n;
+    size_t start = by_characters ? advance(text, 0, range[0]) : (size_t)range[0];
+    size_t end = by_characters ? advance(text, 0, range[1]) : MIN((size_t)range[1], text.n);
+    const uint8_t *found = (size_t)range[0] <= length && start <= end
+                               ? memmem(text.p + start, end - start, wanted.p, wanted.n)
+                               : NULL;
+    return doc_integer(call->context, found == NULL   ? -1
+                                      : by_characters ? (int64_t)count_characters(text.p, found)
+                                                      : found - text.p);
+}
+
+struct bson operator_replace(const struct operator_call *call)
+{
+    static const char *const names[] = {"input", "find", "replacement"};
+    struct bytes texts[ARRAY_COUNT(names)];
+    bool has_null = false;
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        struct bson value = run(call, bson_get(call->operand, names[i]));
+        has_null |= bson_is_nullish(value);
+        texts[i] = bson_is_nullish(value) ? BYTES_LIT("") : text_of(call, value);
+    }
+    if (has_null) return BSON_NULL_VALUE;
+    struct bytes input = texts[0], wanted = texts[1];
+    struct buf replaced = {0};
+    size_t copied = 0;
+    for (size_t at = 0; doc_poll(call->context);) {
+        const uint8_t *found = memmem(input.p + at, input.n - at, wanted.p, wanted.n);
+        if (found == NULL) break;
+        buf_put(&replaced, input.p + copied, (size_t)(found - input.p) - copied);
+        buf_put_bytes(&replaced, texts[2]);
+        copied = (size_t)(found - input.p) + wanted.n;
+        if (replaced.n > BSON_BYTES_MAX)
+            doc_fail(call->context, DOC_TOO_LARGE, "%s makes more than 16 MiB", call->name);
+        if (is(call, "$replaceOne") || copied == input.n) break;
+        at = advance(input, copied, wanted.n == 0);
+    }
+    buf_put(&replaced, input.p + copied, input.n - copied);
+    struct bson result = doc_string(call->context, buf_view(&replaced));
+    buf_deinit(&replaced);
     return result;
 }

@@ -4,7 +4,9 @@
 #include <math.h>
 #include <pcre2.h>
 
-#include "query/document/language.h"
+#include "query/document/geo_query.h"
+#include "query/document/json_schema.h"
+#include "query/document/text_query.h"
 
 enum {
     REGEX_BYTES_MAX = 32 << 10,
@@ -23,7 +25,7 @@ static void *regex_alloc(size_t size, void *arena) { return arena_alloc(arena, s
 
 static void regex_free(void *memory, void *arena) {}
 
-static void *compile_regex(struct doc_context *context, struct bytes pattern, const char *letters)
+void *doc_regex_compile(struct doc_context *context, struct bytes pattern, const char *letters)
 {
     uint32_t options = PCRE2_UTF | PCRE2_AUTO_CALLOUT | PCRE2_NEVER_BACKSLASH_C;
     for (const char *letter = letters; *letter != 0; letter++) {
@@ -69,15 +71,25 @@ static int count_step(pcre2_callout_block *block, void *ctx)
     return doc_poll(search->context) ? 0 : PCRE2_ERROR_CALLOUT;
 }
 
-static bool match_regex(struct doc_context *context, const pcre2_code *regex, struct bytes text)
+bool doc_regex_find(struct doc_context *context, const void *regex, struct bytes text, size_t start,
+                    struct doc_list *out_groups)
 {
-    struct regex_search search = {context, REGEX_STEPS_BASE + text.n * REGEX_STEPS_PER_BYTE};
-    pcre2_match_data *match = pcre2_match_data_create(1, NULL);
+    struct regex_search search = {context, REGEX_STEPS_BASE + text.n * REGEX_STEPS_PER_BYTE, start};
+    uint32_t groups = 0;
+    if (out_groups != NULL) pcre2_pattern_info(regex, PCRE2_INFO_CAPTURECOUNT, &groups);
+    pcre2_match_data *match = pcre2_match_data_create(groups + 1, NULL);
     pcre2_match_context *limits = pcre2_match_context_create(NULL);
     ASSERT(match != NULL && limits != NULL);
     pcre2_set_heap_limit(limits, REGEX_HEAP_KIB_MAX);
     pcre2_set_callout(limits, count_step, &search);
-    int result = pcre2_match(regex, text.p, text.n, 0, 0, match, limits);
+    /* A search that goes on has checked the text before. */
+    int result = pcre2_match(regex, text.p, text.n, start, start != 0 ? PCRE2_NO_UTF_CHECK : 0, match, limits);
+    for (size_t i = 0; out_groups != NULL && result >= 0 && i <= groups; i++) {
+        const size_t *span = pcre2_get_ovector_pointer(match) + 2 * i;
+        bool is_used = i < (size_t)result && span[0] != PCRE2_UNSET && span[0] <= span[1];
+        doc_list_add(context, out_groups, BSON_NONE)->key = is_used ? bytes_of(text.p + span[0], span[1] - span[0])
+                                                                    : (struct bytes){0};
+    }
     pcre2_match_context_free(limits);
     pcre2_match_data_free(match);
     if (result < PCRE2_ERROR_NOMATCH) doc_fail(context, DOC_BAD_VALUE, "the regular expression takes too many steps");
@@ -113,7 +125,7 @@ static void add_regex(struct doc_context *context, struct filter *parent, const 
     } else if (!doc_expect(context, operand, BSON_STRING, "$regex")) {
         return;
     }
-    add(context, parent, FILTER_REGEX, path, operand)->regex = compile_regex(context, pattern, letters);
+    add(context, parent, FILTER_REGEX, path, operand)->compiled = doc_regex_compile(context, pattern, letters);
 }
 
 static void add_value(struct doc_context *context, struct filter *parent, const char *path, struct bson value)
@@ -135,18 +147,31 @@ static bool is_value_condition(struct bson value)
 
 void filter_add_among(struct doc_context *context, struct filter *filter, const char *path, struct bson array)
 {
+    filter->has_additions = true;
     add(context, filter, FILTER_IN, path, array)->set = doc_set_of(context, doc_list_of(context, array));
 }
 
 static void add_in(struct doc_context *context, struct filter *parent, const char *path, struct bson_field operation)
 {
     if (operation.value.type != BSON_ARRAY) doc_fail(context, DOC_BAD_VALUE, "%s needs an array", operation.name);
-    filter_add_among(context, parent, path, operation.value);
-    struct filter *node = parent->last_child;
+    struct filter *node = add(context, parent, FILTER_IN, path, operation.value);
+    node->set = doc_set_of(context, doc_list_of(context, operation.value));
     for (struct bson_field element = bson_fields(operation.value); bson_next(&element) && doc_poll(context);) {
         if (has_operators(element.value)) doc_fail(context, DOC_BAD_VALUE, "cannot nest $ under %s", operation.name);
         if (element.value.type == BSON_REGEX) add_regex(context, node, NULL, element.value, BSON_NONE);
     }
+}
+
+static void add_bits(struct doc_context *context, struct filter *all, const char *path, struct bson_field operation)
+{
+    struct bson mask = operation.value;
+    if (mask.type != BSON_ARRAY && mask.type != BSON_BINARY)
+        doc_size(context, bson_is_nullish(mask) ? BSON_EMPTY : mask, operation.name);
+    for (struct bson_field position = bson_fields(mask); bson_next(&position);)
+        doc_size(context, position.value, "the position of a bit");
+    add(context, all,
+        FILTER_BITS_ALL_SET + (strstr(operation.name, "Any") != NULL) + 2 * (strstr(operation.name, "Clear") != NULL),
+        path, mask);
 }
 
 static void add_type(struct doc_context *context, struct filter *any, const char *path, struct bson wanted)
@@ -217,6 +242,8 @@ static void add_operator(struct doc_context *context, struct filter *all, const 
             !bson_is_number(bson_get(operand, "1")))
             doc_fail(context, DOC_BAD_VALUE, "$mod needs a divisor that is not 0, and a remainder");
         add(context, all, FILTER_MOD, path, operand);
+    } else if (doc_name_in(name, "$bitsAllSet $bitsAnySet $bitsAllClear $bitsAnyClear")) {
+        add_bits(context, all, path, operation);
     } else if (doc_name_in(name, "$size $all $elemMatch")) {
         add_array_operator(context, all, path, operation);
     } else {
@@ -228,8 +255,18 @@ static void add_operators(struct doc_context *context, struct filter *all, const
 {
     struct bson regex = bson_get(operators, "$regex"), options = bson_get(operators, "$options");
     if (regex.type != BSON_MISSING || options.type != BSON_MISSING) add_regex(context, all, path, regex, options);
-    for (struct bson_field field = bson_fields(operators); bson_next(&field) && doc_poll(context);)
-        if (!doc_name_in(field.name, "$regex $options")) add_operator(context, all, path, field);
+    for (struct bson_field field = bson_fields(operators); bson_next(&field) && doc_poll(context);) {
+        if (doc_name_in(field.name, GEO_OPERATORS)) {
+            struct geo_query *query = geo_query_parse(context, operators, field.name);
+            add(context, all, query->is_near ? FILTER_NEAR : FILTER_GEO, path, BSON_NONE)->compiled = query;
+        } else if (doc_name_in(field.name, "$minDistance $maxDistance")) {
+            if (bson_get(operators, "$near").type == BSON_MISSING &&
+                bson_get(operators, "$nearSphere").type == BSON_MISSING)
+                doc_fail(context, DOC_BAD_VALUE, "%s needs $near or $nearSphere", field.name);
+        } else if (!doc_name_in(field.name, "$regex $options")) {
+            add_operator(context, all, path, field);
+        }
+    }
 }
 
 /* {$eq: ["$path", "$$variable"]} in a $lookup implies a condition that an index can serve. */
@@ -248,11 +285,21 @@ static void add_implied(struct doc_context *context, struct filter *all, struct 
     }
 }
 
+static void add_sample(struct doc_context *context, struct filter *all, struct bson rate)
+{
+    struct doc_builder operands = doc_begin(context, BSON_ARRAY);
+    if (!bson_is_number(rate) || !(bson_number(rate) >= 0 && bson_number(rate) <= 1))
+        doc_fail(context, DOC_BAD_VALUE, "$sampleRate takes a number from 0 to 1");
+    doc_put(&operands, "", doc_of(context, "$rand", BSON_EMPTY));
+    doc_put(&operands, "", rate);
+    add(context, all, FILTER_EXPRESSION, NULL, doc_of(context, "$lt", doc_end(&operands)));
+}
+
 static void add_query(struct doc_context *context, struct filter *all, struct bson query)
 {
     doc_expect(context, query, BSON_DOCUMENT, "a query");
     for (struct bson_field field = bson_fields(query); bson_next(&field) && doc_poll(context);) {
-        if (field.name[0] != '$') {
+        if (field.name[0] != '$' || doc_name_in(field.name, "$ref $id $db")) {
             if (has_operators(field.value)) add_operators(context, all, field.name, field.value);
             else add_value(context, all, field.name, field.value);
         } else if (doc_name_in(field.name, "$and $or $nor")) {
@@ -265,16 +312,54 @@ static void add_query(struct doc_context *context, struct filter *all, struct bs
         } else if (strcmp(field.name, "$expr") == 0) {
             if (expression_check(context, field.value)) add_implied(context, all, field.value);
             add(context, all, FILTER_EXPRESSION, NULL, field.value);
+        } else if (strcmp(field.name, "$jsonSchema") == 0) {
+            add_group(context, all, FILTER_SCHEMA)->compiled = json_schema_parse(context, field.value);
+        } else if (strcmp(field.name, "$text") == 0) {
+            text_query_check(context, field.value);
+            add(context, all, FILTER_TEXT, NULL, field.value);
+        } else if (strcmp(field.name, "$sampleRate") == 0) {
+            add_sample(context, all, field.value);
         } else if (strcmp(field.name, "$comment") != 0) {
             doc_fail(context, DOC_BAD_VALUE, "unknown or unsupported top level operator: %s", field.name);
         }
     }
 }
 
+static size_t count_kind(const struct filter *filter, enum filter_kind kind)
+{
+    size_t count = filter->kind == kind;
+    for (const struct filter *child = filter->children; child != NULL; child = child->next)
+        count += count_kind(child, kind);
+    return count;
+}
+
+bool filter_has(const struct filter *filter, enum filter_kind kind) { return count_kind(filter, kind) != 0; }
+
+const struct filter *filter_near(const struct filter *filter)
+{
+    const struct filter *near = filter->kind == FILTER_NEAR ? filter : NULL;
+    for (const struct filter *child = filter->children; filter->kind == FILTER_AND && child != NULL && near == NULL;
+         child = child->next)
+        near = filter_near(child);
+    return near;
+}
+
+void filter_bind_text(struct doc_context *context, const struct filter *filter, struct bson index)
+{
+    for (struct filter *child = filter->children; child != NULL && doc_poll(context); child = child->next) {
+        if (child->kind == FILTER_TEXT)
+            context->text_query = child->compiled = text_query_new(context, index, child->operand);
+        filter_bind_text(context, child, index);
+    }
+}
+
 struct filter *filter_parse(struct doc_context *context, struct bson query)
 {
-    struct filter *all = add_group(context, NULL, FILTER_AND);
+    struct filter *all = add(context, NULL, FILTER_AND, NULL, query);
     if (!bson_is_nullish(query)) add_query(context, all, query);
+    size_t nears = count_kind(all, FILTER_NEAR);
+    if (nears > 1 || (nears == 1 && filter_near(all) == NULL))
+        doc_fail(context, DOC_BAD_VALUE, "a query has at most one $near, at its top level");
     return all;
 }
 
@@ -305,16 +390,38 @@ void filter_each_conjunct(const struct filter *filter, void (*each)(void *ctx, c
 
 /* ---- matching ---- */
 
-static bool compare(const struct filter *filter, struct bson value)
+static bool compare(struct doc_context *context, const struct filter *filter, struct bson value)
 {
     struct bson operand = filter->operand;
     if (bson_is_nullish(value)) value = BSON_NULL_VALUE;
     if (bson_rank(value) != bson_rank(operand) && operand.type != BSON_MIN_KEY && operand.type != BSON_MAX_KEY)
         return false;
-    int order = bson_compare(value, operand);
+    int order = doc_compare(context, value, operand);
     if (order == 0) return filter->kind != FILTER_GT && filter->kind != FILTER_LT;
     if (filter->kind == FILTER_EQ || isnan(bson_number(value)) || isnan(bson_number(operand))) return false;
     return (order > 0) == (filter->kind == FILTER_GT || filter->kind == FILTER_GTE);
+}
+
+/* A number has its sign in all higher bits, and binary data has zeros. */
+static bool bit_at(struct bson value, int64_t number, uint64_t position)
+{
+    if (value.type != BSON_BINARY) return ((uint64_t)number >> MIN(position, 63) & 1) != 0;
+    return position / 8 < value.data.n - 5 && (value.data.p[5 + position / 8] >> position % 8 & 1) != 0;
+}
+
+static bool test_bits(struct doc_context *context, const struct filter *filter, struct bson value)
+{
+    bool needs_all = filter->kind == FILTER_BITS_ALL_SET || filter->kind == FILTER_BITS_ALL_CLEAR;
+    bool deciding = (filter->kind <= FILTER_BITS_ANY_SET) != needs_all;
+    struct bson mask = filter->operand;
+    int64_t number = 0, mask_number = 0;
+    if (value.type != BSON_BINARY && !bson_whole(value, &number)) return false;
+    for (struct bson_field position = bson_fields(mask); bson_next(&position) && doc_poll(context);)
+        if (bit_at(value, number, (uint64_t)bson_number(position.value)) == deciding) return !needs_all;
+    size_t bits = mask.type == BSON_BINARY ? 8 * (mask.data.n - 5) : bson_whole(mask, &mask_number) ? 63 : 0;
+    for (size_t i = 0; i < bits && doc_poll_at(context, i); i++)
+        if (bit_at(mask, mask_number, i) && bit_at(value, number, i) == deciding) return !needs_all;
+    return needs_all;
 }
 
 static bool test_value(struct doc_context *context, const struct filter *filter, struct bson value)
@@ -326,16 +433,20 @@ static bool test_value(struct doc_context *context, const struct filter *filter,
         return doc_list_has(&filter->set, doc_key(context, bson_is_nullish(value) ? BSON_NULL_VALUE : value));
     case FILTER_REGEX:
         if (value.type == BSON_REGEX) return bson_compare(value, filter->operand) == 0;
-        return value.type == BSON_STRING && match_regex(context, filter->regex, bson_string(value));
+        return value.type == BSON_STRING && doc_regex_find(context, filter->compiled, bson_string(value), 0, NULL);
     case FILTER_EXISTS: return value.type != BSON_MISSING;
     case FILTER_TYPE: return value.type == filter->operand.type;
     case FILTER_MOD:
         return bson_is_number(value) && fmodl(bson_truncated(value), bson_truncated(bson_get(filter->operand, "0"))) ==
                                             bson_truncated(bson_get(filter->operand, "1"));
+    case FILTER_BITS_ALL_SET:
+    case FILTER_BITS_ANY_SET:
+    case FILTER_BITS_ALL_CLEAR:
+    case FILTER_BITS_ANY_CLEAR: return test_bits(context, filter, value);
     case FILTER_SIZE: return value.type == BSON_ARRAY && bson_count(value) == bson_number(filter->operand);
     case FILTER_ELEMENT_VALUE:
     case FILTER_ELEMENT_DOCUMENT: return false;
-    default: return compare(filter, value);
+    default: return compare(context, filter, value);
     }
 }
 
@@ -371,6 +482,23 @@ static bool match_path(struct doc_context *context, const struct filter *filter,
     return false;
 }
 
+static bool match_leaf(struct doc_context *context, const struct filter *filter, struct bson value,
+                       size_t *out_position)
+{
+    switch (filter->kind) {
+    case FILTER_EXPRESSION: return bson_is_true(expression_run(context, filter->operand, value, NULL));
+    case FILTER_SCHEMA: return json_schema_match(context, filter->compiled, value);
+    case FILTER_TEXT:
+        if (filter->compiled != NULL) return text_query_match(context, filter->compiled, value);
+        return doc_fail(context, DOC_BAD_VALUE,
+                        "$text is only allowed in a query of a collection, or in the first stage of a pipeline");
+    case FILTER_GEO:
+    case FILTER_NEAR:
+        return geo_query_match(context, filter->compiled, value, filter->path != ITSELF ? filter->path : NULL);
+    default: return match_path(context, filter, value, out_position);
+    }
+}
+
 bool filter_match(struct doc_context *context, const struct filter *filter, struct bson value, size_t *out_position)
 {
     if (filter->kind <= FILTER_NOR) {
@@ -384,9 +512,7 @@ bool filter_match(struct doc_context *context, const struct filter *filter, stru
         return filter->kind != FILTER_OR && doc_ok(context);
     }
     struct arena_mark mark = arena_mark(&context->arena);
-    bool matched = filter->kind == FILTER_EXPRESSION
-                       ? bson_is_true(expression_run(context, filter->operand, value, NULL))
-                       : match_path(context, filter, value, out_position);
+    bool matched = match_leaf(context, filter, value, out_position);
     arena_release(&context->arena, mark);
     return matched;
 }

@@ -34,6 +34,7 @@ enum accumulator_kind {
     KIND_PUSH,
     KIND_SET,
     KIND_MERGE,
+    KIND_CHOICE, /* and all later ones: those of choice.c */
 };
 
 static const char *const kind_names[] = {
@@ -49,6 +50,14 @@ static const char *const kind_names[] = {
     [KIND_PUSH] = "$push",
     [KIND_SET] = "$addToSet",
     [KIND_MERGE] = "$mergeObjects",
+    [KIND_CHOICE] = "$firstN",
+    "$lastN",
+    "$minN",
+    "$maxN",
+    "$top",
+    "$bottom",
+    "$topN",
+    "$bottomN",
 };
 
 struct accumulator {
@@ -107,7 +116,8 @@ struct grouping *grouping_new(struct doc_context *context, struct bson fields)
         size_t kind = 0;
         while (kind < ARRAY_COUNT(kind_names) && strcmp(call.name, kind_names[kind]) != 0) kind++;
         if (kind == ARRAY_COUNT(kind_names) || call.rest.n != 0) doc_unsupported(context, "accumulator", call.name);
-        else if (expression_check(context, call.value))
+        else if (kind >= KIND_CHOICE ? choice_check(context, call.name, call.value)
+                                     : expression_check(context, call.value))
             grouping->accumulators[grouping->accumulator_count++] = (struct accumulator){field.name, kind, call.value};
     }
     return grouping;
@@ -150,12 +160,12 @@ static void forget_groups(struct grouping *grouping)
     grouping->compact_at_bytes = COMPACT_SLACK_BYTES;
 }
 
-static bool replaces(enum accumulator_kind kind, struct bson chosen, struct bson value)
+static bool replaces(struct doc_context *context, enum accumulator_kind kind, struct bson chosen, struct bson value)
 {
     if (kind == KIND_FIRST) return chosen.type == BSON_MISSING;
     if (kind == KIND_LAST) return true;
     return !bson_is_nullish(value) &&
-           (chosen.type == BSON_MISSING || (bson_compare(value, chosen) < 0) == (kind == KIND_MIN));
+           (chosen.type == BSON_MISSING || (doc_compare(context, value, chosen) < 0) == (kind == KIND_MIN));
 }
 
 static void accumulate(struct grouping *grouping, enum accumulator_kind kind, union state *state, struct bson value)
@@ -165,7 +175,8 @@ static void accumulate(struct grouping *grouping, enum accumulator_kind kind, un
     else if (kind == KIND_COUNT) state->count++;
     else if (kind == KIND_SUM || kind == KIND_AVERAGE) running_sum_add(grouping->context, &state->sum, value);
     else if (!chooses_one(kind)) running_deviation_add(&state->deviation, value);
-    else if (replaces(kind, state->chosen, value)) state->chosen = doc_copy(kept, bson_or_null(value));
+    else if (replaces(grouping->context, kind, state->chosen, value))
+        state->chosen = doc_copy(kept, bson_or_null(value));
 }
 
 /* Copies as few values as give the same result. */
@@ -175,6 +186,7 @@ static struct doc_list copy_reduced(struct doc_context *context, enum accumulato
     struct arena_mark mark = arena_mark(&context->arena);
     struct doc_list copy = {0};
     if (kind == KIND_SET) values = doc_set_of(context, values);
+    if (kind >= KIND_CHOICE) values = choice_reduce(context, kind_names[kind], values);
     if (kind == KIND_MERGE && values.count > 1) {
         values.entries[0].value = expression_accumulate(context, kind_names[kind], values);
         values.count = 1;
@@ -301,7 +313,11 @@ void grouping_add(struct grouping *grouping, struct bson document)
     struct group *group = grouping->has_spilled ? NULL : group_of(grouping, id, key);
     if (group == NULL) begin_entry(grouping, ENTRY_VALUES, id);
     for (size_t i = 0; i < grouping->accumulator_count && doc_poll(context); i++) {
-        struct bson value = expression_run(context, grouping->accumulators[i].expression, document, NULL);
+        const struct accumulator *accumulator = &grouping->accumulators[i];
+        struct bson value = accumulator->kind >= KIND_CHOICE
+                                ? choice_entry(context, kind_names[accumulator->kind], accumulator->expression,
+                                               document)
+                                : expression_run(context, accumulator->expression, document, NULL);
         if (group != NULL) take(grouping, group, i, value);
         else put_value(&grouping->entry, value);
         if (grouping->entry.n > DOC_MEMORY_BYTES_MAX)

@@ -6,6 +6,7 @@
 #ifndef CAIRN_QUERY_DOCUMENT_GROUP_H
 #define CAIRN_QUERY_DOCUMENT_GROUP_H
 
+#include "query/document/decimal.h"
 #include "query/document/language.h"
 
 struct grouping;
@@ -16,13 +17,25 @@ void grouping_add(struct grouping *grouping, struct bson document);
  * context is released. */
 void grouping_finish(struct grouping *grouping, bool (*visit)(void *ctx, struct bson document), void *ctx);
 
+/* ---- choice.c ---- */
+
+#define CHOOSING_ACCUMULATORS "$firstN $lastN $minN $maxN $top $bottom $topN $bottomN"
+
+bool choice_check(struct doc_context *context, const char *name, struct bson operand);
+struct bson choice_entry(struct doc_context *context, const char *name, struct bson operand, struct bson document);
+/* Both reorder the list. */
+struct doc_list choice_reduce(struct doc_context *context, const char *name,
+                              struct doc_list entries); /* those that still matter */
+struct bson choice_result(struct doc_context *context, const char *name, struct doc_list entries);
+
 /* ---- expression.c: running totals. Zero is empty, and values that are not numbers are ignored ---- */
 
 struct running_sum {
     __extension__ __int128 whole;
     long double real, lost;
+    struct doc_decimal decimal;
     size_t count;
-    bool has_long, has_double;
+    bool has_long, has_double, has_decimal;
 };
 void running_sum_add(struct doc_context *context, struct running_sum *sum, struct bson value);
 struct bson running_sum_result(struct doc_context *context, const struct running_sum *sum, bool average);

@@ -27,17 +27,26 @@ enum filter_kind {
     FILTER_EXISTS,
     FILTER_TYPE,
     FILTER_MOD,
+    FILTER_BITS_ALL_SET,
+    FILTER_BITS_ANY_SET,
+    FILTER_BITS_ALL_CLEAR,
+    FILTER_BITS_ANY_CLEAR,
     FILTER_SIZE,
     FILTER_ELEMENT_VALUE,    /* $elemMatch with operators */
     FILTER_ELEMENT_DOCUMENT, /* $elemMatch with fields */
+    FILTER_SCHEMA,
+    FILTER_TEXT,
+    FILTER_GEO,
+    FILTER_NEAR,
 };
 
 struct filter {
     enum filter_kind kind;
-    const char *path; /* NULL: the value itself */
-    struct bson operand;
+    const char *path;    /* NULL: the value itself */
+    struct bson operand; /* of the root: the query */
+    bool has_additions;  /* of the root: filter_add_among has added to the query */
     struct doc_list set; /* of FILTER_IN, whose regular expressions are its children */
-    void *regex;
+    void *compiled;      /* a regular expression, a json_schema, a text_query or a geo_query */
     struct filter *children, *last_child, *next;
 };
 
@@ -51,11 +60,23 @@ bool filter_match(struct doc_context *context, const struct filter *filter, stru
 /* The conditions that must all hold. */
 void filter_each_conjunct(const struct filter *filter, void (*each)(void *ctx, const struct filter *), void *ctx);
 
+bool filter_has(const struct filter *filter, enum filter_kind kind);
+const struct filter *filter_near(const struct filter *filter); /* its $near, or NULL */
+/* Tells each $text the definition of the text index, without which it can't match. A scan does this. */
+void filter_bind_text(struct doc_context *context, const struct filter *filter, struct bson index);
+
+void *doc_regex_compile(struct doc_context *context, struct bytes pattern,
+                        const char *letters); /* NULL after an error */
+/* The keys of `out_groups`, which may be NULL, are the match and then each group; that of an unused one points at NULL. */
+bool doc_regex_find(struct doc_context *context, const void *regex, struct bytes text, size_t start,
+                    struct doc_list *out_groups);
+
 /* ---- update.c ---- */
 
 struct update;
 /* The change is a replacement, a document of operators or a pipeline. */
 struct update *update_parse(struct doc_context *context, struct bson change, struct bson array_filters);
+void sort_elements(struct doc_context *context, struct bson order, struct doc_list *elements); /* as $sort in a $push */
 bool update_is_replacement(const struct update *update);
 struct bson update_apply(struct doc_context *context, const struct update *update, const struct filter *filter,
                          struct bson document);
@@ -92,13 +113,16 @@ void sort_add(struct doc_context *context, struct spool *spool, struct bson orde
 
 /* ---- pipeline.c ---- */
 
-/* How $lookup reads another collection. `visit` does not use the session. */
+/* How $lookup and $unionWith read another collection. `visit` does not use the session. */
 struct pipeline_source {
     void (*each)(void *ctx, const char *collection, const struct filter *filter,
                  bool (*visit)(void *ctx, struct bson document), void *visit_ctx);
+    void (*run)(void *ctx, const char *collection, struct bson stages, struct spool *results);
     void *ctx;
 };
 void pipeline_check(struct doc_context *context, struct bson stages);
+void pipeline_check_whole(struct doc_context *context,
+                          struct bson stages); /* they may begin with $geoNear or $documents */
 /* Runs the checked stages of an update, each of which makes one document of one. */
 struct bson pipeline_apply(struct doc_context *context, struct bson stages, struct bson document);
 

@@ -1,13 +1,14 @@
 /* pipeline.c - aggregation stages, and the stream that passes documents through them.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Most stages look at one document at a time, and run on small batches. $sort, $group, $count and $facet need their whole
+ * Most stages look at one document at a time, and run on small batches. $sort, $group and their kin need their whole
  * input, so each ends a segment of the pipeline: it is the sink of the batches, and its output feeds the next segment. The
  * first segment runs inside a scan, whose documents another read would invalidate. So there a $lookup is a sink too, which
  * only keeps the documents for the next segment. */
 #include "base/mem.h"
 #include "query/document/group.h"
 #include "query/document/spool.h"
+#include "query/document/stages.h"
 
 enum { STAGES_MAX = 1000, BATCH_BYTES = 256 << 10, PASS_ON_BYTES = 4 << 20 };
 
@@ -67,6 +68,8 @@ static void run_match(struct stage *stage)
 {
     doc_expect(stage->context, stage->operand, BSON_DOCUMENT, stage->name);
     const struct filter *filter = filter_parse(stage->context, stage->operand);
+    if (filter_near(filter) != NULL)
+        doc_fail(stage->context, DOC_BAD_VALUE, "$near is not allowed in $match; use the stage $geoNear");
     for (size_t i = 0; has_input(stage, i); i++)
         if (filter_match(stage->context, filter, stage->input.entries[i].value, NULL))
             doc_list_add(stage->context, &stage->output, stage->input.entries[i].value);
@@ -151,11 +154,15 @@ static struct bson counting_group(struct doc_context *context, struct bson expre
     return doc_end(&group);
 }
 
+static struct bson group_fields(const struct stage *stage)
+{
+    if (strcmp(stage->name, "$bucket") == 0) return bucket_group(stage->context, stage->operand);
+    return strcmp(stage->name, "$group") == 0 ? stage->operand : counting_group(stage->context, stage->operand);
+}
+
 static void check_group(struct stage *stage)
 {
-    struct bson fields = strcmp(stage->name, "$group") == 0 ? stage->operand
-                                                            : counting_group(stage->context, stage->operand);
-    grouping_finish(grouping_new(stage->context, fields), NULL, NULL);
+    grouping_finish(grouping_new(stage->context, group_fields(stage)), NULL, NULL);
 }
 
 static bool add_to_array(void *ctx, struct bson document)
@@ -256,6 +263,54 @@ static void run_lookup(struct stage *stage)
     }
 }
 
+static void run_graph_lookup(struct stage *stage)
+{
+    graph_lookup_check(stage->context, stage->operand);
+    mark_output(stage);
+    for (size_t i = 0; stage->source != NULL && has_input(stage, i); i++) {
+        emit_new(stage, graph_lookup(stage->context, stage->source, stage->operand, stage->input.entries[i].value));
+        pass_on(stage);
+    }
+}
+
+static void run_redact(struct stage *stage)
+{
+    expression_check(stage->context, stage->operand);
+    for (size_t i = 0; has_input(stage, i); i++) {
+        struct bson kept = redact(stage->context, stage->operand, stage->input.entries[i].value);
+        if (kept.type != BSON_MISSING) doc_list_add(stage->context, &stage->output, kept);
+    }
+}
+
+static void check_sample(struct stage *stage)
+{
+    doc_check_fields(stage->context, stage->operand, stage->name, "size");
+    if (doc_size(stage->context, bson_get(stage->operand, "size"), "the size of $sample") == 0)
+        doc_fail(stage->context, DOC_BAD_VALUE, "$sample needs a size above 0");
+}
+
+static void check_union(struct stage *stage)
+{
+    struct bson stages = bson_get(stage->operand, "pipeline");
+    if (stage->operand.type == BSON_STRING ||
+        !doc_check_fields(stage->context, stage->operand, stage->name, "coll pipeline"))
+        return;
+    if (stages.type != BSON_MISSING) pipeline_check_whole(stage->context, stages);
+    if (*bson_text(bson_get(stage->operand, "coll")) == 0 && doc_path_get(stages, "0.$documents").type == BSON_MISSING)
+        doc_fail(stage->context, DOC_FAILED_TO_PARSE,
+                 "$unionWith needs coll, or a pipeline that begins with $documents");
+}
+
+static void check_window_fields(struct stage *stage) { window_check(stage->context, stage->operand); }
+
+static void check_buckets(struct stage *stage) { bucket_auto_check(stage->context, stage->operand); }
+
+static void refuse_place(struct stage *stage)
+{
+    doc_fail(stage->context, DOC_BAD_VALUE, "%s can only be the %s stage of a command's pipeline", stage->name,
+             doc_name_in(stage->name, "$out $merge") ? "final" : "first");
+}
+
 static void check_facet(struct stage *stage)
 {
     doc_expect(stage->context, stage->operand, BSON_DOCUMENT, stage->name);
@@ -276,7 +331,14 @@ static const struct {
     {"$lookup", run_lookup},
     {"$sort", check_sort},
     {"$count", check_count},
-    {"$group $sortByCount", check_group},
+    {"$group $sortByCount $bucket", check_group},
+    {"$graphLookup", run_graph_lookup},
+    {"$redact", run_redact},
+    {"$sample", check_sample},
+    {"$unionWith", check_union},
+    {"$setWindowFields", check_window_fields},
+    {"$bucketAuto", check_buckets},
+    {"$out $merge $geoNear $documents $collStats $indexStats $currentOp", refuse_place},
     {"$facet", check_facet},
 };
 
@@ -308,6 +370,29 @@ void pipeline_check(struct doc_context *context, struct bson stages)
     }
 }
 
+void pipeline_check_whole(struct doc_context *context, struct bson stages)
+{
+    struct bson_field element = bson_first(stages), first = bson_first(element.value);
+    if (stages.type != BSON_ARRAY || !doc_name_in(first.name, "$geoNear $documents") || first.rest.n != 0) {
+        pipeline_check(context, stages);
+        return;
+    }
+    if (strcmp(first.name, "$documents") == 0) {
+        expression_check(context, first.value);
+    } else {
+        doc_check_fields(
+            context, first.value, first.name,
+            "near distanceField spherical minDistance maxDistance query distanceMultiplier includeLocs key uniqueDocs");
+        expression_check(context, bson_get(first.value, "near"));
+        for (struct bson_field option = bson_fields(first.value); bson_next(&option);)
+            if (doc_name_in(option.name, "distanceField includeLocs key"))
+                doc_check_path(context, bson_text(option.value));
+    }
+    struct doc_builder rest = doc_begin(context, BSON_ARRAY);
+    while (bson_next(&element)) doc_put(&rest, "", element.value);
+    pipeline_check(context, doc_end(&rest));
+}
+
 struct bson pipeline_apply(struct doc_context *context, struct bson stages, struct bson document)
 {
     for (struct bson_field element = bson_fields(stages); bson_next(&element) && doc_poll(context);) {
@@ -321,7 +406,19 @@ struct bson pipeline_apply(struct doc_context *context, struct bson stages, stru
 
 /* ---- streams ---- */
 
-enum sink_kind { SINK_RESULTS, SINK_BUFFER, SINK_SORT, SINK_GROUPS, SINK_COUNT, SINK_FACETS };
+#define SINK_STAGES "$sort $group $count $facet $unionWith $setWindowFields $bucketAuto"
+
+enum sink_kind {
+    SINK_RESULTS,
+    SINK_BUFFER,
+    SINK_SORT,
+    SINK_GROUPS,
+    SINK_COUNT,
+    SINK_FACETS,
+    SINK_UNION,
+    SINK_WINDOWS,
+    SINK_BUCKETS
+};
 
 struct facet {
     const char *name;
@@ -332,9 +429,9 @@ struct facet {
 struct sink {
     enum sink_kind kind;
     struct bson operand;
-    struct spool *spool;       /* of SINK_RESULTS, SINK_BUFFER and SINK_SORT */
+    struct spool *spool;       /* of the kinds that keep documents */
     struct grouping *grouping; /* of SINK_GROUPS */
-    size_t count;              /* of the documents for SINK_COUNT, or of the facets */
+    size_t count;              /* of the documents, or of the facets */
     struct facet *facets;
 };
 
@@ -386,12 +483,16 @@ static struct sink sink_at(struct pipeline_stream *stream, size_t position)
         return (struct sink){SINK_GROUPS, .grouping = grouping_new(context, stage->operand)};
     if (strcmp(stage->name, "$count") == 0) return (struct sink){SINK_COUNT, stage->operand};
     if (strcmp(stage->name, "$facet") == 0) return facets_sink(context, stage);
-    return (struct sink){SINK_BUFFER, .spool = spool_new(context, 0)};
+    enum sink_kind kind = strcmp(stage->name, "$unionWith") == 0         ? SINK_UNION
+                          : strcmp(stage->name, "$setWindowFields") == 0 ? SINK_WINDOWS
+                          : strcmp(stage->name, "$bucketAuto") == 0      ? SINK_BUCKETS
+                                                                         : SINK_BUFFER;
+    return (struct sink){kind, stage->operand, spool_new(context, 0)};
 }
 
 static void begin_segment(struct pipeline_stream *stream, size_t first, bool in_scan)
 {
-    const char *sinks = in_scan ? "$sort $group $count $facet $lookup" : "$sort $group $count $facet";
+    const char *sinks = in_scan ? SINK_STAGES " $lookup $graphLookup" : SINK_STAGES;
     stream->first = stream->end = first;
     while (stream->end < stream->stage_count && !doc_name_in(stream->stages[stream->end].name, sinks)) stream->end++;
     stream->sink = sink_at(stream, stream->end);
@@ -420,6 +521,13 @@ struct pipeline_stream *pipeline_stream_new(struct doc_context *context, struct 
         if (strcmp(stage.name, "$sortByCount") == 0) {
             all[count++] = (struct stage){context, source, "$group", counting_group(context, stage.operand)};
             all[count++] = (struct stage){context, source, "$sort", doc_of(context, "count", doc_integer(context, -1))};
+        } else if (strcmp(stage.name, "$bucket") == 0) {
+            all[count++] = (struct stage){context, source, "$group", group_fields(&stage)};
+        } else if (strcmp(stage.name, "$sample") == 0) {
+            all[count++] = (struct stage){
+                context, source, "$sort",
+                doc_path_set(context, BSON_EMPTY, "random.$meta", doc_string(context, BYTES_LIT("randVal")))};
+            all[count++] = (struct stage){context, source, "$limit", bson_get(stage.operand, "size")};
         } else if (count != 0 && unwinds_lookup(&all[count - 1], &stage)) {
             all[count - 1].unwind = stage.operand;
         } else {
@@ -440,10 +548,14 @@ static void sink_add(struct doc_context *context, struct sink *sink, struct doc_
     }
     for (size_t i = 0; sink->kind != SINK_FACETS && i < documents.count && doc_poll(context); i++) {
         struct bson document = documents.entries[i].value;
-        if (sink->kind == SINK_COUNT) sink->count++;
-        else if (sink->kind == SINK_GROUPS) grouping_add(sink->grouping, document);
+        sink->count++;
+        if (sink->kind == SINK_GROUPS) grouping_add(sink->grouping, document);
         else if (sink->kind == SINK_SORT) sort_add(context, sink->spool, sink->operand, document);
-        else spool_add(context, sink->spool, (struct bytes){0}, document.data);
+        else if (sink->kind == SINK_WINDOWS)
+            spool_add(context, sink->spool, window_key(context, sink->operand, document), document.data);
+        else if (sink->kind == SINK_BUCKETS)
+            spool_add(context, sink->spool, bucket_auto_key(context, sink->operand, document), document.data);
+        else if (sink->kind != SINK_COUNT) spool_add(context, sink->spool, (struct bytes){0}, document.data);
     }
 }
 
@@ -500,12 +612,25 @@ static struct bson finish_facets(struct doc_context *context, const struct sink 
     return doc_end(&facets);
 }
 
+/* The other collection's documents follow those of the sink. */
+static void add_other_collection(const struct stage *stage, struct spool *spool)
+{
+    struct bson stages = bson_get(stage->operand, "pipeline");
+    const char *name = bson_text(stage->operand.type == BSON_STRING ? stage->operand
+                                                                    : bson_get(stage->operand, "coll"));
+    if (stage->source != NULL) stage->source->run(stage->source->ctx, name, stages, spool);
+}
+
 /* Gives the output of the segment before to the stream, and frees that sink. */
 static void drain(struct pipeline_stream *stream, struct sink sink)
 {
     struct doc_context *context = stream->context;
     struct arena_mark mark = arena_mark(&context->arena);
+    if (sink.kind == SINK_UNION) add_other_collection(&stream->stages[stream->first - 1], sink.spool);
     if (sink.kind == SINK_GROUPS) grouping_finish(sink.grouping, add_built, stream);
+    else if (sink.kind == SINK_WINDOWS) window_drain(context, sink.operand, sink.spool, add_built, stream);
+    else if (sink.kind == SINK_BUCKETS)
+        bucket_auto_drain(context, sink.operand, sink.spool, sink.count, add_built, stream);
     else if (sink.kind == SINK_FACETS) add_built(stream, finish_facets(context, &sink));
     else if (sink.kind != SINK_COUNT) spool_drain(context, sink.spool, pipeline_stream_add, stream);
     else if (sink.count != 0)

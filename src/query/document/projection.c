@@ -1,5 +1,6 @@
 /* projection.c - projections and sort orders.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/collation.h"
 #include "query/document/language.h"
 #include "query/document/spool.h"
 
@@ -80,7 +81,7 @@ static void add_field(struct doc_context *context, struct projection *root, cons
         root->includes = true;
     } else if (expression_check(context, value)) {
         add_path(context, root, path, COMPUTE)->operand = value;
-        root->includes |= root->use != PROJECT_ADD_FIELDS;
+        root->includes |= root->use == PROJECT_STAGE || (root->use == PROJECT_FIND && strcmp(first.name, "$meta") != 0);
     }
 }
 
@@ -195,26 +196,104 @@ bool sort_check(struct doc_context *context, struct bson order)
     if (!bson_is_nullish(order)) doc_expect(context, order, BSON_DOCUMENT, "a sort order");
     if (bson_count(order) > 32) return doc_fail(context, DOC_BAD_VALUE, "a sort order has at most 32 keys");
     for (struct bson_field field = bson_fields(order); bson_next(&field) && doc_check_path(context, field.name);)
-        if (bson_number(field.value) != 1 && bson_number(field.value) != -1)
+        if (bson_get(field.value, "$meta").type != BSON_MISSING) expression_check(context, field.value);
+        else if (bson_number(field.value) != 1 && bson_number(field.value) != -1)
             doc_fail(context, DOC_BAD_VALUE, "the sort order of '%s' must be 1 or -1", field.name);
     return doc_ok(context);
 }
 
+static void put_sorted(struct doc_context *context, struct bson value, bool descending, struct buf *key)
+{
+    size_t start = key->n;
+    collation_put_key(context, &context->collation, value, key);
+    for (size_t i = start; descending && i < key->n; i++) key->p[i] ^= 0xff;
+}
+
 /* An array sorts by its least element going up, and by its greatest going down. */
+static void put_field(struct doc_context *context, struct bson value, const char *path, bool descending,
+                      struct buf *key)
+{
+    struct doc_list values = doc_path_elements(context, value, path);
+    struct bson best = values.entries[0].value;
+    for (size_t i = 1; i < values.count && doc_poll_at(context, i); i++)
+        if ((doc_compare(context, values.entries[i].value, best) > 0) == descending) best = values.entries[i].value;
+    put_sorted(context, best, descending, key);
+}
+
+/* How far a field of the sort order has been followed. */
+struct sort_place {
+    struct bson value;
+    const char *rest;
+    bool descending, is_final;
+};
+
+/* Follows the path up to an array that it has to look into. */
+static bool reaches_array(struct sort_place *place)
+{
+    while (!place->is_final && place->rest != NULL && bson_is_container(place->value)) {
+        struct bson child = bson_get_bytes(place->value, doc_path_head(place->rest));
+        if (place->value.type == BSON_ARRAY && child.type == BSON_MISSING) return true;
+        place->rest = doc_path_tail(place->rest);
+        place->is_final = place->value.type == BSON_ARRAY && place->rest == NULL;
+        place->value = child;
+    }
+    return !place->is_final && place->value.type == BSON_ARRAY;
+}
+
+/* The array that several fields look into, if there is one. */
+static struct bson shared_array(struct sort_place *places, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (!reaches_array(&places[i]) || bson_first(places[i].value).value.type == BSON_MISSING) continue;
+        for (size_t k = i + 1; k < count; k++)
+            if (reaches_array(&places[k]) && places[k].value.data.p == places[i].value.data.p) return places[i].value;
+    }
+    return BSON_NONE;
+}
+
+/* Fields that pass through one array take their values from the same element: the one that gives the least key. */
+static void put_fields(struct doc_context *context, struct sort_place *places, size_t count, struct buf *key)
+{
+    struct bson array = shared_array(places, count);
+    for (size_t i = 0; array.type == BSON_MISSING && i < count; i++) {
+        if (places[i].is_final) put_sorted(context, places[i].value, places[i].descending, key);
+        else put_field(context, places[i].value, places[i].rest, places[i].descending, key);
+    }
+    struct buf least = {0}, tried = {0};
+    for (struct bson_field element = bson_fields(array); bson_next(&element) && doc_poll(context);) {
+        struct arena_mark mark = arena_mark(&context->arena);
+        struct sort_place *inside = arena_copy(&context->arena, places, count * sizeof *places);
+        for (struct sort_place *place = inside; place < inside + count; place++) {
+            if (!reaches_array(place) || place->value.data.p != array.data.p) continue;
+            place->is_final = place->rest == NULL || element.value.type != BSON_DOCUMENT;
+            place->value = place->is_final && place->rest != NULL ? BSON_NULL_VALUE : element.value;
+        }
+        buf_clear(&tried);
+        put_fields(context, inside, count, &tried);
+        if (least.n == 0 || bytes_compare(buf_view(&tried), buf_view(&least)) < 0) {
+            buf_clear(&least);
+            buf_put_bytes(&least, buf_view(&tried));
+        }
+        arena_release(&context->arena, mark);
+    }
+    buf_put_bytes(key, buf_view(&least));
+    buf_deinit(&least);
+    buf_deinit(&tried);
+}
+
 struct bytes sort_key(struct doc_context *context, struct bson order, struct bson document)
 {
     struct buf key = {0};
     struct arena_mark mark = arena_mark(&context->arena);
-    for (struct bson_field field = bson_fields(order); bson_next(&field);) {
-        bool descending = bson_number(field.value) < 0;
-        struct doc_list values = doc_path_elements(context, document, field.name);
-        struct bson best = values.entries[0].value;
-        for (size_t i = 1; i < values.count; i++)
-            if ((bson_compare(values.entries[i].value, best) > 0) == descending) best = values.entries[i].value;
-        size_t start = key.n;
-        bson_put_key(&key, best);
-        for (size_t i = start; descending && i < key.n; i++) key.p[i] ^= 0xff;
+    struct sort_place *places = ARENA_ARRAY(&context->arena, struct sort_place, bson_count(order));
+    size_t count = 0;
+    for (struct bson_field field = bson_fields(order); bson_next(&field); count++) {
+        if (bson_is_number(field.value))
+            places[count] = (struct sort_place){document, field.name, bson_number(field.value) < 0};
+        else
+            places[count] = (struct sort_place){expression_run(context, field.value, document, NULL), NULL, true, true};
     }
+    put_fields(context, places, count, &key);
     arena_release(&context->arena, mark);
     struct bytes kept = bytes_of(arena_copy(&context->arena, key.p, key.n), key.n);
     buf_deinit(&key);

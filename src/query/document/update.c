@@ -1,6 +1,7 @@
 /* update.c - replacements, update operators and upserts.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "query/document/collation.h"
 #include "query/document/language.h"
 
 #define OPERATORS \
@@ -211,8 +212,9 @@ static struct bytes element_key(struct doc_context *context, struct bson order, 
     struct buf key = {0};
     for (struct bson_field field = bson_fields(order); bson_next(&field);) {
         size_t start = key.n;
-        bson_put_key(&key,
-                     element.type == BSON_DOCUMENT ? bson_or_null(doc_path_get(element, field.name)) : BSON_NULL_VALUE);
+        collation_put_key(
+            context, &context->collation,
+            element.type == BSON_DOCUMENT ? bson_or_null(doc_path_get(element, field.name)) : BSON_NULL_VALUE, &key);
         for (size_t i = start; bson_number(field.value) < 0 && i < key.n; i++) key.p[i] ^= 0xff;
     }
     struct bytes kept = bytes_of(arena_copy(&context->arena, key.p, key.n), key.n);
@@ -220,7 +222,7 @@ static struct bytes element_key(struct doc_context *context, struct bson order, 
     return kept;
 }
 
-static void sort_elements(struct doc_context *context, struct bson order, struct doc_list *elements)
+void sort_elements(struct doc_context *context, struct bson order, struct doc_list *elements)
 {
     if (order.type == BSON_DOCUMENT) {
         if (!sort_check(context, order)) return;
@@ -328,7 +330,7 @@ static struct bson change_value(struct doc_context *context, const struct change
     if (is(change, "$inc $mul")) return change_number(context, change, old);
     if (is(change, "$bit")) return change_bits(context, change, old);
     if (is(change, "$min $max")) {
-        int order = bson_compare(change->operand, old);
+        int order = doc_compare(context, change->operand, old);
         return old.type == BSON_MISSING || (is(change, "$min") ? order < 0 : order > 0) ? change->operand : old;
     }
     if (!is(change, "$currentDate")) return change_array(context, change, old);

@@ -144,6 +144,17 @@ static struct bytes stem(struct arena *arena, const char *language, struct bytes
     return size != 0 && size <= sizeof copy ? bytes_of(arena_copy(arena, copy, size), size) : word;
 }
 
+bool word_is_stop(const struct configuration *configuration, struct bytes lower_case)
+{
+    return is_stop_word(configuration->stop_words, lower_case);
+}
+
+struct bytes word_stem(struct arena *arena, const struct configuration *configuration, struct bytes word)
+{
+    return configuration != configurations && word.n <= STEMMED_BYTES_MAX ? stem(arena, configuration->name, word)
+                                                                          : word;
+}
+
 enum word_outcome word_of_token(struct arena *arena, const struct configuration *configuration, struct token token,
                                 struct bytes *out)
 {

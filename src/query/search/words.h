@@ -48,6 +48,9 @@ enum { OID_SIMPLE_CONFIGURATION = 3748, OID_FIRST_CONFIGURATION = 13100 };
 const struct configuration *configuration_at(size_t number, uint32_t *out_oid); /* NULL past the end */
 const struct configuration *configuration_of(struct sql_context *context, struct value oid);
 
+bool word_is_stop(const struct configuration *configuration, struct bytes lower_case);
+struct bytes word_stem(struct arena *arena, const struct configuration *configuration, struct bytes word);
+
 enum word_outcome { WORD_NONE /* it takes no position */, WORD_STOP, WORD_LEXEME };
 enum word_outcome word_of_token(struct arena *arena, const struct configuration *configuration, struct token token,
                                 struct bytes *out);

@@ -35,6 +35,8 @@ enum trait {
     READ = DATA | CACHES | ONLY_READS,
 };
 
+#define AGGREGATE_FIELDS "pipeline cursor hint allowDiskUse bypassDocumentValidation collation let explain"
+
 static const struct command_kind {
     const char *names;
     void (*run)(struct mongo_command *command);
@@ -43,21 +45,22 @@ static const struct command_kind {
     const char *fields;  /* beside the common ones; NULL: any, since drivers probe with them */
 } kinds[] = {
     {"find", mongo_find, READ, MAY_READ,
-     "filter sort projection skip limit batchSize singleBatch allowDiskUse hint noCursorTimeout allowPartialResults"},
+     "filter sort projection skip limit batchSize singleBatch allowDiskUse hint noCursorTimeout allowPartialResults collation let tailable awaitData"},
     {"insert", mongo_insert, WRITE, MAY_INSERT, "documents ordered bypassDocumentValidation"},
-    {"update", mongo_update, WRITE, MAY_READ | MAY_UPDATE, "updates ordered bypassDocumentValidation"},
-    {"delete", mongo_delete, WRITE, MAY_READ | MAY_DELETE, "deletes ordered"},
+    {"update", mongo_update, WRITE, MAY_READ | MAY_UPDATE, "updates ordered bypassDocumentValidation let"},
+    {"delete", mongo_delete, WRITE, MAY_READ | MAY_DELETE, "deletes ordered let"},
     {"findAndModify findandmodify", mongo_find_and_modify, WRITE, MAY_WRITE,
-     "query sort remove update new fields upsert arrayFilters hint bypassDocumentValidation"},
+     "query sort remove update new fields upsert arrayFilters hint bypassDocumentValidation collation let"},
     {"getMore", mongo_get_more, READ, MAY_READ, "collection batchSize"},
     {"killCursors", mongo_kill_cursors, TRANSACTIONAL, 0, "cursors"},
-    {"aggregate", mongo_aggregate, READ, MAY_READ, "pipeline cursor hint allowDiskUse bypassDocumentValidation"},
-    {"count", mongo_count, READ, MAY_READ, "query skip limit hint"},
-    {"distinct", mongo_distinct, READ, MAY_READ, "key query"},
+    {"aggregate", mongo_aggregate, READ, MAY_READ, AGGREGATE_FIELDS},
+    {"count", mongo_count, READ, MAY_READ, "query skip limit hint collation"},
+    {"distinct", mongo_distinct, READ, MAY_READ, "key query hint collation"},
     {"explain", mongo_explain, STORED, MAY_READ, "verbosity"},
     {"commitTransaction abortTransaction", acknowledge, DATA, 0, ""},
-    {"create", mongo_create, DATA, MAY_ADMINISTER, "idIndex"},
-    {"collMod", mongo_modify_collection, STORED, MAY_ADMINISTER, "index"},
+    {"create", mongo_create, DATA, MAY_ADMINISTER, "idIndex " COLLECTION_OPTIONS},
+    {"collMod", mongo_modify_collection, STORED, MAY_ADMINISTER,
+     "index validator validationLevel validationAction viewOn pipeline cappedSize cappedMax"},
     {"drop", mongo_drop, STORED, MAY_ADMINISTER, ""},
     {"dropDatabase", mongo_drop_database, STORED, MAY_ADMINISTER, ""},
     {"renameCollection", mongo_rename_collection, STORED, 0, "to dropTarget"},
@@ -99,6 +102,9 @@ static const struct command_kind {
     {"saslStart", mongo_sasl_start, ANONYMOUS, 0, "mechanism payload autoAuthorize options"},
     {"saslContinue", mongo_sasl_continue, ANONYMOUS, 0, "conversationId payload"},
 };
+
+static const struct command_kind aggregate_into = {"aggregate", mongo_aggregate_into, STORED, MAY_READ,
+                                                   AGGREGATE_FIELDS};
 
 static const struct command_kind *find_kind(const char *name)
 {
@@ -179,6 +185,7 @@ void mongo_command_run(struct mongo_command *command)
         doc_fail(context, DOC_COMMAND_NOT_FOUND, "no such command: '%s'", command->name);
         return;
     }
+    if (kind->run == mongo_aggregate && mongo_pipeline_writes(command)) kind = &aggregate_into;
     if ((kind->traits & ANONYMOUS) == 0 && !mongo_require(command, command->message.database, kind->privileges)) return;
     if ((kind->traits & MONITORS) != 0 && !mongo_require_cluster(command, MAY_MONITOR)) return;
     mongo_count_operation(command);
@@ -194,7 +201,7 @@ void mongo_command_run(struct mongo_command *command)
     } else if ((kind->traits & STORED) != 0) {
         context->session = mongo_open_session(command);
         context->cache = (kind->traits & CACHES) != 0 ? &command->server->cache : NULL;
-        command->reads_nearby = (kind->traits & ONLY_READS) != 0 && mongo_read_nearby(command);
+        context->reads_nearby = (kind->traits & ONLY_READS) != 0 && mongo_read_nearby(command);
         run_with_session(command, kind);
         mongo_put_operation_time(command, data_token(context->session));
         data_session_close(context->session);
@@ -216,6 +223,7 @@ void mongo_put_error(struct doc_builder *into, const struct doc_context *context
     doc_put_text(into, "errmsg", context->message);
     doc_put(into, "keyPattern", context->duplicate_pattern);
     doc_put(into, "keyValue", context->duplicate_value);
+    doc_put(into, "errInfo", context->error_info);
 }
 
 struct bson mongo_command_reply(struct mongo_command *command)
@@ -270,7 +278,7 @@ bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_c
         body(command, ctx);
         return doc_ok(context);
     }
-    enum txn_isolation isolation = command->reads_nearby ? TXN_READ_COMMITTED : TXN_REPEATABLE_READ;
+    enum txn_isolation isolation = context->reads_nearby ? TXN_READ_COMMITTED : TXN_REPEATABLE_READ;
     enum status st = txn_run(context->session, isolation, run_attempt, &attempt, &err);
     while (st == ST_STALE && context->cache != NULL) {
         collection_cache_clear(context->cache);
@@ -279,10 +287,36 @@ bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_c
     return doc_check_status(context, st, &err);
 }
 
+void mongo_bypass_validation(struct mongo_command *command, struct collection *collection)
+{
+    if (collection->validator != NULL && bson_is_true(command_field(command, "bypassDocumentValidation")) &&
+        mongo_require(command, collection->database, MAY_ADMINISTER))
+        collection->validator = NULL;
+}
+
+struct collection *mongo_open_for(struct mongo_command *command, struct bson body, bool writing)
+{
+    struct doc_context *context = &command->context;
+    struct bson target = bson_first(body).value, variables = bson_get(body, "let");
+    context->variables = NULL;
+    context->text_query = NULL;
+    struct collection *collection;
+    if (bson_is_number(target) &&
+        strcmp(bson_first(body).name, "aggregate") == 0) { /* its first stage gives the documents */
+        collection = ARENA_NEW(&context->arena, struct collection);
+        *collection = (struct collection){context, command->table, command->message.database, ""};
+    } else {
+        collection = collection_open(context, command->table, command->message.database, bson_text(target), writing);
+    }
+    collection_use_collation(collection, bson_get(body, "collation"));
+    collection_hint(collection, bson_get(body, "hint"));
+    if (variables.type != BSON_MISSING && expression_check(context, variables))
+        context->variables = expression_bind(context, variables, BSON_EMPTY, NULL);
+    mongo_bypass_validation(command, collection);
+    return collection;
+}
+
 struct collection *mongo_open_target(struct mongo_command *command, bool writing)
 {
-    struct collection *collection = collection_open(&command->context, command->table, command->message.database,
-                                                    bson_text(bson_first(command->message.body).value), writing);
-    collection_hint(collection, command_field(command, "hint"));
-    return collection;
+    return mongo_open_for(command, command->message.body, writing);
 }

@@ -4,12 +4,14 @@
  * A find without a sort order or a small limit holds only its place, and reads on from there for each batch. Other cursors hold their
  * remaining documents in a spool, which is a temporary file if they are many. */
 #include "base/mem.h"
+#include "query/document/collation.h"
 #include "query/document/spool.h"
 #include "wire/mongo/mongo_internal.h"
 
 enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };
 enum { FILE_COST_BYTES = 2 << 20 }; /* what a file counts as, so that cursors take few descriptors */
-#define IDLE_NS (MONGO_CURSOR_IDLE_S * NS_PER_S)
+#define IDLE_NS       (MONGO_CURSOR_IDLE_S * NS_PER_S)
+#define AWAIT_POLL_NS (25 * NS_PER_MS)
 #define SESSION_IDLE_NS \
     (MONGO_SESSION_IDLE_S * NS_PER_S) /* with noCursorTimeout: MongoDB ends such a cursor with its session */
 
@@ -23,6 +25,8 @@ struct cursor {
     struct buf candidates; /* of struct scan_place */
     struct bytes candidates_left;
     size_t remaining;
+    bool is_tailable, awaits_data;
+    uint64_t tail; /* the place of a tailable cursor */
 };
 
 static size_t cursor_size(const struct cursor *cursor)
@@ -66,7 +70,8 @@ static struct cursor *cursor_new(struct mongo_command *command)
     cursor->role_id = command->principal.role_id;
     cursor->idle_ns_max = bson_is_true(command_field(command, "noCursorTimeout")) ? SESSION_IDLE_NS : IDLE_NS;
     cursor->database = mem_strdup(command->message.database);
-    cursor->collection = mem_strdup(*collection != 0 ? collection : "$cmd.listCollections");
+    cursor->collection = mem_strdup(*collection != 0 ? collection
+                                                     : arena_printf(&command->context.arena, "$cmd.%s", command->name));
     return cursor;
 }
 
@@ -190,7 +195,9 @@ struct page {
     struct batch batch;
     size_t skip, remaining;
     struct scan_place place;
+    uint64_t tail;
     bool has_more;
+    bool needs_whole; /* the order is not that of _id, so nothing has been read */
 };
 
 static bool add_to_page(void *ctx, struct bson document)
@@ -209,6 +216,14 @@ static bool add_to_page(void *ctx, struct bson document)
     return page->remaining != 0;
 }
 
+/* The descriptor may be a cached one. Whatever is read after this confirms it. */
+static bool follows_ids(struct collection *collection, const struct filter *filter, struct bson order)
+{
+    return !collection->is_view && !collection->is_capped && collection->natural_order >= 0 &&
+           filter_near(filter) == NULL &&
+           (bson_count(order) == 0 || collation_is_simple(&collection->context->collation));
+}
+
 static void read_page(struct mongo_command *command, void *ctx)
 {
     struct page *page = ctx;
@@ -216,31 +231,62 @@ static void read_page(struct mongo_command *command, void *ctx)
     struct doc_context *context = &command->context;
     struct bson find = {BSON_DOCUMENT, buf_view(&cursor->find)};
     bool is_first = strcmp(command->name, "getMore") != 0;
-    const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
+    struct collection *collection = mongo_open_for(command, find, false);
+    struct selection selection = mongo_selection_of(collection, find);
     *page = (struct page){command,
                           cursor,
-                          projection_parse_find(context, bson_get(find, "projection"), filter),
+                          projection_parse_find(context, bson_get(find, "projection"), selection.filter),
                           batch_begin(command, command_field(command, "batchSize"), is_first),
                           .remaining = cursor->remaining,
-                          .place.candidates = cursor->candidates_left};
+                          .place.candidates = cursor->candidates_left,
+                          .tail = cursor->tail};
     if (cursor->place.n != 0)
         page->place.after = bson_get((struct bson){BSON_DOCUMENT, buf_view(&cursor->place)}, "_id");
-    if (page->place.after.type == BSON_MISSING) page->skip = doc_size(context, bson_get(find, "skip"), "skip");
-    struct collection *collection = collection_open(context, command->table, cursor->database,
-                                                    bson_text(bson_first(find).value), false);
-    collection_hint(collection, bson_get(find, "hint"));
+    if (page->place.after.type == BSON_MISSING && cursor->tail == 0) page->skip = selection.skip;
     if (is_first) cursor->collection_id = collection->indexes[0].id;
     if (cursor->collection_id != collection->indexes[0].id)
         doc_fail(context, DOC_CURSOR_NOT_FOUND, "the collection of this cursor was dropped");
-    collection_scan(collection, filter, &page->place, add_to_page, page);
+    if (cursor->is_tailable) {
+        if (bson_count(selection.order) != 0 || collection->natural_order < 0)
+            doc_fail(context, DOC_BAD_VALUE, "a tailable cursor can't be sorted");
+        collection_tail(collection, selection.filter, &page->tail, add_to_page, page);
+        page->has_more = collection->exists && page->remaining != 0;
+    } else if (follows_ids(collection, selection.filter, selection.order)) {
+        collection_scan(collection, selection.filter, &page->place, add_to_page, page);
+    } else {
+        page->needs_whole = true;
+    }
 }
 
-static void reply_page(struct mongo_command *command, struct cursor *cursor)
+/* For a cursor that awaits data, maxTimeMS of a getMore is how long to wait. */
+static bool read_or_await(struct mongo_command *command, struct page *page)
+{
+    struct doc_context *context = &command->context;
+    struct cursor *cursor = page->cursor;
+    if (!cursor->awaits_data || strcmp(command->name, "getMore") != 0)
+        return mongo_atomically(command, read_page, page);
+    size_t wait_ms = doc_size(context, command_field(command, "maxTimeMS"), "maxTimeMS");
+    uint64_t until_ns = env_now_ns(command->server->env) +
+                        (wait_ms != 0 ? MIN(wait_ms, MONGO_CURSOR_IDLE_S * 1000) : 1000) * NS_PER_MS;
+    struct arena_mark mark = arena_mark(&context->arena);
+    struct error err;
+    data_set_deadline(context->session, 0);
+    while (mongo_atomically(command, read_page, page) && page->batch.documents.count == 0 && page->has_more &&
+           env_now_ns(command->server->env) < until_ns) {
+        cursor->tail = page->tail;
+        arena_release(&context->arena, mark);
+        doc_check_status(context, data_sleep(context->session, AWAIT_POLL_NS, &err), &err);
+    }
+    return doc_ok(context);
+}
+
+/* Returns false, having freed the cursor and given no reply, if the find has to be read at once. */
+static bool reply_page(struct mongo_command *command, struct cursor *cursor)
 {
     struct page page = {.cursor = cursor};
-    if (!mongo_atomically(command, read_page, &page)) {
+    if (!read_or_await(command, &page) || page.needs_whole) {
         cursor_free(cursor);
-        return;
+        return !doc_ok(&command->context);
     }
     struct bson place = doc_of(&command->context, "_id", page.place.after);
     buf_clear(&cursor->place);
@@ -248,15 +294,17 @@ static void reply_page(struct mongo_command *command, struct cursor *cursor)
     if (page.has_more) scan_place_keep(&page.place, &cursor->candidates);
     cursor->candidates_left = page.place.candidates;
     cursor->remaining = page.remaining;
+    cursor->tail = page.tail;
     reply_batch(command, cursor, &page.batch, page.has_more);
+    return true;
 }
 
-struct selection mongo_selection_of(struct doc_context *context, struct bson find)
+struct selection mongo_selection_of(struct collection *collection, struct bson find)
 {
-    sort_check(context, bson_get(find, "sort"));
-    return (struct selection){filter_parse(context, bson_get(find, "filter")), bson_get(find, "sort"),
-                              doc_size(context, bson_get(find, "skip"), "skip"),
-                              doc_size(context, bson_get(find, "limit"), "limit")};
+    struct doc_context *context = collection->context;
+    return (struct selection){
+        filter_parse(context, bson_get(find, "filter")), collection_order(collection, bson_get(find, "sort")),
+        doc_size(context, bson_get(find, "skip"), "skip"), doc_size(context, bson_get(find, "limit"), "limit")};
 }
 
 struct projecting {
@@ -279,35 +327,45 @@ static bool add_projected(void *ctx, struct bson document)
 static void read_at_once(struct mongo_command *command, struct spool *results)
 {
     struct doc_context *context = &command->context;
-    struct selection selection = mongo_selection_of(context, command->message.body);
+    struct collection *collection = mongo_open_target(command, false);
+    struct selection selection = mongo_selection_of(collection, command->message.body);
     struct projecting projecting = {
         context, projection_parse_find(context, command_field(command, "projection"), selection.filter), results};
-    collection_each(mongo_open_target(command, false), selection, add_projected, &projecting);
+    collection_each(collection, selection, add_projected, &projecting);
 }
 
 void mongo_find(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
     struct bson order = command_field(command, "sort");
-    if (!sort_check(context, order)) return;
     size_t limit = doc_size(context, command_field(command, "limit"), "limit");
-    bool sorts = bson_count(order) > (bson_number(bson_get(order, "_id")) == 1 ? 1 : 0);
-    if (sorts || (limit != 0 && limit <= FIRST_BATCH_COUNT)) {
-        mongo_reply_read(command, read_at_once, command_field(command, "batchSize"));
-        return;
+    bool sorts = bson_count(order) >
+                 (bson_number(bson_get(order, "_id")) == 1 || bson_number(bson_get(order, "$natural")) == 1 ? 1 : 0);
+    bool is_tailable = bson_is_true(command_field(command, "tailable")),
+         awaits_data = bson_is_true(command_field(command, "awaitData"));
+    if (awaits_data && !is_tailable)
+        doc_fail(context, DOC_FAILED_TO_PARSE, "Cannot set 'awaitData' without also setting 'tailable'");
+    if (is_tailable && command->in_transaction)
+        doc_fail(context, DOC_NOT_IN_TRANSACTION, "a transaction can't have a tailable cursor");
+    if (is_tailable || (!sorts && (limit == 0 || limit > FIRST_BATCH_COUNT))) {
+        struct cursor *cursor = cursor_new(command);
+        cursor->remaining = limit != 0 ? limit : SIZE_MAX;
+        cursor->is_tailable = is_tailable;
+        cursor->awaits_data = awaits_data;
+        buf_put_bytes(&cursor->find, command->message.body.data);
+        if (reply_page(command, cursor)) return;
     }
-    struct cursor *cursor = cursor_new(command);
-    cursor->remaining = limit != 0 ? limit : SIZE_MAX;
-    buf_put_bytes(&cursor->find, command->message.body.data);
-    reply_page(command, cursor);
+    mongo_reply_read(command, read_at_once, command_field(command, "batchSize"));
 }
 
 void mongo_get_more(struct mongo_command *command)
 {
     struct cursor *cursor = cursor_take(command, bson_first(command->message.body).value);
     if (cursor == NULL) doc_fail(&command->context, DOC_CURSOR_NOT_FOUND, "cursor id not found");
-    else if (cursor->results == NULL) reply_page(command, cursor);
-    else reply_held(command, cursor, batch_begin(command, command_field(command, "batchSize"), false));
+    else if (cursor->results != NULL)
+        reply_held(command, cursor, batch_begin(command, command_field(command, "batchSize"), false));
+    else if (!reply_page(command, cursor))
+        doc_fail(&command->context, DOC_CURSOR_NOT_FOUND, "the collection of this cursor has changed");
 }
 
 void mongo_kill_cursors(struct mongo_command *command)

@@ -56,7 +56,6 @@ struct mongo_command {
     uint32_t table;
     bool in_transaction; /* one of the client's */
     bool has_written;    /* an earlier statement of its batch has succeeded */
-    bool reads_nearby;   /* from any replica, without a snapshot */
     struct doc_builder reply;
     char peer[64];
     struct link link; /* among the running ones */
@@ -85,8 +84,12 @@ struct bson mongo_command_reply(struct mongo_command *command);
 void mongo_put_error(struct doc_builder *into, const struct doc_context *context);
 /* Runs the body in the client's transaction, or else in one of its own, which is repeated after a conflict. */
 bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx), void *ctx);
-/* Opens the collection that the command's first field names, with the command's hint. */
+/* Opens the collection that the command's first field names, with the command's hint, and gives the context its collation. */
 struct collection *mongo_open_target(struct mongo_command *command, bool writing);
+/* The same for the body of another command, which may be one that is explained. It also binds the variables of `let`. */
+struct collection *mongo_open_for(struct mongo_command *command, struct bson body, bool writing);
+void mongo_bypass_validation(struct mongo_command *command,
+                             struct collection *collection); /* if the command asks for that */
 
 /* ---- mongo_concern.c ---- */
 
@@ -127,7 +130,7 @@ void mongo_reply_documents(struct mongo_command *command, struct doc_list docume
 void mongo_reply_read(struct mongo_command *command, void (*read)(struct mongo_command *command, struct spool *results),
                       struct bson batch_size);
 void mongo_cursors_expire(struct mongo_server *server, uint64_t now_ns);
-struct selection mongo_selection_of(struct doc_context *context, struct bson find); /* from a find command */
+struct selection mongo_selection_of(struct collection *collection, struct bson find); /* from a find command */
 void mongo_find(struct mongo_command *command);
 void mongo_get_more(struct mongo_command *command);
 void mongo_kill_cursors(struct mongo_command *command);
@@ -169,6 +172,8 @@ void mongo_change_role(struct mongo_command *command);
 /* ---- mongo_read.c, mongo_write.c, mongo_schema.c, mongo_login.c ---- */
 
 void mongo_aggregate(struct mongo_command *command);
+bool mongo_pipeline_writes(const struct mongo_command *command); /* whether it ends in $out or $merge */
+void mongo_aggregate_into(struct mongo_command *command);
 void mongo_count(struct mongo_command *command);
 void mongo_distinct(struct mongo_command *command);
 void mongo_explain(struct mongo_command *command);
@@ -179,6 +184,7 @@ void mongo_delete(struct mongo_command *command);
 void mongo_find_and_modify(struct mongo_command *command);
 
 bool mongo_require_existing(const struct collection *collection);
+struct bson mongo_index_definition(const struct collection *collection, size_t position); /* as clients see it */
 void mongo_create(struct mongo_command *command);
 void mongo_modify_collection(struct mongo_command *command);
 void mongo_drop(struct mongo_command *command);

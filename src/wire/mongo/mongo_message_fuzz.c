@@ -1,5 +1,7 @@
 /* mongo_message_fuzz.c - any message is parsed or refused, and its parts are safe to run as the query language.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/collation.h"
+#include "query/document/geo_query.h"
 #include "query/document/language.h"
 #include "query/document/spool.h"
 #include "wire/mongo/mongo_message.h"
@@ -16,7 +18,12 @@ static void run_language(struct doc_context *context, struct bson body)
 {
     struct bson document = bson_get(body, "d");
     if (document.type != BSON_DOCUMENT) return;
+    context->collation = collation_of(context, bson_get(body, "c"));
+    geo_cells(context, BSON_EMPTY, document, "at");
+    doc_clear_error(context);
     const struct filter *filter = filter_parse(context, bson_get(body, "q"));
+    if (doc_ok(context) && bson_get(body, "i").type == BSON_DOCUMENT)
+        filter_bind_text(context, filter, bson_get(body, "i"));
     if (!doc_ok(context)) return;
     filter_match(context, filter, document, NULL);
 

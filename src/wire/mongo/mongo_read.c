@@ -1,6 +1,7 @@
 /* mongo_read.c - aggregate, count, distinct and explain.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
+#include "query/document/aggregate.h"
 #include "query/document/spool.h"
 #include "wire/mongo/mongo_internal.h"
 
@@ -12,17 +13,10 @@ static bool count_one(void *ctx, struct bson document)
     return true;
 }
 
-static size_t count_matches(struct collection *collection, const struct filter *filter)
-{
-    size_t count = 0;
-    collection_scan(collection, filter, NULL, count_one, &count);
-    return count;
-}
-
 static void read_count(struct mongo_command *command, void *ctx)
 {
-    const struct filter *filter = filter_parse(&command->context, command_field(command, "query"));
-    *(size_t *)ctx = count_matches(mongo_open_target(command, false), filter);
+    struct collection *collection = mongo_open_target(command, false);
+    *(size_t *)ctx = collection_count(collection, filter_parse(&command->context, command_field(command, "query")));
 }
 
 void mongo_count(struct mongo_command *command)
@@ -36,101 +30,143 @@ void mongo_count(struct mongo_command *command)
 
 /* ---- aggregate ---- */
 
-struct opened {
-    struct collection *collection;
-    struct opened *next;
+#define SERVER_SOURCES "$collStats $indexStats $currentOp"
+
+/* A command's pipeline, in its three parts. */
+struct pipeline_parts {
+    struct bson_field source; /* one of SERVER_SOURCES; its name is "" if there is none */
+    struct bson stages;
+    struct bson output; /* a $out or $merge; may be missing */
 };
 
-struct lookup {
-    struct mongo_command *command;
-    struct opened *opened;
-    struct arena memory; /* of those, since a stream releases the context's after each batch */
-};
-
-static struct collection *open_once(struct lookup *lookup, const char *name)
+static struct bson output_stage(struct bson stages)
 {
-    struct mongo_command *command = lookup->command;
-    for (struct opened *opened = lookup->opened; opened != NULL; opened = opened->next)
-        if (strcmp(opened->collection->name, name) == 0) return opened->collection;
-    struct arena of_command = command->context.arena;
-    command->context.arena = lookup->memory;
-    struct opened *opened = ARENA_NEW(&command->context.arena, struct opened);
-    *opened = (struct opened){
-        collection_open(&command->context, command->table, command->message.database, name, false), lookup->opened};
-    lookup->opened = opened;
-    lookup->memory = command->context.arena;
-    command->context.arena = of_command;
-    return opened->collection;
+    struct bson_field last = bson_fields(stages);
+    while (bson_next(&last)) continue;
+    return doc_name_in(bson_first(last.value).name, "$out $merge") ? last.value : BSON_NONE;
 }
 
-static void look_up(void *ctx, const char *name, const struct filter *filter,
-                    bool (*visit)(void *ctx, struct bson document), void *visit_ctx)
+bool mongo_pipeline_writes(const struct mongo_command *command)
 {
-    collection_each(open_once(ctx, name), (struct selection){filter}, visit, visit_ctx);
+    return output_stage(command_field(command, "pipeline")).type != BSON_MISSING;
 }
 
-/* Whether the stage is {$group: {_id: NUMBER, NAME: {$sum: 1}}}, which drivers send to count documents. */
-static bool is_counting_group(struct bson stage, struct bson_field *out_count)
+static struct pipeline_parts split_pipeline(struct doc_context *context, struct bson body)
 {
-    struct bson group = bson_get(stage, "$group");
-    *out_count = bson_first(group);
-    if (strcmp(out_count->name, "_id") != 0 || !bson_is_number(out_count->value) || !bson_next(out_count)) return false;
-    struct bson addend = bson_get(out_count->value, "$sum");
-    return out_count->rest.n == 0 && addend.type == BSON_INT32 && bson_number(addend) == 1;
+    struct bson all = bson_get(body, "pipeline");
+    struct pipeline_parts parts = {bson_first(bson_first(all).value), all, output_stage(all)};
+    struct doc_builder stages = doc_begin(context, BSON_ARRAY);
+    if (!doc_name_in(parts.source.name, SERVER_SOURCES)) parts.source.name = "";
+    if (all.type != BSON_ARRAY || (*parts.source.name == 0 && parts.output.type == BSON_MISSING)) return parts;
+    for (struct bson_field stage = *parts.source.name != 0 ? bson_first(all) : bson_fields(all); bson_next(&stage);)
+        if (stage.value.data.p != parts.output.data.p) doc_put(&stages, "", stage.value);
+    parts.stages = doc_end(&stages);
+    return parts;
 }
 
-/* The operand of the next stage if it has this name, and then moves past it. */
-static struct bson take_stage(struct bson_field *stages, const char *name)
+static void check_pipeline(struct doc_context *context, struct bson body)
 {
-    struct bson_field ahead = *stages;
-    struct bson operand = bson_next(&ahead) ? bson_get(ahead.value, name) : BSON_NONE;
-    if (operand.type != BSON_MISSING) *stages = ahead;
-    return operand;
+    struct pipeline_parts parts = split_pipeline(context, body);
+    const char *first = bson_first(bson_first(bson_get(body, "pipeline")).value).name;
+    (*parts.source.name != 0 ? pipeline_check : pipeline_check_whole)(context, parts.stages);
+    if (bson_is_number(bson_first(body).value) != doc_name_in(first, "$documents $currentOp"))
+        doc_fail(context, DOC_INVALID_NAMESPACE,
+                 "{aggregate: 1} is for a pipeline that begins with $documents or $currentOp");
 }
 
-/* The leading stages that can be done while the collection is read. */
-static struct selection take_selection(struct doc_context *context, struct bson_field *stages)
+static struct bson collection_statistics(struct mongo_command *command, struct collection *collection,
+                                         struct bson options)
 {
-    struct selection selection = {filter_parse(context, take_stage(stages, "$match"))};
-    selection.order = take_stage(stages, "$sort");
-    selection.skip = doc_size(context, take_stage(stages, "$skip"), "$skip");
-    selection.limit = doc_size(context, take_stage(stages, "$limit"), "$limit");
-    sort_check(context, selection.order);
-    return selection;
+    struct doc_context *context = &command->context;
+    struct doc_builder stats = doc_begin(context, BSON_DOCUMENT);
+    struct bson storage = bson_get(options, "storageStats");
+    doc_check_fields(context, options, "$collStats", "storageStats count");
+    if (bson_count(options) != 0) mongo_require_existing(collection);
+    doc_put_text(&stats, "ns", arena_printf(&context->arena, "%s.%s", collection->database, collection->name));
+    doc_put(&stats, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
+    if (storage.type != BSON_MISSING)
+        doc_put(&stats, "storageStats", mongo_collection_sizes(collection, bson_get(storage, "scale")));
+    if (bson_get(options, "count").type != BSON_MISSING)
+        doc_put_integer(&stats, "count", (int64_t)collection_count(collection, filter_parse(context, BSON_NONE)));
+    return doc_end(&stats);
+}
+
+static struct doc_list server_documents(struct mongo_command *command, struct collection *collection,
+                                        struct bson_field source)
+{
+    struct doc_context *context = &command->context;
+    struct doc_list documents = {0};
+    if (strcmp(source.name, "$currentOp") == 0) {
+        doc_check_fields(context, source.value, source.name,
+                         "allUsers idleConnections idleSessions idleCursors localOps truncateOps");
+        return mongo_operations(command, bson_is_true(bson_get(source.value, "allUsers")));
+    }
+    if (strcmp(source.name, "$collStats") == 0) {
+        doc_list_add(context, &documents, collection_statistics(command, collection, source.value));
+        return documents;
+    }
+    for (size_t i = collection_id_index(collection);
+         i < collection->index_count && collection_require_stored(collection); i++) {
+        struct doc_builder entry = doc_begin(context, BSON_DOCUMENT);
+        doc_put(&entry, "name", bson_get(collection->indexes[i].definition, "name"));
+        doc_put(&entry, "key", collection->indexes[i].pattern);
+        doc_put(&entry, "spec", mongo_index_definition(collection, i));
+        doc_list_add(context, &documents, doc_end(&entry));
+    }
+    return documents;
 }
 
 static void read_aggregate(struct mongo_command *command, struct spool *results)
 {
-    struct doc_context *context = &command->context;
-    struct bson_field stages = bson_fields(command_field(command, "pipeline")), counted;
-    struct selection selection = take_selection(context, &stages);
-    struct doc_builder rest = doc_begin(context, BSON_ARRAY);
-    while (bson_next(&stages)) doc_put(&rest, "", stages.value);
     struct collection *collection = mongo_open_target(command, false);
-    struct bson only = rest.count == 1 ? bson_first(doc_end(&rest)).value : BSON_NONE;
-    if (selection.skip == 0 && selection.limit == 0 && is_counting_group(only, &counted)) {
-        size_t count = count_matches(collection, selection.filter);
-        struct doc_builder group = doc_begin(context, BSON_DOCUMENT);
-        doc_put(&group, "_id", doc_path_get(only, "$group._id"));
-        doc_put_integer(&group, counted.name, (int64_t)count);
-        if (count != 0) spool_add(context, results, (struct bytes){0}, doc_end(&group).data);
-        return;
-    }
-    struct error err;
-    if (rest.count != 0 && !command->reads_nearby) /* a $lookup must see the same moment */
-        doc_check_status(context, txn_snapshot(context->session, &command->table, 1, &err), &err);
-    struct lookup lookup = {command};
-    struct pipeline_source source = {look_up, &lookup};
-    struct pipeline_stream *stream = pipeline_stream_new(context, doc_end(&rest), &source, results);
-    collection_each(collection, selection, pipeline_stream_add, stream);
-    pipeline_stream_finish(stream);
-    arena_deinit(&lookup.memory);
+    struct pipeline_parts parts = split_pipeline(&command->context, command->message.body);
+    if (*parts.source.name == 0) aggregate_run(collection, parts.stages, results);
+    else aggregate_documents(collection, server_documents(command, collection, parts.source), parts.stages, results);
 }
+
+static void explain(struct mongo_command *command, struct bson explained, const char *verbosity);
 
 void mongo_aggregate(struct mongo_command *command)
 {
-    pipeline_check(&command->context, command_field(command, "pipeline"));
-    mongo_reply_read(command, read_aggregate, bson_get(command_field(command, "cursor"), "batchSize"));
+    check_pipeline(&command->context, command->message.body);
+    if (bson_is_true(command_field(command, "explain"))) explain(command, command->message.body, "queryPlanner");
+    else mongo_reply_read(command, read_aggregate, bson_get(command_field(command, "cursor"), "batchSize"));
+}
+
+struct output {
+    struct bson stage;
+    const char *database, *name;
+    struct doc_list garbage;
+};
+
+static void write_aggregate(struct mongo_command *command, void *ctx)
+{
+    struct output *output = ctx;
+    struct spool *results = spool_new(&command->context, 0);
+    read_aggregate(command, results);
+    struct collection *target = collection_open(&command->context, command->table, output->database, output->name,
+                                                true);
+    mongo_bypass_validation(command, target);
+    output->garbage = (struct doc_list){0};
+    output_write(target, output->stage, results, &output->garbage);
+}
+
+void mongo_aggregate_into(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct output output = {output_stage(command_field(command, "pipeline")), command->message.database};
+    bool merges = strcmp(bson_first(output.stage).name, "$merge") == 0;
+    output_check(context, output.stage, &output.database, &output.name);
+    if (doc_ok(context))
+        mongo_require(command, output.database, MAY_READ | MAY_INSERT | (merges ? MAY_UPDATE : MAY_DELETE));
+    if (bson_is_true(command_field(command, "explain"))) {
+        mongo_aggregate(command);
+        return;
+    }
+    check_pipeline(context, command->message.body);
+    if (!mongo_atomically(command, write_aggregate, &output)) return;
+    collection_purge(context, command->table, output.garbage);
+    mongo_reply_documents(command, (struct doc_list){0}, BSON_NONE);
 }
 
 /* ---- distinct ---- */
@@ -171,9 +207,10 @@ static bool visit_distinct(void *ctx, struct bson document)
 static void read_distinct(struct mongo_command *command, void *ctx)
 {
     struct distinct distinct = {&command->context, bson_text(command_field(command, "key"))};
+    struct collection *collection = mongo_open_target(command, false);
     const struct filter *filter = filter_parse(&command->context, command_field(command, "query"));
     doc_check_path(&command->context, distinct.path);
-    collection_scan(mongo_open_target(command, false), filter, NULL, visit_distinct, &distinct);
+    collection_scan(collection, filter, NULL, visit_distinct, &distinct);
     map_deinit(&distinct.seen);
     *(struct doc_list *)ctx = doc_set_of(&command->context, distinct.values);
 }
@@ -187,19 +224,26 @@ void mongo_distinct(struct mongo_command *command)
 
 /* ---- explain ---- */
 
-static struct selection explained_selection(struct doc_context *context, struct bson explained)
+static struct selection explained_selection(struct collection *collection, struct bson explained)
 {
+    struct doc_context *context = collection->context;
     const char *name = bson_first(explained).name;
-    struct bson_field stages = bson_fields(bson_get(explained, "pipeline"));
-    if (strcmp(name, "find") == 0) return mongo_selection_of(context, explained);
-    if (strcmp(name, "aggregate") == 0) return take_selection(context, &stages);
-    if (doc_name_in(name, "update delete"))
-        return (struct selection){
-            filter_parse(context, doc_path_get(explained, name[0] == 'u' ? "updates.0.q" : "deletes.0.q"))};
+    if (strcmp(name, "find") == 0) return mongo_selection_of(collection, explained);
+    if (strcmp(name, "aggregate") == 0) {
+        check_pipeline(context, explained);
+        return aggregate_selection(collection, doc_ok(context) ? bson_get(explained, "pipeline") : BSON_NONE);
+    }
+    if (doc_name_in(name, "update delete")) {
+        struct bson statement = doc_path_get(explained, name[0] == 'u' ? "updates.0" : "deletes.0");
+        collection_use_collation(collection, bson_get(statement, "collation"));
+        collection_hint(collection, bson_get(statement, "hint"));
+        bool many = name[0] == 'u' ? bson_is_true(bson_get(statement, "multi"))
+                                   : !bson_is_true(bson_get(statement, "limit"));
+        return (struct selection){filter_parse(context, bson_get(statement, "q")), .limit = !many};
+    }
     if (!doc_name_in(name, "count distinct findAndModify")) doc_unsupported(context, "explain of", name);
-    sort_check(context, bson_get(explained, "sort"));
-    return (struct selection){filter_parse(context, bson_get(explained, "query")), bson_get(explained, "sort"),
-                              .limit = name[0] == 'f'};
+    return (struct selection){filter_parse(context, bson_get(explained, "query")),
+                              collection_order(collection, bson_get(explained, "sort")), .limit = name[0] == 'f'};
 }
 
 static struct bson plan_stage(struct doc_context *context, const char *name, struct bson input)
@@ -211,12 +255,14 @@ static struct bson plan_stage(struct doc_context *context, const char *name, str
 }
 
 struct explanation {
+    struct bson explained;
+    const char *verbosity;
     struct bson plan, statistics;
 };
 
 /* Reads what the command would select. A write is not made. */
 static struct bson measure_selection(struct mongo_command *command, struct collection *collection,
-                                     struct selection selection, struct bson plan)
+                                     struct selection selection, const struct explanation *explanation)
 {
     struct doc_builder statistics = doc_begin(&command->context, BSON_DOCUMENT);
     uint64_t began_ns = env_now_ns(command->server->env);
@@ -229,8 +275,9 @@ static struct bson measure_selection(struct mongo_command *command, struct colle
     doc_put_integer(&statistics, "totalKeysExamined", (int64_t)collection->keys_examined);
     doc_put_integer(&statistics, "totalDocsExamined", (int64_t)collection->documents_examined);
     doc_put(&statistics, "executionStages",
-            doc_path_set(&command->context, plan, "nReturned", doc_integer(&command->context, (int64_t)count)));
-    if (strcmp(bson_text(command_field(command, "verbosity")), "executionStats") != 0)
+            doc_path_set(&command->context, explanation->plan, "nReturned",
+                         doc_integer(&command->context, (int64_t)count)));
+    if (strcmp(explanation->verbosity, "executionStats") != 0)
         doc_put(&statistics, "allPlansExecution", doc_array_of(&command->context, (struct doc_list){0}));
     return doc_end(&statistics);
 }
@@ -239,11 +286,9 @@ static void read_plan(struct mongo_command *command, void *ctx)
 {
     struct doc_context *context = &command->context;
     struct explanation *explanation = ctx;
-    struct bson explained = command_field(command, "explain"), *plan = &explanation->plan;
-    struct selection selection = explained_selection(context, explained);
-    struct collection *collection = collection_open(context, command->table, command->message.database,
-                                                    bson_text(bson_first(explained).value), false);
-    collection_hint(collection, bson_get(explained, "hint"));
+    struct bson *plan = &explanation->plan;
+    struct collection *collection = mongo_open_for(command, explanation->explained, false);
+    struct selection selection = explained_selection(collection, explanation->explained);
     if (!doc_ok(context)) return;
     bool sorts = false;
     struct doc_list scans = collection_explain(collection, selection, &sorts);
@@ -258,17 +303,15 @@ static void read_plan(struct mongo_command *command, void *ctx)
     else if (scans.count == 1) *plan = plan_stage(context, "FETCH", scans.entries[0].value);
     else *plan = plan_stage(context, "FETCH", plan_stage(context, "OR", doc_array_of(context, scans)));
     if (sorts) *plan = plan_stage(context, "SORT", *plan);
-    if (strcmp(bson_text(command_field(command, "verbosity")), "queryPlanner") != 0)
-        explanation->statistics = measure_selection(command, collection, selection, *plan);
+    if (strcmp(explanation->verbosity, "queryPlanner") != 0)
+        explanation->statistics = measure_selection(command, collection, selection, explanation);
 }
 
-void mongo_explain(struct mongo_command *command)
+static void explain(struct mongo_command *command, struct bson explained, const char *verbosity)
 {
     struct doc_context *context = &command->context;
-    struct bson explained = command_field(command, "explain"), verbosity = command_field(command, "verbosity");
-    struct explanation explanation = {0};
-    if (verbosity.type != BSON_MISSING &&
-        !doc_name_in(bson_text(verbosity), "queryPlanner executionStats allPlansExecution"))
+    struct explanation explanation = {explained, verbosity};
+    if (!doc_name_in(verbosity, "queryPlanner executionStats allPlansExecution"))
         doc_fail(context, DOC_BAD_VALUE, "verbosity is one of queryPlanner, executionStats and allPlansExecution");
     if (!mongo_atomically(command, read_plan, &explanation)) return;
     struct doc_builder planner = doc_begin(context, BSON_DOCUMENT);
@@ -281,4 +324,11 @@ void mongo_explain(struct mongo_command *command)
     doc_put(&command->reply, "queryPlanner", doc_end(&planner));
     doc_put(&command->reply, "executionStats", explanation.statistics);
     doc_put(&command->reply, "command", explained);
+}
+
+void mongo_explain(struct mongo_command *command)
+{
+    struct bson verbosity = command_field(command, "verbosity");
+    explain(command, command_field(command, "explain"),
+            verbosity.type != BSON_MISSING ? bson_text(verbosity) : "allPlansExecution");
 }

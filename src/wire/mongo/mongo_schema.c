@@ -24,10 +24,10 @@ static void create(struct mongo_command *command, void *ctx)
     struct collection *collection = mongo_open_target(command, true);
     struct bson id_index = command_field(command, "idIndex");
     if (id_index.type != BSON_MISSING &&
-        doc_check_fields(&command->context, id_index, "idIndex", "v key name ns background") &&
+        doc_check_fields(&command->context, id_index, "idIndex", "v key name ns background collation") &&
         (bson_count(bson_get(id_index, "key")) != 1 || bson_number(doc_path_get(id_index, "key._id")) != 1))
         doc_fail(&command->context, DOC_BAD_VALUE, "the key of idIndex must be {_id: 1}");
-    if (require_absent(collection)) collection_create(collection);
+    if (require_absent(collection)) collection_configure(collection, command->message.body);
 }
 
 void mongo_create(struct mongo_command *command) { mongo_atomically(command, create, NULL); }
@@ -51,13 +51,13 @@ static void create_indexes(struct mongo_command *command, void *ctx)
     size_t *counts = ctx;
     struct collection *collection = mongo_open_target(command, true);
     collection_create(collection);
-    counts[0] = collection->index_count;
+    counts[0] = collection->index_count - collection_id_index(collection);
     bool is_lenient = bson_is_true(command_field(command, "ignoreUnknownIndexOptions"));
     for (struct bson_field index = bson_fields(command_field(command, "indexes"));
          bson_next(&index) && doc_poll(&command->context);)
         collection_add_index(collection,
                              is_lenient ? without_unknown_options(&command->context, index.value) : index.value);
-    counts[1] = collection->index_count;
+    counts[1] = collection->index_count - collection_id_index(collection);
 }
 
 void mongo_create_indexes(struct mongo_command *command)
@@ -69,23 +69,33 @@ void mongo_create_indexes(struct mongo_command *command)
     doc_put_integer(&command->reply, "numIndexesAfter", (int64_t)counts[1]);
 }
 
-static void modify_collection(struct mongo_command *command, void *ctx)
+static void modify_index(struct collection *collection, struct bson change)
 {
-    struct doc_context *context = &command->context;
-    struct collection *collection = mongo_open_target(command, true);
-    struct bson change = command_field(command, "index");
-    if (!mongo_require_existing(collection) ||
-        !doc_check_fields(context, change, "index", "name keyPattern expireAfterSeconds"))
-        return;
+    if (!doc_check_fields(collection->context, change, "index", "name keyPattern expireAfterSeconds hidden")) return;
     for (size_t i = 0; i < collection->index_count; i++) {
         const struct collection_index *index = &collection->indexes[i];
         if (bson_compare(bson_get(change, "name"), bson_get(index->definition, "name")) != 0 &&
             bson_compare(bson_get(change, "keyPattern"), index->pattern) != 0)
             continue;
-        collection_set_expiry(collection, i, bson_get(change, "expireAfterSeconds"));
+        collection_change_index(collection, i, change);
         return;
     }
-    doc_fail(context, DOC_INDEX_NOT_FOUND, "cannot find the index");
+    doc_fail(collection->context, DOC_INDEX_NOT_FOUND, "cannot find the index");
+}
+
+static void modify_collection(struct mongo_command *command, void *ctx)
+{
+    struct doc_context *context = &command->context;
+    struct collection *collection = mongo_open_target(command, true);
+    struct doc_builder changes = doc_begin(context, BSON_DOCUMENT);
+    if (!mongo_require_existing(collection)) return;
+    if (command_field(command, "index").type != BSON_MISSING) modify_index(collection, command_field(command, "index"));
+    for (struct bson_field field = bson_first(command->message.body); bson_next(&field);)
+        if (doc_name_in(field.name, "validator validationLevel validationAction viewOn pipeline"))
+            doc_put(&changes, field.name, field.value);
+    doc_put(&changes, "size", command_field(command, "cappedSize"));
+    doc_put(&changes, "max", command_field(command, "cappedMax"));
+    if (changes.count != 0) collection_configure(collection, doc_end(&changes));
 }
 
 void mongo_modify_collection(struct mongo_command *command) { mongo_atomically(command, modify_collection, NULL); }
@@ -127,10 +137,11 @@ static void drop_indexes(struct mongo_command *command, void *garbage)
     *(struct doc_list *)garbage = (struct doc_list){0};
     if (!mongo_require_existing(collection)) return;
     if (wanted.type != BSON_DOCUMENT) doc_expect(&command->context, wanted, BSON_STRING, "index");
-    for (size_t i = collection->index_count; i-- > (all ? 1 : 0);) {
+    for (size_t i = collection->index_count; i-- > (all ? collection_id_index(collection) + 1 : 0);) {
         struct bson name = bson_get(collection->indexes[i].definition, wanted.type == BSON_STRING ? "name" : "key");
         if (!all && bson_compare(name, wanted) != 0) continue;
-        if (i == 0) doc_fail(&command->context, DOC_INVALID_OPTIONS, "cannot drop _id index");
+        if (i <= collection_id_index(collection))
+            doc_fail(&command->context, DOC_INVALID_OPTIONS, "cannot drop _id index");
         else collection_drop_index(collection, i, garbage);
     }
     if (!all && ((struct doc_list *)garbage)->count == 0)
@@ -160,7 +171,7 @@ static void rename_collection(struct mongo_command *command, void *garbage)
 {
     struct collection *from = open_namespace(command, "renameCollection"), *to = open_namespace(command, "to");
     *(struct doc_list *)garbage = (struct doc_list){0};
-    if (!mongo_require_existing(from)) return;
+    if (!mongo_require_existing(from) || !collection_require_stored(from)) return;
     if (bson_is_true(command_field(command, "dropTarget")) && from->indexes[0].id != to->indexes[0].id)
         collection_drop(to, garbage);
     if (require_absent(to)) collection_rename(from, to);
@@ -177,13 +188,22 @@ static void reply_list(struct mongo_command *command, void (*body)(struct mongo_
         mongo_reply_documents(command, list, bson_get(command_field(command, "cursor"), "batchSize"));
 }
 
+struct bson mongo_index_definition(const struct collection *collection, size_t position)
+{
+    struct bson definition = collection->indexes[position].definition;
+    return position == collection_id_index(collection)
+               ? doc_path_set(collection->context, definition, "unique", BSON_NONE)
+               : definition;
+}
+
 static void list_indexes(struct mongo_command *command, void *list)
 {
     struct collection *collection = mongo_open_target(command, false);
     *(struct doc_list *)list = (struct doc_list){0};
     mongo_require_existing(collection);
-    for (size_t i = 0; i < collection->index_count; i++)
-        doc_list_add(&command->context, list, collection->indexes[i].definition);
+    collection_require_stored(collection);
+    for (size_t i = collection_id_index(collection); i < collection->index_count; i++)
+        doc_list_add(&command->context, list, mongo_index_definition(collection, i));
 }
 
 void mongo_list_indexes(struct mongo_command *command) { reply_list(command, list_indexes); }
@@ -196,11 +216,19 @@ static void list_collections(struct mongo_command *command, void *list)
     *(struct doc_list *)list = (struct doc_list){0};
     for (size_t i = 0; i < all.count && doc_poll(context); i++) {
         struct doc_builder entry = doc_begin(context, BSON_DOCUMENT);
-        doc_put(&entry, "name", bson_get(all.entries[i].value, "name"));
-        doc_put_text(&entry, "type", "collection");
-        doc_put(&entry, "options", BSON_EMPTY);
-        doc_put(&entry, "info", doc_of(context, "readOnly", bson_bool(false)));
-        if (filter_match(context, filter, doc_end(&entry), NULL)) doc_list_add(context, list, doc_end(&entry));
+        struct bson descriptor = all.entries[i].value, options = bson_get(descriptor, "options");
+        bool is_view = bson_get(options, "viewOn").type != BSON_MISSING;
+        doc_put(&entry, "name", bson_get(descriptor, "name"));
+        doc_put_text(&entry, "type", is_view ? "view" : "collection");
+        struct bson brief = doc_copy(context, doc_end(&entry));
+        doc_put(&entry, "options", options.type != BSON_MISSING ? options : BSON_EMPTY);
+        doc_put(&entry, "info", doc_of(context, "readOnly", bson_bool(is_view)));
+        if (!is_view)
+            doc_put(&entry, "idIndex",
+                    doc_path_set(context, doc_path_get(descriptor, "indexes.0.definition"), "collation",
+                                 bson_get(options, "collation")));
+        if (filter_match(context, filter, doc_end(&entry), NULL))
+            doc_list_add(context, list, bson_is_true(command_field(command, "nameOnly")) ? brief : doc_end(&entry));
     }
 }
 

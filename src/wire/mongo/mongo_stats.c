@@ -14,13 +14,14 @@ static struct sizes measure(struct collection *collection, int64_t scale)
 {
     struct doc_builder by_index = doc_begin(collection->context, BSON_DOCUMENT);
     struct sizes sizes = {0};
-    for (size_t i = 0; i < collection->index_count; i++) {
+    for (size_t i = 0; i < collection->index_count && !collection->is_view; i++) {
         struct collection_size size = collection_measure(collection, i, UINT64_MAX);
         uint64_t bytes = size.key_bytes + (i != 0 ? size.value_bytes : 0);
         if (i == 0) sizes.documents = size;
         sizes.index_bytes += bytes;
-        doc_put_integer(&by_index, bson_text(bson_get(collection->indexes[i].definition, "name")),
-                        (int64_t)bytes / scale);
+        if (i >= collection_id_index(collection))
+            doc_put_integer(&by_index, bson_text(bson_get(collection->indexes[i].definition, "name")),
+                            (int64_t)bytes / scale);
     }
     sizes.by_index = doc_end(&by_index);
     return sizes;
@@ -51,10 +52,14 @@ struct bson mongo_collection_sizes(struct collection *collection, struct bson sc
     struct sizes sizes = measure(collection, scale);
     doc_put_integer(&stats, "size", (int64_t)sizes.documents.value_bytes / scale);
     doc_put_integer(&stats, "count", (int64_t)sizes.documents.count);
-    doc_put_integer(&stats, "nindexes", (int64_t)collection->index_count);
+    doc_put_integer(&stats, "nindexes", (int64_t)bson_count(sizes.by_index));
     doc_put_integer(&stats, "totalIndexSize", (int64_t)sizes.index_bytes / scale);
     doc_put(&stats, "indexSizes", sizes.by_index);
-    doc_put(&stats, "capped", bson_bool(false));
+    doc_put(&stats, "capped", bson_bool(collection->is_capped));
+    if (collection->is_capped) {
+        doc_put_integer(&stats, "max", (int64_t)bson_number(bson_get(collection->options, "max")));
+        doc_put_integer(&stats, "maxSize", (int64_t)bson_number(bson_get(collection->options, "size")) / scale);
+    }
     put_totals(&stats, &sizes, scale);
     return doc_end(&stats);
 }
@@ -102,7 +107,8 @@ static void read_database_stats(struct mongo_command *command, void *out)
         total.documents.count += sizes.documents.count;
         total.documents.value_bytes += sizes.documents.value_bytes;
         total.index_bytes += sizes.index_bytes;
-        indexes += (int64_t)collection->index_count;
+        indexes += (int64_t)bson_count(sizes.by_index);
+        views += collection->is_view;
         arena_release(&context->arena, mark);
     }
     struct doc_builder stats = doc_begin(context, BSON_DOCUMENT);
@@ -139,7 +145,7 @@ static void read_findings(struct mongo_command *command, void *out)
 {
     struct doc_context *context = &command->context;
     struct collection *collection = mongo_open_target(command, false);
-    if (!mongo_require_existing(collection)) return;
+    if (!mongo_require_existing(collection) || !collection_require_stored(collection)) return;
     struct arena memory = {0};
     struct findings findings = {.arena = &memory};
     collection_check(collection, &findings);

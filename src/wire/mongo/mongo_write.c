@@ -33,7 +33,7 @@ static bool batch_goes_on(struct batch *batch, size_t index)
     struct doc_builder error = doc_begin(context, BSON_DOCUMENT);
     if (batch->errors.count >= ERRORS_IN_FULL) {
         context->message[0] = 0;
-        context->duplicate_pattern = context->duplicate_value = BSON_NONE;
+        context->duplicate_pattern = context->duplicate_value = context->error_info = BSON_NONE;
     }
     doc_put_integer(&error, "index", (int64_t)index);
     mongo_put_error(&error, context);
@@ -95,7 +95,7 @@ void mongo_insert(struct mongo_command *command)
 /* ---- one change to the documents that match ---- */
 
 struct change {
-    struct bson query, order, array_filters, hint;
+    struct bson query, order, array_filters, hint, collation;
     struct bson update; /* missing: delete */
     struct bson fields; /* of the document that findAndModify returns */
     bool many, upsert, returns_document, returns_new;
@@ -149,21 +149,22 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
 {
     const struct change *change = ctx;
     struct doc_context *context = &command->context;
+    struct collection *collection = mongo_open_target(command, true);
+    collection_hint(collection, change->hint);
+    if (change->collation.type != BSON_MISSING) collection_use_collation(collection, change->collation);
     const struct filter *filter = filter_parse(context, change->query);
     const struct projection *projection = projection_parse_find(context, change->fields, filter);
     const struct update *update = NULL;
     if (change->update.type != BSON_MISSING) update = update_parse(context, change->update, change->array_filters);
     if (update != NULL && change->many && update_is_replacement(update))
         doc_fail(context, DOC_FAILED_TO_PARSE, "multi update is not supported for replacement-style update");
-    sort_check(context, change->order);
-    struct collection *collection = mongo_open_target(command, true);
-    collection_hint(collection, change->hint);
+    struct bson order = collection_order(collection, change->order);
     struct changer changer = {change, collection, filter, update};
     if (change->many) {
         collection_change_each(collection, filter, change_document, &changer);
     } else {
         struct doc_list found = collection_find(collection,
-                                                (struct selection){filter, change->order, .limit = 1, .locks = true});
+                                                (struct selection){filter, order, .limit = 1, .locks = true});
         if (found.count != 0 && doc_poll(context)) change_document(&changer, found.entries[0].value);
     }
     struct effect effect = changer.effect;
@@ -185,9 +186,10 @@ static struct change parse_update(struct mongo_command *command, struct bson sta
                             .update = bson_or_null(bson_get(statement, "u")),
                             .array_filters = bson_get(statement, "arrayFilters"),
                             .hint = bson_get(statement, "hint"),
+                            .collation = bson_get(statement, "collation"),
                             .many = bson_is_true(bson_get(statement, "multi")),
                             .upsert = bson_is_true(bson_get(statement, "upsert"))};
-    doc_check_fields(&command->context, statement, "update", "q u arrayFilters multi upsert hint");
+    doc_check_fields(&command->context, statement, "update", "q u arrayFilters multi upsert hint collation");
     if (change.upsert) mongo_require(command, command->message.database, MAY_INSERT);
     return change;
 }
@@ -195,10 +197,13 @@ static struct change parse_update(struct mongo_command *command, struct bson sta
 static struct change parse_delete(struct mongo_command *command, struct bson statement)
 {
     int64_t limit = 0;
-    doc_check_fields(&command->context, statement, "delete", "q limit hint");
+    doc_check_fields(&command->context, statement, "delete", "q limit hint collation");
     if (!bson_whole(bson_get(statement, "limit"), &limit) || limit < 0 || limit > 1)
         doc_fail(&command->context, DOC_FAILED_TO_PARSE, "The limit field in delete objects must be 0 or 1");
-    return (struct change){.query = bson_get(statement, "q"), .hint = bson_get(statement, "hint"), .many = limit == 0};
+    return (struct change){.query = bson_get(statement, "q"),
+                           .hint = bson_get(statement, "hint"),
+                           .collation = bson_get(statement, "collation"),
+                           .many = limit == 0};
 }
 
 static void run_changes(struct mongo_command *command, bool updates)

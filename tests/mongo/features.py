@@ -1,0 +1,229 @@
+"""Checks of options, special indexes and the larger stages. As those of language.py, they hold for MongoDB too."""
+# SPDX-License-Identifier: Apache-2.0
+import datetime
+from typing import Any
+
+from bson import Decimal128
+from language import fails, ids, same
+from pymongo import CursorType
+
+CASELESS = {"locale": "en", "strength": 2}
+
+
+def point(x: float, y: float) -> dict[str, object]:
+    return {"type": "Point", "coordinates": [x, y]}
+
+
+def square(x: float, y: float, side: float) -> list[list[float]]:
+    return [[x, y], [x + side, y], [x + side, y + side], [x, y + side], [x, y]]
+
+
+def check_collations(db: Any) -> None:
+    names = ["b", "A", "á", "a", "10", "9"]
+    db.c.insert_many([{"_id": i, "name": name} for i, name in enumerate(names)])
+    for index in ({}, {"collation": CASELESS, "name": "caseless"}):
+        db.c.create_index("name", **index)
+        same(sorted(ids(db.c.find({"name": "a"}, collation=CASELESS))), [1, 3])
+        same(ids(db.c.find({"name": {"$in": ["a"]}})), [3])
+        same(sorted(ids(db.c.find({"name": {"$gt": "A"}}, collation=CASELESS))), [0, 2])
+        same(ids(db.c.find(sort=[("name", 1)], limit=4, collation={"locale": "en", "numericOrdering": True})),
+             [5, 4, 3, 1])
+    same(db.c.index_information()["caseless"]["collation"]["caseFirst"], "off")
+    same(len(db.c.distinct("name", collation={"locale": "en", "strength": 1})), 4)
+    same(len(list(db.c.aggregate([{"$group": {"_id": "$name"}}], collation=CASELESS))), 5)
+    same(db.c.delete_many({"name": "B"}, collation=CASELESS).deleted_count, 1)
+    fails(11000, db.c.create_index, "name", unique=True, collation=CASELESS, name="unique")
+    fails(2, db.c.find_one, {}, collation={"locale": "xx"})
+
+    users = db.create_collection("users", collation=CASELESS)
+    users.create_index("mail", unique=True)
+    users.insert_many([{"_id": "Bob", "mail": "B@x"}, {"_id": "al", "mail": "a@x"}])
+    fails(11000, users.insert_one, {"_id": "BOB"})
+    fails(11000, users.insert_one, {"mail": "b@X"})
+    same(ids(users.find(sort=[("_id", 1)])), ["al", "Bob"])
+    same(users.update_one({"_id": "bob"}, {"$set": {"n": 1}}).modified_count, 1)
+    same(users.find_one({"_id": "bob"}, collation={"locale": "simple"}), None)
+    users.drop_indexes()
+    same([(index["name"], index["collation"]["strength"]) for index in users.list_indexes()], [("_id_", 2)])
+    fails(11000, users.insert_one, {"_id": "AL"})
+
+
+def check_text_search(db: Any) -> None:
+    def search(words: str, **options: object) -> list[Any]:
+        return sorted(ids(db.c.find({"$text": {"$search": words, **{f"${k}": v for k, v in options.items()}}})))
+
+    db.c.insert_many([{"_id": 1, "title": "Coffee", "body": "The coffee shops of Vienna"},
+                      {"_id": 2, "title": "Café con leche", "body": ["baking cakes", "coffee, coffee and cream"]},
+                      {"_id": 3, "title": "Häuser", "language": "german"}, {"_id": 4, "other": "coffee"}])
+    fails(27, search, "coffee")
+    db.c.create_index([("title", "text"), ("body", "text")], weights={"title": 5})
+    fails(85, db.c.create_index, [("other", "text")])
+    for words, expected in [("COFFEE", [1, 2]), ("baked shop", [1, 2]), ("coffee -cake", [1]), ('"coffee shop"', [1]),
+                            ("cafe", [2]), ("the", []), ("-coffee", []), ('coffee -"and cream"', [1])]:
+        same(search(words), expected, words)
+    same(search("haus", language="de"), [3])
+    same(search("Coffee", caseSensitive=True), [1])
+    same(search("cafe", diacriticSensitive=True), [])
+    score, query = {"$meta": "textScore"}, {"$text": {"$search": "coffee cream"}}
+    found = db.c.find(query, {"score": score}, sort=[("score", score)])
+    same([(one["_id"], round(one["score"], 3), "title" in one) for one in found], [(1, 5.667, True), (2, 1.917, True)])
+    stages = [{"$match": query}, {"$project": {"n": "$_id"}}, {"$sort": {"score": score}}]
+    same(ids(db.c.aggregate(stages)), [1, 2])
+    db.c.update_one({"_id": 1}, {"$set": {"title": "Tea", "body": None}})
+    same((search("coffee"), search("teas")), ([2], [1]))
+
+
+def check_places(db: Any) -> None:
+    def within(region: object) -> list[Any]:
+        return sorted(ids(db.c.find({"at": {"$geoWithin": region}})))
+
+    db.c.insert_many([{"_id": 1, "at": point(1, 1)}, {"_id": 2, "at": point(1.01, 1)}, {"_id": 3, "at": [5, 5]},
+                      {"_id": 4, "at": {"type": "LineString", "coordinates": [[-1, 3], [9, 3]]}},
+                      {"_id": 5, "at": point(179.99, 0)}, {"_id": 6}])
+    near = {"at": {"$near": {"$geometry": point(1.02, 1), "$maxDistance": 300000}}}
+    fails(291, db.c.find_one, near)
+    for _ in range(2):
+        same(within({"$geometry": {"type": "Polygon", "coordinates": [square(0, 0, 6)]}}), [1, 2, 3])
+        same(within({"$geometry": {"type": "Polygon", "coordinates": [square(-2, 0, 12), square(4, 4, 2)]}}), [1, 2, 4])
+        same(within({"$centerSphere": [[-179.99, 0], 0.001]}), [5])
+        same(within({"$box": [[4, 4], [5, 5]]}), [3])
+        crossing = {"$geometry": {"type": "LineString", "coordinates": [[2, 2], [2, 4]]}}
+        same(ids(db.c.find({"at": {"$geoIntersects": crossing}})), [4])
+        db.c.create_index([("at", "2dsphere")])
+    same(ids(db.c.find(near)), [2, 1, 4])
+    same(ids(db.c.find({"at": {"$nearSphere": point(6, 6)}}, limit=2)), [3, 4])
+    stage = {"$geoNear": {"near": point(1, 1), "distanceField": "meters", "minDistance": 1}}
+    same([(one["_id"], round(one["meters"])) for one in db.c.aggregate([stage, {"$limit": 1}])], [(2, 1113)])
+    fails(16755, db.c.insert_one, {"at": point(0, 91)})
+    fails(16755, db.c.insert_one,
+          {"at": {"type": "Polygon", "coordinates": [[[0, 0], [1, 1], [1, 0], [0, 1], [0, 0]]]}})
+
+    db.flat.create_index([("at", "2d")], min=0, max=1000)
+    db.flat.insert_many([{"_id": i, "at": [100 * i, 500]} for i in range(10)])
+    same(ids(db.flat.find({"at": {"$near": [420, 500], "$maxDistance": 150}})), [4, 5, 3])
+
+
+def check_hashed_and_wildcard_indexes(db: Any) -> None:
+    db.c.create_index([("h", "hashed")])
+    db.c.create_index("$**")
+    long = "x" * 20000
+    db.c.insert_many([{"_id": 1, "h": 1, "a": {"b": [1, 5]}}, {"_id": 2, "h": long, "a": [{"b": 3}]}, {"_id": 3}])
+    cases: list[tuple[object, list[int]]] = [
+        ({"h": 1.0}, [1]), ({"h": {"$in": [1, 2]}}, [1]), ({"h": long}, [2]), ({"h": {"$gt": "x"}}, [2]),
+        ({"h": None}, [3]),
+        ({"a.b": 5}, [1]), ({"a.b": {"$gt": 2, "$lt": 4}}, [1, 2]), ({"a.0.b": 3}, [2]), ({"a": {"b": 3}}, [2])]
+    for query, expected in cases:
+        same(sorted(ids(db.c.find(query))), expected, query)
+    assert "IXSCAN" in str(db.c.find({"a.b": 5}).explain()["queryPlanner"]["winningPlan"])
+    fails(16766, db.c.insert_one, {"h": [1]})
+    db.c.create_index("s", sparse=True)
+    same(ids(db.c.find(hint="s_1")), [])
+    db.command("collMod", "c", index={"name": "$**_1", "hidden": True})
+    assert "IXSCAN" not in str(db.c.find({"a.b": 5}).explain()["queryPlanner"]["winningPlan"])
+
+
+def check_validators(db: Any) -> None:
+    schema = {"required": ["name"], "additionalProperties": False, "properties": {
+        "_id": {}, "name": {"bsonType": "string", "pattern": "^[A-Z]", "maxLength": 3},
+        "age": {"bsonType": ["int", "null"], "minimum": 0, "multipleOf": 2},
+        "tags": {"items": {"enum": ["a", {"x": 1, "y": 2}]}, "uniqueItems": True}}}
+    db.c.insert_one({"_id": 0})
+    db.command("collMod", "c", validator={"$jsonSchema": schema})
+    db.c.insert_one({"_id": 1, "name": "Aså", "age": None, "tags": [{"y": 2, "x": 1}]})
+    for wrong in ({"name": "al"}, {"name": "Abcd"}, {"age": -2}, {"age": 3}, {"tags": ["a", "a"]}, {"tags": [1]},
+                  {"x": 1}):
+        error = fails(121, db.c.update_one, {"_id": 1}, {"$set": wrong})
+        same(error.details["errInfo"]["failingDocumentId"], 1)
+    fails(121, db.c.insert_one, {})
+    fails(121, db.c.update_one, {"_id": 0}, {"$set": {"age": 2}})
+    db.command("collMod", "c", validationLevel="moderate")
+    db.c.update_one({"_id": 0}, {"$set": {"age": 2}})
+    db.c.insert_one({"_id": 2}, bypass_document_validation=True)
+    same(ids(db.c.find({"$nor": [{"$jsonSchema": schema}]}, sort=[("_id", 1)])), [0, 2])
+    fails(9, db.create_collection, "bad", validator={"$jsonSchema": {"format": "email"}})
+
+
+def check_views(db: Any) -> None:
+    db.c.insert_many([{"_id": i, "n": i % 3, "secret": i} for i in range(9)])
+    db.command("create", "some", viewOn="c", pipeline=[{"$match": {"n": {"$gt": 0}}}, {"$unset": "secret"}])
+    db.command("create", "ones", viewOn="some", pipeline=[{"$match": {"n": 1}}])
+    same(list(db.ones.find({"_id": {"$gt": 1}}, sort=[("_id", -1)], skip=1)), [{"_id": 4, "n": 1}])
+    same((db.some.count_documents({}), db.some.distinct("n"), db.some.find_one({"secret": 1})), (6, [1, 2], None))
+    lookup = {"$lookup": {"from": "some", "localField": "_id", "foreignField": "n", "as": "found"}}
+    same([len(one["found"]) for one in db.c.aggregate([{"$sort": {"_id": 1}}, {"$limit": 3}, lookup])], [0, 3, 3])
+    fails(166, db.some.insert_one, {})
+    fails(166, db.some.delete_many, {})
+    fails(166, db.some.create_index, "n")
+    fails(5, db.command, "collMod", "some", viewOn="ones", pipeline=[])
+    same(sorted(db.list_collection_names(filter={"type": "view"})), ["ones", "some"])
+    db.ones.drop()
+    same(db.c.count_documents({}), 9)
+
+
+def check_capped_collections(db: Any) -> None:
+    log = db.create_collection("log", capped=True, size=4096, max=3)
+    log.insert_many([{"_id": name} for name in "edcb"])
+    same(ids(log.find()), list("dcb"))
+    same(ids(log.find(sort=[("$natural", -1)], limit=2)), list("bc"))
+    fails(11000, log.insert_one, {"_id": "d"})
+    tail = log.find({"_id": {"$ne": "y"}}, cursor_type=CursorType.TAILABLE_AWAIT).max_await_time_ms(10)
+    same(ids(tail), list("dcb"))
+    log.insert_many([{"_id": "y"}, {"_id": "a"}])
+    same(ids(tail), ["a"])
+    log.insert_many([{"_id": i, "text": "x" * 1500} for i in range(5)])
+    same(ids(log.find()), [3, 4])
+    same((ids(tail), tail.alive), ([], False))  # its place has been overwritten
+    db.plain.insert_one({})
+    fails(2, db.command, "find", "plain", tailable=True)
+
+
+def check_expressions(db: Any) -> None:
+    night, paris = datetime.datetime(2024, 3, 30, 23, 30), {"timezone": "Europe/Paris"}
+    cases: list[tuple[object, object]] = [
+        ({"$add": [Decimal128("0.10"), Decimal128("0.2")]}, Decimal128("0.30")),
+        ({"$divide": [Decimal128("2"), 3]}, Decimal128("0." + "6" * 33 + "7")),
+        ({"$round": [Decimal128("2.665"), 2]}, Decimal128("2.66")), ({"$round": [1270, -2]}, 1300),
+        ({"$toLower": 12}, "12"), ({"$dayOfMonth": {"date": night, **paris}}, 31),
+        ({"$dateAdd": {"startDate": night, "unit": "day", "amount": 1, **paris}},
+         datetime.datetime(2024, 3, 31, 22, 30)),
+        ({"$dateTrunc": {"date": night, "unit": "month", **paris}}, datetime.datetime(2024, 2, 29, 23)),
+        ({"$dateFromString": {"dateString": "31.03.2024 00:30", "format": "%d.%m.%Y %H:%M", **paris}}, night),
+        ({"$convert": {"input": "x", "to": "int", "onError": -1}}, -1), ({"$multiply": ["$$given", 2]}, 42)]
+    for expression, expected in cases:
+        same(next(db.aggregate([{"$documents": [{}]}, {"$set": {"r": expression}}], let={"given": 21}))["r"], expected)
+    db.c.insert_many([{"_id": 1, "a": [{"x": 1, "y": 9}, {"x": 2, "y": 0}]}, {"_id": 2, "a": [{"x": 1, "y": 5}]}])
+    same(ids(db.c.find(sort=[("a.x", 1), ("a.y", 1)])), [2, 1])
+    same(db.c.find_one_and_update({}, {"$inc": {"n": Decimal128("1.50")}}, return_document=True)["n"],
+         Decimal128("1.50"))
+
+
+def check_stages(db: Any) -> None:
+    def column(name: str, *stages: object) -> list[Any]:
+        return [one.get(name) for one in db.c.aggregate([*stages, {"$sort": {"_id": 1}}])]
+
+    db.c.insert_many([{"_id": i, "boss": i // 2, "team": i % 2} for i in range(1, 7)])
+    chain = {"from": "c", "startWith": "$boss", "connectFromField": "boss", "connectToField": "_id", "as": "up"}
+    same(column("up", {"$graphLookup": chain}, {"$set": {"up": {"$sum": "$up._id"}}}), [0, 1, 1, 3, 3, 4])
+    running = {"$sum": "$_id", "window": {"documents": ["unbounded", "current"]}}
+    same(column("n", {"$setWindowFields": {"partitionBy": "$team", "sortBy": {"_id": 1}, "output": {"n": running}}}),
+         [1, 2, 4, 6, 9, 12])
+    same(column("_id", {"$match": {"_id": 6}}, {"$unionWith": {"coll": "c", "pipeline": [{"$match": {"boss": 1}}]}}),
+         [2, 3, 6])
+    same(len(set(column("_id", {"$sample": {"size": 4}}))), 4)
+    same(column("count", {"$bucket": {"groupBy": "$_id", "boundaries": [0, 2, 5], "default": 9}}), [1, 3, 2])
+    same(column("n", {"$group": {"_id": "$team", "n": {"$topN": {"n": 2, "sortBy": {"_id": -1}, "output": "$_id"}}}}),
+         [[6, 4], [5, 3]])
+
+    db.sums.create_index("n", unique=True)
+    db.sums.insert_one({"_id": "old"})
+    sums = {"$group": {"_id": "$team", "n": {"$sum": "$_id"}}}
+    db.c.aggregate([sums, {"$out": "sums"}])
+    fails(11000, db.c.aggregate, [{"$set": {"n": 1}}, {"$out": "sums"}])
+    db.c.aggregate([sums, {"$merge": {"into": "sums", "whenMatched": [{"$set": {"n": {"$add": ["$n", "$$new.n"]}}}]}}])
+    db.c.aggregate([{"$match": {"_id": 2}}, {"$project": {"_id": 0, "n": {"$literal": 18}, "boss": 1}},
+                    {"$merge": {"into": "sums", "on": "n"}}])
+    same(list(db.sums.find(sort=[("_id", 1)])), [{"_id": 0, "n": 24}, {"_id": 1, "n": 18, "boss": 1}])
+
+
+CHECKS = [check_collations, check_text_search, check_places, check_hashed_and_wildcard_indexes, check_validators,
+          check_views, check_capped_collections, check_expressions, check_stages]

@@ -1,0 +1,56 @@
+"""Collations, special indexes, validators, views, capped collections and the larger stages, on three nodes."""
+# SPDX-License-Identifier: Apache-2.0
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from features import CHECKS
+from language import fails, ids, same
+from mongod import connect
+from pymongo import CursorType
+
+
+def check_concurrent_tail(clients):
+    """A reader that follows a capped collection sees each document once, whichever writer commits first."""
+    def write(number):
+        for i in range(15):
+            clients[number].tail.log.insert_one({"_id": f"{number}.{i}"})
+
+    log = clients[0].tail.create_collection("log", capped=True, size=1 << 20)
+    tail, seen = log.find(cursor_type=CursorType.TAILABLE_AWAIT).max_await_time_ms(10), []
+    with ThreadPoolExecutor(3) as pool:
+        writers = [pool.submit(write, number) for number in range(3)]
+        while not all(writer.done() for writer in writers):
+            seen += ids(tail)
+    same(seen + ids(tail), ids(log.find()))
+    same(log.count_documents({}), 45)
+
+
+def check_changed_options(clients):
+    """Each node has cached the descriptor when another one changes it."""
+    mine, theirs = clients[0].changed, clients[1].changed
+    mine.c.insert_one({"_id": "a", "t": "word"})
+    mine.c.find_one({"_id": "a"})
+    theirs.command("collMod", "c", validator={"t": {"$exists": True}})
+    fails(121, mine.c.insert_one, {})
+    theirs.command("collMod", "c", validator={})
+    mine.c.insert_one({})
+    theirs.c.create_index([("t", "text")])
+    same(ids(mine.c.find({"$text": {"$search": "word"}})), ["a"])
+    theirs.c.drop()
+    theirs.command("create", "c", viewOn="other", pipeline=[])
+    theirs.other.insert_one({"_id": 1})
+    same(ids(mine.c.find()), [1])
+    theirs.c.drop()
+    mine.c.insert_one({})
+
+
+with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    connections = [connect(node.port) for node in cluster.nodes]
+    for turn, check in enumerate(CHECKS):
+        db = connections[turn % 3][check.__name__]
+        check(db)
+        for name in db.list_collection_names(filter={"type": "collection"}):
+            assert db.validate_collection(name)["valid"], name
+    check_concurrent_tail(connections)
+    check_changed_options(connections)
