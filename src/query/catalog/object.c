@@ -403,6 +403,18 @@ static void transfer_policy(struct transfer *transfer, struct relation *object)
 static bool has_revision(const struct relation *object) { return object->revision != 0; }
 static void transfer_revision(struct transfer *transfer, struct relation *object) { NUMBER(object->revision); }
 
+static bool has_index_options(const struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].options != NULL) return true;
+    return false;
+}
+
+static void transfer_index_options(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++) TEXT(table->indexes[i].options);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -416,6 +428,7 @@ static const struct section {
     {'p', has_partitioning, transfer_partitioning},
     {'P', is_policy, transfer_policy},
     {'r', has_revision, transfer_revision},
+    {'w', has_index_options, transfer_index_options},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

@@ -14,7 +14,7 @@ struct method_info {
     uint32_t oid;
     const char *extension; /* that has it, or NULL */
 };
-extern const struct method_info index_methods[INDEX_IVFFLAT + 1];
+extern const struct method_info index_methods[INDEX_BLOOM + 1];
 
 struct index_class {
     const char *name;

@@ -438,7 +438,7 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     if (node->objtype == OBJECT_TYPE(INDEX) && first->subtype == COMMAND(AttachPartition))
         return partition_attach_index(ddl, node->relation, first->def->partition_cmd->name);
     if (node->objtype == OBJECT_TYPE(TYPE)) return alter_composite(ddl, node);
-    if (node->objtype == OBJECT_TYPE(INDEX)) return sql_unsupported(ddl->err, "this form of ALTER INDEX");
+    if (node->objtype == OBJECT_TYPE(INDEX)) return alter_index(ddl, node);
     if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
     if (table != NULL && storage_has_deferred(ddl->txn, table->oid))
         return sql_fail(ddl->err, "55006", "cannot ALTER TABLE \"%s\" because it has pending trigger events",

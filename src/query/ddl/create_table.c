@@ -234,6 +234,7 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
     index->buckets = from->buckets; /* `local` is not copied, as the partitioning is not */
     index->nulls_not_distinct = from->nulls_not_distinct;
     index->predicate_sql = object_text(table, from->predicate_sql);
+    index->options = object_text(table, from->options);
     index->included = shifted_columns(table, from->included, from->included_count, first);
     index->included_count = from->included_count;
     for (size_t i = 0; i < from->key_count; i++) {

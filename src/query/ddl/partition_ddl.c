@@ -61,6 +61,7 @@ static bool follow_index(struct ddl *ddl, uint32_t oid, const struct relation *p
     index->storage_id = fresh.storage_id;
     index->comment = NULL;
     index->predicate_sql = object_text(table, from->predicate_sql);
+    index->options = object_text(table, from->options);
     index->included = copy_for(table, from->included, from->included_count * sizeof *from->included);
     index->keys = copy_for(table, from->keys, from->key_count * sizeof *from->keys);
     for (size_t i = 0; i < index->key_count; i++) {

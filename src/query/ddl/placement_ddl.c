@@ -241,7 +241,7 @@ bool placement_change(struct ddl *ddl, struct relation *table, PgQuery__Node *co
 
 /* ---- indexes ---- */
 
-static bool read_index_option(struct ddl *ddl, struct index *index, PgQuery__Node *const *option)
+static bool read_index_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option)
 {
     const PgQuery__DefElem *given = (*option)->def_elem;
     if (strcmp(given->defname, "cache") == 0)
@@ -252,8 +252,7 @@ static bool read_index_option(struct ddl *ddl, struct index *index, PgQuery__Nod
         index->local_id = local ? index->oid : 0;
         return true;
     }
-    if (is_option_of_method(index, given->defname)) return true;
-    if (strcmp(given->defname, "buckets") != 0) return ddl_check_storage_options(ddl, option, 1);
+    if (strcmp(given->defname, "buckets") != 0) return index_keep_option(ddl, table, index, option, false);
     const char *text = option_text(given, ddl->arena);
     uint64_t buckets;
     if (text == NULL || !bytes_to_u64(bytes_str(text), &buckets) || buckets < 2 || buckets > INDEX_BUCKETS_MAX)
@@ -270,7 +269,7 @@ bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *
             if (strcmp(options[k]->def_elem->defname, options[i]->def_elem->defname) == 0)
                 return sql_fail(ddl->err, "22023", "parameter \"%s\" specified more than once",
                                 options[i]->def_elem->defname);
-        if (!read_index_option(ddl, index, options + i)) return false;
+        if (!read_index_option(ddl, table, index, options + i)) return false;
     }
     if (index->buckets == 0 && index->local_id == 0) return true;
     if (index->buckets != 0 && index->local_id != 0)

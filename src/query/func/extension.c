@@ -12,6 +12,7 @@ static const struct extension extensions[] = {
     {"citext", "1.6", "data type for case-insensitive character strings", citext_functions},
     {"hstore", "1.8", "data type for storing sets of (key, value) pairs", hstore_functions},
     {"vector", "0.5.1", "vector data type, with exact search", vector_functions},
+    {"bloom", "1.0", "bloom access method - signature file based index"},
     {"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
     {"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
     {"ltree", "1.2", "data type for hierarchical tree-like structures", ltree_functions},

@@ -131,6 +131,28 @@ static void put_index_key(struct sql_context *context, const struct relation *ta
     if (key->nulls_first != key->descending) buf_put_text(out, key->nulls_first ? " NULLS FIRST" : " NULLS LAST");
 }
 
+size_t index_option_list(struct arena *arena, const struct index *index, struct value **out)
+{
+    size_t count = 0;
+    *out = NULL;
+    for (char *rest = index->options != NULL ? arena_strdup(arena, index->options) : NULL; rest != NULL; count++) {
+        *out = arena_grow(arena, *out, count, sizeof **out);
+        (*out)[count] = value_string(strsep(&rest, ","));
+    }
+    return count;
+}
+
+static void put_index_options(struct sql_context *context, const struct index *index, struct buf *out)
+{
+    struct value *options;
+    size_t count = index_option_list(context->arena, index, &options);
+    for (size_t i = 0; i < count; i++) {
+        char *value = arena_string(context->arena, value_view(options[i]));
+        const char *name = strsep(&value, "="), *quote = strcmp(quoted_name(context, value), value) != 0 ? "'" : "";
+        buf_printf(out, "%s%s=%s%s%s%s", i == 0 ? " WITH (" : ", ", name, quote, value, quote, i + 1 == count ? ")" : "");
+    }
+}
+
 static void put_exclusion(struct sql_context *context, const struct relation *table, const struct constraint *exclusion,
                           bool pretty, struct buf *out)
 {
@@ -141,6 +163,7 @@ static void put_exclusion(struct sql_context *context, const struct relation *ta
         buf_printf(out, " WITH %s%s", exclusion->operators[i], i + 1 < index->key_count ? ", " : ")");
     }
     put_columns(" INCLUDE ", table, index->included, index->included_count, out);
+    put_index_options(context, index, out);
     if (index->predicate_sql != NULL)
         buf_printf(out, " WHERE (%s)", sql_show_expression(context, index->predicate_sql, pretty));
 }
@@ -162,6 +185,7 @@ const char *index_definition(struct sql_context *context, const struct relation 
     buf_put_u8(&text, ')');
     put_columns(" INCLUDE ", table, index->included, index->included_count, &text);
     if (index->nulls_not_distinct) buf_put_text(&text, " NULLS NOT DISTINCT");
+    put_index_options(context, index, &text);
     if (index->predicate_sql != NULL)
         buf_printf(&text, " WHERE %s", sql_show_expression(context, index->predicate_sql, pretty));
     return finish(context, &text);

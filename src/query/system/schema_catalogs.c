@@ -118,6 +118,9 @@ bool pg_class_rows(struct system_scan *scan)
             row_char(scan, "relkind", relation_is_partitioned(object) ? 'I' : 'i');
             row_int(scan, "relispartition", partition_parent_index(&scan->txn->names, object, index) != NULL);
             row_int(scan, "relnatts", (int64_t)(index->key_count + index->included_count));
+            struct value *options;
+            size_t option_count = index_option_list(scan->context.arena, index, &options);
+            if (option_count != 0) row_array(scan, "reloptions", options, option_count);
             row_end(scan);
         }
     }

@@ -86,6 +86,7 @@ const struct relation *next_constant_relation(struct sql_context *context, const
 const char *expression_definition(struct sql_context *context, const char *sql);
 const char *index_definition(struct sql_context *context, const struct relation *table, const struct index *index,
                              bool pretty);
+size_t index_option_list(struct arena *arena, const struct index *index, struct value **out); /* as in reloptions */
 const char *index_key_definition(struct sql_context *context, const struct relation *table, const struct index_key *key,
                                  bool pretty);
 const char *constraint_definition(struct sql_context *context, const struct relation *table,

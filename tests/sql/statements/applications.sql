@@ -48,3 +48,22 @@ SELECT name, rank() OVER (ORDER BY name USING ~<~) FROM records GROUP BY name OR
 CREATE VIEW by_bytes AS SELECT name FROM records ORDER BY name USING ~<~;
 SELECT * FROM by_bytes;
 SELECT id FROM shelves ORDER BY id USING ~<~;
+-- An index shows its storage parameters.
+CREATE EXTENSION bloom;
+CREATE TABLE tuned (id int PRIMARY KEY WITH (fillfactor = 70), a int, b varchar(9), c int[]);
+CREATE INDEX tuned_bloom ON tuned USING bloom (a, b) WITH (length = 512, col1 = 3);
+CREATE INDEX tuned_gin ON tuned USING gin (c) WITH (fastupdate = on, gin_pending_list_limit = 64) WHERE a > 0;
+CREATE INDEX tuned_brin ON tuned USING brin (a) WITH (autosummarize);
+CREATE INDEX ON tuned USING bloom (c);
+ALTER INDEX tuned_gin SET (fastupdate = off);
+ALTER INDEX tuned_brin RESET (autosummarize);
+ALTER INDEX IF EXISTS absent SET (fillfactor = 50);
+CREATE TABLE tuned_too (LIKE tuned INCLUDING INDEXES);
+SELECT pg_get_indexdef(oid), reloptions FROM pg_class WHERE relname LIKE 'tuned%' AND relkind = 'i' ORDER BY 1;
+INSERT INTO tuned SELECT n, n % 100, n % 77 FROM generate_series(1, 2000) n;
+SELECT count(*) FROM tuned WHERE b = '5';
+SELECT id FROM tuned WHERE a = 5 AND b = '5';
+DROP EXTENSION bloom;
+DO $$ BEGIN EXECUTE 'EXPLAIN (ANALYZE, BUFFERS, WAL) SELECT * FROM tuned'; END $$;
+-- refused
+ALTER INDEX tuned_pkey SET (buckets = 4);
