@@ -13,7 +13,8 @@ const struct method_info index_methods[] = {{"btree", 403},
                                             {"brin", 3580},
                                             {"spgist", 4000},
                                             {"hnsw", 16100, "vector"},
-                                            {"ivfflat", 16101, "vector"}, {"bloom", 16102, "bloom"}};
+                                            {"ivfflat", 16101, "vector"},
+                                            {"bloom", 16102, "bloom"}};
 
 /* The classes that are no defaults. Those of BRIN are made from the names of the types. */
 static const struct index_class named[] = {
@@ -61,7 +62,8 @@ static bool default_class(struct arena *arena, enum index_method method, const s
     const char *prefix = "", *middle = "", *extension = type->extension;
     bool exists = type_is_ordered(type->oid);
     if (method == INDEX_BLOOM && (type->oid == TYPE_INT4 || type->oid == TYPE_TEXT)) extension = "bloom";
-    else if (index_methods[method].extension != NULL || (type->oid == TYPE_VECTOR && method != INDEX_BTREE)) return false;
+    else if (index_methods[method].extension != NULL || (type->oid == TYPE_VECTOR && method != INDEX_BTREE))
+        return false;
     if (method == INDEX_GIN) exists = is_simple || is_array || is_search || type->oid == TYPE_JSONB;
     if (method == INDEX_GIST)
         exists = is_simple || is_range || is_search || type->oid == TYPE_TSQUERY || type->oid == TYPE_POINT;

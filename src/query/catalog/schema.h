@@ -85,7 +85,8 @@ enum index_method {
     INDEX_BRIN,
     INDEX_SPGIST,
     INDEX_HNSW,
-    INDEX_IVFFLAT, INDEX_BLOOM
+    INDEX_IVFFLAT,
+    INDEX_BLOOM
 };
 
 struct index {
@@ -105,7 +106,7 @@ struct index {
     uint32_t local_id;        /* not 0: its entries lie in their rows' partitions, under this id (storage/buckets.c) */
     uint32_t move_storage_id; /* while its table moves: the storage id that it will have */
     enum index_method method; /* as the user named it */
-    const char *options; /* PostgreSQL's storage parameters, which are only shown: "a=1,b=off"; or NULL */
+    const char *options;      /* PostgreSQL's storage parameters, which are only shown: "a=1,b=off"; or NULL */
     bool inverted;            /* it has an entry for each term of each key */
 };
 

@@ -20,7 +20,8 @@ bool index_set_method(struct ddl *ddl, struct index *index, const PgQuery__Index
     index->method = method;
     if (method == INDEX_BTREE) return true;
     const char *lacking = node->unique ? "unique indexes" : NULL;
-    if (node->n_index_params > 1 && (method == INDEX_HASH || (method >= INDEX_SPGIST && method != INDEX_BLOOM))) lacking = "multicolumn indexes";
+    if (node->n_index_params > 1 && (method == INDEX_HASH || (method >= INDEX_SPGIST && method != INDEX_BLOOM)))
+        lacking = "multicolumn indexes";
     if (node->n_index_including_params != 0 && method != INDEX_GIST && method != INDEX_SPGIST)
         lacking = "included columns";
     for (size_t i = 0; i < node->n_index_params; i++)
@@ -112,18 +113,22 @@ static bool is_option_of_method(const struct index *index, const char *name)
     if (index->method == INDEX_BRIN) return strcmp(name, "pages_per_range") == 0 || strcmp(name, "autosummarize") == 0;
     uint64_t column;
     if (index->method == INDEX_BLOOM)
-        return strcmp(name, "length") == 0 || (strncmp(name, "col", 3) == 0 && bytes_to_u64(bytes_str(name + 3), &column) && column >= 1 && column <= INDEX_KEYS_MAX);
+        return strcmp(name, "length") == 0 ||
+               (strncmp(name, "col", 3) == 0 && bytes_to_u64(bytes_str(name + 3), &column) && column >= 1 &&
+                column <= INDEX_KEYS_MAX);
     if (index->method == INDEX_HNSW) return strcmp(name, "m") == 0 || strcmp(name, "ef_construction") == 0;
     if (index->method == INDEX_IVFFLAT) return strcmp(name, "lists") == 0;
     return index->method == INDEX_GIST && strcmp(name, "buffering") == 0;
 }
 
 /* Takes the option off the index, and adds it at the end unless `resets`. */
-bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option, bool resets)
+bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option,
+                       bool resets)
 {
     const char *name = (*option)->def_elem->defname, *kept = "";
     const char *value = (*option)->def_elem->arg != NULL ? option_text((*option)->def_elem, ddl->arena) : "true";
-    bool is_known = is_option_of_method(index, name) || strcmp(name, "fillfactor") == 0 || strcmp(name, "deduplicate_items") == 0;
+    bool is_known = is_option_of_method(index, name) || strcmp(name, "fillfactor") == 0 ||
+                    strcmp(name, "deduplicate_items") == 0;
     if (!is_known) return ddl_check_storage_options(ddl, option, 1);
     if (ddl_cluster_version(ddl) < CLUSTER_VERSION_3) return true;
     if (value == NULL || *value == '\0' || strlen(value) > NAME_BYTES_MAX || strpbrk(value, ",='\\") != NULL)
@@ -150,7 +155,8 @@ bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     for (size_t i = 0; i < node->n_cmds; i++) {
         const PgQuery__AlterTableCmd *command = node->cmds[i]->alter_table_cmd;
         bool resets = command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions;
-        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner) continue; /* an index has its table's owner */
+        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner)
+            continue; /* an index has its table's owner */
         if (!resets && command->subtype != PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions)
             return sql_unsupported(ddl->err, "this form of ALTER INDEX");
         for (size_t k = 0; k < command->def->list->n_items; k++) {

@@ -14,7 +14,8 @@ bool index_set_class(struct ddl *ddl, struct relation *table, const struct index
 void index_choose_layout(struct ddl *ddl, struct index *index);
 bool index_needs_extension(struct ddl *ddl, const struct index *index, const char *extension);
 /* Sets or resets a storage parameter of PostgreSQL's. It is kept for the catalogs, and has no effect. */
-bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option, bool resets);
+bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option,
+                       bool resets);
 bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node); /* SET and RESET */
 
 #endif

@@ -241,7 +241,8 @@ bool placement_change(struct ddl *ddl, struct relation *table, PgQuery__Node *co
 
 /* ---- indexes ---- */
 
-static bool read_index_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option)
+static bool read_index_option(struct ddl *ddl, struct relation *table, struct index *index,
+                              PgQuery__Node *const *option)
 {
     const PgQuery__DefElem *given = (*option)->def_elem;
     if (strcmp(given->defname, "cache") == 0)

@@ -83,9 +83,11 @@ static bool read_explain_option(struct builder *builder, const PgQuery__DefElem 
     }
     if (strcmp(name, "buffers") != 0 && strcmp(name, "wal") != 0 && strcmp(name, "settings") != 0)
         return sql_fail(builder->error, "42601", "unrecognized EXPLAIN option \"%s\"", name);
-    bool wanted; /* PostgreSQL leaves out the counts of buffers and of its log where they are zero, and Cairn has neither */
+    bool
+        wanted; /* PostgreSQL leaves out the counts of buffers and of its log where they are zero, and Cairn has neither */
     return read_switch(builder, option, &wanted) &&
-           (!wanted || strcmp(name, "settings") != 0 || sql_fail(builder->error, "0A000", "EXPLAIN option \"%s\" is not supported", name));
+           (!wanted || strcmp(name, "settings") != 0 ||
+            sql_fail(builder->error, "0A000", "EXPLAIN option \"%s\" is not supported", name));
 }
 
 static void describe_explain(struct query *query)

@@ -149,7 +149,8 @@ static void put_index_options(struct sql_context *context, const struct index *i
     for (size_t i = 0; i < count; i++) {
         char *value = arena_string(context->arena, value_view(options[i]));
         const char *name = strsep(&value, "="), *quote = strcmp(quoted_name(context, value), value) != 0 ? "'" : "";
-        buf_printf(out, "%s%s=%s%s%s%s", i == 0 ? " WITH (" : ", ", name, quote, value, quote, i + 1 == count ? ")" : "");
+        buf_printf(out, "%s%s=%s%s%s%s", i == 0 ? " WITH (" : ", ", name, quote, value, quote,
+                   i + 1 == count ? ")" : "");
     }
 }
 
