@@ -398,6 +398,11 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
         {PG_QUERY__NODE__NODE_CREATE_RANGE_STMT, "CREATE TYPE ... AS RANGE"},
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
+        {PG_QUERY__NODE__NODE_CREATE_STATS_STMT, "CREATE STATISTICS"},
+        {PG_QUERY__NODE__NODE_CREATE_EVENT_TRIG_STMT, "CREATE EVENT TRIGGER"},
+        {PG_QUERY__NODE__NODE_CREATE_OP_CLASS_STMT, "CREATE OPERATOR CLASS"},
+        {PG_QUERY__NODE__NODE_SEC_LABEL_STMT, "SECURITY LABEL"},
+        {PG_QUERY__NODE__NODE_DEFINE_STMT, "creating an operator, a base type or an object of text search"},
     };
     for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
         if (names[i].node != node->node_case) continue;

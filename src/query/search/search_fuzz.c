@@ -6,16 +6,6 @@
 #include "query/search/words.h"
 #include "query/value/ltree.h"
 
-static void try_path_pattern(struct sql_context *context, const struct bytes *lines)
-{
-    struct value path, pattern;
-    bool matches;
-    if (read_value(context, TYPE_LQUERY, lines[1], &pattern) && read_value(context, TYPE_LTREE, lines[0], &path))
-        ltree_matches(context, value_view(path), value_view(pattern), &matches);
-}
-
-static bool has_extension(struct sql_context *context, const char *name) { return strcmp(name, "ltree") == 0; }
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static bool cancel(struct sql_context *context) { return sql_fail(context->error, "57014", "cancelled"); }
@@ -78,6 +68,16 @@ static void try_headline(struct sql_context *context, const struct bytes *lines)
                           &headline))
             ASSERT(sql_check_utf8(value_view(headline), context->error));
 }
+
+static void try_path_pattern(struct sql_context *context, const struct bytes *lines)
+{
+    struct value path, pattern;
+    bool matches;
+    if (read_value(context, TYPE_LQUERY, lines[1], &pattern) && read_value(context, TYPE_LTREE, lines[0], &path))
+        ltree_matches(context, value_view(path), value_view(pattern), &matches);
+}
+
+static bool has_extension(struct sql_context *context, const char *name) { return strcmp(name, "ltree") == 0; }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
