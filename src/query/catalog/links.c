@@ -1,6 +1,7 @@
 /* links.c - the links of an object, and the lists of objects that are made from links.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/links.h"
+#include "query/catalog/partitions.h"
 #include "query/catalog/routine.h"
 
 #include <stdlib.h>
@@ -82,6 +83,8 @@ static void add_parts(struct buf *out, const struct relation *object)
         add_words(out, index->predicate_sql);
         for (size_t k = 0; k < index->key_count; k++) add_words(out, index->keys[k].expression_sql);
     }
+    for (size_t i = 0; i < partition_expression_count(object); i++)
+        add_words(out, object->partitioning->expressions[i].sql);
     for (size_t i = 0; i < object->constraint_count; i++) {
         const struct constraint *constraint = &object->constraints[i];
         if (constraint->name != NULL)

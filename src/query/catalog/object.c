@@ -367,6 +367,20 @@ static void transfer_triggers(struct transfer *transfer, struct relation *table)
 
 static bool has_partitioning(const struct relation *object) { return object->partitioning != NULL; }
 
+static bool has_partition_expressions(const struct relation *object) { return partition_expression_count(object) != 0; }
+
+/* It follows the section of the partitioning. */
+static void transfer_partition_expressions(struct transfer *transfer, struct relation *table)
+{
+    struct partitioning unused = {0}, *partitioning = table->partitioning != NULL ? table->partitioning : &unused;
+    if (transfer->out == NULL)
+        partitioning->expressions = ARENA_ARRAY(transfer->arena, struct partition_expression, partitioning->key_count);
+    for (size_t i = 0; i < partitioning->key_count; i++) {
+        TEXT(partitioning->expressions[i].sql);
+        NUMBER(partitioning->expressions[i].type);
+    }
+}
+
 static void transfer_partitioning(struct transfer *transfer, struct relation *table)
 {
     if (transfer->out == NULL) table->partitioning = ARENA_NEW(transfer->arena, struct partitioning);
@@ -426,6 +440,7 @@ static const struct section {
     {'f', is_routine, transfer_routine},
     {'T', has_triggers, transfer_triggers},
     {'p', has_partitioning, transfer_partitioning},
+    {'k', has_partition_expressions, transfer_partition_expressions},
     {'P', is_policy, transfer_policy},
     {'r', has_revision, transfer_revision},
     {'w', has_index_options, transfer_index_options},

@@ -12,7 +12,15 @@ const struct relation *partition_at(struct sql_names *names, const struct relati
 
 int partition_key_column(const struct relation *parent, size_t index)
 {
-    return relation_column_by_number(parent, parent->partitioning->key_numbers[index]);
+    int16_t number = parent->partitioning->key_numbers[index];
+    return number != 0 ? relation_column_by_number(parent, number) : (int)(parent->column_count + index);
+}
+
+uint32_t partition_key_type(const struct relation *parent, size_t index)
+{
+    size_t position = (size_t)partition_key_column(parent, index);
+    return position < parent->column_count ? parent->columns[position].type
+                                           : parent->partitioning->expressions[index].type;
 }
 
 bool partition_key_of(const struct relation *parent, const struct value *row, struct buf *out)
@@ -22,7 +30,7 @@ bool partition_key_of(const struct relation *parent, const struct value *row, st
     for (size_t i = 0; i < parent->partitioning->key_count; i++) {
         int column = partition_key_column(parent, i);
         whole = whole && !row[column].null;
-        value_encode_key(parent->columns[column].type, row[column], 0, out);
+        value_encode_key(partition_key_type(parent, i), row[column], 0, out);
     }
     return whole;
 }

@@ -26,11 +26,18 @@ struct partition_bound {
     const char *shown; /* FOR VALUES …, or DEFAULT */
 };
 
+struct partition_expression {
+    const char *sql; /* NULL: the key is a column */
+    uint32_t type;
+    const struct row_expression *bound; /* storage's own */
+};
+
 struct partitioning {
     /* As a parent. */
     enum partition_strategy strategy;
     int16_t *key_numbers; /* column.number */
     size_t key_count;
+    struct partition_expression *expressions; /* for each key; NULL if all are columns */
     uint32_t *partitions;
     size_t partition_count;
     /* As a partition. */
@@ -53,7 +60,13 @@ static inline size_t partition_count(const struct relation *table)
 const struct relation *partition_at(struct sql_names *names, const struct relation *parent,
                                     size_t index);                                              /* NULL: dropped */
 const struct relation *partition_parent(struct sql_names *names, const struct relation *table); /* or NULL */
-int partition_key_column(const struct relation *parent, size_t index);                          /* its position */
+/* Its position in a row. An expression's is column_count + index: for the calls below, the caller appends their values to the row. */
+int partition_key_column(const struct relation *parent, size_t index);
+uint32_t partition_key_type(const struct relation *parent, size_t index);
+static inline size_t partition_expression_count(const struct relation *table)
+{
+    return table->partitioning != NULL && table->partitioning->expressions != NULL ? table->partitioning->key_count : 0;
+}
 
 /* Replaces `out` with a row's key. Returns false if it has a NULL. */
 bool partition_key_of(const struct relation *parent, const struct value *row, struct buf *out);

@@ -333,7 +333,8 @@ const struct relation *const *schema_find_routines(struct sql_names *names, stru
     object_pointer *found = NULL;
     *out_count = 0;
     for (size_t i = 0; i < count; i++) {
-        if (is_system_namespace(path[i])) continue;
+        bool is_named = namespace_name != NULL && *namespace_name != 0;
+        if (is_system_namespace(path[i]) || (!is_named && path[i] == names->temporary_namespace)) continue;
         if (names->lookups != NULL && !names->lookups->incomplete)
             note_lookup(names->lookups,
                         (struct lookup){.oid = path[i], .routines = routines_hash(names->view, path[i], name)}, name);

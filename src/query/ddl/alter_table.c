@@ -381,7 +381,9 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
                                   command->subtype == COMMAND(ResetRelOptions)) &&
                ddl_store(ddl, view);
     }
-    if ((sets_options ? found->kind : relation_shown_kind(found)) != OBJECT_TABLE)
+    bool sets_view_default = command->subtype == COMMAND(ColumnDefault) && found->kind == OBJECT_VIEW;
+    if (sets_view_default && !ddl_require_version_3(ddl, "a default of a view")) return false;
+    if (!sets_view_default && (sets_options ? found->kind : relation_shown_kind(found)) != OBJECT_TABLE)
         return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported",
                         ddl_kind_name(relation_shown_kind(found)), found->name);
     if (sets_options) return set_options(ddl, found->oid, command, is_only);

@@ -69,9 +69,28 @@ static uint32_t serial_type(const PgQuery__TypeName *type)
     return TYPE_NONE;
 }
 
+/* In PARTITION OF, a column without a type adds to the one that the parent has. */
+static bool column_refine(struct ddl *ddl, struct relation *table, const PgQuery__ColumnDef *definition)
+{
+    int position;
+    if (!ddl_find_column(ddl, table, definition->colname, &position)) return false;
+    struct column *column = &table->columns[position];
+    for (size_t i = 0; i < definition->n_constraints; i++) {
+        const PgQuery__Constraint *constraint = definition->constraints[i]->constraint;
+        PgQuery__ConstrType kind = constraint->contype;
+        column->not_null = column->not_null || kind == CONSTRAINT_TYPE(NOTNULL);
+        if (kind == CONSTRAINT_TYPE(IDENTITY) || kind == CONSTRAINT_TYPE(GENERATED) ||
+            (kind == CONSTRAINT_TYPE(DEFAULT) && column->generated_sql != NULL))
+            return sql_unsupported(ddl->err, "changing how a partition's column is generated");
+        if (kind == CONSTRAINT_TYPE(DEFAULT) && !column_set_default(ddl, table, column, constraint->raw_expr))
+            return false;
+    }
+    return true;
+}
+
 bool column_add(struct ddl *ddl, struct relation *table, const PgQuery__ColumnDef *definition)
 {
-    if (definition->type_name == NULL) return sql_unsupported(ddl->err, "a column without a type");
+    if (definition->type_name == NULL) return column_refine(ddl, table, definition);
     uint32_t type = serial_type(definition->type_name);
     int32_t typmod = -1;
     bool serial = type != TYPE_NONE, nullable = false, has_value = serial;

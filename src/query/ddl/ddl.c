@@ -423,8 +423,23 @@ static bool defines_collation(const PgQuery__Node *node)
     return NODE_IS(node, DEFINE_STMT) && node->define_stmt->kind == OBJECT_TYPE(COLLATION);
 }
 
+/* DROP IF EXISTS of a kind of object that can't be made here has nothing to do. Returns its tag, or NULL. */
+static const char *tag_of_idle_drop(const PgQuery__Node *node)
+{
+    switch (NODE_IS(node, DROP_STMT) && node->drop_stmt->missing_ok ? node->drop_stmt->remove_type
+                                                                    : OBJECT_TYPE(TABLE)) {
+    case OBJECT_TYPE(RULE): return "DROP RULE";
+    case OBJECT_TYPE(EVENT_TRIGGER): return "DROP EVENT TRIGGER";
+    case OBJECT_TYPE(FDW): return "DROP FOREIGN DATA WRAPPER";
+    case OBJECT_TYPE(FOREIGN_SERVER): return "DROP SERVER";
+    case OBJECT_TYPE(PUBLICATION): return "DROP PUBLICATION";
+    default: return NULL;
+    }
+}
+
 static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
 {
+    if (tag_of_idle_drop(node) != NULL) return tag_of_idle_drop(node);
     if (defines_collation(node)) return "CREATE COLLATION";
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
@@ -474,6 +489,7 @@ static bool run_alter_sequence(struct ddl *ddl, const PgQuery__AlterSeqStmt *nod
 
 static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
+    if (tag_of_idle_drop(node) != NULL) return true;
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);

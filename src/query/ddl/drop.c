@@ -288,6 +288,11 @@ static bool drop_dependent_parts(struct ddl *ddl, const struct relation *object,
     const struct relation *user = ddl->examined = ddl_object(ddl, user_oid);
     if (user == NULL || is_listed(&ddl->dropping, user_oid)) return true;
     bool named;
+    for (size_t i = 0; i < partition_expression_count(user); i++) {
+        if (!text_names_object(ddl, user->partitioning->expressions[i].sql, object, &named)) return false;
+        if (named)
+            return may_cascade(ddl, describe(ddl, object), describe(ddl, user), user_oid) && drop_object(ddl, user_oid);
+    }
     for (size_t i = 0; i < user->constraint_count; i++) {
         const struct constraint *check = &user->constraints[i];
         if (!text_names_object(ddl, check->check_sql, object, &named)) return false;

@@ -9,18 +9,64 @@
 #include "query/ddl/policy.h"
 #include "query/ddl/types.h"
 
+/* The statements that CREATE SCHEMA can hold, in the order in which they run. */
+enum element_rank { RANK_SEQUENCE, RANK_TABLE, RANK_VIEW, RANK_INDEX, RANK_TRIGGER, RANK_GRANT };
+
+static enum element_rank rank_of(const PgQuery__Node *node, PgQuery__RangeVar **out_name)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_CREATE_SEQ_STMT: *out_name = node->create_seq_stmt->sequence; return RANK_SEQUENCE;
+    case PG_QUERY__NODE__NODE_CREATE_STMT: *out_name = node->create_stmt->relation; return RANK_TABLE;
+    case PG_QUERY__NODE__NODE_VIEW_STMT: *out_name = node->view_stmt->view; return RANK_VIEW;
+    case PG_QUERY__NODE__NODE_INDEX_STMT: *out_name = node->index_stmt->relation; return RANK_INDEX;
+    case PG_QUERY__NODE__NODE_CREATE_TRIG_STMT: *out_name = node->create_trig_stmt->relation; return RANK_TRIGGER;
+    default: return RANK_GRANT;
+    }
+}
+
+static bool create_element(struct ddl *ddl, char *schema, PgQuery__Node *node, enum element_rank now)
+{
+    PgQuery__RangeVar *name;
+    enum element_rank rank = rank_of(node, &name);
+    char tag[COMMAND_TAG_BYTES];
+    if (rank == RANK_GRANT) return sql_unsupported(ddl->err, "GRANT within CREATE SCHEMA");
+    char *written = name->schemaname;
+    if (*written != 0 && strcmp(written, schema) != 0)
+        return sql_fail(ddl->err, "42P15", "CREATE specifies a schema (%s) different from the one being created (%s)",
+                        written, schema);
+    name->schemaname = schema;
+    bool ok = rank != now || ddl_run(ddl->txn, node, tag, ddl->err);
+    name->schemaname = written;
+    return ok;
+}
+
+/* While they run, the new schema is the first of the path. */
+static bool create_elements(struct ddl *ddl, const char *schema, const PgQuery__CreateSchemaStmt *node)
+{
+    struct sql_settings *settings = ddl->txn->settings;
+    size_t undo_count = settings->undo_count;
+    const char *quoted = ddl_qualified(ddl, schema, NULL);
+    const char *path = arena_printf(ddl->arena, "%.*s, %s", (int)strlen(quoted) - 1, quoted, settings->search_path);
+    bool ok = sql_settings_set(settings, "search_path", path, SETTING_LOCAL, ddl->err);
+    for (enum element_rank rank = RANK_SEQUENCE; rank < RANK_GRANT; rank++)
+        for (size_t i = 0; ok && i < node->n_schema_elts; i++)
+            ok = create_element(ddl, arena_strdup(ddl->arena, schema), node->schema_elts[i], rank);
+    sql_settings_roll_back(settings, undo_count);
+    return ok;
+}
+
 bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node)
 {
     const char *name = *node->schemaname != 0           ? node->schemaname
                        : *node->authrole->rolename != 0 ? node->authrole->rolename
                                                         : ddl->txn->names.user;
-    if (node->n_schema_elts > 0) return sql_unsupported(ddl->err, "CREATE SCHEMA with statements in it");
     if (strncmp(name, "pg_", 3) == 0) return sql_fail(ddl->err, "42939", "unacceptable schema name \"%s\"", name);
     if (node->if_not_exists && ddl_already_there(ddl, 0, name)) return true;
     if (schema_find_namespace(&ddl->txn->names, name) != 0)
         return sql_fail(ddl->err, "42P06", "schema \"%s\" already exists", name);
     struct relation *namespace = ddl_new(ddl, OBJECT_NAMESPACE, 0, name);
-    return namespace != NULL && ddl_store(ddl, namespace);
+    return namespace != NULL && ddl_store(ddl, namespace) &&
+           (node->n_schema_elts == 0 || create_elements(ddl, name, node));
 }
 
 /* ---- views ---- */

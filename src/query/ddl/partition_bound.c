@@ -12,6 +12,54 @@ static struct partitioning *partitioning_of(struct relation *table)
     return table->partitioning;
 }
 
+/* Keys are compared as bytes. */
+static bool check_collation(struct ddl *ddl, const struct relation *table, uint32_t type, uint32_t collation)
+{
+    struct collation_rules rules = collation_rules(ddl->txn, ddl->arena,
+                                                   collation != 0 ? collation : COLLATION_DEFAULT);
+    bool differs = rules.nondeterministic || (rules.order != NULL && table->partitioning->strategy == BY_RANGE);
+    return !type_is_collatable(type) || !differs ||
+           sql_unsupported(ddl->err, "a key with this collation in PARTITION BY");
+}
+
+static bool check_stored(struct ddl *ddl, const struct column *column)
+{
+    return column->generated_sql == NULL || sql_fail(ddl->err, "42P17", "cannot use generated column in partition key");
+}
+
+static bool read_column_key(struct ddl *ddl, struct relation *table, size_t index, const char *name)
+{
+    int position = relation_find_column(table, name);
+    if (position < 0) return sql_fail(ddl->err, "42703", "column \"%s\" named in partition key does not exist", name);
+    const struct column *column = &table->columns[position];
+    table->partitioning->key_numbers[index] = column->number;
+    return check_stored(ddl, column) && check_collation(ddl, table, column->type, column->collation);
+}
+
+static bool read_expression_key(struct ddl *ddl, struct relation *table, size_t index, PgQuery__Node *node)
+{
+    struct partition_expression *key = &table->partitioning->expressions[index];
+    const struct row_expression_description *description;
+    struct row_expression_options options = {.relation = table, .clause = "partition key expressions"};
+    if (!expression_store(ddl, table, node, options, &key->sql, &description)) return false;
+    key->type = description->type;
+    if (!description->immutable)
+        return sql_fail(ddl->err, "42P17", "functions in partition key expression must be marked IMMUTABLE");
+    if (key->type == TYPE_RECORD || key->type == TYPE_UNKNOWN)
+        return sql_fail(ddl->err, "42P16", "partition key column %zu has a pseudo-type", index + 1);
+    if (type_is_collatable(key->type) && strstr(key->sql, " COLLATE ") != NULL)
+        return sql_unsupported(ddl->err, "a collation in PARTITION BY");
+    bool is_constant = true;
+    for (size_t i = 0; i < table->column_count; i++) {
+        if (!description->used_columns[i]) continue;
+        is_constant = false;
+        if (!check_stored(ddl, &table->columns[i]) ||
+            !check_collation(ddl, table, key->type, table->columns[i].collation))
+            return false;
+    }
+    return !is_constant || sql_fail(ddl->err, "42P17", "cannot use constant expression as partition key");
+}
+
 bool partition_read_key(struct ddl *ddl, struct relation *table, const PgQuery__PartitionSpec *spec)
 {
     struct partitioning *partitioning = partitioning_of(table);
@@ -29,23 +77,20 @@ bool partition_read_key(struct ddl *ddl, struct relation *table, const PgQuery__
     if (table->on_commit != 0) return sql_unsupported(ddl->err, "ON COMMIT with PARTITION BY");
     for (size_t i = 0; i < spec->n_part_params; i++) {
         const PgQuery__PartitionElem *element = spec->part_params[i]->partition_elem;
-        if (element->expr != NULL || element->n_collation + element->n_opclass > 0)
-            return sql_unsupported(ddl->err, "an expression, a collation or an operator class in PARTITION BY");
-        int position = relation_find_column(table, element->name);
-        if (position < 0)
-            return sql_fail(ddl->err, "42703", "column \"%s\" named in partition key does not exist", element->name);
-        const struct column *column = &table->columns[position];
-        if (column->generated_sql != NULL)
-            return sql_fail(ddl->err, "42P17", "cannot use generated column in partition key");
-        if (!type_is_ordered(column->type))
-            return sql_fail(ddl->err, "42704", "the type of column \"%s\" has no order", column->name);
-        struct collation_rules rules = collation_rules(ddl->txn, ddl->arena,
-                                                       column->collation != 0 ? column->collation : COLLATION_DEFAULT);
-        if (type_is_collatable(column->type) &&
-            (rules.nondeterministic || (rules.order != NULL && partitioning->strategy == BY_RANGE)))
-            return sql_unsupported(ddl->err, "a column with this collation in PARTITION BY");
-        int16_t *number = OBJECT_APPEND(table, partitioning->key_numbers, partitioning->key_count);
-        *number = column->number;
+        const PgQuery__ColumnRef *ref = NODE_IS(element->expr, COLUMN_REF) ? element->expr->column_ref : NULL;
+        const char *name = ref != NULL && ref->n_fields == 1 && NODE_IS(ref->fields[0], STRING)
+                               ? string_of(ref->fields[0])
+                               : element->name;
+        if (element->n_collation + element->n_opclass > 0)
+            return sql_unsupported(ddl->err, "a collation or an operator class in PARTITION BY");
+        *OBJECT_APPEND(table, partitioning->key_numbers, partitioning->key_count) = 0;
+        if (*name == 0 && partitioning->expressions == NULL)
+            partitioning->expressions = ARENA_ARRAY(object_arena(table), struct partition_expression,
+                                                    spec->n_part_params);
+        if (!(*name != 0 ? read_column_key(ddl, table, i, name) : read_expression_key(ddl, table, i, element->expr)))
+            return false;
+        if (!type_is_ordered(partition_key_type(table, i)))
+            return sql_fail(ddl->err, "42704", "the type of partition key %zu has no order", i + 1);
     }
     return true;
 }
@@ -73,7 +118,11 @@ static void show_value(struct bound_reader *reader, uint32_t type, struct value 
 static bool read_value(struct bound_reader *reader, size_t index, PgQuery__Node *node, bool *out_null)
 {
     struct ddl *ddl = reader->ddl;
-    const struct column *column = &reader->parent->columns[partition_key_column(reader->parent, index)];
+    const struct relation *parent = reader->parent;
+    struct column computed = {"the key", .type = partition_key_type(parent, index), .typmod = -1};
+    const struct column *column = parent->partitioning->key_numbers[index] != 0
+                                      ? &parent->columns[partition_key_column(parent, index)]
+                                      : &computed;
     struct row_expression_options options = {NULL, "partition bound", column->type, column->typmod, column->name};
     const struct row_expression *expression;
     struct value value;

@@ -338,10 +338,16 @@ bool partitions_drop_index(struct ddl *ddl, uint32_t index_oid)
 
 bool partition_check_column_free(struct ddl *ddl, const struct relation *table, const char *name)
 {
-    for (size_t i = 0; relation_is_partitioned(table) && i < table->partitioning->key_count; i++)
-        if (strcmp(table->columns[partition_key_column(table, i)].name, name) == 0)
+    int position = relation_find_column(table, name);
+    for (size_t i = 0; position >= 0 && relation_is_partitioned(table) && i < table->partitioning->key_count; i++) {
+        bool used = partition_key_column(table, i) == position;
+        if (table->partitioning->key_numbers[i] == 0 &&
+            !expression_uses_column(ddl, table, table->partitioning->expressions[i].sql, position, &used))
+            return false;
+        if (used)
             return sql_fail(ddl->err, "42P16", "column \"%s\" is part of the partition key of relation \"%s\"", name,
                             table->name);
+    }
     return true;
 }
 
@@ -368,8 +374,13 @@ static bool follow_new_column(struct ddl *ddl, const struct relation *parent)
 static bool alter_all(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command)
 {
     const struct relation *table = ddl_object(ddl, oid), *partition;
-    bool of_constraint = command->subtype == COMMAND(DropConstraint) || command->subtype == COMMAND(ValidateConstraint);
-    const struct constraint *constraint = of_constraint ? constraint_find(table, command->name) : NULL;
+    bool sets_timing = command->subtype == COMMAND(AlterConstraint);
+    bool of_constraint = sets_timing || command->subtype == COMMAND(DropConstraint) ||
+                         command->subtype == COMMAND(ValidateConstraint);
+    const struct constraint *constraint = of_constraint
+                                              ? constraint_find(table, sets_timing ? command->def->constraint->conname
+                                                                                   : command->name)
+                                              : NULL;
     if (command->subtype == COMMAND(AlterColumnType) && !partition_check_column_free(ddl, table, command->name))
         return false;
     for (size_t i = 0; (partition = partition_of(ddl, oid, i)) != NULL; i++) {
@@ -377,6 +388,11 @@ static bool alter_all(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
         const struct constraint *below = constraint != NULL ? partition_constraint(partition, table, constraint) : NULL;
         size_t retyped = ddl->retyped.n;
         if (below != NULL) own.name = arena_strdup(ddl->arena, below->name);
+        if (below != NULL && sets_timing) {
+            own.def = arena_copy(ddl->arena, own.def, sizeof *own.def);
+            own.def->constraint = arena_copy(ddl->arena, own.def->constraint, sizeof *own.def->constraint);
+            own.def->constraint->conname = own.name;
+        }
         if ((!of_constraint || below != NULL) && !alter_all(ddl, partition->oid, &own)) return false;
         ddl->retyped.n = retyped;
     }
@@ -400,6 +416,8 @@ static bool check_not_inherited(struct ddl *ddl, const struct relation *table, c
     const struct relation *parent = ddl_object(ddl, partition_parent_oid(table));
     const struct constraint *constraint = command->subtype == COMMAND(DropConstraint)
                                               ? constraint_find(table, command->name)
+                                          : command->subtype == COMMAND(AlterConstraint)
+                                              ? constraint_find(table, command->def->constraint->conname)
                                               : NULL;
     int column = relation_find_column(parent, command->name);
     if (command->subtype == COMMAND(AddColumn)) return sql_fail(ddl->err, "42809", "cannot add column to a partition");
@@ -443,7 +461,7 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
         bool has_index = kind == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY || kind == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
         return alter_table_command(ddl, table, command, false) && partitions_follow(ddl, oid, recurse || !has_index);
     }
-    case COMMAND(AlterConstraint):
+    case COMMAND(AlterConstraint): return alter_all(ddl, oid, command);
     case COMMAND(SetRelOptions): return sql_unsupported(ddl->err, "this ALTER of a table with PARTITION BY");
     default: break;
     }

@@ -4,6 +4,7 @@
  * Stored text is resolved (docs/internals/stored-sql.md): each relation, sequence and enum in it has its schema, and each
  * constant its type. So a walk over its syntax finds exactly the places that name an object. */
 #include "query/catalog/extensions.h"
+#include "query/catalog/partitions.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/routine.h"
@@ -320,6 +321,8 @@ static const char ***texts_of(struct ddl *ddl, const struct relation *object, si
         for (size_t k = 0; k < index->key_count; k++)
             buf_put(&texts, (const char **[]){&index->keys[k].expression_sql}, sizeof(const char **));
     }
+    for (size_t i = 0; i < partition_expression_count(object); i++)
+        buf_put(&texts, (const char **[]){&object->partitioning->expressions[i].sql}, sizeof(const char **));
     for (size_t i = 0; i < object->trigger_count; i++)
         buf_put(&texts, (const char **[]){&object->triggers[i].when_sql}, sizeof(const char **));
     for (size_t i = 0; object->routine != NULL && i < object->routine->parameter_count; i++)

@@ -170,7 +170,6 @@ static bool check_kind(struct ddl *ddl, const struct relation *table, const PgQu
     if (kind == OBJECT_TABLE ? instead : kind != OBJECT_VIEW || truncates || (node->row && !instead))
         return sql_fail(ddl->err, "42809", "%s \"%s\" cannot have this kind of trigger", ddl_kind_name(kind),
                         table->name);
-    if (kind == OBJECT_VIEW) return sql_unsupported(ddl->err, "a trigger on a view");
     if (truncates && node->row) return sql_fail(ddl->err, "0A000", "TRUNCATE FOR EACH ROW triggers are not supported");
     if (instead && (!node->row || node->when_clause != NULL || node->n_columns != 0))
         return sql_fail(ddl->err, "0A000",

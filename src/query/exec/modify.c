@@ -9,6 +9,7 @@
 #include "query/exec/operator.h"
 #include "query/storage/table.h"
 #include "query/storage/triggers.h"
+#include "query/value/array.h"
 
 struct modify_state {
     struct exec_operator base;
@@ -52,6 +53,17 @@ static bool fail_merge(struct exec_operator *op, struct bytes key)
     return own ? fail_merged_twice(op) : sql_txn_ok(txn, ST_CONFLICT, exec_error(op));
 }
 
+/* See catalog/view_triggers.h. */
+static void take_view_rows(struct exec_operator *op, size_t width, struct table_row *rows, size_t count,
+                           enum row_lock_outcome *outcomes)
+{
+    for (size_t r = 0; r < count; r++) {
+        rows[r].values = ARENA_ARRAY(&op->scratch, struct value, width + 1);
+        for (size_t c = 0; c < width; c++) rows[r].values[c] = record_at(value_bytes(rows[r].key), c);
+        outcomes[r] = ROW_LOCKED;
+    }
+}
+
 /* Locks one target's rows, drops those that are gone, and puts the newest values in its columns. */
 static bool lock_target(struct exec_operator *op, const struct plan_target *target, struct batch *batch,
                         struct locked_rows *locked)
@@ -61,8 +73,9 @@ static bool lock_target(struct exec_operator *op, const struct plan_target *targ
     uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, count);
     for (size_t r = 0; r < count; r++)
         locked->rows[r] = (struct table_row){value_view(batch->columns[target->key_slot][r])};
-    if (!table_lock_rows(exec_evaluator(op)->txn, target->relation, locked->rows, count, target->mode, target->wait,
-                         &op->scratch, outcomes, exec_error(op)))
+    if (target->relation->kind == OBJECT_VIEW) take_view_rows(op, column_count, locked->rows, count, outcomes);
+    else if (!table_lock_rows(exec_evaluator(op)->txn, target->relation, locked->rows, count, target->mode,
+                              target->wait, &op->scratch, outcomes, exec_error(op)))
         return false;
     bool may_have_moved = false;
     for (uint32_t r = 0; r < count; r++) {
@@ -102,6 +115,7 @@ static bool recheck(struct exec_operator *op, struct batch *batch, struct locked
 static void drop_repeated_rows(struct exec_operator *op, struct batch *batch, struct locked_rows *locked)
 {
     size_t count = 0, bucket_count = 2 * batch->count;
+    if (op->plan->targets[0].relation->kind == OBJECT_VIEW) return; /* equal rows of a view are different rows */
     uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, batch->count);
     const struct bytes **seen = ARENA_ARRAY(&op->scratch, const struct bytes *, bucket_count);
     for (uint32_t r = 0; r < batch->count; r++) {

@@ -302,6 +302,7 @@ struct reading {
     int64_t numbers[FIELD_COUNT];
     bool seen[FIELD_COUNT];
     bool zone_is_west;
+    bool rounded_up; /* FF1 to FF6 round their digits, perhaps to a whole second */
 };
 
 static bool fail_value(struct reading *reading, const struct token *token)
@@ -346,9 +347,12 @@ static bool read_number(struct reading *reading, const struct token *token, bool
         for (int i = 0; i < 3 && ascii_is_digit(*reading->at); i++) rest = rest * 10 + (*reading->at++ - '0');
         number = number * 1000 + rest;
     }
-    if (field == FRACTION) number = number * SECOND_US / power_of_ten(digits > width ? width : digits);
+    if (field == FRACTION && token->keyword->text[0] == 'F' && digits <= 6)
+        number = round_to_precision(number * SECOND_US / power_of_ten(digits), width);
+    else if (field == FRACTION) number = number * SECOND_US / power_of_ten(digits > width ? width : digits);
     if ((field == YEAR || field == ISO_YEAR) && width < 4 && digits < 4)
         number += number < 70 ? 2000 : number < 100 ? 1900 : number < 520 ? 2000 : 1000;
+    reading->rounded_up |= field == FRACTION && token->keyword->text[0] == 'F' && digits <= 6;
     reading->numbers[field] = number;
     reading->seen[field] = true;
     for (int i = 0; i < 2 && token->ordinal != 0 && *reading->at != '\0'; i++) reading->at++;
@@ -406,7 +410,8 @@ static bool date_of_reading(const struct reading *reading, int64_t *out)
     int64_t year = numbers[seen[ISO_YEAR] ? ISO_YEAR : YEAR], month = seen[MONTH] ? numbers[MONTH] : 1,
             day = seen[DAY] ? numbers[DAY] : 1;
     if (numbers[ERA] != 0) year = 1 - year;
-    if (month < 1 || month > 12 || day < 1 || day > days_in_month(year, (int)month) || numbers[DAY_OF_YEAR] > 366)
+    if (month < 1 || month > 12 || day < 1 || day > days_in_month(year, (int)month) ||
+        numbers[DAY_OF_YEAR] > 337 + days_in_month(year, 2))
         return false;
     if (seen[JULIAN_DAY]) *out = numbers[JULIAN_DAY] - JULIAN_DAY_OF_EPOCH;
     else if (seen[ISO_WEEK])
@@ -431,8 +436,8 @@ static bool from_char(struct call *call, const struct value *args, struct value 
         hour = hour % 12 + 12 * numbers[MERIDIEM];
     }
     if (!date_of_reading(&reading, &date) || hour > 23 || numbers[MINUTE] > 59 || numbers[SECOND] > 59 ||
-        numbers[FRACTION] >= SECOND_US || numbers[SECOND_OF_DAY] >= 86400 || numbers[ZONE_HOURS] > 15 ||
-        numbers[ZONE_MINUTES] > 59)
+        numbers[FRACTION] > SECOND_US - !reading.rounded_up || numbers[SECOND_OF_DAY] >= 86400 ||
+        numbers[ZONE_HOURS] > 15 || numbers[ZONE_MINUTES] > 59)
         return sql_fail(call->context->error, "22008", "date/time field value out of range: \"%.*s\"",
                         SHOWN(value_view(args[0])));
     if (call->result_type == TYPE_DATE) return date_result(call->context, date, out);
@@ -441,7 +446,9 @@ static bool from_char(struct call *call, const struct value *args, struct value 
     struct time_zone given = {.offset_s = (int32_t)(numbers[ZONE_HOURS] * 3600 + numbers[ZONE_MINUTES] * 60) *
                                           (reading.zone_is_west ? -1 : 1)};
     return timestamp_result(call->context, (__int128)date * DAY_US + time_us, out) &&
-           timestamp_to_utc(call->context, reading.seen[ZONE_HOURS] ? &given : call->context->time_zone, out->i, out);
+           timestamp_to_utc(call->context,
+                            reading.seen[ZONE_HOURS] || reading.seen[ZONE_MINUTES] ? &given : call->context->time_zone,
+                            out->i, out);
 }
 
 const struct function datetime_format_functions[] = {

@@ -251,6 +251,19 @@ static bool timestamp_series(struct call *call, const struct value *args, struct
     return give(row, state->current);
 }
 
+static bool date_at_time(struct call *call, const struct value *args, struct value *out)
+{
+    size_t at = call->argument_types[0] != TYPE_DATE;
+    struct value time = args[1 - at];
+    if (!date_is_finite(args[at].i)) return timestamp_of_date(call->context, args[at].i, out);
+    return timestamp_result(call->context,
+                            (__int128)args[at].i * DAY_US + timetz_time(time) - timetz_offset(time) * SECOND_US, out);
+}
+
+#define OVERLAPS(start, first_end, second_end, more_flags)                               \
+    SQL_FUNCTION("overlaps", overlaps, TYPE_BOOL, (start, first_end, start, second_end), \
+                 .flags = FUNCTION_TAKES_NULL | (more_flags))
+
 const struct function datetime_functions[] = {
     SQL_FUNCTION("now", transaction_time, TYPE_TIMESTAMPTZ, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("transaction_timestamp", transaction_time, TYPE_TIMESTAMPTZ, (TYPE_NONE), .flags = FUNCTION_STABLE),
@@ -311,6 +324,12 @@ const struct function datetime_functions[] = {
                  .flags = FUNCTION_TAKES_NULL),
     SQL_FUNCTION("overlaps", overlaps, TYPE_BOOL, (TYPE_TIMESTAMPTZ, TYPE_INTERVAL, TYPE_TIMESTAMPTZ, TYPE_INTERVAL),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE),
+    OVERLAPS(TYPE_TIMESTAMP, TYPE_INTERVAL, TYPE_TIMESTAMP, 0),
+    OVERLAPS(TYPE_TIMESTAMP, TYPE_TIMESTAMP, TYPE_INTERVAL, 0),
+    OVERLAPS(TYPE_TIMESTAMPTZ, TYPE_INTERVAL, TYPE_TIMESTAMPTZ, FUNCTION_STABLE),
+    OVERLAPS(TYPE_TIMESTAMPTZ, TYPE_TIMESTAMPTZ, TYPE_INTERVAL, FUNCTION_STABLE),
+    SQL_OPERATOR("+", date_at_time, TYPE_TIMESTAMPTZ, (TYPE_DATE, TYPE_TIMETZ)),
+    SQL_OPERATOR("+", date_at_time, TYPE_TIMESTAMPTZ, (TYPE_TIMETZ, TYPE_DATE)),
     SQL_FUNCTION("make_date", make_date_of, TYPE_DATE, (TYPE_INT4, TYPE_INT4, TYPE_INT4)),
     SQL_FUNCTION("make_time", make_time, TYPE_TIME, (TYPE_INT4, TYPE_INT4, TYPE_FLOAT8)),
     SQL_FUNCTION("make_timestamp", make_timestamp, TYPE_TIMESTAMP,

@@ -322,11 +322,60 @@ static bool edit_path(struct call *call, const struct value *args, struct value 
     return jsonb_finish(call->context, edit_node(&edit, value_view(args[0]), 0), &edit.writer, out);
 }
 
+/* As jsonb_set, but the fifth argument says what a NULL replacement means. */
+static bool set_lax(struct call *call, const struct value *args, struct value *out)
+{
+    static const uint8_t json_null = JSON_KIND_NULL;
+    struct value given[] = {args[0], args[1], args[2], call->argument_count > 3 ? args[3] : value_bool(true)};
+    struct value treatment = call->argument_count > 4 ? args[4] : value_string("use_json_null");
+    if (given[0].null || given[1].null || given[3].null) return give(out, value_null());
+    const char *meaning = treatment.null   ? ""
+                          : !given[2].null ? "use_json_null"
+                                           : arena_string(call->context->arena, value_view(treatment));
+    struct function edit = {.variant = strcmp(meaning, "delete_key") == 0 ? EDIT_DELETE : EDIT_SET};
+    if (strcmp(meaning, "return_target") == 0) return give(out, args[0]);
+    if (strcmp(meaning, "raise_exception") == 0)
+        return sql_fail(call->context->error, "22004", "JSON value must not be null");
+    if (edit.variant == EDIT_SET && strcmp(meaning, "use_json_null") != 0)
+        return sql_fail(
+            call->context->error, "22023",
+            "null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", or \"raise_exception\"");
+    if (given[2].null) given[2] = value_bytes(bytes_of(&json_null, 1));
+    return edit_path(&(struct call){call->context, &edit, .argument_count = 4}, given, out);
+}
+
+/* With the second argument, each member of the outermost array or object begins a line. */
+static bool to_json_lines(struct call *call, const struct value *args, struct value *out)
+{
+    if (!to_json(call, args, out)) return false;
+    struct bytes text = value_view(*out);
+    struct buf lines = {0};
+    bool quoted = false;
+    for (size_t i = 0, depth = 0; i < text.n; i++) {
+        uint8_t byte = text.p[i];
+        buf_put_u8(&lines, byte);
+        if (byte == '\\') buf_put_u8(&lines, text.p[++i]);
+        quoted ^= byte == '"';
+        if (!quoted && (byte == '[' || byte == '{')) depth++;
+        if (!quoted && (byte == ']' || byte == '}')) depth--;
+        if (!quoted && byte == ',' && depth == 1 && args[1].i != 0) buf_put_text(&lines, "\n ");
+    }
+    return value_from_buf(call->context, true, &lines, out);
+}
+
 const struct function json_build_functions[] = {
     SQL_FUNCTION("to_json", to_json, TYPE_JSON, (TYPE_ANYELEMENT), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("to_jsonb", to_json, TYPE_JSONB, (TYPE_ANYELEMENT), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("row_to_json", to_json, TYPE_JSON, (TYPE_RECORD), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("array_to_json", to_json, TYPE_JSON, (TYPE_ANYARRAY), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("row_to_json", to_json_lines, TYPE_JSON, (TYPE_RECORD, TYPE_BOOL), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("array_to_json", to_json_lines, TYPE_JSON, (TYPE_ANYARRAY, TYPE_BOOL), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("jsonb_set_lax", set_lax, TYPE_JSONB, (TYPE_JSONB, TYPE_TEXT_ARRAY, TYPE_JSONB),
+                 .flags = FUNCTION_TAKES_NULL),
+    SQL_FUNCTION("jsonb_set_lax", set_lax, TYPE_JSONB, (TYPE_JSONB, TYPE_TEXT_ARRAY, TYPE_JSONB, TYPE_BOOL),
+                 .flags = FUNCTION_TAKES_NULL),
+    SQL_FUNCTION("jsonb_set_lax", set_lax, TYPE_JSONB, (TYPE_JSONB, TYPE_TEXT_ARRAY, TYPE_JSONB, TYPE_BOOL, TYPE_TEXT),
+                 .flags = FUNCTION_TAKES_NULL),
     SQL_FUNCTION("json_build_array", build_array, TYPE_JSON, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("json_build_array", build_array, TYPE_JSON, (TYPE_ANY),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_VARIADIC),

@@ -1,5 +1,6 @@
 /* number_format.c - to_char for numbers, and to_number, in the locale C.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <float.h>
 #include <strings.h>
 
 #include "query/func/func_internal.h"
@@ -43,6 +44,11 @@ static enum token next_token(struct template *template)
     for (; *template->at == '"'; template->at++) template->quoted = !template->quoted;
     template->spelling = template->at;
     if (*template->at == '\0') return END;
+    if (*template->at == '\\' && template->at[1] != '\0' && (template->quoted || template->at[1] == '"')) {
+        template->spelling = template->at + 1;
+        template->at += 2;
+        return LITERAL;
+    }
     for (size_t i = 0; i < sizeof keywords / sizeof *keywords && !template->quoted; i++) {
         size_t length = strlen(keywords[i].text);
         if (strncasecmp(template->at, keywords[i].text, length) != 0) continue;
@@ -80,6 +86,7 @@ struct printer {
     struct layout layout;
     struct value number;
     int first, last; /* the powers of the digits to show */
+    int finest;      /* the power of the last digit that the type has room for */
     int power;       /* of the next digit */
     bool negative, overflow, started;
     struct buf text;
@@ -105,6 +112,7 @@ static void start_number(struct printer *printer)
 static void put_digit(struct printer *printer)
 {
     int power = printer->power--;
+    if (power < printer->finest) return;
     if (power > printer->first && !printer->overflow) {
         put_blank(printer);
         return;
@@ -124,6 +132,7 @@ static void put_token(struct printer *printer, enum token token, const char *spe
     case ZERO: put_digit(printer); return;
     case POINT:
         start_number(printer);
+        if (printer->finest == 0 && !printer->overflow) return;
         mark = '.';
         break;
     case COMMA: mark = printer->started ? ',' : 0; break;
@@ -154,11 +163,17 @@ static bool to_char(struct call *call, const struct value *args, struct value *o
     struct template template = {.at = arena_string(call->context->arena, value_view(args[1]))};
     struct printer printer = {0};
     const struct layout *layout = &printer.layout;
+    uint32_t type = call->argument_types[0];
     if (!read_layout(call, template, &printer.layout) ||
-        !value_cast(call->context, call->argument_types[0], TYPE_NUMERIC, -1, CAST_EXPLICIT, args[0],
-                    &printer.number) ||
-        !numeric_round(call->context, printer.number, layout->decimals, ROUND_NEAREST, &printer.number))
+        !value_cast(call->context, type, TYPE_NUMERIC, -1, CAST_EXPLICIT, args[0], &printer.number))
         return false;
+    printer.finest = -layout->decimals;
+    if (type_is_float(type) && numeric_is_finite(printer.number)) {
+        int first = numeric_sign(printer.number) != 0 ? numeric_first_power(printer.number) : 0;
+        int finest = (first > 0 ? first : 0) + 1 - (type == TYPE_FLOAT4 ? FLT_DIG : DBL_DIG);
+        if (finest > printer.finest) printer.finest = finest < 0 ? finest : 0;
+    }
+    if (!numeric_round(call->context, printer.number, -printer.finest, ROUND_NEAREST, &printer.number)) return false;
     if (numeric_is_nan(printer.number) && layout->whole_digits >= 3)
         return give(out, value_string(arena_printf(call->context->arena, "%*s",
                                                    layout->has[FILL_MODE] ? 0 : layout->whole_digits + 1, "NaN")));

@@ -8,6 +8,7 @@
 #include "query/func/type_functions.h"
 
 extern const struct function privilege_functions[], partition_functions[], policy_functions[];
+extern const struct function network_functions[], operator_name_functions[], part_functions[], unicode_text_functions[];
 
 /* Those of query/search, and their forms in query/system that read settings. */
 extern const struct function text_search_functions[], json_path_functions[], default_search_functions[];
@@ -24,6 +25,8 @@ static const struct function *const tables[] = {
     policy_functions,        collated_functions,       unicode_pattern_functions,
     json_populate_functions, range_functions,          bit_functions,
     text_search_functions,   json_path_functions,      default_search_functions,
+    network_functions,       operator_name_functions,  part_functions,
+    unicode_text_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 
@@ -97,6 +100,10 @@ static const struct named_parameters {
     {"jsonb_path_query", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
     {"jsonb_path_query_array", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
     {"jsonb_path_query_first", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_set_lax",
+     {"jsonb_in", "path", "replacement", "create_if_missing", "null_value_treatment"},
+     {[3] = "true", "use_json_null"}},
+    {"parse_ident", {"str", "strict"}, {[1] = "true"}},
     {"jsonb_insert", {"jsonb_in", "path", "replacement", "insert_after"}, {[3] = "false"}},
 };
 
@@ -138,14 +145,9 @@ bool function_is_unsupported(const char *name)
                                              "json_to_record",
                                              "jsonb_to_record",
                                              "range_",
-                                             "normalize",
-                                             "is_normalized",
-                                             "unistr",
                                              "to_ascii",
                                              "setseed",
                                              "timeofday",
-                                             "parse_ident",
-                                             "jsonb_set_lax",
                                              "inet_",
                                              "point",
                                              "box",

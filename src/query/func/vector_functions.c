@@ -45,6 +45,12 @@ static bool distance(struct call *call, const struct value *args, struct value *
     return give(out, value_float(kind == TAXICAB ? sum : sqrt(sum)));
 }
 
+/* The condition by which a scan asks an approximate index (sql/bind_nearest.c). It rules out no row by itself. */
+static bool may_be_near(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_bool(true));
+}
+
 static bool arithmetic(struct call *call, const struct value *args, struct value *out)
 {
     char sign = call->function->name[0];
@@ -164,6 +170,7 @@ const struct function vector_functions[] = {
     DISTANCE(SQL_FUNCTION, "l1_distance", TAXICAB),
     DISTANCE(SQL_FUNCTION, "cosine_distance", COSINE),
     DISTANCE(SQL_FUNCTION, "inner_product", INNER_PRODUCT),
+    SQL_OPERATOR("<~>", may_be_near, TYPE_BOOL, (TYPE_VECTOR, TYPE_VECTOR), .flags = FUNCTION_HIDDEN),
     SQL_OPERATOR("+", arithmetic, TYPE_VECTOR, (TYPE_VECTOR, TYPE_VECTOR)),
     SQL_OPERATOR("-", arithmetic, TYPE_VECTOR, (TYPE_VECTOR, TYPE_VECTOR)),
     SQL_OPERATOR("*", arithmetic, TYPE_VECTOR, (TYPE_VECTOR, TYPE_VECTOR)),

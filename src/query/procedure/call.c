@@ -412,6 +412,13 @@ static struct routine_frame *begin_call(struct call *call)
     struct routine_frame *frame = frame_push(context->txn, compiled, context->error);
     frame->result_type = (struct full_type){call->result_type, compiled->routine->result_domain,
                                             layout_of_columns(call->function->columns, frame->scratch)};
+    /* The call's columns lack the modifiers, such as the scale of a numeric. */
+    uint32_t row_oid = type_is_composite(call->result_type) ? type_object(call->result_type)
+                                                            : compiled->routine->result_relation;
+    const struct relation *row = row_oid != 0 ? schema_object(&context->txn->names, row_oid) : NULL;
+    const struct layout *layout = frame->result_type.layout;
+    for (size_t i = 0; row != NULL && layout != NULL && i < row->column_count && i < layout->shape.count; i++)
+        if (layout->shape.types[i] == row->columns[i].type) layout->typmods[i] = row->columns[i].typmod;
     if (call->result_type == TYPE_VOID && compiled->program.body != NULL) frame->result = value_string("");
     if (compiled->program.body != NULL && type_is_polymorphic(compiled->routine->result))
         frame->variables[compiled->program.first_special].is = frame->result_type;

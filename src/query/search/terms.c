@@ -12,6 +12,7 @@
 
 #include <math.h>
 
+#include "query/search/directions.h"
 #include "query/search/json_path.h"
 #include "query/search/lexemes.h"
 #include "query/search/trigrams.h"
@@ -27,7 +28,7 @@ enum term_kind term_kind_of(uint32_t type, const char *operator_class)
     if (type == TYPE_JSONB) return TERMS_JSONB;
     if (type == TYPE_TSVECTOR) return TERMS_LEXEMES;
     if (type == TYPE_HSTORE) return TERMS_HSTORE;
-    if (type == TYPE_VECTOR) return TERMS_NONE;
+    if (type == TYPE_VECTOR) return TERMS_DIRECTIONS;
     return !type_is_ordered(type) ? TERMS_NONE : type_is_array(type) ? TERMS_ARRAY : TERMS_SCALAR;
 }
 
@@ -99,6 +100,17 @@ static bool add_json_keys(struct sql_context *context, struct term_list *list, s
     return true;
 }
 
+static bool add_directions(struct sql_context *context, struct term_list *list, struct value vector, size_t count)
+{
+    uint16_t directions[DIRECTIONS_MAX];
+    vector_directions(context->arena, vector, count, directions);
+    for (size_t i = 0; i < count; i++) {
+        uint8_t term[] = {(uint8_t)(directions[i] >> 8), (uint8_t)directions[i]};
+        if (!add_term(context, list, bytes_of(term, sizeof term))) return false;
+    }
+    return sql_work(context, 100000);
+}
+
 static bool add_pairs(struct sql_context *context, struct term_list *list, struct value store)
 {
     struct reader in = reader_of(value_view(store));
@@ -146,6 +158,7 @@ bool terms_of_value(struct sql_context *context, enum term_kind kind, uint32_t t
         for (size_t i = 0; ok && i < tsvector_count(value); i++)
             ok = add_term(context, out, tsvector_at(value, i).text);
         return ok;
+    case TERMS_DIRECTIONS: return add_directions(context, out, value, DIRECTIONS_STORED);
     case TERMS_HSTORE: return add_pairs(context, out, value);
     case TERMS_TRIGRAMS: return add_trigrams(context, out, value_view(value), false);
     }
@@ -280,6 +293,7 @@ bool terms_serve(const struct term_test *test)
     switch (test->kind) {
     case TERMS_NONE: return false;
     case TERMS_SCALAR: return function->comparison == COMPARE_EQ;
+    case TERMS_DIRECTIONS: return (function->flags & FUNCTION_HIDDEN) != 0;
     case TERMS_LTREE: return is_among(function->name, " @> <@ = ") && test->type == TYPE_LTREE;
     case TERMS_ARRAY: return is_among(function->name, " @> <@ && = ") && type_is_array(test->type);
     case TERMS_LEXEMES: return is_among(function->name, " @@ @@@ ") && test->type == TYPE_TSQUERY;
@@ -354,7 +368,14 @@ bool terms_of_condition(struct sql_context *context, const struct term_test *tes
         *out = search_of_query(arena, test, tsquery_read(arena, value));
         return true;
     }
-    if (!value.null && !list_terms(context, test, value, &terms, &needed)) return false;
+    if (!value.null && test->kind == TERMS_DIRECTIONS) {
+        needed = DIRECTIONS_SHARED;
+        if (!add_directions(context, &terms, value,
+                            (size_t)fmin(fmax(test->threshold, DIRECTIONS_STORED), DIRECTIONS_MAX)))
+            return false;
+    } else if (!value.null && !list_terms(context, test, value, &terms, &needed)) {
+        return false;
+    }
     for (size_t i = 0; i < terms.count; i++)
         search_add(arena, &builder, search_of_term(arena, test, terms.items[i], false));
     *out = search_of_some(arena, &builder, needed == SIZE_MAX ? terms.count : needed);

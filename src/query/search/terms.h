@@ -20,7 +20,8 @@ enum term_kind {
     TERMS_LEXEMES,
     TERMS_TRIGRAMS,
     TERMS_LTREE,
-    TERMS_HSTORE
+    TERMS_HSTORE,
+    TERMS_DIRECTIONS /* of a vector; its search is approximate, and so an exception to the invariant */
 };
 enum term_kind term_kind_of(uint32_t type, const char *operator_class); /* the class may be NULL */
 
@@ -60,7 +61,7 @@ struct term_test {
     const struct function *function;
     bool commuted;
     uint32_t type;    /* of the value */
-    double threshold; /* of an operator of pg_trgm */
+    double threshold; /* of an operator of pg_trgm; of a vector, how many directions are read */
     uint32_t storage_id;
     uint8_t key;
 };

@@ -126,6 +126,46 @@ static struct expr *assign_key(struct binder *binder, struct expr *store, const 
     return bind_operator(binder, "||", expr_node(builder, EXPR_COALESCE, TYPE_HSTORE, before, 2), added, -1);
 }
 
+/* NULL is taken for an empty array if the first subscript is a number, and else for an empty object. */
+static struct expr *assign_in_jsonb(struct binder *binder, struct expr *old, PgQuery__Node **steps, size_t count,
+                                    struct expr *value, const char *name)
+{
+    struct builder *builder = binder->builder;
+    struct expr_list path = {0};
+    const char *empty = "{}";
+    for (size_t i = 0; i < count; i++) {
+        if (!NODE_IS(steps[i], A_INDICES) || steps[i]->a_indices->is_slice)
+            return bind_fail(binder, -1, "42804", "jsonb takes only plain subscripts");
+        struct expr *step = bind_expr(binder, steps[i]->a_indices->uidx);
+        if (step == NULL) return NULL;
+        bool is_number = step->type == TYPE_INT4 || step->type == TYPE_INT2;
+        if (i == 0 && is_number) empty = "[]";
+        expr_list_add(builder, &path,
+                      is_number ? bind_cast(binder, step, TYPE_TEXT, -1, -1)
+                                : bind_require(binder, step, TYPE_TEXT, "a subscript"));
+    }
+    struct expr *before[] = {
+        old, bind_cast(binder, expr_constant(builder, TYPE_UNKNOWN, value_string(empty)), TYPE_JSONB, -1, -1)};
+    struct expr *args[] = {expr_node(builder, EXPR_COALESCE, TYPE_JSONB, before, 2),
+                           bind_assign(binder, value, TYPE_JSONB, -1, name),
+                           expr_node(builder, EXPR_ARRAY, TYPE_TEXT_ARRAY, path.items, count)};
+    return bind_plain_call(binder, "pg_assign_jsonb", args, ARRAY_COUNT(args), -1);
+}
+
+static struct expr *assign_slice(struct binder *binder, struct expr *old, PgQuery__Node **steps, size_t count,
+                                 struct expr *value, const char *name)
+{
+    struct expr_list bounds = {0};
+    for (size_t i = 0; i < count; i++)
+        if (!NODE_IS(steps[i], A_INDICES))
+            return bind_fail(binder, -1, "42804", "a slice of column \"%s\" has no fields", name);
+    if (!bind_subscripts(binder, steps, count, true, &bounds)) return NULL;
+    struct expr *args[] = {
+        old, bind_assign(binder, value, old->type, modifier_of_array(modifier_of_element(old->typmod)), name),
+        expr_node(binder->builder, EXPR_ARRAY, TYPE_INT4_ARRAY, bounds.items, bounds.count)};
+    return bind_plain_call(binder, "pg_assign_slice", args, ARRAY_COUNT(args), -1);
+}
+
 struct expr *bind_assign_part(struct binder *binder, struct expr *old, PgQuery__Node **steps, size_t count,
                               struct expr *value, const char *name)
 {
@@ -134,12 +174,14 @@ struct expr *bind_assign_part(struct binder *binder, struct expr *old, PgQuery__
     size_t subscripts = 0;
     while (subscripts < count && NODE_IS(steps[subscripts], A_INDICES) && !steps[subscripts]->a_indices->is_slice)
         subscripts++;
-    if (old->type == TYPE_JSONB || (subscripts < count && !NODE_IS(steps[subscripts], STRING)))
-        return bind_unsupported(binder, -1, "assignment to a slice or to a part of a jsonb value");
-    if (old->type == TYPE_HSTORE && count == 1) return assign_key(binder, old, steps[0]->a_indices->uidx, value, name);
+    if (old->type == TYPE_JSONB) return assign_in_jsonb(binder, old, steps, count, value, name);
+    if (old->type == TYPE_HSTORE && count == 1 && subscripts == 1)
+        return assign_key(binder, old, steps[0]->a_indices->uidx, value, name);
     if (!type_is_array(old->type))
         return bind_fail(binder, -1, "42804", "cannot subscript type %s because it does not support subscripting",
                          bind_type_name(binder, old->type));
+    if (subscripts < count && !NODE_IS(steps[subscripts], STRING))
+        return assign_slice(binder, old, steps, count, value, name);
     struct type_use use = {type_element(old->type), modifier_of_element(old->typmod)};
     struct expr_list read = {0}, write = {0};
     expr_list_add(binder->builder, &read, old);

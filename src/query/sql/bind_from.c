@@ -190,6 +190,20 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     return plan_make(binder->builder, &fence, query.plan, NULL);
 }
 
+struct plan *bind_view_scan(struct binder *binder, const struct from_item *item)
+{
+    struct from_item rows = {.relation = item->relation};
+    struct plan_mapper mapper = {binder->builder, bind_view(binder, &rows, NULL),
+                                 .produces = bind_result_ids(binder, item->columns)};
+    if (mapper.input == NULL) return NULL;
+    for (size_t i = 0; i < item->columns.count; i++)
+        expr_list_add(binder->builder, &mapper.exprs, rows.columns.items[i].value);
+    struct expr *key = bind_row(binder, rows.columns);
+    if (key == NULL) return NULL;
+    plan_mapper_add(&mapper, key, "key");
+    return plan_mapper_finish(&mapper);
+}
+
 static struct plan *bind_named_item(struct binder *binder, const PgQuery__RangeVar *syntax, struct from_item **out)
 {
     const char *alias = syntax->alias != NULL ? syntax->alias->aliasname : syntax->relname;
@@ -492,6 +506,35 @@ static struct plan *bind_join(struct binder *binder, const PgQuery__JoinExpr *sy
     return plan_join(binder->builder, join.kind, left, right, condition);
 }
 
+/* SYSTEM chooses single rows too, as there are no pages. */
+static struct plan *bind_sample(struct binder *binder, const PgQuery__RangeTableSample *syntax, struct from_item **out)
+{
+    struct builder *builder = binder->builder;
+    const char *method = node_string(syntax->method[syntax->n_method - 1]);
+    if (strcmp(method, "system") != 0 && strcmp(method, "bernoulli") != 0)
+        return bind_fail(binder, syntax->location, "42704", "tablesample method %s does not exist", method);
+    if (syntax->n_args != 1)
+        return bind_fail(binder, syntax->location, "2202H", "tablesample method %s requires 1 argument", method);
+    struct clause clause = {"functions in FROM"};
+    struct expr *args[] = {
+        NULL, bind_require(binder, bind_in_clause(binder, syntax->args[0], clause), TYPE_FLOAT4, "TABLESAMPLE"),
+        syntax->repeatable != NULL
+            ? bind_require(binder, bind_in_clause(binder, syntax->repeatable, clause), TYPE_FLOAT8, "REPEATABLE")
+            : expr_constant(builder, TYPE_FLOAT8, value_float(0)),
+        expr_constant(builder, TYPE_INT4,
+                      value_int(syntax->repeatable != NULL ? 0 : 1 + (int64_t)builder->column_count))};
+    struct plan *plan = bind_item(binder, syntax->relation, out);
+    if (plan == NULL || builder->failed) return NULL;
+    if ((*out)->scan == NULL || (*out)->relation->kind != OBJECT_TABLE)
+        return bind_fail(binder, syntax->location, "0A000",
+                         "TABLESAMPLE clause can only be applied to tables and materialized views");
+    if (((args[1]->flags | args[2]->flags) & EXPR_VOLATILE) != 0)
+        return bind_unsupported(binder, syntax->location, "a volatile argument of TABLESAMPLE");
+    args[0] = expr_column(builder, (*out)->scan->produces.ids[(*out)->scan->produces.count - 1]);
+    struct expr *sampled = bind_plain_call(binder, "pg_row_is_sampled", args, ARRAY_COUNT(args), syntax->location);
+    return sampled != NULL ? plan_filter(builder, plan, sampled) : NULL;
+}
+
 static struct plan *bind_any_item(struct binder *binder, const PgQuery__Node *node, struct from_item **out)
 {
     if (!builder_step(binder->builder)) return NULL;
@@ -500,8 +543,7 @@ static struct plan *bind_any_item(struct binder *binder, const PgQuery__Node *no
     case PG_QUERY__NODE__NODE_RANGE_SUBSELECT: return bind_subquery_item(binder, node->range_subselect, out);
     case PG_QUERY__NODE__NODE_RANGE_FUNCTION: return bind_function_item(binder, node->range_function, out);
     case PG_QUERY__NODE__NODE_JOIN_EXPR: return bind_join(binder, node->join_expr, out);
-    case PG_QUERY__NODE__NODE_RANGE_TABLE_SAMPLE:
-        return bind_unsupported(binder, node->range_table_sample->location, "TABLESAMPLE");
+    case PG_QUERY__NODE__NODE_RANGE_TABLE_SAMPLE: return bind_sample(binder, node->range_table_sample, out);
     default: return bind_unsupported(binder, -1, "XMLTABLE");
     }
 }

@@ -4,6 +4,7 @@
 
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
+#include "query/catalog/view_triggers.h"
 #include "query/sql/bind_composite.h"
 #include "query/sql/bind_policy.h"
 
@@ -17,10 +18,14 @@ struct from_item *bind_written_table(struct binder *binder, const PgQuery__Range
         return bind_fail(binder, -1, "42809", "cannot change sequence \"%s\"", relation->name);
     if (relation_shown_kind(relation) == OBJECT_MATERIALIZED_VIEW)
         return bind_fail(binder, -1, "42809", "cannot change materialized view \"%s\"", relation->name);
-    if (relation->kind == OBJECT_VIEW)
+    unsigned event = strcmp(action, "insert into") == 0   ? TRIGGER_INSERT
+                     : strcmp(action, "update") == 0      ? TRIGGER_UPDATE
+                     : strcmp(action, "delete from") == 0 ? TRIGGER_DELETE
+                                                          : 0;
+    if (relation->kind == OBJECT_VIEW && !view_has_trigger_for(relation, event))
         return bind_written_view(binder, relation, name->alias != NULL ? name->alias->aliasname : relation->name,
                                  action);
-    if (relation->kind != OBJECT_TABLE)
+    if (relation->kind != OBJECT_TABLE && relation->kind != OBJECT_VIEW)
         return bind_fail(binder, -1, "42501", "permission denied: \"%s\" is a system catalog", relation->name);
     bind_depend_on(binder, relation)->written = binder->statement->description.writes = true;
     binder->statement->description.writers++;
@@ -162,6 +167,7 @@ struct insertion {
     const struct relation *relation;
     struct column_list positions; /* of the columns that the statement gives values for */
     struct expr **row;            /* for each column of the table; NULL: its default */
+    bool has_parts;               /* some values are for an element or a field, so a position may repeat */
 };
 
 static bool bind_insert_columns(struct binder *binder, struct insertion *insertion)
@@ -173,9 +179,9 @@ static bool bind_insert_columns(struct binder *binder, struct insertion *inserti
         const PgQuery__ResTarget *target = syntax->cols[i]->res_target;
         int position = find_written_column(binder, insertion->relation, target);
         if (position < 0) return false;
-        if (target->n_indirection != 0)
-            return bind_false(binder, target->location, "0A000", "inserting into a part of a column is not supported");
-        if (column_list_find(insertion->positions, position) >= 0)
+        int earlier = column_list_find(insertion->positions, position);
+        insertion->has_parts |= target->n_indirection != 0;
+        if (earlier >= 0 && (target->n_indirection == 0 || syntax->cols[earlier]->res_target->n_indirection == 0))
             return bind_false(binder, target->location, "42701", "column \"%s\" specified more than once",
                               target->name);
         column_list_add(binder->arena, &insertion->positions, position);
@@ -187,8 +193,11 @@ static bool bind_insert_columns(struct binder *binder, struct insertion *inserti
 static bool bind_view_insert_columns(struct binder *binder, const struct from_item *table, struct insertion *insertion)
 {
     PgQuery__InsertStmt *syntax = arena_copy(binder->arena, insertion->syntax, sizeof *syntax);
-    if (syntax->on_conflict_clause != NULL)
-        return bind_false(binder, -1, "0A000", "ON CONFLICT on a view is not supported");
+    if (table->view_defaults != NULL) {
+        struct relation *with_defaults = arena_copy(binder->arena, table->relation, sizeof *with_defaults);
+        with_defaults->columns = table->view_defaults;
+        insertion->relation = with_defaults;
+    }
     insertion->syntax = syntax;
     syntax->cols = targets_of_table(binder, table, syntax->cols, syntax->n_cols);
     if (syntax->cols == NULL || syntax->n_cols > 0)
@@ -228,6 +237,43 @@ static struct expr *bind_inserted_value(struct binder *binder, const struct inse
     return NULL;
 }
 
+/* Puts the statement's value number `at` into insertion->row. A column that is given in parts starts as NULL. */
+static bool place_value(struct binder *binder, struct insertion *insertion, size_t at, struct expr *value)
+{
+    const PgQuery__ResTarget *target = insertion->has_parts ? insertion->syntax->cols[at]->res_target : NULL;
+    const struct column *column = &insertion->relation->columns[insertion->positions.ids[at]];
+    struct expr **place = &insertion->row[insertion->positions.ids[at]];
+    if (value != NULL && target != NULL && target->n_indirection != 0) {
+        if (*place == NULL) {
+            *place = expr_constant(binder->builder, column->type, value_null());
+            (*place)->typmod = column->typmod;
+        }
+        *place = value = bind_assign_part(binder, *place, target->indirection, target->n_indirection, value,
+                                          column->name);
+        for (size_t later = at + 1; later < insertion->positions.count;
+             later++) /* a domain is checked after its last part */
+            if (insertion->positions.ids[later] == insertion->positions.ids[at]) return value != NULL;
+    }
+    *place = bind_inserted_value(binder, insertion, column, value);
+    return *place != NULL;
+}
+
+/* DEFAULT leaves a NULL in insertion->row. */
+static bool place_values(struct binder *binder, struct insertion *insertion, PgQuery__Node **nodes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) insertion->row[insertion->positions.ids[i]] = NULL;
+    for (size_t i = 0; i < count; i++) {
+        bool is_part = insertion->has_parts && insertion->syntax->cols[i]->res_target->n_indirection != 0;
+        uint32_t type = is_part ? TYPE_NONE : insertion->relation->columns[insertion->positions.ids[i]].type;
+        if (NODE_IS(nodes[i], SET_TO_DEFAULT) && is_part)
+            return bind_false(binder, -1, "0A000", "cannot set a part of a column to DEFAULT");
+        if (!NODE_IS(nodes[i], SET_TO_DEFAULT) &&
+            !place_value(binder, insertion, i, bind_expr_for(binder, nodes[i], type, CAST_ASSIGNMENT)))
+            return false;
+    }
+    return true;
+}
+
 /* Each value takes the type of its column, whatever the other rows hold. One row needs no operator of its own. */
 static struct plan *bind_inserted_values(struct binder *binder, struct insertion *insertion,
                                          const PgQuery__SelectStmt *select)
@@ -241,27 +287,20 @@ static struct plan *bind_inserted_values(struct binder *binder, struct insertion
     for (size_t r = 0; r < values.row_count; r++) {
         const PgQuery__List *row = select->values_lists[r]->list;
         if (row->n_items != width) return bind_fail(binder, -1, "42601", "VALUES lists must all be the same length");
-        for (size_t i = 0; i < width; i++) {
-            const struct column *column = &insertion->relation->columns[insertion->positions.ids[i]];
-            bool is_default = NODE_IS(row->items[i], SET_TO_DEFAULT);
-            if (is_default && defaults[i] == NULL) defaults[i] = bind_default(binder, column);
-            struct expr *value = is_default ? defaults[i]
-                                            : bind_inserted_value(
-                                                  binder, insertion, column,
-                                                  bind_expr_for(binder, row->items[i], column->type, CAST_ASSIGNMENT));
-            if (value == NULL) return NULL;
-            expr_list_add(builder, &values.exprs, value);
+        if (!place_values(binder, insertion, row->items, width)) return NULL;
+        for (size_t i = 0; i < width && values.row_count > 1; i++) { /* a column in parts is repeated */
+            struct expr *value = insertion->row[insertion->positions.ids[i]];
+            if (value == NULL && defaults[i] == NULL)
+                defaults[i] = bind_default(binder, &insertion->relation->columns[insertion->positions.ids[i]]);
+            if (value == NULL && defaults[i] == NULL) return NULL;
+            expr_list_add(builder, &values.exprs, value != NULL ? value : defaults[i]);
         }
     }
-    for (size_t i = 0; i < width; i++) {
+    for (size_t i = 0; i < width && values.row_count > 1; i++) {
         const struct column *column = &insertion->relation->columns[insertion->positions.ids[i]];
-        if (values.row_count > 1)
-            column_list_add(
-                binder->arena, &values.produces,
-                builder_add_column(builder, (struct column_info){column->name, NULL, column->type, column->typmod}));
-        insertion->row[insertion->positions.ids[i]] = values.row_count > 1
-                                                          ? expr_column(builder, values.produces.ids[i])
-                                                          : values.exprs.items[i];
+        int id = builder_add_column(builder, (struct column_info){column->name, NULL, column->type, column->typmod});
+        column_list_add(binder->arena, &values.produces, id);
+        insertion->row[insertion->positions.ids[i]] = expr_column(builder, id);
     }
     if (values.row_count > 1) return plan_make(builder, &values, NULL, NULL);
     return bind_plan_sets(binder, plan_one_row(builder), binder->scope->sets, false);
@@ -288,12 +327,8 @@ static struct plan *bind_inserted_rows(struct binder *binder, struct insertion *
     if (!bind_select(binder, select, (struct select_options){.keep_unknown = true}, &query) ||
         !check_value_count(binder, insertion, query.results.count))
         return NULL;
-    for (size_t i = 0; i < query.results.count; i++) {
-        int position = insertion->positions.ids[i];
-        insertion->row[position] = bind_inserted_value(binder, insertion, &insertion->relation->columns[position],
-                                                       query.results.items[i].value);
-        if (insertion->row[position] == NULL) return NULL;
-    }
+    for (size_t i = 0; i < query.results.count; i++)
+        if (!place_value(binder, insertion, i, query.results.items[i].value)) return NULL;
     return query.plan;
 }
 
@@ -307,12 +342,7 @@ bool bind_merged_row(struct binder *binder, const struct relation *relation, con
     if (!bind_insert_columns(binder, &insertion) || !check_value_count(binder, &insertion, syntax->n_values))
         return false;
     binder->scope->clause = (struct clause){"VALUES"};
-    for (size_t i = 0; i < syntax->n_values && !binder->builder->failed; i++) {
-        int position = insertion.positions.ids[i];
-        if (!NODE_IS(syntax->values[i], SET_TO_DEFAULT))
-            insertion.row[position] = bind_inserted_value(binder, &insertion, &relation->columns[position],
-                                                          bind_expr(binder, syntax->values[i]));
-    }
+    if (!place_values(binder, &insertion, syntax->values, syntax->n_values)) return false;
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, out,
                       insertion.row[i] != NULL ? insertion.row[i] : bind_default(binder, &relation->columns[i]));
@@ -344,7 +374,7 @@ static bool bind_named_arbiter(struct binder *binder, const char *name, const st
     for (size_t i = 0; i < relation->constraint_count; i++) {
         const struct constraint *constraint = &relation->constraints[i];
         if (strcmp(constraint->name, name) != 0) continue;
-        if (constraint->kind == CONSTRAINT_UNIQUE && constraint->deferrable) {
+        if (constraint_is_key(constraint) && constraint->deferrable) {
             bind_error(binder, -1, "55000", "ON CONFLICT does not support deferrable unique constraints as arbiters");
             snprintf(binder->builder->error->constraint, sizeof binder->builder->error->constraint, "%s", name);
             return false;
@@ -368,13 +398,14 @@ static bool bind_arbiters(struct binder *binder, const PgQuery__InferClause *syn
     struct expr_list keys = {0}, conditions = {0};
     for (size_t i = 0; i < syntax->n_index_elems; i++) {
         const PgQuery__IndexElem *element = syntax->index_elems[i]->index_elem;
-        int position = element->expr == NULL ? relation_find_column(relation, element->name) : 0;
+        const struct from_item *named = table->view != NULL ? table->view : table;
+        int position = element->expr == NULL ? relation_find_column(named->relation, element->name) : 0;
         if (position < 0)
             return bind_false(binder, syntax->location, "42703", "column \"%s\" does not exist", element->name);
         struct expr *key = element->expr != NULL
                                ? bind_in_clause(binder, element->expr,
                                                 (struct clause){"index expressions", .no_subqueries = true})
-                               : table->columns.items[position].value;
+                               : named->columns.items[position].value;
         if (key == NULL) return false;
         expr_list_add(builder, &keys, expr_simplify(builder, key));
     }
@@ -392,6 +423,33 @@ static bool bind_arbiters(struct binder *binder, const PgQuery__InferClause *syn
                       "there is no unique or exclusion constraint matching the ON CONFLICT specification");
 }
 
+struct both_rows {
+    struct column_list stored;
+    const struct from_item *excluded;
+};
+
+static struct expr *as_excluded(void *context, struct expr *expr)
+{
+    const struct both_rows *rows = context;
+    int position = expr->kind == EXPR_COLUMN ? column_list_find(rows->stored, expr->number) : -1;
+    return position >= 0 ? rows->excluded->columns.items[position].value : NULL;
+}
+
+/* The row `excluded` as the view shows it. */
+static struct from_item *excluded_through_view(struct binder *binder, const struct from_item *table,
+                                               const struct from_item *excluded)
+{
+    struct both_rows rows = {bind_result_ids(binder, table->columns), excluded};
+    struct from_item *shown = ARENA_NEW(binder->arena, struct from_item);
+    *shown = (struct from_item){excluded->name, .relation = table->view->relation};
+    for (size_t i = 0; i < table->view->columns.count; i++) {
+        struct named_column column = table->view->columns.items[i];
+        column.value = expr_rewrite(binder->builder, column.value, as_excluded, &rows);
+        named_columns_add(binder, &shown->columns, column);
+    }
+    return shown;
+}
+
 static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictClause *syntax, struct from_item *table,
                              struct plan *insert)
 {
@@ -399,16 +457,24 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
                                                                                             : CONFLICT_NOTHING;
     if (syntax->infer != NULL && !bind_arbiters(binder, syntax->infer, table, insert)) return false;
     if (insert->on_conflict == CONFLICT_NOTHING) return true;
+    if (table->view_barriers.count != 0)
+        return bind_false(binder, -1, "0A000",
+                          "ON CONFLICT DO UPDATE on a view with security_barrier is not supported");
     if (syntax->infer == NULL)
         return bind_false(binder, syntax->location, "42601",
                           "ON CONFLICT DO UPDATE requires inference specification or constraint name");
     bind_depend_on(binder, table->relation)->updated = true;
-    insert->targets[0].assigned = assigned_columns(binder, table->relation, syntax->target_list, syntax->n_target_list);
+    bind_note_view_write(binder, table, PLAN_UPDATE);
+    PgQuery__Node **targets = table->view != NULL
+                                  ? targets_of_table(binder, table, syntax->target_list, syntax->n_target_list)
+                                  : syntax->target_list;
+    if (targets == NULL) return false;
+    insert->targets[0].assigned = assigned_columns(binder, table->relation, targets, syntax->n_target_list);
     struct from_item *excluded = bind_relation_item(binder, table->relation, "excluded");
     struct column_list ids = bind_result_ids(binder, excluded->columns);
     column_list_add_all(binder->arena, &insert->produces, ids.ids, ids.count);
-    scope_add_item(binder, excluded);
-    if (!bind_assignments(binder, table, syntax->target_list, syntax->n_target_list, &insert->exprs)) return false;
+    scope_add_item(binder, table->view != NULL ? excluded_through_view(binder, table, excluded) : excluded);
+    if (!bind_assignments(binder, table, targets, syntax->n_target_list, &insert->exprs)) return false;
     if (syntax->where_clause != NULL) insert->filter = bind_condition(binder, syntax->where_clause, "WHERE");
     struct expr_list requirements = {0};
     bind_require_old_row(binder, table, POLICY_UPDATE, true, &requirements);
@@ -475,7 +541,8 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
                           .target_count = 1};
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, &insert.exprs,
-                      insertion.row[i] != NULL ? insertion.row[i] : bind_default(binder, &relation->columns[i]));
+                      insertion.row[i] != NULL ? insertion.row[i]
+                                               : bind_default(binder, &insertion.relation->columns[i]));
     scope_add_item(binder, table->view != NULL ? table->view : table);
     if (binder->builder->failed ||
         (syntax->on_conflict_clause != NULL && !bind_on_conflict(binder, syntax->on_conflict_clause, table, &insert)))
@@ -508,6 +575,8 @@ static struct expr_list secure_change(struct binder *binder, const PgQuery__Upda
                                       const struct from_item *table, struct plan *change, bool names_columns)
 {
     struct expr_list requirements = {0};
+    if (table->scan == NULL)
+        return change->kind == PLAN_UPDATE ? table->view_checks : requirements; /* of a view with triggers */
     bool reads = names_columns || returns_columns(binder, table, syntax->returning_list, syntax->n_returning_list);
     for (size_t i = 0; i < table->view_barriers.count; i++)
         bind_add_barrier(binder, table, table->view_barriers.items[i]);
@@ -528,7 +597,9 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
                                   ? bind_written_table(binder, syntax->relation,
                                                        kind == PLAN_UPDATE ? "update" : "delete from")
                                   : NULL;
-    struct plan *input = table != NULL ? bind_scan(binder, table) : NULL;
+    struct plan *input = table == NULL                          ? NULL
+                         : table->relation->kind == OBJECT_VIEW ? bind_view_scan(binder, table)
+                                                                : bind_scan(binder, table);
     if (input == NULL) return false;
     struct query_dependency *changed = bind_depend_on(binder, table->relation);
     PgQuery__UpdateStmt of_table = *syntax;

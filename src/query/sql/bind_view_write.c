@@ -35,6 +35,25 @@ static void apply_options(struct binder *binder, const struct relation *view, st
     if ((view->view_options & VIEW_SECURITY_BARRIER) != 0) table->view_barriers = table->view_conditions;
 }
 
+/* A view's default replaces those below it. */
+static void take_defaults(struct binder *binder, struct from_item *table)
+{
+    const struct relation *view = table->view->relation, *relation = table->relation;
+    for (size_t i = 0; i < view->column_count; i++) {
+        for (size_t k = 0; view->columns[i].default_sql != NULL && k < relation->column_count; k++) {
+            if (!expr_equal(binder->builder, table->columns.items[k].value, table->view->columns.items[i].value))
+                continue;
+            if (table->view_defaults == NULL)
+                table->view_defaults = arena_copy(binder->arena, relation->columns,
+                                                  relation->column_count * sizeof *relation->columns);
+            if (relation->columns[k].identity == 'a' || relation->columns[k].generated_sql != NULL)
+                bind_error(binder, -1, "428C9", "cannot insert a non-DEFAULT value into column \"%s\"",
+                           relation->columns[k].name);
+            table->view_defaults[k].default_sql = view->columns[i].default_sql;
+        }
+    }
+}
+
 /* In a scope of its own, which has the view's one FROM item. */
 static struct from_item *bind_definition(struct binder *binder, const struct relation *view,
                                          const PgQuery__SelectStmt *select, const char *action)
@@ -65,6 +84,7 @@ static struct from_item *bind_definition(struct binder *binder, const struct rel
         shown->columns.items[i] = (struct named_column){
             view->columns[i].name, bind_known(binder, shown->columns.items[i].value), view, (int)i};
     table->view = shown;
+    if (!binder->builder->failed && strcmp(action, "insert into") == 0) take_defaults(binder, table);
     return binder->builder->failed ? NULL : table;
 }
 

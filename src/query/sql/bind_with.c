@@ -111,13 +111,14 @@ static bool bind_recursive(struct binder *binder, struct cte_binding *binding, s
     struct bound_query terms[2];
     if (!bind_with(binder, select->with_clause) ||
         !bind_select(binder, select->larg, (struct select_options){0}, &terms[0]) ||
+        !name_columns(binder, binding, terms[0].results) || !bind_search_and_cycle(binder, binding, &terms[0]) ||
         !name_columns(binder, binding, terms[0].results))
         return false;
     cte->round_column = builder_add_column(binder->builder, (struct column_info){"round", cte->name, TYPE_INT8, -1});
     cte->materialized = true;
     binding->state = CTE_RECURSING;
     if (!bind_select(binder, select->rarg, (struct select_options){.keep_unknown = true}, &terms[1]) ||
-        !check_recursive_term(binder, binding, terms[1].plan) ||
+        !check_recursive_term(binder, binding, terms[1].plan) || !bind_search_and_cycle(binder, binding, &terms[1]) ||
         !bind_combine(binder, (struct plan){.kind = PLAN_RECURSE, .cte = cte, .all = select->all != 0}, terms, 2, out))
         return false;
     for (size_t i = 0; i < out->results.count; i++) {
@@ -136,13 +137,13 @@ static bool bind_cte(struct binder *binder, struct cte_binding *binding)
 {
     const PgQuery__CommonTableExpr *syntax = binding->syntax;
     struct cte *cte = binding->cte;
-    if (syntax->search_clause != NULL || syntax->cycle_clause != NULL)
-        return bind_false(binder, syntax->location, "0A000", "SEARCH and CYCLE clauses are not supported");
     cte->modifies = !NODE_IS(syntax->ctequery, SELECT_STMT);
     if (cte->modifies && binding->scope->parent != NULL)
         return bind_false(binder, syntax->location, "0A000",
                           "WITH clause containing a data-modifying statement must be at the top level");
     bool recursive = binding->scope->ctes_recursive && mentions(binder, &syntax->ctequery->base, cte->name);
+    if (!recursive && (syntax->search_clause != NULL || syntax->cycle_clause != NULL))
+        return bind_false(binder, syntax->location, "42601", "WITH query is not recursive");
     if (recursive && !check_recursive_form(binder, binding)) return false;
 
     struct scope *enclosing = binder->scope, scope = {.parent = binding->scope};
@@ -221,5 +222,9 @@ bool bind_cte_reference(struct binder *binder, const PgQuery__RangeVar *name, st
     binding->cte->references += binding->state == CTE_BOUND;
     *out_plan = scan_cte(binder, binding->state == CTE_BOUND ? PLAN_CTE_SCAN : PLAN_WORK_SCAN, binding->cte,
                          binding->columns, item->name, &item->columns);
+    if (binding->state == CTE_RECURSING && binding->added_count != 0) {
+        item->columns.count -= binding->added_count;
+        binding->added = item->columns.items + item->columns.count;
+    }
     return true;
 }

@@ -40,6 +40,7 @@ struct from_item {
     struct expr *xmax; /* in RETURNING of INSERT: 0 for a row that was inserted, 1 for one that was updated */
     struct from_item
         *view; /* of a table that is changed through a view: that, with columns computed from the table's */
+    struct column *view_defaults; /* the table's columns, with the defaults of the views above it; or NULL */
     struct expr_list view_conditions;
     struct expr_list view_barriers; /* those of the conditions that security_barrier covers */
     struct expr_list view_checks;   /* what CHECK OPTION requires of a new row */
@@ -57,7 +58,9 @@ struct cte_binding {
     struct named_columns columns;
     enum { CTE_UNBOUND, CTE_BINDING, CTE_RECURSING, CTE_BOUND } state;
     size_t recursive_references;
-    unsigned subquery_depth; /* of the binder, where it is defined */
+    size_t added_count;         /* the last columns, which SEARCH and CYCLE add */
+    struct named_column *added; /* those of the last round, which the recursive term does not see */
+    unsigned subquery_depth;    /* of the binder, where it is defined */
     bool returns_rows;
 };
 
@@ -322,6 +325,8 @@ struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syn
 const struct relation *bind_find_relation(struct binder *binder, const PgQuery__RangeVar *name);
 struct from_item *bind_relation_item(struct binder *binder, const struct relation *relation, const char *alias);
 struct plan *bind_scan(struct binder *binder, struct from_item *item);
+/* The same for a view with INSTEAD OF triggers (catalog/view_triggers.h). */
+struct plan *bind_view_scan(struct binder *binder, const struct from_item *item);
 const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_item *item);
 /* Joins the items to `plan`, which may be NULL. */
 struct plan *bind_from(struct binder *binder, struct plan *plan, PgQuery__Node **items, size_t count);
@@ -330,11 +335,16 @@ bool bind_rename(struct binder *binder, struct named_columns *columns, PgQuery__
 const PgQuery__LockingClause *bind_lock_of(const struct scope *scope, const char *item_name);
 
 bool bind_with(struct binder *binder, const PgQuery__WithClause *with);
+/* bind_search.c. Gives a term of a recursive query the columns that SEARCH and CYCLE add. */
+bool bind_search_and_cycle(struct binder *binder, struct cte_binding *binding, struct bound_query *term);
 /* *out_plan stays NULL if no WITH query has the name. */
 bool bind_cte_reference(struct binder *binder, const PgQuery__RangeVar *name, struct from_item *item,
                         struct plan **out_plan);
 /* Makes a query that locks rows or is volatile run once, however often its plan is used. */
 void bind_run_once(struct binder *binder, struct bound_query *query);
+
+/* bind_nearest.c. Lets an approximate index narrow a scan whose first rows by this distance are wanted. */
+struct plan *bind_nearest(struct binder *binder, struct plan *scan, const struct expr *distance);
 
 bool bind_select(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_options options,
                  struct bound_query *out);

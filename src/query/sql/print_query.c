@@ -92,6 +92,7 @@ static void name_items(struct printer *printer, const PgQuery__Node *node)
 {
     if (printer->notes == NULL || !printer_step(printer)) return;
     if (NODE_IS(node, RANGE_VAR)) name_item(printer, node, node->range_var->alias);
+    if (NODE_IS(node, RANGE_TABLE_SAMPLE)) name_items(printer, node->range_table_sample->relation);
     if (NODE_IS(node, RANGE_SUBSELECT)) name_item(printer, node, node->range_subselect->alias);
     if (NODE_IS(node, RANGE_FUNCTION)) name_item(printer, node, node->range_function->alias);
     if (!NODE_IS(node, JOIN_EXPR)) return;
@@ -240,6 +241,18 @@ static void print_item(struct printer *printer, const PgQuery__Node *node)
         print_text(printer, ")");
         print_alias(printer, node, node->range_subselect->alias, NULL);
         break;
+    case PG_QUERY__NODE__NODE_RANGE_TABLE_SAMPLE: {
+        const PgQuery__RangeTableSample *sample = node->range_table_sample;
+        print_item(printer, sample->relation);
+        print_text(printer, " TABLESAMPLE ");
+        print_names(printer, sample->method, sample->n_method, ".");
+        print_text(printer, " (");
+        print_exprs(printer, sample->args, sample->n_args);
+        print_text(printer, sample->repeatable != NULL ? ") REPEATABLE (" : "");
+        if (sample->repeatable != NULL) print_expr(printer, sample->repeatable);
+        print_text(printer, ")");
+        break;
+    }
     case PG_QUERY__NODE__NODE_RANGE_FUNCTION: print_function_item(printer, node); break;
     case PG_QUERY__NODE__NODE_JOIN_EXPR: print_join(printer, node); break;
     default: print_unsupported(printer);
@@ -257,6 +270,32 @@ static void print_from(struct printer *printer, const char *keyword, PgQuery__No
 
 /* ---- the parts of SELECT ---- */
 
+static void print_search_and_cycle(struct printer *printer, const PgQuery__CTESearchClause *search,
+                                   const PgQuery__CTECycleClause *cycle)
+{
+    if (search != NULL) {
+        print_text(printer, search->search_breadth_first ? " SEARCH BREADTH FIRST BY " : " SEARCH DEPTH FIRST BY ");
+        print_names(printer, search->search_col_list, search->n_search_col_list, ", ");
+        print_text(printer, " SET ");
+        print_name(printer, search->search_seq_column);
+    }
+    if (cycle == NULL) return;
+    if (!NODE_IS(cycle->cycle_mark_value, A_CONST) || !NODE_IS(cycle->cycle_mark_default, A_CONST)) {
+        print_unsupported(printer);
+        return;
+    }
+    print_text(printer, " CYCLE ");
+    print_names(printer, cycle->cycle_col_list, cycle->n_cycle_col_list, ", ");
+    print_text(printer, " SET ");
+    print_name(printer, cycle->cycle_mark_column);
+    print_text(printer, " TO ");
+    print_constant(printer, cycle->cycle_mark_value->a_const);
+    print_text(printer, " DEFAULT ");
+    print_constant(printer, cycle->cycle_mark_default->a_const);
+    print_text(printer, " USING ");
+    print_name(printer, cycle->cycle_path_column);
+}
+
 static void print_with(struct printer *printer, const PgQuery__WithClause *with)
 {
     if (with == NULL) return;
@@ -265,7 +304,6 @@ static void print_with(struct printer *printer, const PgQuery__WithClause *with)
     printer->indent += INDENT_CLAUSE;
     for (size_t i = 0; i < with->n_ctes; i++) {
         const PgQuery__CommonTableExpr *cte = with->ctes[i]->common_table_expr;
-        if (cte->search_clause != NULL || cte->cycle_clause != NULL) print_unsupported(printer);
         print_text(printer, i > 0 ? ", " : with->recursive ? " WITH RECURSIVE " : " WITH ");
         print_name(printer, cte->ctename);
         print_name_list(printer, "(", cte->aliascolnames, cte->n_aliascolnames);
@@ -276,6 +314,7 @@ static void print_with(struct printer *printer, const PgQuery__WithClause *with)
         print_line(printer, "", 0, 0, 0);
         print_query(printer, cte->ctequery, true);
         print_line(printer, ")", 0, 0, 0);
+        print_search_and_cycle(printer, cte->search_clause, cte->cycle_clause);
     }
     print_line(printer, "", -INDENT_CLAUSE, 0, 0);
 }

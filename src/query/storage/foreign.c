@@ -183,7 +183,10 @@ static bool note_for_children(struct sql_txn *txn, const struct relation *parent
     uint32_t position = 0;
     for (const struct relation *child; (child = schema_next_child(&txn->names, parent, &position)) != NULL;) {
         for (size_t i = 0; i < child->constraint_count; i++) {
-            if (child->constraints[i].parent_oid != parent->oid) continue;
+            /* A partition leaves a key to the table that it has it from, where an action can move a row to another partition. */
+            if (child->constraints[i].parent_oid != parent->oid ||
+                partition_parent_constraint(&txn->names, child, &child->constraints[i]) != NULL)
+                continue;
             if (!reference_of(txn, child, &child->constraints[i], &reference)) return sql_txn_stale(txn, err);
             note_parent(&reference, old_row, new_row, &txn->storage->checks);
         }
@@ -425,9 +428,8 @@ static const struct index *child_index(const struct reference *reference, size_t
 }
 
 /* A scan that has at least the children of the batch's keys. */
-static struct table_scan *scan_children(struct batch *batch)
+static struct table_scan *scan_children(struct batch *batch, const struct reference *reference)
 {
-    const struct reference *reference = &batch->reference;
     size_t order[INDEX_KEYS_MAX] = {0};
     struct table_scan_options options = {.relation = reference->child, .index = child_index(reference, order)};
     struct table_range *ranges = ARENA_ARRAY(&batch->arena, struct table_range, batch->count);
@@ -574,6 +576,31 @@ static bool lock_unique_keys(struct batch *batch, struct sql_error *err)
                        ARENA_ARRAY(&batch->arena, struct data_value, batch->count), err);
 }
 
+/* `table` is the child, or one of its partitions. */
+static bool visit_table(struct batch *batch, const struct relation *table, struct table_writer *writer,
+                        struct sql_error *err)
+{
+    if (table == NULL) return sql_txn_stale(batch->txn, err);
+    if (relation_is_partitioned(table)) {
+        catalog_guard(batch->txn, table);
+        for (size_t i = 0; i < partition_count(table); i++)
+            if (!visit_table(batch, partition_at(&batch->txn->names, table, i), writer, err)) return false;
+        return true;
+    }
+    struct reference reference = batch->reference;
+    reference.child = table;
+    struct table_scan *scan = scan_children(batch, &reference);
+    struct arena scratch = {0};
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0; arena_reset(&scratch)) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, err) && visit_rows(batch, writer, rows, count, &scratch, err);
+    }
+    arena_deinit(&scratch);
+    table_scan_close(scan);
+    return ok;
+}
+
 static bool run_batch(struct batch *batch, struct sql_error *err)
 {
     enum foreign_action action = action_of(batch->reference.constraint, batch->kind);
@@ -583,16 +610,8 @@ static bool run_batch(struct batch *batch, struct sql_error *err)
     struct table_writer *writer = NULL;
     if (changes_children(action) && !table_writer_open_authorized(batch->txn, batch->reference.child, &writer, err))
         return false;
-    struct table_scan *scan = scan_children(batch);
-    struct arena scratch = {0};
-    bool ok = true;
-    for (size_t count = 1; ok && count > 0; arena_reset(&scratch)) {
-        const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, err) && visit_rows(batch, writer, rows, count, &scratch, err);
-    }
-    ok = ok && (writer == NULL || table_writer_finish(writer, err));
-    arena_deinit(&scratch);
-    table_scan_close(scan);
+    bool ok = visit_table(batch, batch->reference.child, writer, err) &&
+              (writer == NULL || table_writer_finish(writer, err));
     table_writer_close(writer);
     /* Updated children are held back until the last batch, which would else take their new keys for old ones. */
     return ok && (batch->kind == NOTE_PARENT_UPDATED || pending_flush(batch->txn, err));

@@ -179,11 +179,37 @@ void router_free(struct router *router)
     mem_free(router);
 }
 
+/* Gives the row, followed by the values of the parent's key expressions if it has any. */
+static bool with_key_values(struct sql_txn *txn, const struct relation *parent, const struct value *row,
+                            struct arena *arena, const struct value **out, struct sql_error *err)
+{
+    size_t count = partition_expression_count(parent);
+    *out = row;
+    if (count == 0) return true;
+    struct value *longer = ARENA_ARRAY(arena, struct value, parent->column_count + count);
+    *out = memcpy(longer, row, parent->column_count * sizeof *row);
+    for (size_t i = 0; i < count; i++) {
+        struct partition_expression *key = &parent->partitioning->expressions[i];
+        struct row_expression_options options = {.relation = parent, .clause = "partition key expressions"};
+        if (key->sql == NULL) continue;
+        if ((key->bound == NULL &&
+             !row_expression_parse(txn, key->sql, &options, object_arena(parent), &key->bound, err)) ||
+            !row_expression_eval(txn, key->bound, row, arena, &longer[parent->column_count + i], err))
+            return false;
+    }
+    return true;
+}
+
 static bool route(struct router *router, const struct value *row, const struct relation **out, struct sql_error *err)
 {
     for (*out = router->parent; relation_is_partitioned(*out);) {
         const struct relation *parent = *out;
-        *out = partition_for_row(&router->txn->names, parent, row, &router->scratch);
+        const struct value *keyed;
+        struct arena arena = {0};
+        bool ok = with_key_values(router->txn, parent, row, &arena, &keyed, err);
+        if (ok) *out = partition_for_row(&router->txn->names, parent, keyed, &router->scratch);
+        arena_deinit(&arena);
+        if (!ok) return false;
         if (*out == NULL) catalog_guard(router->txn, parent);
         if (*out == NULL) return sql_fail(err, "23514", "no partition of relation \"%s\" found for row", parent->name);
     }
@@ -297,8 +323,14 @@ bool partition_check_row(struct sql_txn *txn, const struct relation *table, cons
         const struct partition_bound *bound = &part->partitioning->bound;
         parent = schema_object(&txn->names, partition_parent_oid(part));
         if (parent == NULL) return sql_txn_stale(txn, err);
-        bool whole = partition_key_of(parent, row, scratch);
-        const struct relation *routed = bound->is_default ? partition_for_row(&txn->names, parent, row, scratch) : NULL;
+        const struct value *keyed;
+        struct arena arena = {0};
+        bool ok = with_key_values(txn, parent, row, &arena, &keyed, err),
+             whole = ok && partition_key_of(parent, keyed, scratch);
+        const struct relation *routed = ok && bound->is_default ? partition_for_row(&txn->names, parent, keyed, scratch)
+                                                                : NULL;
+        arena_deinit(&arena);
+        if (!ok) return false;
         if (routed != NULL ? routed->oid != part->oid
                            : !partition_bound_holds(parent->partitioning->strategy, bound, buf_view(scratch), whole))
             return sql_fail(err, "23514", "a row of relation \"%s\" violates its partition constraint", table->name);

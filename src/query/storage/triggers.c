@@ -134,13 +134,13 @@ static bool test_when(struct sql_txn *txn, const struct trigger_call *call, bool
     return ok;
 }
 
-/* `when` has the bits TRIGGER_ROW and TRIGGER_BEFORE of the moment. */
+/* `when` has the bits TRIGGER_ROW, TRIGGER_BEFORE and TRIGGER_INSTEAD of the moment. */
 static bool fires(struct sql_txn *txn, const struct trigger_call *call, unsigned when, const bool *assigned, bool *out,
                   struct sql_error *err)
 {
     const struct trigger *trigger = call->trigger;
     bool left_to_partitions = (when & TRIGGER_ROW) != 0 && relation_is_partitioned(call->table);
-    *out = !left_to_partitions && (trigger->type & (TRIGGER_ROW | TRIGGER_BEFORE)) == when &&
+    *out = !left_to_partitions && (trigger->type & (TRIGGER_ROW | TRIGGER_BEFORE | TRIGGER_INSTEAD)) == when &&
            (trigger->type & call->event) != 0 && is_enabled(txn, trigger) &&
            (call->event != TRIGGER_UPDATE || names_column(call, assigned));
     return !*out || trigger->when_sql == NULL || test_when(txn, call, out, err);
@@ -234,7 +234,9 @@ bool triggers_before_row(struct sql_txn *txn, const struct relation *table, cons
         bool due;
         struct value *result;
         call.trigger = &table->triggers[i];
-        if (!fires(txn, &call, TRIGGER_ROW | TRIGGER_BEFORE, assigned, &due, err)) return false;
+        if (!fires(txn, &call, TRIGGER_ROW | (table->kind == OBJECT_VIEW ? TRIGGER_INSTEAD : TRIGGER_BEFORE), assigned,
+                   &due, err))
+            return false;
         if (!due) continue;
         if (!routine_fire(txn, &call, arena, &result, err)) return false;
         *out_kept = result != NULL;

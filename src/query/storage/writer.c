@@ -41,6 +41,11 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
                                   struct sql_error *err)
 {
     const struct table_expressions *expressions;
+    if (relation->kind == OBJECT_VIEW && relation->trigger_count > 0) { /* see catalog/view_triggers.h */
+        catalog_guard(txn, relation);
+        *out = mem_copy(&(struct table_writer){.txn = txn, .table = relation}, sizeof **out);
+        return true;
+    }
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "\"%s\" is not a table", relation->name);
     if (!table_expressions(txn, relation, &expressions, err) || !cached_table_mark(txn, relation, err)) return false;
     uint32_t rows_table;
@@ -80,6 +85,7 @@ bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
 {
     if (writer->txn->storage->suspended == 0) writer->txn->storage->progress.has_read_all = true;
     if (!load_finish(writer->txn, err) || !follow_load(writer, err)) return false;
+    if (writer->table->kind == OBJECT_VIEW) return true;
     if (writer->router != NULL && !router_finish(writer->router, err)) return false;
     statistics_note_changes(writer->txn, writer->table, writer->net_rows, writer->changed_rows);
     return true;
@@ -193,7 +199,7 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     ASSERT(txn_active(txn->data)); /* invariant 1 */
     if (writer->router != NULL && !writer->rewriting) return change_routed(writer, old, values, err);
     if (txn->storage->streaming) txn->storage->streamed_id = table->storage_id;
-    if (old != NULL) {
+    if (old != NULL && table->kind != OBJECT_VIEW) {
         ASSERT(get_be32(old->key.p) == table->storage_id);
         const struct pending *pending = pending_find(txn, old->key);
         if (pending != NULL && pending->removes) return true; /* a join gave the row twice within one batch of locks */
@@ -205,7 +211,7 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     }
     writer->fired = false;
     writer->skipped_rows += !kept;
-    if (!kept) return true;
+    if (!kept || table->kind == OBJECT_VIEW) return true;
     arena_reset(&writer->scratch.arena);
     if (values != NULL &&
         (!complete_row(writer, values, err) || !follow_load(writer, err) || !make_row_key(writer, old, values, err)))

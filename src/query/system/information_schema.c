@@ -5,6 +5,7 @@
 #include "query/catalog/privileges.h"
 #include "query/catalog/row_security.h"
 #include "query/catalog/txn.h"
+#include "query/catalog/view_triggers.h"
 #include "query/sql/updatable.h"
 #include "query/system/collation_catalogs.h"
 #include "query/system/system_internal.h"
@@ -98,9 +99,9 @@ bool standard_views_rows(struct system_scan *scan)
                                                                      : "NONE");
         row_text(scan, "is_updatable", yes_or_no(can_be_written(scan, object, -1)));
         row_text(scan, "is_insertable_into", yes_or_no(can_be_written(scan, object, -1)));
-        row_text(scan, "is_trigger_updatable", "NO");
-        row_text(scan, "is_trigger_deletable", "NO");
-        row_text(scan, "is_trigger_insertable_into", "NO");
+        row_text(scan, "is_trigger_updatable", yes_or_no(view_has_trigger_for(object, TRIGGER_UPDATE)));
+        row_text(scan, "is_trigger_deletable", yes_or_no(view_has_trigger_for(object, TRIGGER_DELETE)));
+        row_text(scan, "is_trigger_insertable_into", yes_or_no(view_has_trigger_for(object, TRIGGER_INSERT)));
         row_end(scan);
     }
     return !scan->failed;

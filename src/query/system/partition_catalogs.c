@@ -56,6 +56,14 @@ static const struct relation *table_argument(struct call *call, struct value oid
     return schema_object(&call->context->txn->names, (uint32_t)oid.i);
 }
 
+static const char *key_text(struct sql_context *context, const struct relation *table, size_t index)
+{
+    struct index_key key = {partition_key_column(table, index)};
+    if (table->partitioning->key_numbers[index] == 0)
+        key = (struct index_key){-1, table->partitioning->expressions[index].sql};
+    return index_key_definition(context, table, &key, false);
+}
+
 static bool key_definition(struct call *call, const struct value *args, struct value *out)
 {
     const struct relation *table = table_argument(call, args[0]);
@@ -63,8 +71,7 @@ static bool key_definition(struct call *call, const struct value *args, struct v
     enum partition_strategy strategy = table->partitioning->strategy;
     const char *text = strategy == BY_HASH ? "HASH (" : strategy == BY_LIST ? "LIST (" : "RANGE (";
     for (size_t i = 0; i < table->partitioning->key_count; i++)
-        text = arena_printf(call->context->arena, "%s%s%s", text,
-                            quoted_name(call->context, table->columns[partition_key_column(table, i)].name),
+        text = arena_printf(call->context->arena, "%s%s%s", text, key_text(call->context, table, i),
                             i + 1 < table->partitioning->key_count ? ", " : ")");
     return give(out, value_string(text));
 }
@@ -75,6 +82,36 @@ static bool ancestors(struct call *call, const struct value *args, struct set_st
     if (table == NULL || table->partitioning == NULL) return end_of_set(state);
     state->current = value_int(partition_parent_oid(table));
     return give(row, value_int(table->oid));
+}
+
+struct tree_member {
+    uint32_t oid;
+    int64_t level;
+};
+
+/* Level by level. `data` is the queue of tables, and `current` its length. */
+static bool tree(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if (state->position == 0) {
+        if (schema_index(&call->context->txn->names, (uint32_t)args[0].i, NULL) != NULL)
+            return sql_unsupported(call->context->error, "pg_partition_tree of an index");
+        state->data = arena_grow(call->state_arena, NULL, (size_t)state->current.i++, sizeof(struct tree_member));
+        *(struct tree_member *)state->data = (struct tree_member){(uint32_t)args[0].i};
+    }
+    if (state->position == state->current.i) return end_of_set(state);
+    struct tree_member member = ((struct tree_member *)state->data)[state->position++];
+    const struct relation *table = table_argument(call, value_int(member.oid));
+    if (table == NULL || table->partitioning == NULL) return end_of_set(state);
+    for (size_t i = 0; i < partition_count(table); i++) {
+        state->data = arena_grow(call->state_arena, state->data, (size_t)state->current.i, sizeof member);
+        ((struct tree_member *)state->data)[state->current.i++] = (struct tree_member){
+            table->partitioning->partitions[i], member.level + 1};
+    }
+    row[0] = value_int(table->oid);
+    row[1] = partition_parent_oid(table) != 0 ? value_int(partition_parent_oid(table)) : value_null();
+    row[2] = value_bool(!relation_is_partitioned(table));
+    row[3] = value_int(member.level);
+    return true;
 }
 
 static bool root(struct call *call, const struct value *args, struct value *out)
@@ -109,6 +146,19 @@ static bool row_version(struct call *call, const struct value *args, struct valu
     return give(out, value_int((int64_t)(3 + hash % (UINT32_MAX - 3))));
 }
 
+/* For TABLESAMPLE: the row's key, the percentage, the seed, and a number that is 0 if the sample is REPEATABLE. */
+static bool is_sampled(struct call *call, const struct value *args, struct value *out)
+{
+    if (args[2].null) return sql_fail(call->context->error, "2202G", "TABLESAMPLE REPEATABLE parameter cannot be null");
+    if (args[1].null || !(args[1].f >= 0 && args[1].f <= 100))
+        return sql_fail(call->context->error, "2202H", "sample percentage must be between 0 and 100");
+    uint64_t seed = args[3].i == 0 ? value_hash(TYPE_FLOAT8, args[2], 0)
+                                   : hash_u64((uint64_t)call->context->statement_time_us) + (uint64_t)args[3].i;
+    return give(out, value_bool((double)(hash64(value_view(args[0]), seed) >> 11) < args[1].f / 100 * 0x1p53));
+}
+
+static const struct function_column tree_columns[] = {
+    {"relid", TYPE_REGCLASS}, {"parentrelid", TYPE_REGCLASS}, {"isleaf", TYPE_BOOL}, {"level", TYPE_INT4}, {0}};
 static const struct function_column ancestor_columns[] = {{"relid", TYPE_REGCLASS}, {0}};
 enum { STABLE = FUNCTION_STABLE | FUNCTION_SESSION };
 
@@ -117,6 +167,9 @@ const struct function partition_functions[] = {
     SQL_SET("pg_partition_ancestors", ancestors, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = STABLE,
             .columns = ancestor_columns),
     SQL_FUNCTION("pg_partition_root", root, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = STABLE),
+    SQL_SET("pg_partition_tree", tree, TYPE_RECORD, (TYPE_REGCLASS), .flags = STABLE, .columns = tree_columns),
+    SQL_FUNCTION("pg_row_is_sampled", is_sampled, TYPE_BOOL, (TYPE_BYTEA, TYPE_FLOAT4, TYPE_FLOAT8, TYPE_INT4),
+                 .flags = FUNCTION_STABLE | FUNCTION_TAKES_NULL),
     SQL_FUNCTION("pg_row_version", row_version, TYPE_XID, (TYPE_RECORD), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_table_of_key", oid_of_key, TYPE_OID, (TYPE_BYTEA), .flags = STABLE),
     {0},

@@ -1,6 +1,7 @@
 /* policy_catalogs.c - pg_policy, row_security_active, and what a view allows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/system/policy_catalogs.h"
+#include "query/catalog/view_triggers.h"
 
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
@@ -100,11 +101,15 @@ static bool is_active(struct call *call, const struct value *args, struct value 
 static bool is_updatable(struct call *call, const struct value *args, struct value *out)
 {
     const struct relation *relation = schema_object(&call->context->txn->names, (uint32_t)args[0].i);
-    if (call->result_type == TYPE_INT4)
-        return give(out, value_int(relation != NULL ? relation_updatable_events(call->context, relation, -1) : 0));
-    int position = relation != NULL ? relation_column_by_number(relation, (int16_t)args[1].i) : -1;
-    return give(out, value_bool(position >= 0 && (relation_updatable_events(call->context, relation, position) &
-                                                  UPDATABLE_UPDATE) != 0));
+    bool of_column = call->result_type != TYPE_INT4;
+    int position = relation != NULL && of_column ? relation_column_by_number(relation, (int16_t)args[1].i) : -1;
+    if (relation == NULL || (of_column && position < 0)) return give(out, value_int(0));
+    unsigned events = relation_updatable_events(call->context, relation, position);
+    if (args[call->argument_count - 1].i != 0)
+        events |= (view_has_trigger_for(relation, TRIGGER_INSERT) ? UPDATABLE_INSERT : 0u) |
+                  (view_has_trigger_for(relation, TRIGGER_UPDATE) ? UPDATABLE_UPDATE : 0u) |
+                  (view_has_trigger_for(relation, TRIGGER_DELETE) ? UPDATABLE_DELETE : 0u);
+    return give(out, of_column ? value_bool((events & UPDATABLE_UPDATE) != 0) : value_int(events));
 }
 
 const struct function policy_functions[] = {

@@ -832,16 +832,17 @@ static struct column cluster_column_cache_columns[] = {NULLABLE(1, source, TEXT)
 #define COUNT(list) (sizeof(list) / sizeof *(list))
 
 /* A relation's `produce` is not told its relation, so each gets a function that knows its columns. */
-#define PRODUCER(name)                                                                              \
-    static bool produce_##name(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows, \
-                               struct sql_error *err)                                               \
-    {                                                                                               \
-        struct system_scan scan;                                                                    \
-        system_scan_init(&scan, txn, arena, err);                                                   \
-        scan.rows = rows;                                                                           \
-        scan.columns = name##_columns;                                                              \
-        scan.column_count = COUNT(name##_columns);                                                  \
-        return name##_rows(&scan);                                                                  \
+#define PRODUCER(name)                                                                                 \
+    static bool produce_##name(struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows,    \
+                               struct sql_error *err)                                                  \
+    {                                                                                                  \
+        _Static_assert(COUNT(name##_columns) <= SYSTEM_COLUMNS_MAX, "a row of " #name " fits a scan"); \
+        struct system_scan scan;                                                                       \
+        system_scan_init(&scan, txn, arena, err);                                                      \
+        scan.rows = rows;                                                                              \
+        scan.columns = name##_columns;                                                                 \
+        scan.column_count = COUNT(name##_columns);                                                     \
+        return name##_rows(&scan);                                                                     \
     }
 #define CATALOG_PRODUCER(number, name)  PRODUCER(name)
 #define STANDARD_PRODUCER(number, name) PRODUCER(standard_##name)

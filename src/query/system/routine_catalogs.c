@@ -1,6 +1,7 @@
 /* routine_catalogs.c - routines and triggers in the system catalogs.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/system/routine_catalogs.h"
+#include "query/catalog/partitions.h"
 
 #include <stdlib.h>
 
@@ -216,6 +217,8 @@ void add_call_dependencies(struct system_scan *scan, uint32_t catalog, uint32_t 
 
 void add_routine_dependencies(struct system_scan *scan, const struct relation *object)
 {
+    for (size_t i = 0; i < partition_expression_count(object); i++)
+        add_call_dependencies(scan, OID_PG_CLASS, object->oid, object, object->partitioning->expressions[i].sql);
     for (size_t i = 0; i < object->trigger_count; i++) {
         const struct trigger *trigger = &object->triggers[i];
         depend(scan, OID_PG_TRIGGER, trigger->oid, OID_PG_CLASS, object->oid, 'a');

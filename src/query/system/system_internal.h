@@ -32,7 +32,7 @@ enum {
     OID_ENUM_IN = 3506,
     OID_FIRST_FUNCTION = 7000, /* plus the function's number; operators too */
     ENCODING_UTF8 = 6,
-    SYSTEM_COLUMNS_MAX = 48,
+    SYSTEM_COLUMNS_MAX = 96,
 };
 
 /* ---- making rows (scan.c) ---- */

@@ -38,7 +38,7 @@ static struct number read_number(struct parser *parser)
     return number;
 }
 
-static int64_t read_fraction_us(struct parser *parser)
+static int64_t read_fraction(struct parser *parser, double whole)
 {
     if (*parser->at != '.') return 0;
     double numerator = 0, denominator = 1;
@@ -47,8 +47,10 @@ static int64_t read_fraction_us(struct parser *parser)
         numerator = numerator * 10 + (*parser->at - '0');
         denominator *= 10;
     }
-    return (int64_t)rint(numerator / denominator * 1e6);
+    return (int64_t)rint(numerator / denominator * whole);
 }
+
+static int64_t read_fraction_us(struct parser *parser) { return read_fraction(parser, SECOND_US); }
 
 /* Takes the separator if a digit follows it. */
 static bool take_before_digit(struct parser *parser, char separator)
@@ -96,6 +98,23 @@ static enum outcome read_clock(struct parser *parser, int64_t first)
     return set_time(parser, first, second, seconds_us + read_fraction_us(parser));
 }
 
+static enum outcome set_day(struct parser *parser, int64_t date)
+{
+    if (date > INT32_MAX / 2) return BAD_FIELD;
+    struct civil civil = civil_of_date(date);
+    parser->before_christ = civil.year <= 0;
+    return set_date(parser, (struct number){civil.year > 0 ? civil.year : 1 - civil.year, 4}, civil.month, civil.day);
+}
+
+/* After the J: the number of a day, and perhaps a fraction of it. */
+static enum outcome read_julian_day(struct parser *parser)
+{
+    enum outcome outcome = set_day(parser, read_number(parser).value - JULIAN_DAY_OF_EPOCH);
+    if (outcome != PARSED || *parser->at != '.') return outcome;
+    int64_t time_us = read_fraction(parser, (double)DAY_US);
+    return set_time(parser, time_us / HOUR_US, time_us / MINUTE_US % 60, time_us % MINUTE_US);
+}
+
 static enum outcome read_digits(struct parser *parser)
 {
     struct number number = read_number(parser);
@@ -110,6 +129,11 @@ static enum outcome read_digits(struct parser *parser)
     }
     if (!in_date && parser->number_count == 0 && parser->named_month == 0 && number.digits >= 6)
         return set_date(parser, (struct number){value / 10000, number.digits - 4}, value / 100 % 100, value % 100);
+    if (parser->number_count == 1 && parser->named_month == 0 && parser->numbers[0].digits == 4 && number.digits == 3 &&
+        value >= 1 && value <= 366) {
+        parser->number_count = 0; /* a year and a day of it */
+        return set_day(parser, date_of(parser->numbers[0].value, 1, 1) + value - 1);
+    }
     enum outcome outcome = add_date_number(parser, number);
     if (in_date && !has_date(parser)) parser->at++;
     return outcome;
@@ -179,6 +203,7 @@ static enum outcome read_word(struct parser *parser, const struct sql_context *c
     if (bytes_equal_nocase(word, "tomorrow")) return set_relative_day(parser, context, 1);
     if (bytes_equal_nocase(word, "yesterday")) return set_relative_day(parser, context, -1);
     if (bytes_equal_nocase(word, "allballs")) return set_time(parser, 0, 0, 0);
+    if (bytes_equal_nocase(word, "j") && ascii_is_digit(*parser->at)) return read_julian_day(parser);
     if (bytes_equal_nocase(word, "t")) return ascii_is_digit(*parser->at) ? PARSED : BAD_SYNTAX;
     if (bytes_equal_nocase(word, "am")) parser->meridiem = AM;
     else if (bytes_equal_nocase(word, "pm")) parser->meridiem = PM;
@@ -277,6 +302,10 @@ bool datetime_parse(struct sql_context *context, uint32_t type, struct bytes tex
     enum outcome outcome = read_fields(&parser, context);
     if (outcome == PARSED) outcome = resolve_time(&parser, &time_us);
     if (outcome == PARSED && (!parser.wants_time || parser.number_count != 0)) outcome = resolve_date(&parser, &date);
+    /* Without a date, a zone must have only one offset. */
+    bool names_place = parser.has_zone && strchr(parser.zone.name, '/') != NULL &&
+                       strncmp(parser.zone.name, "Etc/", 4) != 0;
+    if (outcome == PARSED && parser.wants_time && parser.number_count == 0 && names_place) outcome = BAD_SYNTAX;
     if (outcome != PARSED) return fail(context, outcome, type, text);
 
     const struct time_zone *zone = parser.has_zone ? &parser.zone : context->time_zone;

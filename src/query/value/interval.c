@@ -22,7 +22,7 @@ static const struct {
     [UNIT_YEAR] = {" year years y yr yrs ", 12},
     [UNIT_DECADE] = {" decade decades dec decs ", 120},
     [UNIT_CENTURY] = {" century centuries c cent ", 1200},
-    [UNIT_MILLENNIUM] = {" millennium millennia mil mils ", 12000},
+    [UNIT_MILLENNIUM] = {" millennium millenniums millennia mil mils ", 12000},
 };
 
 enum time_unit time_unit_find(struct bytes word)
@@ -71,7 +71,7 @@ static bool read_amount(struct parser *parser, struct amount *out)
     if (*parser->at == '-' || *parser->at == '+') parser->at += 1 + strspn(parser->at + 1, " ");
     if (!ascii_is_digit(parser->at[*parser->at == '.'])) return false;
     for (; ascii_is_digit(*parser->at); parser->at++) {
-        if (out->whole > (INT64_MAX - 9) / 10) parser->out_of_range = true;
+        if (out->whole > (INT64_MAX - (*parser->at - '0')) / 10) parser->out_of_range = true;
         else out->whole = out->whole * 10 + (*parser->at - '0');
     }
     if (*parser->at != '.') return true;
@@ -194,6 +194,15 @@ static bool read_designators(struct parser *parser)
             continue;
         }
         if (!read_amount(parser, &amount)) return false;
+        if (!in_time && parser->seen == 0 && *parser->at == '-') { /* the other form: 0001-02-03T04:05:06 */
+            bool ok = add_amount(parser, amount, UNIT_YEAR);
+            for (size_t i = 0; ok && i < 2 && *parser->at == '-'; i++) {
+                parser->at++;
+                ok = read_amount(parser, &amount) && add_amount(parser, amount, i == 0 ? UNIT_MONTH : UNIT_DAY);
+            }
+            if (!ok || (*parser->at != 'T' && *parser->at != '\0')) return false;
+            continue;
+        }
         if (in_time && *parser->at == ':') return read_clock(parser, amount, false) && *parser->at == '\0';
         enum time_unit unit = time_unit_find(bytes_of(parser->at++, 1));
         if (unit == UNIT_MINUTE && !in_time) unit = UNIT_MONTH;

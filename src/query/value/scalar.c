@@ -335,14 +335,39 @@ struct value inet_value(struct arena *arena, struct inet inet)
     return value_bytes(bytes_of(p, size));
 }
 
+/* Returns the number of bytes, or 0. A network may leave out its last ones, as in 10.1/16. */
+static size_t read_ipv4(const char *text, uint8_t *address)
+{
+    for (size_t count = 0; count < 4 && ascii_is_digit(*text); text++) {
+        unsigned number = 0;
+        for (; ascii_is_digit(*text) && number <= 255; text++) number = number * 10 + (unsigned)(*text - '0');
+        if (number > 255) break;
+        address[count++] = (uint8_t)number;
+        if (*text != '.') return *text == '\0' ? count : 0;
+    }
+    return 0;
+}
+
+/* Of a cidr that names none: that of the address's class, or all the bytes that were written. */
+static uint64_t implied_bits(uint8_t first, size_t written)
+{
+    if (first == 224 && written == 1) return 4;
+    uint64_t of_class = first >= 240 ? 32 : first >= 224 ? 8 : first >= 192 ? 24 : first >= 128 ? 16 : 8;
+    return of_class > written * 8 ? of_class : written * 8;
+}
+
 bool inet_parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
 {
     char *address = arena_string(context->arena, text), *slash = strchr(address, '/');
     struct inet inet = {.size = strchr(address, ':') != NULL ? 16 : 4};
     uint64_t bits = inet.size * 8u;
     if (slash != NULL) *slash = '\0';
-    if (inet_pton(inet.size == 4 ? AF_INET : AF_INET6, address, inet.address) != 1 ||
-        (slash != NULL && !bytes_to_u64(bytes_str(slash + 1), &bits)) || bits > inet.size * 8u)
+    size_t written = inet.size == 4                                    ? read_ipv4(address, inet.address)
+                     : inet_pton(AF_INET6, address, inet.address) == 1 ? 16
+                                                                       : 0;
+    if (type == TYPE_CIDR && inet.size == 4) bits = implied_bits(inet.address[0], written);
+    if (written == 0 || (slash != NULL && !bytes_to_u64(bytes_str(slash + 1), &bits)) || bits > inet.size * 8u ||
+        (type == TYPE_INET && bits / 8 > written))
         return fail_input_syntax(context, type, text);
     inet.bits = (uint8_t)bits;
     struct inet network = inet_masked(inet, inet.bits);

@@ -179,23 +179,41 @@ bool time_zone_find(struct bytes name, struct time_zone *out)
     return true;
 }
 
+/* MSK is three hours east, but was four from 26 March 2011 to 25 October 2014. Unlike Europe/Moscow it has no summer time. */
+static struct time_zone moscow_standard_time(void)
+{
+    static const struct {
+        uint8_t first_header[TZIF_HEADER_BYTES], header[TZIF_HEADER_BYTES];
+        uint8_t times[2][8], type_indexes[2], types[2][TZIF_TYPE_BYTES];
+        char names[4], rule[3];
+    } file = {.header = {[35] = 2, [39] = 2, [43] = 4},
+              .times = {{0, 0, 0, 0, 0x4d, 0x8e, 0x6f, 0xf0}, {0, 0, 0, 0, 0x54, 0x4c, 0x1d, 0x60}},
+              .type_indexes = {1, 0},
+              .types = {{0, 0, 0x2a, 0x30}, {0, 0, 0x38, 0x40}},
+              .names = "MSK",
+              .rule = "\n\n"};
+    return (struct time_zone){.rules = bytes_of(&file, sizeof file)};
+}
+
 bool time_zone_find_in_value(struct bytes name, struct time_zone *out)
 {
     static const struct {
         const char *name;
         int offset_minutes;
-    } abbreviations[] = {{"z", 0},      {"utc", 0},    {"gmt", 0},     {"ut", 0},      {"zulu", 0},   {"wet", 0},
-                         {"bst", 60},   {"cet", 60},   {"met", 60},    {"wat", 60},    {"cest", 120}, {"mest", 120},
-                         {"eet", 120},  {"ist", 120},  {"sast", 120},  {"eest", 180},  {"msk", 180},  {"eat", 180},
-                         {"pkt", 300},  {"ict", 420},  {"hkt", 480},   {"sgt", 480},   {"awst", 480}, {"jst", 540},
-                         {"kst", 540},  {"acst", 570}, {"aest", 600},  {"acdt", 630},  {"aedt", 660}, {"nzst", 720},
-                         {"nzdt", 780}, {"ndt", -150}, {"adt", -180},  {"brt", -180},  {"nst", -210}, {"ast", -240},
-                         {"edt", -240}, {"est", -300}, {"cdt", -300},  {"cst", -360},  {"mdt", -360}, {"mst", -420},
-                         {"pdt", -420}, {"pst", -480}, {"akdt", -480}, {"akst", -540}, {"hst", -600}};
+    } abbreviations[] = {{"z", 0},      {"utc", 0},     {"gmt", 0},     {"ut", 0},     {"zulu", 0},   {"wet", 0},
+                         {"bst", 60},   {"cet", 60},    {"met", 60},    {"wat", 60},   {"cest", 120}, {"mest", 120},
+                         {"eet", 120},  {"ist", 120},   {"sast", 120},  {"eest", 180}, {"eat", 180},  {"pkt", 300},
+                         {"ict", 420},  {"hkt", 480},   {"sgt", 480},   {"awst", 480}, {"jst", 540},  {"kst", 540},
+                         {"acst", 570}, {"aest", 600},  {"acdt", 630},  {"aedt", 660}, {"nzst", 720}, {"nzdt", 780},
+                         {"ndt", -150}, {"adt", -180},  {"brt", -180},  {"nst", -210}, {"ast", -240}, {"edt", -240},
+                         {"est", -300}, {"cdt", -300},  {"cst", -360},  {"mdt", -360}, {"mst", -420}, {"pdt", -420},
+                         {"pst", -480}, {"akdt", -480}, {"akst", -540}, {"hst", -600}};
     for (size_t i = 0; i < sizeof abbreviations / sizeof *abbreviations; i++) {
         if (!bytes_equal_nocase(name, abbreviations[i].name)) continue;
         *out = (struct time_zone){.offset_s = abbreviations[i].offset_minutes * 60};
         return true;
     }
-    return find_named_or_posix(name, out);
+    if (!bytes_equal_nocase(name, "msk")) return find_named_or_posix(name, out);
+    *out = moscow_standard_time();
+    return true;
 }

@@ -59,6 +59,22 @@ static void object_format(struct sql_context *context, uint32_t type, uint32_t o
     else integer_format(oid, out);
 }
 
+/* The first byte, or one written as \ooo. */
+static bool char_parse(struct sql_context *context, struct bytes text, struct value *out)
+{
+    bool is_octal = text.n == 4 && text.p[0] == '\\';
+    unsigned code = 0;
+    for (size_t i = 1; is_octal && i < text.n; i++) {
+        is_octal = text.p[i] >= '0' && text.p[i] <= '7';
+        code = code * 8 + (text.p[i] & 7u);
+    }
+    uint8_t byte = (uint8_t)code;
+    if (is_octal && byte > 127) return sql_unsupported(context->error, "a \"char\" beyond ASCII");
+    *out = is_octal ? value_copy(context->arena, value_bytes(bytes_of(&byte, byte != 0)))
+                    : value_bytes(utf8_clip(text, 1));
+    return true;
+}
+
 static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, struct bytes text, struct value *out)
 {
     *out = value_bytes(text);
@@ -74,7 +90,7 @@ static bool parse(struct sql_context *context, uint32_t type, int32_t modifier, 
     case TYPE_FLOAT8: return float_parse(context, type, text, out);
     case TYPE_NUMERIC: return numeric_parse(context, text, out);
     case TYPE_NAME: *out = value_bytes(utf8_clip(text, SQL_NAME_MAX)); return true;
-    case TYPE_CHAR: *out = value_bytes(utf8_clip(text, 1)); return true;
+    case TYPE_CHAR: return char_parse(context, text, out);
     case TYPE_BYTEA: return bytea_parse(context, text, out);
     case TYPE_UUID: return uuid_parse_text(context, text, out);
     case TYPE_INET:

@@ -33,5 +33,4 @@ CREATE VIEW total AS SELECT sum(amount) FROM stock;
 DELETE FROM total;
 MERGE INTO plenty USING deliveries ON true WHEN MATCHED THEN DELETE;
 -- refused
-INSERT INTO odd VALUES (1, 1) ON CONFLICT DO NOTHING;
 UPDATE plenty SET remark = DEFAULT;

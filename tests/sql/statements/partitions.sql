@@ -75,4 +75,4 @@ UPDATE events SET n = n + 2 WHERE n < 10;
 SELECT (SELECT count(*) FROM old), (SELECT count(*) FROM recent), (SELECT count(*) > 1000 FROM odd), sum(n) FROM events;
 SELECT pg_get_expr(relpartbound, oid), pg_partition_root(oid)::text FROM pg_class WHERE relname IN ('old', 'recent', 'odd') ORDER BY 1;
 -- refused
-CREATE TABLE by_expression (a int) PARTITION BY LIST ((a + 1));
+CREATE TABLE by_collation (a text) PARTITION BY LIST (a COLLATE "C");

@@ -1,0 +1,22 @@
+-- Expressions in PARTITION BY.
+CREATE FUNCTION tens(n int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT n / 10';
+CREATE TABLE visits (at timestamp, who text, n int) PARTITION BY RANGE ((at::date), n);
+CREATE TABLE january PARTITION OF visits FOR VALUES FROM ('2020-01-01', MINVALUE) TO ('2020-02-01', 5) PARTITION BY LIST (lower(who));
+CREATE TABLE of_ann PARTITION OF january FOR VALUES IN ('ann', NULL);
+CREATE TABLE others PARTITION OF visits DEFAULT PARTITION BY LIST (tens(n));
+CREATE TABLE small PARTITION OF others FOR VALUES IN (0);
+CREATE INDEX ON visits (lower(who), at);
+INSERT INTO visits VALUES ('2020-01-05 10:00', 'Ann', 1), ('2020-02-01 23:00', NULL, 4), ('2020-02-01', 'bob', 5);
+INSERT INTO visits VALUES ('2020-01-05', 'bob', 1);
+INSERT INTO small VALUES ('2020-01-05', 'ann', 1);
+ALTER TABLE visits RENAME who TO visitor;
+UPDATE visits SET at = at + interval '1 year' WHERE lower(visitor) = 'ann';
+SELECT tableoid::regclass::text, visitor FROM visits WHERE at > '2020-01-01' AND n > 0 ORDER BY n;
+SELECT n FROM visits WHERE lower(visitor) = 'bob' AND at = '2020-02-01';
+SELECT pg_get_partkeydef(partrelid), partattrs::text FROM pg_partitioned_table WHERE partrelid IN ('visits'::regclass, 'january'::regclass) ORDER BY 1;
+CREATE TABLE later PARTITION OF visits FOR VALUES FROM ('2021-01-01', 0) TO ('2022-01-01', 0);
+ALTER TABLE visits DROP at;
+ALTER TABLE visits ADD UNIQUE (at, n);
+DROP FUNCTION tens;
+CREATE TABLE wrong (at timestamptz) PARTITION BY LIST ((at::date));
+CREATE TABLE wrong (a int) PARTITION BY LIST ((1));

@@ -1,0 +1,22 @@
+-- Assignment to slices, to subscripts of jsonb, and to parts in INSERT.
+CREATE TYPE pair AS (a int, b text[]);
+CREATE TABLE t (id int PRIMARY KEY, list int[], grid varchar(2)[], p pair, doc jsonb);
+INSERT INTO t (id, list[2:3], list[5], p.a, p.b[2]) VALUES (1, '{1,2}', 9, 4, 'x'), (2, '{3,4,5}', NULL, 5, 'y');
+INSERT INTO t (id, grid[1:2][0:1], doc['a'][1]) SELECT 3, '{{a,b},{c,d}}', '7';
+INSERT INTO t (id, list, list[1]) VALUES (4, '{}', 1);
+INSERT INTO t (id, list[1]) VALUES (4, DEFAULT);
+UPDATE t SET list[0:1] = '{7,8}' WHERE id < 3;
+UPDATE t SET list[4:] = '{0,0}' WHERE id = 1;
+UPDATE t SET list[1:3] = '{1}' WHERE id = 1;
+UPDATE t SET list[:3] = '{1}' WHERE id = 3;
+UPDATE t SET grid[2:2] = '{e,f}' WHERE id = 3;
+UPDATE t SET grid[2:3][0:0] = '{e,f}' WHERE id = 3;
+UPDATE t SET grid[1:1] = '{long,f}' WHERE id = 3;
+UPDATE t SET doc['b']['c'] = '1', doc['a'][-1] = NULL WHERE id = 3;
+UPDATE t SET doc[2]['k'] = '"v"' WHERE id = 1;
+UPDATE t SET doc['b']['c']['d'] = '1' WHERE id = 3;
+UPDATE t SET doc['a'][-5] = '1' WHERE id = 3;
+UPDATE t SET doc['a']['x'] = '1' WHERE id = 3;
+SELECT id, list::text, grid::text, p::text, doc::text FROM t ORDER BY id;
+SELECT jsonb_set_lax('{"a":1}', '{a}', NULL)::text, jsonb_set_lax('{"a":1}', '{a}', NULL, null_value_treatment => 'delete_key')::text, jsonb_set_lax('{}', '{a}', '2')::text;
+SELECT row_to_json(ROW(1, ARRAY[2, 3], 'a,"'), true)::text, array_to_json('{{1,2},{3,4}}'::int[], true)::text;

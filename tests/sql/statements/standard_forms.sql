@@ -1,0 +1,36 @@
+-- Less common forms of the standard, of dates and of addresses.
+CREATE SCHEMA graphs CREATE VIEW starts AS SELECT a FROM edges CREATE INDEX ON edges (a) CREATE TABLE edges (a int DEFAULT nextval('s'), b int) CREATE SEQUENCE s;
+CREATE SCHEMA wrong CREATE TABLE public.t (a int);
+SHOW search_path;
+INSERT INTO graphs.edges VALUES (1, 2), (1, 3), (2, 3), (3, 1), (3, 4);
+CREATE VIEW walks AS WITH RECURSIVE walk (a, b) AS (SELECT * FROM graphs.edges WHERE a = 1 UNION ALL SELECT e.* FROM graphs.edges e, walk WHERE e.a = walk.b)
+  SEARCH DEPTH FIRST BY a, b SET place CYCLE a SET closed TO 'Y' DEFAULT 'N' USING path SELECT a, b, closed, path::text FROM walk ORDER BY place;
+SELECT * FROM walks;
+WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i % 3 + 1 FROM n) SEARCH BREADTH FIRST BY i SET s CYCLE i SET c USING p SELECT i, s::text, c FROM n ORDER BY s;
+WITH n (i) AS (SELECT 1) CYCLE i SET c USING p SELECT * FROM n;
+WITH RECURSIVE n (i) AS (SELECT 1 UNION SELECT i FROM n) CYCLE k SET c USING p SELECT * FROM n;
+CREATE TABLE many AS SELECT generate_series(1, 1000) n;
+CREATE VIEW half AS SELECT m.n FROM many m TABLESAMPLE BERNOULLI (50) REPEATABLE (1);
+SELECT count(*) BETWEEN 350 AND 650, sum(n) = (SELECT sum(n) FROM half) FROM half;
+SELECT (SELECT count(*) FROM many TABLESAMPLE SYSTEM (100)), (SELECT count(*) FROM many TABLESAMPLE SYSTEM (0));
+SELECT * FROM many TABLESAMPLE BERNOULLI (101);
+DROP RULE IF EXISTS r ON many;
+CREATE AGGREGATE product (numeric) (SFUNC = numeric_mul, STYPE = numeric);
+SELECT product(n), textcat('a', 'b'), int4pl(1, 2), float4send(1.5)::text FROM many WHERE n < 6;
+SELECT c::text, abbrev(c), broadcast(c)::text, netmask(c)::text, hostmask(c)::text FROM unnest('{10,192.168.1,10.1/16,128,10:23::/32,::1}'::cidr[]) c;
+SELECT (i + 257)::text, (i - 1)::text, i - '10.0.0.0', (~i)::text, (i & '255.0.255.0')::text, inet_merge(i, '10.0.9.0/24')::text FROM CAST('10.000.1.1/24' AS inet) i;
+SELECT '255.255.255.255'::inet + 1;
+SELECT '10.1'::inet;
+SELECT normalize(U&'a\0308') = U&'\00E4', normalize(U&'\00E4\2460', NFKD), U&'a\0308' IS NORMALIZED, unistr('\0061\\\uD83D\uDE00\+000062');
+SELECT unistr('\D83Dx');
+SELECT parse_ident(' A."b""C".d'), parse_ident('f.g(int)', false);
+SELECT parse_ident('a..b');
+SELECT '\101'::"char"::text, to_char(100, 'f\"o"\o\""999'), to_char(100, 'FM999.'), to_char(4.2e9::float4, '9999999999.99');
+SELECT 'J2451187'::date::text, 'J2452271.75'::timestamp::text, '1999.041'::date::text, 'P0002-10-15T10:30:20'::interval::text, (date '2001-02-03' + timetz '04:05+02')::text;
+SELECT ('2012-01-01 MSK'::timestamptz)::text, ('2010-07-01 MSK'::timestamptz)::text, to_timestamp('2018 12.126', 'YYYY SS.FF2')::text, to_timestamp('2011 20', 'YYYY TZM')::text;
+SELECT '15:36 America/New_York'::time;
+SELECT to_date('2015 366', 'YYYY DDD');
+SELECT (date '2000-01-01', interval '2 days') OVERLAPS (date '2000-01-02', date '2000-01-05');
+CREATE TYPE rounded AS (x numeric(5, 2), y varchar(3));
+CREATE FUNCTION rounded_row() RETURNS rounded LANGUAGE sql AS $$ SELECT 1.23456, 'a' $$;
+SELECT * FROM rounded_row();
