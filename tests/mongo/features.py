@@ -49,7 +49,7 @@ def check_collations(db: Any) -> None:
 
 
 def check_text_search(db: Any) -> None:
-    def search(words: str, **options: object) -> list[Any]:
+    def search(words: str, **options: Any) -> list[Any]:
         return sorted(ids(db.c.find({"$text": {"$search": words, **{f"${k}": v for k, v in options.items()}}})))
 
     db.c.insert_many([{"_id": 1, "title": "Coffee", "body": "The coffee shops of Vienna"},
@@ -178,7 +178,8 @@ def check_capped_collections(db: Any) -> None:
 
 
 def check_expressions(db: Any) -> None:
-    night, paris = datetime.datetime(2024, 3, 30, 23, 30), {"timezone": "Europe/Paris"}
+    night = datetime.datetime(2024, 3, 30, 23, 30)
+    paris: dict[str, Any] = {"timezone": "Europe/Paris"}
     cases: list[tuple[object, object]] = [
         ({"$add": [Decimal128("0.10"), Decimal128("0.2")]}, Decimal128("0.30")),
         ({"$divide": [Decimal128("2"), 3]}, Decimal128("0." + "6" * 33 + "7")),
