@@ -2,7 +2,7 @@
 """Times each query of tests/queries/shapes.py on three Cairn nodes and on PostgreSQL. Fails if one takes over 10 times
 PostgreSQL's time.
 
-    bench/cliffs.py [--orders 200000] [--runs 21] [--only TEXT] [CAIRN]
+    bench/cliffs.py [--orders 200000] [--tables 1000] [--runs 21] [--only TEXT] [CAIRN]
 
 A time is the median of one client's runs, with an unnamed statement for each, as most drivers send it. Cairn has its
 default settings. The client asks each node in turn, and the slowest node counts.
@@ -19,7 +19,7 @@ TESTS = Path(__file__).resolve().parent.parent / "tests"
 sys.path[:0] = [str(TESTS / "lib"), str(TESTS / "queries")]
 from cluster import Cluster  # noqa: E402
 from postgres import Postgres  # noqa: E402
-from shapes import SHAPES, Shape, connect, schema  # noqa: E402
+from shapes import CATALOG_SHAPES, SHAPES, Shape, connect, many_tables, schema  # noqa: E402
 
 RATIO_MAX = 10
 
@@ -39,18 +39,19 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cairn", nargs="?", default="build/cairn")
     parser.add_argument("--orders", type=int, default=200000)
+    parser.add_argument("--tables", type=int, default=1000, help="among which the catalog queries look for one")
     parser.add_argument("--runs", type=int, default=21)
     parser.add_argument("--only", default="", help="the shapes whose names contain this")
     options = parser.parse_args()
     slow = []
     with Postgres(["shared_buffers=512MB"]) as oracle, Cluster(options.cairn, 3, [], aged=False) as cluster:
         postgres, nodes = connect(oracle.port), [connect(node.port) for node in cluster.nodes]
-        for sql in schema(options.orders):
+        for sql in many_tables(options.tables) + schema(options.orders):
             postgres.execute(sql)
             nodes[0].execute(sql)
         postgres.execute("VACUUM")  # for its index-only scans
         print("| query | PostgreSQL, ms | Cairn, ms | ratio |\n| --- | --- | --- | --- |")
-        for shape in (shape for shape in SHAPES if options.only in shape.name):
+        for shape in (shape for shape in SHAPES + CATALOG_SHAPES if options.only in shape.name):
             theirs = median_ms(postgres, shape, options.runs)
             ours = max(median_ms(node, shape, options.runs) for node in nodes)
             print(f"| {shape.name} | {theirs:.2f} | {ours:.2f} | {ours / theirs:.1f} |", flush=True)

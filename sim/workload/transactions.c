@@ -207,12 +207,11 @@ static enum status read_keys(struct client *c)
     return st;
 }
 
-/* Calls each with the rows of a range. */
-static enum status scan(struct client *c, uint32_t table, struct data_range range, unsigned flags, size_t page_rows,
-                        void (*each)(struct client *c, void *ctx, const struct data_row *row), void *ctx)
+typedef void row_fn(struct client *c, void *ctx, const struct data_row *row);
+
+/* Calls each with the rows of a cursor, and closes it. */
+static enum status drain(struct client *c, struct data_cursor *cursor, row_fn *each, void *ctx)
 {
-    struct data_cursor *cursor = data_scan(c->s, table, range, flags, page_rows);
-    if (txn_snapshot_time(c->s) == 0) data_cursor_set_only_read(cursor);
     const struct data_row *rows;
     size_t count;
     enum status st;
@@ -220,6 +219,14 @@ static enum status scan(struct client *c, uint32_t table, struct data_range rang
         for (size_t i = 0; i < count; i++) each(c, ctx, &rows[i]);
     data_cursor_close(cursor);
     return st;
+}
+
+static enum status scan(struct client *c, uint32_t table, struct data_range range, unsigned flags, size_t page_rows,
+                        row_fn *each, void *ctx)
+{
+    struct data_cursor *cursor = data_scan(c->s, table, range, flags, page_rows);
+    if (txn_snapshot_time(c->s) == 0) data_cursor_set_only_read(cursor);
+    return drain(c, cursor, each, ctx);
 }
 
 /* KEYS for a row that is no list. */
@@ -248,6 +255,22 @@ static void record_row(struct client *c, void *ctx, const struct data_row *row)
     record(c, key, row->value, false);
 }
 
+/* Reads each key of the range with a cursor of its own. The cursors start together. */
+static enum status scan_in_pieces(struct client *c, struct range_read *r, unsigned flags, size_t page_rows)
+{
+    struct data_cursor *cursors[ARRAY_COUNT(r->seen)];
+    for (uint32_t i = 0; i < ARRAY_COUNT(cursors); i++) {
+        struct key_text lo = text_of(r->first + i), hi = text_of(r->first + i + 1);
+        struct data_range range = {bytes_of(lo.text, KEY_BYTES), bytes_of(hi.text, KEY_BYTES)};
+        cursors[i] = data_scan(c->s, table_of(c, r->first), range, flags, page_rows);
+    }
+    enum status st = data_cursors_start(cursors, ARRAY_COUNT(cursors), &c->err);
+    for (size_t i = 0; i < ARRAY_COUNT(cursors); i++)
+        if (st == ST_OK) st = drain(c, cursors[i], record_row, r);
+        else data_cursor_close(cursors[i]);
+    return st;
+}
+
 /* A key that a scan does not return was read as an empty list. */
 static enum status read_range(struct client *c)
 {
@@ -256,8 +279,9 @@ static enum status read_range(struct client *c)
     r.end = r.first + ARRAY_COUNT(r.seen);
     struct key_text lo = text_of(r.first), hi = text_of(r.end);
     struct data_range range = {bytes_of(lo.text, KEY_BYTES), bytes_of(hi.text, KEY_BYTES)};
-    enum status st = scan(c, table_of(c, r.first), range, below(c, 2) ? DATA_REVERSE : 0, 1 + below(c, 3), record_row,
-                          &r);
+    unsigned way = below(c, 4), flags = way % 2 ? DATA_REVERSE : 0, page_rows = 1 + below(c, 3);
+    enum status st = way < 2 ? scan(c, table_of(c, r.first), range, flags, page_rows, record_row, &r)
+                             : scan_in_pieces(c, &r, flags, page_rows);
     for (uint32_t key = r.first; key < r.end && st == ST_OK; key++)
         if (!r.seen[key - r.first]) record(c, key, (struct bytes){0}, false);
     return st;

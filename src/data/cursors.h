@@ -1,4 +1,4 @@
-/* cursors.h - reads the first pages of several cursors (data.h) in one round trip.
+/* cursors.h - reads the first pages of several cursors (data.h) in one round trip, with one request to each partition.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_DATA_CURSORS_H
 #define CAIRN_DATA_CURSORS_H

@@ -11,6 +11,7 @@
 #define FIRST_PAGE_ROWS 256u
 #define PAGE_ROWS_MAX   16384u
 #define BULK_ROWS       1024u /* a page of more than this is read by a worker */
+#define SHARED_RANGES_MAX 128u /* of one request */
 #define OWN_ROWS_MAX    4096u /* of the transaction's own, for one data_next */
 #define OWN_BYTES_MAX   (1u << 20)
 
@@ -341,32 +342,103 @@ static enum status fetch_page(struct data_session *s, struct data_cursor *c, str
 
 bool data_cursor_is_ready(const struct data_cursor *c) { return c->in_page || c->exhausted; }
 
-/* Each cursor sends the request that data_next would send, and treats the answer in the same way. */
+/* ---- cursors that start together ---- */
+
+/* A cursor that waits for its first page. */
+struct asker {
+    struct data_cursor *cursor;
+    bool loose;
+    size_t call; /* that asks for it */
+};
+
+/* A call for one cursor's page, or for those of several in one partition. */
+struct shared_call {
+    const struct asker *first;
+    struct partition_ref partition;
+    size_t range_count;
+    struct reader answers; /* with several ranges: those that have not been taken */
+};
+
+static bool may_share_call(const struct data_cursor *c, const struct partition_ref *partition)
+{
+    struct bytes end = point_unit(&partition->hi);
+    return c->page_rows <= BULK_ROWS && c->hi.n != 0 &&
+           bytes_compare(point_unit(&partition->lo), buf_view(&c->lo)) <= 0 &&
+           (end.n == 0 || bytes_compare(buf_view(&c->hi), end) <= 0) &&
+           !snapshot_has_gap(c->txn, c->snapshot, &c->table, keys_left(c));
+}
+
+/* Whether their requests differ in nothing but their ranges. */
+static bool ask_alike(const struct asker *a, const struct asker *b)
+{
+    const struct data_cursor *x = a->cursor, *y = b->cursor;
+    return a->loose == b->loose && x->table_id == y->table_id && x->flags == y->flags && x->snapshot == y->snapshot &&
+           x->page_rows == y->page_rows;
+}
+
+/* Adds the cursor's range to one of the calls, or makes a further call. Returns how many there are then. */
+static size_t add_to_calls(struct data_session *s, struct asker *asker, struct shared_call *shared, struct call *calls,
+                           size_t count)
+{
+    const struct data_cursor *c = asker->cursor;
+    for (size_t i = count; i-- > 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3;) {
+        if (shared[i].range_count == 0 || shared[i].range_count == SHARED_RANGES_MAX ||
+            !ask_alike(shared[i].first, asker) || !may_share_call(c, &shared[i].partition))
+            continue;
+        buf_put_lp(&calls[i].request.body, buf_view(&c->lo));
+        buf_put_lp(&calls[i].request.body, buf_view(&c->hi));
+        shared[i].range_count++;
+        asker->call = i;
+        return count;
+    }
+    build_request(s, c, asker->loose, &calls[count]);
+    shared[count] = (struct shared_call){asker, table_partition(s->data, &c->table, &calls[count].request.at)};
+    shared[count].range_count = may_share_call(c, &shared[count].partition);
+    asker->call = count;
+    return count + 1;
+}
+
+/* A cursor whose range was not answered stays as it was, and data_next asks again. */
+static enum status take_share(struct data_session *s, const struct asker *asker, struct shared_call *shared,
+                              struct call *call, struct error *err)
+{
+    bool is_first = asker == shared->first;
+    if (shared->range_count <= 1 || call->status != ST_OK || call->answer.verdict != VERDICT_OK)
+        return is_first ? take_answer(s, asker->cursor, asker->loose, call, err) : ST_OK;
+    if (is_first) shared->answers = reader_of(call->answer.rest);
+    if (reader_left(&shared->answers) == 0) return ST_OK;
+    struct call own = *call;
+    own.result = (struct buf){0};
+    buf_put_bytes(&own.result, reader_bytes(&shared->answers, reader_be32(&shared->answers)));
+    own.answer.rest = buf_view(&own.result);
+    enum status st = take_answer(s, asker->cursor, asker->loose, &own, err);
+    buf_deinit(&own.result);
+    return st;
+}
+
+/* Each cursor asks for what data_next would ask for, and treats the answer in the same way. */
 enum status data_cursors_start(struct data_cursor *const *cursors, size_t count, struct error *err)
 {
     if (count < 2 || cursors[0]->own_session != NULL || cursors[0]->txn == NULL) return ST_OK;
     struct data_session *s = cursors[0]->session;
     struct call *calls = mem_alloc(count * sizeof *calls);
-    struct asker {
-        struct data_cursor *cursor;
-        bool loose;
-    } *askers = mem_alloc(count * sizeof *askers);
-    size_t asked = 0;
+    struct shared_call *shared = mem_alloc(count * sizeof *shared);
+    struct asker *askers = mem_alloc(count * sizeof *askers);
+    size_t asker_count = 0, call_count = 0;
     enum status st = data_yield(s, err);
     for (size_t i = 0; i < count && st == ST_OK; i++) {
-        struct data_cursor *c = askers[asked].cursor = cursors[i];
+        struct data_cursor *c = askers[asker_count].cursor = cursors[i];
         ASSERT(c->session == s && c->page.n == 0);
-        if (c->exhausted) continue;
-        st = prepare_request(s, c, &askers[asked].loose, err);
-        if (st == ST_OK) build_request(s, c, askers[asked].loose, &calls[asked]);
-        asked += st == ST_OK;
+        if (!c->exhausted) st = prepare_request(s, c, &askers[asker_count++].loose, err);
     }
-    if (st == ST_OK) calls_run(s->data, calls, asked);
-    for (size_t i = 0; i < asked; i++) {
-        if (st == ST_OK) st = take_answer(s, askers[i].cursor, askers[i].loose, &calls[i], err);
-        call_deinit(&calls[i]);
-    }
+    for (size_t i = 0; i < asker_count && st == ST_OK; i++)
+        call_count = add_to_calls(s, &askers[i], shared, calls, call_count);
+    if (st == ST_OK) calls_run(s->data, calls, call_count);
+    for (const struct asker *asker = askers; asker < askers + asker_count && st == ST_OK; asker++)
+        st = take_share(s, asker, &shared[asker->call], &calls[asker->call], err);
+    for (size_t i = 0; i < call_count; i++) call_deinit(&calls[i]);
     mem_free(calls);
+    mem_free(shared);
     mem_free(askers);
     return txn_end_call(s, false, st, err);
 }

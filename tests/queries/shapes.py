@@ -29,8 +29,24 @@ def schema(orders: int) -> list[str]:
         "CREATE INDEX ON orders (status)",
         "CREATE INDEX ON orders (coupon)",
         "CREATE INDEX ON orders (note) WHERE total = 5",
+        "CREATE TABLE events (id int, at int, user_id int, kind int, PRIMARY KEY (id, at)) PARTITION BY RANGE (at)",
+        *(f"CREATE TABLE events_{i} PARTITION OF events FOR VALUES FROM ({i * users // 2}) TO ({(i + 1) * users // 2})"
+          for i in range(10)),
+        "CREATE TABLE events_later PARTITION OF events DEFAULT",
+        f"INSERT INTO events SELECT g, g * 37 % {5 * users}, 1 + g % {users}, g % 7 "
+        f"FROM generate_series(1, {5 * users}) g",
+        "CREATE INDEX ON events (at)",
+        "CREATE INDEX ON events (user_id)",
         "ANALYZE",
     ]
+
+
+def many_tables(count: int) -> list[str]:
+    """The tables among which CATALOG_SHAPES look for item_7."""
+    tables = [f"""CREATE TABLE item_{i} (id serial PRIMARY KEY, name text NOT NULL UNIQUE, made date DEFAULT now(),
+              price numeric(8, 2) CHECK (price > 0), previous int REFERENCES item_{max(i - 1, 0)}, a int, b text)"""
+              for i in range(count)]
+    return [";".join(tables[first:first + 100]) for first in range(0, count, 100)]
 
 
 @dataclass
@@ -105,4 +121,45 @@ SHAPES = [
     Shape("a count for every row",
           "SELECT max((SELECT count(*) FROM orders WHERE user_id = u.id)) FROM users u", 11000),
     Shape("a count from an index", "SELECT count(*), max(id) FROM orders WHERE created < 250", 1000),
+    Shape("the newest of all partitions", "SELECT * FROM events ORDER BY at DESC LIMIT 20", 20),
+    Shape("partitions merged by their key", "SELECT * FROM events ORDER BY id DESC LIMIT 20"),
+    Shape("min and max of partitions", "SELECT min(at), max(at), max(id) FROM events", 25),
+    Shape("one value in all partitions", "SELECT * FROM events WHERE user_id = 7", 5),
+    Shape("a range of partitions", "SELECT kind, count(*) FROM events WHERE at >= $1 AND at < $2 GROUP BY 1", 500,
+          (b"20", b"480")),
+    Shape("a regular expression with a prefix", "SELECT * FROM users WHERE email ~ '^u777@'", 20),
+]
+
+# As drivers and ORMs ask for the definition of one table.
+CATALOG_SHAPES = [
+    Shape("catalog: a visible name", """SELECT n.nspname, c.relname FROM pg_class c
+          LEFT JOIN pg_namespace n ON n.oid = c.relnamespace
+          WHERE c.relname = 'item_7' AND pg_table_is_visible(c.oid)"""),
+    Shape("catalog: a pattern of names", """SELECT relname FROM pg_class
+          WHERE relname OPERATOR(pg_catalog.~) '^(item_7_pkey)$' COLLATE pg_catalog.default"""),
+    Shape("catalog: columns and defaults", """SELECT a.attname, format_type(a.atttypid, a.atttypmod),
+          d.adbin IS NULL, a.attnotnull, t.typname, col_description(a.attrelid, a.attnum)
+          FROM pg_attribute a LEFT JOIN pg_attrdef d ON a.attrelid = d.adrelid AND a.attnum = d.adnum
+          LEFT JOIN pg_type t ON a.atttypid = t.oid
+          WHERE a.attrelid = 'item_7'::regclass AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum"""),
+    Shape("catalog: columns by the table's name", """SELECT a.attname, (SELECT count(*) FROM pg_attrdef d
+          WHERE d.adrelid = a.attrelid AND d.adnum = a.attnum) FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
+          JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relname = $1 AND n.nspname = $2 AND a.attnum > 0""",
+          parameters=(b"item_7", b"public")),
+    Shape("catalog: indexes", """SELECT i.relname, x.indisunique, pg_get_indexdef(x.indexrelid), k.contype
+          FROM pg_class t JOIN pg_index x ON t.oid = x.indrelid JOIN pg_class i ON x.indexrelid = i.oid
+          LEFT JOIN pg_constraint k ON k.conrelid = x.indrelid AND k.conindid = x.indexrelid AND k.contype <> 'f'
+          WHERE t.relname = 'item_7'"""),
+    Shape("catalog: foreign keys", """SELECT k.conname, t2.relname, a.attname FROM pg_constraint k
+          JOIN pg_class t1 ON k.conrelid = t1.oid JOIN pg_class t2 ON k.confrelid = t2.oid
+          JOIN pg_attribute a ON a.attnum = k.conkey[1] AND a.attrelid = t1.oid
+          WHERE k.contype = 'f' AND (k.conrelid = 'item_7'::regclass OR k.confrelid = 'item_7'::regclass)"""),
+    Shape("catalog: standard columns", """SELECT column_name, data_type, is_nullable FROM information_schema.columns
+          WHERE table_schema = current_schema() AND table_name = $1""", parameters=(b"item_7",)),
+    Shape("catalog: standard keys", """SELECT c.constraint_type, k.column_name
+          FROM information_schema.table_constraints c
+          JOIN information_schema.key_column_usage k USING (constraint_schema, constraint_name)
+          WHERE c.table_name = 'item_7'"""),
+    Shape("catalog: whether a table exists", "SELECT count(*) FROM pg_tables WHERE tablename = $1",
+          parameters=(b"item_7",)),
 ]

@@ -6,7 +6,7 @@ import sys
 
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
 from postgres import Postgres
-from shapes import SHAPES, connect, schema
+from shapes import CATALOG_SHAPES, SHAPES, connect, many_tables, schema
 from statements_test import is_ordered
 
 
@@ -39,11 +39,11 @@ def check(shape, postgres, cairn):
 def main():
     with Postgres() as oracle, Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT], aged=False) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
-        for sql in schema(10000):
+        for sql in schema(10000) + many_tables(60):
             postgres.execute(sql)
             cairn.execute(sql)
         cairn.execute("SET cairn.distribute = 'never'")  # workers do not report the rows they read
-        passed = [check(shape, postgres, cairn) for shape in SHAPES]
+        passed = [check(shape, postgres, cairn) for shape in SHAPES + CATALOG_SHAPES]
     sys.exit(not all(passed))
 
 

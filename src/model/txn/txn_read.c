@@ -3,6 +3,7 @@
  *
  * A head whose version is at or below the timestamp is the answer, and so is an absent head if nothing has been deleted in the
  * partition since. Only the other keys need history. */
+#include "base/buf_array.h"
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
 #include "model/view/heads_view.h"
@@ -16,6 +17,7 @@
 #define SMALL_COLLECTION 64u /* elements: such a collection is sent along with its head */
 #define SMALL_BYTES      (16u << 10)
 #define MANY_KEYS        512u /* a worker reads the rows that so many locks return */
+#define RANGES_MAX       1024u /* of one scan */
 #define WINDOW_HEADS     256u /* a scan of the past gathers the history of this many keys at a time */
 
 /* Opens a key without deleting it if it has expired. */
@@ -562,16 +564,70 @@ static enum status await_records(struct txn_run *run, struct intent rows, hlc_t 
     return st;
 }
 
+/* Appends the answer for one range. `s` has the time, the direction and the buffers. */
+static enum status scan_range(struct scan s, struct intent rows, struct bytes lo, struct bytes hi)
+{
+    buf_clear(s.lo);
+    buf_clear(s.hi);
+    buf_put_bytes(s.lo, rows.lo);
+    buf_put_bytes(s.hi, rows.hi);
+    enum status st = scan_rows(&s);
+    if (txn_going(s.run, st)) put_scan_end(&s, lo, hi);
+    return st;
+}
+
+static bool range_is_here(const struct op_view *view, struct bytes lo, struct bytes hi)
+{
+    struct bytes end = point_unit(view->hi);
+    return bytes_compare(point_unit(view->lo), lo) <= 0 && hi.n != 0 && (end.n == 0 || bytes_compare(hi, end) <= 0);
+}
+
+/* From cluster version 3 a SCAN may have further pairs of lo and hi, and rows_max then counts for each range. It answers the first
+ * ranges, as long as they lie wholly in this partition and the answer has room; perhaps none. Each answer is that of a SCAN of the
+ * range alone, after its length as a big-endian u32. */
+static enum status scan_ranges(struct scan s, struct reader ranges)
+{
+    struct txn_run *run = s.run;
+    struct buf *all_rows = kv_temp(&run->kv);
+    for (struct reader in = ranges; reader_left(&in) != 0;) {
+        struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
+        if (in.failed || all_rows->n == RANGES_MAX * sizeof(struct intent)) return txn_malformed(run);
+        if (!range_is_here(run->kv.view, lo, hi)) break;
+        struct intent rows = txn_range_rows(run, lo, hi);
+        if (all_rows->n == 0 || !MUTATION("later_range_ignores_intents")) intents_add(&run->intents, rows);
+        buf_put(all_rows, &rows, sizeof rows);
+    }
+    size_t count = BUF_COUNT(*all_rows, struct intent);
+    enum status st = kv_through_rows(&run->kv, count);
+    if (st == ST_OK) st = wait_for(run, s.ts);
+    if (txn_going(run, st)) run->number = s.ts;
+    for (size_t i = 0; i < count && run->rest.n < SCAN_BYTES && txn_going(run, st); i++) {
+        struct bytes lo = reader_lp(&ranges), hi = reader_lp(&ranges);
+        size_t at = run->rest.n;
+        buf_put_be32(&run->rest, 0);
+        st = scan_range(s, BUF_ITEMS(*all_rows, struct intent)[i], lo, hi);
+        if (txn_going(run, st)) put_be32(run->rest.p + at, (uint32_t)(run->rest.n - at - 4));
+    }
+    return st;
+}
+
 enum status txn_op_scan(struct txn_run *run)
 {
     struct kv_run *kv = &run->kv;
     struct scan s = {.run = run, .reverse = (run->header.flags & TXN_FLAG_REVERSE) != 0};
     s.ts = reader_varint(&kv->body);
     s.rows_left = reader_varint(&kv->body);
+    struct reader ranges = kv->body;
     struct bytes lo = reader_lp(&kv->body), hi = reader_lp(&kv->body);
-    if (!reader_done(&kv->body) || s.rows_left == 0 || s.rows_left > UINT32_MAX || !place_ordered(kv->view->by))
+    if (kv->body.failed || s.rows_left == 0 || s.rows_left > UINT32_MAX || !place_ordered(kv->view->by))
         return txn_malformed(run);
     if (s.ts == 0) s.ts = newest_time(run);
+    kv->now_ms = hlc_ms(s.ts);
+    s.lo = kv_temp(kv);
+    s.hi = kv_temp(kv);
+    s.key = kv_temp(kv);
+    s.stopped_at = kv_temp(kv);
+    if (reader_left(&kv->body) != 0) return scan_ranges(s, ranges);
     struct intent rows = txn_range_rows(run, lo, hi);
     if (run->header.flags & TXN_FLAG_AWAIT_RECORDS) return await_records(run, rows, s.ts);
     intents_add(&run->intents, rows);
@@ -579,14 +635,5 @@ enum status txn_op_scan(struct txn_run *run)
     if (txn_going(run, st) && run->header.flags & TXN_FLAG_BULK && kv->view->budget != NULL) st = ST_TOO_LARGE;
     if (!txn_going(run, st)) return st;
     run->number = s.ts;
-    kv->now_ms = hlc_ms(s.ts);
-    s.lo = kv_temp(kv);
-    s.hi = kv_temp(kv);
-    s.key = kv_temp(kv);
-    s.stopped_at = kv_temp(kv);
-    buf_put_bytes(s.lo, rows.lo);
-    buf_put_bytes(s.hi, rows.hi);
-    st = scan_rows(&s);
-    if (txn_going(run, st)) put_scan_end(&s, lo, hi);
-    return st;
+    return scan_range(s, rows, lo, hi);
 }

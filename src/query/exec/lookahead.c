@@ -23,9 +23,13 @@ static bool calls_routine(const struct expr *expr)
     return calls;
 }
 
+static bool must_wait(const struct expr *value) { return (value->flags & EXPR_HAS_SUBQUERY) != 0 || calls_routine(value); }
+
 static bool can_look_ahead(const struct scan *scan, const struct outer_rows *rows)
 {
     if (rows->row + 1 == rows->count || scan->index == NULL || scan->will_lock) return false;
+    for (size_t i = 0; i < scan->partition_test_count; i++)
+        if (must_wait(scan->partition_tests[i].value)) return false;
     bool varies = false;
     for (size_t k = 0; k < scan->key_count + 2; k++) {
         if (k < scan->key_count && (scan->keys[k].kind == SCAN_KEY_ANY || scan->keys[k].kind == SCAN_KEY_JOIN))
@@ -33,7 +37,7 @@ static bool can_look_ahead(const struct scan *scan, const struct outer_rows *row
         const struct expr *value = k < scan->key_count    ? scan->keys[k].value
                                    : k == scan->key_count ? scan->low
                                                           : scan->high;
-        if (value != NULL && ((value->flags & EXPR_HAS_SUBQUERY) != 0 || calls_routine(value))) return false;
+        if (value != NULL && must_wait(value)) return false;
         varies |= value != NULL && column_set_overlaps(value->columns, rows->columns);
     }
     return varies;

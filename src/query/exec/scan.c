@@ -7,7 +7,11 @@
 #include "query/exec/inverted.h"
 #include "query/exec/lookahead.h"
 #include "query/storage/cached_table.h"
+#include "query/storage/pruning.h"
 #include "query/value/array.h"
+
+#define FIRST_ROWS_MAX   1000.0
+#define LIMIT_VALUES_MAX 4096 /* a longer list rules out no partitions */
 
 struct scan_state {
     struct exec_operator base;
@@ -117,6 +121,45 @@ static bool order_ranges(struct exec_operator *op, struct table_range *ranges, s
     return true;
 }
 
+static struct column_limit limit_of(struct arena *arena, const struct partition_test *test, struct value *value)
+{
+    struct column_limit limit = {test->column, .is_list = value->null || test->comparison == COMPARE_EQ, .values = value,
+                                 .count = !value->null};
+    if (test->any && !value->null) {
+        struct value *values = ARENA_ARRAY(arena, struct value, array_count(*value));
+        limit = (struct column_limit){test->column, true, values};
+        for (size_t i = 0; i < array_count(*value); i++)
+            if (!array_at(*value, i).null) values[limit.count++] = array_at(*value, i);
+    }
+    if (limit.is_list) return limit;
+    *(test->comparison == COMPARE_GT || test->comparison == COMPARE_GE ? &limit.low : &limit.high) = value;
+    limit.low_inclusive = test->comparison == COMPARE_GE;
+    limit.high_inclusive = test->comparison == COMPARE_LE;
+    return limit;
+}
+
+static bool compute_limits(struct exec_operator *op, struct table_scan_options *options)
+{
+    const struct scan *scan = op->plan->scan;
+    struct column_limit *limits = ARENA_ARRAY(&op->scratch, struct column_limit, scan->partition_test_count);
+    struct value *values = ARENA_ARRAY(&op->scratch, struct value, scan->partition_test_count);
+    options->limits = limits;
+    for (size_t i = 0; i < scan->partition_test_count; i++) {
+        const struct partition_test *test = &scan->partition_tests[i];
+        if (!expr_eval_once(exec_evaluator(op), test->value, &op->scratch, &values[i])) return false;
+        if (!test->any || values[i].null || array_count(values[i]) <= LIMIT_VALUES_MAX)
+            limits[options->limit_count++] = limit_of(&op->scratch, test, &values[i]);
+    }
+    return true;
+}
+
+/* If a filter or a grouping needs more rows than were asked for, the first round trip should bring them. */
+static uint64_t first_rows(const struct scan *scan, size_t wanted)
+{
+    if (wanted >= BATCH_ROWS) return 0;
+    return scan->rows_expected > 2 * (double)wanted ? (uint64_t)MIN(scan->rows_expected * 1.1, FIRST_ROWS_MAX) : wanted;
+}
+
 /* Gives NULL if no row can match, or if it has opened the column cache instead. */
 static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan **out)
 {
@@ -126,11 +169,14 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
                                          scan->index,
                                          .backward = scan->backward,
                                          .wanted = scan->wanted,
-                                         .rows_hint = wanted < BATCH_ROWS ? wanted : 0,
+                                         .rows_hint = first_rows(scan, wanted),
                                          .will_lock = scan->will_lock,
                                          .will_delete = scan->will_delete,
                                          .authorized = true,
-                                         .index_only = true};
+                                         .index_only = true,
+                                         .system_key = scan->system_key,
+                                         .ordered = scan->merges,
+                                         .constant_keys = scan->constant_keys};
     struct value low = {0}, high = {0}, *tuples;
     struct table_share share;
     if (op->plan->shared && op->execution->task != NULL) {
@@ -139,6 +185,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
     }
     *out = NULL;
     if (scan->term_count != 0 && !scan_search(op, &options.search)) return false;
+    if (scan->partition_test_count != 0 && !compute_limits(op, &options)) return false;
     if (scan_is_cached(scan) && options.rows_hint == 0) {
         state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
         return cached_table_open(exec_evaluator(op)->txn, &options, &state->cached, exec_error(op));
@@ -161,7 +208,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
                                              scan->high_inclusive,
                                              scan->not_null};
         }
-        if (count > 1 && !order_ranges(op, ranges, &count)) return false;
+        if (count > 1 && scan->index != NULL && !order_ranges(op, ranges, &count)) return false;
         options.ranges = ranges;
         options.range_count = count;
     }

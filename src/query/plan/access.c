@@ -4,13 +4,16 @@
  * The scan's filter keeps all conditions, also those that its keys stand for, so a key only has to be no narrower. */
 #include <math.h>
 
-#include "query/catalog/partitions.h"
+#include "query/catalog/partition_order.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/system_keys.h"
+#include "query/catalog/txn.h"
 #include "query/plan/inverted.h"
 #include "query/plan/planner_internal.h"
 
 #define COST_INDEXED_ROW      3.0   /* an entry of a secondary index, and then its row */
 #define COST_RANGE_LOOKUP     30.0  /* a scan for one row of a join, which opens an iterator of its own */
+#define COST_NAME_SEARCH      100.0 /* a pass over the names of all objects */
 #define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */
 /* Statistics know nothing of terms, and an index is made for searches that find little. */
 #define TERMS_SELECTIVITY_MAX 0.01
@@ -32,6 +35,13 @@ struct path {
     double rows_read, skipped, cost;
 };
 
+bool scan_has_keys(const struct scan *scan)
+{
+    size_t system_key_count;
+    system_keys_of(scan->relation, &system_key_count);
+    return scan->relation->index_count + system_key_count != 0;
+}
+
 static bool is_fixed(const struct request *request, const struct expr *expr)
 {
     return (expr->flags & EXPR_VOLATILE) == 0 && !column_set_overlaps(expr->columns, request->logical->outputs);
@@ -46,16 +56,11 @@ static bool is_key(const struct request *request, struct expr *expr, struct expr
 static enum comparison compares_key(const struct request *request, const struct expr *condition, struct expr *key,
                                     struct expr **out_value)
 {
-    static const enum comparison mirrored[] = {[COMPARE_EQ] = COMPARE_EQ,
-                                               [COMPARE_LT] = COMPARE_GT,
-                                               [COMPARE_LE] = COMPARE_GE,
-                                               [COMPARE_GT] = COMPARE_LT,
-                                               [COMPARE_GE] = COMPARE_LE};
     enum comparison comparison = expr_comparison(condition);
     for (size_t side = 0; side < 2 && comparison != COMPARE_NONE; side++) {
         *out_value = condition->args[1 - side];
         if (is_key(request, condition->args[side], key) && is_fixed(request, *out_value))
-            return side == 0 ? comparison : mirrored[comparison];
+            return side == 0 ? comparison : mirrored_comparison(comparison);
     }
     return COMPARE_NONE;
 }
@@ -191,7 +196,6 @@ static bool is_constant(const struct request *request, const struct path *path, 
 static size_t count_ordered_keys(const struct request *request, struct path *path)
 {
     struct sort_keys order = request->goal.order;
-    if (relation_is_partitioned(path->scan.relation)) return 0; /* its partitions are read one after the other */
     const struct scan *scan = &path->scan;
     bool has_direction = false, is_bounded = scan->not_null || scan->low != NULL || scan->high != NULL;
     for (size_t g = 0, k = 0; g < order.count; g++) {
@@ -212,6 +216,17 @@ static size_t count_ordered_keys(const struct request *request, struct path *pat
         k++;
     }
     return order.count;
+}
+
+/* Partitions are merged only for their first rows: reading them in turn and sorting needs less memory. */
+static void merge_partitions(const struct request *request, struct path *path)
+{
+    struct scan *scan = &path->scan;
+    while (is_constant_key(path, scan->constant_keys)) scan->constant_keys++;
+    scan->merges = request->goal.rows != 0 &&
+                   partitions_can_merge(&request->planner->builder->txn->names,
+                                        (struct partitioned_index){scan->relation, scan->index, scan->constant_keys});
+    if (!scan->merges) path->ordered = 0;
 }
 
 /* A partial index can be used if the conditions repeat its predicate, or exclude the NULLs that it excludes. */
@@ -251,6 +266,7 @@ static bool match_index(const struct request *request, size_t position, struct p
         match_not_null(request, exprs->keys[next], path);
     path->ordered = count_ordered_keys(request, path);
     if (path->ordered < request->goal.order.count && request->goal.rows == 0) path->ordered = 0;
+    if (path->ordered != 0 && relation_is_partitioned(logical->relation)) merge_partitions(request, path);
     path->scan.backward &= path->ordered != 0;
     struct expr *row_key; /* a later page of `WHERE a = 1 AND id > 100 ORDER BY id` */
     if (path->ordered != 0 && next == index->key_count && !index->unique &&
@@ -275,6 +291,36 @@ static bool match_partition_key(const struct request *request, struct path *path
             return false;
     }
     return path->single_values;
+}
+
+static bool match_system_key(const struct request *request, const struct system_key *key, struct path *path)
+{
+    const struct scan *logical = request->logical->scan;
+    struct builder *builder = request->planner->builder;
+    struct expr *column = expr_column(builder,
+                                      request->logical->produces.ids[relation_find_column(logical->relation, key->column)]);
+    *path = (struct path){.scan = *logical};
+    path->scan.system_key = key;
+    if (match_equal_key(request, column, path)) {
+        path->scan.key_count = 1;
+        return path->keys[0].kind != SCAN_KEY_NULL && path->uses_join == (request->join_keys.count != 0);
+    }
+    for (size_t i = 0; i < request->conditions.count && request->join_keys.count == 0; i++) {
+        if (!match_prefix(request, request->conditions.items[i], column, &path->scan)) continue;
+        expr_list_add(builder, &path->used, request->conditions.items[i]);
+        return true;
+    }
+    return false;
+}
+
+/* A look-up in a system relation needs no round trip. */
+static void estimate_system_path(const struct request *request, struct path *path)
+{
+    double selectivity = estimate_selectivity(request->planner, path->used, request->logical->outputs);
+    path->rows_read = path->uses_join || path->scan.key_count == 0 ? path->scan.system_key->rows
+                                                                   : estimate_clamp(SYSTEM_ROWS_ASSUMED * selectivity);
+    path->cost = path->rows_read + (path->scan.key_count == 0 ? COST_NAME_SEARCH : 1);
+    if (request->planner->settings->index_scan_disabled) path->cost += COST_DISABLED;
 }
 
 static bool match_terms(const struct request *request, struct path *path)
@@ -351,7 +397,10 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     plan->scan->exact = path->scan.term_count == 0 && request->conditions.count <= path->used.count;
     for (size_t i = 0; i < request->conditions.count && plan->scan->exact; i++)
         plan->scan->exact = expr_list_has(builder, path->used, request->conditions.items[i]);
+    plan->scan->rows_expected = path->skipped != 0 ? path->rows_read * (1 - path->skipped) : 0;
     plan->filter = join_conditions(builder, request->conditions);
+    plan->scan->merges &= path->ordered != 0;
+    find_partition_tests(builder, plan, request->conditions);
     plan->ordered = path->ordered;
     plan->skipped = path->skipped;
     plan->rows = rows;
@@ -365,6 +414,7 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
 static bool is_in_index(const struct request *request, const struct expr *condition, bool as_predicate)
 {
     const struct scan *scan = request->logical->scan;
+    if (scan_has_keys(scan) && scan->relation->kind == OBJECT_VIRTUAL) return !as_predicate;
     for (size_t i = 0; i < scan->relation->index_count; i++) {
         const struct index_exprs *exprs = &scan->index_exprs[i];
         if (exprs->predicate != NULL && column_set_overlaps(exprs->predicate->columns, condition->columns)) return true;
@@ -424,6 +474,15 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         if (!match_index(&request, i, &path)) continue;
         estimate_path(&request, &path, rows);
         if (path.cost < best.cost) best = path;
+    }
+    size_t system_key_count;
+    const struct system_key *system_keys = system_keys_of(relation, &system_key_count);
+    for (size_t i = 0; i < system_key_count; i++) {
+        if (!match_system_key(&request, &system_keys[i], &path)) continue;
+        estimate_system_path(&request, &path);
+        if (path.cost >= best.cost) continue;
+        best = path;
+        rows = fmin(rows, path.rows_read);
     }
     if (match_terms(&request, &path)) {
         estimate_path(&request, &path,

@@ -139,6 +139,14 @@ bool rejects_nulls(struct builder *builder, struct expr_list conditions, struct 
     return false;
 }
 
+enum comparison mirrored_comparison(enum comparison comparison)
+{
+    static const enum comparison mirrored[] = {
+        [COMPARE_EQ] = COMPARE_EQ, [COMPARE_NE] = COMPARE_NE, [COMPARE_LT] = COMPARE_GT,
+        [COMPARE_LE] = COMPARE_GE, [COMPARE_GT] = COMPARE_LT, [COMPARE_GE] = COMPARE_LE};
+    return mirrored[comparison];
+}
+
 /* The side of an equality that is a column of the query, or NULL. */
 static struct expr *own_column(struct expr *equality, size_t side, struct column_set own)
 {

@@ -1,5 +1,6 @@
 /* estimate.c - how many rows a table has, and how many pass a condition.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <ctype.h>
 #include <math.h>
 
 #include "query/catalog/txn.h"
@@ -128,15 +129,13 @@ struct restriction {
 static bool as_restriction(struct planner *planner, const struct expr *expr, struct column_set own,
                            struct restriction *out)
 {
-    static const enum comparison mirrored[] = {COMPARE_NONE, COMPARE_EQ, COMPARE_NE, COMPARE_GT,
-                                               COMPARE_GE,   COMPARE_LT, COMPARE_LE};
     enum comparison comparison = expr_comparison(expr);
     for (size_t side = 0; side < 2 && comparison != COMPARE_NONE; side++) {
         const struct expr *constant = value_for_estimate(planner->builder, expr->args[1 - side]);
         if (constant == NULL || constant->value.null) continue;
         *out = (struct restriction){sampled_column(planner, expr->args[side], own),
                                     expr_strip_casts(expr->args[side])->number,
-                                    side == 0 ? comparison : mirrored[comparison], constant};
+                                    side == 0 ? comparison : mirrored_comparison(comparison), constant};
         return out->column != NULL;
     }
     return false;
@@ -194,16 +193,44 @@ static double range_fraction(struct value_range range)
     return fmax((range.to - range.from) * (1 - range.column->null_fraction), least);
 }
 
+static struct bytes like_prefix(struct arena *arena, struct bytes pattern)
+{
+    uint8_t *prefix = arena_alloc(arena, pattern.n + 1);
+    size_t length = 0;
+    for (size_t at = 0; at < pattern.n && pattern.p[at] != '%' && pattern.p[at] != '_'; at++) {
+        if (pattern.p[at] == '\\' && ++at == pattern.n) break;
+        prefix[length++] = pattern.p[at];
+    }
+    return bytes_of(prefix, length);
+}
+
+/* The letters and digits after `^`, or after `^(` in `^(abc)$`, which is how psql asks for a name. */
+static struct bytes regex_prefix(struct bytes pattern)
+{
+    if (pattern.n < 2 || pattern.p[0] != '^' || memchr(pattern.p, '|', pattern.n) != NULL) return (struct bytes){0};
+    bool grouped = pattern.p[1] == '(';
+    size_t first = 1 + grouped, end = first;
+    while (end < pattern.n && pattern.p[end] < 0x80 && (isalnum(pattern.p[end]) || pattern.p[end] == '_')) end++;
+    struct bytes rest = bytes_of(pattern.p + end, pattern.n - end);
+    if (grouped && !bytes_equal(rest, BYTES_LIT(")$")) && !bytes_equal(rest, BYTES_LIT(".*)$"))) return (struct bytes){0};
+    /* The last one may be optional, and a comment may stand before what says so. */
+    if (end > first && rest.n != 0 && strchr("*?{(", rest.p[0]) != NULL) end--;
+    return bytes_of(pattern.p + first, end - first);
+}
+
 bool like_prefix_bounds(struct builder *builder, const struct expr *condition, struct bytes *out_low,
                         struct bytes *out_high)
 {
-    if (condition->kind != EXPR_CALL || strcmp(condition->function->name, "~~") != 0 ||
-        condition->args[1]->kind != EXPR_CONSTANT || condition->args[1]->type != TYPE_TEXT)
+    if (condition->kind != EXPR_CALL || condition->arg_count != 2 || condition->args[1]->kind != EXPR_CONSTANT ||
+        condition->args[1]->type != TYPE_TEXT || condition->args[1]->value.null ||
+        (condition->function->flags & FUNCTION_ROUTINE) != 0)
         return false;
+    const char *name = condition->function->name;
     struct bytes pattern = value_view(condition->args[1]->value);
-    size_t length = 0;
-    while (length < pattern.n && pattern.p[length] != '%' && pattern.p[length] != '_' && pattern.p[length] != '\\')
-        length++;
+    if (strcmp(name, "~~") == 0) pattern = like_prefix(builder->arena, pattern);
+    else if (strcmp(name, "~") == 0) pattern = regex_prefix(pattern);
+    else if (strcmp(name, "^@") != 0 && strcmp(name, "starts_with") != 0) return false;
+    size_t length = pattern.n;
     if (length == 0) return false;
     uint8_t *after = arena_copy(builder->arena, pattern.p, length);
     after[length - 1]++; /* UTF-8 has no byte 0xff */

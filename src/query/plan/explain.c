@@ -6,6 +6,7 @@
 #include <math.h>
 
 #include "query/catalog/covering.h"
+#include "query/catalog/system_keys.h"
 #include "query/plan/split_source.h"
 
 struct printer {
@@ -64,8 +65,14 @@ static void add_index_condition(struct printer *printer, const struct plan *plan
                                 const struct expr *value, const char *end)
 {
     const struct scan *scan = plan->scan;
-    const struct index *index = key < scan->index->key_count ? scan->index : relation_primary(scan->relation);
-    add_item(printer, " AND ", scan->index_exprs[index - scan->relation->indexes].keys[index == scan->index ? key : 0]);
+    if (scan->system_key != NULL) {
+        add_item(printer, " AND ", NULL);
+        buf_printf(&printer->text, "%s", scan->system_key->column);
+    } else {
+        const struct index *index = key < scan->index->key_count ? scan->index : relation_primary(scan->relation);
+        add_item(printer, " AND ",
+                 scan->index_exprs[index - scan->relation->indexes].keys[index == scan->index ? key : 0]);
+    }
     buf_printf(&printer->text, " %s", relation);
     if (value != NULL) expr_print(printer->builder, value, &printer->text);
     buf_printf(&printer->text, "%s", end);
@@ -90,9 +97,10 @@ static void print_index_conditions(struct printer *printer, const struct plan *p
                                             [SCAN_KEY_NULL] = "IS NULL",
                                             [SCAN_KEY_JOIN] = "= join key"};
     const struct scan *scan = plan->scan;
-    for (size_t i = 0; scan->index == NULL && i < scan->key_count; i++) add_item(printer, ", ", scan->keys[i].value);
+    bool has_index = scan->index != NULL || scan->system_key != NULL;
+    for (size_t i = 0; !has_index && i < scan->key_count; i++) add_item(printer, ", ", scan->keys[i].value);
     end_property(printer, "Partition Key");
-    if (scan->index == NULL) return;
+    if (!has_index) return;
     for (size_t i = 0; i < scan->key_count; i++)
         add_index_condition(printer, plan, i, relations[scan->keys[i].kind], scan->keys[i].value,
                             scan->keys[i].kind == SCAN_KEY_ANY ? ")" : "");
@@ -181,6 +189,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
     switch (plan->kind) {
     case PLAN_SCAN:
         if (scan_is_cached(plan->scan)) return "Cached Scan";
+        if (plan->scan->system_key != NULL) return "Catalog Scan";
         if (plan->scan->term_count != 0) return "Inverted Index Scan";
         if (index_covers(plan->scan->relation, plan->scan->index, plan->scan->wanted))
             return plan->scan->backward ? "Index Only Scan Backward" : "Index Only Scan";

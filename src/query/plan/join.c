@@ -84,7 +84,7 @@ static void consider_lookup(struct planner *planner, double left_rows, const str
     struct expr_list conditions = {0}, keys = {0};
     for (; scan->kind == PLAN_FILTER && !scan->is_volatile; scan = scan->inputs[0])
         split_condition(builder, scan->filter, &conditions);
-    if (scan->kind != PLAN_SCAN || scan->scan->relation->index_count == 0) return;
+    if (scan->kind != PLAN_SCAN || !scan_has_keys(scan->scan)) return;
     expr_list_add_all(builder, &conditions, right->conditions);
     for (size_t i = 1; i < choice->keys.count; i += 2) expr_list_add(builder, &keys, choice->keys.items[i]);
     struct plan *lookup = plan_scan(planner, scan, conditions, keys, (struct goal){0});
@@ -129,7 +129,7 @@ static void consider_lateral(struct planner *planner, enum join_kind kind, doubl
     if (left_rows * (COST_RUN + COST_ROUND_TRIP) >= choice->cost || logical->kind == PLAN_VALUES ||
         logical->is_volatile || right->physical->is_volatile || planner->settings->nested_loop_disabled ||
         (logical->kind == PLAN_SCAN &&
-         (logical->scan->relation->index_count == 0 || (choice->rest.count == 0 && !one_is_enough))))
+         (!scan_has_keys(logical->scan) || (choice->rest.count == 0 && !one_is_enough))))
         return;
     struct expr_list pushed = {0}, rest = {0};
     for (size_t i = 0; i < conditions.count; i++) {

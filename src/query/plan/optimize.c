@@ -96,6 +96,8 @@ static bool uses_outer_key(const struct scan *scan)
            (scan->high != NULL && scan->high->columns.count != 0);
 }
 
+static bool reads_all_rows(const struct scan *scan) { return scan->index == NULL && scan->system_key == NULL; }
+
 /* a = 1 OR b = 2 as one scan for each alternative, which leaves out the rows of those before it. The scans give the
  * same columns in the same order, so they keep their ids. NULL if it costs more than `cost_max`. */
 static struct plan *scan_alternatives(struct planner *planner, const struct plan *logical, struct expr_list conditions,
@@ -116,7 +118,7 @@ static struct plan *scan_alternatives(struct planner *planner, const struct plan
                                                                           no_goal);
         model.rows += scan->rows;
         model.cost += scan->cost;
-        if ((scan->scan->index == NULL && scan->scan->term_count == 0) || model.cost >= cost_max) return NULL;
+        if ((reads_all_rows(scan->scan) && scan->scan->term_count == 0) || model.cost >= cost_max) return NULL;
         for (size_t c = 0; c < model.produces.count; c++)
             expr_list_add(builder, &model.exprs, expr_column(builder, model.produces.ids[c]));
         expr_list_add(builder, &before,
@@ -130,7 +132,7 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
 {
     struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
     for (size_t i = 0;
-         i < MIN(conditions.count, ALTERNATIVES_MAX) && direct->scan->index == NULL && !direct->is_volatile; i++) {
+         i < MIN(conditions.count, ALTERNATIVES_MAX) && reads_all_rows(direct->scan) && !direct->is_volatile; i++) {
         if (conditions.items[i]->kind != EXPR_OR || conditions.items[i]->arg_count > ALTERNATIVES_MAX ||
             !builder_step(planner->builder))
             continue;

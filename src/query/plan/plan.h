@@ -126,23 +126,37 @@ struct term_condition {
     struct expr *value;
 };
 
+/* A condition that may rule out partitions: `column comparison value`, or `column = ANY (value)`. */
+struct partition_test {
+    int column; /* its position */
+    enum comparison comparison;
+    bool any;
+    struct expr *value;
+};
+
 struct scan {
     const struct relation *relation;
     const char *alias;
     const struct index_exprs *index_exprs; /* for each index */
     const struct index *index;             /* NULL: the whole table */
+    const struct system_key *system_key;   /* or NULL. It takes the place of an index with one key */
     struct scan_key *keys;
     size_t key_count;
     struct expr *low, *high; /* of the key after those */
     bool low_inclusive, high_inclusive;
     bool not_null; /* without those bounds: that key's NULLs are left out */
     bool backward;
+    double rows_expected;        /* below a LIMIT: how many it will have to read; else 0 */
     bool point;                  /* it reads one whole primary key */
     bool exact;                  /* the filter says no more than the keys do */
     bool will_lock, will_delete; /* see table_scan_options */
     const bool *wanted;
     struct term_condition *terms; /* without `index`: only the rows that may pass these are read */
     size_t term_count;
+    struct partition_test *partition_tests; /* of a table with PARTITION BY */
+    size_t partition_test_count;
+    bool merges;          /* its partitions are read in the order of the index */
+    size_t constant_keys; /* with `merges`: how many leading keys have one value */
     struct expr *barrier; /* or NULL. Rows must pass it before any condition that could reveal them sees them */
 };
 

@@ -84,6 +84,7 @@ struct expr_list implied_lists(struct builder *builder, const struct expr *eithe
 struct expr *join_conditions(struct builder *builder, struct expr_list conditions); /* NULL if there is none */
 /* Whether some condition is false or NULL whenever all these columns are NULL. */
 bool rejects_nulls(struct builder *builder, struct expr_list conditions, struct column_set columns);
+enum comparison mirrored_comparison(enum comparison comparison); /* a < b is b > a */
 /* From a = b and a = 1, adds b = 1. `own` are the columns that are not fixed while the query runs. */
 void propagate_equalities(struct builder *builder, struct expr_list *conditions, struct column_set own);
 
@@ -94,7 +95,7 @@ double estimate_distinct(struct planner *planner, struct expr *expr, double rows
 /* The fraction of rows that pass. Columns that are not `own` count as constants. */
 double estimate_selectivity(struct planner *planner, struct expr_list conditions, struct column_set own);
 double estimate_clamp(double rows);
-/* `x LIKE 'abc%'` lies from 'abc' up to 'abd'. False for any other condition. */
+/* `x LIKE 'abc%'` or `x ~ '^abc'` lies from 'abc' up to 'abd'. False for any other condition. */
 bool like_prefix_bounds(struct builder *builder, const struct expr *condition, struct bytes *out_low,
                         struct bytes *out_high);
 /* Whether a few of the column's values are much more common than the others. */
@@ -103,10 +104,15 @@ static inline double rows_taken(const struct plan *plan) { return estimate_clamp
 
 /* ---- access.c ---- */
 
+bool scan_has_keys(const struct scan *scan); /* an index, or what a system relation has in its place */
 /* For a lookup join, `join_keys` are expressions over the scan whose values each left row gives: the result is then
  * NULL unless an index can use one of them, and its cost and rows are for one left row. */
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal);
+
+/* ---- pruning.c ---- */
+
+void find_partition_tests(struct builder *builder, struct plan *scan, struct expr_list conditions);
 
 /* ---- join.c ---- */
 

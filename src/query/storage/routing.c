@@ -1,11 +1,9 @@
-/* routing.c - passes the scans, locks and changes of a table with PARTITION BY on to its partitions.
+/* routing.c - passes the locks and changes of a table with PARTITION BY on to its partitions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/storage/routing.h"
 
 #include "base/mem.h"
-#include "query/catalog/placement.h"
 #include "query/expr/builder.h"
-#include "query/storage/inverted.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
 
@@ -17,126 +15,6 @@ const struct relation *table_of_key(struct sql_txn *txn, struct bytes key)
          (table = schema_next_linked(&txn->names, link_of_id(LINK_STORAGE, get_be32(key.p)), &after)) != NULL;)
         if (table->kind == OBJECT_TABLE && table->storage_id == get_be32(key.p)) return table;
     return NULL;
-}
-
-/* ---- scans ---- */
-
-struct partition_scan {
-    const struct relation *table; /* with a reference, as a cursor can outlive the session's view */
-    struct table_scan *scan;
-};
-
-struct routed_scan {
-    struct buf parts; /* of struct partition_scan */
-    size_t at;
-};
-
-/* Fills the key's columns of `row`. False unless the range has one value for each. */
-static bool key_of_range(const struct table_scan_options *options, const struct table_range *range, struct value *row)
-{
-    for (size_t i = 0; i < options->relation->partitioning->key_count; i++) {
-        int column = partition_key_column(options->relation, i);
-        size_t k = 0;
-        while (k < range->equal_count && options->index->keys[k].column != column) k++;
-        if (k == range->equal_count || options->index->keys[k].sort_key_version != 0) return false;
-        row[column] = range->equal[k];
-    }
-    return true;
-}
-
-/* Marks the partitions that the ranges can have rows in. False if that may be any. */
-static bool prune(struct sql_txn *txn, const struct table_scan_options *options, struct map *needed)
-{
-    struct value *row = mem_zalloc(options->relation->column_count * sizeof *row);
-    struct buf scratch = {0};
-    bool known = options->index != NULL && options->range_count > 0 && options->range_count <= 64;
-    for (size_t i = 0; known && i < options->range_count; i++) {
-        known = key_of_range(options, &options->ranges[i], row);
-        const struct relation *partition = known ? partition_for_row(&txn->names, options->relation, row, &scratch)
-                                                 : NULL;
-        if (partition != NULL) map_set(needed, partition->oid, needed);
-    }
-    buf_deinit(&scratch);
-    mem_free(row);
-    return known;
-}
-
-/* The same search in a partition's own indexes. A term whose index the partition lacks finds all rows. */
-static struct term_search *search_of_partition(struct arena *arena, const struct term_search *search,
-                                               const struct relation *parent, const struct relation *partition)
-{
-    struct sql_error too_deep;
-    if (search == NULL || !sql_check_stack(&too_deep)) return NULL;
-    if (search->kind == SEARCH_SOME) {
-        struct search_builder some = {0};
-        for (size_t i = 0; i < search->count; i++)
-            search_add(arena, &some, search_of_partition(arena, search->children[i], parent, partition));
-        return search_of_some(arena, &some, search->needed);
-    }
-    const struct index *index = NULL;
-    for (size_t i = 0; i < parent->index_count; i++)
-        if (parent->indexes[i].storage_id == search->storage_id)
-            index = partition_index(partition, &parent->indexes[i]);
-    if (index == NULL) return NULL;
-    struct term_search *own = arena_copy(arena, search, sizeof *search);
-    own->storage_id = index->storage_id;
-    return own;
-}
-
-bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct routed_scan **out,
-                      struct sql_error *err)
-{
-    const struct relation *parent = options->relation;
-    struct routed_scan *scan = *out = mem_zalloc(sizeof *scan);
-    struct map needed = {0};
-    bool pruned = prune(txn, options, &needed), ok = true;
-    ASSERT(options->share == NULL);
-    catalog_guard(txn, parent);
-    for (size_t i = 0; ok && i < partition_count(parent); i++) {
-        if (pruned && map_get(&needed, parent->partitioning->partitions[i]) == NULL) continue;
-        struct table_scan_options own = *options;
-        struct partition_scan part = {own.relation = partition_at(&txn->names, parent, i)};
-        ok = part.table != NULL || sql_txn_stale(txn, err);
-        own.authorized = true;
-        own.index = ok && options->index != NULL ? partition_index(part.table, options->index) : NULL;
-        /* After CREATE INDEX ON ONLY a partition may lack the index. The scan's filter then does its work. */
-        if (ok && own.index != NULL &&
-            placement_leading_keys(part.table, own.index) > (own.range_count > 0 ? own.ranges[0].equal_count : 0))
-            own.index = NULL;
-        if (own.index == NULL) own.range_count = 0;
-        struct arena arena = {0};
-        own.search = ok ? search_of_partition(&arena, options->search, parent, part.table) : NULL;
-        ok = ok && table_scan_open(txn, &own, &part.scan, err);
-        arena_deinit(&arena);
-        if (ok) object_ref(part.table);
-        if (ok) buf_put(&scan->parts, &part, sizeof part);
-    }
-    map_deinit(&needed);
-    return ok;
-}
-
-bool routed_scan_next(struct routed_scan *scan, const struct table_row **out_rows, size_t *out_count,
-                      struct sql_error *err)
-{
-    for (*out_count = 0; scan->at < BUF_COUNT(scan->parts, struct partition_scan); scan->at++) {
-        struct partition_scan *part = &BUF_ITEMS(scan->parts, struct partition_scan)[scan->at];
-        if (!table_scan_next(part->scan, out_rows, out_count, err)) return false;
-        if (*out_count > 0) break;
-        table_scan_close(part->scan);
-        part->scan = NULL;
-    }
-    return true;
-}
-
-void routed_scan_close(struct routed_scan *scan)
-{
-    if (scan == NULL) return;
-    for (size_t i = 0; i < BUF_COUNT(scan->parts, struct partition_scan); i++) {
-        table_scan_close(BUF_ITEMS(scan->parts, struct partition_scan)[i].scan);
-        object_unref(BUF_ITEMS(scan->parts, struct partition_scan)[i].table);
-    }
-    buf_deinit(&scan->parts);
-    mem_free(scan);
 }
 
 bool routed_lock_rows(struct sql_txn *txn, struct table_row *rows, size_t count, enum row_lock_mode mode,

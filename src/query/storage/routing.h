@@ -1,8 +1,8 @@
 /* routing.h - passes the scans, locks and changes of a table with PARTITION BY on to its partitions.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   table.h's calls come here for such a table, so the planner and the executor treat it as any other, except that
- *            its indexes give no order. A row's key begins with the storage id of its partition.
+ * Purpose:   table.h's calls come here for such a table, so the planner and the executor treat it as any other.
+ *            A row's key begins with the storage id of its partition.
  * Threading: the session's fiber. */
 #ifndef CAIRN_QUERY_STORAGE_ROUTING_H
 #define CAIRN_QUERY_STORAGE_ROUTING_H

@@ -6,6 +6,7 @@
 #include "query/catalog/covering.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
+#include "query/catalog/system_keys.h"
 #include "query/storage/buckets.h"
 #include "query/storage/inverted.h"
 #include "query/storage/routing.h"
@@ -15,6 +16,7 @@
 enum {
     STARTED_SPANS_MAX = 128, /* whose first pages are asked for together */
     STARTED_PAGE_ROWS = 64,
+    FOLLOWED_ROWS_MIN = 32,
     STARTED_BYTES_MAX = 8 << 20, /* of the rows that table_scans_start fetches */
 };
 
@@ -36,6 +38,7 @@ struct virtual_rows {
     struct arena *arena;
     size_t column_count;
     struct buf rows; /* of struct table_row */
+    struct system_lookup lookup;
 };
 
 struct table_scan {
@@ -49,7 +52,7 @@ struct table_scan {
     bool only_read;               /* table_scan_set_only_read */
     const bool *wanted;
     unsigned flags;
-    size_t rows_hint;
+    size_t rows_hint, rows_followed;
     struct arena arena, batch_arena;
 
     struct span *spans;
@@ -190,6 +193,16 @@ static bool add_spans_around_entries(struct table_scan *scan, const struct table
     return at < table->index_count;
 }
 
+static struct system_lookup lookup_of(struct arena *arena, const struct table_scan_options *options)
+{
+    struct value *values = ARENA_ARRAY(arena, struct value, options->range_count);
+    bool is_prefix = options->ranges[0].equal_count == 0;
+    for (size_t i = 0; i < options->range_count; i++)
+        values[i] = value_copy(arena, is_prefix ? *options->ranges[i].low : options->ranges[i].equal[0]);
+    const bool *wanted = options->wanted != NULL ? arena_copy(arena, options->wanted, options->relation->column_count) : NULL;
+    return (struct system_lookup){options->system_key, values, options->range_count, is_prefix, wanted};
+}
+
 struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags)
 {
     const struct relation *relation = options->relation;
@@ -202,6 +215,7 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
     if (relation->kind != OBJECT_VIRTUAL) catalog_guard(txn, relation);
+    if (options->system_key != NULL) scan->computed.lookup = lookup_of(&scan->arena, options);
     if (relation->kind != OBJECT_TABLE) return scan;
     if (options->wanted != NULL && relation->column_count > 0)
         scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
@@ -290,11 +304,17 @@ void virtual_rows_add(struct virtual_rows *rows, const struct value *values)
     buf_put(&rows->rows, &row, sizeof row);
 }
 
+const struct system_lookup *virtual_rows_lookup(const struct virtual_rows *rows)
+{
+    return rows != NULL && rows->lookup.key != NULL ? &rows->lookup : NULL;
+}
+
 static bool compute_rows(struct table_scan *scan, struct sql_error *err)
 {
     const struct relation *relation = scan->relation;
     scan->is_computed = true;
-    scan->computed = (struct virtual_rows){.arena = &scan->arena, .column_count = relation->column_count};
+    scan->computed.arena = &scan->arena;
+    scan->computed.column_count = relation->column_count;
     if (relation->kind == OBJECT_VIRTUAL && relation->produce == NULL)
         return sql_fail(err, "0A000", "reading %s is not supported", relation->name);
     if (relation->kind == OBJECT_VIRTUAL) return relation->produce(scan->txn, &scan->arena, &scan->computed, err);
@@ -481,8 +501,13 @@ static void name_rows(struct table_scan *scan, struct entries *entries)
 static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_error *err)
 {
     arena_reset(&scan->batch_arena);
-    if (!next_entries(scan, TABLE_BATCH_ROWS, out, err)) return false;
+    /* A row costs ten times as much as its entry, so below a LIMIT the rows are fetched in smaller steps than the pages. */
+    bool saves = follows_entries(scan) && scan->rows_hint != 0;
+    size_t room = saves ? MIN(MAX(MAX(scan->rows_hint, scan->rows_followed), (size_t)FOLLOWED_ROWS_MIN), (size_t)TABLE_BATCH_ROWS)
+                        : TABLE_BATCH_ROWS;
+    if (!next_entries(scan, room, out, err)) return false;
     if (!follows_entries(scan)) return true;
+    scan->rows_followed += out->count;
     if (scan->next_span + 1 < scan->opened_spans && !gather_entries(scan, out, err)) return false;
     name_rows(scan, out);
     return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags & ~(unsigned)DATA_VALIDATE, err);
@@ -552,6 +577,14 @@ static bool start_ranges(struct table_scan *const *scans, size_t count, struct s
     return true;
 }
 
+/* Partitions may differ in their indexes, and in the Cairn tables that have their rows. */
+static bool start_alike(const struct table_scan *a, const struct table_scan *b)
+{
+    return a->spans[0].single == b->spans[0].single && follows_entries(a) == follows_entries(b) &&
+           (a->relation == b->relation ||
+            (a->relation->placement.kind == PLACED_IN_DATABASE && b->relation->placement.kind == PLACED_IN_DATABASE));
+}
+
 bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql_error *err)
 {
     struct table_scan *alike[STARTED_SPANS_MAX];
@@ -560,7 +593,7 @@ bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql
         struct table_scan *scan = scans[s];
         if (scan == NULL || scan->span_count != 1 || scan->lock != DATA_NO_LOCK ||
             (scan->buckets.index != NULL && !scan->spans[0].single) ||
-            (alike_count != 0 && scan->spans[0].single != alike[0]->spans[0].single))
+            scan->terms != NULL || (alike_count != 0 && !start_alike(scan, alike[0])))
             continue;
         ASSERT(scan->table == 0);
         if (!table_attach(scan->txn, scan->relation, &scan->table, err)) return false;

@@ -8,6 +8,7 @@
  * A small table has no such row; whoever plans a query on it reads its first rows. */
 #include "base/mem.h"
 #include "query/catalog/partitions.h"
+#include "query/catalog/system_keys.h"
 #include "query/storage/analyze.h"
 #include "query/storage/storage_internal.h"
 
@@ -311,19 +312,48 @@ static const struct column_statistics *column_estimates(const struct relation *t
     return columns;
 }
 
+static struct table_statistics system_statistics(struct sql_txn *txn, const struct relation *relation)
+{
+    size_t count;
+    const struct system_key *keys = system_keys_of(relation, &count);
+    if (count == 0) return (struct table_statistics){.rows = 200};
+    struct column_statistics *columns = ARENA_ARRAY(&txn->arena, struct column_statistics, relation->column_count);
+    for (size_t c = 0; c < relation->column_count; c++) columns[c] = (struct column_statistics){20, 0.05};
+    for (size_t k = 0; k < count; k++)
+        columns[relation_find_column(relation, keys[k].column)].distinct = SYSTEM_ROWS_ASSUMED / keys[k].rows;
+    return (struct table_statistics){SYSTEM_ROWS_ASSUMED, columns};
+}
+
+/* A few partitions stand for all, and the largest of those for the spread of values, except in the partition key. */
+static struct table_statistics parent_statistics(struct sql_txn *txn, const struct relation *parent)
+{
+    size_t count = partition_count(parent), step = count / 8 + 1, largest = 0;
+    double rows = 1, largest_rows = 0;
+    for (size_t i = 0; i < count; i += step) {
+        const struct relation *partition = partition_at(&txn->names, parent, i);
+        double own = partition != NULL ? table_statistics(txn, partition).rows : 0;
+        rows += (double)MIN(step, count - i) * own;
+        if (own > largest_rows) largest = i;
+        largest_rows = MAX(largest_rows, own);
+    }
+    const struct relation *model = largest_rows != 0 ? partition_at(&txn->names, parent, largest) : NULL;
+    const struct column_statistics *known = model != NULL ? table_statistics(txn, model).columns : NULL;
+    if (known == NULL || model->column_count != parent->column_count) return (struct table_statistics){rows};
+    struct column_statistics *columns = arena_copy(&txn->arena, known, parent->column_count * sizeof *known);
+    for (size_t c = 0; c < parent->column_count; c++) {
+        bool is_key = false; /* a column whose values hardly repeat tends to rise with the key, as ids do */
+        for (size_t k = 0; k < parent->partitioning->key_count; k++) is_key |= partition_key_column(parent, k) == (int)c;
+        if (is_key || columns[c].distinct > largest_rows / 2)
+            columns[c] = (struct column_statistics){columns[c].distinct * rows / largest_rows, columns[c].null_fraction};
+    }
+    return (struct table_statistics){rows, columns};
+}
+
 struct table_statistics table_statistics(struct sql_txn *txn, const struct relation *relation)
 {
-    if (relation->kind != OBJECT_TABLE)
-        return (struct table_statistics){.rows = relation->kind == OBJECT_SEQUENCE ? 1 : 200};
-    if (relation_is_partitioned(relation)) { /* a few partitions stand for all */
-        size_t count = partition_count(relation), step = count / 8 + 1;
-        struct table_statistics all = {1};
-        for (size_t i = 0; i < count; i += step) {
-            const struct relation *partition = partition_at(&txn->names, relation, i);
-            if (partition != NULL) all.rows += (double)step * table_statistics(txn, partition).rows;
-        }
-        return all;
-    }
+    if (relation->kind == OBJECT_SEQUENCE) return (struct table_statistics){.rows = 1};
+    if (relation->kind != OBJECT_TABLE) return system_statistics(txn, relation);
+    if (relation_is_partitioned(relation)) return parent_statistics(txn, relation);
     struct sql_database *database = txn->database;
     uint64_t loaded_ns = estimate_of(database, relation->storage_id)->loaded_ns;
     if (loaded_ns == 0 || env_now_ns(txn->engine->env) > loaded_ns + RELOAD_NS) load(txn, relation);

@@ -56,6 +56,12 @@ struct table_scan_options {
     bool index_only; /* the rows need not be read if the index covers the wanted columns (catalog/covering.h) */
     /* Not NULL: of all rows, only those that it finds need to be read. Used only to open. */
     const struct term_search *search;
+    const struct system_key *system_key; /* of a system relation: the ranges are of this key, in place of an index's */
+    /* The rest is for a table with PARTITION BY. Partitions that have no rows within the limits (pruning.h) are left out. */
+    const struct column_limit *limits;
+    size_t limit_count;
+    bool ordered;         /* the rows must come in the order of the index; see catalog/partition_order.h */
+    size_t constant_keys; /* with `ordered`: how many leading keys have the same value in all ranges */
 };
 
 struct table_scan;
@@ -66,7 +72,7 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
 /* The next rows, at most TABLE_BATCH_ROWS, valid until the next call. *out_count is 0 at the end. */
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
                      struct sql_error *err);
-/* Reads the first rows of several new scans of one index, with the round trips of one. A scan may be NULL. */
+/* Reads the first rows of several new scans of one index, or of its partitions, with the round trips of one. A scan may be NULL. */
 bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql_error *err);
 /* Promises that the statement reads nothing else, which can save it a round trip. Call it before the first row is read. */
 void table_scan_set_only_read(struct table_scan *scan);

@@ -838,8 +838,7 @@ static struct column cluster_column_cache_columns[] = {NULLABLE(1, source, TEXT)
     {                                                                                                  \
         _Static_assert(COUNT(name##_columns) <= SYSTEM_COLUMNS_MAX, "a row of " #name " fits a scan"); \
         struct system_scan scan;                                                                       \
-        system_scan_init(&scan, txn, arena, err);                                                      \
-        scan.rows = rows;                                                                              \
+        system_scan_init(&scan, txn, arena, rows, err);                                                \
         scan.columns = name##_columns;                                                                 \
         scan.column_count = COUNT(name##_columns);                                                     \
         return name##_rows(&scan);                                                                     \

@@ -2,18 +2,21 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
 #include "query/catalog/txn.h"
-#include "query/system/system_internal.h"
+#include "query/system/lookup.h"
 
 bool shows_own_schema(const struct system_scan *scan)
 {
     return strcmp(sql_settings_get(scan->txn->settings, "cairn.show_own_schema", NULL), "on") == 0;
 }
 
-void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct sql_error *err)
+void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows,
+                      struct sql_error *err)
 {
-    *scan = (struct system_scan){.context = *sql_txn_context(txn), .txn = txn};
+    *scan = (struct system_scan){.context = *sql_txn_context(txn), .txn = txn, .rows = rows};
     scan->context.arena = arena;
     scan->context.error = err;
+    scan->has_routines = scan->has_some_objects = lookup_objects(scan);
+    if (scan->has_some_objects) return;
     size_t system_count = 0, stored_count;
     while (system_relation_at(system_count) != NULL) system_count++;
     const struct relation *const *stored = schema_objects(&txn->names, &stored_count);

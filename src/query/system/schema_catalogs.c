@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/catalog.h"
 #include "query/catalog/exclusions.h"
+#include "query/catalog/links.h"
 #include "query/catalog/operator_classes.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/privileges.h"
@@ -9,12 +10,10 @@
 #include "query/func/support.h"
 #include "query/sql/bind.h"
 #include "query/system/collation_catalogs.h"
+#include "query/system/lookup.h"
 #include "query/system/policy_catalogs.h"
 #include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
-
-/* A default has no oid of its own. It is numbered by its place among all columns that have one. */
-#define OID_FIRST_DEFAULT 0xf0000000u
 
 static void add_namespace(struct system_scan *scan, uint32_t oid)
 {
@@ -60,16 +59,16 @@ static size_t count_constraints(const struct relation *table, enum constraint_ki
 }
 
 /* PostgreSQL enforces foreign keys with triggers, and psql looks for foreign keys only where relhastriggers is set. */
-static void mark_foreign_keys(struct system_scan *scan, struct map *marked)
+static bool is_in_foreign_key(struct system_scan *scan, const struct relation *table)
 {
-    for (size_t o = 0; o < scan->object_count; o++) {
-        const struct relation *object = scan->objects[o];
-        for (size_t i = 0; i < object->constraint_count; i++) {
-            if (object->constraints[i].kind != CONSTRAINT_FOREIGN) continue;
-            map_set(marked, object->oid, scan);
-            map_set(marked, object->constraints[i].parent_oid, scan);
-        }
-    }
+    const struct relation *child;
+    if (count_constraints(table, CONSTRAINT_FOREIGN) > 0) return true;
+    for (uint32_t after = 0;
+         (child = schema_next_linked(&scan->txn->names, link_of_id(LINK_PARENT, table->oid), &after)) != NULL;)
+        for (size_t i = 0; i < child->constraint_count; i++)
+            if (child->constraints[i].kind == CONSTRAINT_FOREIGN && child->constraints[i].parent_oid == table->oid)
+                return true;
+    return false;
 }
 
 static void set_continuous_options(struct system_scan *scan, const struct continuous_options *options)
@@ -84,8 +83,7 @@ static void set_continuous_options(struct system_scan *scan, const struct contin
 
 bool pg_class_rows(struct system_scan *scan)
 {
-    struct map with_foreign_keys = {0}, grants = {0};
-    mark_foreign_keys(scan, &with_foreign_keys);
+    struct map grants = {0};
     find_relation_grants(scan, &grants);
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
@@ -105,7 +103,7 @@ bool pg_class_rows(struct system_scan *scan)
         row_view_options(scan, object);
         row_int(scan, "relnatts", (int64_t)object->column_count);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
-        row_int(scan, "relhastriggers", object->trigger_count > 0 || map_get(&with_foreign_keys, object->oid) != NULL);
+        row_int(scan, "relhastriggers", object->trigger_count > 0 || is_in_foreign_key(scan, object));
         row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? 'd' : 'n');
         row_relation_grants(scan, &grants, object);
         row_placement_options(scan, object);
@@ -124,7 +122,6 @@ bool pg_class_rows(struct system_scan *scan)
             row_end(scan);
         }
     }
-    map_deinit(&with_foreign_keys);
     map_deinit(&grants);
     return !scan->failed;
 }
@@ -147,7 +144,7 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     row_char(scan, "attalign", length == 8 ? 'd' : 'i');
     row_char(scan, "attstorage", length == -1 ? 'x' : 'p');
     row_int(scan, "attnotnull", column->not_null);
-    row_int(scan, "atthasdef", column->identity == 0 && (column->default_sql != NULL || column->generated_sql != NULL));
+    row_int(scan, "atthasdef", column_shows_default(column));
     row_char(scan, "attidentity", column->identity);
     row_char(scan, "attgenerated", column->generated_sql != NULL ? 's' : 0);
     row_int(scan, "attisdropped", dropped);
@@ -195,8 +192,9 @@ bool pg_attribute_rows(struct system_scan *scan)
 bool pg_attrdef_rows(struct system_scan *scan)
 {
     uint32_t oid = OID_FIRST_DEFAULT;
-    for (size_t o = 0; o < scan->object_count; o++) {
+    for (size_t o = 0, position = 0; o < scan->object_count; o++) {
         const struct relation *object = scan->objects[o];
+        oid += lookup_skipped_defaults(scan, o, &position);
         for (size_t i = 0; object_has_columns(object) && i < object->column_count; i++) {
             const char *definition = default_definition(&scan->context, &object->columns[i]);
             if (definition == NULL) continue;

@@ -10,13 +10,13 @@
 #include "query/func/extension.h"
 #include "query/system/collation_catalogs.h"
 #include "query/system/routine_catalogs.h"
-#include "query/system/system_internal.h"
+#include "query/system/lookup.h"
 #include "query/value/datetime.h"
 #include "query/value/range.h"
 
 static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace_oid, const struct relation *object)
 {
-    if (type == TYPE_NONE || namespace_oid == 0) return;
+    if (type == TYPE_NONE || namespace_oid == 0 || !lookup_wants_oid(scan, type)) return;
     const struct type_info *info = type_info(type);
     int length = type_length(type);
     bool is_enum = type_is_enum(type), pseudo = type_category(type) == 'P' || type == TYPE_UNKNOWN;

@@ -37,12 +37,16 @@ enum {
 
 /* ---- making rows (scan.c) ---- */
 
+/* A default has no oid of its own. It is numbered by its place among all columns that have one. */
+#define OID_FIRST_DEFAULT 0xf0000000u
+
 struct system_scan {
     struct sql_context context;
     struct sql_txn *txn;
-    const struct relation **objects; /* the system relations, then the stored objects */
+    const struct relation **objects; /* the system relations, then the stored objects; or only some (lookup.h) */
     size_t object_count;
-    bool has_routines;
+    bool has_some_objects; /* not all */
+    bool has_routines;     /* perhaps */
     struct virtual_rows *rows;
     const struct column *columns;
     size_t column_count;
@@ -51,7 +55,8 @@ struct system_scan {
     bool failed;     /* the context has the error */
 };
 
-void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct sql_error *err);
+void system_scan_init(struct system_scan *scan, struct sql_txn *txn, struct arena *arena, struct virtual_rows *rows,
+                      struct sql_error *err);
 /* Tools take every schema but PostgreSQL's own for the user's, so the catalogs list `cairn` only on request. */
 bool shows_own_schema(const struct system_scan *scan);
 struct data_session *system_data(struct system_scan *scan);
@@ -80,6 +85,10 @@ const char *type_name(struct sql_context *context, uint32_t type); /* pg_type.ty
 const struct relation *default_sequence(struct sql_context *context, const struct column *column);
 uint32_t type_collation(uint32_t type);
 
+static inline bool column_shows_default(const struct column *column)
+{
+    return column->identity == 0 && (column->default_sql != NULL || column->generated_sql != NULL);
+}
 const char *default_definition(struct sql_context *context, const struct column *column); /* NULL if it has none */
 /* The next relation that a stored text, which may be NULL, names in a regclass constant. Advances *sql past it. */
 const struct relation *next_constant_relation(struct sql_context *context, const char **sql);
