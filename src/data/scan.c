@@ -8,12 +8,12 @@
 #include "data/cursors.h"
 #include "data/data_internal.h"
 
-#define FIRST_PAGE_ROWS 256u
-#define PAGE_ROWS_MAX   16384u
-#define BULK_ROWS       1024u /* a page of more than this is read by a worker */
-#define SHARED_RANGES_MAX 128u /* of one request */
-#define OWN_ROWS_MAX    4096u /* of the transaction's own, for one data_next */
-#define OWN_BYTES_MAX   (1u << 20)
+#define FIRST_PAGE_ROWS   256u
+#define PAGE_ROWS_MAX     16384u
+#define BULK_ROWS         1024u /* a page of more than this is read by a worker */
+#define SHARED_RANGES_MAX 128u  /* of one request */
+#define OWN_ROWS_MAX      4096u /* of the transaction's own, for one data_next */
+#define OWN_BYTES_MAX     (1u << 20)
 
 /* The request for the next page, which a fiber of its own waits for. */
 struct page_ahead {

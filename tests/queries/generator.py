@@ -43,8 +43,10 @@ class Generator:
         for _ in range(self.random.randint(0, 3)):
             keys = [column + self.pick("", "", " DESC", " NULLS FIRST", " DESC NULLS LAST")
                     for column in self.random.sample(["a", "b", "s", "c", "(a + b)"], self.random.randint(1, 2))]
-            predicate = self.pick("", "", "", " WHERE b IS NOT NULL", " WHERE a > 2")
-            statements.append(f"CREATE INDEX ON {name} ({', '.join(keys)}){predicate}")
+            predicate = self.pick("", "", "", " WHERE b IS NOT NULL", " WHERE a > 2", " WHERE b NOT IN (1, 2)",
+                                  " WHERE s IN ('a', 'b') OR a <= 4")
+            included = self.pick("", "", " INCLUDE (s)", " INCLUDE (id, a, b, s, c)")
+            statements.append(f"CREATE INDEX ON {name} ({', '.join(keys)}){included}{predicate}")
         values = [", ".join([str(row)] + [self.literal(kind, 0 if f"({column}," in key else 0.15)
                                           for column, kind in columns[1:]])
                   for row in self.random.sample(range(rows), rows)]

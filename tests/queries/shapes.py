@@ -24,11 +24,19 @@ def schema(orders: int) -> list[str]:
             g % 997, 'note ' || g FROM generate_series(1, {orders}) g""",
         "CREATE UNIQUE INDEX ON users (email)",
         "CREATE INDEX ON users (team)",
+        "CREATE INDEX ON users (team) INCLUDE (email)",
         "CREATE INDEX ON orders (user_id, created)",
         "CREATE INDEX ON orders (created)",
         "CREATE INDEX ON orders (status)",
         "CREATE INDEX ON orders (coupon)",
         "CREATE INDEX ON orders (note) WHERE total = 5",
+        """CREATE TABLE jobs (id int PRIMARY KEY, queue int, priority int, state text, urgent bool, run_at timestamp,
+           day date)""",
+        f"""INSERT INTO jobs SELECT g, g % 10, g / 10 % 100, CASE WHEN g % {users // 5} = 0 THEN 'new' ELSE 'done' END,
+            g <= 10, CASE WHEN g <= 10 THEN date '2020-01-01' ELSE date '2100-01-01' END + g * interval '1 s',
+            date '2100-01-01' + g FROM generate_series(1, {users}) g""",
+        *(f"CREATE INDEX ON jobs {keys}"
+          for keys in ("(queue, priority)", "(id) WHERE state IN ('new', 'retry')", "(urgent)", "(run_at)", "(day)")),
         "CREATE TABLE events (id int, at int, user_id int, kind int, PRIMARY KEY (id, at)) PARTITION BY RANGE (at)",
         *(f"CREATE TABLE events_{i} PARTITION OF events FOR VALUES FROM ({i * users // 2}) TO ({(i + 1) * users // 2})"
           for i in range(10)),
@@ -121,6 +129,22 @@ SHAPES = [
     Shape("a count for every row",
           "SELECT max((SELECT count(*) FROM orders WHERE user_id = u.id)) FROM users u", 11000),
     Shape("a count from an index", "SELECT count(*), max(id) FROM orders WHERE created < 250", 1000),
+    Shape("columns from INCLUDE", "SELECT id, email FROM users WHERE team = 3", 20),
+    Shape("a timestamp before now()", "SELECT * FROM jobs WHERE run_at < now() - interval '1 min'", 20),
+    Shape("a date after a timestamp", "SELECT * FROM jobs WHERE day > $1::timestamptz AND day < timestamp '2100-01-09'",
+          20, (b"2100-01-05 12:00",)),
+    Shape("IS TRUE", "SELECT * FROM jobs WHERE urgent IS TRUE", 20),
+    Shape("a predicate that is implied", "SELECT * FROM jobs WHERE state = 'new' ORDER BY id LIMIT 3", 10),
+    Shape("the narrower of two bounds", "SELECT * FROM orders WHERE id > 0 AND id > 40 AND id < 9000 AND id < 50", 9),
+    Shape("two lists", "SELECT * FROM jobs WHERE queue IN (1, 2) AND priority IN (1, 2, 3)", 6),
+    Shape("a later key of an index", "SELECT * FROM jobs WHERE queue < 1 AND priority = 10", 1),
+    Shape("OR beside a wide range", "SELECT * FROM orders WHERE id > 5 AND (user_id = 7 OR created = 9)"),
+    Shape("LIMIT above a filtered outer join", """SELECT u.id, o.id FROM users u LEFT JOIN orders o ON o.user_id = u.id
+          WHERE o.total > 5 OR u.team > 5 ORDER BY u.id, o.id LIMIT 20""", 400),
+    Shape("LIMIT above unnest", "SELECT id, unnest(ARRAY[total, total]) FROM orders ORDER BY id LIMIT 20"),
+    Shape("the first by rank()",
+          "SELECT * FROM (SELECT id, rank() OVER (ORDER BY created) n FROM orders) o WHERE n <= 6", 1100),
+    Shape("max below a subquery", "SELECT max(id) FROM orders WHERE id < (SELECT max(id) FROM users)", 2),
     Shape("the newest of all partitions", "SELECT * FROM events ORDER BY at DESC LIMIT 20", 20),
     Shape("partitions merged by their key", "SELECT * FROM events ORDER BY id DESC LIMIT 20"),
     Shape("min and max of partitions", "SELECT min(at), max(at), max(id) FROM events", 25),
@@ -138,9 +162,10 @@ CATALOG_SHAPES = [
     Shape("catalog: a pattern of names", """SELECT relname FROM pg_class
           WHERE relname OPERATOR(pg_catalog.~) '^(item_7_pkey)$' COLLATE pg_catalog.default"""),
     Shape("catalog: columns and defaults", """SELECT a.attname, format_type(a.atttypid, a.atttypmod),
-          d.adbin IS NULL, a.attnotnull, t.typname, col_description(a.attrelid, a.attnum)
+          d.adbin IS NULL, a.attnotnull, t.typname, c.collname, col_description(a.attrelid, a.attnum)
           FROM pg_attribute a LEFT JOIN pg_attrdef d ON a.attrelid = d.adrelid AND a.attnum = d.adnum
           LEFT JOIN pg_type t ON a.atttypid = t.oid
+          LEFT JOIN pg_collation c ON a.attcollation = c.oid AND a.attcollation <> t.typcollation
           WHERE a.attrelid = 'item_7'::regclass AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum"""),
     Shape("catalog: columns by the table's name", """SELECT a.attname, (SELECT count(*) FROM pg_attrdef d
           WHERE d.adrelid = a.attrelid AND d.adnum = a.attnum) FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid

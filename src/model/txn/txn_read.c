@@ -16,9 +16,9 @@
 #define ELEMENTS_BYTES   (256u << 10)
 #define SMALL_COLLECTION 64u /* elements: such a collection is sent along with its head */
 #define SMALL_BYTES      (16u << 10)
-#define MANY_KEYS        512u /* a worker reads the rows that so many locks return */
+#define MANY_KEYS        512u  /* a worker reads the rows that so many locks return */
 #define RANGES_MAX       1024u /* of one scan */
-#define WINDOW_HEADS     256u /* a scan of the past gathers the history of this many keys at a time */
+#define WINDOW_HEADS     256u  /* a scan of the past gathers the history of this many keys at a time */
 
 /* Opens a key without deleting it if it has expired. */
 static enum status open_key(struct kv_run *kv, struct bytes key, struct kv_key *out)

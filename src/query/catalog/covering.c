@@ -19,12 +19,28 @@ static bool gives_column(const struct index *index, size_t column)
     return false;
 }
 
+static bool includes_column(const struct index *index, size_t column)
+{
+    for (size_t i = 0; index_holds_values(index) && i < index->included_count; i++)
+        if ((size_t)index->included[i] == column) return true;
+    return false;
+}
+
+static bool has_plain_entries(const struct index *index)
+{
+    return index != NULL && !index->primary && index->local_id == 0 && !index->inverted && !index_is_of_elements(index);
+}
+
+bool index_gives_column(const struct relation *table, const struct index *index, size_t column)
+{
+    return has_plain_entries(index) && (gives_column(index, column) || includes_column(index, column) ||
+                                        gives_column(relation_primary(table), column));
+}
+
 bool index_covers(const struct relation *table, const struct index *index, const bool *wanted)
 {
-    if (index == NULL || wanted == NULL || index->primary || index->local_id != 0 || index->inverted ||
-        index_is_of_elements(index))
-        return false;
+    if (wanted == NULL || !has_plain_entries(index)) return false;
     for (size_t c = 0; c < table->column_count; c++)
-        if (wanted[c] && !gives_column(index, c) && !gives_column(relation_primary(table), c)) return false;
+        if (wanted[c] && !index_gives_column(table, index, c)) return false;
     return true;
 }

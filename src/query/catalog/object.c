@@ -429,6 +429,18 @@ static void transfer_index_options(struct transfer *transfer, struct relation *t
     for (size_t i = 0; i < table->index_count; i++) TEXT(table->indexes[i].options);
 }
 
+static bool has_included_values(const struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++)
+        if (object->indexes[i].stores_included) return true;
+    return false;
+}
+
+static void transfer_included_values(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].stores_included);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -444,6 +456,7 @@ static const struct section {
     {'P', is_policy, transfer_policy},
     {'r', has_revision, transfer_revision},
     {'w', has_index_options, transfer_index_options},
+    {'i', has_included_values, transfer_included_values},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

@@ -7,7 +7,8 @@ enum { MERGED_SCANS_MAX = 256 }; /* each holds a page */
 bool partitions_follow_order(struct partitioned_index scan)
 {
     const struct partitioning *partitioning = scan.parent->partitioning;
-    if (partitioning->strategy != BY_RANGE || partitioning->key_count != 1 || scan.constant_keys >= scan.index->key_count)
+    if (partitioning->strategy != BY_RANGE || partitioning->key_count != 1 ||
+        scan.constant_keys >= scan.index->key_count)
         return false;
     const struct index_key *key = &scan.index->keys[scan.constant_keys];
     return key->column == partition_key_column(scan.parent, 0) && key->sort_locale == NULL;

@@ -98,7 +98,7 @@ struct index {
     bool valid; /* false while CREATE INDEX CONCURRENTLY builds it: kept up by writes, but not to be scanned */
     struct index_key *keys;
     size_t key_count;
-    int *included; /* INCLUDE: positions in relation.columns; shown in the catalogs only */
+    int *included; /* INCLUDE: positions in relation.columns */
     size_t included_count;
     const char *predicate_sql; /* of a partial index, or NULL */
     const char *comment;
@@ -108,6 +108,7 @@ struct index {
     enum index_method method; /* as the user named it */
     const char *options;      /* PostgreSQL's storage parameters, which are only shown: "a=1,b=off"; or NULL */
     bool inverted;            /* it has an entry for each term of each key */
+    bool stores_included; /* its entries hold the INCLUDE columns; one made below cluster version 3 only lists them */
 };
 
 /* The operator class of a first key that makes the index hold each element of an array (storage/upkeep.c). */

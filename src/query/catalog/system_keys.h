@@ -22,11 +22,13 @@ struct system_key {
     uint32_t relation_oid;
     const char *column;
     enum system_key_kind kind;
-    double rows; /* that have one value, about */
+    double rows;    /* that have one value, about */
     bool has_zeros; /* rows with the oid 0 may come from any object */
 };
 
-enum { SYSTEM_ROWS_ASSUMED = 5000 }; /* in a relation that has keys. A cached plan must also suit a schema that has grown. */
+enum {
+    SYSTEM_ROWS_ASSUMED = 5000
+}; /* in a relation that has keys. A cached plan must also suit a schema that has grown. */
 
 /* The keys of a relation lie side by side. */
 const struct system_key *system_keys_of(const struct relation *relation, size_t *out_count);
@@ -35,7 +37,7 @@ struct system_lookup {
     const struct system_key *key;
     const struct value *values; /* none is NULL */
     size_t count;
-    bool is_prefix; /* the one value is the start of a name */
+    bool is_prefix;     /* the one value is the start of a name */
     const bool *wanted; /* for each column; NULL: all */
 };
 

@@ -256,6 +256,7 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
     index->options = object_text(table, from->options);
     index->included = shifted_columns(table, from->included, from->included_count, first);
     index->included_count = from->included_count;
+    index->stores_included = from->stores_included;
     for (size_t i = 0; i < from->key_count; i++) {
         struct index_key *key = OBJECT_APPEND(table, index->keys, index->key_count);
         *key = from->keys[i];

@@ -155,6 +155,7 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node);
 bool index_finish(struct ddl *ddl, struct relation *table);
 struct index *index_append(struct ddl *ddl, struct relation *table); /* NULL: failed */
 bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
+void index_choose_included(struct ddl *ddl, struct index *index); /* before its entries are built */
 bool index_add_included(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
 const char *index_key_names(struct ddl *ddl, const struct relation *table, const struct index *index); /* "a_b" */
 

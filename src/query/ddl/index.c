@@ -40,10 +40,17 @@ bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index 
     return append_key(ddl, table, index, column, table->columns[column].type) != NULL;
 }
 
+void index_choose_included(struct ddl *ddl, struct index *index)
+{
+    index->stores_included = index->included_count != 0 && !index->primary && !index->inverted &&
+                             !index_is_of_elements(index) && ddl_cluster_version(ddl) >= CLUSTER_VERSION_3;
+}
+
 bool index_add_included(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name)
 {
     int *column = OBJECT_APPEND(table, index->included, index->included_count);
     *column = relation_find_column(table, column_name);
+    index_choose_included(ddl, index);
     return *column >= 0 || sql_fail(ddl->err, "42703", "column \"%s\" does not exist", column_name);
 }
 

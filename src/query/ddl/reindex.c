@@ -41,6 +41,7 @@ static bool rebuild_locked(struct ddl *ddl, void *ctx)
         if (!is_chosen(index, rebuild->index_oid)) continue;
         if (!catalog_new_oid(ddl->txn, &index->storage_id, ddl->err) || !index_choose_sort_keys(ddl, table, index))
             return false;
+        index_choose_included(ddl, index);
         index->valid = true;
     }
     if (!ddl_store(ddl, table)) return false;
@@ -71,6 +72,7 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
         table, ddl_choose_name(ddl, table->namespace_oid, index->name, NULL, INDEX_REPLACEMENT_LABEL));
     replacement->comment = NULL;
     replacement->valid = false;
+    index_choose_included(ddl, replacement);
     return ddl_store(ddl, table);
 }
 
@@ -85,6 +87,7 @@ static bool swap_in_replacement(struct ddl *ddl, void *ctx)
     struct relation *table = ddl_edit(ddl, current->oid);
     if (table == NULL) return false;
     table->indexes[index - current->indexes].storage_id = replacement->storage_id;
+    table->indexes[index - current->indexes].stores_included = replacement->stores_included;
     table->indexes[index - current->indexes].valid = true;
     OBJECT_REMOVE(table->indexes, table->index_count, replacement - current->indexes);
     return ddl_store(ddl, table);

@@ -231,6 +231,15 @@ static bool fill_for_left_row(struct join_state *state)
     return ok;
 }
 
+/* The rest of the left side need not be read then. A worker reads it all the same, as others may wait to send it their rows. */
+static bool gives_nothing(const struct join_state *state)
+{
+    const struct plan *plan = state->base.plan;
+    return plan->method == JOIN_HASH && (plan->join == JOIN_INNER || plan->join == JOIN_SEMI) && !plan->is_volatile &&
+           state->filled && state->right.count == 0 && state->parts.current.depth == 0 &&
+           state->parts.filling == NULL && state->base.execution->task == NULL;
+}
+
 static bool next_left_batch(struct join_state *state, size_t wanted)
 {
     struct exec_operator *op = &state->base;
@@ -249,7 +258,9 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     if (plan->method == JOIN_LOOKUP)
         scan_set_join_keys(op->execution, plan->inputs[1], state->left_keys, state->left.count);
     if (plan->method == JOIN_LATERAL) return fill_for_left_row(state);
-    return (plan->method == JOIN_HASH && state->filled) || fill_right(state);
+    if (!(plan->method == JOIN_HASH && state->filled) && !fill_right(state)) return false;
+    state->left_ended |= gives_nothing(state);
+    return true;
 }
 
 /* Pairs left rows with the right rows that have their keys, until there are `limit`. */

@@ -23,13 +23,16 @@ static bool calls_routine(const struct expr *expr)
     return calls;
 }
 
-static bool must_wait(const struct expr *value) { return (value->flags & EXPR_HAS_SUBQUERY) != 0 || calls_routine(value); }
+static bool must_wait(const struct expr *value)
+{
+    return (value->flags & EXPR_HAS_SUBQUERY) != 0 || calls_routine(value);
+}
 
 static bool can_look_ahead(const struct scan *scan, const struct outer_rows *rows)
 {
     if (rows->row + 1 == rows->count || scan->index == NULL || scan->will_lock) return false;
-    for (size_t i = 0; i < scan->partition_test_count; i++)
-        if (must_wait(scan->partition_tests[i].value)) return false;
+    for (size_t i = 0; i < scan->column_test_count; i++)
+        if (must_wait(scan->column_tests[i].value)) return false;
     bool varies = false;
     for (size_t k = 0; k < scan->key_count + 2; k++) {
         if (k < scan->key_count && (scan->keys[k].kind == SCAN_KEY_ANY || scan->keys[k].kind == SCAN_KEY_JOIN))

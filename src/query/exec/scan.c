@@ -11,7 +11,7 @@
 #include "query/value/array.h"
 
 #define FIRST_ROWS_MAX   1000.0
-#define LIMIT_VALUES_MAX 4096 /* a longer list rules out no partitions */
+#define LIMIT_VALUES_MAX 4096 /* a longer list is left to the filter */
 
 struct scan_state {
     struct exec_operator base;
@@ -73,7 +73,7 @@ static bool compute_keys(struct scan_state *state, struct value **out, size_t *o
         fixed[k] = value_null();
         if (key->value != NULL && !expr_eval_once(exec_evaluator(op), key->value, &op->scratch, &fixed[k]))
             return false;
-        if (key->kind == SCAN_KEY_ANY) count = fixed[k].null ? 0 : array_count(fixed[k]);
+        if (key->kind == SCAN_KEY_ANY) count *= fixed[k].null ? 0 : array_count(fixed[k]);
         if (key->kind == SCAN_KEY_JOIN) count = state->join_key_rows;
     }
     if (!arena_check(&op->scratch, count * (scan->key_count * sizeof **out + sizeof(struct table_range)),
@@ -83,11 +83,12 @@ static bool compute_keys(struct scan_state *state, struct value **out, size_t *o
     *out_count = 0;
     for (size_t i = 0; i < count; i++) {
         bool possible = true;
-        for (size_t k = 0; k < scan->key_count; k++) {
+        for (size_t k = 0, rest = i; k < scan->key_count; k++) { /* every combination of the lists' values */
             const struct scan_key *key = &scan->keys[k];
-            tuple[k] = key->kind == SCAN_KEY_ANY    ? array_at(fixed[k], i)
+            tuple[k] = key->kind == SCAN_KEY_ANY    ? array_at(fixed[k], rest % array_count(fixed[k]))
                        : key->kind == SCAN_KEY_JOIN ? state->join_keys[key->join_key][i]
                                                     : fixed[k];
+            if (key->kind == SCAN_KEY_ANY) rest /= array_count(fixed[k]);
             possible &= !tuple[k].null || key->kind == SCAN_KEY_NULL;
         }
         tuple += possible ? scan->key_count : 0;
@@ -121,10 +122,10 @@ static bool order_ranges(struct exec_operator *op, struct table_range *ranges, s
     return true;
 }
 
-static struct column_limit limit_of(struct arena *arena, const struct partition_test *test, struct value *value)
+static struct column_limit limit_of(struct arena *arena, const struct column_test *test, struct value *value)
 {
-    struct column_limit limit = {test->column, .is_list = value->null || test->comparison == COMPARE_EQ, .values = value,
-                                 .count = !value->null};
+    struct column_limit limit = {test->column, .is_list = value->null || test->comparison == COMPARE_EQ,
+                                 .values = value, .count = !value->null};
     if (test->any && !value->null) {
         struct value *values = ARENA_ARRAY(arena, struct value, array_count(*value));
         limit = (struct column_limit){test->column, true, values};
@@ -141,11 +142,11 @@ static struct column_limit limit_of(struct arena *arena, const struct partition_
 static bool compute_limits(struct exec_operator *op, struct table_scan_options *options)
 {
     const struct scan *scan = op->plan->scan;
-    struct column_limit *limits = ARENA_ARRAY(&op->scratch, struct column_limit, scan->partition_test_count);
-    struct value *values = ARENA_ARRAY(&op->scratch, struct value, scan->partition_test_count);
+    struct column_limit *limits = ARENA_ARRAY(&op->scratch, struct column_limit, scan->column_test_count);
+    struct value *values = ARENA_ARRAY(&op->scratch, struct value, scan->column_test_count);
     options->limits = limits;
-    for (size_t i = 0; i < scan->partition_test_count; i++) {
-        const struct partition_test *test = &scan->partition_tests[i];
+    for (size_t i = 0; i < scan->column_test_count; i++) {
+        const struct column_test *test = &scan->column_tests[i];
         if (!expr_eval_once(exec_evaluator(op), test->value, &op->scratch, &values[i])) return false;
         if (!test->any || values[i].null || array_count(values[i]) <= LIMIT_VALUES_MAX)
             limits[options->limit_count++] = limit_of(&op->scratch, test, &values[i]);
@@ -185,7 +186,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
     }
     *out = NULL;
     if (scan->term_count != 0 && !scan_search(op, &options.search)) return false;
-    if (scan->partition_test_count != 0 && !compute_limits(op, &options)) return false;
+    if (scan->column_test_count != 0 && !compute_limits(op, &options)) return false;
     if (scan_is_cached(scan) && options.rows_hint == 0) {
         state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
         return cached_table_open(exec_evaluator(op)->txn, &options, &state->cached, exec_error(op));

@@ -10,10 +10,13 @@
 #include "query/catalog/txn.h"
 #include "query/plan/inverted.h"
 #include "query/plan/planner_internal.h"
+#include "query/value/array.h"
 
 #define COST_INDEXED_ROW      3.0   /* an entry of a secondary index, and then its row */
+#define COST_COVERED_ROW      1.2   /* such an entry alone */
 #define COST_RANGE_LOOKUP     30.0  /* a scan for one row of a join, which opens an iterator of its own */
 #define COST_NAME_SEARCH      100.0 /* a pass over the names of all objects */
+#define RANGES_OF_LISTS_MAX   256.0 /* for the combinations of several IN lists */
 #define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */
 /* Statistics know nothing of terms, and an index is made for searches that find little. */
 #define TERMS_SELECTIVITY_MAX 0.01
@@ -21,8 +24,9 @@
 struct request {
     struct planner *planner;
     const struct plan *logical;
-    struct expr_list conditions, join_keys;
+    struct expr_list conditions, join_keys; /* these conditions are for the indexes, and follow from the filter */
     struct goal goal;
+    struct expr_list filter;
 };
 
 struct path {
@@ -83,16 +87,24 @@ static bool gives_key_value(const struct request *request, struct expr *conditio
     return is_key(request, condition->args[0], key);
 }
 
-/* Takes one value if there is one, else a join key, else a list. Only one key may have several values. */
+static double list_size(const struct expr *list)
+{
+    if (list->kind == EXPR_CONSTANT && !list->value.null) return fmax(1, (double)array_count(list->value));
+    return list->kind == EXPR_ARRAY && list->number == 0 ? fmax(1, (double)list->arg_count) : INFINITY;
+}
+
+/* Takes one value if there is one, else a join key, else a list. Several lists are taken only if they are short. */
 static bool match_equal_key(const struct request *request, struct expr *key, struct path *path)
 {
     struct scan_key *chosen = &path->keys[path->scan.key_count], found;
     struct expr *source = NULL;
-    bool has_several = path->uses_join;
-    for (size_t k = 0; k < path->scan.key_count; k++) has_several |= path->keys[k].kind == SCAN_KEY_ANY;
+    double ranges = 0; /* that the earlier lists make */
+    for (size_t k = 0; k < path->scan.key_count; k++)
+        if (path->keys[k].kind == SCAN_KEY_ANY) ranges = fmax(ranges, 1) * list_size(path->keys[k].value);
     for (size_t i = 0; i < request->conditions.count && (source == NULL || chosen->kind == SCAN_KEY_ANY); i++) {
         if (!gives_key_value(request, request->conditions.items[i], key, &found) ||
-            (found.kind == SCAN_KEY_ANY && (has_several || request->join_keys.count != 0)))
+            (found.kind == SCAN_KEY_ANY &&
+             ((ranges != 0 && ranges * list_size(found.value) > RANGES_OF_LISTS_MAX) || request->join_keys.count != 0)))
             continue;
         source = request->conditions.items[i];
         *chosen = found;
@@ -121,26 +133,48 @@ static bool match_prefix(const struct request *request, const struct expr *condi
     scan->low = expr_constant(builder, TYPE_TEXT, value_bytes(low));
     scan->high = expr_constant(builder, high.p[high.n - 1] < 0x80 ? TYPE_TEXT : TYPE_BYTEA, value_bytes(high));
     scan->low_inclusive = true;
+    scan->high_inclusive = false;
     return true;
 }
 
+static bool is_narrower(const struct request *request, struct expr *condition, struct expr *other)
+{
+    struct planner *planner = request->planner;
+    if (other == NULL || condition_implies(planner->builder, condition, other)) return true;
+    return estimate_selectivity(planner, (struct expr_list){&condition, 1}, request->logical->outputs) <
+           estimate_selectivity(planner, (struct expr_list){&other, 1}, request->logical->outputs);
+}
+
+/* Takes the narrowest bound on each side. A prefix serves if it leaves fewer rows than either. */
 static void match_range(const struct request *request, struct expr *key, struct path *path)
 {
+    struct builder *builder = request->planner->builder;
     struct scan *scan = &path->scan;
+    struct expr *lower = NULL, *upper = NULL;
     for (size_t i = 0; i < request->conditions.count; i++) {
         struct expr *condition = request->conditions.items[i], *value = NULL;
         enum comparison comparison = compares_key(request, condition, key, &value);
-        if (scan->low == NULL && (comparison == COMPARE_GT || comparison == COMPARE_GE)) {
+        if ((comparison == COMPARE_GT || comparison == COMPARE_GE) && is_narrower(request, condition, lower)) {
+            lower = condition;
             scan->low = value;
             scan->low_inclusive = comparison == COMPARE_GE;
-        } else if (scan->high == NULL && (comparison == COMPARE_LT || comparison == COMPARE_LE)) {
+        } else if ((comparison == COMPARE_LT || comparison == COMPARE_LE) && is_narrower(request, condition, upper)) {
+            upper = condition;
             scan->high = value;
             scan->high_inclusive = comparison == COMPARE_LE;
-        } else if (scan->low != NULL || scan->high != NULL || !match_prefix(request, condition, key, scan)) {
-            continue;
         }
-        expr_list_add(request->planner->builder, &path->used, condition);
     }
+    for (size_t i = 0; i < request->conditions.count; i++) {
+        struct expr *condition = request->conditions.items[i];
+        struct scan prefixed = *scan;
+        if (!match_prefix(request, condition, key, &prefixed) || !is_narrower(request, condition, lower) ||
+            !is_narrower(request, condition, upper))
+            continue;
+        *scan = prefixed;
+        lower = upper = condition;
+    }
+    if (lower != NULL) expr_list_add(builder, &path->used, lower);
+    if (upper != NULL && upper != lower) expr_list_add(builder, &path->used, upper);
 }
 
 static bool may_be_null(const struct request *request, const struct index_key *key)
@@ -229,20 +263,22 @@ static void merge_partitions(const struct request *request, struct path *path)
     if (!scan->merges) path->ordered = 0;
 }
 
-/* A partial index can be used if the conditions repeat its predicate, or exclude the NULLs that it excludes. */
+/* A partial index can be used if the conditions imply its predicate, or exclude the NULLs that it excludes. */
 static bool predicate_holds(const struct request *request, struct expr *predicate)
 {
     struct builder *builder = request->planner->builder;
     struct expr_list parts = {0};
     split_condition(builder, predicate, &parts);
     for (size_t i = 0; i < parts.count; i++) {
-        const struct expr *part = parts.items[i];
+        struct expr *part = parts.items[i];
         bool not_null = part->kind == EXPR_NOT && part->args[0]->kind == EXPR_IS_NULL &&
                         part->args[0]->args[0]->kind == EXPR_COLUMN;
         if ((part->flags & EXPR_LATE) != 0) return false;
-        if (!expr_list_has(builder, request->conditions, part) &&
-            !(not_null && rejects_nulls(builder, request->conditions, part->columns)))
-            return false;
+        bool holds = expr_list_has(builder, request->filter, part) ||
+                     (not_null && rejects_nulls(builder, request->conditions, part->columns));
+        for (size_t c = 0; c < request->conditions.count && !holds; c++)
+            holds = condition_implies(builder, request->conditions.items[c], part);
+        if (!holds) return false;
     }
     return true;
 }
@@ -297,8 +333,8 @@ static bool match_system_key(const struct request *request, const struct system_
 {
     const struct scan *logical = request->logical->scan;
     struct builder *builder = request->planner->builder;
-    struct expr *column = expr_column(builder,
-                                      request->logical->produces.ids[relation_find_column(logical->relation, key->column)]);
+    struct expr *column = expr_column(
+        builder, request->logical->produces.ids[relation_find_column(logical->relation, key->column)]);
     *path = (struct path){.scan = *logical};
     path->scan.system_key = key;
     if (match_equal_key(request, column, path)) {
@@ -370,6 +406,9 @@ static void estimate_path(const struct request *request, struct path *path, doub
     if (inverted) rows = fmin(rows, table_rows * TERMS_SELECTIVITY_MAX);
     path->rows_read = reads_one_row(path) ? 1 : estimate_clamp(rows);
     double row_cost = !inverted && (index == NULL || index->primary) ? 1 : COST_INDEXED_ROW;
+    if (row_cost == COST_INDEXED_ROW && !inverted && path->rows_read > 1 &&
+        index_may_cover(planner, request->logical, index))
+        row_cost = COST_COVERED_ROW;
     path->cost = path->rows_read * row_cost;
     if (path->uses_join && reads_one_row(path)) path->cost = COST_KEY_FETCH + row_cost - 1;
     else path->cost += path->uses_join ? COST_RANGE_LOOKUP : COST_ROUND_TRIP;
@@ -394,13 +433,13 @@ static struct plan *plan_of_path(const struct request *request, const struct pat
     *plan->scan = path->scan;
     plan->scan->keys = arena_copy(builder->arena, path->keys, path->scan.key_count * sizeof *path->keys);
     plan->scan->point = reads_one_row(path) && path->scan.index->primary && !path->uses_join;
-    plan->scan->exact = path->scan.term_count == 0 && request->conditions.count <= path->used.count;
-    for (size_t i = 0; i < request->conditions.count && plan->scan->exact; i++)
-        plan->scan->exact = expr_list_has(builder, path->used, request->conditions.items[i]);
+    plan->scan->exact = path->scan.term_count == 0 && request->filter.count <= path->used.count;
+    for (size_t i = 0; i < request->filter.count && plan->scan->exact; i++)
+        plan->scan->exact = expr_list_has(builder, path->used, request->filter.items[i]);
     plan->scan->rows_expected = path->skipped != 0 ? path->rows_read * (1 - path->skipped) : 0;
-    plan->filter = join_conditions(builder, request->conditions);
+    plan->filter = join_conditions(builder, request->filter);
     plan->scan->merges &= path->ordered != 0;
-    find_partition_tests(builder, plan, request->conditions);
+    find_column_tests(builder, plan, request->conditions, path->used);
     plan->ordered = path->ordered;
     plan->skipped = path->skipped;
     plan->rows = rows;
@@ -451,7 +490,9 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
                        struct expr_list join_keys, struct goal goal)
 {
     conditions = conditions_with_barrier(planner->builder, logical, conditions);
-    struct request request = {planner, logical, conditions, join_keys, goal};
+    struct request request = {
+        planner,   logical, conditions_for_indexes(planner->builder, conditions, logical->outputs),
+        join_keys, goal,    conditions};
     const struct relation *relation = logical->scan->relation;
     struct path best = {.scan = *logical->scan}, path;
     /* A whole unique key needs no statistics, which might have to be fetched. */
@@ -462,7 +503,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
         path.ordered = goal.order.count;
         return plan_of_path(&request, &path, 1);
     }
-    double selectivity = estimate_selectivity(planner, conditions, logical->outputs);
+    double selectivity = estimate_selectivity(planner, request.conditions, logical->outputs);
     double rows = estimate_clamp(estimate_table_rows(planner, relation) * selectivity);
     estimate_path(&request, &best, rows);
     if (join_keys.count != 0) best.cost = INFINITY;

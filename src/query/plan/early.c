@@ -171,8 +171,8 @@ static bool has_only_extremes(const struct plan *logical)
             return false;
         flags |= call->args.items[0]->flags;
     }
-    return source->kind == PLAN_SCAN && source->scan->relation->index_count != 0 &&
-           (flags & (EXPR_HAS_SUBQUERY | EXPR_VOLATILE)) == 0;
+    return source->kind == PLAN_SCAN && source->scan->relation->index_count != 0 && (flags & EXPR_VOLATILE) == 0 &&
+           ((flags & EXPR_HAS_SUBQUERY) == 0 || logical->call_count == 1);
 }
 
 /* Each call gives one row, and a join without conditions puts them side by side. */
@@ -260,8 +260,10 @@ struct plan *optimize_groups(struct planner *planner, const struct plan *logical
 
 /* ---- windows ---- */
 
-/* How many rows can pass conditions such as `row_number() OVER (ORDER BY x) <= 20`; -1 if they do not say. */
-static int64_t numbered_rows_max(struct planner *planner, const struct plan *window, struct expr_list conditions)
+/* How many rows can pass conditions such as `row_number() OVER (ORDER BY x) <= 20`; -1 if they do not say. For
+ * rank(), the ties of the last of them pass too. */
+static int64_t numbered_rows_max(struct planner *planner, const struct plan *window, struct expr_list conditions,
+                                 enum window_function function)
 {
     int64_t least = -1;
     for (size_t i = 0; i < 2 * conditions.count && window->partition_count == 0; i++) {
@@ -273,7 +275,7 @@ static int64_t numbered_rows_max(struct planner *planner, const struct plan *win
             continue;
         const struct expr *number = condition->args[side], *bound = condition->args[1 - side];
         int at = number->kind == EXPR_COLUMN ? column_list_find(window->produces, number->number) : -1;
-        if (at < 0 || !is_window_function(&window->calls[at], WINDOW_ROW_NUMBER)) continue;
+        if (at < 0 || !is_window_function(&window->calls[at], function)) continue;
         planner->wants_values |= (bound->flags & EXPR_LATE) != 0;
         if (bound->kind != EXPR_CONSTANT || bound->value.null || type_representation(bound->type) != REPR_INTEGER)
             continue;
@@ -286,7 +288,9 @@ struct plan *optimize_window(struct planner *planner, const struct plan *logical
                              struct goal goal)
 {
     struct builder *builder = planner->builder;
-    int64_t rows_max = numbered_rows_max(planner, logical, *conditions);
+    int64_t rows_max = numbered_rows_max(planner, logical, *conditions, WINDOW_ROW_NUMBER);
+    bool with_ties = rows_max < 0 && logical->keys.count != 0;
+    if (with_ties) rows_max = numbered_rows_max(planner, logical, *conditions, WINDOW_RANK);
     struct goal wish = goal_before(planner, goal, *conditions, logical->outputs);
     wish = goal_prefix(wish, common_keys(builder, goal.order, logical->keys));
     if (rows_max >= 0) wish = (struct goal){.rows = fmax(1, (double)rows_max)};
@@ -295,7 +299,10 @@ struct plan *optimize_window(struct planner *planner, const struct plan *logical
     struct plan *plan = optimize_through(planner, logical, conditions,
                                          key_columns(builder, logical->keys, logical->partition_count), wish);
     plan->ordered = plan->inputs[0]->ordered;
-    return rows_max >= 0 ? limit_rows(planner, plan, rows_max) : plan;
+    if (rows_max < 0) return plan;
+    plan = limit_rows(planner, plan, rows_max);
+    if (with_ties) plan->keys = copy_keys(builder, logical->keys, logical->keys.count);
+    return plan;
 }
 
 /* ---- UNION ALL ---- */

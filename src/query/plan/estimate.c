@@ -212,7 +212,8 @@ static struct bytes regex_prefix(struct bytes pattern)
     size_t first = 1 + grouped, end = first;
     while (end < pattern.n && pattern.p[end] < 0x80 && (isalnum(pattern.p[end]) || pattern.p[end] == '_')) end++;
     struct bytes rest = bytes_of(pattern.p + end, pattern.n - end);
-    if (grouped && !bytes_equal(rest, BYTES_LIT(")$")) && !bytes_equal(rest, BYTES_LIT(".*)$"))) return (struct bytes){0};
+    if (grouped && !bytes_equal(rest, BYTES_LIT(")$")) && !bytes_equal(rest, BYTES_LIT(".*)$")))
+        return (struct bytes){0};
     /* The last one may be optional, and a comment may stand before what says so. */
     if (end > first && rest.n != 0 && strchr("*?{(", rest.p[0]) != NULL) end--;
     return bytes_of(pattern.p + first, end - first);

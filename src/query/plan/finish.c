@@ -243,6 +243,8 @@ bool plan_finish(struct builder *builder, const struct plan *logical, struct col
 {
     *out = (struct finished_plan){0};
     struct finisher finisher = {{builder, sql_txn_query_settings(builder->txn)}, builder, out, .runs = 1};
+    finisher.planner.statement = logical;
+    finisher.planner.results = results;
     struct plan *physical = optimize(&finisher.planner, logical, (struct expr_list){0}, (struct goal){0});
     out->root = finish_query(&finisher, physical, results, &out->result_slots);
     for (size_t i = 0; i < always_run_count; i++) finish_cte(&finisher, always_run[i]);

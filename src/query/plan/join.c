@@ -128,8 +128,7 @@ static void consider_lateral(struct planner *planner, enum join_kind kind, doubl
     bool one_is_enough = kind == JOIN_SEMI || kind == JOIN_ANTI;
     if (left_rows * (COST_RUN + COST_ROUND_TRIP) >= choice->cost || logical->kind == PLAN_VALUES ||
         logical->is_volatile || right->physical->is_volatile || planner->settings->nested_loop_disabled ||
-        (logical->kind == PLAN_SCAN &&
-         (!scan_has_keys(logical->scan) || (choice->rest.count == 0 && !one_is_enough))))
+        (logical->kind == PLAN_SCAN && (!scan_has_keys(logical->scan) || (choice->rest.count == 0 && !one_is_enough))))
         return;
     struct expr_list pushed = {0}, rest = {0};
     for (size_t i = 0; i < conditions.count; i++) {
@@ -255,7 +254,9 @@ struct plan *optimize_outer_join(struct planner *planner, const struct plan *log
     while (left_keys < goal.order.count &&
            !column_set_overlaps(goal.order.items[left_keys].column->columns, right.logical->outputs))
         left_keys++;
-    goal = kind == JOIN_LEFT && conditions.count == 0 ? goal_prefix(goal, left_keys) : (struct goal){0};
+    goal = kind == JOIN_LEFT && (conditions.count == 0 || goal.rows != 0)
+               ? goal_before(planner, goal_prefix(goal, left_keys), conditions, logical->outputs)
+               : (struct goal){0};
     struct plan *outer = optimize(planner, left, on_left, goal);
     right.physical = optimize(planner, right.logical, right.conditions, (struct goal){0});
     struct join_choice choice = choose_join_after(planner, kind, outer, left->outputs, &right, on);

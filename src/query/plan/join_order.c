@@ -261,6 +261,11 @@ struct outcome {
     double rows, cost;
 };
 
+static size_t count_remembered(const struct planner *planner)
+{
+    return planner->table_count + planner->laterals + (planner->named != NULL);
+}
+
 /* Estimates the order that begins with `first`, which gives `start`. Keeps none of the memory that it uses. */
 static struct outcome try_order(struct region *region, size_t first, struct outcome start)
 {
@@ -268,11 +273,11 @@ static struct outcome try_order(struct region *region, size_t first, struct outc
     start_from(region, first);
     for (size_t step = 1; step < region->member_count && builder_step(builder); step++) {
         struct arena_mark mark = arena_mark(builder->arena);
-        size_t remembered = region->planner->table_count + region->planner->laterals;
+        size_t remembered = count_remembered(region->planner);
         struct join_choice choice = {0};
         region->members[next_member(region, start.rows, &choice)].joined = true;
         start = (struct outcome){choice.rows, start.cost + choice.cost};
-        if (region->planner->table_count + region->planner->laterals == remembered) arena_release(builder->arena, mark);
+        if (count_remembered(region->planner) == remembered) arena_release(builder->arena, mark);
     }
     return start;
 }

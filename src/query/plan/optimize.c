@@ -7,7 +7,8 @@
 
 #define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
 #define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
-#define ALTERNATIVES_MAX     8      /* of an OR that is read through several indexes */
+#define COST_WORTH_DIVIDING  200.0  /* of an index scan, beyond which the alternatives of an OR are tried */
+#define ALTERNATIVES_MAX     32     /* of an OR that is read through several indexes */
 #define ATTEMPTS_MAX         64
 #define UNKNOWN_LIMIT        100.0
 #define ROWS_OF_A_SET        100.0
@@ -131,8 +132,8 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
                                   struct goal goal)
 {
     struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
-    for (size_t i = 0;
-         i < MIN(conditions.count, ALTERNATIVES_MAX) && reads_all_rows(direct->scan) && !direct->is_volatile; i++) {
+    bool is_costly = reads_all_rows(direct->scan) || direct->cost > COST_WORTH_DIVIDING;
+    for (size_t i = 0; i < MIN(conditions.count, ALTERNATIVES_MAX) && is_costly && !direct->is_volatile; i++) {
         if (conditions.items[i]->kind != EXPR_OR || conditions.items[i]->arg_count > ALTERNATIVES_MAX ||
             !builder_step(planner->builder))
             continue;
@@ -235,6 +236,23 @@ struct column_set key_columns(struct builder *builder, struct sort_keys keys, si
     struct column_list columns = {0};
     for (size_t i = 0; i < count; i++) column_list_add(builder->arena, &columns, keys.items[i].column->number);
     return column_set_of(builder->arena, columns);
+}
+
+/* Below a LIMIT, each row of the input is taken to give one row at least. */
+static struct plan *optimize_expansion(struct planner *planner, const struct plan *logical,
+                                       struct expr_list *conditions, struct goal goal)
+{
+    struct column_set own = column_set_of(planner->builder->arena, logical->produces);
+    size_t input_keys = 0;
+    while (input_keys < goal.order.count && !column_set_overlaps(goal.order.items[input_keys].column->columns, own))
+        input_keys++;
+    for (size_t i = 0; i < conditions->count; i++)
+        if (column_set_overlaps(conditions->items[i]->columns, own)) goal.rows = 0;
+    struct plan *plan = optimize_through(planner, logical, conditions, logical->inputs[0]->outputs,
+                                         goal.rows != 0 ? goal_prefix(goal, input_keys) : no_goal);
+    plan->ordered = plan->inputs[0]->ordered;
+    plan->rows = estimate_clamp(plan->rows * ROWS_OF_A_SET);
+    return plan;
 }
 
 static struct plan *optimize_limit(struct planner *planner, const struct plan *logical)
@@ -352,10 +370,7 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
         break;
     case PLAN_VALUES:
     case PLAN_WORK_SCAN: plan = optimize_leaf(planner, logical); break;
-    case PLAN_EXPAND:
-        plan = optimize_through(planner, logical, &conditions, logical->inputs[0]->outputs, no_goal);
-        plan->rows = estimate_clamp(plan->rows * ROWS_OF_A_SET);
-        break;
+    case PLAN_EXPAND: plan = optimize_expansion(planner, logical, &conditions, goal); break;
     case PLAN_AGGREGATE:
     case PLAN_UNIQUE: plan = optimize_groups(planner, logical, &conditions, goal); break;
     case PLAN_WINDOW: plan = optimize_window(planner, logical, &conditions, goal); break;

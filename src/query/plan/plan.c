@@ -62,7 +62,7 @@ void plan_each_expr(struct plan *plan, void (*visit)(void *context, struct expr 
         if (plan->scan->keys[i].value != NULL) visit(context, &plan->scan->keys[i].value);
     for (size_t i = 0; i < plan->scan->term_count; i++)
         if (plan->scan->terms[i].value != NULL) visit(context, &plan->scan->terms[i].value);
-    for (size_t i = 0; i < plan->scan->partition_test_count; i++) visit(context, &plan->scan->partition_tests[i].value);
+    for (size_t i = 0; i < plan->scan->column_test_count; i++) visit(context, &plan->scan->column_tests[i].value);
     if (plan->scan->low != NULL) visit(context, &plan->scan->low);
     if (plan->scan->high != NULL) visit(context, &plan->scan->high);
 }
@@ -145,8 +145,8 @@ struct plan *plan_copy(struct builder *builder, const struct plan *plan)
     if (plan->scan != NULL) {
         copy->scan = arena_copy(builder->arena, plan->scan, sizeof *plan->scan);
         copy->scan->terms = copy_items(builder, plan->scan->terms, plan->scan->term_count, sizeof *plan->scan->terms);
-        copy->scan->partition_tests = copy_items(builder, plan->scan->partition_tests, plan->scan->partition_test_count,
-                                                 sizeof *plan->scan->partition_tests);
+        copy->scan->column_tests = copy_items(builder, plan->scan->column_tests, plan->scan->column_test_count,
+                                              sizeof *plan->scan->column_tests);
         copy->scan->keys = copy_items(builder, plan->scan->keys, plan->scan->key_count, sizeof *plan->scan->keys);
     }
     return copy;

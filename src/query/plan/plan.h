@@ -126,8 +126,8 @@ struct term_condition {
     struct expr *value;
 };
 
-/* A condition that may rule out partitions: `column comparison value`, or `column = ANY (value)`. */
-struct partition_test {
+/* A condition that may rule out partitions, or entries of an index: `column comparison value`, or `column = ANY (value)`. */
+struct column_test {
     int column; /* its position */
     enum comparison comparison;
     bool any;
@@ -153,8 +153,8 @@ struct scan {
     const bool *wanted;
     struct term_condition *terms; /* without `index`: only the rows that may pass these are read */
     size_t term_count;
-    struct partition_test *partition_tests; /* of a table with PARTITION BY */
-    size_t partition_test_count;
+    struct column_test *column_tests;
+    size_t column_test_count;
     bool merges;          /* its partitions are read in the order of the index */
     size_t constant_keys; /* with `merges`: how many leading keys have one value */
     struct expr *barrier; /* or NULL. Rows must pass it before any condition that could reveal them sees them */

@@ -28,9 +28,12 @@ struct planner {
     const struct query_settings *settings;
     struct known_table *tables;
     size_t table_count;
-    size_t attempts;   /* how often a part of the statement was planned in a further way */
-    size_t laterals;   /* plans that join sides have remembered */
-    double runs;       /* how often the subquery that is being planned will run; 0 if not known */
+    const struct plan *statement; /* the whole logical plan */
+    struct column_list results;
+    const struct column_set *named; /* the columns that it names; NULL until they are needed */
+    size_t attempts;                /* how often a part of the statement was planned in a further way */
+    size_t laterals;                /* plans that join sides have remembered */
+    double runs;                    /* how often the subquery that is being planned will run; 0 if not known */
     bool no_kept_rows; /* a correlated plan may not keep a table between runs, whose filling its cost leaves out */
     bool guessed;      /* an estimate depends on a parameter's value */
     bool wants_values; /* and so may the choice of an index */
@@ -110,9 +113,21 @@ bool scan_has_keys(const struct scan *scan); /* an index, or what a system relat
 struct plan *plan_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                        struct expr_list join_keys, struct goal goal);
 
-/* ---- pruning.c ---- */
+/* ---- named_columns.c ---- */
 
-void find_partition_tests(struct builder *builder, struct plan *scan, struct expr_list conditions);
+/* Whether the index probably holds all columns that the statement needs of this scan. Only costs rely on it. */
+bool index_may_cover(struct planner *planner, const struct plan *scan, const struct index *index);
+
+/* ---- implied.c ---- */
+
+/* The conditions, with some replaced by weaker ones that an index can serve: `day > now()` by `day >= …::date`. */
+struct expr_list conditions_for_indexes(struct builder *builder, struct expr_list conditions, struct column_set own);
+bool condition_implies(struct builder *builder, struct expr *condition, struct expr *predicate); /* false if unsure */
+
+/* ---- column_tests.c ---- */
+
+/* `used` are the conditions that the keys of the scan stand for. */
+void find_column_tests(struct builder *builder, struct plan *scan, struct expr_list conditions, struct expr_list used);
 
 /* ---- join.c ---- */
 

@@ -56,15 +56,23 @@ static void judge(void *context, struct expr **place)
     verdict->shippable = verdict->shippable && expr_is_shippable(verdict->builder, *place);
 }
 
+static size_t count_lists(const struct scan *scan)
+{
+    size_t count = 0;
+    for (size_t k = 0; k < scan->key_count; k++) count += scan->keys[k].kind == SCAN_KEY_ANY;
+    return count;
+}
+
 bool operator_is_shippable(struct builder *builder, struct plan *plan)
 {
     struct verdict verdict = {builder, true};
     if (plan->kind == PLAN_SCAN && (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock ||
                                     relation_is_partitioned(plan->scan->relation)))
         return false;
-    /* The message that carries a plan has no room for these. */
+    /* The message that carries a plan has no room for these, or a node of an earlier version would misread them. */
     if (plan->presorted.count != 0 ||
-        (plan->kind == PLAN_SCAN && (plan->scan->not_null || scan_bounds_row_key(plan->scan))))
+        (plan->kind == PLAN_SCAN &&
+         (plan->scan->not_null || scan_bounds_row_key(plan->scan) || count_lists(plan->scan) > 1)))
         return false;
     for (size_t i = 0; i < plan->call_count; i++) {
         const struct plan_call *call = &plan->calls[i];

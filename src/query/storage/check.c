@@ -144,8 +144,10 @@ static bool look_up_entries(struct check *check, size_t position, const struct i
         enum stored_entry stored = !found[i].found                                 ? STORED_ABSENT
                                    : bytes_equal(found[i].value, entries[i].owner) ? STORED_RIGHT
                                                                                    : STORED_FOR_OTHER;
+        struct bytes owner = entry_value_owner(index, found[i].value);
         if (stored == STORED_FOR_OTHER && entries[i].unique &&
-            !judge_other_owner(check, index, keys[i], found[i].value, &stored))
+            !bytes_equal(owner, entry_value_owner(index, entries[i].owner)) &&
+            !judge_other_owner(check, index, keys[i], owner, &stored))
             return false;
         give_example(check, index_audit_entry(&check->audits[position], &entries[i], stored), entries[i].source);
     }

@@ -14,7 +14,7 @@ struct arena;
 
 struct index_entry {
     struct bytes key;
-    struct bytes owner; /* the stored value: it names the row */
+    struct bytes owner; /* the stored value: it names the row, and may hold some of its columns */
     bool unique;        /* the key does not contain the owner, so another row may want it too */
     const void *source; /* the caller's own, such as the values to show if it is a duplicate */
 };

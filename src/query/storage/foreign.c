@@ -347,8 +347,11 @@ static bool share_parent_rows(struct batch *batch, const struct relation *parent
     if (!storage_get(batch->txn, entries, entry_count, DATA_NO_LOCK, DATA_LATEST, found, err)) return false;
     struct bytes *rows = arena_alloc(&batch->arena, entry_count * sizeof *rows);
     size_t count = 0;
-    for (size_t i = 0; i < entry_count; i++)
-        if (found[i].found) rows[count++] = storage_row_key(&batch->arena, parent, found[i].value);
+    const struct relation *table;
+    const struct index *index = entry_count != 0 ? index_of_key(batch->txn, entries[0], &table) : NULL;
+    for (size_t i = 0; index != NULL && i < entry_count; i++)
+        if (found[i].found)
+            rows[count++] = storage_row_key(&batch->arena, parent, entry_value_owner(index, found[i].value));
     return count == 0 || storage_get(batch->txn, rows, count, DATA_KEY_SHARE, DATA_LATEST | DATA_KEYS_ONLY, found, err);
 }
 

@@ -95,7 +95,7 @@ static bool check_not_looked_for(struct sql_txn *txn, struct bytes key, struct d
     if (txn->settings->isolation != SQL_SERIALIZABLE) return true;
     const struct index *index = index_of_key(txn, key, &table);
     if (index == NULL || index->primary) return true;
-    struct bytes row_key = storage_row_key(&txn->storage->arena, table, entry.value);
+    struct bytes row_key = storage_row_key(&txn->storage->arena, table, entry_value_owner(index, entry.value));
     return storage_get(txn, &row_key, 1, DATA_NO_LOCK, DATA_LATEST | DATA_KEYS_ONLY, &entry, err);
 }
 

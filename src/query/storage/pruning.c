@@ -1,4 +1,4 @@
-/* pruning.c - compares what a scan wants of the partition key with the bounds of the partitions.
+/* pruning.c - compares what a scan wants of the partition key with the bounds of the partitions, and checks index entries.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Both are turned into the bytes that partitions.h describes. No value's encoding begins with 0xff, so `key + 0xff` lies after all
@@ -7,17 +7,20 @@
 
 #include <stdlib.h>
 
+#include "query/catalog/covering.h"
 #include "query/storage/row.h"
+#include "query/value/row_types.h"
 
 #define COMPARISONS_MAX 200000 /* of intervals with partitions */
+#define ENTRY_LIST_MAX  64     /* values that each entry is compared with */
 
-struct interval {
+struct key_interval {
     struct bytes lo, hi; /* lo is in it, hi is not */
 };
 
 /* The keys that the wanted rows can have. */
 struct key_set {
-    struct interval *intervals;
+    struct key_interval *intervals;
     size_t count;
     bool whole_keys; /* each interval holds one key, its `lo` */
 };
@@ -38,8 +41,10 @@ static struct bytes extend_key(struct arena *arena, struct bytes prefix, uint32_
 static const struct column_limit *find_list(struct arena *arena, const struct table_scan_options *options, int column)
 {
     const struct column_limit *best = NULL;
-    for (const struct column_limit *limit = options->limits; limit < options->limits + options->limit_count; limit++)
+    for (size_t i = 0; i < options->limit_count; i++) {
+        const struct column_limit *limit = &options->limits[i];
         if (limit->column == column && limit->is_list && (best == NULL || limit->count < best->count)) best = limit;
+    }
     if (options->index == NULL || options->range_count == 0 || (best != NULL && best->count <= options->range_count))
         return best;
     size_t k = 0, equal_count = options->ranges[0].equal_count;
@@ -52,15 +57,17 @@ static const struct column_limit *find_list(struct arena *arena, const struct ta
 }
 
 /* Narrows an interval, whose keys all begin with its `lo`, by the bounds of the next column. */
-static struct interval bound_interval(struct arena *arena, const struct table_scan_options *options, int column,
-                                      struct interval interval)
+static struct key_interval bound_interval(struct arena *arena, const struct table_scan_options *options, int column,
+                                          struct key_interval interval)
 {
     uint32_t type = options->relation->columns[column].type;
     struct bytes prefix = interval.lo;
-    for (const struct column_limit *limit = options->limits; limit < options->limits + options->limit_count; limit++) {
+    for (size_t i = 0; i < options->limit_count; i++) {
+        const struct column_limit *limit = &options->limits[i];
         if (limit->column != column || limit->is_list) continue;
         struct bytes lo = extend_key(arena, prefix, type, limit->low, limit->low != NULL && !limit->low_inclusive);
-        struct bytes hi = extend_key(arena, prefix, type, limit->high != NULL ? limit->high : &(struct value){.null = true},
+        struct bytes hi = extend_key(arena, prefix, type,
+                                     limit->high != NULL ? limit->high : &(struct value){.null = true},
                                      limit->high != NULL && limit->high_inclusive);
         if (bytes_compare(lo, interval.lo) > 0) interval.lo = lo;
         if (bytes_compare(hi, interval.hi) < 0) interval.hi = hi;
@@ -71,7 +78,7 @@ static struct interval bound_interval(struct arena *arena, const struct table_sc
 static struct key_set wanted_keys(struct arena *arena, const struct table_scan_options *options)
 {
     const struct relation *parent = options->relation;
-    struct interval all = {BYTES_LIT(""), BYTES_LIT("\xff")};
+    struct key_interval all = {BYTES_LIT(""), BYTES_LIT("\xff")};
     struct key_set set = {arena_copy(arena, &all, sizeof all), 1, true};
     size_t count_max = COMPARISONS_MAX / (partition_count(parent) + 16);
     for (size_t k = 0; k < parent->partitioning->key_count && set.whole_keys; k++) {
@@ -83,24 +90,24 @@ static struct key_set wanted_keys(struct arena *arena, const struct table_scan_o
                 set.intervals[i] = bound_interval(arena, options, column, set.intervals[i]);
             break;
         }
-        struct interval *longer = ARENA_ARRAY(arena, struct interval, set.count * list->count);
+        struct key_interval *longer = ARENA_ARRAY(arena, struct key_interval, set.count * list->count);
         for (size_t i = 0; i < set.count * list->count; i++) {
             struct bytes hi = extend_key(arena, set.intervals[i / list->count].lo, parent->columns[column].type,
                                          &list->values[i % list->count], true);
-            longer[i] = (struct interval){bytes_of(hi.p, hi.n - 1), hi};
+            longer[i] = (struct key_interval){bytes_of(hi.p, hi.n - 1), hi};
         }
         set = (struct key_set){longer, set.count * list->count, true};
     }
     return set;
 }
 
-static bool is_within(struct bytes key, struct interval interval)
+static bool is_within(struct bytes key, struct key_interval interval)
 {
     return bytes_compare(interval.lo, key) <= 0 && bytes_compare(key, interval.hi) < 0;
 }
 
-static bool may_hold(enum partition_strategy strategy, const struct partition_bound *bound, struct interval interval,
-                     bool whole_key)
+static bool may_hold(enum partition_strategy strategy, const struct partition_bound *bound,
+                     struct key_interval interval, bool whole_key)
 {
     if (strategy == BY_HASH) return !whole_key || partition_bound_holds(strategy, bound, interval.lo, true);
     if (strategy == BY_RANGE)
@@ -112,7 +119,7 @@ static bool may_hold(enum partition_strategy strategy, const struct partition_bo
 
 /* Whether these partitions, in their order, leave no key of the interval to the default partition. */
 static bool are_covering(const struct partitioning *parent, const struct relation *const *partitions, size_t count,
-                         struct interval interval, bool whole_key)
+                         struct key_interval interval, bool whole_key)
 {
     /* A key with a NULL is in no range. Only bounds on a single column are sure to rule that out. */
     struct buf null = {0};
@@ -141,7 +148,8 @@ bool prune_partitions(struct sql_names *names, const struct table_scan_options *
                       const struct relation ***out, size_t *out_count)
 {
     const struct partitioning *parent = options->relation->partitioning;
-    const struct relation **kept = ARENA_ARRAY(arena, const struct relation *, parent->partition_count), *fallback = NULL;
+    const struct relation **kept = ARENA_ARRAY(arena, const struct relation *, parent->partition_count),
+                          *fallback = NULL;
     struct key_set set = wanted_keys(arena, options);
     size_t count = 0;
     for (size_t p = 0; p < parent->partition_count; p++) {
@@ -163,4 +171,56 @@ bool prune_partitions(struct sql_names *names, const struct table_scan_options *
     *out = kept;
     *out_count = count;
     return true;
+}
+
+/* ---- index entries ---- */
+
+static bool ranges_limit_column(const struct table_scan_options *options, int column)
+{
+    if (options->range_count == 0) return false;
+    const struct table_range *range = options->ranges;
+    size_t count = range->equal_count + (range->low != NULL || range->high != NULL);
+    for (size_t k = 0; k < MIN(count, options->index->key_count); k++)
+        if (options->index->keys[k].column == column) return true;
+    return false;
+}
+
+static const struct value *copy_values(struct arena *arena, const struct value *values, size_t count)
+{
+    if (values == NULL) return NULL;
+    struct value *copies = ARENA_ARRAY(arena, struct value, count);
+    for (size_t i = 0; i < count; i++) copies[i] = value_copy(arena, values[i]);
+    return copies;
+}
+
+const struct column_limit *limits_for_entries(const struct table_scan_options *options, struct arena *arena,
+                                              size_t *out_count)
+{
+    struct column_limit *kept = ARENA_ARRAY(arena, struct column_limit, options->limit_count);
+    *out_count = 0;
+    for (size_t i = 0; i < options->limit_count; i++) {
+        struct column_limit limit = options->limits[i];
+        if (limit.count > ENTRY_LIST_MAX ||
+            may_hold_rows(type_representation(options->relation->columns[limit.column].type)) ||
+            !index_gives_column(options->relation, options->index, (size_t)limit.column) ||
+            ranges_limit_column(options, limit.column))
+            continue;
+        limit.values = copy_values(arena, limit.values, limit.count);
+        limit.low = copy_values(arena, limit.low, 1);
+        limit.high = copy_values(arena, limit.high, 1);
+        kept[(*out_count)++] = limit;
+    }
+    return kept;
+}
+
+bool limit_admits(const struct column_limit *limit, const struct relation *table, const struct value *row)
+{
+    uint32_t type = table->columns[limit->column].type;
+    struct value value = row[limit->column];
+    if (value.null) return false;
+    for (size_t i = 0; limit->is_list && i < limit->count; i++)
+        if (value_compare(type, value, limit->values[i]) == 0) return true;
+    return !limit->is_list &&
+           (limit->low == NULL || value_compare(type, value, *limit->low) >= !limit->low_inclusive) &&
+           (limit->high == NULL || value_compare(type, *limit->high, value) >= !limit->high_inclusive);
 }

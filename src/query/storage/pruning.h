@@ -1,4 +1,4 @@
-/* pruning.h - which partitions of a table with PARTITION BY can have the rows that a scan wants.
+/* pruning.h - which partitions of a table with PARTITION BY, and which index entries, can have the rows that a scan wants.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_QUERY_STORAGE_PRUNING_H
 #define CAIRN_QUERY_STORAGE_PRUNING_H
@@ -21,5 +21,10 @@ struct column_limit {
  * False if the session's view lacks one. */
 bool prune_partitions(struct sql_names *names, const struct table_scan_options *options, struct arena *arena,
                       const struct relation ***out, size_t *out_count);
+
+/* Copies the limits that are worth checking on the entries of the scan's index, before their rows are fetched. */
+const struct column_limit *limits_for_entries(const struct table_scan_options *options, struct arena *arena,
+                                              size_t *out_count);
+bool limit_admits(const struct column_limit *limit, const struct relation *table, const struct value *row);
 
 #endif

@@ -164,7 +164,8 @@ static bool start_parts(struct routed_scan *scan, struct sql_error *err)
 {
     struct table_scan *scans[STARTED_PARTS_MAX];
     size_t count = 0;
-    while (count < STARTED_PARTS_MAX && scan->started < scan->part_count) scans[count++] = scan->parts[scan->started++].scan;
+    while (count < STARTED_PARTS_MAX && scan->started < scan->part_count)
+        scans[count++] = scan->parts[scan->started++].scan;
     return count < 2 || table_scans_start(scans, count, err);
 }
 
@@ -172,7 +173,8 @@ static bool start_parts(struct routed_scan *scan, struct sql_error *err)
 static bool refill(struct routed_scan *scan, struct stream *stream, struct sql_error *err)
 {
     for (stream->row_count = 0; stream->part < stream->end; stream->part++) {
-        if (scan->starts_together && stream->part == scan->parts + scan->started && !start_parts(scan, err)) return false;
+        if (scan->starts_together && stream->part == scan->parts + scan->started && !start_parts(scan, err))
+            return false;
         if (!table_scan_next(stream->part->scan, &stream->rows, &stream->row_count, err)) return false;
         if (stream->row_count != 0) break;
         table_scan_close(stream->part->scan);

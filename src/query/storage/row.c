@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "query/catalog/covering.h"
 #include "query/func/collator.h"
 #include "query/sql/print.h"
 #include "query/storage/buckets.h"
@@ -152,6 +153,39 @@ bool index_entry(struct sql_txn *txn, const struct relation *table, const struct
     *out_kind = index_keys_are_unique(index, keys, index->key_count) ? ENTRY_UNIQUE : ENTRY_PLAIN;
     if (*out_kind == ENTRY_PLAIN) buf_put_bytes(out, key_without_prefix(row_key));
     return true;
+}
+
+struct bytes entry_value_make(const struct relation *table, const struct index *index, const struct table_row *row,
+                              struct arena *arena)
+{
+    if (!index_holds_values(index)) return key_without_prefix(row->key);
+    struct buf value = {0};
+    buf_put_lp(&value, key_without_prefix(row->key));
+    for (size_t i = 0; i < index->included_count; i++)
+        value_encode(table->columns[index->included[i]].type, row->values[index->included[i]], &value);
+    struct bytes copy = arena_bytes(arena, buf_view(&value));
+    buf_deinit(&value);
+    return copy;
+}
+
+struct bytes entry_value_owner(const struct index *index, struct bytes value)
+{
+    if (!index_holds_values(index)) return value;
+    struct reader in = reader_of(value);
+    struct bytes owner = reader_lp(&in);
+    return in.failed ? BYTES_LIT("") : owner;
+}
+
+bool entry_value_decode(const struct relation *table, const struct index *index, struct bytes value,
+                        struct arena *arena, struct value *values)
+{
+    if (!index_holds_values(index)) return true;
+    struct reader in = reader_of(value);
+    reader_lp(&in);
+    for (size_t i = 0; i < index->included_count; i++)
+        if (!value_decode(arena, table->columns[index->included[i]].type, &in, &values[index->included[i]]))
+            return false;
+    return reader_done(&in);
 }
 
 bool blame_constraint(struct sql_txn *txn, const struct relation *table, const char *constraint, struct sql_error *err)

@@ -60,6 +60,15 @@ bool index_entry(struct sql_txn *txn, const struct relation *table, const struct
                  const struct value *values, struct bytes row_key, struct arena *scratch, struct buf *out,
                  enum entry_kind *out_kind, struct sql_error *err);
 
+/* The value of an entry is its row's key without the storage id. If index_holds_values, that key has its length before it (lp),
+ * and the INCLUDE columns follow as in a row. */
+struct bytes entry_value_make(const struct relation *table, const struct index *index, const struct table_row *row,
+                              struct arena *arena);
+struct bytes entry_value_owner(const struct index *index, struct bytes value); /* that key */
+/* Sets the INCLUDE columns in a row's values, which may then point into `value`. False if it is corrupt. */
+bool entry_value_decode(const struct relation *table, const struct index *index, struct bytes value,
+                        struct arena *arena, struct value *values);
+
 /* For row_entries (upkeep.c). Zero is ready. The caller resets the arena when it is done with the entries. */
 struct entry_scratch {
     struct arena arena;

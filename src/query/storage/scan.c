@@ -9,6 +9,7 @@
 #include "query/catalog/system_keys.h"
 #include "query/storage/buckets.h"
 #include "query/storage/inverted.h"
+#include "query/storage/pruning.h"
 #include "query/storage/routing.h"
 #include "query/storage/storage_internal.h"
 #include "session/gate/gate.h"
@@ -44,13 +45,15 @@ struct virtual_rows {
 struct table_scan {
     struct sql_txn *txn;
     const struct relation *relation;
-    bool through_index;           /* the spans hold index entries, not rows */
+    const struct index *through;  /* not NULL: the spans hold entries of this index, not rows */
     const struct index *covering; /* not NULL: this index, whose entries give the wanted columns */
     enum data_lock lock;          /* taken as whole primary keys are read */
     bool placed;                  /* the spans hold the stored keys of a placed table */
     uint32_t table;               /* that has the spans; 0 until the first read */
     bool only_read;               /* table_scan_set_only_read */
     const bool *wanted;
+    const struct column_limit *limits; /* which entries must be within */
+    size_t limit_count;
     unsigned flags;
     size_t rows_hint, rows_followed;
     struct arena arena, batch_arena;
@@ -199,7 +202,8 @@ static struct system_lookup lookup_of(struct arena *arena, const struct table_sc
     bool is_prefix = options->ranges[0].equal_count == 0;
     for (size_t i = 0; i < options->range_count; i++)
         values[i] = value_copy(arena, is_prefix ? *options->ranges[i].low : options->ranges[i].equal[0]);
-    const bool *wanted = options->wanted != NULL ? arena_copy(arena, options->wanted, options->relation->column_count) : NULL;
+    const bool *wanted = options->wanted != NULL ? arena_copy(arena, options->wanted, options->relation->column_count)
+                                                 : NULL;
     return (struct system_lookup){options->system_key, values, options->range_count, is_prefix, wanted};
 }
 
@@ -209,9 +213,9 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     struct table_scan *scan = mem_zalloc(sizeof *scan);
     scan->txn = txn;
     scan->relation = relation;
-    scan->through_index = options->index != NULL && !options->index->primary;
+    if (options->index != NULL && !options->index->primary) scan->through = options->index;
     if (options->index_only && index_covers(relation, options->index, options->wanted)) scan->covering = options->index;
-    if (options->will_lock && !scan->through_index) scan->lock = options->will_delete ? DATA_EXCLUSIVE : DATA_UPDATE;
+    if (options->will_lock && scan->through == NULL) scan->lock = options->will_delete ? DATA_EXCLUSIVE : DATA_UPDATE;
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
     if (relation->kind != OBJECT_VIRTUAL) catalog_guard(txn, relation);
@@ -220,11 +224,14 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     if (options->wanted != NULL && relation->column_count > 0)
         scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
 
+    if (options->limit_count != 0 && scan->through != NULL && scan->covering == NULL)
+        scan->limits = limits_for_entries(options, &scan->arena, &scan->limit_count);
+
     static const struct table_range whole = {0};
     bool by_hash = relation->placement.kind == PLACED_BY_HASH && relation_primary(relation) == NULL;
     size_t count = options->index != NULL || by_hash ? options->range_count : 0;
     struct buf key = {0};
-    scan->placed = relation->placement.kind != PLACED_IN_DATABASE && !scan->through_index;
+    scan->placed = relation->placement.kind != PLACED_IN_DATABASE && scan->through == NULL;
     if (scan->placed && relation->placement.replicas == PLACEMENT_ALL_NODES) scan->flags |= DATA_NEARBY;
     if (index_has_buckets(options->index)) prepare_buckets(scan, options);
     if (scan->placed && count == 0 && add_spans_around_entries(scan, options->share)) return scan;
@@ -484,7 +491,7 @@ static bool gather_entries(struct table_scan *scan, struct entries *entries, str
     return true;
 }
 
-static bool follows_entries(const struct table_scan *scan) { return scan->through_index && scan->covering == NULL; }
+static bool follows_entries(const struct table_scan *scan) { return scan->through != NULL && scan->covering == NULL; }
 
 void table_scan_set_only_read(struct table_scan *scan)
 {
@@ -492,10 +499,57 @@ void table_scan_set_only_read(struct table_scan *scan)
                       !scan->txn->run->shares_snapshot;
 }
 
+static bool decode_keys(struct table_scan *scan, const struct index *index, struct bytes encoded, size_t head_bytes,
+                        struct value *values)
+{
+    struct reader in = reader_of(encoded);
+    reader_bytes(&in, head_bytes);
+    for (size_t k = 0; index != NULL && k < index->key_count && index_key_gives_column(&index->keys[k]); k++)
+        value_decode_key(&scan->batch_arena, index->keys[k].type, index_key_flags(&index->keys[k]), &in,
+                         &values[index->keys[k].column]);
+    return !in.failed;
+}
+
+static bool decode_entry(struct table_scan *scan, const struct data_row *entry, struct table_row *out,
+                         struct sql_error *err)
+{
+    const struct relation *table = scan->relation;
+    struct bytes owner = entry_value_owner(scan->through, entry->value);
+    out->key = storage_row_key(&scan->batch_arena, table, owner);
+    out->values = arena_alloc(&scan->batch_arena, table->column_count * sizeof *out->values);
+    for (size_t c = 0; c < table->column_count; c++) out->values[c] = value_null();
+    size_t hash_bytes = table->placement.kind == PLACED_BY_HASH ? 2 : 0;
+    return (decode_keys(scan, scan->through, entry->key, PREFIX_BYTES + bucket_head_bytes(scan->through),
+                        out->values) &&
+            decode_keys(scan, relation_primary(table), owner, hash_bytes, out->values) &&
+            entry_value_decode(table, scan->through, entry->value, &scan->batch_arena, out->values)) ||
+           sql_fail(err, "XX002", "an entry of index \"%s\" is corrupt", scan->through->name);
+}
+
+/* An entry that can't be decoded is kept: its row tells. */
+static bool may_be_wanted(struct table_scan *scan, const struct data_row *entry)
+{
+    struct arena_mark mark = arena_mark(&scan->batch_arena);
+    struct table_row row;
+    struct sql_error ignored;
+    bool wanted = true, decoded = decode_entry(scan, entry, &row, &ignored);
+    for (size_t i = 0; decoded && wanted && i < scan->limit_count; i++)
+        wanted = limit_admits(&scan->limits[i], scan->relation, row.values);
+    arena_release(&scan->batch_arena, mark);
+    return wanted;
+}
+
+/* Gives each entry the key of its row, and leaves out those that are not within the limits. */
 static void name_rows(struct table_scan *scan, struct entries *entries)
 {
-    for (size_t i = 0; i < entries->count; i++)
-        entries->items[i].key = storage_row_key(&scan->batch_arena, scan->relation, entries->items[i].value);
+    size_t kept = 0;
+    for (size_t i = 0; i < entries->count; i++) {
+        struct data_row entry = entries->items[i];
+        if (scan->limit_count != 0 && !may_be_wanted(scan, &entry)) continue;
+        entry.key = storage_row_key(&scan->batch_arena, scan->relation, entry_value_owner(scan->through, entry.value));
+        entries->items[kept++] = entry;
+    }
+    entries->count = kept;
 }
 
 static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_error *err)
@@ -503,7 +557,8 @@ static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_e
     arena_reset(&scan->batch_arena);
     /* A row costs ten times as much as its entry, so below a LIMIT the rows are fetched in smaller steps than the pages. */
     bool saves = follows_entries(scan) && scan->rows_hint != 0;
-    size_t room = saves ? MIN(MAX(MAX(scan->rows_hint, scan->rows_followed), (size_t)FOLLOWED_ROWS_MIN), (size_t)TABLE_BATCH_ROWS)
+    size_t room = saves ? MIN(MAX(MAX(scan->rows_hint, scan->rows_followed), (size_t)FOLLOWED_ROWS_MIN),
+                              (size_t)TABLE_BATCH_ROWS)
                         : TABLE_BATCH_ROWS;
     if (!next_entries(scan, room, out, err)) return false;
     if (!follows_entries(scan)) return true;
@@ -592,8 +647,8 @@ bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql
     for (size_t s = 0; s < count && alike_count < STARTED_SPANS_MAX; s++) {
         struct table_scan *scan = scans[s];
         if (scan == NULL || scan->span_count != 1 || scan->lock != DATA_NO_LOCK ||
-            (scan->buckets.index != NULL && !scan->spans[0].single) ||
-            scan->terms != NULL || (alike_count != 0 && !start_alike(scan, alike[0])))
+            (scan->buckets.index != NULL && !scan->spans[0].single) || scan->terms != NULL ||
+            (alike_count != 0 && !start_alike(scan, alike[0])))
             continue;
         ASSERT(scan->table == 0);
         if (!table_attach(scan->txn, scan->relation, &scan->table, err)) return false;
@@ -603,31 +658,6 @@ bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql
 }
 
 /* ---- giving rows ---- */
-
-static bool decode_keys(struct table_scan *scan, const struct index *index, struct bytes encoded, size_t head_bytes,
-                        struct value *values)
-{
-    struct reader in = reader_of(encoded);
-    reader_bytes(&in, head_bytes);
-    for (size_t k = 0; index != NULL && k < index->key_count && index_key_gives_column(&index->keys[k]); k++)
-        value_decode_key(&scan->batch_arena, index->keys[k].type, index_key_flags(&index->keys[k]), &in,
-                         &values[index->keys[k].column]);
-    return !in.failed;
-}
-
-static bool decode_entry(struct table_scan *scan, const struct data_row *entry, struct table_row *out,
-                         struct sql_error *err)
-{
-    const struct relation *table = scan->relation;
-    out->key = storage_row_key(&scan->batch_arena, table, entry->value);
-    out->values = arena_alloc(&scan->batch_arena, table->column_count * sizeof *out->values);
-    for (size_t c = 0; c < table->column_count; c++) out->values[c] = value_null();
-    size_t hash_bytes = table->placement.kind == PLACED_BY_HASH ? 2 : 0;
-    return (decode_keys(scan, scan->covering, entry->key, PREFIX_BYTES + bucket_head_bytes(scan->covering),
-                        out->values) &&
-            decode_keys(scan, relation_primary(table), entry->value, hash_bytes, out->values)) ||
-           sql_fail(err, "XX002", "an entry of index \"%s\" is corrupt", scan->covering->name);
-}
 
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
                      struct sql_error *err)

@@ -342,9 +342,11 @@ static struct table_statistics parent_statistics(struct sql_txn *txn, const stru
     struct column_statistics *columns = arena_copy(&txn->arena, known, parent->column_count * sizeof *known);
     for (size_t c = 0; c < parent->column_count; c++) {
         bool is_key = false; /* a column whose values hardly repeat tends to rise with the key, as ids do */
-        for (size_t k = 0; k < parent->partitioning->key_count; k++) is_key |= partition_key_column(parent, k) == (int)c;
+        for (size_t k = 0; k < parent->partitioning->key_count; k++)
+            is_key |= partition_key_column(parent, k) == (int)c;
         if (is_key || columns[c].distinct > largest_rows / 2)
-            columns[c] = (struct column_statistics){columns[c].distinct * rows / largest_rows, columns[c].null_fraction};
+            columns[c] = (struct column_statistics){columns[c].distinct * rows / largest_rows,
+                                                    columns[c].null_fraction};
     }
     return (struct table_statistics){rows, columns};
 }

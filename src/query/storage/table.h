@@ -57,10 +57,10 @@ struct table_scan_options {
     /* Not NULL: of all rows, only those that it finds need to be read. Used only to open. */
     const struct term_search *search;
     const struct system_key *system_key; /* of a system relation: the ranges are of this key, in place of an index's */
-    /* The rest is for a table with PARTITION BY. Partitions that have no rows within the limits (pruning.h) are left out. */
+    /* Rows that are not within these limits (pruning.h) may be left out: whole partitions, or by their entries. */
     const struct column_limit *limits;
     size_t limit_count;
-    bool ordered;         /* the rows must come in the order of the index; see catalog/partition_order.h */
+    bool ordered; /* with PARTITION BY: rows must come in the order of the index; see catalog/partition_order.h */
     size_t constant_keys; /* with `ordered`: how many leading keys have the same value in all ranges */
 };
 

@@ -11,11 +11,10 @@
 
 /* ---- from a row to its entries ---- */
 
-static void add_entry(struct arena *arena, struct entry_list *list, const struct buf *key, const struct table_row *row,
+static void add_entry(struct arena *arena, struct entry_list *list, const struct buf *key, struct bytes value,
                       bool unique)
 {
-    entry_list_add(arena, list,
-                   (struct index_entry){arena_bytes(arena, buf_view(key)), key_without_prefix(row->key), unique});
+    entry_list_add(arena, list, (struct index_entry){arena_bytes(arena, buf_view(key)), value, unique});
 }
 
 static bool element_entries(struct sql_txn *txn, const struct relation *table, const struct index *index,
@@ -38,7 +37,7 @@ static bool element_entries(struct sql_txn *txn, const struct relation *table, c
             return sql_fail(err, "54000", "index row size %zu exceeds maximum %d for index \"%s\"", key->n,
                             INDEX_ENTRY_BYTES_MAX, index->name);
         buf_put_bytes(key, key_without_prefix(row->key));
-        add_entry(&scratch->arena, out, key, row, false);
+        add_entry(&scratch->arena, out, key, key_without_prefix(row->key), false);
     }
     entry_list_sort(out);
     return true;
@@ -57,7 +56,9 @@ bool row_entries(struct sql_txn *txn, const struct relation *table, const struct
     enum entry_kind kind;
     if (!index_entry(txn, table, index, row->values, row->key, &scratch->arena, &scratch->key, &kind, err))
         return false;
-    if (kind != ENTRY_NONE) add_entry(&scratch->arena, out, &scratch->key, row, kind == ENTRY_UNIQUE);
+    if (kind != ENTRY_NONE)
+        add_entry(&scratch->arena, out, &scratch->key, entry_value_make(table, index, row, &scratch->arena),
+                  kind == ENTRY_UNIQUE);
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include "base/mutation.h"
 #include "data/changes.h"
 #include "query/catalog/exclusions.h"
+#include "query/catalog/covering.h"
 #include "query/catalog/privileges.h"
 #include "query/storage/cached_table.h"
 #include "query/storage/exclusion.h"
@@ -306,6 +307,19 @@ static bool exists_unlocked(struct sql_txn *txn, struct bytes key, bool *out, st
     return !unseen || txn->settings->isolation == SQL_READ_COMMITTED || sql_txn_ok(txn, ST_CONFLICT, err);
 }
 
+/* An UPDATE of an INCLUDE column locks the row, and later writes its entry. Taking the two in that order avoids a deadlock. */
+static bool lock_row_of_entry(struct table_writer *writer, const struct index *index, struct bytes key,
+                              struct sql_error *err)
+{
+    struct data_value entry;
+    struct bytes row;
+    bool own;
+    if (!storage_get(writer->txn, &key, 1, DATA_NO_LOCK, DATA_LATEST, &entry, err)) return false;
+    if (!entry.found) return true;
+    key = storage_row_key(&writer->scratch.arena, writer->table, entry_value_owner(index, entry.value));
+    return locked_value(writer->txn, key, &row, &own, err);
+}
+
 /* Looks in one index. out->values stays NULL if the row collides with none. */
 static bool find_conflict_in(struct table_writer *writer, const struct index *index, const struct value *values,
                              bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
@@ -324,12 +338,13 @@ static bool find_conflict_in(struct table_writer *writer, const struct index *in
         out->values = ARENA_ARRAY(arena, struct value, writer->table->column_count);
         return true;
     }
+    if (for_update && index_holds_values(index) && !lock_row_of_entry(writer, index, key, err)) return false;
     if (!locked_value(txn, key, &stored, &own, err)) return false;
     if (stored.p == NULL) return true;
     if (!index->primary) {
         buf_clear(&writer->row_key);
         buf_put_be32(&writer->row_key, writer->table->storage_id);
-        buf_put_bytes(&writer->row_key, stored);
+        buf_put_bytes(&writer->row_key, entry_value_owner(index, stored));
         key = buf_view(&writer->row_key);
         if (!locked_value(txn, key, &stored, &own, err)) return false;
         if (stored.p == NULL) return sql_txn_ok(txn, ST_CONFLICT, err);

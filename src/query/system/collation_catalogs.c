@@ -5,6 +5,7 @@
 #include "query/catalog/collations.h"
 #include "query/catalog/txn.h"
 #include "query/func/collator.h"
+#include "query/system/lookup.h"
 
 uint32_t column_collation(const struct column *column)
 {
@@ -60,6 +61,7 @@ bool pg_collation_rows(struct system_scan *scan)
     size_t count;
     const struct relation *const *objects = schema_objects(&scan->txn->names, &count);
     for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) add_collation(scan, fixed[i]);
+    if (lookup_wants_only(scan, fixed, ARRAY_COUNT(fixed))) return !scan->failed;
     add_if_spelled(scan, &listed, collation_of_icu_locale("und"));
     for (size_t i = 0; (locale = collator_locale_at(i)) != NULL; i++)
         add_if_spelled(scan, &listed, collation_of_icu_locale(locale));

@@ -14,8 +14,8 @@
 
 static void add_object(struct system_scan *scan, const struct relation *object)
 {
-    if (object == NULL || (object->kind == OBJECT_VIRTUAL && object->namespace_oid == OID_NAMESPACE_CAIRN &&
-                           !shows_own_schema(scan)))
+    if (object == NULL ||
+        (object->kind == OBJECT_VIRTUAL && object->namespace_oid == OID_NAMESPACE_CAIRN && !shows_own_schema(scan)))
         return;
     scan->objects = arena_grow(scan->context.arena, scan->objects, scan->object_count, sizeof(const struct relation *));
     scan->objects[scan->object_count++] = object;
@@ -160,4 +160,15 @@ bool lookup_wants_oid(const struct system_scan *scan, uint32_t oid)
     for (size_t i = 0; i < lookup->count; i++)
         if ((uint32_t)lookup->values[i].i == oid) return true;
     return false;
+}
+
+bool lookup_wants_only(const struct system_scan *scan, const uint32_t *oids, size_t count)
+{
+    const struct system_lookup *lookup = virtual_rows_lookup(scan->rows);
+    for (size_t i = 0; lookup != NULL && i < lookup->count; i++) {
+        size_t at = 0;
+        while (at < count && oids[at] != lookup->values[i].i) at++;
+        if (at == count && lookup->values[i].i != 0) return false;
+    }
+    return lookup != NULL;
 }

@@ -12,5 +12,7 @@ bool lookup_objects(struct system_scan *scan);
 uint32_t lookup_skipped_defaults(const struct system_scan *scan, size_t object, size_t *position);
 /* False if the scan looks up other values of the column `oid`. It serves the rows that no object gives. */
 bool lookup_wants_oid(const struct system_scan *scan, uint32_t oid);
+/* Whether it looks up no other oids than these, and 0. */
+bool lookup_wants_only(const struct system_scan *scan, const uint32_t *oids, size_t count);
 
 #endif

@@ -9,8 +9,8 @@
 #include "query/catalog/txn.h"
 #include "query/func/extension.h"
 #include "query/system/collation_catalogs.h"
-#include "query/system/routine_catalogs.h"
 #include "query/system/lookup.h"
+#include "query/system/routine_catalogs.h"
 #include "query/value/datetime.h"
 #include "query/value/range.h"
 
