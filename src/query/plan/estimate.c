@@ -149,6 +149,13 @@ static double value_fraction(const struct column_statistics *column, uint32_t ty
     return part < 0 ? -1 : fmax(part * (1 - column->null_fraction), fmin(UNSEEN_FRACTION, 1 / column->distinct));
 }
 
+static double true_fraction(struct planner *planner, struct expr *flag, struct column_set own)
+{
+    const struct column_statistics *column = sampled_column(planner, flag, own);
+    double known = column != NULL ? value_fraction(column, TYPE_BOOL, value_bool(true)) : -1;
+    return known >= 0 ? MIN(known, 1 - UNSEEN_FRACTION) : 0.5;
+}
+
 static double list_fraction(struct planner *planner, const struct expr *any, struct column_set own)
 {
     const struct column_statistics *column = sampled_column(planner, any->args[0], own);
@@ -337,6 +344,7 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
     switch (expr->kind) {
     case EXPR_CONSTANT: return value_is_true(expr->value) ? 1 : 0;
     case EXPR_NOT: return 1 - fraction(planner, expr->args[0], own);
+    case EXPR_COLUMN: return true_fraction(planner, (struct expr *)expr, own);
     case EXPR_IS_TRUE: return fraction(planner, expr->args[0], own);
     case EXPR_IS_NULL: return null_fraction(planner, expr->args[0]);
     case EXPR_AND: return fraction_of_all(planner, expr->args, expr->arg_count, own, fraction);

@@ -6,7 +6,6 @@
 #include "query/value/row_types.h"
 
 #define LIST_ITEMS_MAX 100
-#define DAY_US         (86400 * INT64_C(1000000))
 
 /* ---- a column of dates or timestamps, compared with a value of a wider type ---- */
 

@@ -1,3 +1,4 @@
+-- one session
 CREATE TABLE goods (id int PRIMARY KEY, code text, price numeric, tags text[], note text, UNIQUE (code) INCLUDE (price, tags));
 INSERT INTO goods SELECT g, 'c' || g, g * 1.50, CASE WHEN g % 3 > 0 THEN ARRAY['t' || g] END, 'n' FROM generate_series(1, 9) g;
 ALTER TABLE goods ADD weight float8 DEFAULT 0.5;
