@@ -145,6 +145,8 @@ SHAPES = [
     Shape("the first by rank()",
           "SELECT * FROM (SELECT id, rank() OVER (ORDER BY created) n FROM orders) o WHERE n <= 6", 1100),
     Shape("max below a subquery", "SELECT max(id) FROM orders WHERE id < (SELECT max(id) FROM users)", 2),
+    Shape("OR across a join", """SELECT * FROM orders o JOIN users u ON u.id = o.user_id
+          WHERE o.user_id = 4 OR (u.team > 0 AND o.user_id = 2)"""),
     Shape("the newest of all partitions", "SELECT * FROM events ORDER BY at DESC LIMIT 20", 20),
     Shape("partitions merged by their key", "SELECT * FROM events ORDER BY id DESC LIMIT 20"),
     Shape("min and max of partitions", "SELECT min(at), max(at), max(id) FROM events", 25),

@@ -59,10 +59,17 @@ static struct expr_list *split_arms(struct builder *builder, const struct expr *
     return arms;
 }
 
+static bool has_compound_arm(const struct expr *either)
+{
+    for (size_t i = 0; i < either->arg_count; i++)
+        if (either->args[i]->kind == EXPR_AND) return true;
+    return false;
+}
+
 struct expr_list implied_lists(struct builder *builder, const struct expr *either)
 {
     struct expr_list lists = {0};
-    if (either->kind == EXPR_OR && either->args[0]->kind == EXPR_AND)
+    if (either->kind == EXPR_OR && has_compound_arm(either))
         add_implied_lists(builder, split_arms(builder, either), either->arg_count, (struct expr_list){0}, &lists);
     return lists;
 }
@@ -88,7 +95,7 @@ static void split_alternatives(struct builder *builder, struct expr *either, str
     }
     if (common.count != 0) either = expr_combine(builder, EXPR_OR, rests);
     struct expr *list = as_value_list(builder, either);
-    if (list == NULL && arms[0].count > 1) add_implied_lists(builder, arms, arm_count, common, out);
+    if (list == NULL && (arms[0].count > 1 || has_compound_arm(either))) add_implied_lists(builder, arms, arm_count, common, out);
     expr_list_add(builder, out, list != NULL ? list : either);
 }
 
