@@ -43,6 +43,15 @@ def check_newest_row_counts(port):
     assert behind_a_change(port, "UPDATE job SET n = 20 WHERE id = 1", joined) == [("2",)]
 
 
+def check_upsert_behind_included_column(port):
+    """An UPDATE of an INCLUDE column writes the entry that the waiting upsert has looked up. That is no deadlock."""
+    rows(connect(port), "CREATE TABLE tag (id int PRIMARY KEY, name text, n int, UNIQUE (name) INCLUDE (n));"
+                        "INSERT INTO tag VALUES (1, 'a', 0)")
+    upsert = f"INSERT INTO tag SELECT 2, 'a' WHERE {SIGNAL} ON CONFLICT (name) DO UPDATE SET n = tag.n + 1 RETURNING n"
+    assert behind_a_change(port, "UPDATE tag SET n = 10 WHERE id = 1", upsert) == [("11",)]
+    assert rows(connect(port), "SELECT n FROM tag WHERE name = 'a'") == [("11",)]
+
+
 def check_workers_take_different_jobs(port):
     workers = [connect(port) for _ in range(4)]
     rows(workers[0], "DELETE FROM job; INSERT INTO job VALUES (1, 0), (2, 0), (3, 0)")
@@ -79,6 +88,7 @@ def main():
     with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
         rows(connect(cluster.port), "CREATE TABLE job (id int PRIMARY KEY, n int)")
         check_newest_row_counts(cluster.port)
+        check_upsert_behind_included_column(cluster.port)
         check_workers_take_different_jobs(cluster.port)
         check_limits(cluster.port)
 
