@@ -8,7 +8,10 @@
 
 #include "query/catalog/schema.h"
 
-static inline bool index_holds_values(const struct index *index) { return index->stores_included && !index->primary; }
+static inline bool index_holds_values(const struct index *index)
+{
+    return index->stores_included && !index->primary && !index->inverted;
+}
 bool index_key_gives_column(const struct index_key *key);
 bool index_gives_column(const struct relation *table, const struct index *index, size_t column);
 /* `wanted` has a flag for each column of the table. False for the primary key, and if `index` is NULL. */

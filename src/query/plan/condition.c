@@ -95,7 +95,8 @@ static void split_alternatives(struct builder *builder, struct expr *either, str
     }
     if (common.count != 0) either = expr_combine(builder, EXPR_OR, rests);
     struct expr *list = as_value_list(builder, either);
-    if (list == NULL && (arms[0].count > 1 || has_compound_arm(either))) add_implied_lists(builder, arms, arm_count, common, out);
+    if (list == NULL && (arms[0].count > 1 || has_compound_arm(either)))
+        add_implied_lists(builder, arms, arm_count, common, out);
     expr_list_add(builder, out, list != NULL ? list : either);
 }
 
