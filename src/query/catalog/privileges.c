@@ -64,7 +64,7 @@ bool privileges_user_is_member(const struct sql_txn *txn, const char *user, cons
 
 static const char *session_user(const struct sql_txn *txn)
 {
-    return sql_settings_get(txn->settings, "session_authorization", NULL);
+    return sql_settings_get(txn->settings, "cairn.login", NULL);
 }
 
 /* SET ROLE only takes privileges away: the data layer still sees the user that logged in. */

@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "query/catalog/authorization.h"
 #include "query/value/value.h"
 
 enum { USER_SETTINGS_MAX = 1000, SETTING_BYTES_MAX = 1 << 16, NORMAL_BYTES = 80 };
@@ -54,6 +55,7 @@ static const struct definition definitions[] = {
     {"cairn.consistency", KIND_LEVEL, "strong"},
     {"cairn.distribute", KIND_CHOICE, "auto", "auto|always|never"},
     {"cairn.distributed_joins", KIND_CHOICE, "auto", "auto|broadcast|shuffle"},
+    {"cairn.login", KIND_FIXED, ""},
     {"cairn.show_own_schema", KIND_BOOL, "off"},
     {"cairn.statement_memory", KIND_MEMORY, "512MB", .min = 64, .max = INT32_MAX},
     {"check_function_bodies", KIND_BOOL, "on"},
@@ -288,6 +290,9 @@ static void derive(struct sql_settings *settings)
     settings->as_of = sql_settings_get(settings, "cairn.as_of", NULL);
     settings->extra_float_digits = (int)quantity_of(settings, "extra_float_digits", no_units);
     settings->role = has_value(settings, "role", "none") ? NULL : sql_settings_get(settings, "role", NULL);
+    const char *login = sql_settings_get(settings, "cairn.login", NULL),
+               *user = sql_settings_get(settings, "session_authorization", NULL);
+    if (settings->role == NULL && *login != 0 && strcmp(login, user) != 0) settings->role = user;
     settings->style = style_of(settings);
     settings->statement_timeout_ns = duration_ns(settings, "statement_timeout");
     settings->lock_timeout_ns = duration_ns(settings, "lock_timeout");
@@ -526,7 +531,7 @@ bool sql_settings_set(struct sql_settings *settings, const char *name, const cha
     } else {
         name = definition->name;
         bool set_at_login = scope == SETTING_STARTUP &&
-                            choose("session_authorization|is_superuser|max_connections", name, buffer);
+                            choose("session_authorization|cairn.login|is_superuser|max_connections", name, buffer);
         if (definition->kind == KIND_FIXED && !set_at_login)
             return sql_fail(err, "55P02", "parameter \"%s\" cannot be changed", name);
         if (value != NULL && !normalise(settings, definition, &value, buffer, err)) return false;
@@ -543,10 +548,20 @@ bool sql_settings_set(struct sql_settings *settings, const char *name, const cha
     return true;
 }
 
+void sql_settings_authorize(struct sql_settings *settings, const char *user, enum setting_scope scope)
+{
+    store(settings, "session_authorization", user != NULL ? user : sql_settings_get(settings, "cairn.login", NULL),
+          scope);
+    store(settings, "role", "none", scope);
+    derive(settings);
+}
+
 void sql_settings_reset_all(struct sql_settings *settings)
 {
     for (size_t i = 0; i < settings->value_count; i++)
-        if (strncmp(settings->values[i].name, "transaction_", 12) != 0 && strcmp(settings->values[i].name, "role") != 0)
+        if (strncmp(settings->values[i].name, "transaction_", 12) != 0 &&
+            strcmp(settings->values[i].name, "role") != 0 &&
+            strcmp(settings->values[i].name, "session_authorization") != 0)
             store(settings, settings->values[i].name, NULL, SETTING_SESSION);
     derive(settings);
 }

@@ -160,6 +160,11 @@ static bool build_object(struct call *call, const struct value *args, struct val
 static bool object_of_arrays(struct call *call, const struct value *args, struct value *out)
 {
     size_t count = array_count(args[0]), arrays = call->argument_count;
+    struct array_shape shape = array_shape(args[0]);
+    if (shape.dimensions > (arrays == 1 ? 2 : 1))
+        return sql_fail(call->context->error, "2202E", "wrong number of array subscripts");
+    if (shape.dimensions == 2 && shape.length[1] != 2)
+        return sql_fail(call->context->error, "2202E", "array must have two columns");
     if (count != array_count(args[arrays - 1]))
         return sql_fail(call->context->error, "2202E", "mismatched array dimensions");
     struct value *values = ARENA_ARRAY(call->context->arena, struct value, count * arrays);

@@ -219,7 +219,9 @@ bool frame_convert(struct routine_frame *frame, struct typed_value from, struct 
     if (from.value.null && !modifier_is_domain(to.typmod)) return true;
     if (from.value.null) from.type = to.type;
     if (type_is_row(from.type) && type_is_row(to.type) && !from.value.null)
-        return to.layout == NULL || convert_row(frame, from.value, to.layout, out);
+        return (to.layout == NULL || convert_row(frame, from.value, to.layout, out)) &&
+               (!modifier_is_domain(to.typmod) ||
+                value_cast(&frame->context, to.type, to.type, to.typmod, CAST_ASSIGNMENT, *out, out));
     if (from.type == to.type && to.typmod == -1) return true;
     if (to.type == TYPE_RECORD)
         return sql_fail(frame->err, "42804", "cannot assign non-composite value to a record variable");

@@ -151,7 +151,9 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
 {
     snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s", user);
     snprintf(session->txn->names.database_name, sizeof session->txn->names.database_name, "%s", database);
-    if (!sql_session_configure(session, "session_authorization", session->txn->names.user, err)) return false;
+    if (!sql_session_configure(session, "session_authorization", session->txn->names.user, err) ||
+        !sql_session_configure(session, "cairn.login", session->txn->names.user, err))
+        return false;
     char clients_max[24];
     snprintf(clients_max, sizeof clients_max, "%zu", session->engine->options.clients_max);
     if (!sql_session_configure(session, "max_connections", clients_max, err)) return false;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "query/catalog/authorization.h"
 #include "query/catalog/collations.h"
 #include "query/catalog/routine.h"
 #include "query/ddl/ddl.h"
@@ -67,16 +68,31 @@ bool utility_setting_text(struct sql_session *session, const PgQuery__VariableSe
     return ok;
 }
 
+/* A routine may be running with its owner's rights, so it may not decide who the session is. */
+static bool set_authorization(struct sql_session *session, const char *user, enum setting_scope scope,
+                              struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    const char *login = sql_settings_get(&session->settings, "cairn.login", NULL);
+    bool is_other = user != NULL && strcmp(user, login) != 0;
+    bool changes = is_other || strcmp(login, sql_settings_get(&session->settings, "session_authorization", NULL)) != 0;
+    unsigned held = access_privileges(data_access(txn->engine->options.data), data_principal(txn->data),
+                                      (struct access_object){ON_CLUSTER});
+    if (changes && txn->run->depth != 0) return sql_unsupported(err, "SET SESSION AUTHORIZATION within a routine");
+    if (is_other && (held & MAY_ADMINISTER) == 0)
+        return sql_fail(err, "42501", "permission denied to set session authorization");
+    if (is_other && privileges_role_id(txn, user) == 0)
+        return sql_fail(err, "22023", "role \"%s\" does not exist", user);
+    sql_settings_authorize(&session->settings, is_other ? user : NULL, scope);
+    return true;
+}
+
 static bool set_value(struct sql_session *session, const PgQuery__VariableSetStmt *node, enum setting_scope scope,
                       struct sql_error *err)
 {
     const char *value;
     if (!utility_setting_text(session, node, &value, err)) return false;
-    if (strcmp(node->name, "session_authorization") == 0) {
-        if (value != NULL && strcmp(value, sql_settings_get(&session->settings, node->name, NULL)) != 0)
-            return sql_unsupported(err, "SET SESSION AUTHORIZATION to another user");
-        return sql_settings_set(&session->settings, "role", "none", scope, err);
-    }
+    if (strcmp(node->name, "session_authorization") == 0) return set_authorization(session, value, scope, err);
     return (value == NULL || strcasecmp(node->name, "role") != 0 ||
             privileges_check_set_role(session->txn, value, err)) &&
            sql_settings_set(&session->settings, node->name, value, scope, err);
@@ -348,6 +364,7 @@ static bool run_discard(struct sql_session *session, struct portal *portal, PgQu
         advisory_unlock_all(session);
         listen_stop(session);
         sql_settings_reset_all(&session->settings);
+        sql_settings_authorize(&session->settings, NULL, SETTING_SESSION);
         if (!sql_settings_set(&session->settings, "role", NULL, SETTING_SESSION, err)) return false;
     }
     return set_tag(portal, all         ? "DISCARD ALL"

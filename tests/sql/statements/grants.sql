@@ -52,5 +52,4 @@ SELECT current_user, count(*) FROM open;
 SET ROLE nobody_at_all;
 -- refused
 GRANT SELECT (id) ON open TO PUBLIC;
-SET SESSION AUTHORIZATION grants_reader;
 SELECT * FROM pg_stat_wal;

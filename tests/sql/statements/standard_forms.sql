@@ -34,3 +34,8 @@ SELECT (date '2000-01-01', interval '2 days') OVERLAPS (date '2000-01-02', date 
 CREATE TYPE rounded AS (x numeric(5, 2), y varchar(3));
 CREATE FUNCTION rounded_row() RETURNS rounded LANGUAGE sql AS $$ SELECT 1.23456, 'a' $$;
 SELECT * FROM rounded_row();
+CREATE DOMAIN positive_row AS rounded CHECK ((value).x > 0);
+CREATE FUNCTION checked_row(n int) RETURNS positive_row LANGUAGE sql AS $$ SELECT ROW(n, 'a')::standard_forms.rounded $$;
+SELECT checked_row(1)::text;
+SELECT checked_row(-1)::text;
+SELECT json_object('{{a},{b}}');
