@@ -441,6 +441,9 @@ static void transfer_included_values(struct transfer *transfer, struct relation 
     for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].stores_included);
 }
 
+static bool has_owner(const struct relation *object) { return object->owner != NULL; }
+static void transfer_owner(struct transfer *transfer, struct relation *object) { TEXT(object->owner); }
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -457,6 +460,7 @@ static const struct section {
     {'r', has_revision, transfer_revision},
     {'w', has_index_options, transfer_index_options},
     {'i', has_included_values, transfer_included_values},
+    {'o', has_owner, transfer_owner},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

@@ -185,6 +185,29 @@ static bool holds_cql_rows(struct sql_txn *txn, const struct relation *relation)
     return schema != NULL && schema_find_relation(&txn->names, schema, CQL_KEYSPACE_RELATION) != NULL;
 }
 
+static bool owns(const struct sql_txn *txn, const char *role, const struct relation *table)
+{
+    return table->owner != NULL && privileges_user_is_member(txn, role, table->owner);
+}
+
+bool privileges_role_administers(const struct sql_txn *txn, const char *role)
+{
+    uint64_t id = privileges_role_id(txn, role);
+    if (id == 0) return !access_is_locked(access_of(txn));
+    return (held_by_role(txn, id, (struct access_object){ON_CLUSTER}, NULL) & MAY_ADMINISTER) != 0;
+}
+
+bool privileges_view_under_policies(const struct sql_txn *txn, const struct relation *view,
+                                    const struct relation *table)
+{
+    if (!table->row_security || view->owner == NULL || privileges_role_administers(txn, view->owner)) return false;
+    const struct role *owner = role_named(txn, view->owner);
+    if (owner != NULL && owner->bypasses_row_security) return false;
+    if (table->forces_row_security) return true;
+    unsigned privileges = held_by_role(txn, privileges_role_id(txn, view->owner), privileges_object(txn, table), NULL);
+    return (privileges & MAY_ADMINISTER) == 0 && !owns(txn, view->owner, table);
+}
+
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table)
 {
     if (!table->row_security || !privileges_are_enforced(txn)) return false;
@@ -192,6 +215,7 @@ bool privileges_under_policies(const struct sql_txn *txn, const struct relation 
     if (role != NULL && role->bypasses_row_security &&
         (acts_as_role(txn) ? may_become(txn, role->name) : role->id == data_principal(txn->data).role_id))
         return false;
+    if (!table->forces_row_security && owns(txn, txn->names.user, table)) return false;
     unsigned privileges = table->forces_row_security ? held_on(txn, (struct access_object){ON_CLUSTER}, NULL)
                                                      : held(txn, table);
     return (privileges & MAY_ADMINISTER) == 0;
@@ -239,7 +263,8 @@ static const struct relation *granted_relation(struct sql_txn *txn, const struct
 bool privileges_check_open(struct sql_txn *txn, const struct relation *relation, bool writes, struct sql_error *err)
 {
     if (!access_is_locked(access_of(txn))) return true;
-    if (relation->row_security && (held(txn, relation) & MAY_ADMINISTER) == 0) return fail_row_security(relation, err);
+    if (relation->row_security && (held(txn, relation) & MAY_ADMINISTER) == 0 && !owns(txn, txn->names.user, relation))
+        return fail_row_security(relation, err);
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
     if ((stored_for(txn, relation, data_principal(txn->data).role_id) & any) != 0)
         return privileges_check_database(txn, MAY_CONNECT, err);

@@ -22,6 +22,11 @@ bool privileges_check_database(struct sql_txn *txn, unsigned privileges, struct 
 bool privileges_check_cluster(struct sql_txn *txn, unsigned privileges, struct sql_error *err);
 /* Whether the table has row-level security, and the current user is not exempt from it. */
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table);
+/* The same for the owner of a view that reads the table. */
+bool privileges_view_under_policies(const struct sql_txn *txn, const struct relation *view,
+                                    const struct relation *table);
+/* Whether it administers the cluster. Without users in the cluster, every name that is no role does. */
+bool privileges_role_administers(const struct sql_txn *txn, const char *role);
 /* For a caller that applies policies, or touches no row. */
 bool privileges_check_grants(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                              struct sql_error *err);

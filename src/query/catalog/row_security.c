@@ -17,22 +17,41 @@ const struct relation *policy_next(struct sql_names *names, const struct relatio
     return object;
 }
 
-bool policy_covers_user(const struct sql_txn *txn, const struct row_policy *policy)
+bool policies_apply(const struct sql_txn *txn, const struct relation *view, const struct relation *table)
+{
+    return view != NULL ? privileges_view_under_policies(txn, view, table) : privileges_under_policies(txn, table);
+}
+
+bool policy_covers(const struct sql_txn *txn, const struct relation *view, const struct row_policy *policy)
 {
     for (size_t i = 0; i < policy->role_count; i++)
-        if (privileges_user_is_member(txn, txn->names.user, policy->roles[i])) return true;
+        if (privileges_user_is_member(txn, view != NULL ? view->owner : txn->names.user, policy->roles[i])) return true;
     return policy->role_count == 0;
+}
+
+static uint64_t hash_policies(struct sql_txn *txn, const struct relation *view, const struct relation *table,
+                              uint64_t hash)
+{
+    const struct relation *object;
+    if (!policies_apply(txn, view, table)) return hash;
+    hash = hash64(bytes_str(sql_settings_get(txn->settings, "row_security", NULL)), hash);
+    hash = hash_u64(hash + ((uint64_t)(view != NULL ? view->oid : 0) << 32 | table->oid));
+    for (uint32_t at = 0; (object = policy_next(&txn->names, table, &at)) != NULL;)
+        if (policy_covers(txn, view, object->policy)) hash = hash_u64(hash + object->oid);
+    return hash;
 }
 
 uint64_t row_security_hash(struct sql_txn *txn, const struct query_description *description)
 {
     uint64_t hash = 0;
     for (size_t i = 0; i < description->dependency_count; i++) {
-        const struct relation *table = description->dependencies[i].relation, *object;
-        if (!table->row_security || !privileges_under_policies(txn, table)) continue;
-        hash = hash_u64(hash64(bytes_str(sql_settings_get(txn->settings, "row_security", NULL)), hash) + table->oid);
-        for (uint32_t at = 0; (object = policy_next(&txn->names, table, &at)) != NULL;)
-            if (policy_covers_user(txn, object->policy)) hash = hash_u64(hash + object->oid);
+        const struct relation *table = description->dependencies[i].relation;
+        if (!table->row_security) continue;
+        hash = hash_policies(txn, NULL, table, hash);
+        for (size_t k = 0; k < description->dependency_count; k++) {
+            const struct relation *view = description->dependencies[k].relation;
+            if (view->kind == OBJECT_VIEW) hash = hash_policies(txn, view, table, hash);
+        }
     }
     return hash;
 }

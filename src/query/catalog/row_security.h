@@ -3,6 +3,7 @@
  *
  * Purpose:    a policy is an object whose namespace is its table. Its conditions are stored as the query
  *             `SELECT using IS TRUE, check IS TRUE FROM table`, so that it follows renames and holds up drops as a view does.
+ *             A view without security_invoker reaches its tables as its owner, who decides which policies apply.
  * Invariants: whoever changes a policy stores its table again, so a plan or a transaction that depends on the table notices.
  *             Only SQL queries apply policies. Every other way to a table's rows is closed to those whom they apply to.
  * Threading:  one shard; nothing here waits. */
@@ -40,7 +41,9 @@ enum view_option {
 
 /* The table's next policy, by rising oid; NULL after the last. *position starts at 0. */
 const struct relation *policy_next(struct sql_names *names, const struct relation *table, uint32_t *position);
-bool policy_covers_user(const struct sql_txn *txn, const struct row_policy *policy);
+/* `view` is the one whose owner reaches the table, or NULL for the current user. */
+bool policies_apply(const struct sql_txn *txn, const struct relation *view, const struct relation *table);
+bool policy_covers(const struct sql_txn *txn, const struct relation *view, const struct row_policy *policy);
 /* Of all that decides which policies the current user's statement is bound with, but for the schema. */
 uint64_t row_security_hash(struct sql_txn *txn, const struct query_description *description);
 /* A continuous view has what it computed from all rows, so a user whom the policies of a source apply to can't read it. */

@@ -255,6 +255,7 @@ struct relation {
     uint32_t revision; /* of a placed table: how often it was stored without another change; see catalog_store */
     bool row_security, forces_row_security; /* ENABLE and FORCE ROW LEVEL SECURITY */
     struct row_policy *policy;              /* of OBJECT_POLICY */
+    const char *owner;                      /* of a table or a view; NULL: an administrator of the cluster */
     unsigned view_options;                  /* enum view_option */
     struct partitioning *partitioning;      /* or NULL: it is neither PARTITION BY nor PARTITION OF */
 

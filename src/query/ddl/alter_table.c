@@ -371,7 +371,7 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
 bool alter_table_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
                          bool is_only)
 {
-    if (command->subtype == COMMAND(ChangeOwner)) return true; /* without users, every name is the one owner */
+    if (command->subtype == COMMAND(ChangeOwner)) return relation_change_owner(ddl, found, command->newowner);
     bool sets_options = command->subtype == COMMAND(SetRelOptions) || command->subtype == COMMAND(ResetRelOptions);
     if (sets_options && found->kind == OBJECT_VIEW) {
         struct relation *view = ddl_edit(ddl, found->oid);

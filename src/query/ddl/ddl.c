@@ -519,7 +519,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_ALTER_TABLE_STMT: return alter_table(ddl, node->alter_table_stmt);
     case PG_QUERY__NODE__NODE_RENAME_STMT: return rename_object(ddl, node->rename_stmt);
     case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT: return move_to_schema(ddl, node->alter_object_schema_stmt);
-    default: return true; /* OWNER TO: objects have no owners */
+    default: return true; /* OWNER TO: these objects have no owners */
     }
 }
 

@@ -126,6 +126,7 @@ static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const st
     struct relation *view = old != NULL ? ddl_edit(ddl, old->oid)
                                         : ddl_new(ddl, OBJECT_VIEW, namespace_oid, name.relname);
     if (view == NULL) return false;
+    if (old == NULL) view_set_creator(ddl, view);
     view->view_sql = object_text(view, text);
     view->view_options = node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__LOCAL_CHECK_OPTION ? VIEW_CHECK_LOCAL
                          : node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__CASCADED_CHECK_OPTION

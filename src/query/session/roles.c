@@ -319,9 +319,12 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
     statement->tag = node->is_grant ? "GRANT" : "REVOKE";
     if (node->grant_option && !node->is_grant)
         return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err);
-    if (node->grant_option)
-        sql_txn_notice(statement->session->txn, "WARNING", "01007",
-                       "the grant option was not granted: only administrators can grant privileges");
+    for (size_t i = 0; node->grant_option && i < node->n_grantees; i++) { /* an administrator has the option already */
+        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
+        if (is_public(grantee)) return sql_fail(statement->err, "0LP01", "grant options can only be granted to roles");
+        if (!privileges_role_administers(statement->session->txn, role_name(statement, grantee)))
+            return sql_unsupported(statement->err, "WITH GRANT OPTION for a role that is no superuser");
+    }
     if (is_held_by_all(node))
         return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
                (node->is_grant || sql_unsupported(statement->err, "REVOKE on a type or a language"));

@@ -32,6 +32,7 @@ struct from_item *bind_relation_item(struct binder *binder, const struct relatio
     struct from_item *item = ARENA_NEW(binder->arena, struct from_item);
     item->name = arena_strdup(binder->arena, alias);
     item->relation = relation;
+    item->owning_view = binder->owning_view;
     bool *used = (bool *)bind_depend_on(binder, relation)->used_columns;
     for (size_t i = 0; i < relation->column_count; i++) {
         const struct column *column = &relation->columns[i];
@@ -162,6 +163,7 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     PgQuery__ParseResult *parsed;
     struct bound_query query;
     unsigned invoker_depth = binder->invoker_depth;
+    const struct relation *owning_view = bind_enter_view(binder, view);
     binder->scope = NULL;
     binder->view_depth++;
     if (binder->enforces_policies && (view->view_options & VIEW_SECURITY_INVOKER) != 0)
@@ -170,6 +172,7 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
               bind_query(binder, parsed->stmts[0]->stmt, (struct select_options){lock}, &query) &&
               (view->kind != OBJECT_VIRTUAL || fit_system_view(binder, view, &query));
     binder->invoker_depth = invoker_depth;
+    binder->owning_view = owning_view;
     binder->view_depth--;
     binder->scope = enclosing;
     if (!ok) {

@@ -494,7 +494,7 @@ static bool returns_columns(struct binder *binder, const struct from_item *table
 {
     struct named_columns results = {0};
     binder->scope->clause = (struct clause){"RETURNING"};
-    if (!bind_under_policies(binder, table->relation) || !bind_targets(binder, targets, count, &results)) return false;
+    if (!bind_under_policies(binder, table) || !bind_targets(binder, targets, count, &results)) return false;
     for (size_t i = 0; i < results.count; i++)
         if (uses_columns(binder, table, results.items[i].value)) return true;
     return false;

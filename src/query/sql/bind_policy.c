@@ -5,7 +5,6 @@
  * on the rows that the change gives, as RETURNING is, and so after BEFORE triggers. Its error undoes the statement. */
 #include "query/sql/bind_policy.h"
 
-#include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 
 struct policy_frame {
@@ -18,13 +17,22 @@ static struct expr *truth(struct binder *binder, bool value)
     return expr_constant(binder->builder, TYPE_BOOL, value_bool(value));
 }
 
-bool bind_under_policies(struct binder *binder, const struct relation *table)
+const struct relation *bind_enter_view(struct binder *binder, const struct relation *view)
+{
+    const struct relation *outer = binder->owning_view;
+    binder->owning_view = view->kind == OBJECT_VIEW && (view->view_options & VIEW_SECURITY_INVOKER) == 0 ? view : NULL;
+    return outer;
+}
+
+bool bind_under_policies(struct binder *binder, const struct from_item *table)
 {
     struct sql_txn *txn = binder->builder->txn;
-    if (!binder->enforces_policies || binder->builder->failed || !privileges_under_policies(txn, table)) return false;
+    if (!binder->enforces_policies || binder->builder->failed ||
+        !policies_apply(txn, table->owning_view, table->relation))
+        return false;
     return strcmp(sql_settings_get(txn->settings, "row_security", NULL), "on") == 0 ||
            bind_false(binder, -1, "42501", "query would be affected by row-level security policy for table \"%s\"",
-                      table->name);
+                      table->relation->name);
 }
 
 /* A policy's subquery may read its own table, unless the policies for reading it do so too. */
@@ -59,7 +67,8 @@ static struct expr *bind_part(struct binder *binder, const struct from_item *tab
     struct policy_frame frame = {table->relation->oid, binder->policies};
     inner.scope = &scope;
     inner.policies = &frame;
-    inner.invoker_depth += binder->view_depth == binder->invoker_depth;
+    inner.owning_view = table->owning_view;
+    inner.invoker_depth += table->owning_view == NULL && binder->view_depth == binder->invoker_depth;
     inner.view_depth++;
     if (name->alias != NULL &&
         !bind_rename(&inner, &item->columns, name->alias->colnames, name->alias->n_colnames, "the table"))
@@ -82,7 +91,7 @@ static struct expr *bind_allowed(struct binder *binder, const struct from_item *
         const struct row_policy *policy = object->policy;
         enum policy_part own = policy->has_part[part] ? part : POLICY_USING;
         if ((policy->command != command && policy->command != POLICY_ALL) || !policy->has_part[own] ||
-            !policy_covers_user(builder->txn, policy))
+            !policy_covers(builder->txn, table->owning_view, policy))
             continue;
         struct expr *condition = bind_part(binder, table, object, own);
         if (condition == NULL) return truth(binder, false);
@@ -103,7 +112,7 @@ void bind_add_barrier(struct binder *binder, const struct from_item *table, stru
 
 void bind_hide_rows(struct binder *binder, const struct from_item *table, enum policy_command command)
 {
-    if (bind_under_policies(binder, table->relation))
+    if (bind_under_policies(binder, table))
         bind_add_barrier(binder, table, bind_allowed(binder, table, command, POLICY_USING));
 }
 
@@ -149,7 +158,7 @@ static struct expr *requirement(struct binder *binder, struct expr *condition, c
 static void require_allowed(struct binder *binder, const struct from_item *table, enum policy_command command,
                             enum policy_part part, bool reads, struct expr_list *out)
 {
-    if (!bind_under_policies(binder, table->relation)) return;
+    if (!bind_under_policies(binder, table)) return;
     const char *message = arena_printf(binder->arena, "new row violates row-level security policy%s for table \"%s\"",
                                        part == POLICY_USING ? " (USING expression)" : "", table->relation->name);
     expr_list_add(binder->builder, out,

@@ -8,7 +8,9 @@
 #include "query/catalog/row_security.h"
 #include "query/sql/binder_internal.h"
 
-bool bind_under_policies(struct binder *binder, const struct relation *table);
+bool bind_under_policies(struct binder *binder, const struct from_item *table);
+/* Before a view's query is bound. Returns the binder's earlier owning_view, which the caller puts back. */
+const struct relation *bind_enter_view(struct binder *binder, const struct relation *view);
 /* Makes the item's scan leave out the rows that the command may not touch. */
 void bind_hide_rows(struct binder *binder, const struct from_item *table, enum policy_command command);
 void bind_add_barrier(struct binder *binder, const struct from_item *table, struct expr *condition);

@@ -100,7 +100,9 @@ struct from_item *bind_written_view(struct binder *binder, const struct relation
     bind_depend_on(binder, view);
     binder->scope = &scope;
     binder->view_depth++;
+    const struct relation *owning_view = bind_enter_view(binder, view);
     struct from_item *table = bind_definition(binder, view, scope.select, action);
+    binder->owning_view = owning_view;
     binder->view_depth--;
     binder->scope = enclosing;
     if (table == NULL) binder->builder->error->position = 0;

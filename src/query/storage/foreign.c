@@ -200,14 +200,20 @@ static bool is_below(struct sql_txn *txn, const struct relation *table, const st
     return table != NULL;
 }
 
+bool foreign_keys_enabled(const struct sql_txn *txn, const struct relation *table)
+{
+    return !txn->settings->as_replica && !table->foreign_keys_disabled;
+}
+
 bool foreign_note_change(struct sql_txn *txn, const struct relation *table, const struct value *old_values,
                          const struct value *new_values, struct row_move move, struct sql_error *err)
 {
     struct buf *notes = &txn->storage->checks;
     struct reference reference;
+    bool enabled = foreign_keys_enabled(txn, table);
     for (size_t i = 0; new_values != NULL && i < table->constraint_count; i++) {
         const struct constraint *constraint = &table->constraints[i];
-        if (constraint->kind != CONSTRAINT_FOREIGN && !(constraint_is_key(constraint) && constraint->deferrable))
+        if (constraint->kind == CONSTRAINT_FOREIGN ? !enabled : !(constraint_is_key(constraint) && constraint->deferrable))
             continue;
         if (old_values != NULL &&
             same_columns(table, constraint->columns, constraint->column_count, old_values, new_values))
@@ -215,7 +221,7 @@ bool foreign_note_change(struct sql_txn *txn, const struct relation *table, cons
         if (!reference_of(txn, table, constraint, &reference)) return sql_txn_stale(txn, err);
         if (!note_child(txn, &reference, new_values, notes, err)) return false;
     }
-    for (; old_values != NULL && table != NULL; table = partition_parent(&txn->names, table))
+    for (; enabled && old_values != NULL && table != NULL; table = partition_parent(&txn->names, table))
         if (!note_for_children(txn, table, old_values, is_below(txn, move.to, table) ? move.values : new_values, err))
             return false;
     if (notes->n + txn->storage->deferred.n <= txn->settings->query.memory_bytes_max) return true;

@@ -96,6 +96,8 @@ void load_discard(struct sql_txn *txn);
 
 /* The rows were in the table before: foreign keys, and checks that are NOT VALID, are not applied to them. */
 void writer_set_rewriting(struct table_writer *writer);
+/* False under session_replication_role = replica and DISABLE TRIGGER ALL. Unique keys are checked all the same. */
+bool foreign_keys_enabled(const struct sql_txn *txn, const struct relation *table);
 /* One of the rows is NULL for an insert or a delete. */
 bool foreign_note_change(struct sql_txn *txn, const struct relation *table, const struct value *old_values,
                          const struct value *new_values, struct row_move move, struct sql_error *err);

@@ -18,8 +18,8 @@ struct table_writer {
     const struct relation *table;
     const struct table_expressions *expressions;
     struct router *router; /* of a table with PARTITION BY, which passes all changes on */
-    bool foreign_keys;     /* are to be checked */
-    bool exclusions;       /* likewise */
+    bool foreign_keys;     /* or deferrable unique keys are to be checked */
+    bool exclusions;       /* are to be checked */
     struct row_move move;  /* of the row that is being deleted */
     bool rewriting;
     bool fired; /* the BEFORE triggers of the next change */
@@ -58,7 +58,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
         writer->foreign_keys |= table->child_count > 0;
     for (size_t i = 0; i < relation->constraint_count; i++)
         if (relation->constraints[i].kind == CONSTRAINT_FOREIGN) writer->foreign_keys = true;
-    if (txn->settings->as_replica || relation->foreign_keys_disabled) writer->foreign_keys = false;
+    if (!foreign_keys_enabled(txn, relation)) writer->foreign_keys = false;
     if (relation_has_deferrable_key(relation)) writer->foreign_keys = true;
     writer->exclusions = relation_has_exclusion(relation);
     if (relation_is_partitioned(relation)) writer->router = router_new(txn, relation);

@@ -96,6 +96,13 @@ uint32_t owner_oid(struct sql_txn *txn, const char *database)
     return privileges_check(txn, object, MAY_ADMINISTER, &ignored) ? OID_USER : OID_DATABASE_OWNER;
 }
 
+/* An owner whom the user does not see in pg_roles is not shown. */
+uint32_t relation_owner_oid(struct system_scan *scan, const struct relation *relation)
+{
+    uint32_t oid = relation->owner != NULL ? role_oid(&scan->context, relation->owner) : 0;
+    return oid != 0 ? oid : owner_oid(scan->txn, NULL);
+}
+
 struct shown_grant {
     const struct shown_grant *next;
     const char *role;
@@ -221,7 +228,7 @@ void row_relation_grants(struct system_scan *scan, const struct map *grants, con
     }
     if (first == NULL) return;
     bool sequence = relation->kind == OBJECT_SEQUENCE;
-    const char *owner = role_name(&scan->context, owner_oid(scan->txn, NULL)),
+    const char *owner = role_name(&scan->context, relation_owner_oid(scan, relation)),
                *grantor = role_name_in_acl(arena, owner);
     size_t count = 1;
     for (const struct shown_grant *grant = first; grant != NULL; grant = grant->next) count++;

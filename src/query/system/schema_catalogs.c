@@ -44,7 +44,7 @@ static void begin_class(struct system_scan *scan, const struct relation *object,
     row_int(scan, "oid", oid);
     row_text(scan, "relname", name);
     row_int(scan, "relnamespace", object->namespace_oid);
-    row_int(scan, "relowner", owner_oid(scan->txn, NULL));
+    row_int(scan, "relowner", relation_owner_oid(scan, object));
     row_set(scan, "reltuples", value_float(-1));
     row_char(scan, "relpersistence", object->temporary ? 't' : 'p');
     row_int(scan, "relispopulated", !object->unpopulated);
@@ -558,7 +558,7 @@ bool pg_tables_rows(struct system_scan *scan)
         const struct relation *object = scan->objects[o];
         if (relation_shown_kind(object) != OBJECT_TABLE) continue;
         begin_named(scan, object, "tablename");
-        row_text(scan, "tableowner", role_name(&scan->context, owner_oid(scan->txn, NULL)));
+        row_text(scan, "tableowner", role_name(&scan->context, relation_owner_oid(scan, object)));
         row_int(scan, "hasindexes", object->index_count > 0);
         row_int(scan, "hasrules", false);
         row_int(scan, "hastriggers", scan->objects[o]->trigger_count > 0);
@@ -574,7 +574,7 @@ bool pg_views_rows(struct system_scan *scan)
         const struct relation *object = scan->objects[o];
         if (object->kind != OBJECT_VIEW) continue;
         begin_named(scan, object, "viewname");
-        row_text(scan, "viewowner", role_name(&scan->context, owner_oid(scan->txn, NULL)));
+        row_text(scan, "viewowner", role_name(&scan->context, relation_owner_oid(scan, object)));
         row_text(scan, "definition", view_definition(&scan->context, object, false));
         row_end(scan);
     }
@@ -587,7 +587,7 @@ bool pg_matviews_rows(struct system_scan *scan)
         const struct relation *object = scan->objects[o];
         if (relation_shown_kind(object) != OBJECT_MATERIALIZED_VIEW) continue;
         begin_named(scan, object, "matviewname");
-        row_text(scan, "matviewowner", role_name(&scan->context, owner_oid(scan->txn, NULL)));
+        row_text(scan, "matviewowner", role_name(&scan->context, relation_owner_oid(scan, object)));
         row_int(scan, "hasindexes", object->index_count > 0);
         row_int(scan, "ispopulated", !object->unpopulated);
         row_text(scan, "definition", view_definition(&scan->context, object, false));

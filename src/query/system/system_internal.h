@@ -116,6 +116,7 @@ const char *role_name_in_acl(struct arena *arena, const char *name); /* quoted w
 /* Who is shown as the owner of a database and its objects: the session's user if it has an owner's rights, which are those
  * of the database's administrators. `database` is NULL for the session's. */
 uint32_t owner_oid(struct sql_txn *txn, const char *database);
+uint32_t relation_owner_oid(struct system_scan *scan, const struct relation *relation);
 /* Maps the oids of the database's relations to the grants on them, of the roles that the session may see. */
 void find_relation_grants(struct system_scan *scan, struct map *out);
 void row_relation_grants(struct system_scan *scan, const struct map *grants,
