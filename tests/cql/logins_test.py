@@ -56,6 +56,8 @@ def check(node, certificates):
     clerk_sql.autocommit = True
     for text in ("INSERT INTO {} VALUES ('x')", "UPDATE {} SET c4 = 'x'", "DELETE FROM {}"):
         fails(psycopg2.Error, "permission denied", clerk_sql.cursor().execute, text.format('shop."items$rows"'))
+    fails(psycopg2.errors.FeatureNotSupported, "CQL", sql.cursor().execute,
+          'ALTER TABLE shop."items$rows" ENABLE ROW LEVEL SECURITY')
     sql.cursor().execute('DELETE FROM shop."items$rows"')
     for session in (root, clerk):
         session.cluster.shutdown()

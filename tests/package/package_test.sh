@@ -15,6 +15,7 @@ cairn=$work/root/usr/bin/cairn
 [[ $(dpkg-deb --field "$package" Depends) == *librocksdb* ]]
 
 sed "s|/usr/bin/cairn|$cairn|" root/lib/systemd/system/cairn.service >cairn.service
+grep -qx OOMPolicy=continue cairn.service # a job's program that runs out of memory must not stop the node
 complaints=$(systemd-analyze verify --man=no ./cairn.service 2>&1)
 [[ $complaints != *cairn.service* ]]
 

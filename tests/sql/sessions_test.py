@@ -124,6 +124,18 @@ class Sessions(unittest.TestCase):
             self.b("ROLLBACK")
             self.a(f"LOCK {table}; TRUNCATE {table}; COMMIT")
 
+    def test_a_lock_on_a_parent_covers_its_partitions(self):
+        self.a("CREATE TABLE child (k int, v int) PARTITION BY LIST (k); CREATE TABLE part PARTITION OF child DEFAULT;"
+               "INSERT INTO child VALUES (1, 0)")
+        for locked, written in ("child", "part"), ("child", "child"), ("part", "child"):
+            self.a(f"BEGIN; LOCK {locked} IN SHARE MODE")
+            waiting = self.blocked(self.b, f"UPDATE {written} SET v = v + 1")
+            self.a("COMMIT")
+            waiting.result()
+        self.a("BEGIN; LOCK ONLY child")
+        self.b("UPDATE part SET v = 0")
+        self.a("COMMIT")
+
     def test_access_exclusive_and_access_share_keep_out_each_other(self):
         for held, wanted in ("SHARE", "EXCLUSIVE"), ("EXCLUSIVE", "SHARE"):
             self.a(f"BEGIN; LOCK t IN ACCESS {held} MODE")

@@ -49,6 +49,9 @@ LARGE = {
     "jsonpath": ["'$.**.** ? ($.** == $.**.**)'", "'$[' || repeat('0 to last,', 3000) || '0]'"],
     "ltree": ["repeat('a.', 30000) || 'b'"],
     "lquery": ["repeat('*.a|b%.', 10000) || 'c'"],
+    "citext": [f"repeat('{unit}', {size // 2})" for size in SIZES for unit in ("É", "%A")],
+    "hstore": [f"(SELECT hstore(v::text[], v::text[]) FROM (SELECT {numbers(size)}) t(v))" for size in SIZES],
+    "vector": ["array_fill(1.1::real / 3, ARRAY[16000])"],
     "integer": ["30000", "100000000", "2147483647"],
     "bigint": ["30000", "9223372036854775807"],
 }
@@ -66,6 +69,7 @@ SMALL = {
     "inet": ["::1/64"], "cidr": ["10.0.0.0/8"], "uuid": ["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"],
 }
 SMALL |= {"bit": ["1"], "int4range": ["[5,)"], "int4multirange": ["{[1,3),[7,)}"]}
+SMALL |= {"citext": ["a", r"\w+\s"], "hstore": ["1=>1"], "vector": ["[1]"], "real[]": ["{1}"]}
 ELEMENTS = {"anyelement", "anycompatible", "anynonarray", '"any"'}
 ARRAYS = {"anyarray", "anycompatiblearray"}
 SAME_AS = {"character": "bpchar", "character varying": "text", "anyrange": "int4range",
@@ -90,6 +94,11 @@ STATEMENTS = [
     ("SELECT count(*) FROM few WHERE v IN (" + ",".join(map(str, range(2000000))) + ")", "53200"),
     (f"SELECT count(*) FROM few WHERE k = ANY ({numbers(24000000)})", None),
     ("SELECT count(*) FROM few WHERE k = ANY ('{" + ",".join(map(str, range(2000000))) + "}')", None),
+    (r"SELECT repeat(U&'\0301\0323', 30000) < repeat(U&'\0323\0301', 30000) " + 'COLLATE "vi-x-icu"', "00000"),
+    ("DO $$ BEGIN CASE 1 " + "WHEN 2 THEN NULL; " * 20000 + "ELSE NULL; END CASE; END $$", "00000"),
+    ("DO $$ DECLARE " + "".join(f"v{i} int; " for i in range(9900)) + "BEGIN END $$", "00000"),
+    ("SET LOCAL cairn.statement_memory = '8MB'; DO $$ DECLARE c refcursor; BEGIN FOR i IN 1..60 LOOP c := NULL; "
+     "OPEN c FOR SELECT repeat('a', 500000); END LOOP; END $$", "53200"),
     # Sets whose first row takes a pass over a large text, and sets of many large rows.
     ("SELECT json_object_keys(('{\"a\": [' || repeat('[],', 15000000) || '0]}')::json)", "00000"),
     ("SELECT count(*) FROM json_array_elements_text(('[\"' || repeat('\\u00e9', 8000000) || '\"]')::json)", "00000"),
@@ -164,6 +173,13 @@ def sqlstate(watched, cursor, query, cpu_seconds):
     return watched.request(query, send, cursor.connection.cancel, cpu_seconds)
 
 
+def notices_are_not_hoarded(watched, cursor):
+    before = watched.memory_kib("VmRSS")
+    cursor.execute("DO $$ BEGIN FOR i IN 1..200000 LOOP RAISE NOTICE '%', repeat('a', 500); END LOOP; END $$")
+    grown = watched.memory_kib("VmHWM") - before
+    assert grown < 100 << 10, f"the node grew by {grown >> 10} MiB"
+
+
 def main(binary, calls="2", cpu_seconds="0.05", names=""):
     with watched_node(binary) as watched:
         connection = psycopg2.connect(host="127.0.0.1", port=watched.node.port, dbname="cairn", user="test")
@@ -172,9 +188,11 @@ def main(binary, calls="2", cpu_seconds="0.05", names=""):
         subprocess.run([binary, "bucket", "create", "out", "--address", watched.node.address], check=True)
         cursor.execute("CREATE EXTENSION pg_trgm; CREATE EXTENSION pgcrypto; CREATE EXTENSION unaccent")
         cursor.execute("CREATE EXTENSION ltree")
+        cursor.execute("CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION vector")
         cursor.execute("CREATE TYPE mood AS ENUM ('calm')")
         cursor.execute("CREATE TABLE few (k int PRIMARY KEY, v int)")
         cursor.execute("INSERT INTO few VALUES (1, 1), (2, 2)")
+        notices_are_not_hoarded(watched, cursor)  # first, as it reads the peak
         for query, expected in STATEMENTS if re.match(names, "statements") else []:
             found = sqlstate(watched, cursor, query, 60 if expected else 40 * float(cpu_seconds))
             assert found in ([expected] if expected else ["00000", "57014", "53200", "2201B"]), f"{query[:80]}: {found}"

@@ -17,6 +17,7 @@ def policies_hold_in_sql(root, ann):
                   "COPY (SELECT body FROM notes) TO STDOUT", "SELECT body FROM notes WHERE body::int > 0",
                   "SELECT max(body) FROM notes JOIN generate_series(1, 99) n ON n = id"):
         assert ann.psql(query) == "7\n", (query, ann.psql(query))
+    assert ann.psql("TABLE counted") == "99\n"
     assert "0A000" in ann.psql("COPY notes FROM STDIN")
     assert "42501" in ann.psql("UPDATE all_notes SET owner = 'bob'")
     assert "42501" in ann.psql("SELECT * FROM note_counts")
@@ -69,6 +70,18 @@ def another_protocol_is_closed(root):
     assert admin.scan(TableName="items")["Count"] == 1
 
 
+def a_view_belongs_to_its_creator(root, ann):
+    root.psql(f"CREATE USER dba PASSWORD '{password_of('dba')}'", "GRANT ALL ON DATABASE cairn TO dba")
+    dba = Client(root.node, "dba").wait_known()
+    assert dba.psql("CREATE VIEW by_dba AS SELECT count(*) FROM notes") == "CREATE VIEW\n"
+    root.psql("GRANT SELECT ON by_dba TO PUBLIC")
+    assert ann.psql("TABLE by_dba") == "99\n"
+    root.psql("ALTER TABLE notes FORCE ROW LEVEL SECURITY")
+    assert ann.psql("TABLE by_dba", "TABLE counted") == "1\n99\n"
+    target = f"host={root.node.host} port={root.node.port} user=root dbname=cairn"
+    assert "by_dba OWNER TO dba" in run("pg_dump", "-s", "-t", "by_dba", target, PGPASSWORD=root.password)
+
+
 def a_dump_has_the_policies(root):
     def dump(database):
         target = f"host={root.node.host} port={root.node.port} user=root dbname={database}"
@@ -90,7 +103,8 @@ def main():
         done = root.psql(
             "CREATE TABLE notes (id int PRIMARY KEY, owner text, body text)",
             "INSERT INTO notes SELECT n, 'bob', 'secret' FROM generate_series(2, 99) n UNION SELECT 1, 'ann', '7'",
-            "CREATE VIEW all_notes AS SELECT * FROM notes",
+            "CREATE VIEW all_notes WITH (security_invoker) AS SELECT * FROM notes",
+            "CREATE VIEW counted AS SELECT count(*) FROM notes", "GRANT SELECT ON counted TO PUBLIC",
             "CREATE MATERIALIZED VIEW note_counts WITH (continuous) AS SELECT body, count(*) FROM notes GROUP BY 1",
             "CREATE ROLE auditors", "ALTER TABLE notes ENABLE ROW LEVEL SECURITY",
             "CREATE POLICY own ON notes USING (owner = current_user)",
@@ -106,6 +120,7 @@ def main():
         a_plan_follows_memberships(root, ann)
         another_protocol_is_closed(root)
         a_dump_has_the_policies(root)
+        a_view_belongs_to_its_creator(root, ann)
 
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"

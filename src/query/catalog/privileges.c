@@ -177,7 +177,7 @@ static bool check_system_relation(struct sql_txn *txn, const struct relation *re
 }
 
 /* A malformed row there breaks the table for all its readers, so only administrators write it, as to restore a dump. */
-static bool holds_cql_rows(struct sql_txn *txn, const struct relation *relation)
+bool relation_holds_cql_rows(struct sql_txn *txn, const struct relation *relation)
 {
     const char *suffix = strchr(relation->name, '$');
     if (suffix == NULL || strcmp(suffix, CQL_ROWS_SUFFIX) != 0) return false;
@@ -240,7 +240,7 @@ bool privileges_check_grants(struct sql_txn *txn, const struct relation *relatio
 {
     if (!privileges_are_enforced(txn)) return true;
     if (relation->oid < OID_FIRST_USER && privileges == MAY_READ) return check_system_relation(txn, relation, err);
-    if ((privileges & (MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0 && holds_cql_rows(txn, relation))
+    if ((privileges & (MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0 && relation_holds_cql_rows(txn, relation))
         return privileges_check_database(txn, MAY_ADMINISTER, err);
     if (relation->continuous.state_id != 0 && !row_security_check_sources(txn, relation, err)) return false;
     if ((held(txn, relation) & privileges) == privileges) return true;
@@ -253,7 +253,7 @@ bool privileges_check_grants(struct sql_txn *txn, const struct relation *relatio
 /* The grants of a CQL table are on the view that has its name. */
 static const struct relation *granted_relation(struct sql_txn *txn, const struct relation *relation)
 {
-    if (!holds_cql_rows(txn, relation)) return relation;
+    if (!relation_holds_cql_rows(txn, relation)) return relation;
     char name[NAME_BYTES_MAX + 1] = {0};
     memcpy(name, relation->name, strcspn(relation->name, "$"));
     const struct relation *view = schema_view_find(txn->names.view, relation->namespace_oid, name);

@@ -20,6 +20,7 @@ bool privileges_check_open(struct sql_txn *txn, const struct relation *relation,
 bool privileges_check(struct sql_txn *txn, struct access_object object, unsigned privileges, struct sql_error *err);
 bool privileges_check_database(struct sql_txn *txn, unsigned privileges, struct sql_error *err);
 bool privileges_check_cluster(struct sql_txn *txn, unsigned privileges, struct sql_error *err);
+bool relation_holds_cql_rows(struct sql_txn *txn, const struct relation *relation);
 /* Whether the table has row-level security, and the current user is not exempt from it. */
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table);
 /* The same for the owner of a view that reads the table. */

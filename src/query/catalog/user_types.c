@@ -101,3 +101,9 @@ const char *column_default_sql(struct sql_names *names, const struct column *col
     if (column->default_sql != NULL || column->generated_sql != NULL || domain == NULL) return column->default_sql;
     return domain->columns[0].default_sql != NULL ? domain->columns[0].default_sql : "NULL";
 }
+
+uint32_t domain_collation(struct sql_names *names, int32_t modifier)
+{
+    const struct relation *domain = schema_domain(names, modifier);
+    return domain != NULL ? domain->columns[0].collation : 0;
+}

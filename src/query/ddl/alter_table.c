@@ -1,6 +1,8 @@
 /* alter_table.c - ALTER TABLE.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/exclusions.h"
+#include "query/catalog/privileges.h"
+#include "query/catalog/user_types.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/index_method.h"
@@ -187,7 +189,7 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
         !check_type_can_change(ddl, old, position))
         return false;
     const PgQuery__CollateClause *collate = definition->coll_clause;
-    column->collation = 0;
+    if (!column_take_collation(ddl, column, domain_collation(&ddl->txn->names, column->typmod))) return false;
     if (collate != NULL &&
         !ddl_collation_named(ddl, collate->collname, collate->n_collname, column->type, &column->collation))
         return false;
@@ -422,6 +424,8 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     case COMMAND(EnableRowSecurity):
     case COMMAND(DisableRowSecurity):
         table->row_security = command->subtype == COMMAND(EnableRowSecurity);
+        if (table->row_security && relation_holds_cql_rows(ddl->txn, table))
+            return sql_unsupported(ddl->err, "row-level security on a CQL table");
         return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table);
     case COMMAND(AttachPartition): return partition_attach(ddl, table->oid, command->def->partition_cmd);
     case COMMAND(DetachPartition): return partition_detach(ddl, table->oid, command->def->partition_cmd);

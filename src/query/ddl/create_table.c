@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "query/catalog/exclusions.h"
+#include "query/catalog/user_types.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/exclusion.h"
 #include "query/ddl/partition_ddl.h"
@@ -98,6 +99,8 @@ bool column_add(struct ddl *ddl, struct relation *table, const PgQuery__ColumnDe
     struct column *column = column_append(ddl, table, definition->colname, type, typmod);
     if (column == NULL || (serial && !create_owned_sequence(ddl, table, column, NULL, 0))) return false;
     const PgQuery__CollateClause *collate = definition->coll_clause;
+    if (collate == NULL && !column_take_collation(ddl, column, domain_collation(&ddl->txn->names, typmod)))
+        return false;
     if (collate != NULL && !ddl_collation_named(ddl, collate->collname, collate->n_collname, type, &column->collation))
         return false;
     for (size_t i = 0; i < definition->n_constraints; i++) {

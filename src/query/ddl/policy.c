@@ -208,7 +208,7 @@ bool policies_before_drop(struct ddl *ddl, const struct relation *object)
 
 void view_set_creator(struct ddl *ddl, struct relation *view)
 {
-    if (ddl_cluster_version(ddl) >= CLUSTER_VERSION_3 && privileges_are_enforced(ddl->txn) &&
+    if (ddl_cluster_version(ddl) >= CLUSTER_VERSION_3 && privileges_role_id(ddl->txn, ddl->txn->names.user) != 0 &&
         !privileges_role_administers(ddl->txn, ddl->txn->names.user))
         view->owner = object_text(view, ddl->txn->names.user);
 }
@@ -226,7 +226,8 @@ static void move_owner_grant(struct ddl *ddl, struct relation *object, const cha
     uint64_t role_id = owner != NULL ? privileges_role_id(ddl->txn, owner) : 0;
     if (role_id == 0) return;
     struct stored_grant *grant = OBJECT_APPEND(object, object->grants, object->grant_count);
-    *grant = (struct stored_grant){role_id, object_text(object, owner), MAY_READ | MAY_INSERT | MAY_UPDATE | MAY_DELETE};
+    *grant = (struct stored_grant){role_id, object_text(object, owner),
+                                   MAY_READ | MAY_INSERT | MAY_UPDATE | MAY_DELETE};
 }
 
 bool relation_change_owner(struct ddl *ddl, const struct relation *found, const PgQuery__RoleSpec *role)

@@ -220,7 +220,11 @@ static bool change_with_triggers(struct exec_operator *op, struct batch *batch, 
     size_t width = plan->exprs.count, count = 0;
     const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
     struct value *row = plan->kind == PLAN_UPDATE ? ARENA_ARRAY(&op->scratch, struct value, width + 1) : NULL;
-    if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, width, batch, &op->scratch, computed)) return false;
+    bool row_by_row = op->execution->row_by_row;
+    struct batch one = {ARENA_ARRAY(&op->scratch, const struct value *, plan->width), 1};
+    const struct value **input = arena_copy(&op->scratch, batch->columns, plan->width * sizeof *input);
+    if (!row_by_row && !expr_eval_all(exec_evaluator(op), plan->exprs.items, width, batch, &op->scratch, computed))
+        return false;
     struct value *written = batch_allocate(&op->scratch, batch->columns + plan->targets[0].first_slot, width,
                                            batch->count);
     uint32_t *kept_rows = ARENA_ARRAY(&op->scratch, uint32_t, batch->count);
@@ -229,7 +233,10 @@ static bool change_with_triggers(struct exec_operator *op, struct batch *batch, 
     for (uint32_t r = 0; r < batch->count; r++) {
         const struct table_row *old = &locked->rows[r];
         bool kept;
-        batch_read_row(computed, width, r, row);
+        for (size_t c = 0; row_by_row && c < plan->width; c++) one.columns[c] = input[c] != NULL ? input[c] + r : NULL;
+        if (row_by_row && !expr_eval_all(exec_evaluator(op), plan->exprs.items, width, &one, &op->scratch, computed))
+            return false;
+        batch_read_row(computed, width, row_by_row ? 0 : r, row);
         if (!table_fire_before(writer, old, row, &op->scratch, &kept, exec_error(op))) return false;
         if (!kept) continue;
         if (row == NULL ? !table_delete(writer, old, exec_error(op))
@@ -260,7 +267,8 @@ static bool change_next(struct exec_operator *op, size_t wanted, struct batch *o
     struct table_writer *writer = ((struct modify_state *)op)->writer;
     const struct plan *plan = op->plan;
     struct locked_rows locked;
-    if (plan->targets[0].relation->trigger_count > 0 || relation_is_partitioned(plan->targets[0].relation))
+    if (op->execution->row_by_row || plan->targets[0].relation->trigger_count > 0 ||
+        relation_is_partitioned(plan->targets[0].relation))
         return next_with_triggers(op, out);
     if (!next_locked(op, BATCH_ROWS, out, &locked)) return false;
     if (out->count == 0) return table_writer_finish(writer, exec_error(op));
@@ -339,7 +347,7 @@ static bool insert_next(struct exec_operator *op, size_t wanted, struct batch *o
     while (out->count == 0) {
         struct batch in;
         arena_reset(&op->scratch);
-        if (!exec_input(op, 0, BATCH_ROWS, &in)) return false;
+        if (!exec_input(op, 0, op->execution->row_by_row ? 1 : BATCH_ROWS, &in)) return false;
         if (in.count == 0) return table_writer_finish(((struct modify_state *)op)->writer, exec_error(op));
         const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width);
         if (!expr_eval_all(exec_evaluator(op), plan->exprs.items, width, &in, &op->scratch, computed)) return false;

@@ -37,6 +37,7 @@ struct execution {
     uint64_t hash_seed;             /* 0 until the first hash table needs it */
     uint64_t rounds;                /* of all recursive queries so far */
     uint64_t rows_changed;
+    bool row_by_row;                   /* a volatile routine must see the rows that the statement has written so far */
     const struct plan *counted_change; /* the operator whose rows those are */
 };
 

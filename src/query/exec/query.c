@@ -215,6 +215,7 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
     for (size_t i = 0; i < query->description.parameter_count; i++)
         copies[i] = value_copy(&cursor->arena, parameters[i]);
     cursor->execution.evaluator.parameters = copies;
+    cursor->execution.row_by_row = query->description.calls_volatile;
     cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *, query->description.column_count);
     return cursor;
 }

@@ -16,6 +16,7 @@ struct record_shape {
     const char **names;
     uint32_t *types;
     size_t count;
+    struct expr *const *fields; /* while it is bound, what a ROW was made of; else NULL */
 };
 
 struct column_info {

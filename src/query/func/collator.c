@@ -131,6 +131,29 @@ static size_t compute_key(const char *locale, const UChar *text, int32_t length,
     return (size_t)size;
 }
 
+/* ICU puts a run of combining marks in order in quadratic time. So long runs are cut by a grapheme joiner, which has no weight, as in
+ * the Stream-Safe Text Format (UAX #15). A mark has more bytes than UChars, so `capacity`, the text's bytes, is enough. */
+static int32_t cut_runs_of_marks(UChar *text, int32_t length, int32_t capacity)
+{
+    enum { RUN_MAX = 128, GRAPHEME_JOINER = 0x34f };
+    if (length <= RUN_MAX || length == capacity) return length;
+    const UChar *from = memmove(text + capacity - length, text, (size_t)length * sizeof *text);
+    int32_t size = 0;
+    for (int32_t at = 0, run = 0; at < length;) {
+        UChar32 character;
+        U16_NEXT(from, at, length, character);
+        run = character >= 0x300 && u_getIntPropertyValue(character, UCHAR_LEAD_CANONICAL_COMBINING_CLASS) != 0
+                  ? run + 1
+                  : 0;
+        if (run > RUN_MAX) {
+            text[size++] = GRAPHEME_JOINER;
+            run = 1;
+        }
+        U16_APPEND_UNSAFE(text, size, character);
+    }
+    return size;
+}
+
 void collator_put_key(const char *locale, bool deterministic, struct bytes text, struct buf *out)
 {
     UChar small[256];
@@ -140,6 +163,7 @@ void collator_put_key(const char *locale, bool deterministic, struct bytes text,
     int32_t length = 0;
     u_strFromUTF8WithSub(wide, (int32_t)text.n + 1, &length, text.n != 0 ? (const char *)text.p : "", (int32_t)text.n,
                          0xfffd, NULL, &status);
+    length = cut_runs_of_marks(wide, length, (int32_t)text.n);
     buf_put_u8(out, SORT_KEY_MARK);
     size_t start = out->n, capacity = 2 * text.n + 16;
     size_t size = compute_key(locale, wide, length, buf_extend(out, capacity), capacity);

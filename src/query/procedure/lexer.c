@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/procedure/lexer.h"
 
+#include "env/fiber.h"
 #include "query/value/value.h"
 
 struct lexer {
@@ -98,6 +99,11 @@ static const char *read_token(struct lexer *lexer, const char *p, struct token *
     return end;
 }
 
+void body_pause(void)
+{
+    if (fiber_current() != NULL) fiber_yield();
+}
+
 bool body_split(struct bytes body, struct arena *arena, const struct token **out, struct sql_error *err)
 {
     if (body.n > BODY_BYTES_MAX)
@@ -107,6 +113,7 @@ bool body_split(struct bytes body, struct arena *arena, const struct token **out
     int line = 1;
     for (size_t count = 0, counted = 0;; count++) {
         if (!skip_blanks(&lexer) || !arena_check(arena, 0, err)) return false;
+        if (count % 1024 == 1023) body_pause();
         for (; counted < lexer.at; counted++) line += lexer.text[counted] == '\n';
         tokens = arena_grow(arena, tokens, count, sizeof *tokens);
         tokens[count] = (struct token){TOKEN_END, line, lexer.at, lexer.at, ""};

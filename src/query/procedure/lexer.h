@@ -19,6 +19,8 @@ struct token {
     const char *text; /* a word in lower case ($1 is a word), a quoted name without its quotes, or a symbol; else "" */
 };
 
+/* A long body takes a while to read, so in a fiber this lets others run. */
+void body_pause(void);
 /* The last token is TOKEN_END. Errors: 42601, 54000. */
 bool body_split(struct bytes body, struct arena *arena, const struct token **out, struct sql_error *err);
 

@@ -5,6 +5,8 @@
 
 #include "query/procedure/parser_internal.h"
 
+enum { SHORT_BODY_ITEMS = 64 };
+
 /* ---- tokens ---- */
 
 void body_fail(struct body_parser *parser, const char *sqlstate, const char *format, ...)
@@ -97,6 +99,7 @@ const char *body_text_until(struct body_parser *parser, const char *words)
 struct sql_text *body_sql(struct body_parser *parser, const char *text)
 {
     struct sql_text *sql = ARENA_NEW(parser->arena, struct sql_text);
+    if (parser->program->text_count >= SHORT_BODY_ITEMS) body_pause();
     *sql = (struct sql_text){text, parser->scope, parser->program->text_count++,
                              .next_in_program = parser->program->texts};
     return parser->program->texts = sql;
@@ -142,6 +145,7 @@ void body_add_name(struct body_parser *parser, const char *text, int variable)
 int body_declare(struct body_parser *parser, struct declaration declaration)
 {
     struct program *program = parser->program;
+    if (program->variable_count >= SHORT_BODY_ITEMS) body_pause();
     if (program->variable_count == VARIABLES_MAX)
         body_fail(parser, "54000", "a routine can have at most %d variables", VARIABLES_MAX);
     program->variables = arena_grow(parser->arena, program->variables, program->variable_count, sizeof declaration);

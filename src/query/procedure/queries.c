@@ -29,9 +29,10 @@ bool frame_statement(struct routine_frame *frame, const struct sql_text *text, s
         for (size_t i = 1; i < count; i++) nested_release(parsed[i]);
         if (count == 0) return sql_fail(frame->err, "42601", "missing SQL statement");
         *slot = parsed[0];
+        if (!sql_work(&frame->context, 4096)) return false;
     }
     *out = *slot;
-    return true;
+    return sql_work(&frame->context, 64);
 }
 
 bool frame_run(struct routine_frame *frame, struct statement *statement, struct nested_options options,

@@ -162,7 +162,7 @@ bool run_raise_step(struct routine_frame *frame, const struct step *step)
     else if (is_warning && txn->settings->warnings) txn->notice(txn, "WARNING", raised);
     else if (strcmp(level, "notice") == 0 && txn->settings->notices) txn->notice(txn, "NOTICE", raised);
     else if (strcmp(level, "info") == 0) txn->notice(txn, "INFO", raised);
-    return !is_error;
+    return !is_error && nested_send_notices(txn, frame->err);
 }
 
 bool run_assert_step(struct routine_frame *frame, const struct step *step)

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/procedure/frame_internal.h"
 #include "query/sql/bind.h"
+#include "query/sql/qualified.h"
 
 /* ---- types ---- */
 
@@ -68,6 +69,10 @@ static bool find_named_type(struct routine_frame *frame, const char *text, struc
         return false;
     if (cast->node_case != PG_QUERY__NODE__NODE_TYPE_CAST)
         return sql_fail(frame->err, "42601", "invalid type name \"%s\"", text);
+    if (!sql_check_qualified_names(cast, sql_txn_database(frame->txn), frame->err)) {
+        frame->err->position = 0;
+        return false;
+    }
     const PgQuery__TypeName *name = cast->type_cast->type_name;
     builder_init(&builder, &frame->context, frame->scratch, frame->err);
     if (bind_type_of(&builder, name, &out->type, &out->typmod)) {
@@ -89,6 +94,9 @@ static bool find_copied_type(struct routine_frame *frame, const struct declarati
 {
     size_t length = declaration->path_length - (declaration->source == TYPE_FROM_COLUMN);
     const char *name = declaration->path[length - 1];
+    if (length == 3 && strcmp(declaration->path[0], sql_txn_database(frame->txn)) != 0)
+        return sql_fail(frame->err, "0A000", SQL_CROSS_DATABASE ": %s.%s.%s", declaration->path[0],
+                        declaration->path[1], name);
     const struct relation *table = schema_find_relation(&frame->txn->names,
                                                         length > 1 ? declaration->path[length - 2] : NULL, name);
     if (declaration->source == TYPE_FROM_TABLE) {

@@ -142,7 +142,8 @@ bool nested_describe(struct sql_txn *txn, struct statement *statement, struct va
     struct query *query;
     *out_count = SIZE_MAX;
     if (!statement_is_query(statement->node)) return true;
-    if (!query_prepare(txn, statement->node, &(struct query_options){.describe_only = true, .variables = variables},
+    if (!statement_check_names(session_of_txn(txn), statement, err) ||
+        !query_prepare(txn, statement->node, &(struct query_options){.describe_only = true, .variables = variables},
                        &query, err)) {
         err->position = 0;
         return false;
@@ -201,6 +202,12 @@ bool nested_try(struct sql_txn *txn, bool (*body)(void *ctx), void *ctx)
 bool nested_end_transaction(struct sql_txn *txn, bool commit, struct sql_error *err)
 {
     return transaction_end_in_routine(session_of_txn(txn), commit, err);
+}
+
+bool nested_send_notices(struct sql_txn *txn, struct sql_error *err)
+{
+    const struct sql_session *session = session_of_txn(txn);
+    return session->frontend->drain == NULL || session->frontend->drain(session->frontend_ctx, err);
 }
 
 void nested_settings_changed(struct sql_txn *txn) { session_apply_settings(session_of_txn(txn)); }

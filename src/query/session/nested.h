@@ -17,7 +17,8 @@ bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, s
                   size_t *out_count, struct sql_error *err);
 void nested_release(struct statement *statement); /* NULL is fine */
 const PgQuery__Node *nested_syntax(const struct statement *statement);
-struct bytes nested_running_text(struct sql_txn *txn); /* of the utility statement that runs */
+bool nested_send_notices(struct sql_txn *txn, struct sql_error *err); /* waits for a client that reads slowly */
+struct bytes nested_running_text(struct sql_txn *txn);                /* of the utility statement that runs */
 
 /* Computes `SELECT expression` if that needs no executor; else *out_type is TYPE_NONE. Before it calls a user's
  * function, it calls `prepare`. */

@@ -322,18 +322,31 @@ static void take_batch_row(struct portal *portal)
     portal->batch_at++;
 }
 
+/* The session's cursors share one limit, and large ones also count against the node's budget. */
+static bool check_stored_bytes(struct sql_session *session, const struct portal *portal, struct sql_error *err)
+{
+    size_t bytes = portal->arena.bytes + portal->rows.n, bytes_max = session->settings.query.memory_bytes_max;
+    for (struct link *link = list_first(&session->portals); link != NULL && portal->rows.n > 0;
+         link = list_next(&session->portals, link))
+        if (portal_of(link) != portal) bytes += portal_of(link)->arena.bytes + portal_of(link)->rows.n;
+    if (bytes > bytes_max)
+        return sql_fail(err, "53200",
+                        "the rows that cursors or a RETURNING clause must keep do not fit into cairn.statement_memory");
+    return arena_check(
+        &(struct arena){.bytes = portal->arena.bytes, .bytes_max = bytes_max, .budget = portal->arena.budget}, 0, err);
+}
+
 bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
+    if (sql_txn_budget(session->txn) != NULL) portal->arena.budget = &sql_txn_budget(session->txn)->values;
     while (portal->state == PORTAL_RUNNING) {
         while (portal->batch_at < portal->batch.row_count) {
             take_batch_row(portal);
             portal_add_row(portal, portal->row_buffer);
         }
-        if (portal->arena.bytes + portal->rows.n > session->settings.query.memory_bytes_max) {
+        if (!check_stored_bytes(session, portal, err)) {
             portal->state = PORTAL_FAILED;
-            return sql_fail(
-                err, "53200",
-                "the rows that a cursor or a RETURNING clause must keep do not fit into cairn.statement_memory");
+            return false;
         }
         if (!next_batch(portal, err)) return false;
     }

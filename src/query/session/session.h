@@ -45,6 +45,7 @@ struct sql_frontend {
     void (*complete)(void *ctx, const char *tag); /* NULL: the query was empty */
     void (*suspended)(void *ctx);                 /* in place of `complete`: the portal may have more rows */
     void (*notice)(void *ctx, const char *severity, const struct sql_error *notice);
+    bool (*drain)(void *ctx, struct sql_error *err); /* waits while much output is unread; may be NULL */
     void (*copy_begin)(void *ctx, bool from_client, bool binary, size_t column_count);
     bool (*copy_read)(void *ctx, struct bytes *out, struct sql_error *err); /* no bytes: the end */
     bool (*copy_write)(void *ctx, struct bytes data, struct sql_error *err);

@@ -6,6 +6,7 @@
 
 #include "query/catalog/authorization.h"
 #include "query/catalog/collations.h"
+#include "query/catalog/partitions.h"
 #include "query/catalog/routine.h"
 #include "query/ddl/ddl.h"
 #include "query/session/listen.h"
@@ -397,6 +398,23 @@ static bool lock_access(struct sql_txn *txn, const struct relation *table, int m
 
 /* SHARE and the stronger modes keep out writers and every mode but ACCESS SHARE. Of the modes in between, only SHARE UPDATE
  * EXCLUSIVE conflicts with itself. Nothing holds up a plain SELECT, as it takes no lock. */
+static bool lock_table(struct sql_txn *txn, const struct relation *table, const PgQuery__LockStmt *node,
+                       bool with_partitions, struct sql_error *err)
+{
+    unsigned flags = node->nowait ? DATA_NOWAIT : 0u;
+    enum data_lock weak = node->mode == LOCK_MODE_SHARE_UPDATE_EXCLUSIVE ? DATA_UPDATE : DATA_KEY_SHARE;
+    if (!lock_access(txn, table, node->mode, flags, err)) return false;
+    if (node->mode != LOCK_MODE_ACCESS_SHARE &&
+        !(node->mode < LOCK_MODE_SHARE ? catalog_lock_weakly(txn, table, weak, flags, err)
+                                       : catalog_lock_rows(txn, table, flags, err)))
+        return false;
+    for (size_t i = 0; with_partitions && i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        if (partition != NULL && !lock_table(txn, partition, node, true, err)) return false;
+    }
+    return true;
+}
+
 static bool run_lock(struct sql_session *session, struct portal *portal, const PgQuery__LockStmt *node,
                      struct sql_error *err)
 {
@@ -408,13 +426,7 @@ static bool run_lock(struct sql_session *session, struct portal *portal, const P
         if (!may_lock(session->txn, table, node->mode, err)) return false;
         if (table->kind != OBJECT_TABLE && node->mode != LOCK_MODE_ACCESS_SHARE)
             return sql_fail(err, "0A000", "locking \"%s\", which is not a table, is not supported", table->name);
-        unsigned flags = node->nowait ? DATA_NOWAIT : 0u;
-        if (!lock_access(session->txn, table, node->mode, flags, err)) return false;
-        if (node->mode == LOCK_MODE_ACCESS_SHARE) continue;
-        enum data_lock weak = node->mode == LOCK_MODE_SHARE_UPDATE_EXCLUSIVE ? DATA_UPDATE : DATA_KEY_SHARE;
-        bool locked = node->mode < LOCK_MODE_SHARE ? catalog_lock_weakly(session->txn, table, weak, flags, err)
-                                                   : catalog_lock_rows(session->txn, table, flags, err);
-        if (!locked) return false;
+        if (!lock_table(session->txn, table, node, node->relations[i]->range_var->inh, err)) return false;
     }
     if (node->mode == LOCK_MODE_ACCESS_EXCLUSIVE)
         sql_txn_notice(

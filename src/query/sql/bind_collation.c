@@ -90,10 +90,52 @@ static struct expr *key_of_row(struct binder *binder, struct expr *row, enum key
     return changed ? bind_row(binder, fields) : row;
 }
 
+/* Whether a value of this type has text whose bytes do not compare as its collation does. `shape` may be NULL. */
+static bool needs_key(struct binder *binder, uint32_t type, uint32_t collation, const struct record_shape *shape,
+                      enum key_use use)
+{
+    struct collation_rules rules;
+    if (!builder_step(binder->builder)) return false;
+    if (is_text(type))
+        return (collation != 0 || use != KEY_FOR_EQUALITY) && find_rules(binder, collation, -1, &rules) &&
+               (use == KEY_FOR_EQUALITY ? rules.nondeterministic : rules.order != NULL);
+    if (type_is_array(type)) type = type_element(type);
+    const struct relation *row = type_is_composite(type)
+                                     ? schema_object(&binder->builder->txn->names, type_object(type))
+                                     : NULL;
+    for (size_t i = 0; row != NULL && i < row->column_count; i++)
+        if (needs_key(binder, row->columns[i].type, row->columns[i].collation, NULL, use)) return true;
+    for (size_t i = 0; row == NULL && shape != NULL && i < shape->count; i++) {
+        const struct expr *field = shape->fields != NULL ? shape->fields[i] : NULL;
+        if (needs_key(binder, shape->types[i], field != NULL ? field->collation : 0,
+                      field != NULL ? field->shape : NULL, use))
+            return true;
+    }
+    return false;
+}
+
+uint32_t bind_field_collation(struct binder *binder, const struct expr *record, size_t position)
+{
+    if (!type_is_composite(record->type))
+        return record->shape->fields != NULL ? record->shape->fields[position]->collation : 0;
+    const struct relation *row = schema_object(&binder->builder->txn->names, type_object(record->type));
+    return row != NULL && position < row->column_count ? row->columns[position].collation : 0;
+}
+
+bool bind_check_record(struct binder *binder, const struct expr *expr, enum key_use use)
+{
+    if (!type_is_row(type_is_array(expr->type) ? type_element(expr->type) : expr->type)) return true;
+    return needs_key(binder, expr->type, 0, expr->shape, use)
+               ? bind_false(binder, expr->location, "0A000",
+                            "comparing whole records by the collation of a field is not supported: name the fields")
+               : !binder->builder->failed;
+}
+
 struct expr *bind_key_in(struct binder *binder, struct expr *expr, uint32_t collation, enum key_use use)
 {
     struct collation_rules rules;
-    if (expr != NULL && expr->kind == EXPR_ROW) return key_of_row(binder, expr, use);
+    if (expr != NULL && expr->kind == EXPR_ROW && expr->type == TYPE_RECORD) return key_of_row(binder, expr, use);
+    if (expr != NULL && !bind_check_record(binder, expr, use)) return NULL;
     if (expr == NULL || (collation == 0 && use == KEY_FOR_EQUALITY) || !is_text(expr->type)) return expr;
     if (!find_rules(binder, collation, expr->location, &rules)) return NULL;
     if (use == KEY_FOR_EQUALITY ? !rules.nondeterministic : rules.order == NULL) return expr;
@@ -193,7 +235,7 @@ bool bind_extreme_keys(struct binder *binder, struct expr **args, size_t count, 
 {
     struct collation_rules rules;
     *out_replaced = false;
-    if (!is_text(args[0]->type)) return true;
+    if (!is_text(args[0]->type)) return bind_check_record(binder, args[0], KEY_FOR_ORDER);
     if (!find_rules(binder, expr_common_collation(args, count, NULL), args[0]->location, &rules)) return false;
     if (rules.order == NULL) return true;
     if (type_is_array(args[0]->type))

@@ -9,6 +9,7 @@
 
 enum key_use { KEY_FOR_EQUALITY, KEY_FOR_ORDER };
 
+uint32_t bind_field_collation(struct binder *binder, const struct expr *record, size_t position);
 struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *syntax);
 /* The same expression, as a column of this collation would have it. */
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation);
@@ -35,5 +36,7 @@ struct expr *bind_text_of_key(struct binder *binder, struct expr *key, uint32_t 
 /* As plan_unique, but it compares by each column's collation. */
 struct plan *bind_unique(struct binder *binder, struct plan *input, struct column_list columns,
                          const uint32_t *collations);
+/* A record that is one value compares by the bytes of its fields. Fails with 0A000 where a collation wants another result. */
+bool bind_check_record(struct binder *binder, const struct expr *expr, enum key_use use);
 
 #endif

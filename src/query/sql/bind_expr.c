@@ -236,6 +236,7 @@ struct expr *bind_row(struct binder *binder, struct named_columns fields)
                                                        : arena_printf(binder->arena, "f%zu", i + 1);
         shape->types[i] = args[i]->type;
     }
+    shape->fields = args;
     struct expr model = {.kind = EXPR_ROW,
                          .type = TYPE_RECORD,
                          .typmod = -1,
@@ -255,13 +256,16 @@ static struct expr *bind_row_constructor(struct binder *binder, const PgQuery__R
 
 struct expr *bind_field(struct binder *binder, struct expr *record, size_t position)
 {
-    if (record->kind == EXPR_ROW) return record->args[position];
+    if (record->kind == EXPR_ROW && record->type == TYPE_RECORD) return record->args[position];
+    uint32_t collation = bind_field_collation(binder, record, position);
+    if (record->kind == EXPR_ROW) return bind_with_collation(binder, record->args[position], collation);
     struct expr model = {.kind = EXPR_FIELD,
                          .type = record->shape->types[position],
                          .typmod = bind_field_modifier(binder, record, position),
                          .location = record->location,
                          .number = (int)position};
-    return expr_make(binder->builder, &model, &record, 1);
+    struct expr *field = expr_make(binder->builder, &model, &record, 1);
+    return collation != 0 ? bind_with_collation(binder, field, collation) : field;
 }
 
 static struct expr *bind_named_field(struct binder *binder, struct expr *record, const char *name)

@@ -68,6 +68,11 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
         return false;
     }
     if (left != NULL && !bind_check_row_values(binder, *left, *right, location)) return false;
+    enum comparison comparison = out->function->comparison;
+    enum key_use use = comparison == COMPARE_EQ || comparison == COMPARE_NE ? KEY_FOR_EQUALITY : KEY_FOR_ORDER;
+    if (left != NULL && comparison != COMPARE_NONE &&
+        !(bind_check_record(binder, *left, use) && bind_check_record(binder, *right, use)))
+        return false;
     if (left != NULL) *left = bind_coerce(binder, *left, out->argument_types[0], -1, CAST_IMPLICIT);
     *right = bind_coerce(binder, *right, out->argument_types[left != NULL], -1, CAST_IMPLICIT);
     return !binder->builder->failed;

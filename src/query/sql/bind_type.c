@@ -3,6 +3,7 @@
 #include "query/catalog/txn.h"
 #include "query/catalog/user_types.h"
 #include "query/expr/heavy.h"
+#include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 
 static bool bind_type_modifier(struct binder *binder, const PgQuery__TypeName *name, uint32_t type, int32_t *out)
@@ -151,8 +152,11 @@ struct expr *bind_cast(struct binder *binder, struct expr *expr, uint32_t type, 
     if (!can_coerce(expr, type, CAST_EXPLICIT))
         return bind_fail(binder, location, "42846", "cannot cast type %s to %s", bind_type_name(binder, expr->type),
                          bind_type_name(binder, type));
-    if (expr->type == type && expr->typmod != typmod) return make_cast(binder, expr, type, typmod, CAST_EXPLICIT);
-    return bind_coerce(binder, expr, type, typmod, CAST_EXPLICIT);
+    expr = expr->type == type && expr->typmod != typmod ? make_cast(binder, expr, type, typmod, CAST_EXPLICIT)
+                                                        : bind_coerce(binder, expr, type, typmod, CAST_EXPLICIT);
+    uint32_t collation = modifier_is_domain(typmod) ? domain_collation(&binder->builder->txn->names, typmod) : 0;
+    return expr != NULL && collation != 0 && !expr->collation_explicit ? bind_with_collation(binder, expr, collation)
+                                                                       : expr;
 }
 
 struct expr *bind_assign(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod, const char *column)

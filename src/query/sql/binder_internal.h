@@ -40,7 +40,7 @@ struct from_item {
     struct expr *xmax; /* in RETURNING of INSERT: 0 for a row that was inserted, 1 for one that was updated */
     struct from_item
         *view; /* of a table that is changed through a view: that, with columns computed from the table's */
-    struct column *view_defaults; /* the table's columns, with the defaults of the views above it; or NULL */
+    struct column *view_defaults;       /* the table's columns, with the defaults of the views above it; or NULL */
     const struct relation *owning_view; /* the binder's, where the table was named */
     struct expr_list view_conditions;
     struct expr_list view_barriers; /* those of the conditions that security_barrier covers */
@@ -157,9 +157,9 @@ struct binder {
     struct bound_statement *statement;
     bool no_parameters;
     bool no_files;
-    bool enforces_policies;              /* the statement is to be run, and not only described */
-    unsigned invoker_depth;              /* the view_depth at which the user needs grants of its own */
-    const struct relation *owning_view;  /* whose owner reaches the tables that are named here; NULL: the current user */
+    bool enforces_policies;             /* the statement is to be run, and not only described */
+    unsigned invoker_depth;             /* the view_depth at which the user needs grants of its own */
+    const struct relation *owning_view; /* whose owner reaches the tables that are named here; NULL: the current user */
     const struct policy_frame *policies; /* those that are being bound */
     struct notes *notes;                 /* NULL unless the statement is being resolved to be stored */
     unsigned view_depth, subquery_depth;

@@ -69,6 +69,15 @@ static const struct {
     NAME_FIELD(ObjectWithArgs, object_with_args, objname, OBJECT_PARTS),
     NAME_FIELD(CreateEnumStmt, create_enum_stmt, type_name, OBJECT_PARTS),
     NAME_FIELD(AlterEnumStmt, alter_enum_stmt, type_name, OBJECT_PARTS),
+    NAME_FIELD(CreateFunctionStmt, create_function_stmt, funcname, OBJECT_PARTS),
+    NAME_FIELD(CreateTrigStmt, create_trig_stmt, funcname, OBJECT_PARTS),
+    NAME_FIELD(DefineStmt, define_stmt, defnames, OBJECT_PARTS),
+    NAME_FIELD(CreateDomainStmt, create_domain_stmt, domainname, OBJECT_PARTS),
+    NAME_FIELD(AlterDomainStmt, alter_domain_stmt, type_name, OBJECT_PARTS),
+    NAME_FIELD(CreateRangeStmt, create_range_stmt, type_name, OBJECT_PARTS),
+    NAME_FIELD(CreateStatsStmt, create_stats_stmt, defnames, OBJECT_PARTS),
+    NAME_FIELD(PartitionElem, partition_elem, collation, OBJECT_PARTS),
+    NAME_FIELD(PartitionElem, partition_elem, opclass, OBJECT_PARTS),
 };
 
 static int location_of(const ProtobufCMessage *message)
@@ -92,6 +101,8 @@ static bool check_fields(const ProtobufCMessage *message, const char *database, 
         if (name_fields[i].descriptor != message->descriptor) continue;
         struct name name = {*(PgQuery__Node *const *const *)(base + name_fields[i].parts_offset),
                             *(const size_t *)(base + name_fields[i].count_offset), name_fields[i].parts_max};
+        if (message->descriptor == &pg_query__type_name__descriptor && ((const PgQuery__TypeName *)message)->pct_type)
+            name.parts_max = MEMBER_PARTS;
         if (name.count < name.parts_max) continue;
         name.location = location_of(message);
         if (!check_name(name, database, err)) return false;
@@ -129,7 +140,8 @@ static bool check_node(const PgQuery__Node *node, const char *database, struct s
     case PG_QUERY__NODE__NODE_DEF_ELEM:
         if (strcmp(node->def_elem->defname, "owned_by") == 0)
             return check_name(listed_name(node->def_elem->arg, MEMBER_PARTS), database, err);
-        return strcmp(node->def_elem->defname, "sequence_name") != 0 ||
+        return (strcmp(node->def_elem->defname, "sequence_name") != 0 &&
+                strcmp(node->def_elem->defname, "from") != 0) ||
                check_name(listed_name(node->def_elem->arg, OBJECT_PARTS), database, err);
     default: return true;
     }

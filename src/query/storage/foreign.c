@@ -160,12 +160,27 @@ static bool note_child(struct sql_txn *txn, const struct reference *reference, c
     return blame_constraint(txn, reference->child, reference->constraint->name, err);
 }
 
+/* Equal keys can be written differently, as 'a' and 'A' of citext, or 1.0 and 1.00. */
+static bool same_spelling(const struct reference *reference, const struct value *a, const struct value *b)
+{
+    struct buf first = {0}, second = {0};
+    for (size_t i = 0; i < reference->count; i++) {
+        value_encode(reference->parent_types[i], a[reference->parent_columns[i]], &first);
+        value_encode(reference->parent_types[i], b[reference->parent_columns[i]], &second);
+    }
+    bool same = bytes_equal(buf_view(&first), buf_view(&second));
+    buf_deinit(&first);
+    buf_deinit(&second);
+    return same;
+}
+
 static void note_parent(const struct reference *reference, const struct value *old_row, const struct value *new_row,
                         struct buf *notes)
 {
     struct value key[INDEX_KEYS_MAX], new_key[INDEX_KEYS_MAX];
     if (new_row != NULL &&
-        same_columns(reference->parent, reference->parent_columns, reference->count, old_row, new_row))
+        same_columns(reference->parent, reference->parent_columns, reference->count, old_row, new_row) &&
+        (reference->constraint->on_update != FOREIGN_CASCADE || same_spelling(reference, old_row, new_row)))
         return;
     for (size_t i = 0; i < reference->count; i++) {
         key[i] = old_row[reference->parent_columns[i]];
@@ -213,7 +228,8 @@ bool foreign_note_change(struct sql_txn *txn, const struct relation *table, cons
     bool enabled = foreign_keys_enabled(txn, table);
     for (size_t i = 0; new_values != NULL && i < table->constraint_count; i++) {
         const struct constraint *constraint = &table->constraints[i];
-        if (constraint->kind == CONSTRAINT_FOREIGN ? !enabled : !(constraint_is_key(constraint) && constraint->deferrable))
+        if (constraint->kind == CONSTRAINT_FOREIGN ? !enabled
+                                                   : !(constraint_is_key(constraint) && constraint->deferrable))
             continue;
         if (old_values != NULL &&
             same_columns(table, constraint->columns, constraint->column_count, old_values, new_values))

@@ -349,7 +349,8 @@ typedef const struct relation *relation_pointer;
 
 static bool check_foreign_keys(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
-    for (size_t i = 0; foreign_keys_enabled(txn, table) && checks_foreign_keys(txn, table) && i < table->constraint_count; i++)
+    for (size_t i = 0;
+         foreign_keys_enabled(txn, table) && checks_foreign_keys(txn, table) && i < table->constraint_count; i++)
         if (table->constraints[i].kind == CONSTRAINT_FOREIGN &&
             !storage_validate_foreign(txn, table, &table->constraints[i], err))
             return false;

@@ -44,6 +44,9 @@ bool pg_peek_message(const struct pg_connection *connection, struct pg_message *
 /* These two block, and fail if the client is gone or the statement is cancelled. */
 bool pg_wait_for_message(struct pg_connection *connection, struct pg_message *out, struct sql_error *err);
 bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err);
+bool pg_wait_until_drained(struct pg_connection *connection, struct sql_error *err);
+/* For a caller that must not yield. It ends the connection of a client that has fallen too far behind. */
+void pg_send_without_waiting(struct pg_connection *connection);
 void pg_wake(struct pg_connection *connection); /* there is work for its fiber */
 void pg_flush(struct pg_connection *connection);
 /* Sends a FATAL error, if there is a cause, and closes the stream. The connection is freed later. */

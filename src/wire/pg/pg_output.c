@@ -184,7 +184,10 @@ static void on_suspended(void *ctx) { pg_message_put(&((struct pg_connection *)c
 static void on_notice(void *ctx, const char *severity, const struct sql_error *notice)
 {
     pg_put_error(ctx, 'N', severity, notice);
+    pg_send_without_waiting(ctx);
 }
+
+static bool on_drain(void *ctx, struct sql_error *err) { return pg_wait_until_drained(ctx, err); }
 
 static void on_copy_begin(void *ctx, bool from_client, bool binary, size_t column_count)
 {
@@ -230,6 +233,7 @@ const struct sql_frontend pg_frontend = {
     .complete = on_complete,
     .suspended = on_suspended,
     .notice = on_notice,
+    .drain = on_drain,
     .copy_begin = on_copy_begin,
     .copy_read = on_copy_read,
     .copy_write = on_copy_write,

@@ -118,13 +118,24 @@ static bool is_backed_up(const struct pg_connection *connection)
     return connection->stream != NULL && env_stream_queued(connection->stream) > QUEUED_BYTES_MAX;
 }
 
-static bool wait_until_drained(struct pg_connection *connection, struct sql_error *err)
+bool pg_wait_until_drained(struct pg_connection *connection, struct sql_error *err)
 {
     while (is_backed_up(connection)) {
         wait_for_client(connection);
         if (!sql_txn_poll(sql_session_txn(connection->session), err)) return false;
     }
     return true;
+}
+
+void pg_send_without_waiting(struct pg_connection *connection)
+{
+    enum { UNREAD_BYTES_MAX = 32 << 20 };
+    if (connection->output.n < SEND_AT_BYTES) return;
+    pg_flush(connection);
+    if (connection->stream == NULL || env_stream_queued(connection->stream) <= UNREAD_BYTES_MAX) return;
+    struct sql_error cause;
+    sql_error_set(&cause, "54000", "the client does not read its notices");
+    pg_close(connection, &cause);
 }
 
 bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err)
@@ -137,10 +148,10 @@ bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err)
         write_output(connection, connection->output_sent + PIECE_BYTES);
         account(connection);
         fiber_yield();
-        ok = wait_until_drained(connection, err);
+        ok = pg_wait_until_drained(connection, err);
     }
     pg_flush(connection);
-    return ok && wait_until_drained(connection, err) && client_is_there(connection, err);
+    return ok && pg_wait_until_drained(connection, err) && client_is_there(connection, err);
 }
 
 /* ---- the fiber ---- */
