@@ -60,6 +60,7 @@ static const struct column_limit *find_list(struct arena *arena, const struct ta
 static struct key_interval bound_interval(struct arena *arena, const struct table_scan_options *options, int column,
                                           struct key_interval interval)
 {
+    if ((size_t)column >= options->relation->column_count) return interval; /* the key is an expression */
     uint32_t type = options->relation->columns[column].type;
     struct bytes prefix = interval.lo;
     for (size_t i = 0; i < options->limit_count; i++) {
