@@ -127,7 +127,7 @@ bool condition_implies(struct builder *builder, struct expr *condition, struct e
 /* ---- column_tests.c ---- */
 
 /* `used` are the conditions that the keys of the scan stand for. */
-void find_column_tests(struct builder *builder, struct plan *scan, struct expr_list conditions, struct expr_list used);
+void find_column_tests(struct builder *builder, struct plan *plan, struct expr_list conditions, struct expr_list used);
 
 /* ---- join.c ---- */
 
