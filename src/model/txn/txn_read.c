@@ -18,6 +18,7 @@
 #define SMALL_BYTES      (16u << 10)
 #define MANY_KEYS        512u  /* a worker reads the rows that so many locks return */
 #define RANGES_MAX       1024u /* of one scan */
+#define GAP_ROWS         8u    /* between two ranges, that one pass steps over */
 #define WINDOW_HEADS     256u  /* a scan of the past gathers the history of this many keys at a time */
 
 /* Opens a key without deleting it if it has expired. */
@@ -585,28 +586,92 @@ static bool range_is_here(const struct op_view *view, struct bytes lo, struct by
 /* From cluster version 3 a SCAN may have further pairs of lo and hi, and rows_max then counts for each range. It answers the first
  * ranges, as long as they lie wholly in this partition and the answer has room; perhaps none. Each answer is that of a SCAN of the
  * range alone, after its length as a big-endian u32. */
-static enum status scan_ranges(struct scan s, struct reader ranges)
+struct asked_range {
+    struct bytes lo, hi;
+    struct intent rows;
+};
+
+struct range_list {
+    struct scan fresh, scan;               /* before any row; of the range at hand */
+    const struct asked_range *range, *end; /* those that have not been answered */
+    size_t answer_at;                      /* where that of the range at hand begins */
+    unsigned gap_left;
+    bool stopped;
+};
+
+static void begin_answer(struct range_list *l)
+{
+    l->scan = l->fresh;
+    l->answer_at = l->fresh.run->rest.n;
+    l->gap_left = GAP_ROWS;
+    buf_put_be32(&l->fresh.run->rest, 0);
+}
+
+static void end_answer(struct range_list *l)
+{
+    struct buf *out = &l->fresh.run->rest;
+    put_be32(out->p + l->answer_at, (uint32_t)(out->n - l->answer_at - 4));
+    l->range++;
+}
+
+static void pass_range(struct range_list *l)
+{
+    put_scan_end(&l->scan, l->range->lo, l->range->hi);
+    end_answer(l);
+    begin_answer(l);
+}
+
+/* The pass ends with its last range, so some range ends after this row. */
+static bool pass_row(void *ctx, struct bytes row, struct bytes value)
+{
+    struct range_list *l = ctx;
+    while (bytes_compare(row, l->range->rows.hi) >= 0) pass_range(l);
+    l->stopped = bytes_compare(row, l->range->rows.lo) < 0 ? l->gap_left-- == 0 : !scan_row(&l->scan, row, value);
+    return !l->stopped;
+}
+
+/* A new iterator costs as much as dozens of steps. So one pass answers rising ranges, for as long as they lie close together and
+ * need neither history nor long strings. It may answer none. */
+static enum status pass_near_ranges(struct range_list *l)
+{
+    struct op_view *view = l->fresh.run->kv.view;
+    const struct asked_range *last = l->range;
+    while (last + 1 < l->end && bytes_compare(last->rows.hi, last[1].rows.lo) <= 0) last++;
+    if (last == l->range || l->fresh.reverse || view->counters->last_delete > l->fresh.ts) return ST_OK;
+    begin_answer(l);
+    l->stopped = false;
+    enum status st = view->scan(view->ctx, l->range->rows.lo, last->rows.hi, false, pass_row, l);
+    if (st == ST_OK) st = l->scan.status;
+    while (st == ST_OK && l->range <= last && (!l->stopped || l->scan.state == SCAN_FULL)) pass_range(l);
+    l->fresh.run->rest.n = l->answer_at;
+    return st;
+}
+
+static enum status scan_ranges(struct scan s, struct reader in)
 {
     struct txn_run *run = s.run;
-    struct buf *all_rows = kv_temp(&run->kv);
-    for (struct reader in = ranges; reader_left(&in) != 0;) {
+    struct buf *ranges = kv_temp(&run->kv);
+    while (reader_left(&in) != 0) {
         struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
-        if (in.failed || all_rows->n == RANGES_MAX * sizeof(struct intent)) return txn_malformed(run);
-        if (!range_is_here(run->kv.view, lo, hi)) break;
-        struct intent rows = txn_range_rows(run, lo, hi);
-        if (all_rows->n == 0 || !MUTATION("later_range_ignores_intents")) intents_add(&run->intents, rows);
-        buf_put(all_rows, &rows, sizeof rows);
+        if (in.failed || BUF_COUNT(*ranges, struct asked_range) == RANGES_MAX) return txn_malformed(run);
+        if (!range_is_here(run->kv.view, lo, hi) || bytes_compare(lo, hi) >= 0) break;
+        struct asked_range range = {lo, hi, txn_range_rows(run, lo, hi)};
+        if (ranges->n == 0 || !MUTATION("later_range_ignores_intents")) intents_add(&run->intents, range.rows);
+        buf_put(ranges, &range, sizeof range);
     }
-    size_t count = BUF_COUNT(*all_rows, struct intent);
+    size_t count = BUF_COUNT(*ranges, struct asked_range);
     enum status st = kv_through_rows(&run->kv, count);
     if (st == ST_OK) st = wait_for(run, s.ts);
     if (txn_going(run, st)) run->number = s.ts;
-    for (size_t i = 0; i < count && run->rest.n < SCAN_BYTES && txn_going(run, st); i++) {
-        struct bytes lo = reader_lp(&ranges), hi = reader_lp(&ranges);
-        size_t at = run->rest.n;
-        buf_put_be32(&run->rest, 0);
-        st = scan_range(s, BUF_ITEMS(*all_rows, struct intent)[i], lo, hi);
-        if (txn_going(run, st)) put_be32(run->rest.p + at, (uint32_t)(run->rest.n - at - 4));
+    if (count == 0) return st;
+    struct range_list l = {s, .range = BUF_ITEMS(*ranges, struct asked_range)};
+    for (l.end = l.range + count; l.range < l.end && run->rest.n < SCAN_BYTES && txn_going(run, st);) {
+        const struct asked_range *first = l.range;
+        st = pass_near_ranges(&l);
+        if (st != ST_OK || l.range != first) continue;
+        begin_answer(&l);
+        st = scan_range(s, first->rows, first->lo, first->hi);
+        if (txn_going(run, st)) end_answer(&l);
     }
     return st;
 }
