@@ -44,7 +44,7 @@ def check_beyond_postgres(port):
     for query, wanted in {
         "SELECT id FROM points ORDER BY v <-> '[7.2, 14]' LIMIT 3": "7 8 6",
         "SELECT pg_get_indexdef('near'::regclass)":
-            "CREATE INDEX near ON public.points USING hnsw (v vector_cosine_ops)",
+            "CREATE INDEX near ON public.points USING hnsw (v vector_cosine_ops) WITH (m='16', ef_construction='64')",
         "SELECT avg(v), sum(v), min(vector_dims(v)) FROM points": "[50,100]|[4950,9900]|2",
         "SELECT id, v::real[] FROM points WHERE v = '[3,6]'": "3|{3,6}",
         "SELECT a <-> b, a <+> b, a <#> b, a <=> b, a + b, a - b, a * b, a || b, vector_norm(a - b) "
