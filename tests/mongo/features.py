@@ -148,7 +148,8 @@ def check_views(db: Any) -> None:
     db.command("create", "some", viewOn="c", pipeline=[{"$match": {"n": {"$gt": 0}}}, {"$unset": "secret"}])
     db.command("create", "ones", viewOn="some", pipeline=[{"$match": {"n": 1}}])
     same(list(db.ones.find({"_id": {"$gt": 1}}, sort=[("_id", -1)], skip=1)), [{"_id": 4, "n": 1}])
-    same((db.some.count_documents({}), db.some.distinct("n"), db.some.find_one({"secret": 1})), (6, [1, 2], None))
+    same((db.some.count_documents({}), sorted(db.some.distinct("n")), db.some.find_one({"secret": 1})),
+         (6, [1, 2], None))
     lookup = {"$lookup": {"from": "some", "localField": "_id", "foreignField": "n", "as": "found"}}
     same([len(one["found"]) for one in db.c.aggregate([{"$sort": {"_id": 1}}, {"$limit": 3}, lookup])], [0, 3, 3])
     fails(166, db.some.insert_one, {})

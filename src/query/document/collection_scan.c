@@ -444,12 +444,13 @@ static void visit_nearest(struct collection *collection, const struct filter *fi
     struct nearness nearness = {context, filter_near(filter), spool_new(context, wanted)};
     struct geo_query *query = nearness.near->compiled;
     double most = query->most, step = query->test == GEO_CIRCLE ? 1e-4 * query->unit : 1e-2;
-    for (int tries = 0; wanted != 0 && tries < NEAR_TRIES && query->least + step < most; tries++, step *= NEAR_GROWTH) {
+    for (int tries = 0; wanted != 0 && tries < NEAR_TRIES && query->least + step < most; tries++) {
         struct counting counting = {0, wanted};
         query->most = query->least + step;
         struct index_plan plan = plan_choose(collection, filter, BSON_NONE);
         if (plan.has_ranges) read_in_id_order(&(struct scan){collection, filter, count_one, &counting}, plan);
         if (counting.count == wanted) break;
+        step *= NEAR_GROWTH;
         query->most = most;
     }
     read_in_id_order(&(struct scan){collection, filter, add_by_distance, &nearness},

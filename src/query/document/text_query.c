@@ -95,11 +95,10 @@ static void add_terms(struct doc_context *context, const struct configuration *l
                       unsigned folding, struct doc_list *terms)
 {
     for (size_t at = 0; at < text.n && doc_poll(context);) {
-        size_t start = at, end = at, clipped = at;
+        size_t start = at, clipped = at;
         while (at < text.n && (at % BYTES_PER_POLL != 0 || doc_poll(context)) &&
                !is_delimiter(next_character(text, &at), language)) {
-            end = at;
-            if (end - start <= TERM_BYTES_MAX) clipped = end;
+            if (at - start <= TERM_BYTES_MAX) clipped = at;
         }
         struct bytes word = bytes_of(text.p + start, clipped - start);
         if (word.n == 0 || word_is_stop(language, fold(context, word, FOLD_CASE))) continue;

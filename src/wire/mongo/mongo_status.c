@@ -29,7 +29,7 @@ void mongo_server_status(struct mongo_command *command)
     doc_put_text(reply, "version", MONGO_VERSION);
     doc_put_text(reply, "process", server->options.replica_set[0] != 0 ? "mongod" : "mongos");
     doc_put(reply, "pid", doc_wide(context, BSON_INT64, (int64_t)process.pid));
-    doc_put(reply, "uptime", doc_double(context, (double)(uptime_ms / 1000)));
+    doc_put(reply, "uptime", doc_double(context, (double)uptime_ms / 1000));
     doc_put(reply, "uptimeMillis", doc_wide(context, BSON_INT64, uptime_ms));
     doc_put(reply, "uptimeEstimate", doc_wide(context, BSON_INT64, uptime_ms / 1000));
     doc_put(reply, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
