@@ -196,9 +196,10 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
 struct plan *bind_view_scan(struct binder *binder, const struct from_item *item)
 {
     struct from_item rows = {.relation = item->relation};
-    struct plan_mapper mapper = {binder->builder, bind_view(binder, &rows, NULL),
-                                 .produces = bind_result_ids(binder, item->columns)};
-    if (mapper.input == NULL) return NULL;
+    struct plan *input = bind_view(binder, &rows, NULL);
+    if (input == NULL) return NULL;
+    ASSERT(rows.columns.items != NULL || item->columns.count == 0);
+    struct plan_mapper mapper = {binder->builder, input, .produces = bind_result_ids(binder, item->columns)};
     for (size_t i = 0; i < item->columns.count; i++)
         expr_list_add(binder->builder, &mapper.exprs, rows.columns.items[i].value);
     struct expr *key = bind_row(binder, rows.columns);
