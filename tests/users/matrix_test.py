@@ -128,6 +128,15 @@ MONGO = {name: users for users, names in [
     (READ, "find getMore aggregate count distinct explain listIndexes listCollections"),
     (WRITE, "insert update delete findAndModify findandmodify"),
     (OWN, "create collMod drop dropDatabase renameCollection createIndexes dropIndexes reIndex deleteIndexes"),
+    (ANYBODY, "connectionStatus whatsmyuri logout"),
+    (LOGIN, "getParameter killOp killSessions killAllSessions startSession refreshSessions fsync"),
+    (READ, "collStats collstats dbStats dbstats"),
+    (OWN, "validate"),
+    (ADMIN, "currentOp"),  # without $ownOps, it shows other users' commands
+    (MONITOR, "serverStatus hostInfo getCmdLineOpts getLog replSetGetStatus replSetGetConfig"),
+    (ADMIN, """usersInfo createUser updateUser grantRolesToUser revokeRolesFromUser dropUser dropAllUsersFromDatabase
+               rolesInfo createRole updateRole grantRolesToRole revokeRolesFromRole grantPrivilegesToRole
+               revokePrivilegesFromRole dropRole dropAllRolesFromDatabase"""),
 ] for name in names.split()}
 
 mistakes = []
