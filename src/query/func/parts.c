@@ -46,7 +46,7 @@ static bool assign_slice(struct call *call, const struct value *args, struct val
     if (!args[0].null) old = array_shape(args[0]);
     if (args[1].null || args[2].null)
         return args[0].null ? array_make(call->context, old.element_type, NULL, 0, out) : give(out, args[0]);
-    struct slice slice;
+    struct slice slice = {0};
     if (!read_slice(call, args[2], &old, &slice)) return false;
     struct array_shape shape = {old.element_type, (int32_t)slice.count};
     size_t total = 1, taken = 0;
