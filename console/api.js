@@ -20,3 +20,11 @@ export const get = async path => (await request(path)).json();
 export const post = async (name, body) => (await request(`/api/console/${name}`, {
   method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body),
 })).json();
+
+/** Runs one SQL statement. Gives its first rows as objects of texts, and how many there are in all. */
+export async function query(sql) {
+  const { results: [result], error } = await post('sql', { sql });
+  if (error) throw new Error(error.message);
+  const rows = result.rows.map(row => Object.fromEntries(row.map((value, index) => [result.columns[index].name, value])));
+  return { rows, total: result.row_count };
+}

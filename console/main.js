@@ -12,7 +12,9 @@ import { jobsPage } from './jobs.js';
 import { keysPage } from './keys.js';
 import { overviewPage } from './overview.js';
 import { partitionsPage } from './partitions.js';
+import { sessionsPage } from './sessions.js';
 import { sqlPage } from './sql.js';
+import { statementsPage } from './statements.js';
 
 const PAGES = new Map(Object.entries({
   overview: { title: 'Overview', show: overviewPage, icon: 'M3 12h4l3-8 4 16 3-8h4' },
@@ -21,6 +23,8 @@ const PAGES = new Map(Object.entries({
   alerts: { title: 'Alerts', show: alertsPage, icon: 'M12 4 3 20h18zM12 10v4M12 17v.1' },
   jobs: { title: 'Jobs', show: jobsPage, icon: 'M3 4h6v6H3zM15 14h6v6h-6zM9 7h9v7' },
   sql: { title: 'SQL', show: sqlPage, icon: 'm4 6 6 6-6 6M13 18h7' },
+  sessions: { title: 'Sessions', show: sessionsPage, icon: 'M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0' },
+  statements: { title: 'Statements', show: statementsPage, icon: 'M4 6h16M4 12h11M4 18h6' },
   keys: { title: 'Keys', show: keysPage, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
   files: { title: 'Files', show: filesPage, icon: 'M3 5h6l2 3h10v11H3z' },
   cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },

@@ -25,6 +25,12 @@ const struct latencies *latencies_of_thread(void) { return &counted; }
 
 void latency_record(enum protocol protocol, const char *operation, uint64_t took_us, uint64_t now_ns)
 {
+    latency_record_with(protocol, operation, "", took_us, now_ns);
+}
+
+void latency_record_with(enum protocol protocol, const char *operation, const char *fields, uint64_t took_us,
+                         uint64_t now_ns)
+{
     unsigned bucket = 0;
     while (bucket < LATENCY_BOUNDS && took_us > latency_bounds_us[bucket]) bucket++;
     counted.buckets[protocol][bucket]++;
@@ -34,8 +40,8 @@ void latency_record(enum protocol protocol, const char *operation, uint64_t took
         unlogged++;
         return;
     }
-    diag(DIAG_INFO, "request.slow protocol=%s operation=%s ms=%llu more_like_it=%llu", protocol_name(protocol),
-         operation, (unsigned long long)(took_us / 1000), (unsigned long long)unlogged);
+    diag(DIAG_INFO, "request.slow protocol=%s operation=%s ms=%llu more_like_it=%llu%s", protocol_name(protocol),
+         operation, (unsigned long long)(took_us / 1000), (unsigned long long)unlogged, fields);
     logged_ns = now_ns;
     unlogged = 0;
 }

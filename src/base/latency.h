@@ -29,6 +29,9 @@ struct latencies {
 
 /* `operation` goes into the log if the request was slow, so it must not hold a client's data. */
 void latency_record(enum protocol protocol, const char *operation, uint64_t took_us, uint64_t now_ns);
+/* The same, with further fields for the log, each after a space. Only a slow request needs them. */
+void latency_record_with(enum protocol protocol, const char *operation, const char *fields, uint64_t took_us,
+                         uint64_t now_ns);
 /* Turns that log on, before other threads start. The simulator leaves it off: its nodes share one thread. */
 void latency_log_slow_requests(void);
 const struct latencies *latencies_of_thread(void);

@@ -27,7 +27,7 @@
 #include "node/certificates.h"
 #include "node/settings.h"
 
-#define STOP_NS            (20 * NS_PER_S)   /* an orderly stop takes no longer */
+#define STOP_NS            (20 * NS_PER_S)   /* an orderly stop takes no longer, after stop-grace */
 #define TWICE_NS           (500 * NS_PER_MS) /* one wish may come twice: from a terminal and a script, from timeout(1) */
 /* One for each partition of a new default table. More would begin empty, and each costs memory, flushes at start, and heartbeats with
  * the stores of other nodes. */
@@ -267,9 +267,9 @@ static void on_stopped(void *ctx)
 
 static void on_stop_timer(struct env_timer *timer)
 {
-    (void)timer;
+    const struct serve *s = CONTAINER_OF(timer, struct serve, stop_timer);
     cli_error("the node did not stop within %llu s: ending the process. What was acknowledged is on disk",
-              (unsigned long long)(STOP_NS / NS_PER_S));
+              (unsigned long long)((s->settings.node.stop_grace_ns + STOP_NS) / NS_PER_S));
     _exit(EXIT_FAILED);
 }
 
@@ -283,7 +283,7 @@ static void on_signal(void *ctx, int sig)
         _exit(128 + sig);
     }
     s->stop_ns = now_ns;
-    env_timer_start(&s->stop_timer, STOP_NS);
+    env_timer_start(&s->stop_timer, s->settings.node.stop_grace_ns + STOP_NS);
     node_stop(s->node);
 }
 

@@ -131,6 +131,7 @@ struct txn {
     struct buf sites; /* struct site; the one last locked at is last */
     struct txn_waiter waiter;
     uint64_t waits;
+    bool queued; /* in the wait under way */
     struct link in_beating;
     enum status failure; /* the last error of a call, for the metrics */
 };

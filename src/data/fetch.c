@@ -49,6 +49,7 @@ static void begin_wait(struct txn *t)
 static void end_wait(struct txn *t, const struct lock_wait *wait, enum status st)
 {
     t->waiter.wait = 0;
+    t->queued = false;
     t->waiter.probes.count = 0;
     if (wait->queued && st != ST_OK) heartbeat_send(t); /* it leaves the queue */
 }
@@ -72,7 +73,7 @@ static enum status still_locked(struct data_session *s, const struct call *c, st
     struct txn *t = s->txn;
     struct reader in = reader_of(c->answer.rest);
     struct txn_probes heard, passed_on = {0};
-    wait->queued = true;
+    wait->queued = t->queued = true;
     txn_probes_get(&in, &heard);
     uint64_t own = 0; /* the wait that its own probe names */
     for (uint32_t i = 0; i < heard.count; i++) {

@@ -12,6 +12,8 @@
 #include "node/recover/checkpoint.h"
 #include "session/admin/repartition.h"
 #include "table/place.h"
+#include "wire/mongo/mongo_server.h"
+#include "wire/pg/pg_server.h"
 
 void node_options_default(struct node_options *o)
 {
@@ -36,6 +38,7 @@ void node_options_default(struct node_options *o)
                                .value_bytes_max = 16 << 20,
                                .request_timeout_ns = 5 * NS_PER_S,
                                .snapshot_history_ns = 15 * NS_PER_S,
+                               .stop_grace_ns = 5 * NS_PER_S,
                                .idle_poll_ns = 300 * NS_PER_US,
                                .newest_cluster_version = CLUSTER_VERSION_NEWEST,
                                .log_level = DIAG_INFO};
@@ -459,6 +462,13 @@ static void on_gone_quiet(struct env_timer *timer)
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, close_shard, NULL);
 }
 
+/* Open transactions may end, and no new ones begin. Otherwise the node works as before. */
+static size_t drain(struct shard *s)
+{
+    return (s->postgres != NULL ? pg_server_drain(s->postgres) : 0) +
+           (s->mongo != NULL ? mongo_server_drain(s->mongo) : 0);
+}
+
 /* Successors are ready before anybody has to look for them. Clients are served meanwhile. */
 static size_t hand_over(struct shard *s)
 {
@@ -481,8 +491,8 @@ static size_t leave_clients(struct shard *s)
 }
 
 /* Each begins, or goes on, and returns how much is left. */
-static size_t (*const stop_steps[])(struct shard *s) = {hand_over, leave_clients};
-#define STOP_STEP_NS NS_PER_S /* for each; what is left then is given up */
+static size_t (*const stop_steps[])(struct shard *s) = {drain, hand_over, leave_clients};
+#define STOP_STEP_NS NS_PER_S /* for each after the first; what is left then is given up */
 
 static void stop_on(struct node *n);
 static void on_stop_timer(struct env_timer *timer) { stop_on(CONTAINER_OF(timer, struct node, stop_timer)); }
@@ -494,7 +504,11 @@ static void hear_left_over(struct shard *s, void *left)
     n->left += *(size_t *)left;
     mem_free(left);
     if (--n->shards_left != 0) return;
-    if (n->left == 0 || now >= n->step_ns + STOP_STEP_NS) {
+    if (n->left == 0 || now >= n->step_ns + (n->stopping ? STOP_STEP_NS : n->options.stop_grace_ns)) {
+        if (!n->stopping && n->left != 0)
+            diag(DIAG_WARN, "node.grace_ended node=%llu transactions=%zu", (unsigned long long)n->identity.node_id,
+                 n->left);
+        n->stopping = true;
         n->stop_step++;
         n->step_ns = now;
     }
@@ -521,8 +535,8 @@ static void begin_stop(struct shard *s, void *unused)
 {
     (void)unused;
     struct node *n = s->node;
-    if (n->stopping) return;
-    n->stopping = true;
+    if (n->draining) return;
+    n->draining = true;
     n->step_ns = env_now_ns(n->env);
     diag(DIAG_INFO, "node.stopping node=%llu", (unsigned long long)n->identity.node_id);
     stop_on(n);

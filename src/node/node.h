@@ -52,6 +52,7 @@ struct node_options {
     bool txn_few_intents;
     uint64_t snapshot_history_ns;
     uint64_t request_timeout_ns;
+    uint64_t stop_grace_ns;          /* for open transactions, after node_stop */
     uint64_t idle_poll_ns;           /* for whoever makes the loops: env_real_loop_poll */
     uint64_t accept_loss;            /* host_options.accept_loss */
     uint16_t newest_cluster_version; /* only tests lower it, to play an older binary */

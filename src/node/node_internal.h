@@ -146,7 +146,8 @@ struct node {
     bool fenced;
     bool ready_told, init_proposed;
     bool checkpointing;                  /* one is being made: shard 0's */
-    _Atomic bool stopping;               /* written by shard 0, read by all */
+    _Atomic bool draining;               /* from node_stop on; written by shard 0, read by all */
+    _Atomic bool stopping;               /* once open transactions have had their time; likewise */
     unsigned opened, closed;             /* shards; counted on shard 0 */
     _Atomic unsigned under_way;          /* what goes from shard to shard and comes back: it holds up `stopped` */
     unsigned shards_asked, shards_ready; /* whether they can serve: answers still to come, and those that were yes */

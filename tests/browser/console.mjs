@@ -120,6 +120,21 @@ async function keysAndFiles() {
   await done('files');
 }
 
+async function sessions() {
+  const holder = await ask('block a session');
+  await go('Sessions');
+  await sees('blocks 1 session', row(String(holder)));
+  await sees(`waits for ${holder}`);
+  await sees(MARKUP);
+  await done('sessions');
+  await page.getByRole('button', { name: `Cancel the statement of session ${holder}` }).click();
+  await sees(`The statement of session ${holder} was cancelled.`);
+  await ask('wait for that session');
+  await go('Statements');
+  await row('UPDATE stock SET n = $1 WHERE id = $2').waitFor();
+  await done('statements');
+}
+
 async function jobs() {
   await go('Jobs');
   await page.getByRole('img', { name: /map: 2 of 2 tasks; reduce: 2 of 2 tasks/ }).waitFor();
@@ -176,7 +191,7 @@ async function logins() {
 
 try {
   await open();
-  for (const step of [overview, partitions, sqlByKeyboard, keysAndFiles, jobs, cut, logins]) await step();
+  for (const step of [overview, partitions, sqlByKeyboard, sessions, keysAndFiles, jobs, cut, logins]) await step();
 } catch (error) {
   console.error(problems, await page?.locator('main').innerText());
   throw error;

@@ -189,12 +189,12 @@ static void count_leaderless(struct shard *s, char *out, size_t max)
 static void fill_health(struct shard *s, char *out, size_t max)
 {
     struct node *n = s->node;
-    if (n->stopping || s->gate == NULL) snprintf(out, max, "the node is stopping");
+    if (n->draining || s->gate == NULL) snprintf(out, max, "the node is stopping");
     else if (n->control == NULL)
         snprintf(out, max, "the node has not joined its cluster yet (it asks %.200s)", n->join);
     else if (n->opened != n->shard_count) snprintf(out, max, "the node is opening its stores");
     else count_leaderless(s, out, max);
-    for (uint16_t i = 0; s->stats != NULL && i < n->shard_count && n->control != NULL && !n->stopping; i++) {
+    for (uint16_t i = 0; s->stats != NULL && i < n->shard_count && n->control != NULL && !n->draining; i++) {
         const struct shard_stats *told = &s->stats->shards[i];
         if (told->lost != 0) snprintf(out, max, "%s", told->lost_text);
         else if (told->store_trouble[0] != 0) snprintf(out, max, "%s", told->store_trouble);

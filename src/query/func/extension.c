@@ -16,6 +16,7 @@ static const struct extension extensions[] = {
     {"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
     {"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
     {"ltree", "1.2", "data type for hierarchical tree-like structures", ltree_functions},
+    {"pg_stat_statements", "1.10", "statistics of the SQL statements that have run"},
     {"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams", trigram_functions},
     {"pgcrypto", "1.3", "cryptographic functions", pgcrypto_functions},
     {"unaccent", "1.1", "text search dictionary that removes accents", unaccent_functions},

@@ -35,6 +35,11 @@ bool advisory_at(const struct sql_session *session, size_t index, struct advisor
     return true;
 }
 
+const struct data_session *advisory_holder(const struct sql_session *session, size_t index)
+{
+    return BUF_ITEMS(session->advisory_locks, struct advisory_lock)[index].holder;
+}
+
 static void release_unused(struct sql_session *session)
 {
     struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);

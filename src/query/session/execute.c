@@ -110,6 +110,8 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
         frontend->complete(session->frontend_ctx, NULL);
         return true;
     }
+    uint64_t began_ns = sql_txn_clock_ns(session->txn);
+    statement_stats_begin(session, portal->statement);
     if (!transaction_check_usable(session, node, err) || !statement_check_names(session, portal->statement, err))
         return false;
     bool starting = portal->state == PORTAL_READY, ended;
@@ -127,6 +129,7 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
     if (!send_rows(session, portal, execute->rows_max, &sent, &ended, err)) return false;
     session->engine->stats.rows_returned += sent;
     if (!ended) {
+        statement_stats_count(session, starting, sql_txn_clock_ns(session->txn) - began_ns, sent);
         frontend->suspended(session->frontend_ctx);
         return true;
     }
@@ -137,6 +140,8 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
         catalog_roll_back(session->txn, mark.catalog);
     }
     if (execute->then_sync && transaction->block == BLOCK_NONE && !transaction_commit(session, err)) return false;
+    statement_stats_count(session, starting, sql_txn_clock_ns(session->txn) - began_ns,
+                          portal->shape.returns_rows ? sent : portal->rows_changed);
     char tag[COMMAND_TAG_BYTES];
     if (portal->tag[0] == 0) snprintf(tag, sizeof tag, "SELECT %" PRIu64, sent);
     frontend->complete(session->frontend_ctx, portal->tag[0] != 0 ? portal->tag : tag);
@@ -171,6 +176,7 @@ bool sql_session_query(struct sql_session *session, struct bytes text, struct sq
     struct statement *statement;
     struct source *source = NULL;
     session_begin_message(session, err);
+    session->last_query_id = session->last_stats_key = 0;
     sql_session_close_statement(session, "");
     sql_session_close_portal(session, "");
     if (!statement_get(session, text, NULL, 0, true, &statement, &source, err)) return false;
@@ -178,8 +184,9 @@ bool sql_session_query(struct sql_session *session, struct bytes text, struct sq
     bool ok = session->transaction.several = true;
     for (size_t i = 0; ok && i < source->tree->n_stmts; i++) {
         session_begin_message(session, err);
-        ok = run_simple(session, statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true),
-                        i + 1 == source->tree->n_stmts, err);
+        statement = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);
+        statement->position = i;
+        ok = run_simple(session, statement, i + 1 == source->tree->n_stmts, err);
     }
     session->transaction.several = false;
     source_unref(source);

@@ -9,6 +9,7 @@
 #include "query/expr/heavy.h"
 #include "query/files/column_cache.h"
 #include "query/session/activity.h"
+#include "query/session/blocking.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
 #include "query/session/stored_settings.h"
@@ -24,6 +25,7 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->env = env_loop_env(options->loop);
     engine->callbacks = &session_callbacks;
     engine->registry = mem_zalloc(sizeof *engine->registry);
+    list_init(&engine->registry->statement_stats.by_use);
     engine->column_cache = column_cache_new(options->column_cache_bytes);
     engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
@@ -50,6 +52,7 @@ void sql_engine_free(struct sql_engine *engine)
     column_cache_free(engine->column_cache);
     map_deinit(&engine->registry->sessions);
     map_deinit(&engine->registry->followers);
+    statement_stats_clear(&engine->registry->statement_stats);
     mem_free(engine->registry);
     mem_free(engine);
 }
@@ -147,6 +150,11 @@ void sql_session_set_principal(struct sql_session *session, struct principal pri
     sql_txn_set_principal(session->txn, principal);
 }
 
+void sql_session_set_client(struct sql_session *session, const char *address)
+{
+    snprintf(session->client, sizeof session->client, "%s", address);
+}
+
 bool sql_session_start(struct sql_session *session, const char *user, const char *database, struct sql_error *err)
 {
     snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s", user);
@@ -213,12 +221,19 @@ char sql_session_ready(struct sql_session *session)
     uint64_t timeout_ns = block == BLOCK_NONE ? session->settings.idle_session_timeout_ns
                                               : session->settings.idle_in_transaction_timeout_ns;
     session->active = false;
+    wait_graph_free(session->wait_graph);
+    session->wait_graph = NULL;
     source_blame(session, NULL);
     catalog_end_statement(session->txn);
     if (block == BLOCK_NONE) session->transaction.timed = false;
     if (timeout_ns != 0) env_timer_start(&session->idle_timer, timeout_ns);
     static const char letters[] = {[BLOCK_NONE] = 'I', [BLOCK_OPEN] = 'T', [BLOCK_FAILED] = 'E'};
     return letters[block];
+}
+
+bool sql_session_is_idle(const struct sql_session *session)
+{
+    return !session->active && session->transaction.block == BLOCK_NONE;
 }
 
 struct sql_signal sql_session_cancel_key(const struct sql_session *session) { return session->key; }
@@ -269,5 +284,6 @@ void sql_session_free(struct sql_session *session)
     sql_settings_deinit(&session->settings);
     buf_deinit(&session->advisory_locks);
     map_deinit(&session->prepared);
+    wait_graph_free(session->wait_graph);
     mem_free(session);
 }

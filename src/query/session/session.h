@@ -58,6 +58,7 @@ struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_
 /* A setting that the client gave when it connected; RESET returns to it. */
 bool sql_session_configure(struct sql_session *session, const char *name, const char *value, struct sql_error *err);
 void sql_session_set_principal(struct sql_session *session, struct principal principal); /* before it starts */
+void sql_session_set_client(struct sql_session *session, const char *address);           /* HOST:PORT */
 /* Blocks. */
 bool sql_session_start(struct sql_session *session, const char *user, const char *database, struct sql_error *err);
 /* Blocks: rolls back, and gives up locks and temporary tables. Call it before sql_session_free if a fiber is to be had. */
@@ -119,6 +120,9 @@ bool sql_session_sync(struct sql_session *session, struct sql_error *err);
 void sql_session_fail(struct sql_session *session);
 /* The session now waits for its client. Returns 'I' (idle), 'T' (in a transaction) or 'E' (in a failed one). */
 char sql_session_ready(struct sql_session *session);
+bool sql_session_is_idle(const struct sql_session *session); /* it waits for its client, outside a transaction */
+/* Appends the fields of a log line: the user, the client, and the last statement without its constants. */
+void sql_session_describe_last(const struct sql_session *session, struct buf *out);
 /* The text that the position of the last error refers to. */
 struct bytes sql_session_error_text(const struct sql_session *session);
 

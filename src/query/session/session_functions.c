@@ -5,6 +5,7 @@
 #include "query/catalog/collations.h"
 #include "query/func/func.h"
 #include "query/session/activity.h"
+#include "query/session/blocking.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
 #include "query/value/array.h"
@@ -247,6 +248,10 @@ const struct function session_functions[] = {
             .flags = VOLATILE | FUNCTION_TAKES_NULL, .columns = activity_session_columns),
     SQL_SET("pg_lock_status", activity_locks, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
             .columns = activity_lock_columns),
+    SQL_FUNCTION("pg_blocking_pids", blocking_pids, TYPE_INT4_ARRAY, (TYPE_INT4), .flags = VOLATILE),
+    SQL_SET("pg_stat_get_statements", statement_stats_rows, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
+            .columns = statement_stats_columns),
+    SQL_FUNCTION("pg_stat_statements_reset", statement_stats_reset, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
     SQL_SET("pg_prepared_statement", activity_prepared, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
             .columns = activity_prepared_columns),
     SQL_SET("pg_cursor", activity_cursors, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,

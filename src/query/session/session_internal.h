@@ -7,6 +7,7 @@
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
 #include "query/session/session.h"
+#include "query/session/statement_stats.h"
 #include "query/sql/row_expression.h"
 #include "query/storage/storage.h"
 
@@ -17,10 +18,12 @@ struct statement {
     size_t references;
     struct source *source; /* the text, and the tree of all its statements */
     PgQuery__Node *node;   /* NULL: the text is empty */
+    size_t position;       /* among the source's statements */
     uint32_t *declared_types;
     size_t declared_count;
     bool no_parameters;
     struct plan *plan; /* or NULL */
+    uint64_t query_id; /* statement_stats.c; 0 until it first runs */
 };
 
 struct source {
@@ -53,6 +56,7 @@ struct session_registry {
     uint32_t sessions_opened;
     struct map followers; /* by their database's table; see listen.c */
     struct cache_slot cache[STATEMENT_CACHE_SLOTS];
+    struct statement_stats statement_stats;
 };
 
 /* A statement with a name in one session. */
@@ -138,7 +142,10 @@ struct sql_session {
     struct listener_state *listener; /* NULL if it listens on no channel */
     int64_t started_us;
     char applied_role[NAME_BYTES_MAX + 1]; /* the setting `role` as txn->names.user follows it */
-    char last_query[256];                  /* its beginning, for pg_stat_activity */
+    char last_query[1024];                 /* its beginning, for pg_stat_activity */
+    uint64_t last_query_id, last_stats_key;
+    char client[64];               /* HOST:PORT; or empty */
+    struct wait_graph *wait_graph; /* blocking.c; or NULL */
 
     struct map prepared; /* by a hash of the name */
     struct list portals;
@@ -271,6 +278,8 @@ bool advisory_unlock(struct sql_session *session, struct advisory_request reques
                      struct sql_error *err);
 /* Lists the session's locks; `wait` says that one is not granted yet. False past the end. */
 bool advisory_at(const struct sql_session *session, size_t index, struct advisory_request *out);
+/* The data session that has that lock; NULL if the session's transaction has it. */
+const struct data_session *advisory_holder(const struct sql_session *session, size_t index);
 void advisory_before_commit(struct sql_session *session);
 void advisory_unlock_all(struct sql_session *session);
 void advisory_end_transaction(struct sql_session *session);

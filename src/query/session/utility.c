@@ -165,6 +165,7 @@ static bool run_prepare(struct sql_session *session, struct portal *portal, cons
     }
     if (!statement_is_query(node->query)) return sql_unsupported(err, "PREPARE of this kind of statement");
     struct statement *statement = statement_new(portal->statement->source, node->query, types, node->n_argtypes, false);
+    statement->position = portal->statement->position;
     bool ok = prepared_add(session, node->name, statement, err);
     statement_unref(statement);
     return ok && set_tag(portal, "PREPARE");

@@ -1,7 +1,7 @@
 /* nesting.c - a flat scan of SQL text that bounds the depth of its syntax tree.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Tokens must end where PostgreSQL's scanner ends them. Beyond that, the scan cannot know whether a keyword is a name:
+ * Tokens end where PostgreSQL's scanner ends them (tokens.h). But the scan cannot know whether a keyword is a name:
  * AND, OR, CASE and END may also label a column, even without AS. So no keyword may hide depth if it is taken wrongly:
  *
  * - A label stands at the end of a list's item, so a wrong AND or OR ends nothing early. After a dot, where a name does
@@ -12,6 +12,7 @@
 #include "query/sql/nesting.h"
 
 #include "base/status.h"
+#include "query/sql/tokens.h"
 
 /* What lies between a pair of parentheses, brackets, or CASE and END. It is a list of items. */
 struct level {
@@ -90,94 +91,17 @@ static void on_word(struct scan *scan, struct bytes word)
     }
 }
 
-static bool is_digit(uint8_t c) { return c >= '0' && c <= '9'; }
-static bool is_letter(uint8_t c) { return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '_' || c >= 0x80; }
-static bool is_space(uint8_t c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f'; }
-
-static bool starts_with(struct bytes text, size_t at, const char *two)
+/* After a dot, a keyword is an ordinary name. */
+static void on_token(struct scan *scan, struct sql_token token, bool after_dot)
 {
-    return at + 1 < text.n && text.p[at] == (uint8_t)two[0] && text.p[at + 1] == (uint8_t)two[1];
-}
-
-static size_t skip_line(struct bytes text, size_t at)
-{
-    while (at < text.n && text.p[at] != '\n' && text.p[at] != '\r') at++;
-    return at;
-}
-
-static size_t skip_block_comment(struct bytes text, size_t at)
-{
-    size_t depth = 0;
-    while (at < text.n) {
-        if (starts_with(text, at, "/*")) {
-            depth++;
-            at += 2;
-        } else if (starts_with(text, at, "*/")) {
-            at += 2;
-            if (--depth == 0) break;
-        } else {
-            at++;
-        }
-    }
-    return at;
-}
-
-/* Two strings with only white space and line comments between them are one string, with the escapes of the first. */
-static size_t skip_quoted(struct bytes text, size_t at, bool escapes)
-{
-    uint8_t quote = text.p[at++];
-    while (at < text.n) {
-        uint8_t c = text.p[at++];
-        if (escapes && c == '\\') at++;
-        if (c != quote) continue;
-        size_t next = at;
-        while (escapes && next < text.n && (is_space(text.p[next]) || starts_with(text, next, "--")))
-            next = is_space(text.p[next]) ? next + 1 : skip_line(text, next);
-        if (next >= text.n || text.p[next] != quote) return at;
-        at = next + 1;
-    }
-    return text.n;
-}
-
-static size_t skip_dollar(struct bytes text, size_t at)
-{
-    size_t end = at + 1;
-    if (end < text.n && is_letter(text.p[end]))
-        while (end < text.n && (is_letter(text.p[end]) || is_digit(text.p[end]))) end++;
-    if (end >= text.n || text.p[end] != '$') return at + 1;
-    size_t tag_size = end + 1 - at;
-    const uint8_t *close = memmem(text.p + end + 1, text.n - end - 1, text.p + at, tag_size);
-    return close == NULL ? text.n : (size_t)(close - text.p) + tag_size;
-}
-
-/* Takes the token at `at`, and returns where it ends. After a dot, a keyword is an ordinary name. */
-static size_t scan_token(struct scan *scan, struct bytes text, size_t at, bool after_dot)
-{
-    uint8_t c = text.p[at];
-    size_t end = at + 1;
-    if ((c | 0x20) == 'e' && end < text.n && text.p[end] == '\'') {
-        end = skip_quoted(text, end, true);
-    } else if (is_letter(c)) {
-        while (end < text.n && (is_letter(text.p[end]) || is_digit(text.p[end]) || text.p[end] == '$')) end++;
-        if (!after_dot) {
-            on_word(scan, bytes_of(text.p + at, end - at));
-            return end;
-        }
-    } else if (is_digit(c)) {
-        while (end < text.n && (is_digit(text.p[end]) || text.p[end] == '.')) end++;
-    } else if (c == '\'' || c == '"') {
-        end = skip_quoted(text, at, false);
-    } else if (c == '$' && end < text.n && is_digit(text.p[end])) { /* a dot after a parameter is no decimal point */
-        while (end < text.n && is_digit(text.p[end])) end++;
-    } else if (c == '$') {
-        end = skip_dollar(text, at);
+    uint8_t c = token.text.p[0];
+    if (token.kind == SQL_WORD && !after_dot) {
+        on_word(scan, token.text);
     } else if (c == '(' || c == '[') {
         open_level(scan, false);
-        return end;
     } else if (c == ')' || c == ']') {
         close_cases(scan);
         close_level(scan);
-        return end;
     } else if (c == ',' || c == ';') {
         close_cases(scan);
         end_item(&scan->current);
@@ -186,10 +110,9 @@ static size_t scan_token(struct scan *scan, struct bytes text, size_t at, bool a
             scan->deepest_statement = MAX(scan->deepest_statement, depth);
             scan->current = (struct level){0};
         }
-        return end;
+    } else {
+        scan->current.item_tokens++;
     }
-    scan->current.item_tokens++;
-    return end;
 }
 
 size_t sql_nesting_bound(struct bytes text, size_t *out_tokens)
@@ -199,19 +122,11 @@ size_t sql_nesting_bound(struct bytes text, size_t *out_tokens)
     bool after_dot = false;
     size_t at = 0;
     *out_tokens = 0;
-    while (at < text.n && scan.outer.n < LEVELS_MAX * sizeof(struct level)) {
-        uint8_t c = text.p[at];
-        if (is_space(c)) {
-            at++;
-        } else if (starts_with(text, at, "--")) {
-            at = skip_line(text, at);
-        } else if (starts_with(text, at, "/*")) {
-            at = skip_block_comment(text, at);
-        } else {
-            at = scan_token(&scan, text, at, after_dot);
-            after_dot = c == '.';
-            ++*out_tokens;
-        }
+    for (struct sql_token token;
+         scan.outer.n < LEVELS_MAX * sizeof(struct level) && sql_next_token(text, &at, &token);) {
+        on_token(&scan, token, after_dot);
+        after_dot = token.text.p[0] == '.';
+        ++*out_tokens;
     }
     while (scan.outer.n != 0) close_level(&scan);
     buf_deinit(&scan.outer);

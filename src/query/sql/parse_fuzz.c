@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
 #include "query/sql/print.h"
+#include "query/sql/tokens.h"
 #include "query/value/arena.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -20,6 +21,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                        &text))
             ASSERT(strlen(err.sqlstate) == 5);
     }
+    struct buf normalized = {0};
+    sql_normalize(bytes_of(data, size), SIZE_MAX, &normalized);
+    buf_deinit(&normalized);
     arena_deinit(&arena);
     return 0;
 }

@@ -57,7 +57,9 @@ static struct column pg_locks_columns[] = {
     C(11, virtualtransaction, TEXT), C(12, pid, INT4), C(13, mode, TEXT), C(14, granted, BOOL), C(15, fastpath, BOOL),
     C(16, waitstart, TIMESTAMPTZ)};
 QUERY(12211, pg_locks, pg_locks_columns,
-    "SELECT *, 'advisory' locktype, false fastpath FROM pg_lock_status()");
+    "SELECT CASE WHEN transactionid IS NULL THEN database END AS database, classid, objid, objsubid, pid, mode, granted, "
+    "transactionid, CASE WHEN transactionid IS NULL THEN 'advisory' ELSE 'transactionid' END locktype, false fastpath "
+    "FROM pg_lock_status()");
 
 static struct column pg_parameter_acl_columns[] = {
     C(1, oid, OID), C(2, parname, TEXT), C(3, paracl, ACLITEM_ARRAY)};
@@ -131,8 +133,8 @@ static struct column pg_stat_activity_columns[] = {
     C(16, wait_event, TEXT), C(17, state, TEXT), C(18, backend_xid, XID), C(19, backend_xmin, XID),
     C(20, query_id, INT8), C(21, query, TEXT), C(22, backend_type, TEXT)};
 QUERY(12224, pg_stat_activity, pg_stat_activity_columns,
-    "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) usesysid, 'client backend' backend_type FROM "
-    "pg_stat_get_activity(NULL)");
+    "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) usesysid, 'client backend' backend_type, "
+    "client_host::inet client_addr FROM pg_stat_get_activity(NULL)");
 
 static struct column pg_stat_all_indexes_columns[] = {
     C(1, relid, OID), C(2, indexrelid, OID), C(3, schemaname, NAME), C(4, relname, NAME), C(5, indexrelname, NAME),
@@ -243,6 +245,25 @@ static struct column pg_stat_ssl_columns[] = {
     C(1, pid, INT4), C(2, ssl, BOOL), C(3, version, TEXT), C(4, cipher, TEXT), C(5, bits, INT4), C(6, client_dn, TEXT),
     C(7, client_serial, NUMERIC), C(8, issuer_dn, TEXT)};
 REFUSED(12240, pg_stat_ssl, pg_stat_ssl_columns);
+
+static struct column pg_stat_statements_columns[] = {
+    C(1, userid, OID), C(2, dbid, OID), C(3, toplevel, BOOL), C(4, queryid, INT8), C(5, query, TEXT), C(6, plans, INT8),
+    C(7, total_plan_time, FLOAT8), C(8, min_plan_time, FLOAT8), C(9, max_plan_time, FLOAT8),
+    C(10, mean_plan_time, FLOAT8), C(11, stddev_plan_time, FLOAT8), C(12, calls, INT8), C(13, total_exec_time, FLOAT8),
+    C(14, min_exec_time, FLOAT8), C(15, max_exec_time, FLOAT8), C(16, mean_exec_time, FLOAT8),
+    C(17, stddev_exec_time, FLOAT8), C(18, rows, INT8), C(19, shared_blks_hit, INT8), C(20, shared_blks_read, INT8),
+    C(21, shared_blks_dirtied, INT8), C(22, shared_blks_written, INT8), C(23, local_blks_hit, INT8),
+    C(24, local_blks_read, INT8), C(25, local_blks_dirtied, INT8), C(26, local_blks_written, INT8),
+    C(27, temp_blks_read, INT8), C(28, temp_blks_written, INT8), C(29, blk_read_time, FLOAT8),
+    C(30, blk_write_time, FLOAT8)};
+/* Tools add the time of planning to that of execution, which here includes it. So it is 0, as in PostgreSQL by default. */
+QUERY(12400, pg_stat_statements, pg_stat_statements_columns,
+    "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) userid, true toplevel, 0::int8 plans, "
+    "0::float8 total_plan_time, total_exec_time / calls mean_exec_time, "
+    "sqrt(greatest(squares / calls - (total_exec_time / calls) ^ 2, 0)) stddev_exec_time "
+    "FROM (SELECT dbid, usename, queryid, query, sum(calls)::int8 calls, sum(rows)::int8 AS rows, "
+    "sum(total_ns)::float8 / 1e6 total_exec_time, min(min_ns)::float8 / 1e6 min_exec_time, "
+    "max(max_ns)::float8 / 1e6 max_exec_time, sum(squares_ms) squares FROM pg_stat_get_statements() GROUP BY 1, 2, 3, 4) s");
 
 static struct column pg_stat_subscription_columns[] = {
     C(1, subid, OID), C(2, subname, NAME), C(3, pid, INT4), C(4, relid, OID), C(5, received_lsn, TEXT),
@@ -409,7 +430,8 @@ const struct relation *const catalog_views[] = {
     &view_pg_stat_bgwriter, &view_pg_stat_database, &view_pg_stat_database_conflicts, &view_pg_stat_gssapi,
     &view_pg_stat_progress_analyze, &view_pg_stat_progress_basebackup, &view_pg_stat_progress_cluster,
     &view_pg_stat_progress_vacuum, &view_pg_stat_recovery_prefetch, &view_pg_stat_replication,
-    &view_pg_stat_replication_slots, &view_pg_stat_slru, &view_pg_stat_ssl, &view_pg_stat_subscription,
+    &view_pg_stat_replication_slots, &view_pg_stat_slru, &view_pg_stat_ssl, &view_pg_stat_statements,
+    &view_pg_stat_subscription,
     &view_pg_stat_subscription_stats, &view_pg_stat_sys_indexes, &view_pg_stat_sys_tables, &view_pg_stat_user_functions,
     &view_pg_stat_user_indexes, &view_pg_stat_user_tables, &view_pg_stat_wal, &view_pg_stat_wal_receiver,
     &view_pg_stat_xact_all_tables, &view_pg_stat_xact_sys_tables, &view_pg_stat_xact_user_functions,

@@ -31,7 +31,7 @@ struct mongo_server {
     struct collection_cache cache;
     size_t cursor_bytes;
     struct env_timer sweep_timer;
-    bool sweeping, closed;
+    bool sweeping, draining, closed;
 };
 
 /* What a connection knows of its client. */

@@ -33,6 +33,8 @@ struct mongo_server *mongo_server_new(const struct mongo_server_options *options
 /* Takes over the stream, with the bytes read so far. */
 void mongo_server_accept(struct mongo_server *server, struct env_stream *stream, struct bytes first);
 void mongo_server_receive(struct mongo_server *server, struct mongo_job *job);
+/* From now on no transaction begins. Returns how many are open. */
+size_t mongo_server_drain(struct mongo_server *server);
 /* Closes every connection. Those that run a command are freed when their fibers end. */
 void mongo_server_close_all(struct mongo_server *server);
 void mongo_server_free(struct mongo_server *server); /* after that; NULL is fine */

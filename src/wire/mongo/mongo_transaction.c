@@ -146,6 +146,10 @@ struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
     if (bson_is_true(command_field(command, "autocommit")))
         doc_fail(context, DOC_INVALID_OPTIONS, "a transaction needs autocommit: false");
     if (!doc_ok(context) || !read_number(command, &number)) return NULL;
+    if (starts && command->server->draining) {
+        doc_fail(context, DOC_SHUTTING_DOWN, "the node is stopping");
+        return NULL;
+    }
     struct mongo_transaction *transaction = find_session(command, starts);
     if (transaction != NULL && transaction->in_use) {
         bool commits = strcmp(command->name, "commitTransaction") == 0;
@@ -211,6 +215,17 @@ void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns)
         mem_free(transaction);
     }
     map_deinit(&all);
+}
+
+size_t mongo_server_drain(struct mongo_server *server)
+{
+    size_t open = 0;
+    uint64_t hash;
+    void *value;
+    server->draining = true;
+    for (size_t at = 0; map_each(&server->transactions, &at, &hash, &value);)
+        open += ((const struct mongo_transaction *)value)->outcome == OPEN;
+    return open;
 }
 
 /* A command that is interrupted fails, which aborts its transaction. */

@@ -11,6 +11,7 @@ struct pg_server {
     struct pg_server_options options;
     struct sql_engine *engine;
     struct list connections;
+    bool draining;
 };
 
 struct pg_connection {

@@ -162,8 +162,15 @@ static void handle_and_time(struct pg_connection *connection, const struct pg_me
     const char *operation = message->type == 'Q' ? "Query" : message->type == 'E' ? "Execute" : NULL;
     uint64_t began_ns = env_now_ns(env);
     pg_handle_message(connection, message);
-    uint64_t now = env_now_ns(env);
-    if (operation != NULL) latency_record(PROTOCOL_POSTGRESQL, operation, (now - began_ns) / NS_PER_US, now);
+    if (operation == NULL) return;
+    uint64_t now = env_now_ns(env), took_us = (now - began_ns) / NS_PER_US;
+    struct buf fields = {0};
+    if (took_us >= LATENCY_SLOW_US) {
+        sql_session_describe_last(connection->session, &fields);
+        buf_put_u8(&fields, 0);
+    }
+    latency_record_with(PROTOCOL_POSTGRESQL, operation, fields.n != 0 ? (const char *)fields.p : "", took_us, now);
+    buf_deinit(&fields);
 }
 
 static void connection_free(struct pg_connection *connection)
@@ -189,6 +196,21 @@ static void shrink_buffers(struct pg_connection *connection)
     account(connection);
 }
 
+static void close_for_shutdown(struct pg_connection *connection)
+{
+    struct sql_error cause;
+    sql_error_set(&cause, "57P01", "terminating connection because the node is shutting down");
+    pg_close(connection, &cause);
+}
+
+/* Nothing is executed of what the client has sent beyond this point, so it may send that again elsewhere. */
+static void close_if_drained(struct pg_connection *connection)
+{
+    if (connection->server->draining && connection->session != NULL && sql_session_is_idle(connection->session) &&
+        (connection->stream == NULL || env_stream_queued(connection->stream) == 0))
+        close_for_shutdown(connection);
+}
+
 /* Handles the messages that have come, and ends. A client that does not read its answers is not served until it does. */
 static void work(void *ctx)
 {
@@ -199,6 +221,7 @@ static void work(void *ctx)
         if (connection->session == NULL) pg_handle_startup(connection, message.body);
         else handle_and_time(connection, &message);
         if (connection->output.n >= SEND_AT_BYTES) pg_flush(connection);
+        close_if_drained(connection);
     }
     while (connection->stream != NULL && !is_backed_up(connection) && pg_put_notifications(connection))
         pg_flush(connection);
@@ -292,14 +315,25 @@ void pg_server_accept(struct pg_server *server, struct env_stream *stream, struc
     on_data(stream, connection, first);
 }
 
+size_t pg_server_drain(struct pg_server *server)
+{
+    size_t left = 0;
+    server->draining = true;
+    for (struct link *link = list_first(&server->connections); link != NULL;
+         link = list_next(&server->connections, link)) {
+        struct pg_connection *connection = CONTAINER_OF(link, struct pg_connection, link);
+        left += connection->session != NULL;
+        if (!connection->working) close_if_drained(connection);
+    }
+    return left;
+}
+
 void pg_server_close_all(struct pg_server *server)
 {
-    struct sql_error cause;
-    sql_error_set(&cause, "57P01", "terminating connection because the node is shutting down");
     for (struct link *link = list_first(&server->connections), *next; link != NULL; link = next) {
         struct pg_connection *connection = CONTAINER_OF(link, struct pg_connection, link);
         next = list_next(&server->connections, link);
-        pg_close(connection, &cause);
+        close_for_shutdown(connection);
         if (!connection->working) connection_free(connection);
     }
 }

@@ -22,6 +22,8 @@ struct pg_server *pg_server_new(const struct pg_server_options *options);
 /* Takes over the stream, with the bytes read so far. */
 void pg_server_accept(struct pg_server *server, struct env_stream *stream, struct bytes first);
 struct sql_engine *pg_server_engine(struct pg_server *server);
+/* From now on a session is closed as soon as it is idle, and none begins. Returns how many are left. */
+size_t pg_server_drain(struct pg_server *server);
 /* Closes every connection. Those that run a statement are freed when their fibers end. */
 void pg_server_close_all(struct pg_server *server);
 void pg_server_free(struct pg_server *server); /* after that; NULL is fine */

@@ -68,9 +68,11 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     if (version >> 16 != 3)
         return sql_fail(err, "0A000", "unsupported frontend protocol %u.%u: server supports 3.0", version >> 16,
                         version & 0xffff);
+    if (connection->server->draining) return sql_fail(err, "57P03", "the node is shutting down");
     struct buf *out = &connection->output;
     struct startup startup = {0};
     connection->session = sql_session_new(connection->server->engine, &pg_frontend, connection);
+    sql_session_set_client(connection->session, env_stream_peer(connection->stream));
     bool ok = read_parameters(connection, in, &startup, err);
     if (ok && (version != PG_PROTOCOL_3 || startup.unknown_count > 0)) { /* NegotiateProtocolVersion */
         size_t begun = pg_message_begin(out, 'v');

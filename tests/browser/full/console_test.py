@@ -7,8 +7,10 @@ import signal
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import psycopg2
 import redis
 from cluster import DEFAULT_OPTIONS, Cluster
 
@@ -17,6 +19,7 @@ TABLES = {"catalogue": ["--consistency", "eventual", "--partitioning", "range"],
           "carts": ["--replication", "multi", "--consistency", "one", "--partitions", "2"],
           "ledger": ["--replication", "primary:sync", "--partitions", "1"]}
 load_stops = threading.Event()
+blocked = []
 
 
 def cairn(*words, stdin=None, **variables):
@@ -87,6 +90,17 @@ def split():
     cairn("partition", "split", next(each["id"] for each in node.status()["partitions"] if each["table"] == 1))
 
 
+def block_a_session():
+    """Returns the process id of the session that blocks. It and the one that waits use other nodes than the console."""
+    holder, waiter = (psycopg2.connect(host=each.host, port=each.port, user="cairn", application_name=MARKUP)
+                      for each in cluster.nodes[1:])
+    holder.cursor().execute("CREATE TABLE stock AS SELECT 1 AS id, 0 AS n; COMMIT; BEGIN; UPDATE stock SET n = 1")
+    pool = ThreadPoolExecutor()
+    pool.submit(holder.cursor().execute, "SELECT pg_sleep(600)")
+    blocked.append(pool.submit(waiter.cursor().execute, "UPDATE stock SET n = 2 WHERE id = 1; COMMIT"))
+    return holder.get_backend_pid()
+
+
 def create_users():
     cluster.wait_healthy()
     cairn("user", "create", "root", "--role", "admin", "--password-stdin", stdin="a password")
@@ -95,6 +109,7 @@ def create_users():
 
 
 ACTIONS = {"stop the load": load_stops.set, "split": split, "try the tables": try_tables, "create users": create_users,
+           "block a session": block_a_session, "wait for that session": lambda: blocked.pop().result(),
            "pause the other nodes": lambda: send(signal.SIGSTOP, cluster.nodes[1:]),
            "pause this node": lambda: send(signal.SIGSTOP, [node]),
            "resume all nodes": lambda: send(signal.SIGCONT, cluster.nodes)}

@@ -1,0 +1,64 @@
+// The SQL sessions of all nodes, those that block others first.
+// SPDX-License-Identifier: Apache-2.0
+import { query } from './api.js';
+import { badge, card, failure, fill, h, loader, notice, table } from './dom.js';
+import { counted, duration } from './format.js';
+
+const ROWS = 200;
+const SESSIONS = `SELECT pid, usename, datname, host(client_addr) AS client, application_name, state, query,
+    extract(epoch FROM clock_timestamp() - coalesce(xact_start, query_start)) * 1000 AS ms,
+    array_to_string(pg_blocking_pids(pid), ' ') AS blockers
+  FROM pg_stat_activity WHERE pid <> pg_backend_pid() ORDER BY state = 'idle', xact_start, pid`;
+
+/** How many sessions wait for this one, directly or behind others. */
+function heldUp(pid, waitersOf) {
+  const found = new Set([pid]);
+  for (const each of found) waitersOf.get(each)?.forEach(waiter => found.add(waiter));
+  return found.size - 1;
+}
+
+async function readSessions() {
+  const { rows, total } = await query(SESSIONS);
+  const waitersOf = new Map();
+  for (const session of rows) {
+    session.blockers = session.blockers ? session.blockers.split(' ') : [];
+    for (const pid of session.blockers) waitersOf.set(pid, [...waitersOf.get(pid) ?? [], session.pid]);
+  }
+  for (const session of rows) session.heldUp = heldUp(session.pid, waitersOf);
+  return { total, sessions: rows.sort((a, b) => b.heldUp - a.heldUp).slice(0, ROWS) };
+}
+
+function waits({ blockers, heldUp: blocked }) {
+  const names = blockers.map(pid => pid === '0' ? 'another protocol' : pid).join(', ');
+  return [blocked > 0 && badge('bad', `blocks ${counted(blocked, 'session')}`), names && badge('warn', `waits for ${names}`)];
+}
+
+export function sessionsPage(root) {
+  const outcome = root.appendChild(h('div', { role: 'status' }));
+  const load = loader(root.appendChild(h('div.stack')));
+
+  async function signal(name, pid, done) {
+    fill(outcome, await query(`SELECT ${name}(${Number(pid)}) AS found`).then(({ rows }) =>
+      rows[0].found === 't' ? notice('good', done) : notice('plain', `Session ${pid} has ended already.`), failure));
+    load(report);
+  }
+
+  // Only ending its session takes the locks from a transaction that runs no statement.
+  const buttons = ({ pid, state }) => h('div.row', {},
+    state === 'active' && h('button', { id: `cancel-${pid}`, 'aria-label': `Cancel the statement of session ${pid}`,
+      click: () => signal('pg_cancel_backend', pid, `The statement of session ${pid} was cancelled.`) }, 'Cancel'),
+    h('button', { id: `end-${pid}`, 'aria-label': `End session ${pid}`,
+      click: () => signal('pg_terminate_backend', pid, `Session ${pid} was ended, and its transaction rolled back.`) }, 'End'));
+
+  async function report() {
+    const { sessions, total } = await readSessions();
+    const remark = `${total > sessions.length ? `${sessions.length} of ` : ''}${counted(total, 'session')} · all nodes`;
+    return card('Sessions', remark, table(
+      [['Session', 'number'], 'User', 'Database', 'Client', 'State', ['For', 'number'], 'Locks', ['Last statement', 'mono'], 'Stop'],
+      sessions.map(each => [each.pid, each.usename, each.datname, [each.application_name, each.client].filter(Boolean).join(' at '),
+        each.state, each.ms && duration(Math.max(Number(each.ms), 0)), waits(each), each.query, buttons(each)]),
+      'No SQL client is connected.'));
+  }
+
+  return () => load(report);
+}

@@ -1,0 +1,34 @@
+/* statement_stats.h - how often and how long each kind of statement has run: pg_stat_statements.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   statements are of one kind if they differ only in constants, comments and the amount of white space. Each shard counts
+ *            for itself, in memory, by kind, user and database. The view adds up the shards.
+ * Threading: the shard's loop. The two SQL functions block. */
+#ifndef CAIRN_QUERY_SESSION_STATEMENT_STATS_H
+#define CAIRN_QUERY_SESSION_STATEMENT_STATS_H
+
+#include "base/list.h"
+#include "base/map.h"
+#include "query/func/func.h"
+
+struct sql_session;
+struct statement;
+
+struct statement_stats {
+    struct map entries;
+    struct list by_use; /* the least recently used first */
+    struct buf text;    /* scratch */
+};
+
+/* Around each part of a statement's run. Only a part that succeeded is counted. */
+void statement_stats_begin(struct sql_session *session, struct statement *statement);
+void statement_stats_count(struct sql_session *session, bool is_first_part, uint64_t took_ns, uint64_t rows);
+
+void statement_stats_put(const struct statement_stats *stats, struct buf *out); /* answers ASK_STATEMENTS */
+void statement_stats_clear(struct statement_stats *stats);                      /* frees all */
+
+extern const struct function_column statement_stats_columns[];
+bool statement_stats_rows(struct call *call, const struct value *arguments, struct set_state *state, struct value *row);
+bool statement_stats_reset(struct call *call, const struct value *arguments, struct value *out);
+
+#endif

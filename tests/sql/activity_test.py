@@ -1,0 +1,106 @@
+#!/usr/bin/python3
+"""From any node, an operator sees who blocks whom and which statements take the time."""
+# SPDX-License-Identifier: Apache-2.0
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import psycopg2
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until  # noqa: E402
+from postgres import Postgres  # noqa: E402
+
+WAITING_LOCKS = """SELECT waiter.pid, holder.pid FROM pg_locks waiter JOIN pg_locks holder USING (locktype, transactionid)
+    WHERE NOT waiter.granted AND holder.granted"""
+
+
+class Session:
+    def __init__(self, port):
+        self.connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname="cairn")
+        self.connection.autocommit = True
+        self.pid = self.connection.get_backend_pid()
+
+    def __call__(self, statement):
+        with self.connection.cursor() as cursor:
+            try:
+                cursor.execute(statement)
+            except psycopg2.Error as error:
+                return error.pgcode or "closed"
+            return cursor.fetchall() if cursor.description else None
+
+    def blockers_of(self, other):
+        return sorted(self(f"SELECT pg_blocking_pids({other.pid})")[0][0])
+
+    def wait_of(self, other):
+        return self(f"SELECT wait_event_type, wait_event FROM pg_stat_activity WHERE pid = {other.pid}")[0]
+
+
+def check_blocking(ports):
+    first, second, waiter, watcher = (Session(port) for port in [*ports, ports[0]])
+    watcher("CREATE TABLE stock (id int PRIMARY KEY, n int); INSERT INTO stock VALUES (1, 0), (2, 0)")
+    client = watcher(f"SELECT host(client_addr), client_port > 0 FROM pg_stat_activity WHERE pid = {second.pid}")
+    assert client == [("127.0.0.1", True)], client
+    assert watcher.wait_of(second) == ("Client", "ClientRead") and watcher.blockers_of(second) == []
+    with ThreadPoolExecutor() as pool:
+        second("BEGIN; UPDATE stock SET n = 1 WHERE id = 1")
+        first("BEGIN; UPDATE stock SET n = 1 WHERE id = 2")
+        update = pool.submit(waiter, "UPDATE stock SET n = n + 10 WHERE id = 1 RETURNING n")
+        wait_until(lambda: watcher.wait_of(waiter) == ("Lock", "transactionid"), "the update waits")
+        wait_until(lambda: watcher.blockers_of(waiter) == [second.pid], "its blocker is named")
+        wait_until(lambda: watcher(WAITING_LOCKS) == [(waiter.pid, second.pid)], "pg_locks joins them")
+        assert watcher.blockers_of(first) == watcher.blockers_of(second) == []
+        assert watcher(f"SELECT pg_terminate_backend({second.pid})") == [(True,)]
+        assert update.result() == [(10,)]
+        first("ROLLBACK")
+
+        second = Session(ports[1])
+        for holder in (first, second):
+            holder("BEGIN; SELECT pg_advisory_xact_lock_shared(7)" if holder is first
+                   else "SELECT pg_advisory_lock_shared(7)")
+        lock = pool.submit(waiter, "SELECT pg_advisory_lock(7)")
+        wait_until(lambda: watcher.wait_of(waiter) == ("Lock", "advisory"), "the lock is waited for")
+        wait_until(lambda: watcher.blockers_of(waiter) == sorted([first.pid, second.pid]), "both holders are named")
+        assert watcher(WAITING_LOCKS) == []
+        watcher(f"SELECT pg_cancel_backend({waiter.pid})")
+        assert lock.result() == "57014"
+        first("ROLLBACK")
+
+        first("BEGIN; LOCK TABLE stock IN EXCLUSIVE MODE")
+        update = pool.submit(waiter, "UPDATE stock SET n = 0 WHERE id = 2")
+        wait_until(lambda: watcher.blockers_of(waiter) == [first.pid], "the holder of the table is named")
+        first("COMMIT")
+        assert update.result() is None and watcher.blockers_of(waiter) == []
+
+
+def check_statements(cluster):
+    sessions = [Session(node.port) for node in cluster.nodes]
+    watcher = sessions[0]
+    assert watcher("CREATE EXTENSION pg_stat_statements; SELECT pg_stat_statements_reset()") == [("",)]
+    for number, session in enumerate(sessions):
+        session(f"SELECT n, 'secret {number}' FROM stock /* {number} */ WHERE id <=  {number}.0e0;")
+        session(f"UPDATE stock SET n = {number}; SELECT $tag$ {number} $tag$, E'\\'', pg_sleep(0.05)")
+    assert sessions[1]("SELECT n / 0 FROM stock") == "22012"
+    counted = watcher("SELECT query, calls, rows FROM pg_stat_statements WHERE query !~ 'pg_stat' ORDER BY 1")
+    assert counted == [("SELECT $1, $2, pg_sleep($3)", 3, 3), ("SELECT n, $1 FROM stock WHERE id <= $2", 3, 3),
+                       ("UPDATE stock SET n = $1", 3, 6)], counted
+    (least, mean, most, total, user), = watcher(
+        "SELECT min_exec_time, mean_exec_time, max_exec_time, total_exec_time, userid::regrole::text "
+        "FROM pg_stat_statements WHERE query LIKE '%pg_sleep($%'")
+    assert 45 <= least <= mean <= most and abs(total - 3 * mean) < 0.001 and user == "cairn"
+
+    sessions[2]("\n".join(f"SELECT 1 AS kind_{number};" for number in range(2500)))
+    (kinds,), = watcher("SELECT count(*) FROM pg_stat_statements WHERE query LIKE '%AS kind%'")
+    assert 1900 < kinds <= 2000, kinds
+
+    sessions[1]("SELECT pg_sleep(1.1), 'a password' AS \"two\nlines\"")
+    slow = [line for line in cluster.nodes[1].log.read_text().splitlines() if "request.slow" in line][-1]
+    assert slow.endswith(r'user="cairn" database="cairn" statement="SELECT pg_sleep($1), $2 AS \"two\x0alines\""'), slow
+    assert f" pid={sessions[1].pid} client=127.0.0.1:" in slow
+
+
+with Postgres() as postgres:
+    check_blocking([postgres.port] * 3)
+with Cluster(sys.argv[1], 3, (*DEFAULT_OPTIONS, *PATIENT)) as cluster:
+    check_blocking([node.port for node in cluster.nodes])
+    check_statements(cluster)
