@@ -11,7 +11,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
-WAITING_LOCKS = """SELECT waiter.pid, holder.pid FROM pg_locks waiter JOIN pg_locks holder USING (locktype, transactionid)
+WAITING_LOCKS = """SELECT waiter.pid, holder.pid
+    FROM pg_locks waiter JOIN pg_locks holder USING (locktype, transactionid)
     WHERE NOT waiter.granted AND holder.granted"""
 
 
