@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Runs the `console` blocks of the quick start and the guides, and compares what they print.
+"""Runs the `console` blocks of the README, the quick start and the guides, and compares what they print.
 
 Each page gets one shell and a new cluster of three nodes, whose ports replace 7000 to 7002. A line that begins with
 `$ ` is a command; a trailing backslash or a here-document continues it. In the output, `…` matches any text within a
-line, and on a line of its own any number of lines.
+line, and on a line of its own any number of lines. `$PID` is the process of the second node.
 """
 # test-cases: yes
 # SPDX-License-Identifier: Apache-2.0
@@ -55,10 +55,14 @@ def check(page, binary):
 
         steps = [(with_ports(command), [with_ports(line) for line in lines]) for command, lines in examples(page)]
         script = PRELUDE + "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
-        environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address}
+        environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address,
+                                    "PID": str(cluster.nodes[1].process.pid)}
         printed = subprocess.run(["bash", "-c", script], cwd=cluster.directory, env=environment, text=True,
                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                  timeout=3 * PATIENCE_SECONDS).stdout
+        if "kill -9 $PID" in script:
+            assert cluster.nodes[1].process.wait(PATIENCE_SECONDS) == -9
+            cluster.nodes[1].kill()
     results = re.findall(rf"(.*?){SEPARATOR} (\d+)\n", printed, flags=re.S)
     assert len(results) == len(steps), f"the shell ended early:\n{printed}"
     # A command may fail only where the page shows its message.
@@ -70,8 +74,8 @@ def check(page, binary):
 
 
 def main():
-    pages = {page.stem: page for page in [Path("docs/quick-start.md"), *sorted(Path("docs/guides").glob("*.md"))]
-             if "```console" in page.read_text()}
+    paths = [Path("README.md"), Path("docs/quick-start.md"), *sorted(Path("docs/guides").glob("*.md"))]
+    pages = {page.stem: page for page in paths if "```console" in page.read_text()}
     if "--cases" in sys.argv:
         print("\n".join(pages))
         return
