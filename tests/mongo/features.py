@@ -1,6 +1,7 @@
 """Checks of options, special indexes and the larger stages. As those of language.py, they hold for MongoDB too."""
 # SPDX-License-Identifier: Apache-2.0
 import datetime
+import math
 from typing import Any
 
 from bson import Decimal128
@@ -71,6 +72,8 @@ def check_text_search(db: Any) -> None:
     same(ids(db.c.aggregate(stages)), [1, 2])
     db.c.update_one({"_id": 1}, {"$set": {"title": "Tea", "body": None}})
     same((search("coffee"), search("teas")), ([2], [1]))
+    db.c.insert_one({"_id": 5, "title": "We can't go now, but would"})
+    same([search(word) for word in ("can't", "now", "would")], [[], [5], []])
 
 
 def check_places(db: Any) -> None:
@@ -97,6 +100,11 @@ def check_places(db: Any) -> None:
     fails(16755, db.c.insert_one, {"at": point(0, 91)})
     fails(16755, db.c.insert_one,
           {"at": {"type": "Polygon", "coordinates": [[[0, 0], [1, 1], [1, 0], [0, 1], [0, 0]]]}})
+    circle = [[math.cos(i * math.tau / 5000), math.sin(i * math.tau / 5000)] for i in range(5000)]
+    twisted = circle[:1000] + circle[3000:1000:-1] + circle[3001:]
+    for rings in ([twisted + [circle[0]]], [square(0, 0, 2), square(5, 5, 1)], [square(0, 0, 2), square(1, 1, 2)]):
+        fails(16755, db.c.insert_one, {"at": {"type": "Polygon", "coordinates": rings}})
+    db.c.insert_one({"at": {"type": "Polygon", "coordinates": [circle + [circle[0]], square(0, 0, 0.1)]}})
 
     db.flat.create_index([("at", "2d")], min=0, max=1000)
     db.flat.insert_many([{"_id": i, "at": [100 * i, 500]} for i in range(10)])

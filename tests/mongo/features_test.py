@@ -45,6 +45,17 @@ def check_changed_options(clients):
     mine.c.insert_one({})
 
 
+def check_score_of_another_id(db):
+    """No document gets the score of the one whose _id it has taken."""
+    db.c.create_index([("t", "text")])
+    db.c.insert_many([{"_id": 1, "t": "tea", "other": 2}, {"_id": 2, "t": "tea tea pot", "other": 1}])
+    match, score = {"$match": {"$text": {"$search": "tea"}}}, {"$set": {"score": {"$meta": "textScore"}}}
+    for stage in ({"$set": {"_id": "$other"}}, {"$group": {"_id": "$other"}}, {"$replaceWith": {"_id": "$other"}}):
+        fails(238, db.c.aggregate, [match, stage, score])
+        fails(238, db.c.aggregate, [match, {"$facet": {"all": [stage, score]}}])
+        same(len(list(db.c.aggregate([match, score, stage, {"$sort": {"textScore": 1}}]))), 2)
+
+
 with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     connections = [connect(node.port) for node in cluster.nodes]
     for turn, check in enumerate(CHECKS):
@@ -54,3 +65,4 @@ with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as clus
             assert db.validate_collection(name)["valid"], name
     check_concurrent_tail(connections)
     check_changed_options(connections)
+    check_score_of_another_id(connections[0].scores)

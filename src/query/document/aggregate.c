@@ -180,6 +180,45 @@ void aggregate_documents(struct collection *beside, struct doc_list documents, s
     arena_deinit(&lookup.memory);
 }
 
+static bool uses_text_score(struct bson value)
+{
+    static const char element[] = "$meta\0\12\0\0\0textScore"; /* as BSON has it */
+    return value.data.n != 0 && memmem(value.data.p, value.data.n, element, sizeof element) != NULL;
+}
+
+static bool is_in_id(const char *path) { return strncmp(path, "_id", 3) == 0 && (path[3] == 0 || path[3] == '.'); }
+
+static bool may_replace_id(struct bson_field stage)
+{
+    if (doc_name_in(stage.name, "$group $bucket $bucketAuto $sortByCount $replaceRoot $replaceWith $unionWith"))
+        return true;
+    if (doc_name_in(stage.name, "$lookup $graphLookup")) return is_in_id(bson_text(bson_get(stage.value, "as")));
+    if (strcmp(stage.name, "$unwind") == 0) return is_in_id(bson_text(bson_get(stage.value, "includeArrayIndex")));
+    if (strcmp(stage.name, "$setWindowFields") == 0) stage.value = bson_get(stage.value, "output");
+    else if (!doc_name_in(stage.name, "$project $set $addFields")) return false;
+    for (struct bson_field field = bson_fields(stage.value); bson_next(&field);) {
+        bool only_selects = strcmp(stage.name, "$project") == 0 &&
+                            (bson_is_number(field.value) || field.value.type == BSON_BOOL);
+        if (is_in_id(field.name) && !only_selects && strcmp(bson_text(field.value), "$_id") != 0) return true;
+    }
+    return false;
+}
+
+/* A document's score is found by its _id, which must not have become that of another. */
+static void check_text_scores(struct doc_context *context, struct bson stages, bool id_replaced)
+{
+    for (struct bson_field element = bson_fields(stages); bson_next(&element) && doc_poll(context);) {
+        struct bson_field stage = bson_first(element.value);
+        if (strcmp(stage.name, "$facet") == 0) {
+            for (struct bson_field facet = bson_fields(stage.value); bson_next(&facet);)
+                check_text_scores(context, facet.value, id_replaced);
+        } else if (id_replaced && !doc_name_in(stage.name, "$lookup $unionWith") && uses_text_score(stage.value)) {
+            doc_unsupported(context, "after a stage that changes _id, the metadata", "textScore");
+        }
+        id_replaced = id_replaced || may_replace_id(stage);
+    }
+}
+
 static void run_on_selection(struct collection *collection, struct selection selection, struct bson near,
                              struct bson stages, struct spool *results)
 {
@@ -190,8 +229,8 @@ static void run_on_selection(struct collection *collection, struct selection sel
     const struct text_query *outer_query = context->text_query;
     if (bson_count(stages) != 0) take_snapshot(collection);
     struct pipeline_stream *stream = pipeline_stream_new(context, stages, &source, results);
-    bool may_use_scores = bson_count(stages) != 0 &&
-                          memmem(stages.data.p, stages.data.n, "textScore", strlen("textScore")) != NULL;
+    bool may_use_scores = uses_text_score(stages);
+    if (may_use_scores) check_text_scores(context, stages, false);
     context->text_scores = may_use_scores ? &scores : NULL;
     context->text_query = NULL;
     if (near.type == BSON_MISSING) collection_each(collection, selection, pipeline_stream_add, stream);

@@ -179,10 +179,31 @@ static void put_text(void *ctx, struct bytes text, struct buf *out)
     else doc_check_status(job->context, data_offload(job->context->session, compute_key, job, &err), &err);
 }
 
+struct plain_key_job {
+    struct bson value;
+    struct buf *out;
+};
+
+static void compute_plain_key(void *ctx)
+{
+    const struct plain_key_job *job = ctx;
+    bson_put_key(job->out, job->value);
+}
+
+/* A large document or array takes a step for each of its millions of elements, so a worker does that. */
+static void put_plain_key(struct doc_context *context, struct bson value, struct buf *out)
+{
+    enum { OFFLOADED_VALUE_BYTES_MIN = 1 << 20 };
+    struct plain_key_job job = {value, out};
+    struct error err;
+    if (value.data.n < OFFLOADED_VALUE_BYTES_MIN || context->session == NULL) compute_plain_key(&job);
+    else doc_check_status(context, data_offload(context->session, compute_plain_key, &job, &err), &err);
+}
+
 void collation_put_key(struct doc_context *context, const struct doc_collation *collation, struct bson value,
                        struct buf *out)
 {
-    if (collation_is_simple(collation)) bson_put_key(out, value);
+    if (collation_is_simple(collation)) put_plain_key(context, value, out);
     else
         bson_put_collated_key(out, value, &(struct text_keys){put_text, &(struct key_job){context, collation->locale}});
 }

@@ -4,7 +4,6 @@
 
 #include <math.h>
 
-enum { CHECKED_RING_POINTS_MAX = 1000 }; /* the search for crossings compares all pairs of edges */
 #define TOUCHING_RADIANS 1e-13
 
 /* ---- vectors. Differences come first, so that near points lose no precision ---- */
@@ -92,15 +91,89 @@ static const char *add_point(struct geo_chain *chain, struct bson coordinates)
     return NULL;
 }
 
-static bool crosses_itself(struct doc_context *context, const struct geo_chain *ring)
+/* A run of a polygon's edges, and a box in space around them. Only runs whose boxes meet are searched for crossings. */
+struct edge_run {
+    struct vector low, high;
+    const struct edge_run *halves; /* two; NULL for a single edge */
+    size_t count;
+    const struct geo_chain *ring; /* with `start`, of a single edge */
+    const struct geo_point *start;
+};
+
+static struct edge_run run_of_edge(const struct geo_chain *ring, const struct geo_point *start)
 {
-    const struct geo_point *points = ring->points;
-    for (size_t i = 0; i + 1 < ring->count && doc_poll(context); i++)
-        for (size_t k = i + 1; k + 1 < ring->count; k++)
-            if (same_point(points[i], points[k]) ||
-                edges_cross(points[i].unit, points[i + 1].unit, points[k].unit, points[k + 1].unit))
-                return true;
-    return false;
+    struct vector a = start[0].unit, b = start[1].unit, chord = minus(b, a);
+    double bulge = dot(chord, chord) / 4 + TOUCHING_RADIANS; /* the arc is no farther than this from its chord */
+    return (struct edge_run){{fmin(a.x, b.x) - bulge, fmin(a.y, b.y) - bulge, fmin(a.z, b.z) - bulge},
+                             {fmax(a.x, b.x) + bulge, fmax(a.y, b.y) + bulge, fmax(a.z, b.z) + bulge},
+                             NULL,
+                             1,
+                             ring,
+                             start};
+}
+
+static struct edge_run join_runs(const struct edge_run *halves)
+{
+    const struct edge_run *a = &halves[0], *b = &halves[1];
+    return (struct edge_run){{fmin(a->low.x, b->low.x), fmin(a->low.y, b->low.y), fmin(a->low.z, b->low.z)},
+                             {fmax(a->high.x, b->high.x), fmax(a->high.y, b->high.y), fmax(a->high.z, b->high.z)},
+                             halves,
+                             a->count + b->count};
+}
+
+struct crossing_search {
+    struct doc_context *context;
+    size_t steps;
+};
+
+/* The two runs are the same, or have no edge in common. Different rings may share a vertex. */
+static bool runs_cross(struct crossing_search *search, const struct edge_run *a, const struct edge_run *b)
+{
+    if (a->low.x > b->high.x || a->low.y > b->high.y || a->low.z > b->high.z || b->low.x > a->high.x ||
+        b->low.y > a->high.y || b->low.z > a->high.z || !doc_ok(search->context) ||
+        !doc_poll_at(search->context, search->steps++))
+        return false;
+    if (a->count < b->count) return runs_cross(search, b, a);
+    if (a->halves == NULL)
+        return a != b && ((a->ring == b->ring && same_point(*a->start, *b->start)) ||
+                          edges_cross(a->start[0].unit, a->start[1].unit, b->start[0].unit, b->start[1].unit));
+    if (a != b) return runs_cross(search, &a->halves[0], b) || runs_cross(search, &a->halves[1], b);
+    return runs_cross(search, &a->halves[0], &a->halves[0]) || runs_cross(search, &a->halves[1], &a->halves[1]) ||
+           runs_cross(search, &a->halves[0], &a->halves[1]);
+}
+
+static bool rings_cross(struct doc_context *context, const struct geo_chain *rings, size_t ring_count)
+{
+    struct arena_mark mark = arena_mark(&context->arena);
+    size_t count = 0;
+    for (size_t i = 0; i < ring_count; i++) count += rings[i].count - 1;
+    struct edge_run *runs = arena_alloc(&context->arena, count * sizeof *runs), *next = runs;
+    for (const struct geo_chain *ring = rings; ring < rings + ring_count && doc_poll(context); ring++)
+        for (size_t i = 0; i + 1 < ring->count && doc_poll_at(context, i); i++)
+            *next++ = run_of_edge(ring, &ring->points[i]);
+    for (; count > 1 && doc_poll(context); count = (count + 1) / 2) {
+        struct edge_run *joined = arena_alloc(&context->arena, (count + 1) / 2 * sizeof *runs);
+        for (size_t i = 0; i < count && doc_poll_at(context, i / 2); i += 2)
+            joined[i / 2] = i + 1 < count ? join_runs(&runs[i]) : runs[i];
+        runs = joined;
+    }
+    bool crosses = doc_ok(context) && runs_cross(&(struct crossing_search){context}, runs, runs);
+    arena_release(&context->arena, mark);
+    return crosses;
+}
+
+static bool ring_encloses(struct doc_context *context, const struct geo_chain *ring, struct vector point);
+static struct vector middle_of(const struct geo_chain *chain, size_t edge);
+
+/* The first ring is the shell. */
+static const char *check_polygon(struct doc_context *context, const struct geo_chain *rings, size_t count)
+{
+    if (rings_cross(context, rings, count))
+        return "Loop is not valid: it crosses or touches itself, or crosses another";
+    for (size_t i = 1; i < count && doc_poll(context); i++)
+        if (!ring_encloses(context, rings, middle_of(&rings[i], 0)))
+            return "Secondary loops not contained by first exterior loop";
+    return NULL;
 }
 
 static const char *read_chain(struct reading *reading, enum chain_kind kind, struct bson coordinates)
@@ -115,10 +188,7 @@ static const char *read_chain(struct reading *reading, enum chain_kind kind, str
     if (kind == CHAIN_LINE) return chain->count >= 2 ? NULL : "a line must have at least 2 vertices";
     if (chain->count != 0 && !same_point(chain->points[0], chain->points[chain->count - 1]))
         return "Loop is not closed";
-    if (chain->count < 4) return "Loop must have at least 3 different vertices";
-    bool is_checked = reading->thoroughly && chain->count <= CHECKED_RING_POINTS_MAX;
-    return is_checked && crosses_itself(reading->context, chain) ? "Loop is not valid: it crosses or touches itself"
-                                                                 : NULL;
+    return chain->count >= 4 ? NULL : "Loop must have at least 3 different vertices";
 }
 
 /* `depth` counts the arrays around each chain. */
@@ -128,12 +198,14 @@ static const char *read_chains(struct reading *reading, enum chain_kind kind, in
     if (coordinates.type != BSON_ARRAY || bson_count(coordinates) == 0)
         return "coordinates must be an array that is not empty";
     const char *problem = NULL;
+    size_t first = reading->geometry->count;
     for (struct bson_field part = bson_fields(coordinates);
          problem == NULL && bson_next(&part) && doc_poll(reading->context);) {
         problem = read_chains(reading, kind, depth - 1, part.value);
         if (kind == CHAIN_SHELL && depth == 1) kind = CHAIN_HOLE;
     }
-    return problem;
+    if (problem != NULL || kind != CHAIN_HOLE || !reading->thoroughly || !doc_ok(reading->context)) return problem;
+    return check_polygon(reading->context, &reading->geometry->chains[first], reading->geometry->count - first);
 }
 
 static const char *read_geojson(struct reading *reading, struct bson value)

@@ -17,7 +17,7 @@
 #include "base/mem.h"
 #include "query/document/spool.h"
 
-enum { COMPACT_SLACK_BYTES = 1 << 20 };
+enum { COMPACT_SLACK_BYTES = 1 << 20, LARGE_VALUE_BYTES = 64 << 10 };
 
 enum entry_kind { ENTRY_STATES, ENTRY_VALUES };
 
@@ -128,12 +128,20 @@ static size_t bytes_held(const struct grouping *grouping)
     return grouping->values.arena.bytes + grouping->fixed.arena.bytes;
 }
 
+/* Lets others run between the copies of a large value. A failure stays in the context, where the next poll finds it. */
+static void pause_after(struct grouping *grouping, struct bytes copied)
+{
+    if (copied.n >= LARGE_VALUE_BYTES) doc_poll(grouping->context);
+}
+
 static struct group *group_new(struct grouping *grouping, struct bson id, struct bytes key)
 {
     struct group *group = arena_zalloc(&grouping->fixed.arena,
                                        sizeof *group + grouping->accumulator_count * sizeof(union state));
     group->id = doc_copy(&grouping->fixed, id);
+    pause_after(grouping, id.data);
     group->key = bytes_of(arena_copy(&grouping->fixed.arena, key.p, key.n), key.n);
+    pause_after(grouping, key);
     group->older = grouping->newest;
     grouping->newest = group;
     return group;
@@ -248,6 +256,7 @@ static void begin_entry(struct grouping *grouping, enum entry_kind kind, struct 
     buf_clear(&grouping->entry);
     buf_put_u8(&grouping->entry, (uint8_t)kind);
     put_value(&grouping->entry, id);
+    pause_after(grouping, id.data);
 }
 
 static void put_state(struct grouping *grouping, enum accumulator_kind kind, const union state *state)
@@ -309,7 +318,9 @@ void grouping_add(struct grouping *grouping, struct bson document)
     if (!doc_ok(context)) return;
     struct arena_mark mark = arena_mark(&context->arena);
     struct bson id = bson_or_null(expression_run(context, grouping->id_expression, document, NULL));
+    pause_after(grouping, id.data);
     struct bytes key = doc_key(context, id);
+    pause_after(grouping, key);
     struct group *group = grouping->has_spilled ? NULL : group_of(grouping, id, key);
     if (group == NULL) begin_entry(grouping, ENTRY_VALUES, id);
     for (size_t i = 0; i < grouping->accumulator_count && doc_poll(context); i++) {

@@ -90,6 +90,40 @@ static bool is_delimiter(UChar32 character, const struct configuration *language
     return false;
 }
 
+static bool is_listed(const char *words, struct bytes word)
+{
+    for (size_t length; *words != 0; words += length + (words[length] != 0)) {
+        length = strcspn(words, " ");
+        if (bytes_equal(bytes_of(words, length), word)) return true;
+    }
+    return false;
+}
+
+/* MongoDB's stop words are SQL's, with these differences. */
+static bool is_stop_word(const struct configuration *language, struct bytes word)
+{
+    static const struct {
+        const char *language, *added, *removed;
+    } differences[] = {
+        {"english",
+         "aren't can't cannot could couldn't didn't doesn't don't hadn't hasn't haven't he'd he'll he's here's how's i'd "
+         "i'll i'm i've isn't it's let's mustn't ought shan't she'd she'll she's shouldn't that's there's they'd they'll "
+         "they're they've wasn't we'd we'll we're we've weren't what's when's where's who's why's won't would wouldn't "
+         "you'd you'll you're you've",
+         "can don just now s t will"},
+        {"french", "ceci cela cet cette elles ici ils les leurs ni où quel quelle quelles quels sans si soi",
+         "ayante ayantes ayants c s étante étantes étants étée étées"},
+        {"german", "dass", "anderr"},
+        {"spanish", "sido siendo vosotras vosotros",
+         "sentid sentida sentidas sentido sentidos siente sintiendo vosostras vosostros"},
+    };
+    bool in_sql = word_is_stop(language, word);
+    for (size_t i = 0; i < ARRAY_COUNT(differences); i++)
+        if (strcmp(language->name, differences[i].language) == 0)
+            return in_sql != is_listed(in_sql ? differences[i].removed : differences[i].added, word);
+    return in_sql;
+}
+
 /* Adds an entry for each word that is no stop word, with its term as the key. */
 static void add_terms(struct doc_context *context, const struct configuration *language, struct bytes text,
                       unsigned folding, struct doc_list *terms)
@@ -101,7 +135,7 @@ static void add_terms(struct doc_context *context, const struct configuration *l
             if (at - start <= TERM_BYTES_MAX) clipped = at;
         }
         struct bytes word = bytes_of(text.p + start, clipped - start);
-        if (word.n == 0 || word_is_stop(language, fold(context, word, FOLD_CASE))) continue;
+        if (word.n == 0 || is_stop_word(language, fold(context, word, FOLD_CASE))) continue;
         word = word_stem(&context->arena, language, fold(context, word, folding & FOLD_CASE));
         doc_list_add(context, terms, BSON_NONE)->key = fold(context, word, folding & FOLD_DIACRITICS);
     }
