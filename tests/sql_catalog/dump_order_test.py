@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A dump restores although the names of views sort before what they need: a sequence, a key, or another's rows."""
+"""A dump restores although views and functions sort before what they need: a sequence, a key, or another's rows."""
 # SPDX-License-Identifier: Apache-2.0
 import subprocess
 import sys
@@ -20,8 +20,13 @@ CREATE VIEW above AS SELECT name FROM grouped;
 CREATE MATERIALIZED VIEW kept AS SELECT id, name FROM t GROUP BY id;
 CREATE MATERIALIZED VIEW z_first AS SELECT name FROM t;
 CREATE MATERIALIZED VIEW a_second AS SELECT name FROM z_first;
+CREATE FUNCTION z_twice(n bigint) RETURNS bigint RETURN n * 2;
+CREATE FUNCTION a_atomic(word text) RETURNS bigint BEGIN ATOMIC
+  INSERT INTO t VALUES (nextval('zz') + 1, word);
+  SELECT z_twice(count(*)) FROM t, z_first;
+END;
 """
-READ = "SELECT n FROM a_numbered; TABLE above; SELECT name FROM kept; TABLE a_second"
+READ = "SELECT n FROM a_numbered; TABLE above; SELECT name FROM kept; TABLE a_second; SELECT a_atomic('two')"
 
 
 def main():
@@ -37,7 +42,7 @@ def main():
 
         psql("cairn", SCHEMA + "CREATE DATABASE restored")
         psql("restored", client("pg_dump", "cairn"))
-        assert psql("restored", READ).split() == ["7", "one", "one", "one"]
+        assert psql("restored", READ).split() == ["7", "one", "one", "one", "4"]
 
 
 main()

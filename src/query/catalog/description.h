@@ -14,7 +14,14 @@ struct query_column {
     uint32_t relation_oid; /* if it is a plain column of a table or view; else 0 */
     int16_t column_number;
     uint32_t collation;
+    struct bytes field_collations; /* of a record: see field_collation */
 };
+
+/* A list has a u32 for each field of a row. It may be empty if all have the database's collation. */
+static inline uint32_t field_collation(struct bytes list, size_t position)
+{
+    return position < list.n / 4 ? get_u32(list.p + 4 * position) : 0;
+}
 
 /* A relation that a statement names, itself or through a view. */
 struct query_dependency {

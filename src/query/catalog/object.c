@@ -338,6 +338,17 @@ static void transfer_routine(struct transfer *transfer, struct relation *object)
     TEXT(routine->initial_state);
 }
 
+static bool has_resolved_body(const struct relation *object)
+{
+    return object->routine != NULL && object->routine->body_resolved;
+}
+
+/* It follows the section of the routine, and has no fields. */
+static void transfer_resolved_body(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL && object->routine != NULL) object->routine->body_resolved = true;
+}
+
 static bool has_triggers(const struct relation *object) { return object->trigger_count > 0; }
 
 static void transfer_triggers(struct transfer *transfer, struct relation *table)
@@ -453,6 +464,7 @@ static const struct section {
     {'t', has_text_fields, transfer_text_fields},
     {'g', has_grants, transfer_grants},
     {'f', is_routine, transfer_routine},
+    {'B', has_resolved_body, transfer_resolved_body},
     {'T', has_triggers, transfer_triggers},
     {'p', has_partitioning, transfer_partitioning},
     {'k', has_partition_expressions, transfer_partition_expressions},

@@ -50,7 +50,7 @@ const struct function_column *routine_result_columns(struct sql_names *names, co
     struct function_column *columns = ARENA_ARRAY(arena, struct function_column, room + 1);
     for (; table != NULL && count < room; count++)
         columns[count] = (struct function_column){arena_strdup(arena, table->columns[count].name),
-                                                  table->columns[count].type};
+                                                  table->columns[count].type, table->columns[count].collation};
     if (table != NULL) return columns;
     for (size_t i = 0; i < room; i++) {
         const struct routine_parameter *parameter = &routine->parameters[i];

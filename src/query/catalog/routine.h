@@ -32,6 +32,7 @@ struct routine_setting {
 struct routine {
     enum routine_language language;
     const char *body;
+    bool body_resolved; /* it was written as RETURN or BEGIN ATOMIC, and is stored as a view's query is */
     struct routine_parameter *parameters;
     size_t parameter_count;
     uint32_t result;
@@ -52,6 +53,12 @@ struct routine {
     const char *step_name, *final_name; /* of built-in functions, whose oids are not stable; the oid is then 1 */
     const char *initial_state;          /* or NULL */
 };
+
+/* The resolved statements of a view, a policy or a routine; else NULL. */
+static inline const char *object_statements(const struct relation *object)
+{
+    return object->routine != NULL && object->routine->body_resolved ? object->routine->body : object->view_sql;
+}
 
 static inline bool parameter_is_input(const struct routine_parameter *parameter)
 {
@@ -126,6 +133,7 @@ struct trigger_call {
     unsigned event;                        /* TRIGGER_INSERT, and so on */
     const struct value *old_row, *new_row; /* NULL where there is none */
     struct bytes old_rows, new_rows;       /* the transition tables: value_encode of each column of each row */
+    const bool *assigned;                  /* before a row's UPDATE: the columns in SET, or NULL if unknown */
 };
 
 /* ---- query/procedure defines these; like the tables of functions, they are linked in from above ---- */
@@ -145,8 +153,6 @@ uint32_t built_in_trigger_named(const char *name); /* or 0 */
 const char *built_in_trigger_name(uint32_t oid);   /* or NULL */
 /* Checks the syntax of a body, and the names and types of one in SQL. */
 bool routine_validate(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
-/* The text of the body in a running CREATE FUNCTION that has RETURN or BEGIN ATOMIC. It lies in the arena. */
-bool routine_inline_body(struct sql_txn *txn, struct arena *arena, const char **out, struct sql_error *err);
 bool routine_do(struct sql_txn *txn, const struct PgQuery__Node *statement, struct sql_error *err);
 int routine_trigger_depth(const struct sql_txn *txn);
 void routine_session_free(struct sql_txn *txn);

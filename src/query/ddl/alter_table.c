@@ -95,6 +95,8 @@ static bool check_type_can_change(struct ddl *ddl, const struct relation *table,
 {
     const struct relation *view;
     if (!view_using_column(ddl, table, position, &view)) return false;
+    if (view != NULL && view->routine != NULL)
+        return sql_fail(ddl->err, "0A000", "cannot alter type of a column used by function %s", view->name);
     if (view != NULL) {
         sql_error_set(ddl->err, "0A000", "cannot alter type of a column used by a view or rule");
         return sql_detail(ddl->err, "View %s depends on column \"%s\".", view->name, table->columns[position].name);

@@ -7,6 +7,7 @@
 #include "query/catalog/links.h"
 #include "query/ddl/grants.h"
 #include "query/ddl/routine.h"
+#include "query/sql/routine_body.h"
 #include "query/value/scalar.h"
 
 #define MODE_OF(name)  PG_QUERY__FUNCTION_PARAMETER_MODE__FUNC_PARAM_##name
@@ -215,12 +216,23 @@ static bool apply_options(struct ddl *ddl, struct relation *object, const PgQuer
         return sql_fail(ddl->err, "0A000", "language \"%s\" is not supported", language);
     if (node->sql_body == NULL) return routine->body != NULL || invalid(ddl, "no function body specified");
     if (routine->body != NULL) return invalid(ddl, "duplicate function body specified");
-    if (routine->language != LANGUAGE_SQL) return invalid(ddl, "inline SQL function body only valid for language SQL");
-    /* PostgreSQL resolves the names of such a body now. Keeping the search path gives them the same meaning. */
-    const char *body;
-    if (!routine_inline_body(ddl->txn, ddl->arena, &body, ddl->err)) return false;
-    routine->body = object_text(object, body);
-    return add_setting(ddl, object, "search_path", NULL);
+    return routine->language == LANGUAGE_SQL || invalid(ddl, "inline SQL function body only valid for language SQL");
+}
+
+static bool resolve_body(struct ddl *ddl, struct relation *object, const PgQuery__Node *syntax)
+{
+    struct routine *routine = object->routine;
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    struct resolved_body body;
+    for (size_t i = 0; i < routine->parameter_count; i++)
+        if (type_is_polymorphic(routine->parameters[i].type))
+            return invalid(ddl, "SQL function with unquoted function body cannot have polymorphic arguments");
+    if (!routine_body_resolve(&context, object, syntax, &body)) return false;
+    routine->body = object_text(object, body.text);
+    routine->body_resolved = true;
+    /* What could not be read later is refused now. */
+    return routine_body_resolve_again(&context, object, (struct column_rename){0}, &body) &&
+           view_set_dependencies(ddl, object, &body.description) && statements_lock_named(ddl, routine->body);
 }
 
 /* ---- storing ---- */
@@ -338,7 +350,9 @@ bool create_routine(struct ddl *ddl, const PgQuery__CreateFunctionStmt *node)
     if (!apply_options(ddl, object, node)) return false;
     for (size_t i = 0; i < node->n_parameters; i++)
         if (!routine_add_parameter(ddl, object, node->parameters[i]->function_parameter)) return false;
-    if (!set_result(ddl, object->routine, node->return_type) || !routine_define(ddl, object, node->replace))
+    if (!set_result(ddl, object->routine, node->return_type) ||
+        (node->sql_body != NULL && !resolve_body(ddl, object, node->sql_body)) ||
+        !routine_define(ddl, object, node->replace))
         return false;
     return strcmp(sql_settings_get(ddl->txn->settings, "check_function_bodies", NULL), "off") == 0 ||
            routine_validate(ddl->txn, ddl_object(ddl, object->oid), ddl->err);

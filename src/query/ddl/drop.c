@@ -10,7 +10,7 @@
 #include "query/ddl/policy.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/types.h"
-#include "query/sql/bind.h"
+#include "query/sql/routine_body.h"
 #include "query/storage/triggers.h"
 
 static bool is_listed(const struct buf *oids, uint32_t oid)
@@ -68,6 +68,45 @@ const struct relation *owned_sequence(struct ddl *ddl, uint32_t table_oid, int16
     return NULL;
 }
 
+static bool names_column(const struct query_description *description, const struct relation *table, int column)
+{
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        const struct query_dependency *dependency = &description->dependencies[i];
+        if (dependency->relation->oid == table->oid && dependency->direct && dependency->used_columns[column])
+            return true;
+    }
+    return false;
+}
+
+/* The binder marks the columns that are read. One that is only written shows in that its rename would change the text. */
+static bool body_uses_column(struct ddl *ddl, const struct relation *routine, const struct relation *table, int column,
+                             bool *out)
+{
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    struct column_rename rename = {table->oid, (size_t)column,
+                                   arena_printf(ddl->arena, "%s_", table->columns[column].name)};
+    struct resolved_body same, renamed;
+    if (!routine_body_resolve_again(&context, routine, (struct column_rename){0}, &same) ||
+        !routine_body_resolve_again(&context, routine, rename, &renamed))
+        return false;
+    *out = names_column(&same.description, table, column) || strcmp(same.text, renamed.text) != 0;
+    return true;
+}
+
+static bool query_uses_column(struct ddl *ddl, const struct relation *view, const struct relation *table, int column,
+                              bool *out)
+{
+    PgQuery__ParseResult *tree;
+    struct query *query;
+    if (!sql_parse(bytes_str(view->view_sql), ddl->arena, &tree, ddl->err) ||
+        !query_prepare(ddl->txn, tree->stmts[0]->stmt,
+                       &(struct query_options){.no_parameters = true, .describe_only = true}, &query, ddl->err))
+        return false;
+    *out = names_column(query_describe(query), table, column);
+    query_unref(query);
+    return true;
+}
+
 bool view_using_column(struct ddl *ddl, const struct relation *table, int column, const struct relation **out)
 {
     size_t count;
@@ -75,20 +114,12 @@ bool view_using_column(struct ddl *ddl, const struct relation *table, int column
                                                           link_of_id(LINK_USES, table->oid), &count);
     *out = NULL;
     for (size_t i = 0; i < count && *out == NULL; i++) {
+        bool uses;
         if (!view_names(objects[i], table->oid)) continue;
-        PgQuery__ParseResult *tree;
-        struct query *query;
-        if (!sql_parse(bytes_str(objects[i]->view_sql), ddl->arena, &tree, ddl->err) ||
-            !query_prepare(ddl->txn, tree->stmts[0]->stmt,
-                           &(struct query_options){.no_parameters = true, .describe_only = true}, &query, ddl->err))
+        if (!(objects[i]->routine != NULL ? body_uses_column : query_uses_column)(ddl, objects[i], table, column,
+                                                                                  &uses))
             return false;
-        const struct query_description *description = query_describe(query);
-        for (size_t k = 0; k < description->dependency_count; k++) {
-            const struct query_dependency *dependency = &description->dependencies[k];
-            if (dependency->relation->oid == table->oid && dependency->direct && dependency->used_columns[column])
-                *out = objects[i];
-        }
-        query_unref(query);
+        if (uses) *out = objects[i];
     }
     return true;
 }
@@ -331,7 +362,7 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
         bool named = view_names(other, object->oid);
         if (other->oid == object->oid) continue;
         ddl->examined = other;
-        if (!named && !text_names_object(ddl, other->view_sql, object, &named)) return false;
+        if (!named && !text_names_object(ddl, object_statements(other), object, &named)) return false;
         if (other->namespace_oid == object->oid || (named && ddl_object(ddl, other->oid) != NULL)) {
             uint32_t owner_oid = other->kind == OBJECT_POLICY ? other->namespace_oid : other->oid;
             if (!may_cascade(ddl, describe(ddl, object), describe(ddl, other), owner_oid) ||

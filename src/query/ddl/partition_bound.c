@@ -5,6 +5,7 @@
 #include "query/catalog/collations.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/value/scalar.h"
+#include "query/value/type_io.h"
 
 static struct partitioning *partitioning_of(struct relation *table)
 {
@@ -91,6 +92,8 @@ bool partition_read_key(struct ddl *ddl, struct relation *table, const PgQuery__
             return false;
         if (!type_is_ordered(partition_key_type(table, i)))
             return sql_fail(ddl->err, "42704", "the type of partition key %zu has no order", i + 1);
+        if (partitioning->strategy == BY_RANGE && type_sorts_by_key(partition_key_type(table, i)))
+            return sql_unsupported(ddl->err, "a key of this type in PARTITION BY RANGE");
     }
     return true;
 }

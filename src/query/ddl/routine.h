@@ -49,6 +49,8 @@ bool trigger_using_column(struct ddl *ddl, const struct relation *table, int col
 /* A dependent is about to go too: that needs CASCADE, unless the statement drops its owner anyway. */
 bool may_cascade(struct ddl *ddl, const char *target, const char *dependent, uint32_t owner_oid);
 const char *ddl_describe(struct ddl *ddl, const struct relation *object); /* "table t" */
+/* Keeps others from renaming or dropping the types, sequences and routines that new resolved statements name. */
+bool statements_lock_named(struct ddl *ddl, const char *text);
 /* Rewrites the calls of a routine that is about to be renamed or moved. */
 bool texts_rename_routine(struct ddl *ddl, const struct relation *routine, const char *to_schema, const char *to_name);
 

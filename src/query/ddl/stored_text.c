@@ -9,8 +9,8 @@
 #include "query/ddl/extension.h"
 #include "query/ddl/routine.h"
 #include "query/func/extension.h"
-#include "query/sql/bind.h"
 #include "query/sql/print.h"
+#include "query/sql/routine_body.h"
 #include "query/sql/stored_calls.h"
 #include "query/value/array.h"
 #include "query/value/scalar.h"
@@ -149,6 +149,21 @@ const char *sequence_literal(struct ddl *ddl, const struct relation *sequence)
     return literal;
 }
 
+static bool print_statements(struct ddl *ddl, const PgQuery__ParseResult *statements, const char **out)
+{
+    struct sql_context context = {ddl->arena, ddl->err};
+    struct buf all = {0};
+    bool ok = true;
+    for (size_t i = 0; ok && i < statements->n_stmts; i++) {
+        const char *text;
+        ok = sql_print(&context, statements->stmts[i]->stmt, (struct sql_print_options){0}, &text);
+        if (ok) buf_printf(&all, "%s%s", i > 0 ? ";\n" : "", text);
+    }
+    if (ok) *out = arena_string(ddl->arena, buf_view(&all));
+    buf_deinit(&all);
+    return ok;
+}
+
 /* The walk is made on a tree of its own, since the statement's may be run again. */
 static bool rewrite_text(struct rewrite *rewrite, const struct relation *owner, bool is_query, const char **text)
 {
@@ -159,12 +174,13 @@ static bool rewrite_text(struct rewrite *rewrite, const struct relation *owner, 
     if (is_query ? !sql_parse(bytes_str(*text), ddl->arena, &statements, ddl->err)
                  : !sql_parse_expression(*text, ddl->arena, &node, ddl->err))
         return false;
-    if (is_query) node = statements->stmts[0]->stmt;
     bool changed_before = rewrite->changed;
     rewrite->changed = false;
-    if (!walk(rewrite, &node->base)) return false;
+    if (!walk(rewrite, is_query ? &statements->base : &node->base)) return false;
     if (rewrite->changed && owner != NULL) {
-        if (!sql_print(&(struct sql_context){ddl->arena, ddl->err}, node, (struct sql_print_options){0}, text))
+        if (is_query
+                ? !print_statements(ddl, statements, text)
+                : !sql_print(&(struct sql_context){ddl->arena, ddl->err}, node, (struct sql_print_options){0}, text))
             return false;
         *text = object_text(owner, *text);
     }
@@ -217,6 +233,11 @@ static void lock_named(struct rewrite *rewrite, ProtobufCMessage *message)
         const struct relation *object = ddl_object(ddl, (uint32_t)oid.i);
         rewrite->failed = object != NULL && !catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
     }
+}
+
+bool statements_lock_named(struct ddl *ddl, const char *text)
+{
+    return rewrite_text(&(struct rewrite){ddl, lock_named}, NULL, true, &text);
 }
 
 bool expression_store(struct ddl *ddl, const struct relation *owner, PgQuery__Node *node,
@@ -493,8 +514,9 @@ bool text_names_object(struct ddl *ddl, const char *text, const struct relation 
     struct rewrite rewrite = {ddl,         is_extension ? move_member : rename_reference, schema, object->name, schema,
                               object->name};
     PgQuery__ParseResult *parsed;
-    struct sql_error ignored; /* a query in parentheses is an expression too */
-    if (!sql_parse(bytes_str(arena_printf(ddl->arena, "SELECT (%s)", text)), ddl->arena, &parsed, &ignored))
+    struct sql_error ignored;
+    if (!sql_parse(bytes_str(arena_printf(ddl->arena, "SELECT (%s)", text)), ddl->arena, &parsed, &ignored) &&
+        !sql_parse(bytes_str(text), ddl->arena, &parsed, &ignored)) /* a routine's statements are no expression */
         return true;
     bool ok = walk(&rewrite, &parsed->base);
     *out = rewrite.changed;
@@ -508,12 +530,14 @@ static bool may_name(struct ddl *ddl, const struct relation *object, const char 
     const char ***texts = texts_of(ddl, object, &count);
     for (size_t i = 0; i < count; i++)
         if (may_spell(ddl, *texts[i], name)) return true;
-    return may_spell(ddl, object->view_sql, name);
+    return may_spell(ddl, object_statements(object), name);
 }
 
 static bool rewrite_object(struct rewrite *rewrite, struct relation *object)
 {
-    return rewrite_texts(rewrite, object) && rewrite_text(rewrite, object, true, &object->view_sql);
+    bool has_body = object->routine != NULL && object->routine->body_resolved;
+    return rewrite_texts(rewrite, object) &&
+           rewrite_text(rewrite, object, true, has_body ? &object->routine->body : &object->view_sql);
 }
 
 /* Rewrites an object, and stores it if that changed it. */
@@ -570,7 +594,8 @@ bool texts_rename_routine(struct ddl *ddl, const struct relation *routine, const
         const char ***texts = texts_of(ddl, users[i], &text_count);
         bool namesake = false;
         for (size_t k = 0; k <= text_count; k++)
-            calls[i] |= text_calls(ddl, users[i], k < text_count ? *texts[k] : users[i]->view_sql, routine, &namesake);
+            calls[i] |= text_calls(ddl, users[i], k < text_count ? *texts[k] : object_statements(users[i]), routine,
+                                   &namesake);
         if (calls[i] && namesake)
             return sql_fail(ddl->err, "0A000",
                             "renaming function %s is not supported while \"%s\" calls another of that name too",
@@ -671,6 +696,24 @@ static void inspect_join(struct rewrite *rewrite, ProtobufCMessage *message)
     rewrite->lists_join_columns = rewrite->lists_join_columns || search.changed;
 }
 
+/* The table that a statement changes can have no list of aliases, so a body that would need one stands in the way. */
+static bool body_follow_column(struct ddl *ddl, const struct relation *routine, struct column_rename rename,
+                               bool needs_alias)
+{
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    struct resolved_body body;
+    if (needs_alias)
+        return sql_fail(
+            ddl->err, "0A000",
+            "naming a column \"%s\" is not supported while function %s joins its table with USING or an alias",
+            rename.name, routine->name);
+    if (!routine_body_resolve_again(&context, routine, rename, &body)) return false;
+    if (strcmp(body.text, routine->routine->body) == 0) return true;
+    struct relation *edited = ddl_edit(ddl, routine->oid);
+    if (edited != NULL) edited->routine->body = object_text(edited, body.text);
+    return edited != NULL && ddl_store(ddl, edited);
+}
+
 static bool view_follow_column(struct ddl *ddl, const struct relation *view, const struct relation *table,
                                size_t position, const char *name)
 {
@@ -686,15 +729,17 @@ static bool view_follow_column(struct ddl *ddl, const struct relation *view, con
                             .table = table,
                             .position = position};
     PgQuery__ParseResult *parsed;
-    if (!sql_parse(bytes_str(view->view_sql), ddl->arena, &parsed, ddl->err) || !walk(&joins, &parsed->base))
+    if (!sql_parse(bytes_str(object_statements(view)), ddl->arena, &parsed, ddl->err) || !walk(&joins, &parsed->base))
         return false;
     if (joins.lists_join_columns && !renamed)
         return sql_fail(
             ddl->err, "0A000",
             "adding or dropping a column of \"%s\" is not supported while view \"%s\" gives a join of it a list of column names",
             table->name, view->name);
-    bool needs_alias = joins.joins_by_name || !view->sql_resolved;
+    bool needs_alias = joins.joins_by_name || (view->routine == NULL && !view->sql_resolved);
     if (added && (!needs_alias || (!may_name(ddl, view, name) && !may_name(ddl, view, "NATURAL")))) return true;
+    if (view->routine != NULL && name != NULL)
+        return body_follow_column(ddl, view, (struct column_rename){table->oid, position, name}, needs_alias);
     if (renamed && !needs_alias &&
         view_resolve(ddl, parsed->stmts[0]->stmt,
                      (struct resolve_options){{table->oid, position, name}, .no_files = true}, &text)) {
@@ -718,8 +763,11 @@ bool views_follow_column(struct ddl *ddl, const struct relation *table, size_t p
     size_t count;
     const struct relation *const *objects = schema_linked(&ddl->txn->names, ddl->arena,
                                                           link_of_id(LINK_USES, table->oid), &count);
-    for (size_t i = 0; i < count; i++)
-        if (view_names(objects[i], table->oid) && !view_follow_column(ddl, objects[i], table, position, name))
-            return false;
+    /* Routines come first: a body is bound through the views that it names, which can't be bound once they have the new name. */
+    for (int routines = 1; routines >= 0; routines--)
+        for (size_t i = 0; i < count; i++)
+            if ((objects[i]->routine != NULL) == routines && view_names(objects[i], table->oid) &&
+                !view_follow_column(ddl, objects[i], table, position, name))
+                return false;
     return true;
 }

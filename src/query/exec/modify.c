@@ -250,11 +250,14 @@ static bool change_with_triggers(struct exec_operator *op, struct batch *batch, 
     return true;
 }
 
-static bool next_with_triggers(struct exec_operator *op, struct batch *out)
+static bool next_with_triggers(struct exec_operator *op, size_t wanted, struct batch *out)
 {
+    /* A volatile routine in WHERE or RETURNING sees the changes of the rows before its own, and of no later ones. */
+    if (!op->execution->row_by_row) wanted = BATCH_ROWS;
+    else if (op->plan->inputs[0]->is_volatile) wanted = 1;
     for (;; arena_reset(&op->scratch)) {
         struct locked_rows locked;
-        if (!next_locked(op, BATCH_ROWS, out, &locked)) return false;
+        if (!next_locked(op, wanted, out, &locked)) return false;
         if (out->count == 0) return table_writer_finish(((struct modify_state *)op)->writer, exec_error(op));
         if (out->count > 1 && op->plan->inputs[0]->kind != PLAN_SCAN) drop_repeated_rows(op, out, &locked);
         if (!change_with_triggers(op, out, &locked)) return false;
@@ -269,7 +272,7 @@ static bool change_next(struct exec_operator *op, size_t wanted, struct batch *o
     struct locked_rows locked;
     if (op->execution->row_by_row || plan->targets[0].relation->trigger_count > 0 ||
         relation_is_partitioned(plan->targets[0].relation))
-        return next_with_triggers(op, out);
+        return next_with_triggers(op, wanted, out);
     if (!next_locked(op, BATCH_ROWS, out, &locked)) return false;
     if (out->count == 0) return table_writer_finish(writer, exec_error(op));
     if (out->count > 1 && plan->inputs[0]->kind != PLAN_SCAN) drop_repeated_rows(op, out, &locked);

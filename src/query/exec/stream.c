@@ -67,6 +67,8 @@ const struct operator_class filter_operator = {sizeof(struct exec_operator), fil
 static bool map_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     const struct plan *plan = op->plan;
+    for (size_t i = 0; op->execution->row_by_row && i < plan->exprs.count; i++)
+        if ((plan->exprs.items[i]->flags & EXPR_VOLATILE) != 0) wanted = 1;
     if (!pass_input(op, wanted, out)) return false;
     return out->count == 0 || expr_eval_all(exec_evaluator(op), plan->exprs.items, plan->exprs.count, out, &op->scratch,
                                             out->columns + plan->inputs[0]->layout.count);

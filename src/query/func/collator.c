@@ -11,6 +11,7 @@
 
 #include "base/status.h"
 #include "query/func/support.h"
+#include "query/value/type_io.h"
 
 enum { TO_LOWER, TO_UPPER, TO_CAPITALS };
 enum { SHARED_COLLATORS_MAX = 64, LOCALE_BYTES_MAX = ULOC_FULLNAME_CAPACITY };
@@ -194,6 +195,10 @@ static bool key_of_text(struct call *call, uint32_t type, struct value text, con
     char locale[LOCALE_BYTES_MAX];
     struct buf key = {0};
     if (text.null) return give(out, text);
+    if (type_sorts_by_key(type)) {
+        type_io_of(type)->put_sort_key(call->context->arena, text, &key);
+        return value_from_buf(call->context, sql_work(call->context, 200 + 8 * (size_t)text.n), &key, out);
+    }
     snprintf(locale, sizeof locale, "%.*s", SHOWN(value_view(args[1])));
     if (shared_collator(locale) == NULL && !collator_exists(locale))
         return sql_fail(call->context->error, "22023", "could not open the collator of a locale");

@@ -17,7 +17,7 @@ const struct function *function_by_unicode(const struct function *function);
 
 /* No statement can name these. */
 enum collated_function {
-    COLLATED_SORT_KEY,    /* (text or an array of it, locale, deterministic) */
+    COLLATED_SORT_KEY,    /* (text, a type with put_sort_key, or an array; locale, deterministic) */
     COLLATED_TEXT_OF_KEY, /* of a deterministic key */
     COLLATED_LOWER,       /* (text, locale), as are the next two */
     COLLATED_UPPER,

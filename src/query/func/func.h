@@ -95,6 +95,7 @@ struct set_state {
 struct function_column {
     const char *name;
     uint32_t type;
+    uint32_t collation;
 };
 
 struct function {
@@ -115,12 +116,13 @@ struct function {
      * column of TYPE_ANYELEMENT has the element type of the first argument. */
     const struct function_column *columns;
     const uint32_t *routine_parameters; /* of FUNCTION_ROUTINE, in place of `parameters`: one for each argument */
+    uint32_t collation;                 /* of FUNCTION_ROUTINE: that of the call's arguments, which its variables get */
 };
 
 static inline bool function_same(const struct function *a, const struct function *b)
 {
-    return a == b ||
-           (a != NULL && b != NULL && (a->flags & b->flags & FUNCTION_ROUTINE) != 0 && a->variant == b->variant);
+    return a == b || (a != NULL && b != NULL && (a->flags & b->flags & FUNCTION_ROUTINE) != 0 &&
+                      a->variant == b->variant && a->collation == b->collation);
 }
 
 /* Calls a scalar function or an operator. `out` must not be one of the arguments. */

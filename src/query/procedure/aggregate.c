@@ -139,6 +139,12 @@ bool aggregate_find_function(struct sql_context *context, uint32_t oid, const ch
     return true;
 }
 
+static void pass_collation(const struct function *aggregate, const struct function *part)
+{
+    if (part != NULL && (part->flags & FUNCTION_ROUTINE) != 0)
+        ((struct function *)part)->collation = aggregate->collation;
+}
+
 bool aggregate_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call)
 {
     struct function *function = (struct function *)call->function;
@@ -164,6 +170,8 @@ bool aggregate_describe_call(struct sql_context *context, const struct routine *
             context->error, "42P13",
             "must not omit initial value when transition function is strict and transition type is not compatible with input type");
     unsigned flags = aggregate->step.function->flags | (routine->final_oid != 0 ? aggregate->final.function->flags : 0);
+    pass_collation(function, aggregate->step.function);
+    pass_collation(function, aggregate->final.function);
     function->kind = FUNCTION_AGGREGATE;
     function->flags |= FUNCTION_SESSION | FUNCTION_TAKES_NULL | (flags & (FUNCTION_STABLE | FUNCTION_VOLATILE));
     function->aggregate = &aggregate->class;

@@ -64,11 +64,11 @@ static bool update_tsvector(struct sql_context *context, const struct trigger_ca
         int source = named_column(context, call, i + 2, TYPE_TEXT);
         if (source < 0) return false;
         texts[i] = call->new_row[source];
-        changed = changed || value_compare_as(REPR_BYTES, call->old_row[source], texts[i]) != 0;
+        changed = changed ||
+                  (call->assigned != NULL ? call->assigned[source]
+                                          : value_compare_as(REPR_BYTES, call->old_row[source], texts[i]) != 0);
     }
-    /* A statement that sets the tsvector alone has its way. */
-    if (!changed && value_compare_as(REPR_BYTES, call->old_row[target], call->new_row[target]) != 0) return true;
-    return tsvector_of_texts(context, oid, texts, count, &(*row)[target]);
+    return !changed || tsvector_of_texts(context, oid, texts, count, &(*row)[target]);
 }
 
 static const struct built_in_trigger {

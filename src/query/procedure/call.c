@@ -194,7 +194,7 @@ bool frame_add_result_row(struct routine_frame *frame, const struct portal *port
     const struct query_column *columns;
     const struct layout *layout = frame->result_type.layout;
     size_t count;
-    struct value record;
+    struct typed_value record;
     nested_columns(portal, &columns, &count);
     if (!type_is_row(frame->result_type.type) && count != 1)
         return sql_fail(frame->err, "42804", "structure of query does not match function result type");
@@ -202,8 +202,7 @@ bool frame_add_result_row(struct routine_frame *frame, const struct portal *port
         (count == 1 && type_is_row(columns[0].type) &&
          (layout == NULL || layout->shape.count != 1 || !type_is_row(layout->shape.types[0]))))
         return frame_add_result(frame, (struct typed_value){columns[0].type, row[0]});
-    return frame_record(frame, portal, row, &record) &&
-           frame_add_result(frame, (struct typed_value){TYPE_RECORD, record});
+    return frame_record(frame, portal, row, &record) && frame_add_result(frame, record);
 }
 
 bool frame_add_outputs(struct routine_frame *frame)
@@ -249,10 +248,12 @@ static bool run_sql_body(struct routine_frame *frame)
 {
     const struct compiled *compiled = frame->compiled;
     struct typed_value value = {0};
+    struct query_column column = {0};
     if (compiled->statement_count == 1 && !type_is_row(frame->result_type.type) &&
-        !nested_evaluate(frame->txn, compiled->statements[0], &frame->source, enter_source, frame->scratch, &value.type,
+        !nested_evaluate(frame->txn, compiled->statements[0], &frame->source, enter_source, frame->scratch, &column,
                          &value.value, frame->err))
         return false;
+    value.type = column.type;
     if (value.type != TYPE_NONE)
         return (frame->result_type.type == TYPE_VOID && value.type != TYPE_VOID) || frame_add_result(frame, value);
     for (size_t i = 0; i < compiled->statement_count; i++) {
@@ -386,6 +387,7 @@ static bool pass_arguments(struct routine_frame *frame, const uint32_t *types, c
         struct variable *variable = &frame->variables[i];
         variable->is = full_type_of(frame, routine_actual_type(routine, parameter->type, types), parameter->domain,
                                     frame->scratch);
+        variable->is = with_call_collation(frame, variable->is);
         if (arguments == NULL || !parameter_is_passed(routine, parameter)) continue;
         if (parameter_is_input(parameter)) variable->value = arguments[passed];
         if (parameter_is_input(parameter) && parameter->domain != -1 &&
@@ -410,6 +412,7 @@ static struct routine_frame *begin_call(struct call *call)
         return NULL;
     }
     struct routine_frame *frame = frame_push(context->txn, compiled, context->error);
+    frame->collation = call->function->collation;
     frame->result_type = (struct full_type){call->result_type, compiled->routine->result_domain,
                                             layout_of_columns(call->function->columns, frame->scratch)};
     /* The call's columns lack the modifiers, such as the scale of a numeric. */
@@ -421,7 +424,7 @@ static struct routine_frame *begin_call(struct call *call)
         if (layout->shape.types[i] == row->columns[i].type) layout->typmods[i] = row->columns[i].typmod;
     if (call->result_type == TYPE_VOID && compiled->program.body != NULL) frame->result = value_string("");
     if (compiled->program.body != NULL && type_is_polymorphic(compiled->routine->result))
-        frame->variables[compiled->program.first_special].is = frame->result_type;
+        frame->variables[compiled->program.first_special].is = with_call_collation(frame, frame->result_type);
     return frame;
 }
 
@@ -583,21 +586,6 @@ bool routine_validate(struct sql_txn *txn, const struct relation *object, struct
     sql_settings_roll_back(settings, undo_count);
     frame_pop(frame, NULL, NULL);
     return ok;
-}
-
-bool routine_inline_body(struct sql_txn *txn, struct arena *arena, const char **out, struct sql_error *err)
-{
-    struct bytes text = nested_running_text(txn);
-    struct body_parser parser = {0};
-    if (!body_split(text, arena, &parser.token, err)) return false;
-    while (parser.token->kind != TOKEN_END && !token_among(parser.token, "(")) parser.token++;
-    const struct token *first = body_find(&parser, "return atomic"), *last = first;
-    if (!token_among(first, "return atomic")) return sql_fail(err, "42P13", "no function body specified");
-    while (last[1].kind != TOKEN_END) last++;
-    bool is_atomic = token_among(first, "atomic");
-    *out = arena_printf(arena, "%s%.*s", is_atomic ? "" : "SELECT",
-                        (int)((is_atomic ? last->start : last->end) - first->end), (const char *)text.p + first->end);
-    return true;
 }
 
 bool routine_do(struct sql_txn *txn, const PgQuery__Node *statement, struct sql_error *err)

@@ -14,23 +14,27 @@
 struct layout {
     struct record_shape shape;
     int32_t *typmods;
+    struct bytes collations; /* see field_collation */
 };
 
 struct full_type {
     uint32_t type;
     int32_t typmod;
     const struct layout *layout; /* NULL unless it is a row of known fields */
+    uint32_t collation;
 };
 
 struct typed_value {
     uint32_t type;
     struct value value;
+    struct bytes field_collations; /* of a record */
 };
 
 struct variable {
     struct full_type is;
     struct value value;
-    struct buf memory; /* the value's bytes, once it has been assigned */
+    struct buf memory;           /* the value's bytes, once it has been assigned */
+    struct buf field_collations; /* of a record without a layout: those of the row that it was assigned */
 };
 
 /* A session's parsed form of a routine, with its plans. A trigger's function has one for each trigger. */
@@ -66,6 +70,7 @@ struct routine_frame {
     struct arena *scratch;
     struct arena_mark mark; /* of `scratch` before the frame */
 
+    uint32_t collation; /* of the call's arguments, or 0 */
     bool read_only, may_commit;
     bool entered; /* it has suspended the statement that called it */
     struct suspended_statement suspended;
@@ -105,6 +110,8 @@ const struct layout *layout_of_relation(const struct relation *relation, struct 
 const struct layout *layout_of_record(struct value record, struct arena *arena);
 const struct layout *layout_of_columns(const struct function_column *columns, struct arena *arena); /* NULL for NULL */
 struct full_type full_type_of(struct routine_frame *frame, uint32_t type, int32_t typmod, struct arena *arena);
+/* As in PostgreSQL, the collation of a call's arguments replaces that of a parameter's or a variable's named type. */
+struct full_type with_call_collation(const struct routine_frame *frame, struct full_type type);
 bool variable_find_type(struct routine_frame *frame, int number, struct full_type *out); /* from its declaration */
 bool variable_declare(struct routine_frame *frame, int number); /* and gives it its first value */
 /* As an assignment does: by a cast, or else through text. Results lie in the scratch arena. */
@@ -112,7 +119,7 @@ bool frame_convert(struct routine_frame *frame, struct typed_value from, struct 
 bool frame_to_text(struct routine_frame *frame, struct typed_value from, const char **out); /* NULL for NULL */
 bool variable_assign(struct routine_frame *frame, int number, struct typed_value value);
 bool target_assign(struct routine_frame *frame, const struct target *target, struct typed_value value);
-bool targets_assign_row(struct routine_frame *frame, const struct target *targets, struct value record);
+bool targets_assign_row(struct routine_frame *frame, const struct target *targets, struct typed_value row);
 bool target_is_row(const struct routine_frame *frame, const struct target *target);
 
 /* ---- queries.c ---- */
@@ -125,7 +132,8 @@ bool frame_run(struct routine_frame *frame, struct statement *statement, struct 
 bool frame_evaluate(struct routine_frame *frame, const struct sql_text *text, struct typed_value *out);
 bool frame_evaluate_as(struct routine_frame *frame, const struct sql_text *text, uint32_t type, struct value *out);
 /* The row as a record; one of NULLs if `row` is NULL. */
-bool frame_record(struct routine_frame *frame, const struct portal *portal, const struct value *row, struct value *out);
+bool frame_record(struct routine_frame *frame, const struct portal *portal, const struct value *row,
+                  struct typed_value *out);
 /* Opens the rows of FOR, RETURN QUERY or OPEN. */
 bool frame_open_rows(struct routine_frame *frame, const struct step *step, struct portal **out);
 bool run_sql_step(struct routine_frame *frame, const struct step *step);

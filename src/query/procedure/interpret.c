@@ -152,7 +152,7 @@ static bool assign_element(struct routine_frame *frame, const struct step *step,
 {
     struct typed_value item = {type_element(loop->array.type), array_at(loop->array.value, (size_t)loop->next)};
     if (step->slice == 0)
-        return step->into->next != NULL && type_is_row(item.type) ? targets_assign_row(frame, step->into, item.value)
+        return step->into->next != NULL && type_is_row(item.type) ? targets_assign_row(frame, step->into, item)
                                                                   : target_assign(frame, step->into, item);
     struct array_shape whole = array_shape(loop->array.value), shape = {item.type, step->slice};
     for (int i = 0; i < step->slice; i++) {
@@ -171,7 +171,7 @@ static bool advance(struct routine_frame *frame, const struct step *step, struct
     if (step->kind == STEP_LOOP) return test(frame, step->value, out_more);
     if (loop->portal != NULL) {
         const struct value *row;
-        struct value record;
+        struct typed_value record;
         if (!nested_step(frame->txn, loop->portal, true, &row, frame->err)) return false;
         *out_more = row != NULL;
         if (row == NULL && nested_position(loop->portal) > 1) return true; /* the variables keep the last row */

@@ -54,7 +54,8 @@ static bool read_lone_value(struct routine_frame *frame, struct portal *portal, 
     if (!nested_columns(portal, &columns, &count) || count != 1)
         return sql_fail(frame->err, "42601", "query returned %zu columns", count);
     if (!nested_step(frame->txn, portal, true, &row, frame->err)) return false;
-    *out = (struct typed_value){columns[0].type, row != NULL ? value_copy(frame->scratch, row[0]) : value_null()};
+    *out = (struct typed_value){columns[0].type, row != NULL ? value_copy(frame->scratch, row[0]) : value_null(),
+                                field_collations_copy(frame->scratch, columns[0].field_collations)};
     return nested_step(frame->txn, portal, true, &row, frame->err) &&
            (row == NULL || sql_fail(frame->err, "21000", "query returned more than one row"));
 }
@@ -63,10 +64,13 @@ bool frame_evaluate(struct routine_frame *frame, const struct sql_text *text, st
 {
     struct statement *statement;
     struct portal *portal = NULL;
+    struct query_column column;
     if (!frame_statement(frame, text, &statement) ||
-        !nested_evaluate(frame->txn, statement, &frame->source, enter_source, frame->scratch, &out->type, &out->value,
+        !nested_evaluate(frame->txn, statement, &frame->source, enter_source, frame->scratch, &column, &out->value,
                          frame->err))
         return false;
+    out->type = column.type;
+    out->field_collations = column.field_collations;
     if (out->type != TYPE_NONE) return true;
     bool ok = frame_run(frame, statement, (struct nested_options){.stored = true}, &portal) &&
               read_lone_value(frame, portal, out);
@@ -80,7 +84,8 @@ bool frame_evaluate_as(struct routine_frame *frame, const struct sql_text *text,
     return frame_evaluate(frame, text, &value) && frame_convert(frame, value, (struct full_type){type, -1}, out);
 }
 
-bool frame_record(struct routine_frame *frame, const struct portal *portal, const struct value *row, struct value *out)
+bool frame_record(struct routine_frame *frame, const struct portal *portal, const struct value *row,
+                  struct typed_value *out)
 {
     const struct query_column *columns;
     size_t count;
@@ -88,12 +93,14 @@ bool frame_record(struct routine_frame *frame, const struct portal *portal, cons
     uint32_t *types = ARENA_ARRAY(frame->scratch, uint32_t, count);
     const char **names = ARENA_ARRAY(frame->scratch, const char *, count);
     struct value *fields = ARENA_ARRAY(frame->scratch, struct value, count);
+    *out = (struct typed_value){TYPE_RECORD};
     for (size_t i = 0; i < count; i++) {
+        field_collation_set(frame->scratch, &out->field_collations, count, i, columns[i].collation);
         types[i] = columns[i].type;
         names[i] = columns[i].name;
         fields[i] = row != NULL ? row[i] : value_null();
     }
-    return record_make(&frame->context, types, names, fields, count, out);
+    return record_make(&frame->context, types, names, fields, count, &out->value);
 }
 
 /* ---- EXECUTE ---- */
@@ -180,7 +187,7 @@ static bool returns_rows(const struct portal *portal)
 static bool assign_row(struct routine_frame *frame, const struct target *into, const struct portal *portal,
                        const struct value *row)
 {
-    struct value record;
+    struct typed_value record;
     return frame_record(frame, portal, row, &record) && targets_assign_row(frame, into, record);
 }
 

@@ -1,5 +1,6 @@
 /* variables.c - the variables of a running routine: their types, their values, and what statements see of them.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/user_types.h"
 #include "query/procedure/frame_internal.h"
 #include "query/sql/bind.h"
 #include "query/sql/qualified.h"
@@ -24,9 +25,11 @@ static void layout_set(struct layout *layout, size_t at, const char *name, uint3
 const struct layout *layout_of_relation(const struct relation *relation, struct arena *arena)
 {
     struct layout *layout = layout_new(relation->column_count, arena);
-    for (size_t i = 0; i < relation->column_count; i++)
-        layout_set(layout, i, arena_strdup(arena, relation->columns[i].name), relation->columns[i].type,
-                   relation->columns[i].typmod);
+    for (size_t i = 0; i < relation->column_count; i++) {
+        const struct column *column = &relation->columns[i];
+        layout_set(layout, i, arena_strdup(arena, column->name), column->type, column->typmod);
+        field_collation_set(arena, &layout->collations, relation->column_count, i, column->collation);
+    }
     return layout;
 }
 
@@ -52,7 +55,14 @@ struct full_type full_type_of(struct routine_frame *frame, uint32_t type, int32_
 {
     const struct relation *relation = type_is_composite(type) ? schema_object(&frame->txn->names, type_object(type))
                                                               : NULL;
-    return (struct full_type){type, typmod, relation != NULL ? layout_of_relation(relation, arena) : NULL};
+    return (struct full_type){type, typmod, relation != NULL ? layout_of_relation(relation, arena) : NULL,
+                              domain_collation(&frame->txn->names, typmod)};
+}
+
+struct full_type with_call_collation(const struct routine_frame *frame, struct full_type type)
+{
+    if (frame->collation != 0 && type_is_collatable(type.type)) type.collation = frame->collation;
+    return type;
 }
 
 static struct full_type type_of_table(const struct relation *table, struct arena *arena)
@@ -107,6 +117,7 @@ static bool find_copied_type(struct routine_frame *frame, const struct declarati
     if (at < 0)
         return sql_fail(frame->err, "42601", "invalid type name \"%s.%s%%TYPE\"", name, declaration->path[length]);
     *out = full_type_of(frame, table->columns[at].type, table->columns[at].typmod, arena);
+    out->collation = table->columns[at].collation;
     return true;
 }
 
@@ -117,7 +128,13 @@ struct field {
     uint32_t type;
     int32_t typmod;
     struct value value;
+    uint32_t collation;
 };
+
+static struct bytes field_collations(const struct variable *row)
+{
+    return row->is.layout != NULL ? row->is.layout->collations : buf_view(&row->field_collations);
+}
 
 static bool find_field(const struct variable *row, const char *name, struct field *out)
 {
@@ -131,7 +148,8 @@ static bool find_field(const struct variable *row, const char *name, struct fiel
             continue;
         *out = (struct field){i, layout != NULL ? layout->shape.types[i] : record_type_at(row->value, i),
                               layout != NULL ? layout->typmods[i] : -1,
-                              row->value.null ? value_null() : record_at(row->value, i)};
+                              row->value.null ? value_null() : record_at(row->value, i),
+                              field_collation(field_collations(row), i)};
         return true;
     }
     return false;
@@ -161,7 +179,7 @@ bool variable_find_type(struct routine_frame *frame, int number, struct full_typ
         if (declaration->type_field == NULL) return true;
         if (!require_field(frame, declaration->type_variable, declaration->type_field, &field, frame->err))
             return false;
-        *out = (struct full_type){field.type, field.typmod};
+        *out = (struct full_type){field.type, field.typmod, .collation = field.collation};
         return true;
     }
     if (compiled->view != frame->txn->names.view || compiled->plan_hash != frame->txn->settings->plan_hash) {
@@ -189,8 +207,9 @@ bool variable_declare(struct routine_frame *frame, int number)
     struct typed_value value = {TYPE_TEXT,
                                 declaration->cursor_query != NULL ? value_string(declaration->name) : value_null()};
     variable->value = value_null();
-    return variable_find_type(frame, number, &variable->is) &&
-           (declaration->initial == NULL || frame_evaluate(frame, declaration->initial, &value)) &&
+    if (!variable_find_type(frame, number, &variable->is)) return false;
+    if (declaration->source == TYPE_FROM_NAME) variable->is = with_call_collation(frame, variable->is);
+    return (declaration->initial == NULL || frame_evaluate(frame, declaration->initial, &value)) &&
            variable_assign(frame, number, value);
 }
 
@@ -269,7 +288,11 @@ bool variable_assign(struct routine_frame *frame, int number, struct typed_value
     if (value.value.null && declaration->not_null)
         return sql_fail(frame->err, "22004", "null value cannot be assigned to variable \"%s\" declared NOT NULL",
                         declaration->name);
-    if (declaration->source == TYPE_FROM_VALUE) variable->is = (struct full_type){value.type, -1};
+    if (declaration->source == TYPE_FROM_VALUE)
+        variable->is = with_call_collation(frame, (struct full_type){value.type, -1});
+    buf_clear(&variable->field_collations);
+    if (value.field_collations.n != 0)
+        buf_put(&variable->field_collations, value.field_collations.p, value.field_collations.n);
     return frame_convert(frame, value, variable->is, &value.value) && keep(frame, variable, value.value);
 }
 
@@ -324,9 +347,10 @@ bool target_is_row(const struct routine_frame *frame, const struct target *targe
     return target->next == NULL && target->field == NULL && type_is_row(frame->variables[target->variable].is.type);
 }
 
-bool targets_assign_row(struct routine_frame *frame, const struct target *targets, struct value record)
+bool targets_assign_row(struct routine_frame *frame, const struct target *targets, struct typed_value row)
 {
-    if (target_is_row(frame, targets)) return target_assign(frame, targets, (struct typed_value){TYPE_RECORD, record});
+    if (target_is_row(frame, targets)) return target_assign(frame, targets, row);
+    struct value record = row.value;
     size_t at = 0, count = record.null ? 0 : record_count(record);
     for (const struct target *target = targets; target != NULL; target = target->next, at++) {
         struct typed_value field = {TYPE_TEXT, value_null()};
@@ -359,9 +383,14 @@ static bool source_find(struct variable_source *source, const char *const *names
         struct field field;
         if (!require_field(frame, number, names[used], &field, err)) return false;
         variable = (struct variable){full_type_of(frame, field.type, field.typmod, arena), field.value};
+        variable.is.collation = field.collation;
     }
-    *out = (struct variable_use){number, count > used ? arena_strdup(arena, names[used]) : NULL, variable.is.type,
-                                 variable.is.typmod};
+    *out = (struct variable_use){number,
+                                 count > used ? arena_strdup(arena, names[used]) : NULL,
+                                 variable.is.type,
+                                 variable.is.typmod,
+                                 .collation = variable.is.collation,
+                                 .field_collations = field_collations_copy(arena, field_collations(&variable))};
     if (variable.is.layout != NULL) out->shape = copy_shape(variable.is.layout, arena);
     else if (type_is_row(variable.is.type) && !variable.value.null)
         out->shape = &layout_of_record(variable.value, arena)->shape;
@@ -384,10 +413,11 @@ static bool has_shape(struct value record, const struct layout *layout, const st
 static bool source_read(struct variable_source *source, const struct variable_use *use, struct value *out)
 {
     const struct variable *variable = &CONTAINER_OF(source, struct routine_frame, source)->variables[use->number];
-    struct field field = {0, variable->is.type, variable->is.typmod, variable->value};
+    struct field field = {0, variable->is.type, variable->is.typmod, variable->value, variable->is.collation};
     if (use->field != NULL && !find_field(variable, use->field, &field)) return false;
     *out = field.value;
-    if (field.type != use->type || field.typmod != use->typmod) return false;
+    if (field.type != use->type || field.typmod != use->typmod || field.collation != use->collation) return false;
+    if (use->field == NULL && !bytes_equal(field_collations(variable), use->field_collations)) return false;
     return !type_is_row(field.type) ||
            has_shape(field.value, use->field == NULL ? variable->is.layout : NULL, use->shape);
 }
@@ -403,7 +433,8 @@ static const struct relation *source_find_table(struct variable_source *source, 
 void variables_init(struct routine_frame *frame)
 {
     const struct program *program = &frame->compiled->program;
-    frame->source = (struct variable_source){program->conflict, source_find, source_read, source_find_table};
+    frame->source = (struct variable_source){program->conflict, source_find, source_read, source_find_table,
+                                             frame->compiled->routine->body_resolved};
     frame->scope = program->scope;
     frame->variables = arena_alloc(frame->scratch, program->variable_count * sizeof *frame->variables);
     for (size_t i = 0; i < program->variable_count; i++)
@@ -416,5 +447,6 @@ void variables_deinit(struct routine_frame *frame)
     for (size_t i = 0; i < frame->compiled->program.variable_count; i++) {
         frame->txn->routines->variable_bytes -= frame->variables[i].memory.n;
         buf_deinit(&frame->variables[i].memory);
+        buf_deinit(&frame->variables[i].field_collations);
     }
 }

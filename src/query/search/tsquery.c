@@ -330,4 +330,58 @@ static bool send(struct sql_context *context, uint32_t type, struct value value,
     return true;
 }
 
-const struct type_io tsquery_io = {parse, format, receive, send};
+/* ---- order ---- */
+
+/* PostgreSQL orders lexemes by this checksum, which uses CRC-32's table but shifts the other way. */
+static uint32_t lexeme_checksum(struct bytes text)
+{
+    uint32_t sum = UINT32_MAX;
+    for (size_t i = 0; i < text.n; i++) {
+        uint32_t entry = sum >> 24 ^ text.p[i];
+        for (int bit = 0; bit < 8; bit++) entry = entry >> 1 ^ (entry % 2 != 0 ? 0xedb88320 : 0);
+        sum = sum << 8 ^ entry;
+    }
+    return ~sum;
+}
+
+struct query_size {
+    uint32_t nodes, text_bytes;
+};
+
+/* A chain is taken as the binary tree that it is in PostgreSQL, whose right operands are compared first. */
+static void put_node_key(const struct query *query, struct query_size *size, struct buf *out)
+{
+    static const uint8_t ranks[] = {
+        [QUERY_PHRASE] = 0, [QUERY_OR] = 1, [QUERY_AND] = 2, [QUERY_NOT] = 3, [QUERY_LEXEME] = 4};
+    if (query->kind == QUERY_LEXEME) {
+        size->nodes++;
+        size->text_bytes += (uint32_t)query->text.n + 1;
+        buf_put_u8(out, ranks[QUERY_LEXEME]);
+        buf_put_be32(out, lexeme_checksum(query->text) ^ INT32_MAX); /* as a signed number, the highest first */
+        buf_put(out, query->text.p, query->text.n);
+        buf_put_u8(out, 0);
+    }
+    for (size_t i = query->count; i-- > 0;) {
+        if (i > 0 || query->kind == QUERY_NOT) {
+            size->nodes++;
+            buf_put_u8(out, ranks[query->kind]);
+        }
+        put_node_key(query->operands[i].query, size, out);
+    }
+    for (size_t i = 1; query->kind == QUERY_PHRASE && i < query->count; i++)
+        buf_put_be16(out, (uint16_t)~query->operands[i].distance);
+}
+
+/* PostgreSQL's order: by the number of nodes, the length of the lexemes, and then the tree. Weights only break ties. */
+static void put_sort_key(struct arena *arena, struct value value, struct buf *out)
+{
+    struct query_size size = {0};
+    size_t start = out->n;
+    buf_put_be64(out, 0);
+    if (value.n != 0) put_node_key(tsquery_read(arena, value), &size, out);
+    put_be32(out->p + start, size.nodes);
+    put_be32(out->p + start + 4, size.text_bytes);
+    buf_put(out, value.p, value.n);
+}
+
+const struct type_io tsquery_io = {parse, format, receive, send, .put_sort_key = put_sort_key};

@@ -214,4 +214,29 @@ static bool send(struct sql_context *context, uint32_t type, struct value value,
     return true;
 }
 
-const struct type_io tsvector_io = {parse, format, receive, send};
+/* PostgreSQL's order: by the size that the value has there, by the number of lexemes, and then lexeme by lexeme. A lexeme
+ * with positions comes before one without, and more or higher positions come first. */
+static void put_sort_key(struct arena *arena, struct value vector, struct buf *out)
+{
+    size_t count = tsvector_count(vector), size = 4 * count;
+    for (size_t i = 0; i < count; i++) {
+        struct lexeme lexeme = tsvector_at(vector, i);
+        size += lexeme.text.n;
+        if (lexeme.position_count != 0) size += size % 2 + 2 + 2 * lexeme.position_count;
+    }
+    buf_put_be32(out, (uint32_t)size);
+    buf_put_be32(out, (uint32_t)count);
+    for (size_t i = 0; i < count; i++) {
+        struct lexeme lexeme = tsvector_at(vector, i);
+        buf_put_u8(out, lexeme.position_count == 0);
+        buf_put(out, lexeme.text.p, lexeme.text.n);
+        buf_put_u8(out, 0);
+        buf_put_be16(out, (uint16_t)~lexeme.position_count);
+        for (size_t k = 0; k < lexeme.position_count; k++) {
+            unsigned position = lexeme_position(lexeme, k);
+            buf_put_be16(out, (uint16_t) ~((position & POSITION_MAX) << 2 | position >> WEIGHT_SHIFT));
+        }
+    }
+}
+
+const struct type_io tsvector_io = {parse, format, receive, send, .put_sort_key = put_sort_key};

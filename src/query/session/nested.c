@@ -42,11 +42,11 @@ void nested_release(struct statement *statement) { statement_unref(statement); }
 const PgQuery__Node *nested_syntax(const struct statement *statement) { return statement->node; }
 
 bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
-                     bool (*prepare)(struct variable_source *variables), struct arena *arena, uint32_t *out_type,
-                     struct value *out, struct sql_error *err)
+                     bool (*prepare)(struct variable_source *variables), struct arena *arena,
+                     struct query_column *out_column, struct value *out, struct sql_error *err)
 {
     struct plan *plan;
-    *out_type = TYPE_NONE;
+    *out_column = (struct query_column){0};
     if (statement->node->node_case != PG_QUERY__NODE__NODE_SELECT_STMT ||
         statement->node->select_stmt->n_from_clause != 0 || !statement_is_query(statement->node) ||
         statement->node == statement->source->misnamed)
@@ -66,7 +66,8 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
         if (variables_read(variables, description, parameters)) {
             ok = (!description->calls_routines || prepare(variables)) && expr_eval_once(&evaluator, expr, arena, out);
             if (ok) *out = value_copy(arena, *out);
-            *out_type = description->columns[0].type;
+            out_column->type = description->columns[0].type;
+            out_column->field_collations = field_collations_copy(arena, description->columns[0].field_collations);
         }
     }
     plan_unref(plan);
@@ -211,16 +212,3 @@ bool nested_send_notices(struct sql_txn *txn, struct sql_error *err)
 }
 
 void nested_settings_changed(struct sql_txn *txn) { session_apply_settings(session_of_txn(txn)); }
-
-struct bytes nested_running_text(struct sql_txn *txn)
-{
-    const struct statement *statement = txn->run->portal->statement;
-    struct bytes text = statement->source->text;
-    for (size_t i = 0; i < statement->source->tree->n_stmts; i++) {
-        const PgQuery__RawStmt *raw = statement->source->tree->stmts[i];
-        size_t start = (size_t)raw->stmt_location;
-        if (raw->stmt == statement->node)
-            return bytes_of(text.p + start, raw->stmt_len != 0 ? (size_t)raw->stmt_len : text.n - start);
-    }
-    return text;
-}

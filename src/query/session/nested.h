@@ -18,13 +18,12 @@ bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, s
 void nested_release(struct statement *statement); /* NULL is fine */
 const PgQuery__Node *nested_syntax(const struct statement *statement);
 bool nested_send_notices(struct sql_txn *txn, struct sql_error *err); /* waits for a client that reads slowly */
-struct bytes nested_running_text(struct sql_txn *txn);                /* of the utility statement that runs */
 
-/* Computes `SELECT expression` if that needs no executor; else *out_type is TYPE_NONE. Before it calls a user's
+/* Computes `SELECT expression` if that needs no executor; else out_column->type is TYPE_NONE. Before it calls a user's
  * function, it calls `prepare`. */
 bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
-                     bool (*prepare)(struct variable_source *variables), struct arena *arena, uint32_t *out_type,
-                     struct value *out, struct sql_error *err);
+                     bool (*prepare)(struct variable_source *variables), struct arena *arena,
+                     struct query_column *out_column, struct value *out, struct sql_error *err);
 
 struct nested_options {
     struct variable_source *variables;

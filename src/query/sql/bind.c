@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "query/sql/bind_collation.h"
 #include "query/sql/bind_composite.h"
+#include "query/sql/variables.h"
 
 void bind_error(struct binder *binder, int location, const char *sqlstate, const char *format, ...)
 {
@@ -95,6 +97,10 @@ static void describe_results(struct binder *binder, struct named_columns results
                                            .type = result->value->type,
                                            .typmod = result->value->typmod,
                                            .collation = result->value->collation};
+        const struct record_shape *shape = result->value->shape;
+        for (size_t f = 0; shape != NULL && f < shape->count; f++)
+            field_collation_set(binder->arena, &columns[i].field_collations, shape->count, f,
+                                bind_field_collation(binder, result->value, f));
         if (result->relation == NULL) continue;
         columns[i].relation_oid = result->relation->oid;
         columns[i].column_number = result->relation->columns[result->position].number;
@@ -121,6 +127,7 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
     }
     struct binder binder = {builder, builder->arena, .statement = out, .no_parameters = options->no_parameters};
     binder.variables = options->variables;
+    binder.is_stored = options->variables != NULL && options->variables->of_stored_text;
     binder.enforces_policies = !options->describe_only;
     struct bound_query query;
     if (!bind_query(&binder, node, (struct select_options){0}, &query) || builder->failed) return false;
@@ -142,7 +149,8 @@ bool bind_statement(struct builder *builder, const PgQuery__Node *node, const st
 
 bool bind_groups_by_key(const struct sql_context *context, const struct relation *view, const struct relation *table)
 {
-    if (relation_primary(table) == NULL || strstr(view->view_sql, "GROUP BY") == NULL) return false;
+    if (relation_primary(table) == NULL || view->view_sql == NULL || strstr(view->view_sql, "GROUP BY") == NULL)
+        return false;
     struct arena arena = {0};
     struct sql_error ignored;
     struct builder builder;

@@ -173,7 +173,9 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
              column++, call->result_count++) {
             uint32_t type = column->type == TYPE_ANYELEMENT ? type_element(call->resolved.argument_types[0])
                                                             : column->type;
-            builder_add_column(builder, (struct column_info){.name = column->name, .type = type, .typmod = -1});
+            builder_add_column(
+                builder,
+                (struct column_info){.name = column->name, .type = type, .typmod = -1, .collation = column->collation});
         }
     } else {
         call->result_count = 1;

@@ -5,6 +5,7 @@
 #include "query/catalog/collations.h"
 #include "query/catalog/txn.h"
 #include "query/func/collator.h"
+#include "query/value/type_io.h"
 
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation)
 {
@@ -96,6 +97,7 @@ static bool needs_key(struct binder *binder, uint32_t type, uint32_t collation, 
 {
     struct collation_rules rules;
     if (!builder_step(binder->builder)) return false;
+    if (type_sorts_by_key(type)) return use == KEY_FOR_ORDER;
     if (is_text(type))
         return (collation != 0 || use != KEY_FOR_EQUALITY) && find_rules(binder, collation, -1, &rules) &&
                (use == KEY_FOR_EQUALITY ? rules.nondeterministic : rules.order != NULL);
@@ -127,7 +129,8 @@ bool bind_check_record(struct binder *binder, const struct expr *expr, enum key_
     if (!type_is_row(type_is_array(expr->type) ? type_element(expr->type) : expr->type)) return true;
     return needs_key(binder, expr->type, 0, expr->shape, use)
                ? bind_false(binder, expr->location, "0A000",
-                            "comparing whole records by the collation of a field is not supported: name the fields")
+                            "comparing whole records by the collation of a field, or by an hstore, a tsvector or a "
+                            "tsquery, is not supported: name the fields")
                : !binder->builder->failed;
 }
 
@@ -136,6 +139,7 @@ struct expr *bind_key_in(struct binder *binder, struct expr *expr, uint32_t coll
     struct collation_rules rules;
     if (expr != NULL && expr->kind == EXPR_ROW && expr->type == TYPE_RECORD) return key_of_row(binder, expr, use);
     if (expr != NULL && !bind_check_record(binder, expr, use)) return NULL;
+    if (expr != NULL && use == KEY_FOR_ORDER && type_sorts_by_key(expr->type)) return sort_key(binder, expr, "", true);
     if (expr == NULL || (collation == 0 && use == KEY_FOR_EQUALITY) || !is_text(expr->type)) return expr;
     if (!find_rules(binder, collation, expr->location, &rules)) return NULL;
     if (use == KEY_FOR_EQUALITY ? !rules.nondeterministic : rules.order == NULL) return expr;
@@ -201,6 +205,8 @@ bool bind_collate_call(struct binder *binder, struct resolved_call *call, struct
     static const char *const cases[] = {"lower", "upper", "initcap"};
     for (size_t i = 0; i < *count; i++)
         if (args[i] == NULL) return false;
+    if (call->function->comparison != COMPARE_NONE && *count == 2 && type_sorts_by_key(args[0]->type))
+        return collate_comparison(binder, call, args, 0);
     if (*count == 0 || !is_text(args[0]->type)) return true;
     uint32_t collation = expr_common_collation(args, *count, NULL);
     if (call->function->comparison != COMPARE_NONE) return collate_comparison(binder, call, args, collation);
@@ -235,6 +241,9 @@ bool bind_extreme_keys(struct binder *binder, struct expr **args, size_t count, 
 {
     struct collation_rules rules;
     *out_replaced = false;
+    if (type_sorts_by_key(args[0]->type))
+        return bind_false(binder, args[0]->location, "0A000", "choosing the least or greatest %s is not supported",
+                          bind_type_name(binder, args[0]->type));
     if (!is_text(args[0]->type)) return bind_check_record(binder, args[0], KEY_FOR_ORDER);
     if (!find_rules(binder, expr_common_collation(args, count, NULL), args[0]->location, &rules)) return false;
     if (rules.order == NULL) return true;

@@ -191,6 +191,8 @@ static struct expr *bind_array(struct binder *binder, const PgQuery__AArrayExpr 
                                    ? bind_array(binder, node->a_array_expr, type, typmod)
                                    : bind_expr_for(binder, node, type_element(type), CAST_EXPLICIT);
         if (element == NULL) return NULL;
+        if (element->type == TYPE_INT2VECTOR || element->type == TYPE_OIDVECTOR)
+            return bind_unsupported(binder, syntax->location, "an array of int2vector or oidvector values");
         model.number |= type_is_array(element->type);
         expr_list_add(binder->builder, &elements, element);
     }

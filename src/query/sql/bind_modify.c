@@ -32,6 +32,13 @@ struct from_item *bind_written_table(struct binder *binder, const PgQuery__Range
     return bind_relation_item(binder, relation, name->alias != NULL ? name->alias->aliasname : relation->name);
 }
 
+static void add_written_item(struct binder *binder, const PgQuery__RangeVar *name, struct from_item *table)
+{
+    struct from_item *named = table->view != NULL ? table->view : table;
+    scope_add_item(binder, named);
+    bind_note_item(binder, name, named);
+}
+
 static int find_written_column(struct binder *binder, const struct relation *relation, const PgQuery__ResTarget *target)
 {
     int position = relation_find_column(relation, target->name);
@@ -213,6 +220,8 @@ static bool bind_view_insert_columns(struct binder *binder, const struct from_it
 
 static bool check_value_count(struct binder *binder, const struct insertion *insertion, size_t count)
 {
+    struct note *note = insertion->syntax->relation != NULL ? bind_note(binder, insertion->syntax->relation) : NULL;
+    if (note != NULL) note->value_count = count;
     if (count > insertion->positions.count)
         return bind_false(binder, -1, "42601", "INSERT has more expressions than target columns");
     if (count >= insertion->syntax->n_cols) return true;
@@ -473,7 +482,9 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
     struct from_item *excluded = bind_relation_item(binder, table->relation, "excluded");
     struct column_list ids = bind_result_ids(binder, excluded->columns);
     column_list_add_all(binder->arena, &insert->produces, ids.ids, ids.count);
-    scope_add_item(binder, table->view != NULL ? excluded_through_view(binder, table, excluded) : excluded);
+    if (table->view != NULL) excluded = excluded_through_view(binder, table, excluded);
+    scope_add_item(binder, excluded);
+    bind_note_item(binder, syntax, excluded);
     if (!bind_assignments(binder, table, targets, syntax->n_target_list, &insert->exprs)) return false;
     if (syntax->where_clause != NULL) insert->filter = bind_condition(binder, syntax->where_clause, "WHERE");
     struct expr_list requirements = {0};
@@ -543,7 +554,7 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
         expr_list_add(binder->builder, &insert.exprs,
                       insertion.row[i] != NULL ? insertion.row[i]
                                                : bind_default(binder, &insertion.relation->columns[i]));
-    scope_add_item(binder, table->view != NULL ? table->view : table);
+    add_written_item(binder, syntax->relation, table);
     if (binder->builder->failed ||
         (syntax->on_conflict_clause != NULL && !bind_on_conflict(binder, syntax->on_conflict_clause, table, &insert)))
         return false;
@@ -612,7 +623,7 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
                                  kind == PLAN_DELETE ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, ROW_WAIT};
     if (kind == PLAN_UPDATE)
         target.assigned = assigned_columns(binder, table->relation, syntax->target_list, syntax->n_target_list);
-    scope_add_item(binder, table->view != NULL ? table->view : table);
+    add_written_item(binder, syntax->relation, table);
     bind_note_view_write(binder, table, kind);
     for (size_t i = 0; i < table->view_conditions.count; i++)
         input = plan_filter(builder, input, table->view_conditions.items[i]);

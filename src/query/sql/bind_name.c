@@ -3,6 +3,8 @@
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/binder_internal.h"
+#include "query/sql/variables.h"
+#include "query/value/scalar.h"
 
 #define TARGETS_MAX 1664
 
@@ -220,10 +222,30 @@ static bool names_column(struct binder *binder, const PgQuery__ColumnRef *ref)
     return false;
 }
 
-static bool find_variable(struct binder *binder, const PgQuery__ColumnRef *ref, struct expr **out)
+/* Resolved text has a routine's parameter by its number, which no later column can take. */
+static void note_variable(struct binder *binder, const PgQuery__Node *node, const struct expr *variable)
 {
-    return binder->variables != NULL && binder->view_depth == 0 &&
-           bind_variable(binder, ref, names_column(binder, ref), out);
+    struct note *note = variable != NULL ? bind_note(binder, node) : NULL;
+    if (note == NULL) return;
+    const struct variable_use *use = &binder->statement->description.variables[variable->number];
+    struct buf text = {0};
+    PgQuery__Node *meaning;
+    buf_printf(&text, "$%d%s", use->number, use->field != NULL ? "." : "");
+    if (use->field != NULL) sql_quote_identifier(bytes_str(use->field), &text);
+    if (sql_parse_expression(arena_string(binder->arena, buf_view(&text)), binder->arena, &meaning,
+                             binder->builder->error))
+        note->meaning = meaning;
+    else bind_failed_at(binder, -1);
+    buf_deinit(&text);
+}
+
+static bool find_variable(struct binder *binder, const PgQuery__Node *node, struct expr **out)
+{
+    if (binder->variables == NULL || binder->view_depth != 0 ||
+        !bind_variable(binder, node->column_ref, names_column(binder, node->column_ref), out))
+        return false;
+    note_variable(binder, node, *out);
+    return true;
 }
 
 /* t.f is f(t.*). */
@@ -243,7 +265,7 @@ static struct named_column resolve(struct binder *binder, const PgQuery__Node *n
 {
     const PgQuery__ColumnRef *ref = node->column_ref;
     struct expr *variable;
-    if (find_variable(binder, ref, &variable)) return (struct named_column){.value = variable};
+    if (find_variable(binder, node, &variable)) return (struct named_column){.value = variable};
     struct named_column column = find_reference(binder, ref);
     if (column.value == NULL && ref->n_fields > 1) return (struct named_column){.value = call_on_row(binder, node)};
     if (column.name != NULL) bind_note_columns(binder, ref, &column, 1);
@@ -252,11 +274,12 @@ static struct named_column resolve(struct binder *binder, const PgQuery__Node *n
 
 struct expr *bind_column_ref(struct binder *binder, const PgQuery__Node *node) { return resolve(binder, node).value; }
 
-static bool expand_star(struct binder *binder, const PgQuery__ColumnRef *ref, struct named_columns *out)
+static bool expand_star(struct binder *binder, const PgQuery__Node *node, struct named_columns *out)
 {
+    const PgQuery__ColumnRef *ref = node->column_ref;
     struct scope *scope = binder->scope;
     struct expr *row;
-    if (find_variable(binder, ref, &row)) {
+    if (find_variable(binder, node, &row)) {
         for (size_t i = 0; row != NULL && i < row->shape->count; i++)
             named_columns_add(binder, out, (struct named_column){row->shape->names[i], bind_field(binder, row, i)});
         return row != NULL;
@@ -304,7 +327,7 @@ static bool ends_in_star(const PgQuery__Node *node)
 static bool expand(struct binder *binder, const PgQuery__Node *node, struct named_columns *out)
 {
     size_t first = out->count;
-    if (!(is_star(node) ? expand_star(binder, node->column_ref, out) : expand_record(binder, node, out))) return false;
+    if (!(is_star(node) ? expand_star(binder, node, out) : expand_record(binder, node, out))) return false;
     struct note *note = bind_note(binder, node);
     if (note == NULL) return true;
     note->is_expanded = true;

@@ -1,9 +1,24 @@
 /* bind_routine.c - calls of users' functions and procedures, and the variables of a routine's statements.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/collations.h"
 #include "query/catalog/routine.h"
 #include "query/catalog/txn.h"
-#include "query/sql/binder_internal.h"
+#include "query/sql/bind_collation.h"
 #include "query/sql/variables.h"
+
+/* The binder takes the collation of a record's field from the expression that the field was made of. */
+static const struct record_shape *shape_with_collations(struct binder *binder, const struct record_shape *shape,
+                                                        struct bytes collations)
+{
+    if (shape == NULL || collations.n == 0) return shape;
+    struct record_shape *copy = arena_copy(binder->arena, shape, sizeof *shape);
+    struct expr **fields = ARENA_ARRAY(binder->arena, struct expr *, shape->count);
+    for (size_t i = 0; i < shape->count; i++)
+        fields[i] = bind_with_collation(binder, expr_constant(binder->builder, shape->types[i], value_null()),
+                                        field_collation(collations, i));
+    copy->fields = fields;
+    return copy;
+}
 
 /* ---- variables ---- */
 
@@ -28,7 +43,8 @@ static struct expr *variable_parameter(struct binder *binder, struct variable_us
                          .typmod = use.typmod,
                          .location = location,
                          .number = (int)at,
-                         .shape = use.shape};
+                         .shape = shape_with_collations(binder, use.shape, use.field_collations),
+                         .collation = use.collation};
     return expr_make(binder->builder, &model, NULL, 0);
 }
 
@@ -170,6 +186,12 @@ static bool arrange_arguments(struct binder *binder, const struct match *match, 
 static bool describe_routine(struct binder *binder, const struct match *match, struct plan_call *call)
 {
     const struct routine *routine = match->object->routine;
+    uint32_t collation = expr_common_collation(call->args.items, call->args.count, NULL);
+    if (collation == COLLATION_MISMATCH)
+        return bind_false(binder, -1, "42P21", "collation mismatch between explicit collations");
+    /* As in PostgreSQL, a resolved body has had its collations since it was created. */
+    if (collation != COLLATION_UNDECIDED && collation != COLLATION_DEFAULT && !routine->body_resolved)
+        ((struct function *)call->resolved.function)->collation = collation;
     if (!(routine->step_oid != 0 ? aggregate_describe_call : routine_describe_call)(&binder->builder->context, routine,
                                                                                     &call->resolved)) {
         bind_failed_at(binder, -1);
@@ -263,11 +285,13 @@ struct expr *bind_routine_result(struct binder *binder, const struct plan_call *
     while (columns[shape->count].name != NULL) shape->count++;
     shape->names = ARENA_ARRAY(binder->arena, const char *, shape->count);
     shape->types = ARENA_ARRAY(binder->arena, uint32_t, shape->count);
+    struct bytes collations = {0};
     for (size_t i = 0; i < shape->count; i++) {
         shape->names[i] = columns[i].name;
         shape->types[i] = columns[i].type;
+        field_collation_set(binder->arena, &collations, shape->count, i, columns[i].collation);
     }
-    expr->shape = shape;
+    expr->shape = shape_with_collations(binder, shape, collations);
     return expr;
 }
 

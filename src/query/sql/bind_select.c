@@ -34,25 +34,29 @@ static void add_result_column(struct binder *binder, struct plan *plan, struct c
 
 /* ---- VALUES and set operations ---- */
 
+/* An item such as NEW.* gives a value for each field. */
 bool bind_values_row(struct binder *binder, const PgQuery__List *row, struct expr_list *out)
 {
-    for (size_t i = 0; i < row->n_items; i++) {
-        struct expr *expr = bind_in_clause(binder, row->items[i], (struct clause){"VALUES"});
-        if (expr == NULL) return false;
-        expr_list_add(binder->builder, out, expr);
-    }
-    return true;
+    struct clause enclosing = binder->scope->clause;
+    struct named_columns values = {0};
+    bool ok = true;
+    binder->scope->clause = (struct clause){"VALUES"};
+    for (size_t i = 0; ok && i < row->n_items; i++) ok = bind_target(binder, row->items[i], "", &values);
+    binder->scope->clause = enclosing;
+    for (size_t i = 0; ok && i < values.count; i++) expr_list_add(binder->builder, out, values.items[i].value);
+    return ok;
 }
 
 static bool bind_values(struct binder *binder, const PgQuery__SelectStmt *syntax, struct bound_query *out)
 {
     struct plan model = {.kind = PLAN_VALUES, .row_count = syntax->n_values_lists};
-    size_t width = syntax->values_lists[0]->list->n_items;
+    size_t width = 0;
     for (size_t r = 0; r < model.row_count; r++) {
         if (!bind_values_row(binder, syntax->values_lists[r]->list, &model.exprs)) return false;
+        if (r == 0) width = model.exprs.count;
         if (model.exprs.count != (r + 1) * width)
-            return bind_false(binder, model.exprs.items[r * width]->location, "42601",
-                              "VALUES lists must all be the same length");
+            return bind_false(binder, model.exprs.count > r * width ? model.exprs.items[r * width]->location : -1,
+                              "42601", "VALUES lists must all be the same length");
     }
     struct expr **column = ARENA_ARRAY(binder->arena, struct expr *, model.row_count);
     for (size_t c = 0; c < width; c++) {

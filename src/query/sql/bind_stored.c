@@ -51,8 +51,8 @@ void bind_note_item(struct binder *binder, const void *syntax, const struct from
     if (note != NULL) note->item = (struct from_item *)item;
 }
 
-static bool print_resolved(struct builder *builder, struct notes *notes, bool bound, struct printer printer,
-                           const PgQuery__Node *node, const char **out)
+bool print_resolved(struct builder *builder, struct notes *notes, bool bound, struct printer printer,
+                    const PgQuery__Node *node, const char **out)
 {
     printer.context = &builder->context;
     printer.notes = notes;

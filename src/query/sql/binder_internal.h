@@ -125,8 +125,9 @@ struct note {
     bool is_expanded;             /* it ends in `*`, which stands for `columns` */
     struct named_columns columns; /* or the one that a ColumnRef names, or those that USING merges */
     struct from_item *item;       /* a FROM item, or the one whose whole row a ColumnRef names */
-    const PgQuery__Node *meaning; /* of a Node: f(t) for t.f, or the other way round; or NULL */
+    const PgQuery__Node *meaning; /* of a Node: f(t) for t.f, or the other way round; $1 for a parameter; or NULL */
     size_t result_number;         /* from 1, if it is a reference to a result in ORDER BY, GROUP BY or DISTINCT ON */
+    size_t value_count;           /* of the RangeVar of INSERT: how many values each row has */
 };
 
 struct notes {

@@ -174,6 +174,11 @@ void print_value(struct printer *printer, const PgQuery__Node *node, size_t posi
         const struct note *ref = NODE_IS(node, COLUMN_REF) ? printer_note(printer, node->column_ref) : NULL;
         print_expr(printer, node);
         if (ref != NULL && ref->item != NULL) print_text(printer, "::record"); /* or t.* would be expanded */
+    } else if (note->meaning != NULL && NODE_IS(node, COLUMN_REF)) {           /* the fields of a parameter */
+        print_text(printer, "(");
+        print_node(printer, node);
+        print_text(printer, ").");
+        print_name(printer, note->columns.items[position].name);
     } else if (NODE_IS(node, COLUMN_REF) || note->item != NULL) {
         print_column(printer, &note->columns.items[position]);
     } else {

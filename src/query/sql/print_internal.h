@@ -16,6 +16,7 @@ enum { INDENT_CLAUSE = 8, INDENT_ITEM = 4 };
 struct taken_name {
     const char *name;
     const struct taken_name *next;
+    const char *wanted; /* what the syntax calls it */
 };
 
 struct printer {
@@ -31,6 +32,12 @@ struct printer {
     bool failed;
     uintptr_t stack_start; /* where the stack stood when printer_run began */
 };
+
+/* ---- bind_stored.c ---- */
+
+/* Prints a node with the notes of its binding, unless that has failed, and frees them. */
+bool print_resolved(struct builder *builder, struct notes *notes, bool bound, struct printer printer,
+                    const PgQuery__Node *node, const char **out);
 
 /* ---- print.c ---- */
 

@@ -46,9 +46,9 @@ static bool is_taken(const struct taken_name *names, const char *name)
     return false;
 }
 
-static void take(struct printer *printer, const struct taken_name **names, const char *name)
+static void take(struct printer *printer, const struct taken_name **names, const char *name, const char *wanted)
 {
-    *names = arena_copy(printer->context->arena, &(struct taken_name){name, *names}, sizeof **names);
+    *names = arena_copy(printer->context->arena, &(struct taken_name){name, *names, wanted}, sizeof **names);
 }
 
 /* Takes the name, or else the first of name_1, name_2 and so on that is free. */
@@ -58,7 +58,7 @@ static const char *take_free(struct printer *printer, const struct taken_name **
     struct bytes start = utf8_clip(bytes_str(wanted), NUMBERED_NAME_BYTES);
     for (int number = 1; is_taken(*names, name); number++)
         name = arena_printf(printer->context->arena, "%.*s_%d", (int)start.n, (const char *)start.p, number);
-    take(printer, names, name);
+    take(printer, names, name, wanted);
     return name;
 }
 
@@ -300,7 +300,7 @@ static void print_with(struct printer *printer, const PgQuery__WithClause *with)
 {
     if (with == NULL) return;
     for (size_t i = 0; i < with->n_ctes; i++)
-        take(printer, &printer->cte_names, with->ctes[i]->common_table_expr->ctename);
+        take(printer, &printer->cte_names, with->ctes[i]->common_table_expr->ctename, NULL);
     printer->indent += INDENT_CLAUSE;
     for (size_t i = 0; i < with->n_ctes; i++) {
         const PgQuery__CommonTableExpr *cte = with->ctes[i]->common_table_expr;
@@ -448,8 +448,12 @@ static void print_values(struct printer *printer, const PgQuery__SelectStmt *sel
         const PgQuery__List *row = select->values_lists[r]->list;
         print_text(printer, r == 0 ? " VALUES (" : ", (");
         for (size_t i = 0; i < row->n_items; i++) {
-            if (i > 0) print_text(printer, ",");
-            print_bare_expr(printer, row->items[i]);
+            const struct note *note = printer_note(printer, row->items[i]);
+            for (size_t k = 0; k < print_value_count(printer, row->items[i]); k++) {
+                if (i + k > 0) print_text(printer, ",");
+                if (note != NULL && note->is_expanded) print_value(printer, row->items[i], k);
+                else print_bare_expr(printer, row->items[i]);
+            }
         }
         print_text(printer, ")");
     }
@@ -539,7 +543,10 @@ static void print_lock(struct printer *printer, const PgQuery__LockingClause *lo
     print_clause(printer, names[lock->strength - PG_QUERY__LOCK_CLAUSE_STRENGTH__LCS_FORKEYSHARE], 0);
     for (size_t i = 0; i < lock->n_locked_rels; i++) {
         print_text(printer, i == 0 ? " OF " : ", ");
-        print_name(printer, lock->locked_rels[i]->range_var->relname);
+        const char *name = lock->locked_rels[i]->range_var->relname;
+        const struct taken_name *item = printer->item_names;
+        while (item != NULL && strcmp(item->wanted, name) != 0) item = item->next;
+        print_name(printer, item != NULL ? item->name : name);
     }
     if (lock->wait_policy == PG_QUERY__LOCK_WAIT_POLICY__LockWaitSkip) print_text(printer, " SKIP LOCKED");
     if (lock->wait_policy == PG_QUERY__LOCK_WAIT_POLICY__LockWaitError) print_text(printer, " NOWAIT");
@@ -568,61 +575,101 @@ static void print_select(struct printer *printer, const PgQuery__SelectStmt *sel
     printer->indent = indent;
 }
 
-/* ---- INSERT, UPDATE and DELETE, which only jobs store; they are never printed with notes ---- */
+/* ---- INSERT, UPDATE and DELETE ---- */
 
-static void print_changed_table(struct printer *printer, const PgQuery__WithClause *with, const char *verb,
-                                const PgQuery__RangeVar *table)
+/* `others` are the items of FROM or USING. Returns the binder's item for the table, or NULL without notes. */
+static const struct from_item *print_changed_table(struct printer *printer, const PgQuery__WithClause *with,
+                                                   const char *verb, const PgQuery__RangeVar *table,
+                                                   PgQuery__Node *const *others, size_t other_count)
 {
+    const struct note *note = printer_note(printer, table);
+    name_item(printer, table, NULL);
+    for (size_t i = 0; i < other_count; i++) name_items(printer, others[i]);
     print_with(printer, with);
     printer->indent += INDENT_CLAUSE;
     print_text(printer, verb);
-    print_relation(printer, table, NULL);
-    if (table->alias == NULL) return;
-    print_text(printer, " AS ");
-    print_name(printer, table->alias->aliasname);
+    print_relation(printer, table, note);
+    const char *alias = note != NULL           ? note->item->printed_name
+                        : table->alias != NULL ? table->alias->aliasname
+                                               : table->relname;
+    if (table->alias != NULL || strcmp(alias, table->relname) != 0) {
+        print_text(printer, " AS ");
+        print_name(printer, alias);
+    }
+    return note != NULL ? note->item : NULL;
 }
 
-static void print_assigned(struct printer *printer, const PgQuery__ResTarget *target)
+static void print_changed_column(struct printer *printer, const struct from_item *table, const char *name)
 {
-    print_name(printer, target->name);
+    size_t at = 0;
+    while (table != NULL && at < table->columns.count && strcmp(table->columns.items[at].name, name) != 0) at++;
+    print_name(printer, table != NULL && at < table->columns.count ? table->printed_columns[at] : name);
+}
+
+static void print_assigned(struct printer *printer, const struct from_item *table, const PgQuery__ResTarget *target)
+{
+    print_changed_column(printer, table, target->name);
     print_indirection(printer, target->indirection, target->n_indirection);
 }
 
-static void print_assignments(struct printer *printer, PgQuery__Node *const *targets, size_t count)
+/* In SET (a, b) = source, each column has its own copy of the source. The binder takes a subquery from the first copy, and each
+ * value of a row from its column's copy, so a row becomes single assignments. */
+static void print_assignments(struct printer *printer, const struct from_item *table, PgQuery__Node *const *targets,
+                              size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const PgQuery__ResTarget *target = targets[i]->res_target;
-        const PgQuery__MultiAssignRef *several = NODE_IS(target->val, MULTI_ASSIGN_REF) ? target->val->multi_assign_ref
-                                                                                        : NULL;
+        const PgQuery__Node *value = target->val;
+        const PgQuery__MultiAssignRef *several = NODE_IS(value, MULTI_ASSIGN_REF) ? value->multi_assign_ref : NULL;
+        if (several != NULL && printer->notes != NULL && NODE_IS(several->source, ROW_EXPR)) {
+            value = several->source->row_expr->args[several->colno - 1];
+            several = NULL;
+        }
         print_text(printer, i == 0 ? " SET " : ", ");
         if (several != NULL && several->colno == 1) print_text(printer, "(");
-        print_assigned(printer, target);
+        print_assigned(printer, table, target);
         if (several != NULL && several->colno < several->ncolumns) continue;
+        if (several != NULL)
+            value = targets[i + 1 - (size_t)several->ncolumns]->res_target->val->multi_assign_ref->source;
         print_text(printer, several != NULL ? ") = " : " = ");
-        print_expr(printer, several != NULL ? several->source : target->val);
+        print_expr(printer, value);
     }
 }
 
-static void print_on_conflict(struct printer *printer, const PgQuery__OnConflictClause *clause)
+static void print_arbiter_keys(struct printer *printer, const struct from_item *table,
+                               const PgQuery__InferClause *infer)
+{
+    for (size_t i = 0; i < infer->n_index_elems; i++) {
+        const PgQuery__IndexElem *key = infer->index_elems[i]->index_elem;
+        if (key->n_collation + key->n_opclass != 0) print_unsupported(printer);
+        print_text(printer, i == 0 ? " (" : ", ");
+        if (key->expr == NULL) {
+            print_changed_column(printer, table, key->name);
+            continue;
+        }
+        print_text(printer, "(");
+        print_expr(printer, key->expr);
+        print_text(printer, ")");
+    }
+    print_text(printer, ")");
+    print_expr_clause(printer, " WHERE ", 1, infer->where_clause);
+}
+
+static void print_on_conflict(struct printer *printer, const struct from_item *table,
+                              const PgQuery__OnConflictClause *clause)
 {
     const PgQuery__InferClause *infer = clause->infer;
+    name_item(printer, clause, NULL); /* the row `excluded` */
     print_text(printer, " ON CONFLICT");
     if (infer != NULL && infer->conname[0] != '\0') {
         print_text(printer, " ON CONSTRAINT ");
         print_name(printer, infer->conname);
     } else if (infer != NULL) {
-        for (size_t i = 0; i < infer->n_index_elems; i++) {
-            const PgQuery__IndexElem *key = infer->index_elems[i]->index_elem;
-            print_text(printer, i == 0 ? " ((" : "), (");
-            if (key->expr != NULL) print_expr(printer, key->expr);
-            else print_name(printer, key->name);
-        }
-        print_text(printer, "))");
-        print_expr_clause(printer, " WHERE ", 1, infer->where_clause);
+        print_arbiter_keys(printer, table, infer);
     }
     print_text(printer,
                clause->action == PG_QUERY__ON_CONFLICT_ACTION__ONCONFLICT_UPDATE ? " DO UPDATE" : " DO NOTHING");
-    print_assignments(printer, clause->target_list, clause->n_target_list);
+    print_assignments(printer, table, clause->target_list, clause->n_target_list);
     print_expr_clause(printer, " WHERE ", 1, clause->where_clause);
 }
 
@@ -634,47 +681,57 @@ static void print_returning(struct printer *printer, PgQuery__Node *const *targe
 
 static void print_insert(struct printer *printer, const PgQuery__InsertStmt *insert)
 {
-    print_changed_table(printer, insert->with_clause, " INSERT INTO ", insert->relation);
-    for (size_t i = 0; i < insert->n_cols; i++) {
+    const struct from_item *table = print_changed_table(printer, insert->with_clause, " INSERT INTO ", insert->relation,
+                                                        NULL, 0);
+    size_t count = table != NULL ? printer_note(printer, insert->relation)->value_count : insert->n_cols;
+    for (size_t i = 0; i < count; i++) {
         print_text(printer, i == 0 ? " (" : ", ");
-        print_assigned(printer, insert->cols[i]->res_target);
+        if (i < insert->n_cols) print_assigned(printer, table, insert->cols[i]->res_target);
+        else if (table != NULL) print_name(printer, table->printed_columns[i]);
     }
-    if (insert->n_cols != 0) print_text(printer, ")");
+    if (count != 0) print_text(printer, ")");
     if (insert->override == PG_QUERY__OVERRIDING_KIND__OVERRIDING_USER_VALUE)
         print_text(printer, " OVERRIDING USER VALUE");
     if (insert->override == PG_QUERY__OVERRIDING_KIND__OVERRIDING_SYSTEM_VALUE)
         print_text(printer, " OVERRIDING SYSTEM VALUE");
     if (insert->select_stmt != NULL) print_query(printer, insert->select_stmt, false);
     else print_text(printer, " DEFAULT VALUES");
-    if (insert->on_conflict_clause != NULL) print_on_conflict(printer, insert->on_conflict_clause);
+    if (insert->on_conflict_clause != NULL) print_on_conflict(printer, table, insert->on_conflict_clause);
     print_returning(printer, insert->returning_list, insert->n_returning_list);
+}
+
+static void print_update(struct printer *printer, const PgQuery__UpdateStmt *update)
+{
+    const struct from_item *table = print_changed_table(printer, update->with_clause, " UPDATE ", update->relation,
+                                                        update->from_clause, update->n_from_clause);
+    print_assignments(printer, table, update->target_list, update->n_target_list);
+    print_from(printer, " FROM ", update->from_clause, update->n_from_clause);
+    print_expr_clause(printer, " WHERE ", 1, update->where_clause);
+    print_returning(printer, update->returning_list, update->n_returning_list);
+}
+
+static void print_delete(struct printer *printer, const PgQuery__DeleteStmt *deletion)
+{
+    print_changed_table(printer, deletion->with_clause, " DELETE FROM ", deletion->relation, deletion->using_clause,
+                        deletion->n_using_clause);
+    print_from(printer, " USING ", deletion->using_clause, deletion->n_using_clause);
+    print_expr_clause(printer, " WHERE ", 1, deletion->where_clause);
+    print_returning(printer, deletion->returning_list, deletion->n_returning_list);
 }
 
 void print_query(struct printer *printer, const PgQuery__Node *node, bool named)
 {
+    const struct taken_name *item_names = printer->item_names, *cte_names = printer->cte_names;
     int indent = printer->indent;
     struct result_names names = {named, printer->options.result_names, printer->options.result_name_count};
     printer->options.result_name_count = 0; /* they are for the outermost query */
     if (!printer_step(printer)) return;
-    if (NODE_IS(node, SELECT_STMT)) {
-        print_select(printer, node->select_stmt, names);
-    } else if (NODE_IS(node, INSERT_STMT)) {
-        print_insert(printer, node->insert_stmt);
-    } else if (NODE_IS(node, UPDATE_STMT)) {
-        const PgQuery__UpdateStmt *update = node->update_stmt;
-        print_changed_table(printer, update->with_clause, " UPDATE ", update->relation);
-        print_assignments(printer, update->target_list, update->n_target_list);
-        print_from(printer, " FROM ", update->from_clause, update->n_from_clause);
-        print_expr_clause(printer, " WHERE ", 1, update->where_clause);
-        print_returning(printer, update->returning_list, update->n_returning_list);
-    } else if (NODE_IS(node, DELETE_STMT)) {
-        const PgQuery__DeleteStmt *deletion = node->delete_stmt;
-        print_changed_table(printer, deletion->with_clause, " DELETE FROM ", deletion->relation);
-        print_from(printer, " USING ", deletion->using_clause, deletion->n_using_clause);
-        print_expr_clause(printer, " WHERE ", 1, deletion->where_clause);
-        print_returning(printer, deletion->returning_list, deletion->n_returning_list);
-    } else {
-        print_unsupported(printer);
-    }
+    if (NODE_IS(node, SELECT_STMT)) print_select(printer, node->select_stmt, names);
+    else if (NODE_IS(node, INSERT_STMT)) print_insert(printer, node->insert_stmt);
+    else if (NODE_IS(node, UPDATE_STMT)) print_update(printer, node->update_stmt);
+    else if (NODE_IS(node, DELETE_STMT)) print_delete(printer, node->delete_stmt);
+    else print_unsupported(printer);
+    printer->item_names = item_names;
+    printer->cte_names = cte_names;
     printer->indent = indent;
 }

@@ -3,8 +3,8 @@
 #include "query/sql/stored_calls.h"
 
 #include "query/catalog/routine.h"
-#include "query/sql/bind.h"
 #include "query/sql/parse.h"
+#include "query/sql/routine_body.h"
 
 /* A view over files is bound without them, and so only as far as the first file. */
 void stored_calls(struct sql_txn *txn, const struct relation *owner, const char *text, struct buf *out)
@@ -16,7 +16,10 @@ void stored_calls(struct sql_txn *txn, const struct relation *owner, const char 
     for (size_t i = 0; i < owner->trigger_count; i++) options.of_trigger |= text == owner->triggers[i].when_sql;
     struct buf *outer = txn->names.called;
     txn->names.called = out;
-    if (text == owner->view_sql) {
+    if (owner->routine != NULL && text == owner->routine->body) {
+        struct sql_context context = sql_txn_local_context(txn, &arena, &ignored);
+        routine_body_resolve_again(&context, owner, (struct column_rename){0}, &(struct resolved_body){0});
+    } else if (text == owner->view_sql) {
         PgQuery__ParseResult *parsed;
         struct builder builder;
         const char *resolved;

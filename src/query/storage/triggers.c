@@ -226,7 +226,7 @@ bool triggers_before_row(struct sql_txn *txn, const struct relation *table, cons
     if (!check_can_fire(txn, table, call.event, err) ||
         (find_change(txn, table->oid, call.event) == NULL && !triggers_begin(txn, table, call.event, NULL, err)))
         return false;
-    const bool *assigned = find_change(txn, table->oid, call.event)->assigned;
+    const bool *assigned = call.assigned = find_change(txn, table->oid, call.event)->assigned;
     *out_kept = true;
     for (size_t i = 0; new_row != NULL && i < table->column_count; i++)
         if (table->columns[i].generated_sql != NULL) new_row[i] = value_null(); /* it is computed after the triggers */

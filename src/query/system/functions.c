@@ -153,6 +153,12 @@ static bool get_function_definition(struct call *call, const struct value *args,
     return give_text(out, object != NULL ? routine_definition(call->context, object) : NULL);
 }
 
+static bool get_function_body(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    return give_text(out, object != NULL ? routine_atomic_body(call->context, object->routine) : NULL);
+}
+
 static bool get_trigger_definition(struct call *call, const struct value *args, struct value *out)
 {
     return give_text(out,
@@ -460,7 +466,7 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_is_other_temp_schema", is_other_temporary_schema, TYPE_BOOL, (TYPE_OID),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
-    SQL_FUNCTION("pg_get_function_sqlbody", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_function_sqlbody", get_function_body, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_ts_config_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),

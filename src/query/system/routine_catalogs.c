@@ -66,7 +66,8 @@ static void add_routine(struct system_scan *scan, const struct relation *object)
     row_int(scan, "prorettype", type_declared(routine->result, routine->result_domain));
     set_parameters(scan, routine);
     row_routine_grants(scan, object);
-    row_text(scan, "prosrc", routine->body);
+    row_text(scan, "prosrc", routine->body_resolved ? "" : routine->body);
+    row_text(scan, "prosqlbody", object_statements(object));
     struct value *settings = ARENA_ARRAY(scan->context.arena, struct value, routine->setting_count);
     for (size_t i = 0; i < routine->setting_count; i++)
         settings[i] = value_string(
@@ -235,6 +236,9 @@ void add_routine_dependencies(struct system_scan *scan, const struct relation *o
     depend(scan, OID_PG_PROC, object->oid, OID_PG_PROC, routine->step_oid, 'n');
     depend(scan, OID_PG_PROC, object->oid, OID_PG_PROC, routine->final_oid, 'n');
     depend(scan, OID_PG_PROC, object->oid, OID_PG_TYPE, routine->state_type, 'n');
+    for (size_t i = 0; i < object->depends_on_count; i++)
+        depend(scan, OID_PG_PROC, object->oid, OID_PG_CLASS, object->depends_on[i], 'n');
+    add_call_dependencies(scan, OID_PG_PROC, object->oid, object, object_statements(object));
     for (size_t i = 0; i < routine->parameter_count; i++) {
         const struct routine_parameter *parameter = &routine->parameters[i];
         depend(scan, OID_PG_PROC, object->oid, OID_PG_TYPE, type_declared(parameter->type, parameter->domain), 'n');

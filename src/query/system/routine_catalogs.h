@@ -12,6 +12,8 @@ const struct relation *routine_by_oid(struct sql_context *context, uint32_t oid)
 const char *routine_name(struct sql_context *context, const struct relation *object); /* with its schema if need be */
 const char *routine_arguments(struct sql_context *context, const struct routine *routine, bool with_defaults);
 const char *routine_result(struct sql_context *context, const struct routine *routine); /* NULL for a procedure */
+const char *routine_atomic_body(struct sql_context *context,
+                                const struct routine *routine); /* NULL if it is a string */
 const char *routine_definition(struct sql_context *context, const struct relation *object);
 const char *trigger_action(struct sql_context *context, const struct trigger *trigger); /* "EXECUTE FUNCTION f()" */
 const char *trigger_definition(struct sql_context *context, uint32_t oid, bool pretty); /* NULL if there is none */

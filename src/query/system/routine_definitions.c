@@ -113,6 +113,12 @@ static void put_setting(struct sql_context *context, const struct routine_settin
     buf_put_u8(text, '\n');
 }
 
+const char *routine_atomic_body(struct sql_context *context, const struct routine *routine)
+{
+    if (!routine->body_resolved) return NULL;
+    return arena_printf(context->arena, "BEGIN ATOMIC\n%s%sEND", routine->body, *routine->body != 0 ? ";\n" : "");
+}
+
 const char *routine_definition(struct sql_context *context, const struct relation *object)
 {
     const struct routine *routine = object->routine;
@@ -134,7 +140,8 @@ const char *routine_definition(struct sql_context *context, const struct relatio
     for (size_t i = 0; i < routine->setting_count; i++) put_setting(context, &routine->settings[i], &text);
     const char *quote = routine->is_procedure ? "$procedure" : "$function";
     while (strstr(routine->body, quote) != NULL) quote = arena_printf(context->arena, "%sx", quote);
-    buf_printf(&text, "AS %s$%s%s$\n", quote, routine->body, quote);
+    if (routine->body_resolved) buf_printf(&text, "%s\n", routine_atomic_body(context, routine));
+    else buf_printf(&text, "AS %s$%s%s$\n", quote, routine->body, quote);
     return finish(context, &text);
 }
 

@@ -475,7 +475,10 @@ bool pg_depend_rows(struct system_scan *scan)
                            object->depends_on[i] == object->namespace_oid ? 'a' : 'n');
         if (object->kind == OBJECT_POLICY) continue;
         add_routine_dependencies(scan, object);
-        if (object->kind == OBJECT_ROUTINE) continue;
+        if (object->kind == OBJECT_ROUTINE) {
+            add_constant_dependencies(scan, (struct address){OID_PG_PROC, object->oid, 0}, object_statements(object));
+            continue;
+        }
         if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
             continue;
         struct address own = address_of(object);

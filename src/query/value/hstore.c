@@ -223,4 +223,26 @@ static bool hstore_convert(struct sql_context *context, uint32_t from, uint32_t 
     return hstore_make(context, store, out);
 }
 
-const struct type_io hstore_io = {hstore_parse, hstore_format, hstore_receive, hstore_send, .convert = hstore_convert};
+/* PostgreSQL's order: by all keys and values as one text, then by their number, then by their lengths, with NULL last. */
+static void hstore_put_sort_key(struct arena *arena, struct value value, struct buf *out)
+{
+    struct hstore_pair pair;
+    uint32_t count = 0;
+    for (struct reader in = reader_of(value_view(value)); hstore_next(&in, &pair); count++) {
+        buf_put(out, pair.key.p, pair.key.n);
+        if (!pair.value.null) buf_put(out, pair.value.p, pair.value.n);
+    }
+    buf_put_u8(out, 0);
+    buf_put_be32(out, count);
+    for (struct reader in = reader_of(value_view(value)); hstore_next(&in, &pair);) {
+        buf_put_be32(out, pair.key.n);
+        buf_put_be32(out, pair.value.null ? 1 : 2 * pair.value.n);
+    }
+}
+
+const struct type_io hstore_io = {hstore_parse,
+                                  hstore_format,
+                                  hstore_receive,
+                                  hstore_send,
+                                  .convert = hstore_convert,
+                                  .put_sort_key = hstore_put_sort_key};

@@ -20,6 +20,9 @@ struct type_io {
     /* Applies a modifier, which is one number from 1 to modifier_max. NULL: the type takes none. */
     bool (*fit)(struct sql_context *context, uint32_t type, int32_t modifier, bool is_explicit, struct value *value);
     int32_t modifier_max;
+    /* Appends bytes that sort as the value does, and that differ for different values. NULL: its own bytes do. The binder
+     * compares these as it does the sort keys of a collation. */
+    void (*put_sort_key)(struct arena *arena, struct value value, struct buf *out);
 };
 
 extern const struct type_io bit_io, citext_io, hstore_io, multirange_io, range_io, vector_io;
@@ -28,6 +31,13 @@ static inline const struct type_io *type_io_of(uint32_t type)
 {
     const struct type_info *info = type_info(type);
     return info != NULL ? info->io : NULL;
+}
+
+/* Whether the type, or that of its elements, has put_sort_key. */
+static inline bool type_sorts_by_key(uint32_t type)
+{
+    const struct type_io *io = type_io_of(type_is_array(type) ? type_element(type) : type);
+    return io != NULL && io->put_sort_key != NULL;
 }
 
 /* The extension that has this type, or its elements; else NULL. */

@@ -20,3 +20,18 @@ CREATE TABLE price (amount numeric PRIMARY KEY, base numeric REFERENCES price ON
 INSERT INTO price VALUES (1.0, 1.0), (2, 1);
 UPDATE price SET amount = 1.00 WHERE amount = 1;
 SELECT amount::text, base::text FROM price ORDER BY 1;
+-- So does one in WHERE or RETURNING of an UPDATE or a DELETE.
+CREATE TABLE seat (id int PRIMARY KEY, taken bool);
+INSERT INTO seat SELECT n, false FROM generate_series(1, 10) n;
+CREATE FUNCTION free_seats() RETURNS bigint LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT count(*) FROM seat WHERE NOT taken); END $$;
+UPDATE seat SET taken = true WHERE free_seats() > 7;
+DELETE FROM seat WHERE NOT taken AND free_seats() > 5;
+UPDATE seat SET taken = true FROM generate_series(1, 10) n WHERE n = id AND NOT taken AND free_seats() + n - id > 3;
+UPDATE seat SET taken = true WHERE NOT taken RETURNING free_seats();
+-- tsvector_update_trigger goes by the columns in SET.
+CREATE TABLE page (id int, body text, words tsvector);
+CREATE TRIGGER words BEFORE INSERT OR UPDATE ON page FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(words, 'pg_catalog.english', body);
+INSERT INTO page VALUES (1, 'cats') RETURNING words::text;
+UPDATE page SET words = 'own' RETURNING words::text;
+UPDATE page SET id = 2 RETURNING words::text;
+UPDATE page SET body = body, words = 'other' RETURNING words::text;
