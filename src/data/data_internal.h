@@ -38,6 +38,7 @@ struct data {
     struct unchanged_batch *unchanged; /* the questions that have yet to be sent; NULL: none */
     struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
     bool resolves_large;               /* see resolution_start_large */
+    bool keeps_holds;                  /* see data_watch_holds */
     bool stopping;
     struct data_stats stats;
 };
@@ -173,6 +174,11 @@ static inline struct txn_address table_address(const struct table_ref *table, co
 {
     return (struct txn_address){table->id, table->rows, *at};
 }
+
+/* ---- transfer.c ---- */
+
+/* Returns once this node's catalog has reached an epoch. */
+enum status catalog_await_epoch(struct data_session *s, uint64_t epoch, struct error *err);
 
 /* ---- call.c: one op of model/txn, sent to a partition ---- */
 

@@ -34,6 +34,16 @@ bool data_is_being_restored(struct data *d)
     return strncmp(mark, DATA_RESTORING_ALL, strlen(DATA_RESTORING_ALL)) == 0;
 }
 
+enum status catalog_await_epoch(struct data_session *s, uint64_t epoch, struct error *err)
+{
+    struct request request = {
+        .kind = REQUEST_READ, .table = TABLE_CATALOG, .opcode = CATALOG_READ, .op_flags = OP_READ, .epoch = epoch};
+    struct buf answer = {0};
+    enum status st = request_run(s->data, &request, &answer, err);
+    buf_deinit(&answer);
+    return st;
+}
+
 enum status data_set_setting(struct data_session *s, const char *name, const char *value, struct error *err)
 {
     struct request request = {.kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_SETTING};
@@ -46,14 +56,8 @@ enum status data_set_setting(struct data_session *s, const char *name, const cha
     if (st == ST_OK && result_next(&in, &result) && result.tag == 'e')
         st = error_set(err, ST_INVALID, "%.*s", (int)MIN(result.bytes.n, 300), (const char *)result.bytes.p);
     buf_deinit(&request.body);
-    request = (struct request){.kind = REQUEST_READ,
-                               .table = TABLE_CATALOG,
-                               .opcode = CATALOG_READ,
-                               .op_flags = OP_READ,
-                               .epoch = (uint64_t)result.number};
-    if (st == ST_OK) st = request_run(s->data, &request, &answer, err);
     buf_deinit(&answer);
-    return st;
+    return st == ST_OK ? catalog_await_epoch(s, (uint64_t)result.number, err) : st;
 }
 
 /* The catalog tells its newest epoch only to a writer. */

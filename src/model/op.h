@@ -113,6 +113,10 @@ struct op_counters {
     /* Transactions (txn/txn_directory.h): the number of records, and when the last one committed that changed guarded keys. */
     uint64_t transactions;
     hlc_t guarded_ts;
+    /* Holds (txn/txn_versions.h): the epoch of the catalog that last said that it has some, and since when its version log is
+     * whole. 0: it has none; it keeps no such log. */
+    uint64_t hold_epoch;
+    hlc_t versions_since;
 };
 
 #define OP_FRONT_BYTES 24

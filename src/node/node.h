@@ -51,6 +51,7 @@ struct node_options {
     unsigned txn_piece_items;
     bool txn_few_intents;
     uint64_t snapshot_history_ns;
+    uint64_t hold_limit_bytes;
     uint64_t request_timeout_ns;
     uint64_t stop_grace_ns;          /* for open transactions, after node_stop */
     uint64_t idle_poll_ns;           /* for whoever makes the loops: env_real_loop_poll */

@@ -134,6 +134,8 @@ static const struct setting rows[] = {
     {"snapshot-history", NULL, "TIME", NULL,
      "how long SQL databases and other internal tables keep history; applies to those that this node creates",
      SETTING_DURATION, false, NODE(snapshot_history_ns), 5 * NS_PER_S, 24 * 3600 * NS_PER_S},
+    {"hold-limit", NULL, "SIZE", NULL, "changes that are kept for a replication slot or another reader that is behind",
+     SETTING_SIZE, false, NODE(hold_limit_bytes), MIB, 16384 * GIB},
     {"log-max", NULL, "SIZE", NULL, "size of the log above which its oldest files are reclaimed, per store",
      SETTING_SIZE, false, NODE(limits.log.bytes_max), 64 * MIB, 1024 * GIB},
     {"log-segment", NULL, "SIZE", NULL, "size of one log file", SETTING_SIZE, false, NODE(limits.log.segment_bytes),

@@ -9,6 +9,7 @@
 #include "base/mutation.h"
 #include "cluster/control/move.h"
 #include "data/data_node.h"
+#include "data/holds.h"
 #include "data/transfer.h"
 #include "env/program.h"
 #include "job/runner.h"
@@ -535,7 +536,8 @@ static bool holds_copies(const struct catalog *c, uint64_t node_id)
 /* The partitions that a newer catalog wants otherwise: their leaders here have to be told soon. */
 static void mark_changed(struct shard *s, const struct catalog *old, const struct catalog *c)
 {
-    bool same_history = old != NULL && data_history_held(old) == data_history_held(c);
+    bool same_history = old != NULL && data_history_held(old) == data_history_held(c) &&
+                        catalog_holds_digest(old) == catalog_holds_digest(c);
     uint64_t since = same_history ? catalog_since(c, old->epoch) : 0, self = s->node_id;
     struct catalog_partition p;
     for (struct catalog_at at = {0}; catalog_each_since(c, since, &at, &p);)
@@ -614,6 +616,7 @@ void shard_set_catalog(struct shard *s, void *arg)
     struct catalog *c = arg;
     uint64_t since = s->catalog != NULL ? catalog_since(c, s->catalog->epoch) : 0;
     if (s->index == 0) backup_watch_hold(s->data, s->catalog, c);
+    if (s->index == 0) data_watch_holds(s->data, c);
     mark_changed(s, s->catalog, c);
     catalog_unref(s->catalog);
     s->catalog = c;
@@ -796,6 +799,7 @@ static void open_data(struct shard *s)
                                               .split_keys = n->options.split_keys,
                                               .split_bytes = n->options.limits.split_bytes,
                                               .history_ms = n->options.snapshot_history_ns / NS_PER_MS,
+                                              .hold_limit_bytes = n->options.hold_limit_bytes,
                                               .stopped = data_stopped,
                                               .ctx = s});
 }

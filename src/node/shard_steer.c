@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "cluster/control/move.h"
 #include "data/transfer.h"
+#include "model/catalog/catalog_hold.h"
 #include "node/node_internal.h"
 #include "replica/repair/in_sync.h"
 #include "replica/repair/loss.h"
@@ -125,6 +126,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     /* Followers too: one that becomes the leader acts on what it was last told before it is steered again. */
     const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
     if (t != NULL) replica_want_retention(r, data_wanted_retention_ms(s->catalog, t));
+    if (t != NULL) replica_want_hold(r, (uint8_t)catalog_held(s->catalog, t).need);
     if (!replica_leads(r)) return RECONCILED_ALL;
     if (registers_term(s, r)) return RECONCILED_NOT_YET;
     catalog_wanted(&p, &wanted);

@@ -559,6 +559,14 @@ void replica_want_retention(struct replica *r, uint64_t retention_ms)
     host_wake(r);
 }
 
+void replica_want_hold(struct replica *r, uint8_t need)
+{
+    if (r->wanted_hold == need) return;
+    r->wanted_hold = need;
+    r->sweep_ns = 0;
+    host_wake(r);
+}
+
 enum status replica_recover(struct replica *r, uint64_t epoch, uint64_t floor, uint64_t term_min, struct bytes op,
                             struct error *err)
 {

@@ -120,6 +120,7 @@ bool replica_want_end(struct replica *r, uint64_t epoch, const struct point *hi)
 
 /* How long what is superseded shall be kept, as the catalog says; the leader sees to it through the log. */
 void replica_want_retention(struct replica *r, uint64_t retention_ms);
+void replica_want_hold(struct replica *r, uint8_t need); /* likewise: enum hold_need */
 
 /* Steps toward the members that the catalog wants (roles RAFT_VOTER, RAFT_LEARNER, or 0: to be removed), if this is the
  * leader; call whenever either changes, and for as long as there is something to do. `preferred`: who should lead, 0: no

@@ -6,7 +6,7 @@
  * bounded. One round of each kind is under way at a time; a counter of zero costs nothing. */
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_hold.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
@@ -178,17 +178,49 @@ static uint64_t watermark_allowed_ms(struct replica *r, uint64_t target_ms)
     return allowed_ms;
 }
 
+static uint64_t retention_wanted_ms(const struct replica *r)
+{
+    if (!r->retention_known) return r->counters.retention_ms;
+    return r->wanted_retention_ms == 0 && r->counters.hold_epoch != 0 ? HOLD_RETENTION_MS : r->wanted_retention_ms;
+}
+
+/* False if this node's catalog may lack a hold that the partition has been told of. */
+static bool find_held(const struct replica *r, struct held *out)
+{
+    const struct catalog *catalog = r->host->catalog;
+    *out = catalog_held(catalog, catalog != NULL ? catalog_table_of_rows(catalog, r->table) : NULL);
+    return r->counters.hold_epoch <= (catalog != NULL ? catalog->epoch : 0);
+}
+
+static void propose_hold(struct replica *r, enum hold_need need)
+{
+    struct buf body = {0};
+    txn_header_put(&(struct txn_header){.at = r->lo, .owner = 1}, &body);
+    buf_put_varint(&body, r->host->catalog->epoch);
+    buf_put_varint(&body, need);
+    propose(r, TXN_OP_HOLD, buf_view(&body));
+    buf_deinit(&body);
+}
+
+/* A new partition takes no transaction before it has a retention, so its version log misses nothing. */
 static bool raise_watermark(struct replica *r)
 {
     const struct op_counters *c = &r->counters;
     struct buf body = {0};
     uint64_t now_ms = clock_guard_wall_ms(r->host->options.clock);
     uint64_t target_ms = now_ms > c->retention_ms ? now_ms - c->retention_ms : 0;
+    struct held held;
+    if (!find_held(r, &held)) return false;
+    if (held.need != hold_need_met(c)) {
+        propose_hold(r, held.need);
+        return true;
+    }
+    if (!MUTATION("hold_ignored_by_sweep")) target_ms = MIN(target_ms, hlc_ms(held.position));
     target_ms = watermark_allowed_ms(r, target_ms);
-    bool changed = r->retention_known && r->wanted_retention_ms != c->retention_ms;
+    bool changed = retention_wanted_ms(r) != c->retention_ms;
     bool due = c->retention_ms != 0 && hlc_from_ms(target_ms) >= c->watermark + hlc_from_ms(step_ms(c->retention_ms));
     if (changed || due) {
-        kv_build_retention(&body, changed ? r->wanted_retention_ms : c->retention_ms, due ? hlc_from_ms(target_ms) : 0);
+        kv_build_retention(&body, retention_wanted_ms(r), due ? hlc_from_ms(target_ms) : 0);
         propose(r, KV_RETENTION, buf_view(&body));
     }
     buf_deinit(&body);
@@ -304,7 +336,8 @@ static bool sweep_history(struct replica *r)
 static bool has_history(const struct replica *r)
 {
     const struct op_counters *c = &r->counters;
-    bool changed = r->retention_known && r->wanted_retention_ms != c->retention_ms;
+    bool changed = retention_wanted_ms(r) != c->retention_ms ||
+                   (r->retention_known && r->wanted_hold != hold_need_met(c));
     if (!changed && c->retention_ms == 0 && c->watermark == 0) return false; /* never had any */
     /* Otherwise nothing is left, and nothing came since. */
     return changed || r->history_none_applied != r->applied || erase_waits(r);

@@ -22,7 +22,8 @@
  *                             notes are at its first point
  *              SPACE_CHANGE   changed u64 | number u32           which keys have changed, in the order of time (model/kv_changes.h). A
  *                             partition writes all of them at its first point. In a hashed table that is slot 16,384, too, with the
- *                             slot in place of a unit (place_changes): so what lies in a partition is one range
+ *                             slot in place of a unit (place_changes): so what lies in a partition is one range. The rows of the
+ *                             version log lie among them (model/view/version_log.h)
  *              SPACE_TRANSACTION  prepared transactions, at the partition's first point (model/txn/txn_directory.h)
  *            In an ordered table there is no hash48, and of the key only what the unit lacks: so heads are in the order of keys.
  *            Elements hang on the incarnation (the timestamp of the op that made the collection), not on the key, so that

@@ -174,8 +174,7 @@ void catalog_want_repairs(struct catalog *c, struct salt *salt, uint8_t repairs)
     if (repairs & SALT_RESEAL) salt->seal = c->next_table++;
 }
 
-/* Where it is, or would be: settings are sorted by name. */
-static size_t setting_place(const struct catalog *c, const char *name)
+size_t catalog_setting_place(const struct catalog *c, const char *name)
 {
     size_t lo = 0, hi = c->setting_count;
     while (lo < hi) {
@@ -188,7 +187,7 @@ static size_t setting_place(const struct catalog *c, const char *name)
 
 const char *catalog_setting(const struct catalog *c, const char *name)
 {
-    size_t i = setting_place(c, name);
+    size_t i = catalog_setting_place(c, name);
     return i < c->setting_count && strcmp(c->settings[i].name, name) == 0 ? c->settings[i].value : "";
 }
 
@@ -783,7 +782,7 @@ void catalog_set_partition(struct catalog *c, const struct catalog_partition *p)
 
 void catalog_set_setting(struct catalog *c, const struct catalog_setting *s)
 {
-    size_t i = setting_place(c, s->name);
+    size_t i = catalog_setting_place(c, s->name);
     if (i == c->setting_count || strcmp(c->settings[i].name, s->name) != 0)
         insert_at((void **)&c->settings, &c->setting_count, sizeof *c->settings, i);
     c->settings[i] = *s;
@@ -794,7 +793,7 @@ static enum status drop_setting(struct catalog *c, struct bytes id)
     char name[sizeof c->settings->name] = "";
     if (id.n == 0 || id.n >= sizeof name) return ST_CORRUPT;
     memcpy(name, id.p, id.n);
-    size_t i = setting_place(c, name);
+    size_t i = catalog_setting_place(c, name);
     if (i == c->setting_count || strcmp(c->settings[i].name, name) != 0) return ST_OK;
     c->setting_count--;
     memmove(&c->settings[i], &c->settings[i + 1], (c->setting_count - i) * sizeof *c->settings);

@@ -65,6 +65,7 @@ enum catalog_opcode {
     CATALOG_RAISE_VERSION,
     CATALOG_REJOIN, /* as CATALOG_JOIN, of a member: it may take the address of another, which has moved or is lost */
     CATALOG_ACCESS, /* catalog_access.h */
+    CATALOG_HOLD,   /* catalog_hold.h */
 };
 
 /* What people may want of the moves of a partition's copies. */

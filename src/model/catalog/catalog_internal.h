@@ -36,6 +36,8 @@ void catalog_clear_access(struct catalog *c);
 /* Adds or replaces, by id. */
 void catalog_set_node(struct catalog *c, const struct catalog_node *n);
 void catalog_set_table(struct catalog *c, const struct catalog_table *t);
+/* Where a setting is, or would be: they are sorted by name. */
+size_t catalog_setting_place(const struct catalog *c, const char *name);
 void catalog_set_setting(struct catalog *c, const struct catalog_setting *s);
 void catalog_set_tenant(struct catalog *c, const struct catalog_tenant *t);
 /* Deltas do not say that a setting was deleted: a copy drops the registered terms of the partitions that it no longer has. */

@@ -194,6 +194,7 @@ static enum status run(const struct op *op, struct op_view *view, struct buf *ou
         case CATALOG_FOUND: st = change_run_found(&c, &r); break;
         case CATALOG_RAISE_VERSION: st = change_run_raise_version(&c, &r); break;
         case CATALOG_ACCESS: st = change_run_access(&c, &r); break;
+        case CATALOG_HOLD: st = change_run_hold(&c, &r); break;
         case CATALOG_JOIN: st = change_run_join(&c, &r, false); break;
         case CATALOG_REJOIN: st = change_run_join(&c, &r, true); break;
         case CATALOG_NODE_STATE: st = change_run_node_state(&c, &r); break;

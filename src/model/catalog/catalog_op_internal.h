@@ -46,6 +46,10 @@ void change_delete_terms(struct change *c, uint64_t partition_id); /* its losses
 
 enum status change_run_access(struct change *c, struct reader *r);
 
+/* ---- catalog_hold.c ---- */
+
+enum status change_run_hold(struct change *c, struct reader *r);
+
 /* ---- catalog_version.c ---- */
 
 enum status change_run_found(struct change *c, struct reader *r);

@@ -6,6 +6,7 @@
 
 #include "base/mutation.h"
 #include "model/kv/kv_internal.h"
+#include "model/view/version_log.h"
 #include "store/rows/history.h"
 
 #define SEEN_MAX 100000u /* rows of others that an answer goes through, at most, before it says how far it came */
@@ -212,10 +213,13 @@ static bool pass_each(void *ctx, struct bytes row, struct bytes value)
     struct pass *s = ctx;
     struct answer *a = &s->a;
     struct row_parts p;
-    struct bytes key;
-    hlc_t ts, from = a->ask.from + !MUTATION("changes_from_inclusive");
-    uint8_t what;
-    if (!row_parse(row, &p) || !kv_change_row(&p, value, &ts, &what, &key)) {
+    struct bytes key = {0};
+    struct version_mark mark;
+    hlc_t ts = 0, from = a->ask.from + !MUTATION("changes_from_inclusive");
+    uint8_t what = 0;
+    bool parsed = row_parse(row, &p), of_log = parsed && version_row(&p, &mark);
+    if (of_log) ts = version_mark_ts(&mark);
+    if (!of_log && (!parsed || !kv_change_row(&p, value, &ts, &what, &key))) {
         a->status = ST_CORRUPT;
         return false;
     }
@@ -233,7 +237,7 @@ static bool pass_each(void *ctx, struct bytes row, struct bytes value)
     if (a->status != ST_OK) return false;
     s->last = ts;
     s->seen++;
-    if (is_wanted(s, key)) add(a, ts, what, key);
+    if (!of_log && is_wanted(s, key)) add(a, ts, what, key);
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "model/kv/kv_changes.h"
 #include "model/kv/types/kv_type.h"
+#include "model/view/version_log.h"
 
 /* What is known of an incarnation. */
 struct owner {
@@ -100,7 +101,9 @@ static bool check_change(struct check *c, const struct row_parts *p, struct byte
     hlc_t ts;
     uint8_t what;
     struct bytes key;
-    if (!kv_change_row(p, value, &ts, &what, &key)) return bad(c, "a change that can't be read", row);
+    struct version_mark mark;
+    if (version_row(p, &mark)) ts = version_mark_ts(&mark);
+    else if (!kv_change_row(p, value, &ts, &what, &key)) return bad(c, "a change that can't be read", row);
     return ts <= c->view->ts || bad(c, "kv invariant 14: a change of the future", row);
 }
 

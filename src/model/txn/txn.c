@@ -45,6 +45,7 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
     case TXN_OP_RESOLVE: return txn_op_resolve(run);
     case TXN_OP_SETTLE: return txn_op_settle(run);
     case TXN_OP_FORGET: return txn_op_forget(run);
+    case TXN_OP_HOLD: return txn_op_hold(run);
     default: break;
     }
     if (opcode == TXN_OP_HELD_TIME) return txn_op_held_time(run);
@@ -65,6 +66,7 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
     case TXN_OP_SCAN: return txn_op_scan(run);
     case TXN_OP_ELEMENTS: return txn_op_elements(run);
     case TXN_OP_TIME: return txn_op_time(run);
+    case TXN_OP_VERSIONS: return txn_op_versions(run);
     case TXN_OP_PREPARE: return txn_op_prepare(run);
     case TXN_OP_COMMIT: return txn_op_commit(run);
     case TXN_OP_RUN: return txn_op_run(run);

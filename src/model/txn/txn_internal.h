@@ -65,6 +65,8 @@ enum status txn_op_forget(struct txn_run *run);
 enum status txn_op_erase(struct txn_run *run);
 enum status txn_op_erase_history(struct txn_run *run);
 enum status txn_op_run(struct txn_run *run);
+enum status txn_op_hold(struct txn_run *run);
+enum status txn_op_versions(struct txn_run *run);
 enum status txn_op_held_time(struct txn_run *run);
 enum status txn_op_export(struct txn_run *run);
 void txn_note_restore(struct op_view *view); /* before a restore's rows are written */

@@ -53,6 +53,8 @@ enum txn_opcode {
     TXN_OP_IMPORT,
     TXN_OP_CONFIRM, /* from cluster version 3 */
     TXN_OP_RUN,     /* from cluster version 3: txn_bulk.h */
+    TXN_OP_HOLD,    /* these two from cluster version 3: txn_versions.h */
+    TXN_OP_VERSIONS,
     TXN_OP_END
 };
 enum { TXN_OP_ERASE = OPCODE_TXN + 0x28, TXN_OP_ERASE_HISTORY }; /* txn_erase.h */
@@ -60,7 +62,7 @@ static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCO
 static inline bool txn_op_writes(uint16_t opcode)
 {
     return (opcode >= TXN_OP_PREPARE && opcode <= TXN_OP_FORGET) || opcode == TXN_OP_IMPORT || opcode == TXN_OP_RUN ||
-           opcode == TXN_OP_ERASE || opcode == TXN_OP_ERASE_HISTORY;
+           opcode == TXN_OP_ERASE || opcode == TXN_OP_ERASE_HISTORY || opcode == TXN_OP_HOLD;
 }
 static inline bool txn_op_uses_locks(uint16_t opcode)
 {

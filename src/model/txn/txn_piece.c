@@ -270,7 +270,7 @@ static enum status apply_items(struct txn_run *run, struct bytes items, hlc_t co
     enum status st = write_items(&run->kv, items);
     run->kv.view = base;
     if (!keeps_history) return st;
-    if (st == ST_OK && !(flags & TXN_FLAG_NO_FEED)) history_writer_end(&writer);
+    if (st == ST_OK) (flags & TXN_FLAG_NO_FEED ? history_writer_log_versions : history_writer_end)(&writer);
     if (writer.status != ST_OK) st = writer.status;
     history_writer_deinit(&writer);
     return st;

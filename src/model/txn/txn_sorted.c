@@ -12,9 +12,11 @@
 #include "model/view/heads_view.h"
 #include "model/view/history_blocks.h"
 #include "model/view/history_view.h"
+#include "model/view/version_log.h"
 #include "store/rows/history.h"
 
 #define OLD_BYTES_MAX (4u << 20) /* of values that one op replaces */
+#define FIRST_LOG_ROW (1u << 31) /* the items that take the ordinary way number theirs from 0 */
 #define RUN_MIN       1024u /* fewer deleted neighbours are not worth a range tombstone, which every read pays for */
 #define RUN_MIN_FEW   2u    /* with TXN_FLAG_FEW_INTENTS */
 
@@ -74,8 +76,10 @@ struct writing {
     hlc_t commit_ts;
     struct heads_view heads;
     struct block_writer history;
+    struct version_writer log;
     struct buf *others;      /* items that take the ordinary way */
     struct buf *mark, *text; /* the head row at which a split begins; scratch */
+    struct buf *head;        /* of the item at hand */
     size_t run_at, run;      /* in heads: neighbours that are deleted, and have yet to be written */
     size_t run_min, ranges_left;
     size_t old_bytes;
@@ -115,6 +119,9 @@ static enum status write_item(struct writing *w, const struct txn_item *item, si
     bool deletes = is_plain && existed && item->kind == ITEM_DELETE;
     w->old_bytes += old.n;
     if (is_plain && existed) block_writer_add(&w->history, row, old);
+    buf_clear(w->head);
+    if (is_plain && item->kind != ITEM_DELETE) kv_head_put_plain(w->commit_ts, item->value, w->head);
+    if (is_plain) version_writer_add(&w->log, item->key, existed ? old : BYTES_LIT(""), buf_view(w->head));
     if (!deletes || !(adjoins || MUTATION("deleted_run_spans_live_rows"))) end_run(w);
     if (!is_plain) {
         txn_item_put(item, w->others);
@@ -123,9 +130,7 @@ static enum status write_item(struct writing *w, const struct txn_item *item, si
         count_key(w, row, -1);
         view->counters->last_delete = view->ts;
     } else if (item->kind != ITEM_DELETE) {
-        buf_clear(w->text);
-        kv_head_put_plain(w->commit_ts, item->value, w->text);
-        view->put(view->ctx, row, buf_view(w->text));
+        view->put(view->ctx, row, buf_view(w->head));
         if (!existed) count_key(w, row, 1);
     }
     return ST_OK;
@@ -142,6 +147,7 @@ static enum status write_items(struct writing *w, struct bytes *items, size_t co
         if (txn_item_writes(item.kind)) st = write_item(w, &item, i++);
     end_run(w);
     block_writer_end(&w->history);
+    version_writer_end(&w->log);
     *items = reader_bytes(&in, reader_left(&in));
     return st;
 }
@@ -154,6 +160,7 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
                         .others = kv_temp(&run->kv),
                         .mark = kv_temp(&run->kv),
                         .text = kv_temp(&run->kv),
+                        .head = kv_temp(&run->kv),
                         .run_min = flags & TXN_FLAG_FEW_INTENTS ? RUN_MIN_FEW : RUN_MIN,
                         .ranges_left = view->del_range != NULL ? ERASE_RANGES_MAX : 0};
     struct txn_item item;
@@ -168,6 +175,7 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
     enum status st = ST_OK;
     if (count != 0 && ascends && view->keep_history && view->by.kind == ORDERED) {
         if (view->mark != NULL) row_prefix(w.mark, view->table, view->mark, SPACE_HEAD);
+        if (version_log_is_on(view)) w.log = (struct version_writer){view, commit_ts, FIRST_LOG_ROW};
         st = write_items(&w, items, count);
     } else {
         buf_put_bytes(w.others, *items);

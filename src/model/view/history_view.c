@@ -7,6 +7,7 @@
 #include "model/kv/kv_internal.h"
 #include "model/view/history_blocks.h"
 #include "model/view/row_merge.h"
+#include "model/view/version_log.h"
 #include "store/rows/history.h"
 #include "table/place.h"
 
@@ -41,7 +42,7 @@ static void record(struct history_writer *w, struct bytes row)
     if (space == 0 || w->status != ST_OK || MUTATION("history_not_written")) return;
     bool head = space == SPACE_HISTORY;
     if (!head && get_be64(row.p + row_rest_at(row)) >= w->base->ts) return; /* made by this op */
-    bool noted = !(head && w->heads_once);
+    bool noted = !(head && w->heads_once) || version_log_is_on(w->base);
     if (noted && row_tree_find(&w->seen, row) != NULL) return;
     struct row_node *seen = noted ? row_tree_put(&w->seen, row, BYTES_LIT("")) : NULL;
     struct bytes old;
@@ -52,6 +53,7 @@ static void record(struct history_writer *w, struct bytes row)
     }
     /* A new head tells by its version that there was none before. */
     if (st == ST_NOT_FOUND && head) return;
+    if (head && version_log_is_on(w->base)) seen = row_tree_put(&w->seen, row, old);
     if (head && noted) seen->number = ended_as(old, w->base->ts);
     buf_clear(&w->key);
     buf_clear(&w->value);
@@ -111,9 +113,25 @@ void history_writer_init(struct history_writer *w, struct op_view *base)
     w->view.del_range = NULL;
 }
 
+void history_writer_log_versions(struct history_writer *w)
+{
+    struct version_writer log = {.view = w->base, .commit_ts = op_write_ts(w->base)};
+    if (!version_log_is_on(w->base)) return;
+    for (const struct row_node *n = row_tree_first(&w->seen); n != NULL && w->status == ST_OK; n = row_tree_next(n)) {
+        struct row_parts p;
+        struct bytes head;
+        if (SPACE_OF(n->key) != SPACE_HEAD || !row_parse(n->key, &p)) continue;
+        enum status st = w->base->get(w->base->ctx, n->key, &head);
+        if (st != ST_OK && st != ST_NOT_FOUND) w->status = st;
+        else version_writer_add(&log, row_key_of(&p, &w->key), n->value, st == ST_OK ? head : BYTES_LIT(""));
+    }
+    version_writer_end(&log);
+}
+
 void history_writer_end(struct history_writer *w)
 {
     uint32_t number = 0;
+    history_writer_log_versions(w);
     for (const struct row_node *n = row_tree_first(&w->seen); n != NULL && w->status == ST_OK; n = row_tree_next(n)) {
         struct row_parts p;
         struct bytes value;

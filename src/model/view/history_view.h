@@ -4,7 +4,7 @@
  * Purpose:   two wrappers of an op's view (op.h), so that ops know nothing of history.
  *            history_writer: before an op changes a head or an element, what it was becomes a history row (store/history.h).
  *            Elements of incarnations that this same op made are left out: at no earlier time did a head lead to them.
- *            In the end each key that the op has changed is noted under its time (kv_changes.h).
+ *            In the end each key that the op has changed is noted under its time (kv_changes.h, version_log.h).
  *            history_reader: shows heads and elements as they were at a time. The op's own time is that one too, so that
  *            expiry is decided by it. It shows no other rows.
  * Needs:     element rows of dead incarnations stay until the watermark has passed their end (kv_clean.c).
@@ -20,13 +20,15 @@
 struct history_writer {
     struct op_view view; /* give this one to the op */
     struct op_view *base;
-    struct row_tree seen; /* rows that this op changed already */
+    struct row_tree seen; /* rows that this op changed already; heads with their old value, if the version log is on */
     bool heads_once; /* the op changes no head twice, and history_writer_end is not called: `seen` can leave them out */
     struct buf key, old, value;
     enum status status; /* ST_OK, or why a row that was changed could not be read */
 };
 void history_writer_init(struct history_writer *w, struct op_view *base); /* base takes writes */
 void history_writer_end(struct history_writer *w);                        /* the op has ended ST_OK */
+/* In place of history_writer_end, for writes that are left out of the change feed. */
+void history_writer_log_versions(struct history_writer *w);
 void history_writer_deinit(struct history_writer *w);
 
 struct history_reader {

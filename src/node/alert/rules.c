@@ -46,6 +46,10 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_JOB_FAILING] = {"JobFailing", "warning", 5,
                            "A continuous view or a topology keeps failing, or a job has failed within five minutes.",
                            "'cairn job list' names the job, and 'cairn job logs' shows why."},
+    [ALERT_HOLD_GROWING] =
+        {"HoldGrowing", "warning", 0,
+         "The changes that are kept for a reader have reached half of hold-limit, or have been given up.",
+         "The SQL relation cairn.holds names it. Start the reader, or drop its replication slot."},
 };
 
 /* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */
@@ -91,6 +95,7 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
         else if (facts->without_majority == 0) add(out_findings, ALERT_NODE_DOWN, node->id, of_outage);
     }
     if (facts->backup_overdue) add(out_findings, ALERT_BACKUP_OVERDUE, 0, 0);
+    if (facts->hold_growing) add(out_findings, ALERT_HOLD_GROWING, 0, 0);
     if (facts->without_majority != 0) add(out_findings, ALERT_MAJORITY_LOST, 0, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
     if (anywhere & ALERT_BIT(ALERT_NODE_DOWN)) return;
     if (facts->lost_writes) add(out_findings, ALERT_ASYNCHRONOUS_LOSS, 0, 0);

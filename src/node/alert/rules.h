@@ -25,6 +25,7 @@ enum alert_kind {
     ALERT_CERTIFICATE_EXPIRING,
     ALERT_BACKUP_OVERDUE,
     ALERT_JOB_FAILING,
+    ALERT_HOLD_GROWING,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))
@@ -48,6 +49,7 @@ struct cluster_facts {
     bool lost_writes;
     bool backup_overdue;
     bool jobs_failing;
+    bool hold_growing;
 };
 
 struct finding {

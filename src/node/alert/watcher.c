@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "cluster/control/move.h"
 #include "data/data.h"
+#include "data/holds.h"
 #include "env/tls.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/admin/node_pages.h"
@@ -274,6 +275,7 @@ static void evaluate(struct alerts *alerts)
     gather_nodes(alerts, nodes);
     gather_partitions(s, nodes, &facts);
     facts.backup_overdue = backup_is_overdue(catalog, env_wall_ms(s->node->env));
+    facts.hold_growing = data_holds_need_attention(s->data);
     alert_evaluate(&facts, &findings);
     size_t first = 0;
     while (first < catalog->node_count && (is_down(&nodes[first]) || catalog->nodes[first].state == NODE_REMOVED))

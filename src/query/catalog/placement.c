@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "data/erase.h"
+#include "data/holds.h"
 #include "data/reserve.h"
 #include "query/catalog/txn.h"
 
@@ -116,7 +117,7 @@ static bool read_marker(struct sql_txn *txn, const struct relation *relation, ui
 bool placement_guard(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
 {
     uint32_t table;
-    if (relation->version == DATA_OWN_VERSION || !txn_active(txn->data)) return true;
+    if (relation->version == DATA_OWN_VERSION || !txn_active(txn->data) || txn->catalog.past != NULL) return true;
     if (!placement_table(txn, relation, &table, err)) return false;
     const struct relation_cache *cache = relation->cache;
     if (cache->marker_version == 0 && !read_marker(txn, relation, table, err)) return false;
@@ -152,6 +153,8 @@ enum status placement_collect(struct data_session *data, const struct sql_databa
             data, &(struct retired_keys){database->table, catalog_range(&key, storage_id), .since = retired}, err);
     bool whole_table = value[4] == GARBAGE_TABLE;
     struct table_name name;
+    if (whole_table && data_is_held_before(data_of(data), database->table, retired))
+        return error_set(err, ST_NOT_READY, "a hold may still need the table");
     if (whole_table) st = data_internal_table_drop(data, table_name(&name, database, home_oid), err);
     if (whole_table && st != ST_DENIED) return st == ST_NOT_FOUND ? ST_OK : st;
     /* A table that others are colocated with stays, empty, until they are gone. */

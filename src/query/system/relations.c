@@ -780,6 +780,11 @@ static struct column cluster_locks_columns[] = {
     NULLABLE(4, mode, TEXT),       NULLABLE(5, granted, BOOL), NULLABLE(6, transaction, NUMERIC),
     NULLABLE(7, node, INT8),       NULLABLE(8, age, INTERVAL), NULLABLE(9, blocked_by, NUMERIC)};
 
+static struct column cluster_holds_columns[] = {NULLABLE(1, name, TEXT),    NULLABLE(2, table_name, TEXT),
+                                                NULLABLE(3, state, TEXT),   NULLABLE(4, since, TIMESTAMPTZ),
+                                                NULLABLE(5, age, INTERVAL), NULLABLE(6, retention, INTERVAL),
+                                                NULLABLE(7, bytes, INT8),   NULLABLE(8, bytes_limit, INT8)};
+
 static struct column cluster_progress_columns[] = {
     NULLABLE(1, pid, INT4),     NULLABLE(2, datid, OID),  NULLABLE(3, datname, NAME),   NULLABLE(4, relid, OID),
     NULLABLE(5, command, TEXT), NULLABLE(6, phase, TEXT), NULLABLE(7, rows_read, INT8), NULLABLE(8, keys_stored, INT8)};

@@ -17,7 +17,7 @@ static bool before(const struct replica *a, const struct replica *b)
 static void place(struct due_heap *d, size_t i, struct replica *r)
 {
     d->at[i] = r;
-    r->due_at = i;
+    r->due_at = (uint32_t)i;
 }
 
 /* Puts r where it belongs, from the hole at i on. */

@@ -218,23 +218,25 @@ struct replica {
     uint16_t behind;                  /* bits, by the order in `followers`: voters that keep answers waiting (acks.c) */
     uint8_t admit_state, admit_class; /* the enums of these names */
     uint16_t scrub_count, watched_count;
-    bool by_snapshot;   /* it has nothing, and the log from its beginning is not for it (split.c) */
-    bool installing;    /* a snapshot is being put in place of the state: nothing is applied */
-    bool applied_dirty; /* the applied row has to be put before the next engine batch */
-    bool fetching;      /* apply waits for a row, or an entry is run by a worker */
-    bool running_off;   /* … the latter: outcome windows are the worker's; or long_run is set */
-    bool reading;       /* apply reads entries that raft no longer has in memory */
-    bool stopped;
+    uint32_t due_at;        /* its place in host.due */
+    uint8_t wanted_hold;    /* enum hold_need, as the catalog said last */
+    bool by_snapshot : 1;   /* it has nothing, and the log from its beginning is not for it (split.c) */
+    bool installing : 1;    /* a snapshot is being put in place of the state: nothing is applied */
+    bool applied_dirty : 1; /* the applied row has to be put before the next engine batch */
+    bool fetching : 1;      /* apply waits for a row, or an entry is run by a worker */
+    bool running_off : 1;   /* … the latter: outcome windows are the worker's; or long_run is set */
+    bool reading : 1;       /* apply reads entries that raft no longer has in memory */
+    bool stopped : 1;
     bool
-        fenced; /* stopped because its rows are wrong; its log is not: it votes and acknowledges, and asks for other rows */
-    bool promised_at_most; /* clients were answered up to `promised`, or not so far: it was started anew since */
-    bool born;             /* a split made it since this process began */
-    bool closing;          /* CLOSE is in the log: nothing is served or proposed from here on (merge.c) */
-    bool finding_middle;
-    bool retention_known; /* wanted_retention_ms was heard */
-    bool copies_held;     /* replica_hold_copies */
-    bool dropped;
-    bool unflushed;             /* it is in host.unflushed */
+        fenced : 1; /* stopped because its rows are wrong; its log is not: it votes and acknowledges, and asks for other rows */
+    bool promised_at_most : 1; /* clients were answered up to `promised`, or not so far: it was started anew since */
+    bool born : 1;             /* a split made it since this process began */
+    bool closing : 1;          /* CLOSE is in the log: nothing is served or proposed from here on (merge.c) */
+    bool finding_middle : 1;
+    bool retention_known : 1; /* wanted_retention_ms was heard */
+    bool copies_held : 1;     /* replica_hold_copies */
+    bool dropped : 1;
+    bool unflushed : 1;         /* it is in host.unflushed */
     struct point lo, hi;        /* replicated state, once anything is applied */
     struct partitioner by;      /* the table's */
     struct kept_point first_hi; /* hi at the log's beginning */
@@ -248,7 +250,6 @@ struct replica {
     } told;           /* leader: what it last reported of itself, but for its members */
     struct link busy; /* in host.busy: has something to do at the end of this turn */
     uint64_t due_ns;  /* when a tick has to look at it again; UINT64_MAX: never (host_due.c) */
-    size_t due_at;    /* its place in host.due */
 
     /* state machine */
     uint64_t applied, applied_term;

@@ -258,6 +258,10 @@ static void unite_counters(struct op_counters *c, const struct op_counters *righ
     c->last_delete = MAX(c->last_delete, right->last_delete);
     c->sealed = MIN(c->sealed + right->sealed, OP_SEALED_MAX);
     c->guarded_ts = MAX(c->guarded_ts, right->guarded_ts);
+    c->hold_epoch = MAX(c->hold_epoch, right->hold_epoch);
+    if (MIN(c->versions_since, right->versions_since) != 0)
+        c->versions_since = MAX(c->versions_since, right->versions_since);
+    else if (MAX(c->versions_since, right->versions_since) != 0) c->versions_since = now;
     c->seal_floor = MAX(c->seal_floor, right->seal_floor);
     c->watermark = both ? MAX(c->watermark, right->watermark) : now; /* of one nothing was kept until now */
     c->behind_keys = c->behind_expires = c->behind_garbage = 0;

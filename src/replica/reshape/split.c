@@ -27,6 +27,7 @@
 #define PARKED_FOR_NS        (100 * NS_PER_MS)
 /* In place of a handover's state: the counters of transactions come first. Only partitions that have some write it. */
 #define TRANSACTION_COUNTERS 0x80
+#define HOLD_COUNTERS        0x81 /* likewise, after those */
 
 /* ---- replicated state ---- */
 
@@ -42,6 +43,11 @@ void replica_encode_slots(const struct replica *r, struct buf *out)
         buf_put_u8(out, TRANSACTION_COUNTERS);
         buf_put_varint(out, c->transactions);
         buf_put_varint(out, c->guarded_ts);
+    }
+    if (c->hold_epoch != 0) {
+        buf_put_u8(out, HOLD_COUNTERS);
+        buf_put_varint(out, c->hold_epoch);
+        buf_put_varint(out, c->versions_since);
     }
     handover_put(&c->handover, out);
     buf_put_varint(out, c->sealed);
@@ -67,6 +73,10 @@ bool replica_decode_slots(struct reader *in, struct replica *r)
     if (counted) reader_u8(in);
     c->transactions = counted ? reader_varint(in) : 0;
     c->guarded_ts = counted ? reader_varint(in) : 0;
+    bool held = reader_left(in) != 0 && *in->p == HOLD_COUNTERS;
+    if (held) reader_u8(in);
+    c->hold_epoch = held ? reader_varint(in) : 0;
+    c->versions_since = held ? reader_varint(in) : 0;
     bool known = handover_get(in, &c->handover);
     c->sealed = reader_varint(in);
     c->seal_floor = reader_varint(in);

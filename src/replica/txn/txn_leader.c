@@ -594,7 +594,7 @@ bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
     const struct op_counters *c = &r->counters;
     if ((txn_op_uses_locks(opcode) || txn_op_writes(opcode)) && locks_are_in_transit(r)) return true;
     /* What a transaction wrote before the table keeps history, no snapshot could look behind. */
-    if (c->retention_ms != 0 || !txn_is_op(opcode)) return false;
+    if (c->retention_ms != 0 || !txn_is_op(opcode) || opcode == TXN_OP_HOLD) return false;
     bool never_written = c->keys == 0 && c->last_delete == 0;
     return never_written && (!r->retention_known || r->wanted_retention_ms != 0);
 }

@@ -1,0 +1,311 @@
+/* holds.c - makes, advances and drops holds, and ends those that grow too large.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A leader learns of holds from its node's catalog, which may lag. So a new hold is not used before each partition has it in its log,
+ * together with the catalog's epoch. A leader whose catalog is older than that leaves the partition's history alone. */
+#include "data/holds.h"
+
+#include <inttypes.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "data/clock.h"
+#include "data/data_internal.h"
+#include "data/transfer.h"
+#include "data/versions.h"
+#include "model/result.h"
+
+#define LOOK_EVERY_NS    (3 * NS_PER_S)
+#define UNMEASURED_MS    10000u /* a hold that is younger is not measured */
+#define NOTED_BYTES      (1u << 20) /* less growth is not worth a write of the catalog */
+#define STARTING_MAX_MS  600000u    /* after which its maker is taken to be gone */
+#define WINDOW_STEPS     32u
+
+const struct catalog *data_holds(struct data *d) { return gate_catalog(d->gate); }
+
+uint64_t data_hold_limit(const struct data *d)
+{
+    return d->options.hold_limit_bytes;
+}
+
+bool data_is_held_before(struct data *d, uint32_t table, hlc_t time)
+{
+    return catalog_held(data_holds(d), gate_table(d->gate, table)).position < time;
+}
+
+bool data_holds_need_attention(struct data *d)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
+        if (hold.state == HOLD_LOST || hold.bytes > data_hold_limit(d) / 2) return true;
+    return false;
+}
+
+/* ---- changing a hold ---- */
+
+/* ST_STALE: the hold is not as expected. Either way this node's catalog has the outcome afterwards. */
+static enum status replace(struct data_session *s, const struct catalog_hold *expected,
+                           const struct catalog_hold *wanted, struct error *err)
+{
+    struct request request = {.kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_HOLD};
+    struct buf answer = {0};
+    struct result result = {0};
+    enum status st = session_check(s, err);
+    catalog_op_hold(&request.body, expected, wanted);
+    if (st == ST_OK) st = request_run(s->data, &request, &answer, err);
+    struct reader in = reader_of(buf_view(&answer));
+    if (st == ST_OK && (!result_next(&in, &result) || result.tag != 'i'))
+        st = error_set(err, ST_UNAVAILABLE, "the catalog did not take the change of a hold");
+    if (st == ST_OK && result.number == 0)
+        st = error_set(err, ST_OVERLOADED, "the cluster already has %d holds, such as replication slots", HOLDS_MAX);
+    buf_deinit(&request.body);
+    buf_deinit(&answer);
+    if (st == ST_OK) st = catalog_await_epoch(s, (uint64_t)(result.number < 0 ? -result.number : result.number), err);
+    return st == ST_OK && result.number < 0 ? error_set(err, ST_STALE, "the hold has changed") : st;
+}
+
+enum status data_hold_find(struct data_session *s, const char *name, struct catalog_hold *out, struct error *err)
+{
+    enum status st = data_catch_up_settings(s, err);
+    if (st != ST_OK || catalog_find_hold(data_holds(s->data), name, out)) return st;
+    return error_set(err, ST_NOT_FOUND, "the hold '%s' does not exist", name);
+}
+
+static enum status find_known(struct data_session *s, const char *name, struct catalog_hold *out, struct error *err)
+{
+    return catalog_find_hold(data_holds(s->data), name, out) ? ST_OK : data_hold_find(s, name, out, err);
+}
+
+/* What is left of the size is estimated as if the versions were spread evenly over time. */
+static void move_position(struct catalog_hold *hold, hlc_t position)
+{
+    if (position <= hold->position) return;
+    double left = position < hold->measured_to ? (double)(hold->measured_to - position) : 0;
+    hold->bytes = left != 0 ? (uint64_t)((double)hold->bytes * left / (double)(hold->measured_to - hold->position)) : 0;
+    hold->position = position;
+    hold->measured_to = MAX(hold->measured_to, position);
+}
+
+enum status data_hold_advance(struct data_session *s, const char *name, hlc_t position, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        if (hold.state == HOLD_LOST) return error_set(err, ST_TOO_OLD, "the hold '%s' grew beyond hold-limit", name);
+        if (position <= hold.position) return ST_OK;
+        struct catalog_hold moved = hold;
+        move_position(&moved, position);
+        st = replace(s, &hold, &moved, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
+enum status data_hold_set_window(struct data_session *s, const char *name, uint64_t window_ms, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        struct catalog_hold changed = hold;
+        changed.window_ms = window_ms;
+        st = replace(s, &hold, &changed, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
+enum status data_hold_drop(struct data_session *s, const char *name, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        st = replace(s, &hold, NULL, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
+/* ---- making one ---- */
+
+/* Appends their ids, as uint32_t. */
+static void list_tables(struct data *d, const struct catalog_hold *hold, struct buf *out)
+{
+    const struct catalog *c = data_holds(d);
+    for (const struct catalog_table *table = c->tables; table < c->tables + c->table_count; table++)
+        if (catalog_hold_covers(c, hold, table)) buf_put(out, &table->id, sizeof table->id);
+}
+
+/* Raises *latest to the times at which the table's partitions were told. */
+static enum status tell_partitions(struct data_session *s, uint32_t table_id, hlc_t *latest, struct error *err)
+{
+    struct data *d = s->data;
+    struct table_ref table;
+    struct point at, end;
+    enum status st = table_ref_of(d, table_id, &table, err);
+    if (st != ST_OK) return st;
+    for (place_all(table.by, &at, &end); st == ST_OK && point_compare(&at, &end) < 0;) {
+        struct txn_address to = table_address(&table, &at);
+        struct call call;
+        call_init(&call, &to, TXN_OP_HOLD, (struct txn_header){.owner = 1});
+        buf_put_varint(&call.request.body, data_holds(d)->epoch);
+        buf_put_varint(&call.request.body, catalog_held(data_holds(d), gate_table(d->gate, table_id)).need);
+        calls_run(d, &call, 1);
+        if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
+            struct reader in = reader_of(call.answer.rest);
+            at = point_get(&in);
+            *latest = MAX(*latest, call.answer.number);
+            st = in.failed ? call_error(&call, err) : session_check(s, err);
+        } else {
+            st = call_error(&call, err);
+        }
+        call_deinit(&call);
+    }
+    return st;
+}
+
+static void ignore_answer(void *ctx, const struct txn_answer *answer) {}
+
+static enum status raise_partitions(struct data_session *s, uint32_t table_id, hlc_t time, struct error *err)
+{
+    struct table_ref table;
+    enum status st = table_ref_of(s->data, table_id, &table, err);
+    return st == ST_OK ? call_each_partition_above(s, &table, TXN_OP_TIME, time, ignore_answer, NULL, err) : st;
+}
+
+static enum status start(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    struct catalog_hold active = *hold;
+    struct buf tables = {0};
+    enum status st = ST_OK;
+    list_tables(s->data, hold, &tables);
+    size_t count = BUF_COUNT(tables, uint32_t);
+    active.position = 0;
+    for (size_t i = 0; st == ST_OK && i < 2 * count; i++) {
+        uint32_t table = BUF_ITEMS(tables, uint32_t)[i % count];
+        st = i < count ? tell_partitions(s, table, &active.position, err)
+                       : raise_partitions(s, table, active.position, err);
+        if (st == ST_NOT_FOUND && table != hold->table) st = ST_OK; /* it has been dropped meanwhile */
+    }
+    buf_deinit(&tables);
+    if (count == 0) st = table_unknown(s->data, hold->table, err);
+    active.state = HOLD_ACTIVE;
+    active.measured_to = active.position;
+    if (st == ST_OK) st = replace(s, hold, &active, err);
+    if (st == ST_OK) *hold = active;
+    return st == ST_STALE ? error_set(err, ST_UNAVAILABLE, "the hold '%s' was dropped as it began", hold->name) : st;
+}
+
+enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    struct table_ref table;
+    ASSERT(hold->name[0] != 0 && hold->note[0] != 0 && hold->need != HOLD_NEEDS_NOTHING);
+    enum status st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "keeping changes", err);
+    if (st == ST_OK) st = table_ref_of(s->data, hold->table, &table, err);
+    if (st != ST_OK) return st;
+    hold->state = HOLD_STARTING;
+    hold->bytes = 0;
+    hold->position = hold->measured_to = hlc_from_ms(data_wall_ms(s->data));
+    st = replace(s, NULL, hold, err);
+    if (st == ST_STALE) return error_set(err, ST_EXISTS, "the hold '%s' already exists", hold->name);
+    if (st == ST_OK) st = start(s, hold, err);
+    if (st == ST_OK) {
+        data_see(s, hold->position);
+        return ST_OK;
+    }
+    struct data_session *cleaning = data_session_fork(s); /* the caller's may have been cancelled */
+    struct error ignored;
+    (void)!replace(cleaning, hold, NULL, &ignored);
+    data_session_close(cleaning);
+    return st;
+}
+
+/* ---- looking after them ---- */
+
+/* A table that was made after the last measuring is counted from the next one on. */
+enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    if (hold->state != HOLD_ACTIVE || hold->need != HOLD_NEEDS_VERSIONS) return ST_OK;
+    struct data_session *own = data_session_open(s->data, PRINCIPAL_NODE);
+    struct buf tables = {0};
+    hlc_t now = MAX(hlc_from_ms(data_wall_ms(s->data)), hold->measured_to);
+    uint64_t bytes = hold->bytes;
+    enum status st = ST_OK;
+    list_tables(s->data, hold, &tables);
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(tables, uint32_t); i++) {
+        st = versions_measure(own, BUF_ITEMS(tables, uint32_t)[i], hold->measured_to, &now, &bytes, err);
+        if (st == ST_TOO_OLD || st == ST_NOT_FOUND) st = session_check(s, err);
+    }
+    buf_deinit(&tables);
+    data_session_close(own);
+    if (st != ST_OK) return st;
+    hold->bytes = bytes;
+    hold->measured_to = now;
+    return ST_OK;
+}
+
+/* A window is shortened. Any other hold is lost, if it is too large when it is measured afresh. */
+static enum status enforce_limit(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    if (hold->window_ms != 0) {
+        move_position(hold, hold->position + (hold->measured_to - hold->position) / 2);
+        return ST_OK;
+    }
+    hold->bytes = 0;
+    hold->measured_to = hold->position;
+    enum status st = data_hold_measure(s, hold, err);
+    if (st == ST_OK && hold->bytes > data_hold_limit(s->data)) hold->state = HOLD_LOST;
+    return st;
+}
+
+static enum status look_after(struct data_session *s, const struct catalog_hold *hold, struct error *err)
+{
+    struct catalog_hold next = *hold;
+    uint64_t now_ms = data_wall_ms(s->data), age_ms = now_ms - MIN(hlc_ms(hold->position), now_ms);
+    uint64_t limit = data_hold_limit(s->data);
+    if (hold->state == HOLD_STARTING) return age_ms > STARTING_MAX_MS ? replace(s, hold, NULL, err) : ST_OK;
+    if (hold->state == HOLD_LOST || age_ms < UNMEASURED_MS) return ST_OK;
+    if (hold->window_ms != 0 && age_ms > hold->window_ms + MAX(hold->window_ms / WINDOW_STEPS, UNMEASURED_MS))
+        move_position(&next, hlc_from_ms(now_ms - hold->window_ms));
+    enum status st = data_hold_measure(s, &next, err);
+    bool grew = next.bytes >= hold->bytes + MIN(NOTED_BYTES, limit / 16), too_large = next.bytes > limit;
+    if (st == ST_OK && too_large) st = enforce_limit(s, &next, err);
+    if (st != ST_OK || (!grew && !too_large && next.position == hold->position)) return st;
+    st = replace(s, hold, &next, err);
+    if (st == ST_OK && next.state == HOLD_LOST)
+        diag(DIAG_WARN, "hold.lost name=%s bytes=%" PRIu64, hold->name, next.bytes);
+    return st;
+}
+
+static bool leads_first_partition(struct data *d, uint32_t table)
+{
+    struct gate_map map;
+    gate_map(d->gate, table, &map);
+    return map.partition_count != 0 && map.partitions[0].leader_node == gate_self(d->gate);
+}
+
+/* Each hold is the task of one node. Two may take it for theirs, as every change names the value that it replaces. */
+static void keep_holds(void *ctx)
+{
+    struct data *d = ctx;
+    struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
+    struct catalog_hold hold;
+    struct error err;
+    for (bool any = true; any && data_sleep(s, LOOK_EVERY_NS, &err) == ST_OK;) {
+        const struct clock_guard *clock = gate_clock(d->gate);
+        for (size_t at = 0; !clock->starting && !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
+            if (gate_table_gone(d->gate, hold.table)) (void)!replace(s, &hold, NULL, &err);
+            else if (leads_first_partition(d, hold.table)) (void)!look_after(s, &hold, &err);
+        }
+        any = catalog_next_hold(data_holds(d), &(size_t){0}, &hold);
+    }
+    data_session_close(s);
+    d->keeps_holds = false;
+}
+
+void data_watch_holds(struct data *d, const struct catalog *catalog)
+{
+    struct catalog_hold hold;
+    if (d->keeps_holds || d->stopping || !catalog_next_hold(catalog, &(size_t){0}, &hold)) return;
+    d->keeps_holds = true;
+    data_spawn(d, keep_holds, d);
+}

@@ -1,0 +1,31 @@
+/* txn_versions.h - the ops that turn a partition's version log on and off, and that read it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    encodings, from cluster version 3. They are permanent. model/view/version_log.h has the rows.
+ * Threading:  pure.
+ *
+ *   op        rest of the body                                       number with VERDICT_OK   rest of the answer
+ *   HOLD      the catalog's epoch, enum hold_need                    this op's timestamp      the partition's end, a point
+ *   VERSIONS  the end (a point), a mark, bytes_max, lo lp, hi lp     bytes gone through       more u8, the closed mark, rows
+ *
+ * HOLD says what the holds of that catalog need of the partition. It changes nothing if a later catalog has said so already.
+ *
+ * VERSIONS reads the rows above the mark that lie from the header's point to the end, or to the partition's end. Each is its mark and
+ * its versions (lp) of the keys from lo to hi (empty: no end); with TXN_FLAG_KEYS_ONLY there are none. They come in the order of
+ * their marks. All rows up to the closed mark are in the answer, and there will never be others. `more` says that bytes_max ended it. */
+#ifndef CAIRN_MODEL_TXN_VERSIONS_H
+#define CAIRN_MODEL_TXN_VERSIONS_H
+
+#include "model/txn/txn_op.h"
+
+enum hold_need { HOLD_NEEDS_NOTHING, HOLD_NEEDS_HISTORY, HOLD_NEEDS_VERSIONS };
+
+#define HOLD_RETENTION_MS  15000u /* of a held partition whose table has none */
+#define VERSIONS_BYTES_MAX (16u << 20)
+
+static inline enum hold_need hold_need_met(const struct op_counters *c)
+{
+    return c->versions_since != 0 ? HOLD_NEEDS_VERSIONS : c->hold_epoch != 0 ? HOLD_NEEDS_HISTORY : HOLD_NEEDS_NOTHING;
+}
+
+#endif

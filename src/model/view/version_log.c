@@ -1,0 +1,104 @@
+/* version_log.c - what each commit has changed in a partition, in the order of commit timestamps.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "model/view/version_log.h"
+
+#include "model/kv/kv_internal.h"
+
+#define ROW_BYTES (32u << 10) /* a row ends with the version that takes it beyond this */
+
+enum { KIND_AT = 8, OP_TS_AT = 9, NUMBER_AT = 17 };
+
+struct version_mark version_mark_after(hlc_t ts)
+{
+    struct version_mark mark = {0};
+    put_be64(mark.bytes, ts);
+    mark.bytes[KIND_AT] = VERSION_KINDS;
+    return mark;
+}
+
+hlc_t version_mark_covers(const struct version_mark *m)
+{
+    hlc_t ts = version_mark_ts(m);
+    return m->bytes[KIND_AT] >= VERSION_KINDS || ts == 0 ? ts : ts - 1;
+}
+
+struct version_mark version_mark_get(struct reader *in)
+{
+    struct version_mark mark = {0};
+    struct bytes stored = reader_bytes(in, sizeof mark.bytes);
+    if (!in->failed) memcpy(mark.bytes, stored.p, sizeof mark.bytes);
+    return mark;
+}
+
+bool version_row(const struct row_parts *p, struct version_mark *out)
+{
+    if (p->space != SPACE_CHANGE || p->rest.n != sizeof out->bytes) return false;
+    memcpy(out->bytes, p->rest.p, sizeof out->bytes);
+    return true;
+}
+
+void version_row_key(struct buf *out, uint32_t table, const struct point *at, const struct version_mark *mark)
+{
+    row_prefix(out, table, at, SPACE_CHANGE);
+    buf_put(out, mark->bytes, sizeof mark->bytes);
+}
+
+bool logged_version_get(struct reader *in, struct logged_version *out)
+{
+    if (in->failed || reader_left(in) == 0) return false;
+    out->key = reader_lp(in);
+    out->before = reader_lp(in);
+    out->after = reader_lp(in);
+    return !in->failed;
+}
+
+/* ---- writing ---- */
+
+static void put_state(struct bytes encoded_head, struct buf *out)
+{
+    struct kv_head head;
+    if (encoded_head.n == 0) {
+        buf_put_varint(out, 0);
+        return;
+    }
+    bool is_string = kv_head_decode(encoded_head, &head) && head.type == KV_STRING;
+    struct bytes text = is_string ? head.text : BYTES_LIT("");
+    buf_put_varint(out, 1 + text.n);
+    buf_put_u8(out, encoded_head.p[0]);
+    buf_put_bytes(out, text);
+}
+
+static void write_row(struct version_writer *w, enum version_kind kind)
+{
+    struct op_view *view = w->view;
+    struct point at = place_changes(view->lo->slot < SLOT_ORDERED, view->lo);
+    struct version_mark mark;
+    struct buf row = {0};
+    put_be64(mark.bytes, w->commit_ts);
+    mark.bytes[KIND_AT] = (uint8_t)kind;
+    put_be64(mark.bytes + OP_TS_AT, view->ts);
+    put_be32(mark.bytes + NUMBER_AT, w->number++);
+    version_row_key(&row, view->table, &at, &mark);
+    view->put(view->ctx, buf_view(&row), buf_view(&w->pending[kind]));
+    buf_clear(&w->pending[kind]);
+    buf_deinit(&row);
+}
+
+void version_writer_add(struct version_writer *w, struct bytes key, struct bytes old_head, struct bytes new_head)
+{
+    if (w->view == NULL || (old_head.n == 0 && new_head.n == 0)) return;
+    enum version_kind kind = new_head.n == 0 ? VERSION_DELETE : old_head.n == 0 ? VERSION_INSERT : VERSION_UPDATE;
+    struct buf *out = &w->pending[kind];
+    buf_put_lp(out, key);
+    put_state(old_head, out);
+    put_state(new_head, out);
+    if (out->n >= ROW_BYTES) write_row(w, kind);
+}
+
+void version_writer_end(struct version_writer *w)
+{
+    for (enum version_kind kind = 0; kind < VERSION_KINDS; kind++) {
+        if (w->pending[kind].n != 0) write_row(w, kind);
+        buf_deinit(&w->pending[kind]);
+    }
+}
