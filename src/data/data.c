@@ -78,8 +78,11 @@ void data_stats(const struct data *d, struct data_stats *out) { *out = d->stats;
 uint64_t data_oldest_transaction_ns(const struct data *d)
 {
     uint64_t now = env_now_ns(d->env), began_ns = now;
-    for (struct link *k = list_first(&d->beating); k != NULL; k = list_next(&d->beating, k))
-        began_ns = MIN(began_ns, CONTAINER_OF(k, struct txn, in_beating)->began_ns);
+    for (struct link *k = list_first(&d->beating); k != NULL; k = list_next(&d->beating, k)) {
+        const struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
+        bool marks_a_role = t->watch.lost != NULL && t->watch.asked_ns == 0; /* as the lock of a replication slot */
+        if (!marks_a_role) began_ns = MIN(began_ns, t->began_ns);
+    }
     return now - began_ns;
 }
 

@@ -49,11 +49,12 @@ static void change_view(struct sql_txn *txn, uint32_t oid, const struct relation
 static void adopt_database_view(struct sql_txn *txn)
 {
     struct catalog_session *catalog = &txn->catalog;
+    struct schema_view *view = catalog->past != NULL ? catalog->past : txn->database->view;
     catalog->version = txn->database->version;
     catalog->read_at = txn->database->read_at;
-    if (catalog->base == txn->database->view) return;
+    if (catalog->base == view) return;
     schema_view_unref(catalog->base);
-    catalog->base = schema_view_ref(txn->database->view);
+    catalog->base = schema_view_ref(view);
     rebuild_view(txn);
 }
 
@@ -74,6 +75,15 @@ bool catalog_begin_statement(struct sql_txn *txn, struct sql_error *err)
     return true;
 }
 
+bool catalog_enter_past(struct sql_txn *txn, hlc_t time, struct sql_error *err)
+{
+    if (!catalog_refresh(txn, err)) return false;
+    if (txn->database->version <= time) txn->catalog.past = schema_view_ref(txn->database->view);
+    else if (!schema_view_at(txn, txn->database->view, time, &txn->catalog.past, err)) return false;
+    adopt_database_view(txn);
+    return true;
+}
+
 static void release_retired(struct catalog_session *catalog)
 {
     for (size_t i = 0; i < BUF_COUNT(catalog->retired, view_pointer); i++)
@@ -90,6 +100,7 @@ void catalog_guard(struct sql_txn *txn, const struct relation *object)
 {
     struct catalog_session *catalog = &txn->catalog;
     if (object->version == DATA_OWN_VERSION || !txn_active(txn->data) || MUTATION("sql_schema_not_guarded")) return;
+    if (catalog->past != NULL) return;
     for (size_t i = 0; i < BUF_COUNT(catalog->guarded, uint32_t); i++)
         if (BUF_ITEMS(catalog->guarded, uint32_t)[i] == object->oid) return;
     buf_put(&catalog->guarded, &object->oid, sizeof object->oid);
@@ -178,7 +189,14 @@ bool catalog_prepare_commit(struct sql_txn *txn, struct sql_error *err)
     return schema_log_append(txn, err);
 }
 
-void catalog_end_transaction(struct sql_txn *txn) { catalog_roll_back(txn, (struct catalog_mark){0}); }
+void catalog_end_transaction(struct sql_txn *txn)
+{
+    catalog_roll_back(txn, (struct catalog_mark){0});
+    if (txn->catalog.past == NULL) return;
+    schema_view_unref(txn->catalog.past);
+    txn->catalog.past = NULL;
+    adopt_database_view(txn);
+}
 
 void catalog_session_deinit(struct sql_txn *txn)
 {
@@ -186,6 +204,7 @@ void catalog_session_deinit(struct sql_txn *txn)
     drop_changes(catalog, 0);
     release_retired(catalog);
     schema_view_unref(txn->names.view);
+    schema_view_unref(catalog->past);
     schema_view_unref(catalog->base);
     buf_deinit(&catalog->changes);
     buf_deinit(&catalog->guarded);

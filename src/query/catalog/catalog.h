@@ -124,6 +124,7 @@ struct catalog_session {
     struct schema_view *base; /* the committed view that names.view was made from */
     uint64_t version;         /* of `base` */
     hlc_t read_at;            /* of `base` */
+    struct schema_view *past; /* not NULL: it takes the place of the shard's view, and nothing is guarded */
     struct buf changes;       /* of struct catalog_change: the transaction's DDL, in order */
     struct buf guarded;       /* of uint32_t: the objects that the transaction has guarded */
     struct buf retired;       /* of view pointers: replaced during this statement, which may still point into them */
@@ -139,6 +140,8 @@ bool catalog_begin_statement(struct sql_txn *txn, struct sql_error *err);
 void catalog_end_statement(struct sql_txn *txn);
 /* Makes the view hold every change committed so far: one round trip, if there was none. */
 bool catalog_refresh(struct sql_txn *txn, struct sql_error *err);
+/* Until the transaction ends, which must only read, it sees the objects as they were at a time. */
+bool catalog_enter_past(struct sql_txn *txn, hlc_t time, struct sql_error *err);
 /* The transaction relies on this object: its reads and its commit fail if the object has changed. */
 void catalog_guard(struct sql_txn *txn, const struct relation *object);
 

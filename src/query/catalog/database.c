@@ -11,6 +11,7 @@
 #include "query/catalog/database_template.h"
 #include "query/catalog/notification_log.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/slots.h"
 #include "query/catalog/txn.h"
 
 static const struct database_entry built_in[] = {{OID_DEFAULT_DATABASE, SQL_DEFAULT_DATABASE},
@@ -265,6 +266,7 @@ static void sweep_database(struct data_session *data, uint32_t oid)
     enum status st = data_internal_table_find(data_of(data), database_table_name(&name, oid), &database.table);
     for (bool more = st == ST_OK; more;)
         more = notification_log_sweep(data, database.table, data_wall_ms(data_of(data)));
+    if (st == ST_OK) slots_sweep(data, database.table);
     while (st == ST_OK && pass.freed) st = collect_once(data, &database, &pass);
 }
 

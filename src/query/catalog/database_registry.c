@@ -3,6 +3,7 @@
 #include "query/catalog/database_registry.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "query/catalog/txn.h"
 
@@ -98,4 +99,10 @@ enum status database_note_restored(struct data_session *s, uint32_t table, struc
     struct data_value current;
     enum status st = data_get(s, table, &version_key, 1, DATA_UPDATE, DATA_LATEST, &current, err);
     return st == ST_OK && current.found ? data_put(s, table, version_key, current.value, err) : st;
+}
+
+uint32_t database_oid_of_table(const char *name)
+{
+    const char *dot = strchr(name, '.');
+    return dot != NULL ? (uint32_t)strtoul(dot + 1, NULL, 10) : 0;
 }

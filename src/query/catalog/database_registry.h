@@ -14,6 +14,7 @@ struct database_table_name {
     char text[24];
 };
 const char *database_table_name(struct database_table_name *name, uint32_t oid);
+uint32_t database_oid_of_table(const char *name); /* from the name of a database's table, as the cluster lists it */
 
 enum status database_registry_find(struct data_session *s, const char *name, uint32_t *out_oid,
                                    struct error *err);                                          /* ST_NOT_FOUND */

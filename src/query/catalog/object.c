@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "data/data.h"
 #include "query/catalog/partitions.h"
+#include "query/catalog/publication.h"
 #include "query/catalog/routine.h"
 #include "query/catalog/row_security.h"
 
@@ -455,6 +456,35 @@ static void transfer_included_values(struct transfer *transfer, struct relation 
 static bool has_owner(const struct relation *object) { return object->owner != NULL; }
 static void transfer_owner(struct transfer *transfer, struct relation *object) { TEXT(object->owner); }
 
+static bool is_publication(const struct relation *object) { return object->kind == OBJECT_PUBLICATION; }
+
+static void transfer_publication(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->published = ARENA_NEW(transfer->arena, struct published);
+    struct published *published = object->published;
+    NUMBER(published->all_tables);
+    NUMBER(published->via_root);
+    NUMBER(published->actions);
+    ARRAY(published->members, published->member_count);
+    for (size_t i = 0; i < published->member_count; i++) {
+        NUMBER(published->members[i].oid);
+        NUMBER(published->members[i].target_oid);
+    }
+}
+
+static bool has_replication_fields(const struct relation *table)
+{
+    return table->replica_identity != 0 || table->truncations != 0 || table->loads != 0;
+}
+
+static void transfer_replication_fields(struct transfer *transfer, struct relation *table)
+{
+    NUMBER(table->replica_identity);
+    NUMBER(table->identity_index_oid);
+    NUMBER(table->truncations);
+    NUMBER(table->loads);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -469,6 +499,8 @@ static const struct section {
     {'p', has_partitioning, transfer_partitioning},
     {'k', has_partition_expressions, transfer_partition_expressions},
     {'P', is_policy, transfer_policy},
+    {'U', is_publication, transfer_publication},
+    {'R', has_replication_fields, transfer_replication_fields},
     {'r', has_revision, transfer_revision},
     {'w', has_index_options, transfer_index_options},
     {'i', has_included_values, transfer_included_values},

@@ -29,7 +29,8 @@ enum {
     OID_NAMESPACE_PUBLIC = 2200,
     OID_NAMESPACE_INFORMATION = 13000, /* information_schema */
     OID_NAMESPACE_CAIRN = 13001,
-    OID_NAMESPACE_EXTENSIONS = 13900, /* no schema: it holds the names of extensions */
+    OID_NAMESPACE_EXTENSIONS = 13900,   /* no schema: it holds the names of extensions */
+    OID_NAMESPACE_PUBLICATIONS = 13901, /* likewise */
     OID_FIRST_USER = 16384,
 };
 
@@ -47,7 +48,8 @@ enum object_kind {
     OBJECT_DOMAIN = 'd',    /* has one column, `value`, with its base type, default and NOT NULL, and checks on that */
     OBJECT_COMPOSITE = 'c', /* has columns alone */
     OBJECT_EXTENSION = 'E', /* extensions.h */
-    OBJECT_VIRTUAL = 'x',   /* a relation whose rows a function computes: pg_catalog and the like */
+    OBJECT_PUBLICATION = 'U', /* publication.h */
+    OBJECT_VIRTUAL = 'x',     /* a relation whose rows a function computes: pg_catalog and the like */
 };
 
 struct column {
@@ -261,6 +263,12 @@ struct relation {
 
     struct continuous_options continuous;
     bool followed; /* a job has read its changes, so its writers put them into the change feed */
+
+    struct published *published; /* of OBJECT_PUBLICATION */
+    char replica_identity;       /* 0: the primary key; 'f': the whole row; 'i': an index; 'n': nothing */
+    uint32_t identity_index_oid;
+    /* From cluster version 3, how often a table got new storage for these reasons. Any other change of storage keeps its rows. */
+    uint32_t truncations, loads;
 
     struct sequence sequence;
     struct collation_definition collation;

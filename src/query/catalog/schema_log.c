@@ -145,11 +145,9 @@ static bool update_yield(struct update *update)
     return sql_txn_ok(update->txn, data_yield(update->txn->side, &update->txn->data_error), update->err);
 }
 
-/* With `complete`, makes it the shard's view, unless another session was quicker. */
-static bool update_end(struct update *update, bool complete)
+static bool update_resolve(struct update *update, bool complete)
 {
     struct sql_txn *txn = update->txn;
-    struct sql_database *database = txn->database;
     for (size_t i = 0; i < BUF_COUNT(update->unresolved, object_pointer); i++) {
         struct relation *object = BUF_ITEMS(update->unresolved, struct relation *)[i];
         if (complete && schema_view_object(update->view, object->oid) == object)
@@ -158,6 +156,14 @@ static bool update_end(struct update *update, bool complete)
         object_unref(object);
     }
     buf_deinit(&update->unresolved);
+    return complete;
+}
+
+/* With `complete`, makes it the shard's view, unless another session was quicker. */
+static bool update_end(struct update *update, bool complete)
+{
+    struct sql_database *database = update->txn->database;
+    complete = update_resolve(update, complete);
     if (complete && (database->view == NULL || update->version > database->version)) {
         schema_view_unref(database->view);
         database->view = schema_view_ref(update->view);
@@ -235,29 +241,52 @@ static bool load_row(struct update *update, const struct data_row *row, uint32_t
 }
 
 /* One scan reads the version key and the objects, so the view is exactly that of its version, and the log can go on from it. */
-static bool load_all(struct sql_txn *txn, struct sql_error *err)
+static bool scan_objects(struct update *update, struct data_session *data)
 {
     _Static_assert(PREFIX_OBJECT == PREFIX_VERSION + 1, "one range holds both");
-    struct update update = update_begin(txn, err);
-    if (txn->database->view == NULL) {
-        struct relation *public = object_new(OBJECT_NAMESPACE, OID_NAMESPACE_PUBLIC, 0, "public");
-        public->comment = "standard public schema";
-        public->version = 0;
-        schema_view_set(update.view, public->oid, public);
-        object_unref(public);
-    }
+    struct sql_txn *txn = update->txn;
     struct catalog_key low, high;
     struct data_range range = {catalog_range(&low, PREFIX_VERSION).lo, catalog_range(&high, PREFIX_OBJECT).hi};
-    struct data_cursor *cursor = data_scan(txn->side, txn->database->table, range, 0, 0);
+    struct data_cursor *cursor = data_scan(data, txn->database->table, range, 0, 0);
     uint32_t last_oid = 0;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
         const struct data_row *rows;
-        ok = sql_txn_ok(txn, data_next(cursor, &rows, &count, &txn->data_error), err);
-        for (size_t i = 0; ok && i < count; i++) ok = load_row(&update, &rows[i], &last_oid);
+        ok = sql_txn_ok(txn, data_next(cursor, &rows, &count, &txn->data_error), update->err);
+        for (size_t i = 0; ok && i < count; i++) ok = load_row(update, &rows[i], &last_oid);
     }
     data_cursor_close(cursor);
-    return update_end(&update, ok && remove_between(&update, last_oid, UINT32_MAX));
+    return ok && remove_between(update, last_oid, UINT32_MAX);
+}
+
+static void set_original_public(struct schema_view *view)
+{
+    struct relation *public = object_new(OBJECT_NAMESPACE, OID_NAMESPACE_PUBLIC, 0, "public");
+    public->comment = "standard public schema";
+    public->version = 0;
+    schema_view_set(view, public->oid, public);
+    object_unref(public);
+}
+
+static bool load_all(struct sql_txn *txn, struct sql_error *err)
+{
+    struct update update = update_begin(txn, err);
+    if (txn->database->view == NULL) set_original_public(update.view);
+    return update_end(&update, scan_objects(&update, txn->side));
+}
+
+bool schema_view_at(struct sql_txn *txn, const struct schema_view *near, hlc_t time, struct schema_view **out,
+                    struct sql_error *err)
+{
+    struct update update = {txn, err, schema_view_copy(near)};
+    struct data_session *past = data_session_fork(txn->side);
+    set_original_public(update.view);
+    txn_begin(past, (struct txn_options){.as_of = time});
+    bool ok = update_resolve(&update, scan_objects(&update, past));
+    data_session_close(past);
+    if (ok) *out = update.view;
+    else schema_view_unref(update.view);
+    return ok;
 }
 
 static bool is_behind(const struct sql_database *database, uint64_t version)

@@ -8,6 +8,7 @@
 #include "query/ddl/index_method.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/policy.h"
+#include "query/ddl/publication_ddl.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/types.h"
 #include "query/storage/cached_table.h"
@@ -429,6 +430,7 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
         if (table->row_security && relation_holds_cql_rows(ddl->txn, table))
             return sql_unsupported(ddl->err, "row-level security on a CQL table");
         return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table);
+    case COMMAND(ReplicaIdentity): return set_replica_identity(ddl, table, command->def->replica_identity_stmt);
     case COMMAND(AttachPartition): return partition_attach(ddl, table->oid, command->def->partition_cmd);
     case COMMAND(DetachPartition): return partition_detach(ddl, table->oid, command->def->partition_cmd);
     default: break;

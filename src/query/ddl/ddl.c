@@ -8,6 +8,7 @@
 #include "query/ddl/extension.h"
 #include "query/ddl/grants.h"
 #include "query/ddl/policy.h"
+#include "query/ddl/publication_ddl.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/types.h"
 #include "session/gate/gate.h"
@@ -394,7 +395,6 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         PgQuery__Node__NodeCase node;
         const char *name;
     } names[] = {
-        {PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT, "logical replication (CREATE PUBLICATION)"},
         {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
         {PG_QUERY__NODE__NODE_CREATE_RANGE_STMT, "CREATE TYPE ... AS RANGE"},
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
@@ -432,7 +432,6 @@ static const char *tag_of_idle_drop(const PgQuery__Node *node)
     case OBJECT_TYPE(EVENT_TRIGGER): return "DROP EVENT TRIGGER";
     case OBJECT_TYPE(FDW): return "DROP FOREIGN DATA WRAPPER";
     case OBJECT_TYPE(FOREIGN_SERVER): return "DROP SERVER";
-    case OBJECT_TYPE(PUBLICATION): return "DROP PUBLICATION";
     default: return NULL;
     }
 }
@@ -441,6 +440,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
 {
     if (tag_of_idle_drop(node) != NULL) return tag_of_idle_drop(node);
     if (defines_collation(node)) return "CREATE COLLATION";
+    if (publication_statement_tag(node) != NULL) return publication_statement_tag(node);
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
     switch (node->node_case) {
@@ -491,6 +491,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
     if (tag_of_idle_drop(node) != NULL) return true;
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
+    if (publication_statement_tag(node) != NULL) return publication_statement_run(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     switch (node->node_case) {

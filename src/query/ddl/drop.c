@@ -521,6 +521,7 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
         if (storage_has_deferred(ddl->txn, table->oid))
             return sql_fail(ddl->err, "55006", "cannot TRUNCATE \"%s\" because it has pending trigger events",
                             table->name);
+        table->truncations += ddl_cluster_version(ddl) >= CLUSTER_VERSION_3;
         if (!table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
         for (size_t k = 0; node->restart_seqs && k < table->column_count; k++) {
             const struct relation *sequence = owned_sequence(ddl, table->oid, table->columns[k].number);

@@ -7,6 +7,7 @@
 #include "query/session/activity.h"
 #include "query/session/blocking.h"
 #include "query/session/listen.h"
+#include "query/session/replication.h"
 #include "query/session/session_internal.h"
 #include "query/value/array.h"
 
@@ -256,6 +257,14 @@ const struct function session_functions[] = {
             .columns = activity_prepared_columns),
     SQL_SET("pg_cursor", activity_cursors, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
             .columns = activity_cursor_columns),
+    SQL_SET("pg_create_logical_replication_slot", replication_create_slot, TYPE_RECORD, (TYPE_NAME, TYPE_NAME),
+            .flags = VOLATILE, .columns = created_slot_columns),
+    SQL_SET("pg_create_logical_replication_slot", replication_create_slot, TYPE_RECORD,
+            (TYPE_NAME, TYPE_NAME, TYPE_BOOL), .flags = VOLATILE, .columns = created_slot_columns),
+    SQL_SET("pg_replication_slot_advance", replication_advance_slot, TYPE_RECORD, (TYPE_NAME, TYPE_TEXT),
+            .flags = VOLATILE, .columns = advanced_slot_columns),
+    SQL_FUNCTION("pg_drop_replication_slot", replication_drop_slot, TYPE_VOID, (TYPE_NAME), .flags = VOLATILE),
+    SQL_FUNCTION("pg_current_wal_lsn", replication_current_lsn, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_sleep", sleep_seconds, TYPE_VOID, (TYPE_FLOAT8), .flags = VOLATILE),
     SQL_FUNCTION("txid_current", transaction_id, TYPE_INT8, (TYPE_NONE), .flags = STABLE),
     ADVISORY("pg_advisory_lock", lock, TYPE_VOID, 0),

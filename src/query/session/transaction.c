@@ -10,6 +10,7 @@
 #include "query/ddl/ddl.h"
 #include "query/func/func.h"
 #include "query/session/listen.h"
+#include "query/session/replication.h"
 #include "query/session/session_internal.h"
 
 enum { SAVEPOINTS_MAX = 100000 };
@@ -72,7 +73,7 @@ bool transaction_export_snapshot(struct call *call, const struct value *argument
 {
     struct sql_txn *txn = call->context->txn;
     if (txn_snapshot_time(txn->data) == 0 && !storage_snapshot_all(txn, call->context->error)) return false;
-    *out = value_string(arena_printf(call->context->arena, "%016" PRIX64 "-1", (uint64_t)txn_snapshot_time(txn->data)));
+    *out = value_string(replication_snapshot_name(call->context->arena, txn_snapshot_time(txn->data)));
     return true;
 }
 

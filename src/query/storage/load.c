@@ -235,6 +235,7 @@ static bool add_table(struct sql_txn *txn, const struct load_offer *offer, struc
     struct loaded_table *loaded = loaded_at(load, BUF_COUNT(load->tables, struct loaded_table) - 1);
     if (offer->target == LOAD_INTO_EMPTY) {
         loaded->table = loaded->renewed = object_copy(given);
+        loaded->renewed->loads++;
         if (!catalog_renew_storage(txn, loaded->renewed, err)) return false;
     }
     if (offer->index == NULL) add_stream(load, loaded, given->storage_id, loaded->table->storage_id);

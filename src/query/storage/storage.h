@@ -49,10 +49,11 @@ struct storage_session {
 
     /* Foreign keys to check (foreign.c): at the end of the statement, and at the end of the transaction. */
     struct buf checks, deferred;
-    struct buf timings;  /* each SET CONSTRAINTS, so that a savepoint can take it back */
-    struct buf counts;   /* rows changed in each table, for the statistics */
-    struct buf placed;   /* of struct placed_storage: the placed tables that the transaction has used */
-    struct buf left_out; /* of oids: the placed tables that its snapshot does not cover */
+    struct buf timings;            /* each SET CONSTRAINTS, so that a savepoint can take it back */
+    struct buf counts;             /* rows changed in each table, for the statistics */
+    struct buf placed;             /* of struct placed_storage: the placed tables that the transaction has used */
+    struct buf left_out;           /* of oids: the placed tables that its snapshot does not cover */
+    struct kept_scans *kept_scans; /* see past.c; NULL: there were none */
 };
 
 /* Guards a table's definition, and finds the Cairn table that has its rows. Call it before using their keys. */

@@ -6,6 +6,7 @@
 #include "query/catalog/covering.h"
 #include "query/catalog/exclusions.h"
 #include "query/catalog/privileges.h"
+#include "query/catalog/publication.h"
 #include "query/storage/cached_table.h"
 #include "query/storage/exclusion.h"
 #include "query/storage/move.h"
@@ -22,7 +23,8 @@ struct table_writer {
     bool exclusions;       /* are to be checked */
     struct row_move move;  /* of the row that is being deleted */
     bool rewriting;
-    bool fired; /* the BEFORE triggers of the next change */
+    unsigned checked_actions; /* enum published_action: those that check_published has passed */
+    bool fired;               /* the BEFORE triggers of the next change */
     struct arena trigger_arena;
     uint64_t skipped_rows;
     bool changed_key;             /* of some row */
@@ -178,6 +180,31 @@ static bool check_undisturbed(struct table_writer *writer, const struct table_ro
                     "tuple to be updated was already modified by an operation triggered by the current command");
 }
 
+/* Those who follow a table could not tell such changes from the rows that the rewrite has copied. */
+static bool was_rewritten(const struct sql_txn *txn, const struct relation *table)
+{
+    const struct relation *old = table->version == DATA_OWN_VERSION ? schema_view_object(txn->catalog.base, table->oid)
+                                                                    : NULL;
+    return old != NULL && old->storage_id != table->storage_id && old->truncations == table->truncations &&
+           old->loads == table->loads;
+}
+
+static bool check_published(struct table_writer *writer, enum published_action action, struct sql_error *err)
+{
+    const struct relation *table = writer->table;
+    writer->checked_actions |= action;
+    bool unidentified = action != PUBLISH_INSERT && table->replica_identity != 'f' &&
+                        table_identity_index(table) == NULL;
+    if (writer->rewriting || !(unidentified || was_rewritten(writer->txn, table)) ||
+        !(table_published_actions(&writer->txn->names, table) & action))
+        return true;
+    if (!unidentified) return sql_unsupported(err, "changing a published table in the transaction that rewrote it");
+    bool updates = action == PUBLISH_UPDATE;
+    sql_error_set(err, "55000", "cannot %s table \"%s\" because it does not have a replica identity and publishes %s",
+                  updates ? "update" : "delete from", table->name, updates ? "updates" : "deletes");
+    return sql_hint(err, "Give it a primary key, or use ALTER TABLE ... REPLICA IDENTITY.");
+}
+
 static bool change_routed(struct table_writer *writer, const struct table_row *old, struct value *values,
                           struct sql_error *err)
 {
@@ -213,6 +240,8 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     writer->fired = false;
     writer->skipped_rows += !kept;
     if (!kept || table->kind == OBJECT_VIEW) return true;
+    enum published_action action = old == NULL ? PUBLISH_INSERT : values == NULL ? PUBLISH_DELETE : PUBLISH_UPDATE;
+    if (!(writer->checked_actions & action) && !check_published(writer, action, err)) return false;
     arena_reset(&writer->scratch.arena);
     if (values != NULL &&
         (!complete_row(writer, values, err) || !follow_load(writer, err) || !make_row_key(writer, old, values, err)))

@@ -89,7 +89,12 @@ EMPTY(12215, pg_prepared_xacts, pg_prepared_xacts_columns);
 static struct column pg_publication_tables_columns[] = {
     C(1, pubname, NAME), C(2, schemaname, NAME), C(3, tablename, NAME), C(4, attnames, NAME_ARRAY),
     C(5, rowfilter, TEXT)};
-EMPTY(12216, pg_publication_tables, pg_publication_tables_columns);
+QUERY(12216, pg_publication_tables, pg_publication_tables_columns,
+    "SELECT p.pubname, n.nspname AS schemaname, c.relname AS tablename, "
+    "ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped "
+    "ORDER BY attnum) AS attnames "
+    "FROM pg_publication p CROSS JOIN LATERAL pg_get_publication_tables(p.pubname::text) t "
+    "JOIN pg_class c ON c.oid = t.relid JOIN pg_namespace n ON n.oid = c.relnamespace");
 
 static struct column pg_replication_origin_columns[] = {
     C(1, roident, OID), C(2, roname, TEXT)};
@@ -104,7 +109,10 @@ static struct column pg_replication_slots_columns[] = {
     C(6, temporary, BOOL), C(7, active, BOOL), C(8, active_pid, INT4), C(9, xmin, XID), C(10, catalog_xmin, XID),
     C(11, restart_lsn, TEXT), C(12, confirmed_flush_lsn, TEXT), C(13, wal_status, TEXT), C(14, safe_wal_size, INT8),
     C(15, two_phase, BOOL)};
-EMPTY(12219, pg_replication_slots, pg_replication_slots_columns);
+QUERY(12219, pg_replication_slots, pg_replication_slots_columns,
+    "SELECT s.*, 'pgoutput'::name AS plugin, 'logical'::text AS slot_type, d.datname AS database, "
+    "s.confirmed_flush_lsn AS restart_lsn, false AS two_phase "
+    "FROM pg_get_replication_slots() s JOIN pg_database d ON d.oid = s.datoid");
 
 static struct column pg_rules_columns[] = {
     C(1, schemaname, NAME), C(2, tablename, NAME), C(3, rulename, NAME), C(4, definition, TEXT)};
@@ -228,13 +236,16 @@ static struct column pg_stat_replication_columns[] = {
     C(10, state, TEXT), C(11, sent_lsn, TEXT), C(12, write_lsn, TEXT), C(13, flush_lsn, TEXT), C(14, replay_lsn, TEXT),
     C(15, write_lag, INTERVAL), C(16, flush_lag, INTERVAL), C(17, replay_lag, INTERVAL), C(18, sync_priority, INT4),
     C(19, sync_state, TEXT), C(20, reply_time, TIMESTAMPTZ)};
-EMPTY(12237, pg_stat_replication, pg_stat_replication_columns);
+QUERY(12237, pg_stat_replication, pg_stat_replication_columns,
+    "SELECT slot_name::text AS application_name, 'streaming'::text AS state, confirmed_flush_lsn AS flush_lsn, "
+    "'async'::text AS sync_state FROM pg_replication_slots WHERE active");
 
 static struct column pg_stat_replication_slots_columns[] = {
     C(1, slot_name, TEXT), C(2, spill_txns, INT8), C(3, spill_count, INT8), C(4, spill_bytes, INT8),
     C(5, stream_txns, INT8), C(6, stream_count, INT8), C(7, stream_bytes, INT8), C(8, total_txns, INT8),
     C(9, total_bytes, INT8), C(10, stats_reset, TIMESTAMPTZ)};
-EMPTY(12238, pg_stat_replication_slots, pg_stat_replication_slots_columns);
+QUERY(12238, pg_stat_replication_slots, pg_stat_replication_slots_columns,
+    "SELECT slot_name::text FROM pg_replication_slots");
 
 static struct column pg_stat_slru_columns[] = {
     C(1, name, TEXT), C(2, blks_zeroed, INT8), C(3, blks_hit, INT8), C(4, blks_read, INT8), C(5, blks_written, INT8),

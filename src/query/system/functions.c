@@ -8,6 +8,7 @@
 #include "query/sql/print.h"
 #include "query/sql/qualified.h"
 #include "query/storage/table.h"
+#include "query/system/replication_catalogs.h"
 #include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
 
@@ -476,6 +477,14 @@ const struct function system_functions[] = {
             .columns = entry_columns),
     SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = entry_columns),
+    SQL_SET("pg_get_publication_tables", publication_tables_next, TYPE_RECORD, (TYPE_TEXT),
+            .flags = FUNCTION_SESSION | FUNCTION_STABLE, .columns = publication_table_columns),
+    SQL_SET("pg_get_replication_slots", replication_slots_next, TYPE_RECORD, (TYPE_NONE),
+            .flags = FUNCTION_SESSION | FUNCTION_VOLATILE, .columns = replication_slot_columns),
+    SQL_FUNCTION("pg_get_replica_identity_index", replica_identity_index, TYPE_REGCLASS, (TYPE_REGCLASS),
+                 .flags = FUNCTION_SESSION | FUNCTION_STABLE),
+    SQL_FUNCTION("pg_relation_is_publishable", relation_is_publishable, TYPE_BOOL, (TYPE_REGCLASS),
+                 .flags = FUNCTION_SESSION | FUNCTION_STABLE),
     SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = late_row_columns),
     SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),

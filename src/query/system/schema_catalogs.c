@@ -6,6 +6,7 @@
 #include "query/catalog/operator_classes.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/privileges.h"
+#include "query/catalog/publication.h"
 #include "query/catalog/txn.h"
 #include "query/func/support.h"
 #include "query/sql/bind.h"
@@ -104,7 +105,7 @@ bool pg_class_rows(struct system_scan *scan)
         row_int(scan, "relnatts", (int64_t)object->column_count);
         row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
         row_int(scan, "relhastriggers", object->trigger_count > 0 || is_in_foreign_key(scan, object));
-        row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? 'd' : 'n');
+        row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? table_identity_letter(object) : 'n');
         row_relation_grants(scan, &grants, object);
         row_placement_options(scan, object);
         if (object->continuous.state_id != 0) set_continuous_options(scan, &object->continuous);
@@ -249,6 +250,7 @@ static void add_index(struct system_scan *scan, const struct relation *table, co
     row_int(scan, "indisvalid", index->valid);
     row_int(scan, "indisready", true);
     row_int(scan, "indislive", true);
+    row_int(scan, "indisreplident", table->identity_index_oid == index->oid);
     row_array(scan, "indkey", numbers, total);
     row_array(scan, "indcollation", collations, keys);
     row_array(scan, "indclass", classes, keys);
@@ -468,7 +470,7 @@ bool pg_depend_rows(struct system_scan *scan)
         if (object->kind == OBJECT_EXTENSION)
             add_dependency(scan, (struct address){OID_PG_EXTENSION, object->oid, 0},
                            (struct address){OID_PG_NAMESPACE, object->depends_on[0], 0}, 'n');
-        if (object->kind == OBJECT_COLLATION) continue;
+        if (object->kind == OBJECT_COLLATION || object->kind == OBJECT_PUBLICATION) continue;
         for (size_t i = 0; object->kind == OBJECT_POLICY && i < object->depends_on_count; i++)
             add_dependency(scan, (struct address){OID_PG_POLICY, object->oid, 0},
                            (struct address){OID_PG_CLASS, object->depends_on[i], 0},

@@ -20,7 +20,8 @@ struct pg_connection {
     struct env_stream *stream; /* NULL once it is closed */
     struct env_timer startup_timer;
     struct budget_holder holder;
-    struct sql_session *session; /* NULL until the start-up message has come */
+    struct sql_session *session;        /* NULL until the start-up message has come */
+    struct pg_replication *replication; /* NULL: it is no replication connection */
 
     /* Messages are read from `input`, which does not move while one is in use; the stream adds to `arrived`. */
     struct buf input, arrived, output;
@@ -42,6 +43,9 @@ struct pg_connection {
 bool pg_next_message(struct pg_connection *connection, struct pg_message *out);
 /* The message after that, if it has come already. pg_next_message then gives it without moving the previous one. */
 bool pg_peek_message(const struct pg_connection *connection, struct pg_message *out);
+/* The same for what had come when the connection was closed. */
+bool pg_next_message_after_close(struct pg_connection *connection, struct pg_message *out);
+void pg_pause(struct pg_connection *connection, uint64_t ns); /* ends early if the client does something */
 /* These two block, and fail if the client is gone or the statement is cancelled. */
 bool pg_wait_for_message(struct pg_connection *connection, struct pg_message *out, struct sql_error *err);
 bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err);

@@ -1,6 +1,6 @@
 /* pg_protocol.c - the messages that a client sends in a session.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "wire/pg/pg_internal.h"
+#include "wire/pg/pg_replication.h"
 
 static bool well_formed(const struct reader *in, struct sql_error *err)
 {
@@ -24,6 +24,7 @@ static size_t read_count(struct reader *in, size_t item_bytes)
 static bool handle_query(struct pg_connection *connection, struct reader *in, struct sql_error *err)
 {
     const char *text = pg_read_string(in);
+    if (connection->replication != NULL) return well_formed(in, err) && pg_replication_query(connection, text, err);
     return well_formed(in, err) && sql_session_query(connection->session, bytes_str(text), err);
 }
 

@@ -5,7 +5,7 @@
 #include "env/stall.h"
 #include "query/catalog/catalog.h"
 #include "query/catalog/txn.h"
-#include "wire/pg/pg_internal.h"
+#include "wire/pg/pg_replication.h"
 
 enum {
     READ_AHEAD_BYTES = 1 << 20, /* beyond the message being read */
@@ -49,13 +49,17 @@ static void take_arrived(struct pg_connection *connection)
     }
     connection->input_at = 0;
     buf_clear(&connection->arrived);
-    if (connection->paused) env_stream_resume(connection->stream);
+    if (connection->paused && connection->stream != NULL) env_stream_resume(connection->stream);
     connection->paused = false;
 }
 
 bool pg_next_message(struct pg_connection *connection, struct pg_message *out)
 {
-    if (connection->stream == NULL) return false;
+    return connection->stream != NULL && pg_next_message_after_close(connection, out);
+}
+
+bool pg_next_message_after_close(struct pg_connection *connection, struct pg_message *out)
+{
     if (frame_at(connection, out) == PG_FRAME_PARTIAL) take_arrived(connection);
     enum pg_frame frame = frame_at(connection, out);
     if (frame == PG_FRAME_BAD_LENGTH) {
@@ -73,10 +77,10 @@ bool pg_peek_message(const struct pg_connection *connection, struct pg_message *
     return connection->stream != NULL && frame_at(connection, out) == PG_FRAME_WHOLE;
 }
 
-static void wait_for_client(struct pg_connection *connection)
+void pg_pause(struct pg_connection *connection, uint64_t ns)
 {
     connection->fiber = fiber_current();
-    fiber_suspend_for(POLL_NS);
+    fiber_suspend_for(ns);
     connection->fiber = NULL;
 }
 
@@ -90,7 +94,7 @@ bool pg_wait_for_message(struct pg_connection *connection, struct pg_message *ou
     while (!pg_next_message(connection, out)) {
         pg_flush(connection);
         if (!sql_txn_poll(sql_session_txn(connection->session), err) || !client_is_there(connection, err)) return false;
-        if (connection->arrived.n == 0) wait_for_client(connection);
+        if (connection->arrived.n == 0) pg_pause(connection, POLL_NS);
     }
     return true;
 }
@@ -121,7 +125,7 @@ static bool is_backed_up(const struct pg_connection *connection)
 bool pg_wait_until_drained(struct pg_connection *connection, struct sql_error *err)
 {
     while (is_backed_up(connection)) {
-        wait_for_client(connection);
+        pg_pause(connection, POLL_NS);
         if (!sql_txn_poll(sql_session_txn(connection->session), err)) return false;
     }
     return true;
@@ -176,6 +180,7 @@ static void handle_and_time(struct pg_connection *connection, const struct pg_me
 static void connection_free(struct pg_connection *connection)
 {
     ASSERT(connection->stream == NULL);
+    pg_replication_free(connection);
     sql_session_free(connection->session);
     link_remove(&connection->link);
     buf_deinit(&connection->input);
@@ -231,6 +236,7 @@ static void work(void *ctx)
         connection->working = false;
         return;
     }
+    pg_replication_end(connection);
     if (connection->session != NULL) sql_session_end(connection->session);
     connection_free(connection);
 }

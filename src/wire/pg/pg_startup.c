@@ -1,6 +1,6 @@
 /* pg_startup.c - the first message of a connection: a request for encryption, a cancel, or the start of a session.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "wire/pg/pg_internal.h"
+#include "wire/pg/pg_replication.h"
 
 struct startup {
     const char *user, *database;
@@ -51,7 +51,7 @@ static bool read_parameters(struct pg_connection *connection, struct reader *in,
             pg_put_string(&startup->unknown_options, name);
             startup->unknown_count++;
         } else if (strcmp(name, "replication") == 0) {
-            return sql_unsupported(err, "a replication connection");
+            if (!pg_replication_begin(connection, value, err)) return false;
         } else if (strcmp(name, "options") == 0 ? !apply_options(connection, value, err)
                                                 : !sql_session_configure(connection->session, name, value, err)) {
             return false;
