@@ -13,20 +13,26 @@
 #include "data/data_internal.h"
 #include "data/transfer.h"
 #include "data/versions.h"
+#include "model/catalog/catalog.h"
 #include "model/result.h"
 
-#define LOOK_EVERY_NS    (3 * NS_PER_S)
-#define UNMEASURED_MS    10000u /* a hold that is younger is not measured */
-#define NOTED_BYTES      (1u << 20) /* less growth is not worth a write of the catalog */
-#define STARTING_MAX_MS  600000u    /* after which its maker is taken to be gone */
-#define WINDOW_STEPS     32u
+#define LOOK_EVERY_NS   (3 * NS_PER_S)
+#define UNMEASURED_MS   10000u     /* a hold that is younger is not measured */
+#define NOTED_BYTES     (1u << 20) /* less growth is not worth a write of the catalog */
+#define STARTING_MAX_MS 600000u    /* after which its maker is taken to be gone */
+#define WINDOW_STEPS    32u
 
 const struct catalog *data_holds(struct data *d) { return gate_catalog(d->gate); }
 
-uint64_t data_hold_limit(const struct data *d)
+const char *data_hold_table_name(struct data *d, const struct catalog_hold *hold)
 {
-    return d->options.hold_limit_bytes;
+    const struct catalog_table *table = catalog_table(data_holds(d), hold->table);
+    return table != NULL ? table->is.name : NULL;
 }
+
+uint64_t data_cluster_number(struct data *d) { return get_be64(data_holds(d)->cluster_id) >> 1; }
+
+uint64_t data_hold_limit(const struct data *d) { return d->options.hold_limit_bytes; }
 
 bool data_is_held_before(struct data *d, uint32_t table, hlc_t time)
 {
@@ -192,7 +198,7 @@ static enum status start(struct data_session *s, struct catalog_hold *hold, stru
     active.measured_to = active.position;
     if (st == ST_OK) st = replace(s, hold, &active, err);
     if (st == ST_OK) *hold = active;
-    return st == ST_STALE ? error_set(err, ST_UNAVAILABLE, "the hold '%s' was dropped as it began", hold->name) : st;
+    return st == ST_STALE ? error_set(err, ST_CONFLICT, "the hold '%s' was changed as it began", hold->name) : st;
 }
 
 enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, struct error *err)
@@ -217,6 +223,21 @@ enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, 
     (void)!replace(cleaning, hold, NULL, &ignored);
     data_session_close(cleaning);
     return st;
+}
+
+/* One that is starting may have lost its maker, so whoever finds it starts it too. */
+enum status data_hold_ensure(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    for (;;) {
+        struct catalog_hold found;
+        bool exists = catalog_find_hold(data_holds(s->data), hold->name, &found);
+        if (!exists) found = *hold;
+        enum status st = !exists                        ? data_hold_create(s, &found, err)
+                         : found.state == HOLD_STARTING ? start(s, &found, err)
+                                                        : ST_OK;
+        if (st == ST_OK) *hold = found;
+        if (st != ST_EXISTS && st != ST_CONFLICT) return st;
+    }
 }
 
 /* ---- looking after them ---- */

@@ -15,6 +15,8 @@
  * acknowledged before the call are at or below it, and those that begin afterwards are above.
  * ST_EXISTS. ST_OVERLOADED: the cluster has HOLDS_MAX. ST_UNSUPPORTED until all nodes are upgraded. */
 enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, struct error *err);
+/* The same for a hold that readers share. If it exists, *hold becomes that one. */
+enum status data_hold_ensure(struct data_session *s, struct catalog_hold *hold, struct error *err);
 /* Finds it however new it is, also if it is lost. It costs a write of the catalog; catalog_find_hold does not. */
 enum status data_hold_find(struct data_session *s, const char *name, struct catalog_hold *out, struct error *err);
 /* Gives up what lies before a time. A position never moves back. */
@@ -25,7 +27,9 @@ enum status data_hold_drop(struct data_session *s, const char *name, struct erro
 enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold, struct error *err);
 
 const struct catalog *data_holds(struct data *d); /* this node's catalog, for catalog_next_hold; it may lag */
-uint64_t data_hold_limit(const struct data *d);   /* in bytes */
+const char *data_hold_table_name(struct data *d, const struct catalog_hold *hold); /* NULL: it has been dropped */
+uint64_t data_cluster_number(struct data *d);                                      /* a part of the cluster's id */
+uint64_t data_hold_limit(const struct data *d);                                    /* in bytes */
 /* Whether a hold may still read what the table had before a time. */
 bool data_is_held_before(struct data *d, uint32_t table, hlc_t time);
 /* Whether some hold has been lost, or has reached half of the limit. */

@@ -78,6 +78,10 @@ const char *doc_code_name(enum doc_code code)
 {
     switch (code) {
     case DOC_BAD_VALUE: return "BadValue";
+    case DOC_ILLEGAL_OPERATION: return "IllegalOperation";
+    case DOC_INVALID_RESUME_TOKEN: return "InvalidResumeToken";
+    case DOC_STREAM_FATAL: return "ChangeStreamFatalError";
+    case DOC_HISTORY_LOST: return "ChangeStreamHistoryLost";
     case DOC_FAILED_TO_PARSE: return "FailedToParse";
     case DOC_UNAUTHORIZED: return "Unauthorized";
     case DOC_TYPE_MISMATCH: return "TypeMismatch";

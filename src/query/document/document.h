@@ -23,6 +23,7 @@ enum doc_code {
     DOC_UNAUTHORIZED = 13,
     DOC_TYPE_MISMATCH = 14,
     DOC_AUTHENTICATION_FAILED = 18,
+    DOC_ILLEGAL_OPERATION = 20,
     DOC_INVALID_BSON = 22,
     DOC_NAMESPACE_NOT_FOUND = 26,
     DOC_INDEX_NOT_FOUND = 27,
@@ -55,8 +56,11 @@ enum doc_code {
     DOC_NOT_IMPLEMENTED = 238,
     DOC_CONVERSION_FAILURE = 241,
     DOC_NO_SUCH_TRANSACTION = 251,
+    DOC_INVALID_RESUME_TOKEN = 260,
     DOC_UNAVAILABLE = 262,
     DOC_NOT_IN_TRANSACTION = 263,
+    DOC_STREAM_FATAL = 280,
+    DOC_HISTORY_LOST = 286,
     DOC_NO_PLAN = 291,
     DOC_TOO_LARGE = 10334,
     DOC_DUPLICATE_KEY = 11000,
@@ -136,6 +140,13 @@ struct bson doc_wide(struct doc_context *context, enum bson_type type, int64_t n
 struct bson doc_double(struct doc_context *context, double number);
 struct bson doc_string(struct doc_context *context, struct bytes text);
 struct bytes doc_join(struct doc_context *context, struct bytes a, struct bytes b);
+/* A commit timestamp as a BSON timestamp, which has seconds and a counter. */
+static inline uint64_t doc_stamp_of_time(hlc_t time)
+{
+    uint64_t seconds = hlc_ms(time) / 1000;
+    return seconds << 32 | (time - hlc_from_ms(seconds * 1000));
+}
+static inline hlc_t doc_time_of_stamp(uint64_t stamp) { return hlc_from_ms((stamp >> 32) * 1000) + (uint32_t)stamp; }
 uint64_t doc_random(struct doc_context *context);
 /* These follow the context's collation. */
 struct bytes doc_key(struct doc_context *context, struct bson value);

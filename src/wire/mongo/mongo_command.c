@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "data/clock.h"
-#include "wire/mongo/mongo_internal.h"
+#include "wire/mongo/mongo_watch.h"
 
 /* ---- commands that touch no data ---- */
 
@@ -106,6 +106,9 @@ static const struct command_kind {
 static const struct command_kind aggregate_into = {"aggregate", mongo_aggregate_into, STORED, MAY_READ,
                                                    AGGREGATE_FIELDS};
 
+static const struct command_kind watch = {"aggregate", mongo_watch, STORED | ONLY_READS, MAY_READ,
+                                          "pipeline cursor allowDiskUse"};
+
 static const struct command_kind *find_kind(const char *name)
 {
     for (size_t i = 0; i < ARRAY_COUNT(kinds); i++)
@@ -186,6 +189,7 @@ void mongo_command_run(struct mongo_command *command)
         return;
     }
     if (kind->run == mongo_aggregate && mongo_pipeline_writes(command)) kind = &aggregate_into;
+    if (kind->run == mongo_aggregate && mongo_pipeline_watches(command)) kind = &watch;
     if ((kind->traits & ANONYMOUS) == 0 && !mongo_require(command, command->message.database, kind->privileges)) return;
     if ((kind->traits & MONITORS) != 0 && !mongo_require_cluster(command, MAY_MONITOR)) return;
     mongo_count_operation(command);
@@ -245,6 +249,8 @@ struct bson mongo_command_reply(struct mongo_command *command)
         /* If this was a retry, the driver then reports the first attempt's error, which may say that it has written. */
         if (may_pass && !command->has_written) doc_put_text(&labels, "", "NoWritesPerformed");
     }
+    if (may_pass && !command->in_transaction && command->name != NULL && strcmp(command->name, "getMore") == 0)
+        doc_put_text(&labels, "", "ResumableChangeStreamError");
     if (labels.count != 0) doc_put(&reply, "errorLabels", doc_end(&labels));
     return doc_end(&reply);
 }

@@ -6,10 +6,11 @@
 #include "base/mem.h"
 #include "query/document/collation.h"
 #include "query/document/spool.h"
-#include "wire/mongo/mongo_internal.h"
+#include "wire/mongo/mongo_watch.h"
 
 enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };
 enum { FILE_COST_BYTES = 2 << 20 }; /* what a file counts as, so that cursors take few descriptors */
+enum { STREAM_COST_BYTES = 256 << 10 };
 #define IDLE_NS       (MONGO_CURSOR_IDLE_S * NS_PER_S)
 #define AWAIT_POLL_NS (25 * NS_PER_MS)
 #define SESSION_IDLE_NS \
@@ -26,11 +27,13 @@ struct cursor {
     struct bytes candidates_left;
     size_t remaining;
     bool is_tailable, awaits_data;
-    uint64_t tail; /* the place of a tailable cursor */
+    uint64_t tail;                /* the place of a tailable cursor */
+    struct change_stream *stream; /* not NULL: `find` is the aggregate that opened it */
 };
 
 static size_t cursor_size(const struct cursor *cursor)
 {
+    if (cursor->stream != NULL) return cursor->find.cap + STREAM_COST_BYTES;
     if (cursor->results == NULL) return cursor->find.cap + cursor->candidates.cap;
     return spool_bytes(cursor->results) + (spool_has_file(cursor->results) ? FILE_COST_BYTES : 0);
 }
@@ -80,6 +83,7 @@ static void cursor_free(struct cursor *cursor)
     mem_free(cursor->database);
     mem_free(cursor->collection);
     spool_free(cursor->results);
+    change_stream_close(cursor->stream);
     buf_deinit(&cursor->find);
     buf_deinit(&cursor->place);
     buf_deinit(&cursor->candidates);
@@ -112,6 +116,7 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
     doc_put(&reply, "id", doc_wide(context, BSON_INT64, has_more ? (int64_t)cursor->id : 0));
     doc_put_text(&reply, "ns", arena_printf(&context->arena, "%s.%s", cursor->database, cursor->collection));
     doc_put(&reply, strcmp(command->name, "getMore") == 0 ? "nextBatch" : "firstBatch", doc_end(&batch->documents));
+    if (cursor->stream != NULL) doc_put(&reply, "postBatchResumeToken", change_stream_token(context, cursor->stream));
     doc_put(&command->reply, "cursor", doc_end(&reply));
     if (!has_more || !doc_ok(context)) {
         cursor_free(cursor);
@@ -358,10 +363,35 @@ void mongo_find(struct mongo_command *command)
     mongo_reply_read(command, read_at_once, command_field(command, "batchSize"));
 }
 
+/* ---- change streams ---- */
+
+static void reply_changes(struct mongo_command *command, struct cursor *cursor, struct batch batch)
+{
+    if (command->in_transaction)
+        doc_fail(&command->context, DOC_NOT_IN_TRANSACTION, "a transaction can't read a change stream");
+    mongo_watch_read(command, cursor->stream, (struct bson){BSON_DOCUMENT, buf_view(&cursor->find)}, batch.count_max,
+                     &batch.documents);
+    reply_batch(command, cursor, &batch, !change_stream_has_ended(cursor->stream));
+}
+
+void mongo_watch(struct mongo_command *command)
+{
+    struct change_stream *stream = mongo_watch_open(command);
+    if (stream == NULL) return;
+    struct cursor *cursor = cursor_new(command);
+    cursor->stream = stream;
+    buf_put_bytes(&cursor->find, command->message.body.data);
+    reply_changes(command, cursor, batch_begin(command, bson_get(command_field(command, "cursor"), "batchSize"), true));
+}
+
+/* ---- any cursor ---- */
+
 void mongo_get_more(struct mongo_command *command)
 {
     struct cursor *cursor = cursor_take(command, bson_first(command->message.body).value);
     if (cursor == NULL) doc_fail(&command->context, DOC_CURSOR_NOT_FOUND, "cursor id not found");
+    else if (cursor->stream != NULL)
+        reply_changes(command, cursor, batch_begin(command, command_field(command, "batchSize"), false));
     else if (cursor->results != NULL)
         reply_held(command, cursor, batch_begin(command, command_field(command, "batchSize"), false));
     else if (!reply_page(command, cursor))

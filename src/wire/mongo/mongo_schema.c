@@ -1,5 +1,6 @@
 /* mongo_schema.c - the commands for databases, collections and indexes.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/change_stream.h"
 #include "wire/mongo/mongo_internal.h"
 
 /* Programs list the databases often, and expect that to be quick. So large ones are not measured. */
@@ -125,6 +126,7 @@ static void drop_database(struct mongo_command *command, void *garbage)
         const char *name = bson_text(bson_get(all.entries[i].value, "name"));
         collection_drop(collection_open(&command->context, command->table, database, name, true), garbage);
     }
+    if (all.count != 0) change_stream_note_dropped(&command->context, command->table, database);
 }
 
 void mongo_drop_database(struct mongo_command *command) { drop_then_purge(command, drop_database); }

@@ -121,7 +121,7 @@ void mongo_replica_set_status(struct mongo_command *command)
 /* A BSON timestamp has seconds in its upper half. The lower half takes the milliseconds and the logical counter. */
 void mongo_put_operation_time(struct mongo_command *command, hlc_t time)
 {
-    uint64_t seconds = hlc_ms(time) / 1000, stamp = seconds << 32 | (time - hlc_from_ms(seconds * 1000));
+    uint64_t stamp = doc_stamp_of_time(time);
     if (time != 0)
         doc_put(&command->reply, "operationTime", doc_wide(&command->context, BSON_TIMESTAMP, (int64_t)stamp));
 }
@@ -135,8 +135,7 @@ bool mongo_read_nearby(struct mongo_command *command)
     struct bson concern = command_field(command, "readConcern"), after = bson_get(concern, "afterClusterTime");
     if (strcmp(bson_text(bson_get(concern, "level")), "linearizable") == 0) return false;
     if (after.type == BSON_TIMESTAMP) {
-        uint64_t stamp = get_u64(after.data.p);
-        hlc_t time = hlc_from_ms((stamp >> 32) * 1000) + (uint32_t)stamp;
+        hlc_t time = doc_time_of_stamp(get_u64(after.data.p));
         if (hlc_ms(time) > context->now_ms || gate_clock(data_gate(data_of(context->session)))->fenced) return false;
         data_see(context->session, time);
     }

@@ -1,0 +1,430 @@
+/* change_stream.c - the changes of collections as MongoDB's change events.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A resume token is a commit timestamp, the number of its versions that have been read, and enum ending, in hexadecimal. All streams
+ * read all versions of the table, so a token means the same to each. A document's key names only the id of its index, so descriptors
+ * are read as of the version's time. */
+#include "query/document/change_stream.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "data/holds.h"
+#include "data/versions.h"
+#include "query/document/collection_internal.h"
+
+#define HOLD_NAME            "change-streams"
+#define WINDOW_MS            (UINT64_C(3600) * 1000)
+#define ALL_READ             UINT32_MAX
+#define UNAVAILABLE_PAUSE_NS (200 * NS_PER_MS)
+
+enum { VERSIONS_PER_CALL = 1024, OWNERS_MAX = 100000, TOKEN_DIGITS = 16 + 8 + 1 };
+enum { DESCRIPTOR = 'c', DROPPED_DATABASE = 'd', INDEX = 'i' }; /* what keys begin with */
+enum ending { GOING, INVALIDATION_DUE, INVALIDATED };
+
+struct place {
+    hlc_t ts;
+    uint32_t read;
+    enum ending ending;
+};
+
+struct change_stream {
+    struct data_session *session;
+    uint32_t table;
+    char *database, *collection;
+    bool gives_updated, gives_before;
+    struct version_reader *reader;
+    struct place place, start;
+    /* An index's id → "DATABASE.COLLECTION" if it holds documents that the stream shows; else an empty text. */
+    struct map owners;
+};
+
+/* ---- tokens ---- */
+
+struct bson change_stream_token(struct doc_context *context, const struct change_stream *stream)
+{
+    const struct place *at = stream->start.ts != 0 ? &stream->start : &stream->place;
+    const char *text = arena_printf(&context->arena, "%016" PRIX64 "%08" PRIX32 "%d", at->ts, at->read,
+                                    (int)at->ending);
+    return doc_of(context, "_data", doc_string(context, bytes_str(text)));
+}
+
+static struct place read_token(struct doc_context *context, struct bson token)
+{
+    const char *text = bson_text(bson_get(token, "_data"));
+    char ts[17] = "", read[9] = "";
+    bool fits = strlen(text) == TOKEN_DIGITS && strspn(text, "0123456789ABCDEF") == TOKEN_DIGITS &&
+                text[TOKEN_DIGITS - 1] <= '0' + INVALIDATED;
+    if (fits) memcpy(ts, text, 16);
+    if (fits) memcpy(read, text + 16, 8);
+    struct place place = {strtoull(ts, NULL, 16), (uint32_t)strtoul(read, NULL, 16)};
+    if (place.ts < 2 || place.ts > INT64_MAX)
+        doc_fail(context, DOC_BAD_VALUE, "the resume token is not one of Cairn's");
+    else place.ending = (enum ending)(text[TOKEN_DIGITS - 1] - '0');
+    return place;
+}
+
+static struct bson stamp_of(struct doc_context *context, hlc_t ts)
+{
+    return doc_wide(context, BSON_TIMESTAMP, (int64_t)doc_stamp_of_time(ts));
+}
+
+/* ---- descriptors at a time ---- */
+
+static bool shows(const struct change_stream *stream, struct bson descriptor)
+{
+    const char *database = bson_text(bson_get(descriptor, "database"));
+    if (descriptor.type == BSON_MISSING) return false;
+    if (*stream->database == 0) return !doc_name_in(database, "admin config local");
+    return strcmp(database, stream->database) == 0 &&
+           (*stream->collection == 0 || strcmp(bson_text(bson_get(descriptor, "name")), stream->collection) == 0);
+}
+
+static uint64_t index_id(struct bson index) { return (uint64_t)(int64_t)bson_number(bson_get(index, "id")); }
+static uint64_t documents_id(struct bson descriptor)
+{
+    return index_id(bson_first(bson_get(descriptor, "indexes")).value);
+}
+
+/* Visits the descriptors whose keys go on with this text. */
+static void each_descriptor(struct doc_context *context, struct change_stream *stream, hlc_t ts, const char *prefix,
+                            bool (*visit)(void *ctx, const struct data_row *row), void *ctx)
+{
+    struct data_session *own = context->session;
+    context->session = stream->session;
+    txn_begin(stream->session, (struct txn_options){.as_of = ts});
+    data_see(stream->session, ts);
+    stored_each(context, stream->table, stored_range(context, doc_join(context, BYTES_LIT("c"), bytes_str(prefix))), 0,
+                visit, ctx);
+    txn_abort(stream->session);
+    context->session = own;
+}
+
+static void forget_owners(struct change_stream *stream)
+{
+    uint64_t id;
+    void *name;
+    for (size_t at = 0; map_each(&stream->owners, &at, &id, &name);) mem_free(name);
+    map_deinit(&stream->owners);
+}
+
+static bool note_owner(void *ctx, const struct data_row *row)
+{
+    struct change_stream *stream = ctx;
+    struct bson descriptor = {BSON_DOCUMENT, row->value};
+    bool holds_documents = shows(stream, descriptor);
+    for (struct bson_field index = bson_fields(bson_get(descriptor, "indexes")); bson_next(&index);) {
+        char *name = mem_zalloc(holds_documents ? row->key.n : 1);
+        if (holds_documents) memcpy(name, row->key.p + 1, row->key.n - 1);
+        mem_free(map_set(&stream->owners, index_id(index.value), name));
+        holds_documents = false;
+    }
+    return true;
+}
+
+static const char *owner_of(struct doc_context *context, struct change_stream *stream, uint64_t id, hlc_t ts)
+{
+    if (map_get(&stream->owners, id) != NULL) return map_get(&stream->owners, id);
+    if (stream->owners.count >= OWNERS_MAX) forget_owners(stream);
+    const char *prefix = *stream->database != 0
+                             ? arena_printf(&context->arena, "%s.%s", stream->database, stream->collection)
+                             : "";
+    each_descriptor(context, stream, ts, prefix, note_owner, stream);
+    if (map_get(&stream->owners, id) == NULL) map_set(&stream->owners, id, mem_strdup(""));
+    return map_get(&stream->owners, id);
+}
+
+struct search {
+    struct doc_context *context;
+    uint64_t id;
+    struct bson found;
+};
+
+static bool match_documents(void *ctx, const struct data_row *row)
+{
+    struct search *search = ctx;
+    struct bson descriptor = {BSON_DOCUMENT, row->value};
+    if (documents_id(descriptor) == search->id) search->found = doc_copy(search->context, descriptor);
+    return search->found.type == BSON_MISSING;
+}
+
+/* The descriptor that had the same documents at a time, under whatever name; or a missing value. */
+static struct bson same_collection_at(struct doc_context *context, struct change_stream *stream, struct bson descriptor,
+                                      hlc_t ts)
+{
+    struct search search = {context, documents_id(descriptor)};
+    each_descriptor(context, stream, ts, "", match_documents, &search);
+    return search.found;
+}
+
+/* ---- events ---- */
+
+static struct doc_builder begin_event(struct doc_context *context, const struct change_stream *stream, const char *type)
+{
+    struct doc_builder event = doc_begin(context, BSON_DOCUMENT);
+    doc_put(&event, "_id", change_stream_token(context, stream));
+    doc_put_text(&event, "operationType", type);
+    doc_put(&event, "clusterTime", stamp_of(context, stream->place.ts));
+    doc_put(&event, "wallTime", doc_wide(context, BSON_DATE, (int64_t)hlc_ms(stream->place.ts)));
+    return event;
+}
+
+static struct bson namespace_of(struct doc_context *context, struct bson database, struct bson collection)
+{
+    struct doc_builder ns = doc_begin(context, BSON_DOCUMENT);
+    doc_put(&ns, "db", database);
+    doc_put(&ns, "coll", collection);
+    return doc_end(&ns);
+}
+
+static bool is_plain_name(const char *name) { return *name != 0 && *name != '$' && strchr(name, '.') == NULL; }
+
+/* Whether setting and removing fields by their paths leads from one to the other: those that stay keep their order, and new ones
+ * follow. Each step takes one field, so it is linear. */
+static bool differs_by_fields(struct bson before, struct bson after)
+{
+    struct bson_field now = bson_fields(after);
+    bool more = bson_next(&now), plain = true;
+    size_t removed = 0;
+    for (struct bson_field old = bson_fields(before); plain && bson_next(&old);) {
+        enum { REMOVED_MAX = 64 };
+        plain = is_plain_name(old.name);
+        if (more && strcmp(old.name, now.name) == 0) more = bson_next(&now);
+        else plain = plain && ++removed <= REMOVED_MAX && bson_get(after, old.name).type == BSON_MISSING;
+    }
+    for (; plain && more; more = bson_next(&now)) plain = is_plain_name(now.name);
+    return plain;
+}
+
+static void put_differences(struct doc_context *context, const char *prefix, struct bson before, struct bson after,
+                            struct doc_builder *updated, struct doc_builder *removed)
+{
+    struct bson_field now = bson_fields(after);
+    bool more = bson_next(&now);
+    size_t step = 0;
+    for (struct bson_field old = bson_fields(before); bson_next(&old) && doc_poll_at(context, step++);) {
+        bool stays = more && strcmp(old.name, now.name) == 0;
+        if (!stays || old.value.type != now.value.type || !bytes_equal(old.value.data, now.value.data)) {
+            const char *path = arena_printf(&context->arena, "%s%s", prefix, old.name);
+            if (!stays) doc_put_text(removed, "", path);
+            else if (old.value.type != BSON_DOCUMENT || now.value.type != BSON_DOCUMENT ||
+                     !differs_by_fields(old.value, now.value))
+                doc_put(updated, path, now.value);
+            else
+                put_differences(context, arena_printf(&context->arena, "%s.", path), old.value, now.value, updated,
+                                removed);
+        }
+        if (stays) more = bson_next(&now);
+    }
+    for (; more && doc_poll_at(context, step++); more = bson_next(&now))
+        doc_put(updated, arena_printf(&context->arena, "%s%s", prefix, now.name), now.value);
+}
+
+static struct bson describe_update(struct doc_context *context, struct bson before, struct bson after)
+{
+    struct doc_builder description = doc_begin(context, BSON_DOCUMENT), updated = doc_begin(context, BSON_DOCUMENT),
+                       removed = doc_begin(context, BSON_ARRAY);
+    put_differences(context, "", before, after, &updated, &removed);
+    doc_put(&description, "updatedFields", doc_end(&updated));
+    doc_put(&description, "removedFields", doc_end(&removed));
+    doc_put(&description, "truncatedArrays", doc_array_of(context, (struct doc_list){0}));
+    return doc_end(&description);
+}
+
+static struct bson document_event(struct doc_context *context, struct change_stream *stream,
+                                  const struct data_version *v, struct bson before, struct bson after)
+{
+    if (v->key.n < STORED_PREFIX_BYTES || v->key.p[STORED_PREFIX_BYTES - 1] != INDEX_ENTRIES ||
+        bytes_equal(v->before, v->after))
+        return BSON_NONE;
+    const char *owner = owner_of(context, stream, get_be64(v->key.p + 1), v->ts), *dot = strchr(owner, '.');
+    if (dot == NULL) return BSON_NONE;
+    bool updates = v->existed && v->exists && differs_by_fields(before, after);
+    const char *type = !v->existed ? "insert" : !v->exists ? "delete" : updates ? "update" : "replace";
+    struct doc_builder event = begin_event(context, stream, type);
+    if (!updates || stream->gives_updated) doc_put(&event, "fullDocument", after);
+    doc_put(&event, "ns",
+            namespace_of(context, doc_string(context, bytes_of(owner, (size_t)(dot - owner))),
+                         doc_string(context, bytes_str(dot + 1))));
+    doc_put(&event, "documentKey", doc_of(context, "_id", bson_get(v->exists ? after : before, "_id")));
+    if (updates) doc_put(&event, "updateDescription", describe_update(context, before, after));
+    if (stream->gives_before) doc_put(&event, "fullDocumentBeforeChange", before);
+    return doc_end(&event);
+}
+
+/* A collection has lost its documents by a drop, a rename, or a $out that has replaced them. */
+static struct bson collection_event(struct doc_context *context, struct change_stream *stream, hlc_t ts,
+                                    struct bson before, struct bson after)
+{
+    forget_owners(stream);
+    if (before.type == BSON_MISSING || bson_get(bson_get(before, "options"), "viewOn").type != BSON_MISSING ||
+        (after.type != BSON_MISSING && documents_id(before) == documents_id(after)))
+        return BSON_NONE;
+    struct bson renamed = after.type == BSON_MISSING ? same_collection_at(context, stream, before, ts) : BSON_NONE;
+    if (!shows(stream, before) && !shows(stream, renamed)) return BSON_NONE;
+    if (after.type != BSON_MISSING && same_collection_at(context, stream, after, ts - 1).type != BSON_MISSING)
+        return BSON_NONE; /* the rename of the other collection has told it */
+    if (*stream->collection != 0) stream->place.ending = INVALIDATION_DUE;
+    struct doc_builder event = begin_event(context, stream, renamed.type != BSON_MISSING ? "rename" : "drop");
+    doc_put(&event, "ns", namespace_of(context, bson_get(before, "database"), bson_get(before, "name")));
+    if (renamed.type != BSON_MISSING)
+        doc_put(&event, "to", namespace_of(context, bson_get(renamed, "database"), bson_get(renamed, "name")));
+    return doc_end(&event);
+}
+
+static struct bson database_event(struct doc_context *context, struct change_stream *stream, struct bytes key)
+{
+    struct bson name = doc_string(context, bytes_of(key.p + 1, key.n - 1));
+    if (*stream->collection != 0 || !shows(stream, doc_of(context, "database", name))) return BSON_NONE;
+    if (*stream->database != 0) stream->place.ending = INVALIDATION_DUE;
+    struct doc_builder event = begin_event(context, stream, "dropDatabase");
+    doc_put(&event, "ns", namespace_of(context, name, BSON_NONE));
+    return doc_end(&event);
+}
+
+void change_stream_note_dropped(struct doc_context *context, uint32_t table, const char *database)
+{
+    struct error err;
+    if (!doc_ok(context) ||
+        !catalog_find_hold(data_holds(data_of(context->session)), HOLD_NAME, &(struct catalog_hold){0}))
+        return;
+    struct bytes key = doc_join(context, BYTES_LIT("d"), bytes_str(database));
+    doc_check_status(context, data_put(context->session, table, key, BYTES_LIT(""), &err), &err);
+}
+
+static struct bson event_of(struct doc_context *context, struct change_stream *stream, const struct data_version *v)
+{
+    struct bson before = {v->existed ? BSON_DOCUMENT : BSON_MISSING, v->before};
+    struct bson after = {v->exists ? BSON_DOCUMENT : BSON_MISSING, v->after};
+    if (v->ts != stream->place.ts) stream->place = (struct place){v->ts};
+    stream->place.read++;
+    if (v->ts == stream->start.ts && stream->place.read <= stream->start.read) return BSON_NONE;
+    stream->start.ts = 0;
+    switch (v->key.n != 0 ? v->key.p[0] : 0) {
+    case INDEX: return document_event(context, stream, v, before, after);
+    case DESCRIPTOR: return collection_event(context, stream, v->ts, before, after);
+    case DROPPED_DATABASE: return database_event(context, stream, v->key);
+    default: return BSON_NONE;
+    }
+}
+
+/* ---- the stream ---- */
+
+static void note_caught_up(struct change_stream *stream)
+{
+    hlc_t resolved = versions_resolved(stream->reader);
+    if (resolved < MAX(stream->place.ts, stream->start.ts)) return;
+    stream->place = (struct place){resolved, ALL_READ};
+    stream->start.ts = 0;
+}
+
+struct bson change_stream_next(struct doc_context *context, struct change_stream *stream, uint64_t *out_pause_ns)
+{
+    struct bson event = BSON_NONE;
+    struct error err;
+    *out_pause_ns = 0;
+    if (stream->start.ts != 0 && stream->start.ending == INVALIDATION_DUE) {
+        stream->place = stream->start;
+        stream->start.ts = 0;
+    }
+    if (stream->place.ending == INVALIDATION_DUE) {
+        stream->place.ending = INVALIDATED;
+        struct doc_builder invalidate = begin_event(context, stream, "invalidate");
+        return doc_end(&invalidate);
+    }
+    struct arena_mark mark = arena_mark(&context->arena);
+    for (int i = 0; i < VERSIONS_PER_CALL && event.type == BSON_MISSING && doc_ok(context); i++) {
+        const struct data_version *v;
+        arena_release(&context->arena, mark);
+        enum status st = versions_next(stream->reader, &v, &err);
+        if (v != NULL) {
+            event = event_of(context, stream, v);
+            continue;
+        }
+        if (st == ST_TOO_OLD) doc_fail(context, DOC_HISTORY_LOST, "the changes since that time are no longer kept");
+        if (st != ST_UNAVAILABLE && st != ST_OVERLOADED) doc_check_status(context, st, &err);
+        note_caught_up(stream);
+        *out_pause_ns = st == ST_OK ? versions_pause_ns(stream->reader) : UNAVAILABLE_PAUSE_NS;
+        break;
+    }
+    return doc_ok(context) ? event : BSON_NONE;
+}
+
+bool change_stream_has_ended(const struct change_stream *stream) { return stream->place.ending == INVALIDATED; }
+
+static bool read_choice(struct doc_context *context, struct bson options, const char *name, const char *off,
+                        const char *on)
+{
+    struct bson value = bson_get(options, name);
+    if (bson_is_nullish(value) || strcmp(bson_text(value), off) == 0) return false;
+    return doc_name_in(bson_text(value), on) || doc_fail(context, DOC_BAD_VALUE, "invalid value of %s", name);
+}
+
+/* Its time is 0 if the options name none. */
+static struct place read_start(struct doc_context *context, struct bson options)
+{
+    struct bson resume = bson_get(options, "resumeAfter"), start = bson_get(options, "startAfter"),
+                time = bson_get(options, "startAtOperationTime");
+    if (!bson_is_nullish(resume) + !bson_is_nullish(start) + !bson_is_nullish(time) > 1)
+        doc_fail(context, DOC_BAD_VALUE, "only one of resumeAfter, startAfter and startAtOperationTime may be given");
+    if (!bson_is_nullish(time) && doc_expect(context, time, BSON_TIMESTAMP, "startAtOperationTime"))
+        return (struct place){MAX(doc_time_of_stamp(get_u64(time.data.p)), 2u) - 1, ALL_READ};
+    if (bson_is_nullish(resume) && bson_is_nullish(start)) return (struct place){0};
+    struct place place = read_token(context, bson_is_nullish(resume) ? start : resume);
+    if (place.ending != INVALIDATED) return place;
+    if (!bson_is_nullish(resume))
+        doc_fail(context, DOC_INVALID_RESUME_TOKEN, "a stream can't be resumed after invalidate: use startAfter");
+    return (struct place){place.ts, ALL_READ}; /* the rest of that commit belongs to the drop */
+}
+
+static struct place present(struct doc_context *context, uint32_t table, hlc_t at_least)
+{
+    struct error err;
+    data_see(context->session, at_least);
+    txn_begin(context->session, (struct txn_options){.isolation = TXN_REPEATABLE_READ});
+    doc_check_status(context, txn_snapshot(context->session, &table, 1, &err), &err);
+    struct place place = {MAX(txn_snapshot_time(context->session), at_least), ALL_READ};
+    txn_abort(context->session);
+    return place;
+}
+
+struct change_stream *change_stream_open(struct doc_context *context, uint32_t table, const char *database,
+                                         const char *collection, struct bson options)
+{
+    struct catalog_hold hold = {HOLD_NAME, "mongodb", table, HOLD_NEEDS_VERSIONS, .window_ms = WINDOW_MS};
+    struct error err;
+    doc_check_fields(context, options, "$changeStream",
+                     "fullDocument fullDocumentBeforeChange resumeAfter startAfter startAtOperationTime "
+                     "allChangesForCluster");
+    bool gives_updated = read_choice(context, options, "fullDocument", "default",
+                                     "updateLookup whenAvailable required");
+    bool gives_before = read_choice(context, options, "fullDocumentBeforeChange", "off", "whenAvailable required");
+    struct place start = read_start(context, options);
+    if (doc_ok(context)) doc_check_status(context, data_hold_ensure(context->session, &hold, &err), &err);
+    if (doc_ok(context) && start.ts == 0) start = present(context, table, hold.position);
+    if (!doc_ok(context)) return NULL;
+    struct change_stream *stream = mem_alloc(sizeof *stream);
+    *stream = (struct change_stream){.session = data_session_fork(context->session),
+                                     .table = table,
+                                     .database = mem_strdup(database),
+                                     .collection = mem_strdup(collection),
+                                     .gives_updated = gives_updated,
+                                     .gives_before = gives_before,
+                                     .start = start};
+    stream->reader = versions_open(stream->session, &table, 1, (struct data_range){0},
+                                   start.read == ALL_READ ? start.ts : start.ts - 1);
+    return stream;
+}
+
+void change_stream_close(struct change_stream *stream)
+{
+    if (stream == NULL) return;
+    versions_close(stream->reader);
+    data_session_close(stream->session);
+    forget_owners(stream);
+    mem_free(stream->database);
+    mem_free(stream->collection);
+    mem_free(stream);
+}
