@@ -157,6 +157,27 @@ static bool check_off(struct bytes request, const char *parameter, const char *f
     return !on || dynamo_invalid(err, "%s is not supported, unless %s is false", parameter, flag);
 }
 
+const char *const stream_view_names[] = {"KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES", NULL};
+
+static bool read_stream(struct bytes request, struct dynamo_stream *stream, struct sql_error *err)
+{
+    struct bytes node = {0};
+    bool enabled = false;
+    int view = 0;
+    if (!parameter_node(request, "StreamSpecification", JSON_KIND_OBJECT, &node, err)) return false;
+    if (node.p == NULL) return true;
+    if (!parameters_check(node, "StreamEnabled StreamViewType", err) ||
+        !parameter_flag(node, "StreamEnabled", &enabled, err) ||
+        !parameter_choice(node, "StreamViewType", stream_view_names, &view, err))
+        return false;
+    if (enabled && !parameter_is_given(node, "StreamViewType"))
+        return dynamo_invalid(err,
+                              INVALID_VALUES "StreamSpecification needs a StreamViewType if StreamEnabled is true");
+    if (enabled && stream->enabled) return dynamo_invalid(err, "Table already has an enabled stream");
+    *stream = (struct dynamo_stream){enabled, (enum stream_view)view};
+    return true;
+}
+
 static bool read_settings(struct bytes request, struct dynamo_table *table, struct sql_error *err)
 {
     static const char *const modes[] = {"PROVISIONED", "PAY_PER_REQUEST", NULL}, *const classes[] = {"STANDARD", NULL};
@@ -164,8 +185,7 @@ static bool read_settings(struct bytes request, struct dynamo_table *table, stru
     if (!parameter_choice(request, "BillingMode", modes, &mode, err) ||
         !parameter_choice(request, "TableClass", classes, &table_class, err) ||
         !parameter_flag(request, "DeletionProtectionEnabled", &table->deletion_protected, err) ||
-        !check_off(request, "StreamSpecification", "StreamEnabled", err) ||
-        !check_off(request, "SSESpecification", "Enabled", err))
+        !read_stream(request, &table->stream, err) || !check_off(request, "SSESpecification", "Enabled", err))
         return false;
     table->on_demand = mode == 1;
     if (table->on_demand) {
@@ -352,12 +372,17 @@ bool definition_read_stored(struct sql_context *context, struct bytes text, stru
     *out = (struct dynamo_table){0};
     if (!jsonb_parse(context, text, &parsed)) return false;
     struct bytes stored = value_view(parsed);
-    return parameters_check(stored, DEFINITION_PARAMETERS " TableId CreationDateTime TimeToLiveAttribute", err) &&
-           parameter_require(stored, "TableName", err) && parameter_text(stored, "TableName", &out->name, err) &&
-           parameter_text(stored, "TableId", &out->id, err) &&
-           parameter_integer(stored, "CreationDateTime", 0, INT64_MAX, &out->created_s, err) &&
-           parameter_text(stored, "TimeToLiveAttribute", &expiry, err) && read_table(context, stored, out) &&
-           definition_set_expiry(out, expiry, err);
+    int64_t since = 0;
+    bool ok = parameters_check(
+                  stored, DEFINITION_PARAMETERS " TableId CreationDateTime TimeToLiveAttribute StreamSince", err) &&
+              parameter_integer(stored, "StreamSince", 1, INT64_MAX, &since, err) &&
+              parameter_require(stored, "TableName", err) && parameter_text(stored, "TableName", &out->name, err) &&
+              parameter_text(stored, "TableId", &out->id, err) &&
+              parameter_integer(stored, "CreationDateTime", 0, INT64_MAX, &out->created_s, err) &&
+              parameter_text(stored, "TimeToLiveAttribute", &expiry, err) && read_table(context, stored, out) &&
+              definition_set_expiry(out, expiry, err);
+    out->stream.since = (hlc_t)since;
+    return ok;
 }
 
 bool definition_update(struct sql_context *context, struct bytes request, struct dynamo_table *table)

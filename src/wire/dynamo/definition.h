@@ -2,12 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   reads a definition from CreateTable's parameters, changes it, and writes it as a description, as SQL, and in
- *            its stored form, which is the relation's comment: CreateTable's JSON with three more members.
+ *            its stored form, which is the relation's comment: CreateTable's JSON with a few more members.
  * Ownership: a definition points into the context's arena and into the jsonb that it was read from.
  * Threading: pure. */
 #ifndef CAIRN_WIRE_DYNAMO_DEFINITION_H
 #define CAIRN_WIRE_DYNAMO_DEFINITION_H
 
+#include "base/hlc.h"
 #include "base/json.h"
 #include "query/catalog/schema.h"
 #include "wire/dynamo/attribute.h"
@@ -46,6 +47,15 @@ struct dynamo_tag {
     struct bytes key, value;
 };
 
+enum stream_view { VIEW_KEYS, VIEW_NEW, VIEW_OLD, VIEW_BOTH };
+extern const char *const stream_view_names[]; /* as StreamViewType has them; then NULL */
+
+struct dynamo_stream {
+    bool enabled;
+    enum stream_view view;
+    hlc_t since; /* it has the commits after this time; 0 until dynamo_begin_stream */
+};
+
 struct dynamo_table {
     struct bytes name, id;
     int64_t created_s;
@@ -54,6 +64,7 @@ struct dynamo_table {
     size_t index_count;
     struct dynamo_index expiry; /* by the TTL attribute alone, without a slot; key_count is 0 while TTL is off */
     bool on_demand, deletion_protected;
+    struct dynamo_stream stream;
     struct dynamo_tag *tags;
     size_t tag_count;
     const struct relation *relation; /* NULL until it is bound */
@@ -89,6 +100,9 @@ struct attribute index_projection_of(struct arena *arena, const struct dynamo_in
 /* Writes the members of a TableDescription, all but its status and sizes. */
 void definition_describe(struct arena *arena, const struct dynamo_table *table, struct json *out);
 void definition_describe_tags(const struct dynamo_table *table, struct json *out);
+void definition_describe_keys(struct json *out, const struct dynamo_index *index);
+const char *definition_stream_label(struct arena *arena, const struct dynamo_table *table);
+const char *definition_stream_arn(struct arena *arena, const struct dynamo_table *table);
 const char *definition_stored_text(struct arena *arena, const struct dynamo_table *table);
 
 void definition_relation_name(struct bytes table_name, char out[NAME_BYTES_MAX + 1]);

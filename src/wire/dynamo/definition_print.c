@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "base/hash.h"
 #include "base/status.h"
@@ -16,7 +17,7 @@ struct printer {
     const char *arn; /* NULL: the stored form */
 };
 
-static void print_keys(struct json *out, const struct dynamo_index *index)
+void definition_describe_keys(struct json *out, const struct dynamo_index *index)
 {
     json_begin_array(out, "KeySchema");
     for (size_t i = 0; i < index->key_count; i++) {
@@ -65,7 +66,7 @@ static void print_index(const struct printer *printer, const struct dynamo_index
     struct json *out = printer->out;
     json_begin_object(out, NULL);
     json_put_bytes(out, "IndexName", index->name);
-    print_keys(out, index);
+    definition_describe_keys(out, index);
     json_begin_object(out, "Projection");
     json_put_text(out, "ProjectionType", projections[index->projection]);
     if (index->included.p != NULL) {
@@ -103,16 +104,48 @@ static void print_table(const struct printer *printer)
     json_put_bytes(printer->out, "TableId", table->id);
     json_put_i64(printer->out, "CreationDateTime", table->created_s);
     json_put_bool(printer->out, "DeletionProtectionEnabled", table->deletion_protected);
-    print_keys(printer->out, &table->primary);
+    definition_describe_keys(printer->out, &table->primary);
     print_declared(printer->out, table);
     print_throughput(printer, table->primary.throughput);
     print_indexes(printer, true);
     print_indexes(printer, false);
+    if (!table->stream.enabled) return;
+    json_begin_object(printer->out, "StreamSpecification");
+    json_put_bool(printer->out, "StreamEnabled", true);
+    json_put_text(printer->out, "StreamViewType", stream_view_names[table->stream.view]);
+    json_end_object(printer->out);
+    if (printer->arn == NULL) {
+        json_put_u64(printer->out, "StreamSince", table->stream.since);
+        return;
+    }
+    json_put_text(printer->out, "LatestStreamLabel", definition_stream_label(printer->arena, table));
+    json_put_text(printer->out, "LatestStreamArn", definition_stream_arn(printer->arena, table));
+}
+
+static const char *table_arn(struct arena *arena, const struct dynamo_table *table)
+{
+    return arena_printf(arena, "arn:aws:dynamodb:local:000000000000:table/%.*s", (int)table->name.n,
+                        (const char *)table->name.p);
+}
+
+const char *definition_stream_label(struct arena *arena, const struct dynamo_table *table)
+{
+    uint64_t ms = hlc_ms(table->stream.since);
+    time_t seconds = (time_t)(ms / 1000);
+    struct tm parts;
+    char text[32] = "";
+    if (gmtime_r(&seconds, &parts) != NULL) strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
+    return arena_printf(arena, "%s.%03u", text, (unsigned)(ms % 1000));
+}
+
+const char *definition_stream_arn(struct arena *arena, const struct dynamo_table *table)
+{
+    return arena_printf(arena, "%s/stream/%s", table_arn(arena, table), definition_stream_label(arena, table));
 }
 
 void definition_describe(struct arena *arena, const struct dynamo_table *table, struct json *out)
 {
-    const char *arn = arena_printf(arena, "arn:aws:dynamodb:local:000000000000:table/%.*s", SHOWN(table->name));
+    const char *arn = table_arn(arena, table);
     print_table(&(struct printer){out, table, arena, arn});
     json_put_text(out, "TableArn", arn);
     if (!table->on_demand) return;

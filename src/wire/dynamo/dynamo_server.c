@@ -5,9 +5,10 @@
 #include "base/latency.h"
 #include "base/mem.h"
 #include "env/stall.h"
-#include "wire/dynamo/dynamo_internal.h"
+#include "wire/dynamo/dynamo_streams.h"
 
 #define TARGET_PREFIX   "DynamoDB_20120810."
+#define STREAMS_PREFIX  "DynamoDBStreams_20120810."
 #define CONTENT_TYPE    "application/x-amz-json-1.0"
 /* A SQL transaction may hold an item for long. SDKs give up after a minute and send the request again. */
 #define LOCK_TIMEOUT_NS (30 * NS_PER_S)
@@ -105,6 +106,7 @@ struct buf *dynamo_answer_value(struct dynamo_request *request, const char *key)
 void dynamo_charge(struct dynamo_request *request, const struct dynamo_table *table, const struct dynamo_index *index,
                    uint64_t half_units)
 {
+    ASSERT(table != NULL);
     if (request->capacity_report == CAPACITY_NONE) return;
     size_t at = 0;
     while (at < request->charge_count && request->charges[at].table != table) at++;
@@ -163,7 +165,7 @@ static void answer_capacity(struct dynamo_request *request, bool as_list)
 
 /* ---- operations ---- */
 
-enum operation_kind { ON_ONE_TABLE, ON_MANY_TABLES, MANAGES, MANAGES_WITHOUT_ANSWER };
+enum operation_kind { ON_ONE_TABLE, ON_MANY_TABLES, ON_STREAMS, MANAGES, MANAGES_WITHOUT_ANSWER };
 
 #define WRITE_PARAMETERS                                                                                       \
     "TableName ConditionExpression " EXPRESSION_PARAMETERS "ReturnValues ReturnValuesOnConditionCheckFailure " \
@@ -207,6 +209,10 @@ static const struct operation {
     {"ListTagsOfResource", dynamo_list_tags, MANAGES, "ResourceArn"},
     {"DescribeContinuousBackups", dynamo_describe_backups, MANAGES, "TableName"},
     {"DescribeEndpoints", dynamo_describe_endpoints, MANAGES, ""},
+    {"ListStreams", dynamo_list_streams, ON_STREAMS, "TableName Limit ExclusiveStartStreamArn"},
+    {"DescribeStream", dynamo_describe_stream, ON_STREAMS, "StreamArn Limit ExclusiveStartShardId"},
+    {"GetShardIterator", dynamo_get_shard_iterator, ON_STREAMS, "StreamArn ShardId ShardIteratorType SequenceNumber"},
+    {"GetRecords", dynamo_get_records, ON_STREAMS, "ShardIterator Limit"},
 };
 
 bool dynamo_is_request(const struct http_head *head)
@@ -217,9 +223,12 @@ bool dynamo_is_request(const struct http_head *head)
 
 static const struct operation *find_operation(const char *target)
 {
-    if (strncmp(target, TARGET_PREFIX, strlen(TARGET_PREFIX)) != 0) return NULL;
-    for (size_t i = 0; i < ARRAY_COUNT(operations); i++)
-        if (strcmp(target + strlen(TARGET_PREFIX), operations[i].name) == 0) return &operations[i];
+    for (const struct operation *operation = operations; operation < operations + ARRAY_COUNT(operations);
+         operation++) {
+        const char *prefix = operation->kind == ON_STREAMS ? STREAMS_PREFIX : TARGET_PREFIX;
+        if (strncmp(target, prefix, strlen(prefix)) == 0 && strcmp(target + strlen(prefix), operation->name) == 0)
+            return operation;
+    }
     return NULL;
 }
 
@@ -320,6 +329,7 @@ static const struct exception {
     {DYNAMO_INVALID_SIGNATURE, 400, "InvalidSignatureException"},
     {DYNAMO_UNKNOWN_KEY, 400, "UnrecognizedClientException"},
     {DYNAMO_TOO_LARGE, 413, "RequestEntityTooLargeException"},
+    {DYNAMO_TRIMMED, 400, "TrimmedDataAccessException"},
     {"42501", 400, "AccessDeniedException"},
     {"42P01", 400, "ResourceNotFoundException"},
     {"2BP01", 400, "ResourceInUseException"}, /* a SQL view depends on the table */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "query/catalog/privileges.h"
-#include "wire/dynamo/dynamo_internal.h"
+#include "wire/dynamo/dynamo_streams.h"
 
 enum { CREATE_ATTEMPTS_MAX = 3, LISTED_TABLES_MAX = 100, SAMPLED_ITEMS = 16 };
 
@@ -105,7 +105,7 @@ bool dynamo_list_tables(struct dynamo_request *request) { return dynamo_transact
 /* ---- creating and deleting ---- */
 
 struct table_statement {
-    const struct dynamo_table *table;
+    struct dynamo_table *table;
     struct buf sql;
 };
 
@@ -136,7 +136,7 @@ static bool put_token_table(struct dynamo_request *request, struct buf *sql)
 static bool plan_creation(struct dynamo_request *request, void *ctx)
 {
     struct table_statement *statement = ctx;
-    const struct dynamo_table *table = statement->table;
+    struct dynamo_table *table = statement->table;
     char name[NAME_BYTES_MAX + 1];
     buf_clear(&statement->sql);
     definition_relation_name(table->name, name);
@@ -147,6 +147,7 @@ static bool plan_creation(struct dynamo_request *request, void *ctx)
         return sql_fail(request->err, DYNAMO_IN_USE, "Table %.*s already exists", SHOWN(table->name));
     if (dynamo_find_table(request, BYTES_LIT(TOKEN_TABLE)) == NULL && !put_token_table(request, &statement->sql))
         return false;
+    if (!dynamo_begin_stream(request, table)) return false;
     definition_put_create_table(&request->arena, table, &statement->sql);
     return true;
 }
@@ -172,7 +173,8 @@ bool dynamo_create_table(struct dynamo_request *request)
              embedded_query(request->txn, buf_view(&statement.sql), request->err);
     buf_deinit(&statement.sql);
     for (size_t i = 0; i < table.index_count; i++) table.indexes[i].stored = &built;
-    return ok && answer_description(request, "TableDescription", &table, "ACTIVE");
+    return ok && (!table.stream.enabled || dynamo_settle_streams(request)) &&
+           answer_description(request, "TableDescription", &table, "ACTIVE");
 }
 
 static bool plan_deletion(struct dynamo_request *request, void *sql)
@@ -193,7 +195,7 @@ bool dynamo_delete_table(struct dynamo_request *request)
 {
     struct buf sql = {0};
     bool ok = dynamo_transact(request, plan_deletion, &sql) &&
-              embedded_query(request->txn, buf_view(&sql), request->err);
+              embedded_query(request->txn, buf_view(&sql), request->err) && dynamo_settle_streams(request);
     buf_deinit(&sql);
     return ok;
 }
@@ -225,13 +227,13 @@ static bool apply_table_update(struct dynamo_request *request, struct dynamo_tab
 {
     if (jsonb_count(request->parameters) < 2)
         return dynamo_invalid(request->err, "UpdateTable was given nothing to change");
-    return definition_update(&request->context, request->parameters, table);
+    return definition_update(&request->context, request->parameters, table) && dynamo_begin_stream(request, table);
 }
 
 bool dynamo_update_table(struct dynamo_request *request)
 {
     return dynamo_transact(request, change_definition, &(struct table_change){apply_table_update}) &&
-           dynamo_transact(request, describe_table, "TableDescription");
+           dynamo_settle_streams(request) && dynamo_transact(request, describe_table, "TableDescription");
 }
 
 /* ---- time to live ---- */

@@ -1,0 +1,83 @@
+#!/usr/bin/python3
+"""Change streams on three nodes: events, options, resuming, and a node's death."""
+# SPDX-License-Identifier: Apache-2.0
+import sys
+
+from bson import Timestamp
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from language import fails, same
+from pymongo import MongoClient
+
+
+def take(stream, count):
+    return [wait_until(stream.try_next, "an event comes") for _ in range(count)]
+
+
+def brief(events):
+    return [(event["operationType"], event.get("ns", {}).get("coll"), event.get("documentKey", {}).get("_id"))
+            for event in events]
+
+
+def check_events(first, second):
+    c = first.shop.items
+    c.insert_one({"_id": 0})
+    stream = second.shop.items.watch(max_await_time_ms=100)
+    c.create_index("a")
+    first.shop.other.insert_one({"_id": 9})
+    c.insert_one({"_id": 1, "a": 1, "in": {"x": 1, "y": 2}, "gone": 1})
+    c.update_one({"_id": 1}, {"$set": {"a": 2, "in.x": 3, "new": [1]}, "$unset": {"gone": 1}})
+    c.replace_one({"_id": 1}, {"new": 1, "a": 3, "long": "x" * 100_000})
+    c.delete_one({"_id": 1})
+    with first.start_session() as session, session.start_transaction():
+        c.insert_many([{"_id": i} for i in (2, 3, 4)], session=session)
+    c.rename("things")
+    events = take(stream, 9)
+    same(brief(events), [(kind, "items", 1) for kind in ("insert", "update", "replace", "delete")] +
+         [("insert", "items", i) for i in (2, 3, 4)] + [("rename", "items", None), ("invalidate", None, None)])
+    same(events[1]["updateDescription"],
+         {"updatedFields": {"a": 2, "in.x": 3, "new": [1]}, "removedFields": ["gone"], "truncatedArrays": []})
+    same(("fullDocument" in events[1], len(events[2]["fullDocument"]["long"])), (False, 100_000))
+    same(events[7]["to"], {"db": "shop", "coll": "things"})
+    assert not stream.alive
+    for i, event in enumerate(events[:-1]):
+        same(take(c.watch(resume_after=event["_id"]), 1), [events[i + 1]])
+    same(take(c.watch(start_at_operation_time=events[3]["clusterTime"]), 1), [events[3]])
+    looked_up = c.watch([{"$match": {"operationType": "update"}}, {"$project": {"fullDocument.a": 1}}],
+                        full_document="updateLookup", resume_after=events[0]["_id"])
+    same(take(looked_up, 1), [{"_id": events[1]["_id"], "fullDocument": {"a": 2}}])
+    c.insert_one({"_id": 5})
+    same(brief(take(c.watch(start_after=events[-1]["_id"]), 1)), [("insert", "items", 5)])
+    fails(260, lambda: c.watch(resume_after=events[-1]["_id"]))
+    fails(286, lambda: c.watch(start_at_operation_time=Timestamp(1000, 0)))
+    fails(2, lambda: c.watch(resume_after={"_data": "82"}))
+    fails(20, lambda: c.watch([{"$limit": 1}]))
+    fails(280, lambda: take(c.watch([{"$project": {"_id": 0}}], resume_after=events[0]["_id"]), 1))
+
+
+def check_scopes(first, second):
+    of_database, of_cluster = second.a.watch(max_await_time_ms=100), second.watch(max_await_time_ms=100)
+    first.a.x.insert_one({"_id": 1})
+    first.b.y.insert_one({"_id": 2})
+    first.drop_database("a")
+    dropped = [("drop", "x", None), ("dropDatabase", None, None)]
+    same(brief(take(of_database, 4)), [("insert", "x", 1), *dropped, ("invalidate", None, None)])
+    same(brief(take(of_cluster, 4)), [("insert", "x", 1), ("insert", "y", 2), *dropped])
+
+
+def check_a_death(cluster, clients):
+    client = MongoClient([node.address for node in cluster.nodes])
+    stream = client.shop.log.watch(max_await_time_ms=100, batch_size=7)
+    clients[0].shop.log.insert_many([{"_id": i} for i in range(3000)])
+    events = take(stream, 100)
+    serving = [node.port for node in cluster.nodes].index(stream._cursor.address[1])
+    cluster.nodes[serving].kill()
+    clients[serving - 1].shop.log.insert_one({"_id": 3000})
+    events += take(stream, 2901)
+    same(sorted(event["documentKey"]["_id"] for event in events), list(range(3001)))
+
+
+with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as nodes:
+    direct = [MongoClient(node.address, directConnection=True) for node in nodes.nodes]
+    check_events(direct[0], direct[1])
+    check_scopes(direct[1], direct[2])
+    check_a_death(nodes, direct)
