@@ -115,6 +115,10 @@ static const struct cli_command commands[] = {
      "Covers the tables of SQL, CQL and DynamoDB and the collections of MongoDB, or only the one that is named. It reads\n"
      "snapshots and holds up no writer. The exit code is 1 if it finds a problem or can't check everything.",
      check_main, check_help},
+    {"undo", "[TABLE] [--database NAME] [--address HOST:PORT]",
+     "lists the SQL tables that were dropped or truncated, or brings one back",
+     "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,
+     undo_help},
     {"load", "FILE|- [--key COLUMN] [--table NAME] [--prefix TEXT] [--sql TABLE] …",
      "loads a CSV, TSV, JSON, JSON Lines or deb822 file",
      "Stores each record as a hash, or with --sql as a row of an SQL table. The format, the encoding and gzip or zstd\n"

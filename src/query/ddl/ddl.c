@@ -11,6 +11,7 @@
 #include "query/ddl/publication_ddl.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/types.h"
+#include "query/ddl/undo.h"
 #include "session/gate/gate.h"
 
 typedef struct relation *object_pointer;
@@ -444,6 +445,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
     switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_CALL_STMT: return "CALL";
     case PG_QUERY__NODE__NODE_CREATE_STMT: return "CREATE TABLE";
     case PG_QUERY__NODE__NODE_CREATE_TABLE_AS_STMT:
         return node->create_table_as_stmt->objtype == OBJECT_TYPE(MATVIEW) ? "CREATE MATERIALIZED VIEW"
@@ -514,6 +516,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return update_extension(ddl, node->alter_extension_stmt);
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(ddl, node->createdb_stmt);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
+    case PG_QUERY__NODE__NODE_CALL_STMT: return undo_run(ddl, node->call_stmt->funccall);
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return truncate_tables(ddl, node->truncate_stmt);
     case PG_QUERY__NODE__NODE_COMMENT_STMT: return comment_on(ddl, node->comment_stmt);
     case PG_QUERY__NODE__NODE_DROP_STMT: return drop_objects(ddl, node->drop_stmt);

@@ -31,7 +31,7 @@ static bool share_table(struct sql_txn *txn, const struct relation *table, bool 
 bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, size_t count, struct session_setup *out,
                    bool *out_shared, struct sql_error *err)
 {
-    *out_shared = txn_active(txn->data) && txn->settings->level.kind == LEVEL_STRONG;
+    *out_shared = txn_active(txn->data) && txn->settings->level.kind == LEVEL_STRONG && txn->catalog.past == NULL;
     if (!*out_shared) return true;
     if (!storage_snapshot(txn, tables, count, err) || (count != 0 && !catalog_refresh(txn, err))) return false;
     for (size_t i = 0; i < count && *out_shared; i++)

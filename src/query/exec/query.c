@@ -34,6 +34,13 @@ struct query_cursor {
 
 /* ---- preparing ---- */
 
+/* It changes the schema: ddl/undo.h. */
+static bool calls_undo(const PgQuery__FuncCall *call)
+{
+    return call->n_funcname == 2 && strcmp(call->funcname[0]->string->sval, "cairn") == 0 &&
+           strcmp(call->funcname[1]->string->sval, "undo") == 0;
+}
+
 bool query_handles(const PgQuery__Node *statement)
 {
     switch (statement->node_case) {
@@ -42,8 +49,8 @@ bool query_handles(const PgQuery__Node *statement)
     case PG_QUERY__NODE__NODE_UPDATE_STMT:
     case PG_QUERY__NODE__NODE_MERGE_STMT:
     case PG_QUERY__NODE__NODE_DELETE_STMT:
-    case PG_QUERY__NODE__NODE_CALL_STMT:
     case PG_QUERY__NODE__NODE_EXPLAIN_STMT: return true;
+    case PG_QUERY__NODE__NODE_CALL_STMT: return !calls_undo(statement->call_stmt->funccall);
     default: return false;
     }
 }

@@ -12,6 +12,7 @@
 #include "query/session/listen.h"
 #include "query/session/replication.h"
 #include "query/session/session_internal.h"
+#include "query/storage/past.h"
 
 enum { SAVEPOINTS_MAX = 100000 };
 
@@ -38,6 +39,14 @@ static bool read_as_of(struct sql_session *session, hlc_t *out, struct sql_error
     return true;
 }
 
+/* Definitions hold grants and policies, so only an administrator may see earlier ones. */
+static bool sees_past_definitions(struct sql_session *session)
+{
+    struct sql_error ignored;
+    return session->settings.as_of[0] != 0 && past_is_retained(session->txn) &&
+           past_check_access(session->txn, &ignored);
+}
+
 bool transaction_enter(struct sql_session *session, struct sql_error *err)
 {
     static const enum txn_isolation levels[] = {[SQL_READ_COMMITTED] = TXN_READ_COMMITTED,
@@ -53,6 +62,7 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     if (session->txn->historic && !read_as_of(session, &options.as_of, err)) return false;
     if (session->transaction.imported_snapshot != 0) options.as_of = session->transaction.imported_snapshot;
     session->txn->historic = options.as_of != 0;
+    if (sees_past_definitions(session) && !catalog_enter_past(session->txn, options.as_of, err)) return false;
     txn_begin(session->txn->data, options);
     /* Savepoints that were set before the first statement mark the transaction's beginning. */
     for (size_t i = 0; i < BUF_COUNT(session->transaction.savepoints, struct savepoint); i++)

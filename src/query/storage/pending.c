@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "query/storage/past.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
 
@@ -308,6 +309,7 @@ void storage_discard_statement(struct sql_txn *txn)
 
 void storage_end_transaction(struct sql_txn *txn, bool committed)
 {
+    past_scans_close(txn->storage);
     storage_discard_statement(txn);
     buf_deinit(&txn->storage->deferred);
     buf_deinit(&txn->storage->deferred_triggers);
@@ -324,6 +326,7 @@ struct storage_session *storage_session_new(void) { return mem_zalloc(sizeof(str
 
 void storage_session_free(struct storage_session *storage)
 {
+    past_scans_close(storage);
     arena_deinit(&storage->arena);
     bytes_map_deinit(&storage->pending_by_key);
     buf_deinit(&storage->pending);

@@ -8,6 +8,7 @@
 #include "query/sql/print.h"
 #include "query/sql/qualified.h"
 #include "query/storage/table.h"
+#include "query/system/past_functions.h"
 #include "query/system/replication_catalogs.h"
 #include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
@@ -485,6 +486,12 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_SESSION | FUNCTION_STABLE),
     SQL_FUNCTION("pg_relation_is_publishable", relation_is_publishable, TYPE_BOOL, (TYPE_REGCLASS),
                  .flags = FUNCTION_SESSION | FUNCTION_STABLE),
+    SQL_FUNCTION("cairn.set_retention", set_retention, TYPE_VOID, (TYPE_INTERVAL),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_SET("cairn.past", past_rows_next, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_TIMESTAMPTZ),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION | FUNCTION_TAKES_NULL),
+    SQL_SET("cairn.undoable", undoable_next, TYPE_RECORD, (TYPE_NONE), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
+            .columns = undoable_columns),
     SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = late_row_columns),
     SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),
