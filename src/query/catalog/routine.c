@@ -3,30 +3,48 @@
 #include "query/catalog/routine.h"
 
 #include "query/catalog/txn.h"
+#include "query/value/range.h"
 
-bool type_is_polymorphic(uint32_t type)
+enum form { NOT_POLYMORPHIC, ELEMENT, ARRAY, RANGE, MULTIRANGE };
+
+static enum form form_of(uint32_t type)
 {
-    return type == TYPE_ANYELEMENT || type == TYPE_ANYARRAY || type == TYPE_ANYNONARRAY || type == TYPE_ANYENUM ||
-           type == TYPE_ANYCOMPATIBLE || type == TYPE_ANYCOMPATIBLEARRAY;
+    switch (type) {
+    case TYPE_ANYELEMENT:
+    case TYPE_ANYNONARRAY:
+    case TYPE_ANYENUM:
+    case TYPE_ANYCOMPATIBLE:
+    case TYPE_ANYCOMPATIBLENONARRAY: return ELEMENT;
+    case TYPE_ANYARRAY:
+    case TYPE_ANYCOMPATIBLEARRAY: return ARRAY;
+    case TYPE_ANYRANGE:
+    case TYPE_ANYCOMPATIBLERANGE: return RANGE;
+    case TYPE_ANYMULTIRANGE:
+    case TYPE_ANYCOMPATIBLEMULTIRANGE: return MULTIRANGE;
+    default: return NOT_POLYMORPHIC;
+    }
 }
 
-static bool is_compatible_family(uint32_t type)
-{
-    return type == TYPE_ANYCOMPATIBLE || type == TYPE_ANYCOMPATIBLEARRAY;
-}
-static bool is_any_array(uint32_t type) { return type == TYPE_ANYARRAY || type == TYPE_ANYCOMPATIBLEARRAY; }
+bool type_is_polymorphic(uint32_t type) { return form_of(type) != NOT_POLYMORPHIC; }
+
+static bool is_compatible_family(uint32_t type) { return type >= TYPE_ANYCOMPATIBLEMULTIRANGE; }
 
 uint32_t routine_actual_type(const struct routine *routine, uint32_t declared, const uint32_t *argument_types)
 {
-    if (!type_is_polymorphic(declared)) return declared;
+    enum form wanted = form_of(declared);
+    if (wanted == NOT_POLYMORPHIC) return declared;
     for (size_t i = 0; argument_types != NULL && i < routine->parameter_count; i++) {
         if (!parameter_is_passed(routine, &routine->parameters[i])) continue;
         uint32_t own = routine->parameters[i].type, actual = *argument_types++;
-        if (actual == TYPE_NONE || !type_is_polymorphic(own) ||
-            is_compatible_family(own) != is_compatible_family(declared))
+        enum form form = form_of(own);
+        const struct range_kind *kind = form >= RANGE ? range_kind_of(actual) : NULL;
+        if (actual == TYPE_NONE || form == NOT_POLYMORPHIC ||
+            is_compatible_family(own) != is_compatible_family(declared) || (kind == NULL && MAX(form, wanted) >= RANGE))
             continue;
-        if (is_any_array(own) == is_any_array(declared)) return actual;
-        return is_any_array(own) ? type_element(actual) : type_array_of(actual);
+        if (kind != NULL && wanted >= RANGE) return wanted == RANGE ? kind->range : kind->multirange;
+        if (form == wanted) return actual;
+        uint32_t element = kind != NULL ? kind->element : form == ARRAY ? type_element(actual) : actual;
+        return wanted == ARRAY ? type_array_of(element) : element;
     }
     return TYPE_NONE;
 }

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "query/ddl/routine.h"
+#include "query/value/range.h"
 
 enum { OID_BUILT_IN = 1 };
 
@@ -83,12 +84,13 @@ static bool add_parameters(struct ddl *ddl, struct relation *object, const PgQue
     return true;
 }
 
-/* A polymorphic aggregate is checked with integers. */
+/* A polymorphic aggregate is checked with a type that hardly any but a polymorphic function takes. */
 static uint32_t example_of(uint32_t type)
 {
-    return type == TYPE_ANYARRAY || type == TYPE_ANYCOMPATIBLEARRAY ? type_array_of(TYPE_INT4)
-           : type_is_polymorphic(type)                              ? TYPE_INT4
-                                                                    : type;
+    if (type == TYPE_ANYRANGE || type == TYPE_ANYCOMPATIBLERANGE) return TYPE_INT4RANGE;
+    if (type == TYPE_ANYMULTIRANGE || type == TYPE_ANYCOMPATIBLEMULTIRANGE) return TYPE_INT4MULTIRANGE;
+    if (type == TYPE_ANYARRAY || type == TYPE_ANYCOMPATIBLEARRAY) return type_array_of(TYPE_TID);
+    return type_is_polymorphic(type) ? TYPE_TID : type;
 }
 
 static bool set_function(struct ddl *ddl, struct relation *object, const PgQuery__Node *node, const uint32_t *types,

@@ -86,16 +86,20 @@ bool routine_add_parameter(struct ddl *ddl, struct relation *object, const PgQue
            check_parameter(ddl, routine, parameter);
 }
 
+/* A type that a polymorphic input can stand for. An oidvector has elements and an array type. */
+static uint32_t example_input(uint32_t type)
+{
+    return type_is_polymorphic(type) && type_representation(type) == REPR_RANGE ? TYPE_INT4RANGE : TYPE_OIDVECTOR;
+}
+
 static bool set_result(struct ddl *ddl, struct routine *routine, const PgQuery__TypeName *written)
 {
-    enum {
-        EXAMPLE = TYPE_OIDVECTOR
-    }; /* it has elements and an array type, so any polymorphic input can stand for it */
     uint32_t types[FUNCTION_ARGUMENTS_MAX], required = TYPE_VOID;
     size_t outputs = 0, passed = 0;
     for (size_t i = 0; i < routine->parameter_count; i++) {
         if (parameter_is_passed(routine, &routine->parameters[i]))
-            types[passed++] = parameter_is_input(&routine->parameters[i]) ? EXAMPLE : TYPE_NONE;
+            types[passed++] = parameter_is_input(&routine->parameters[i]) ? example_input(routine->parameters[i].type)
+                                                                          : TYPE_NONE;
         if (parameter_is_output(&routine->parameters[i]))
             required = outputs++ > 0 || routine->is_procedure ? TYPE_RECORD : routine->parameters[i].type;
     }

@@ -45,7 +45,7 @@ bool calendar_find_zone(const char *name, struct time_zone *out)
     *out = (struct time_zone){0};
     if (*name == '+' || *name == '-') return take_offset(&name, &out->offset_s) && *name == 0;
     if (doc_name_in(name, "UTC GMT Z")) return true;
-    return *name >= 'A' && time_zone_find(bytes_str(name), out) && out->rules.n != 0;
+    return *name >= 'A' && time_zone_find(bytes_str(name), out) && out->rules.n > 1; /* no POSIX rule */
 }
 
 static int64_t offset_ms_at(const struct time_zone *zone, __int128 time_ms)

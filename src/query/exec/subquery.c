@@ -3,6 +3,7 @@
 #include "query/exec/operator.h"
 #include "query/expr/heavy.h"
 #include "query/value/array.h"
+#include "query/value/stacking.h"
 
 struct subquery_run {
     struct outer_snapshot outer;
@@ -86,8 +87,8 @@ static bool gather_array(struct sql_context *context, void *ctx)
     struct value *elements = ARENA_ARRAY(context->arena, struct value, rows->count), *out = &array->run->result;
     for (size_t r = 0; r < rows->count; r++) elements[r] = rows->rows[r][0];
     uint32_t element = type_element(array->row_type);
-    return element != TYPE_NONE ? array_stack(context, element, elements, rows->count, out)
-                                : array_make(context, array->row_type, elements, rows->count, out);
+    return type_stacks(array->row_type) ? array_stack(context, element, elements, rows->count, out)
+                                        : array_make(context, array->row_type, elements, rows->count, out);
 }
 
 static bool make_array(struct evaluator *evaluator, const struct subquery *subquery, struct subquery_run *run)

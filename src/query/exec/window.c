@@ -2,8 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * If no function looks far ahead, a partition is read in growing steps, so that a LIMIT can stop it early. */
+#include <math.h>
+
 #include "query/exec/operator.h"
 #include "query/expr/heavy.h"
+#include "query/value/numeric.h"
 
 #define BLOCK_ROWS 128
 
@@ -124,6 +127,18 @@ static size_t shifted(size_t position, enum frame_edge edge, int64_t offset, siz
     return (uint64_t)offset >= limit - position ? limit : position + (size_t)offset;
 }
 
+/* A key plus an offset is NaN if the offset is, which is an error, or if two infinities cancel each other. The frame
+ * then reaches as far as numbers go. */
+static bool replace_nan(const struct row_order *order, struct value own, bool is_end, struct value *bound)
+{
+    bool is_float = order->representation == REPR_FLOAT, upward = is_end != order->descending;
+    if (own.null || (!is_float && order->representation != REPR_NUMERIC)) return true;
+    if (is_float ? !isnan(bound->f) || isnan(own.f) : !numeric_is_nan(*bound) || numeric_is_nan(own)) return true;
+    *bound = is_float ? value_float(upward ? INFINITY : -INFINITY)
+                      : numeric_special(upward ? NUMERIC_INFINITY : NUMERIC_MINUS_INFINITY);
+    return is_float ? isinf(own.f) != 0 : !numeric_is_finite(own);
+}
+
 /* The first row whose key is not before the bound; for the end of a frame, the first that is after it. */
 static bool find_range_edge(struct window_state *state, const struct frame *frame, size_t row, bool is_end, size_t *out)
 {
@@ -134,8 +149,10 @@ static bool find_range_edge(struct window_state *state, const struct frame *fram
     if (bound.null && !own.null)
         return sql_fail(state->context.error, "22004", "frame %s offset must not be null",
                         is_end ? "ending" : "starting");
-    int side = row_compare(&order, 1, &bound, &own);
-    if ((is_end ? frame->end : frame->start) == FRAME_PRECEDING ? side > 0 : side < 0)
+    struct value computed = bound;
+    bool valid = replace_nan(&order, own, is_end, &bound);
+    int side = row_compare(&order, 1, &bound, &computed) == 0 ? row_compare(&order, 1, &bound, &own) : 0;
+    if (!valid || ((is_end ? frame->end : frame->start) == FRAME_PRECEDING ? side > 0 : side < 0))
         return sql_fail(state->context.error, "22013", "invalid preceding or following size in window function");
     size_t low = 0, high = state->partition->count;
     while (low < high) {

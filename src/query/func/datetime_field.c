@@ -30,6 +30,8 @@ static int find_field(struct bytes name)
                                         "timezone", "timezone_hour", "timezone_minute"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (bytes_equal_nocase(name, names[i])) return FIELD_EPOCH + (int)i;
+    if (bytes_equal_nocase(name, "timezone_h")) return FIELD_ZONE_HOUR;
+    if (bytes_equal_nocase(name, "timezone_m")) return FIELD_ZONE_MINUTE;
     return (int)time_unit_find(name);
 }
 

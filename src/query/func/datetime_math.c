@@ -145,6 +145,8 @@ static bool overlaps(struct call *call, const struct value *args, struct value *
         struct value start = args[2 * i], end = args[2 * i + 1];
         if (call->argument_types[2 * i + 1] == TYPE_INTERVAL && !end.null) {
             if (start.null) end = start;
+            else if (call->argument_types[0] == TYPE_TIME)
+                end = value_int(floor_modulo(start.i + interval_of(end).time_us % DAY_US, DAY_US));
             else if (!timestamp_add(call->context, call->argument_types[0], start.i, interval_of(end), 1, &end))
                 return false;
         }
@@ -324,6 +326,9 @@ const struct function datetime_functions[] = {
                  .flags = FUNCTION_TAKES_NULL),
     SQL_FUNCTION("overlaps", overlaps, TYPE_BOOL, (TYPE_TIMESTAMPTZ, TYPE_INTERVAL, TYPE_TIMESTAMPTZ, TYPE_INTERVAL),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE),
+    OVERLAPS(TYPE_TIME, TYPE_INTERVAL, TYPE_INTERVAL, 0),
+    OVERLAPS(TYPE_TIME, TYPE_INTERVAL, TYPE_TIME, 0),
+    OVERLAPS(TYPE_TIME, TYPE_TIME, TYPE_INTERVAL, 0),
     OVERLAPS(TYPE_TIMESTAMP, TYPE_INTERVAL, TYPE_TIMESTAMP, 0),
     OVERLAPS(TYPE_TIMESTAMP, TYPE_TIMESTAMP, TYPE_INTERVAL, 0),
     OVERLAPS(TYPE_TIMESTAMPTZ, TYPE_INTERVAL, TYPE_TIMESTAMPTZ, FUNCTION_STABLE),

@@ -101,7 +101,7 @@ static bool get_member(struct call *call, const struct value *args, struct value
 /* The path is an array, or the remaining arguments. */
 static bool get_path(struct call *call, const struct value *args, struct value *out)
 {
-    bool in_array = call->argument_types[1] == TYPE_TEXT_ARRAY;
+    bool in_array = call->argument_count == 2 && call->argument_types[1] == TYPE_TEXT_ARRAY;
     size_t count = in_array ? array_count(args[1]) : call->argument_count - 1;
     struct document part = document_of(call, args[0]);
     for (size_t i = 0; i < count && part.bytes.n != 0; i++) {

@@ -1,9 +1,7 @@
 /* misc.c - functions of uuids, enums and network addresses, and those that take any type.
  * SPDX-License-Identifier: Apache-2.0 */
-#include <inttypes.h>
-#include <stdlib.h>
-
 #include "base/hash.h"
+#include "base/status.h"
 #include "query/func/func_internal.h"
 #include "query/func/pgcrypto.h"
 #include "query/value/numeric.h"
@@ -54,18 +52,47 @@ static bool hash_text(struct call *call, const struct value *args, struct value 
     return give(out, value_int(call->result_type == TYPE_INT4 ? (int32_t)hash : (int64_t)hash));
 }
 
+static const char *const size_units[] = {"bytes", "kB", "MB", "GB", "TB", "PB"};
+
+static bool is_within(struct value number, int64_t limit)
+{
+    return numeric_compare(number, value_int(limit)) < 0 && numeric_compare(number, value_int(-limit)) > 0;
+}
+
 static bool pretty_size(struct call *call, const struct value *args, struct value *out)
 {
-    static const char *const units[] = {"bytes", "kB", "MB", "GB", "TB", "PB"};
-    struct value whole;
-    if (!numeric_to_integer(call->context, TYPE_INT8, args[0], &whole)) return false;
-    int64_t size = whole.i;
-    if (size > -10240 && size < 10240)
-        return give(out, value_string(arena_printf(call->context->arena, "%" PRId64 " bytes", size)));
-    size_t unit = 1;
-    for (size /= 512; unit < 5 && llabs(size) >= 20479; size /= 1024) unit++; /* in half units, for rounding */
-    return give(out, value_string(arena_printf(call->context->arena, "%" PRId64 " %s", (size + (size < 0 ? -1 : 1)) / 2,
-                                               units[unit])));
+    struct sql_context *context = call->context;
+    struct value size = args[0];
+    size_t unit = 0;
+    /* Beyond bytes it counts in half units, for rounding. */
+    for (; unit < ARRAY_COUNT(size_units) - 1 && !is_within(size, unit == 0 ? 10240 : 20479); unit++)
+        if (numeric_is_finite(size) &&
+            !numeric_divide_to(context, size, value_int(unit == 0 ? 512 : 1024), 0, ROUND_TOWARD_ZERO, &size))
+            return false;
+    if (unit != 0 && numeric_is_finite(size) &&
+        !numeric_divide_to(context, size, value_int(2), 0, ROUND_NEAREST, &size))
+        return false;
+    struct buf text = {0};
+    numeric_format(size, &text);
+    buf_printf(&text, " %s", size_units[unit]);
+    return value_from_buf(context, true, &text, out);
+}
+
+static bool size_in_bytes(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    static const char *const lower_case[] = {"bytes", "kb", "mb", "gb", "tb", "pb"};
+    struct bytes number = text_trim(value_view(args[0])), whole = number;
+    while (number.n != 0 && ascii_is_letter(number.p[number.n - 1])) number.n--;
+    struct bytes name = text_from(whole, number.n);
+    size_t unit = 0;
+    while (name.n != 0 && unit < ARRAY_COUNT(size_units) && !bytes_equal_nocase(name, lower_case[unit])) unit++;
+    bool parsed = unit < ARRAY_COUNT(size_units) && numeric_parse(context, text_trim(number), out);
+    if (!parsed && unit < ARRAY_COUNT(size_units) && strcmp(context->error->sqlstate, "22P02") != 0) return false;
+    if (!parsed || !numeric_is_finite(*out))
+        return sql_fail(context->error, "22023", "invalid size: \"%.*s\"", SHOWN(whole));
+    return numeric_multiply(context, *out, value_int(INT64_C(1) << 10 * unit), out) &&
+           numeric_to_integer(context, TYPE_INT8, *out, out);
 }
 
 /* The variant tells whether the last label is wanted. */
@@ -141,6 +168,7 @@ const struct function misc_functions[] = {
     SQL_FUNCTION("hashtextextended", hash_text, TYPE_INT8, (TYPE_TEXT, TYPE_INT8)),
     SQL_FUNCTION("pg_size_pretty", pretty_size, TYPE_TEXT, (TYPE_INT8)),
     SQL_FUNCTION("pg_size_pretty", pretty_size, TYPE_TEXT, (TYPE_NUMERIC)),
+    SQL_FUNCTION("pg_size_bytes", size_in_bytes, TYPE_INT8, (TYPE_TEXT)),
     SQL_FUNCTION("enum_first", enum_end, TYPE_ANYENUM, (TYPE_ANYENUM),
                  .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("enum_last", enum_end, TYPE_ANYENUM, (TYPE_ANYENUM),

@@ -8,6 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/status.h"
 #include "query/func/func_internal.h"
 
 enum { SIGNIFICANT_DIGITS = 16, GUARD_DIGITS = 20, EXPONENT_MAX = 6000, FACTORIAL_MAX = 32177 };
@@ -246,6 +247,24 @@ static int needed_scale(struct value x)
     return numeric_sign(x) == 0 || !numeric_is_finite(x) ? 0 : at_least(-numeric_last_power(x), 0);
 }
 
+/* The greatest common divisor; with the variant 1, the least common multiple. */
+static bool common_measure(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    if (!numeric_is_finite(args[0]) || !numeric_is_finite(args[1])) return give(out, numeric_special(NUMERIC_NAN));
+    struct value a = args[0], b = args[1], rest;
+    for (; numeric_sign(b) != 0; a = b, b = rest)
+        if (!numeric_modulo(context, a, b, &rest) || !sql_work(context, a.n + 16) ||
+            !arena_check(context->arena, 0, context->error))
+            return false;
+    if (call->function->variant == 1 && numeric_sign(a) != 0 &&
+        (!numeric_divide_to(context, args[0], a, 0, ROUND_TOWARD_ZERO, &a) ||
+         !numeric_multiply(context, a, args[1], &a)))
+        return false;
+    return numeric_round(context, numeric_sign(a) < 0 ? numeric_negate(context->arena, a) : a,
+                         MAX(args[0].scale, args[1].scale), ROUND_NEAREST, out);
+}
+
 static bool shown_scale(struct call *call, const struct value *args, struct value *out)
 {
     return give(out, numeric_is_finite(args[0]) ? value_int(args[0].scale) : value_null());
@@ -322,6 +341,8 @@ const struct function numeric_math_functions[] = {
     SQL_FUNCTION("floor", round_number, TYPE_NUMERIC, (TYPE_NUMERIC), .variant = ROUND_FLOOR),
     SQL_FUNCTION("sign", sign, TYPE_NUMERIC, (TYPE_NUMERIC)),
     SQL_FUNCTION("div", whole_quotient, TYPE_NUMERIC, (TYPE_NUMERIC, TYPE_NUMERIC)),
+    SQL_FUNCTION("gcd", common_measure, TYPE_NUMERIC, (TYPE_NUMERIC, TYPE_NUMERIC)),
+    SQL_FUNCTION("lcm", common_measure, TYPE_NUMERIC, (TYPE_NUMERIC, TYPE_NUMERIC), .variant = 1),
     SQL_FUNCTION("scale", shown_scale, TYPE_INT4, (TYPE_NUMERIC)),
     SQL_FUNCTION("min_scale", min_scale, TYPE_INT4, (TYPE_NUMERIC)),
     SQL_FUNCTION("trim_scale", trim_scale, TYPE_NUMERIC, (TYPE_NUMERIC)),

@@ -16,9 +16,12 @@ enum {
     JOIN,
     INSIDE,
     DELETE_PATH,
-    ADJACENT
+    ADJACENT,
+    AROUND,
+    OVERLAP
 };
-static const char *const signs[] = {"+", "-", "*", "/", "=", "<>", "<", "<=", ">", ">=", "||", "<@", "#-", "-|-"};
+static const char *const signs[] = {
+    "+", "-", "*", "/", "=", "<>", "<", "<=", ">", ">=", "||", "<@", "#-", "-|-", "@>", "&&"};
 
 static bool apply_operator(struct call *call, const struct value *args, struct value *out)
 {
@@ -43,6 +46,8 @@ static bool send(struct call *call, const struct value *args, struct value *out)
 }
 
 #define NAMED(name, sign, result, type) SQL_FUNCTION(name, apply_operator, result, (type, type), .variant = (sign))
+#define RELATING(name, sign, left, right) \
+    SQL_FUNCTION(name, apply_operator, TYPE_BOOL, (left, right), .variant = (sign))
 #define COMPARING(name, type)                                                                    \
     NAMED(name "eq", EQUAL, TYPE_BOOL, type), NAMED(name "ne", UNEQUAL, TYPE_BOOL, type),        \
         NAMED(name "lt", LESS, TYPE_BOOL, type), NAMED(name "le", AT_MOST, TYPE_BOOL, type),     \
@@ -65,6 +70,22 @@ const struct function operator_name_functions[] = {
     NAMED("jsonb_concat", JOIN, TYPE_JSONB, TYPE_JSONB),
     NAMED("jsonb_contained", INSIDE, TYPE_BOOL, TYPE_JSONB),
     NAMED("range_adjacent", ADJACENT, TYPE_BOOL, TYPE_ANYRANGE),
+    RELATING("range_contains", AROUND, TYPE_ANYRANGE, TYPE_ANYRANGE),
+    RELATING("range_contained_by", INSIDE, TYPE_ANYRANGE, TYPE_ANYRANGE),
+    RELATING("range_overlaps", OVERLAP, TYPE_ANYRANGE, TYPE_ANYRANGE),
+    RELATING("range_contains_elem", AROUND, TYPE_ANYRANGE, TYPE_ANYELEMENT),
+    RELATING("elem_contained_by_range", INSIDE, TYPE_ANYELEMENT, TYPE_ANYRANGE),
+    RELATING("range_overlaps_multirange", OVERLAP, TYPE_ANYRANGE, TYPE_ANYMULTIRANGE),
+    RELATING("multirange_overlaps_range", OVERLAP, TYPE_ANYMULTIRANGE, TYPE_ANYRANGE),
+    RELATING("multirange_overlaps_multirange", OVERLAP, TYPE_ANYMULTIRANGE, TYPE_ANYMULTIRANGE),
+    RELATING("multirange_contains_elem", AROUND, TYPE_ANYMULTIRANGE, TYPE_ANYELEMENT),
+    RELATING("multirange_contains_range", AROUND, TYPE_ANYMULTIRANGE, TYPE_ANYRANGE),
+    RELATING("multirange_contains_multirange", AROUND, TYPE_ANYMULTIRANGE, TYPE_ANYMULTIRANGE),
+    RELATING("elem_contained_by_multirange", INSIDE, TYPE_ANYELEMENT, TYPE_ANYMULTIRANGE),
+    RELATING("range_contained_by_multirange", INSIDE, TYPE_ANYRANGE, TYPE_ANYMULTIRANGE),
+    RELATING("multirange_contained_by_multirange", INSIDE, TYPE_ANYMULTIRANGE, TYPE_ANYMULTIRANGE),
+    RELATING("texteq", EQUAL, TYPE_TEXT, TYPE_TEXT),
+    RELATING("textne", UNEQUAL, TYPE_TEXT, TYPE_TEXT),
     NAMED("range_minus", SUBTRACT, TYPE_ANYRANGE, TYPE_ANYRANGE),
     NAMED("range_union", ADD, TYPE_ANYRANGE, TYPE_ANYRANGE),
     SQL_FUNCTION("jsonb_delete", apply_operator, TYPE_JSONB, (TYPE_JSONB, TYPE_TEXT), .variant = SUBTRACT),

@@ -52,7 +52,7 @@ static const char *translate_escape(uint8_t letter)
     case 'b': return "\\x08";
     case 'B': return "\\\\";
     case 'v': return "\\x0b";
-    default: return !ascii_is_letter(letter) || strchr("aAcdDefnrsStuwWx", letter) != NULL ? "" : NULL;
+    default: return !ascii_is_letter(letter) || strchr("aAcdDefnrsStuwW", letter) != NULL ? "" : NULL;
     }
 }
 
@@ -94,6 +94,20 @@ static size_t put_digits(struct bytes rest, bool in_brackets, struct buf *out)
     return named ? 9 : 2;
 }
 
+/* *at is on the letter of \x, which takes all the digits that follow, or of \U, which takes eight. It moves to the last. */
+static bool put_code_point(struct bytes pattern, size_t *at, struct buf *out)
+{
+    size_t start = *at, digits_max = pattern.p[start] == 'U' ? 8 : SIZE_MAX;
+    uint32_t code = 0;
+    while (*at + 1 < pattern.n && *at - start < digits_max && hex_digit_value(pattern.p[*at + 1]) >= 0 &&
+           code <= 0x10ffff)
+        code = code * 16 + (uint32_t)hex_digit_value(pattern.p[++*at]);
+    if (*at - start < (digits_max == 8 ? 8 : 1) || code > 0x10ffff) return false;
+    if (code <= 0xffff) buf_printf(out, "\\u%04x", code);
+    else utf8_encode(code, out);
+    return true;
+}
+
 /* Where a dot does not match a newline, neither does [^x] in PostgreSQL. It becomes (?:(?!\n)[^x]).
  * Parentheses inside a look-ahead or look-behind do not capture. */
 static bool translate(struct sql_context *context, struct bytes pattern, unsigned flags, struct buf *out)
@@ -130,7 +144,15 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             if (guarded && i + 1 == brackets_end) buf_put_u8(out, ')');
             continue;
         }
-        const char *spelling = translate_escape(pattern.p[++i]);
+        uint8_t letter = pattern.p[++i];
+        if (letter == 'x' || letter == 'U') {
+            if (!put_code_point(pattern, &i, out)) return fail_pattern(context, "invalid escape \\ sequence");
+            continue;
+        }
+        if (looking_depth > 0 && i >= brackets_end && letter > '0' && letter <= '9' &&
+            (i + 1 == pattern.n || !ascii_is_digit(pattern.p[i + 1])))
+            return fail_pattern(context, "invalid backreference number");
+        const char *spelling = translate_escape(letter);
         if (spelling == NULL) return fail_pattern(context, "invalid escape \\ sequence");
         if (*spelling == '\0') buf_put(out, pattern.p + i - 1, 2);
         else buf_put_text(out, spelling);

@@ -4,8 +4,10 @@
 #include "query/func/extension.h"
 #include "query/func/func_internal.h"
 #include "query/func/json_populate.h"
+#include "query/func/single_row.h"
 #include "query/func/time_windows.h"
 #include "query/func/type_functions.h"
+#include "query/func/variadic.h"
 
 extern const struct function privilege_functions[], partition_functions[], policy_functions[];
 extern const struct function network_functions[], operator_name_functions[], part_functions[], unicode_text_functions[];
@@ -26,7 +28,7 @@ static const struct function *const tables[] = {
     json_populate_functions, range_functions,          bit_functions,
     text_search_functions,   json_path_functions,      default_search_functions,
     network_functions,       operator_name_functions,  part_functions,
-    unicode_text_functions,
+    unicode_text_functions,  spreading_functions,      single_row_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 
@@ -100,6 +102,11 @@ static const struct named_parameters {
     {"jsonb_path_query", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
     {"jsonb_path_query_array", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
     {"jsonb_path_query_first", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_exists_tz", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_match_tz", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_query_tz", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_query_array_tz", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
+    {"jsonb_path_query_first_tz", {"target", "path", "vars", "silent"}, {[2] = "{}", "false"}},
     {"jsonb_set_lax",
      {"jsonb_in", "path", "replacement", "create_if_missing", "null_value_treatment"},
      {[3] = "true", "use_json_null"}},
@@ -141,11 +148,13 @@ bool function_is_unsupported(const char *name)
                                              "xpath",
                                              "lo_",
                                              "txid_",
-                                             "jsonb_path_",
                                              "json_to_record",
                                              "jsonb_to_record",
                                              "range_",
                                              "to_ascii",
+                                             "to_regoper",
+                                             "to_regcollation",
+                                             "regcollation",
                                              "setseed",
                                              "timeofday",
                                              "inet_",

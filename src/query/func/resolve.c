@@ -17,7 +17,7 @@ struct search {
 
 /* What the polymorphic parameters of one candidate stand for; TYPE_NONE where no argument says. */
 struct binding {
-    uint32_t element, array, compatible, range;
+    uint32_t element, array, compatible, range, compatible_range;
 };
 
 static bool is_preferred(uint32_t type)
@@ -81,6 +81,12 @@ static bool bind_argument(struct binding *binding, uint32_t parameter, uint32_t 
                bind_same(&binding->range, range_kind_of(type)->range) &&
                bind_same(&binding->element, range_kind_of(type)->element);
     case TYPE_ANYCOMPATIBLE: return widen(&binding->compatible, type);
+    case TYPE_ANYCOMPATIBLENONARRAY: return !type_is_array(type) && widen(&binding->compatible, type);
+    case TYPE_ANYCOMPATIBLERANGE:
+    case TYPE_ANYCOMPATIBLEMULTIRANGE:
+        return range_kind_of(type) != NULL && type_is_range(type) == (parameter == TYPE_ANYCOMPATIBLERANGE) &&
+               bind_same(&binding->compatible_range, range_kind_of(type)->range) &&
+               widen(&binding->compatible, range_kind_of(type)->element);
     case TYPE_ANYCOMPATIBLEARRAY: return type_is_array(type) && widen(&binding->compatible, type_element(type));
     default: return cast_allowed(type, parameter, CAST_IMPLICIT);
     }
@@ -97,6 +103,11 @@ static uint32_t bound_type(const struct binding *binding, uint32_t declared)
     case TYPE_ANYARRAY: return binding->array != TYPE_NONE ? binding->array : type_array_of(binding->element);
     case TYPE_ANYRANGE: return binding->range;
     case TYPE_ANYMULTIRANGE: return binding->range != TYPE_NONE ? range_kind_of(binding->range)->multirange : TYPE_NONE;
+    case TYPE_ANYCOMPATIBLERANGE: return binding->compatible_range;
+    case TYPE_ANYCOMPATIBLEMULTIRANGE:
+        return binding->compatible_range != TYPE_NONE ? range_kind_of(binding->compatible_range)->multirange
+                                                      : TYPE_NONE;
+    case TYPE_ANYCOMPATIBLENONARRAY:
     case TYPE_ANYCOMPATIBLE: return compatible;
     case TYPE_ANYCOMPATIBLEARRAY: return type_array_of(compatible);
     default: return declared;
@@ -111,11 +122,12 @@ static bool accepts(const struct function *function, const uint32_t *types, size
     for (size_t i = 0; i < count; i++) {
         uint32_t parameter = parameter_at(function, i);
         if (parameter == TYPE_ANYENUM && out->element == TYPE_NONE) return false;
-        if ((parameter == TYPE_ANYCOMPATIBLE || parameter == TYPE_ANYCOMPATIBLEARRAY) &&
+        if ((parameter == TYPE_ANYCOMPATIBLE || parameter == TYPE_ANYCOMPATIBLENONARRAY ||
+             parameter == TYPE_ANYCOMPATIBLEARRAY) &&
             !cast_allowed(types[i], bound_type(out, parameter), CAST_IMPLICIT))
             return false;
     }
-    return true;
+    return out->compatible_range == TYPE_NONE || range_kind_of(out->compatible_range)->element == out->compatible;
 }
 
 /* Keeps the candidates with the highest score. */
@@ -289,8 +301,8 @@ bool operator_resolve(struct sql_context *context, const char *name, uint32_t le
     struct search search = {.types = types + prefix, .count = prefix ? 1 : 2};
     find_candidates(context, &search, strcmp(name, "!=") == 0 ? "<>" : name, true);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
-    if (strcmp(name, "@@") == 0 || strcmp(name, "@?") == 0)
-        return sql_fail(error, "0A000", "operator %s (full-text search and JSON paths) is not supported", name);
+    if (name[0] == '*' && name[1] != '\0' && type_is_row(left) && type_is_row(right))
+        return sql_fail(error, "0A000", "operator %s, which compares the stored bytes of rows, is not supported", name);
 
     const char *text = arena_printf(context->arena, "%s%s%s %s", prefix ? "" : type_format(context, left, -1),
                                     prefix ? "" : " ", name, type_format(context, right, -1));

@@ -7,6 +7,7 @@
 
 #include "query/func/regex.h"
 #include "query/search/json_path.h"
+#include "query/search/json_path_moment.h"
 #include "query/value/numeric.h"
 
 enum { DEPTH_MAX = 250 };
@@ -27,7 +28,8 @@ struct run {
     bool lenient; /* what has the wrong structure gives no result, and no error */
     int64_t last; /* the last subscript of the innermost array */
     unsigned depth;
-    bool broken; /* by an error that nothing hides */
+    bool uses_zone; /* the function's name ends in _tz */
+    bool broken;    /* by an error that nothing hides */
 };
 
 static enum outcome evaluate(struct run *run, struct path_node *node, struct bytes item, bool unwrap,
@@ -51,6 +53,7 @@ static enum outcome misfit(struct run *run, const char *sqlstate, const char *me
 }
 
 static bool is_array(struct bytes item) { return jsonb_kind(item) == JSON_KIND_ARRAY; }
+static bool is_string(struct bytes item) { return jsonb_kind(item) == JSON_KIND_STRING && !item_is_moment(item); }
 
 /* Gives the item to `node`, or to the results if that is NULL. */
 static enum outcome pass_on(struct run *run, struct path_node *node, struct bytes item, struct results *out)
@@ -81,14 +84,19 @@ static enum outcome pass_members(struct run *run, struct path_node *node, struct
 
 /* ---- predicates ---- */
 
-static enum truth compare(enum path_kind kind, struct bytes a, struct bytes b)
+static enum truth compare(struct run *run, enum path_kind kind, struct bytes a, struct bytes b)
 {
     enum json_kind left = jsonb_kind(a), right = jsonb_kind(b);
     bool booleans = MIN(left, right) >= JSON_KIND_FALSE && MAX(left, right) <= JSON_KIND_TRUE;
     if (left != right && (left == JSON_KIND_NULL || right == JSON_KIND_NULL))
         return kind == PATH_NOT_EQUAL ? IS_TRUE : IS_FALSE;
-    if ((left != right && !booleans) || jsonb_is_container(a)) return IS_UNKNOWN;
-    int order = jsonb_compare(a, b);
+    if ((left != right && !booleans) || jsonb_is_container(a) || item_is_moment(a) != item_is_moment(b))
+        return IS_UNKNOWN;
+    struct value compared = value_null();
+    if (!item_is_moment(a)) compared = value_int(jsonb_compare(a, b));
+    else if (!moment_compare(run->context, a, b, run->uses_zone, &compared)) run->broken = true;
+    if (compared.null) return IS_UNKNOWN;
+    int64_t order = compared.i;
     bool holds = kind == PATH_EQUAL           ? order == 0
                  : kind == PATH_NOT_EQUAL     ? order != 0
                  : kind == PATH_LESS          ? order < 0
@@ -101,8 +109,8 @@ static enum truth compare(enum path_kind kind, struct bytes a, struct bytes b)
 static enum truth test_pair(struct run *run, struct path_node *node, struct bytes a, struct bytes b)
 {
     run->broken = run->broken || !sql_work(run->context, 32 + MIN(a.n, b.n));
-    if (node->kind < PATH_STARTS_WITH) return compare(node->kind, a, b);
-    if (jsonb_kind(a) != JSON_KIND_STRING || jsonb_kind(b) != JSON_KIND_STRING) return IS_UNKNOWN;
+    if (node->kind < PATH_STARTS_WITH) return compare(run, node->kind, a, b);
+    if (!is_string(a) || !is_string(b)) return IS_UNKNOWN;
     bool holds = a.n >= b.n && memcmp(a.p, b.p, b.n) == 0;
     if (node->kind == PATH_LIKE_REGEX) {
         struct regex *regex = path_regex(run->context, node);
@@ -190,7 +198,7 @@ __attribute__((noinline)) static enum outcome convert(struct run *run, struct pa
 {
     struct sql_context *context = run->context;
     struct value number;
-    if (node->kind == PATH_DOUBLE && jsonb_kind(item) == JSON_KIND_STRING) {
+    if (node->kind == PATH_DOUBLE && is_string(item)) {
         if (!float_parse(context, TYPE_FLOAT8, jsonb_string(item), &number) || !isfinite(number.f))
             return fail(
                 run, "22036",
@@ -331,13 +339,18 @@ static enum outcome apply_step(struct run *run, struct path_node *node, struct b
         run->current = other;
         return run->broken ? FAILED : flag ? pass_on(run, node->next, item, out) : GO_ON;
     case PATH_TYPE:
-        return pass_on(run, node->next, json_of_string(run->context->arena, bytes_str(types[jsonb_kind(item)])), out);
+        other = bytes_str(item_is_moment(item) ? type_info(moment_type(item))->sql_name : types[jsonb_kind(item)]);
+        return pass_on(run, node->next, json_of_string(run->context->arena, other), out);
     case PATH_SIZE:
         if (!is_array(item) && !run->lax)
             return misfit(run, "22039", "jsonpath item method .size() can only be applied to an array");
         return pass_number(run, node->next, value_int(is_array(item) ? (int64_t)jsonb_count(item) : 1), out);
     case PATH_KEYVALUE: return pass_pairs(run, node->next, item, out);
-    case PATH_DATETIME: return fail(run, "0A000", "the jsonpath item method .datetime() is not supported");
+    case PATH_DATETIME:
+        if (!is_string(item))
+            return fail(run, "22031", "jsonpath item method .datetime() can only be applied to a string");
+        if (!moment_read(run->context, jsonb_string(item), node->text, &other)) return failed(run);
+        return pass_on(run, node->next, other, out);
     default: break;
     }
     if (!path_is_predicate(node)) return (node->kind < PATH_LITERAL ? calculate : convert)(run, node, item, out);
@@ -395,12 +408,15 @@ static bool query(struct call *call, const struct value *args, struct results *o
 {
     const struct json_path *path = path_of(call, value_view(args[1]));
     if (path == NULL) return false;
-    struct run run = {call->context, value_view(args[0]), .lax = !path->strict, .lenient = !path->strict};
+    struct run run = {call->context, value_view(args[0]), .lax = !path->strict, .lenient = !path->strict,
+                      .uses_zone = (call->function->flags & FUNCTION_STABLE) != 0};
     if (call->argument_count > 2) run.variables = value_view(args[2]);
     if (run.variables.n != 0 && jsonb_kind(run.variables) != JSON_KIND_OBJECT)
         return sql_fail(call->context->error, "22023", "\"vars\" argument is not an object");
     out->first_only = out->first_only && run.lax;
     *out_hidden = pass_on(&run, path->root, run.root, out) == FAILED;
+    for (size_t i = 0; i < out->count; i++)
+        if (item_is_moment(out->items[i])) out->items[i] = moment_to_string(call->context, out->items[i]);
     return !*out_hidden || (!run.broken && is_silent(call, args));
 }
 
@@ -469,5 +485,10 @@ const struct function json_path_functions[] = {
     FORMS(SQL_FUNCTION, "jsonb_path_query_first", path_query_first, TYPE_JSONB),
     FORMS(SQL_FUNCTION, "jsonb_path_query_array", path_query_array, TYPE_JSONB),
     FORMS(SQL_SET, "jsonb_path_query", path_query, TYPE_JSONB),
+    FORMS(SQL_FUNCTION, "jsonb_path_exists_tz", path_exists, TYPE_BOOL, .flags = FUNCTION_STABLE),
+    FORMS(SQL_FUNCTION, "jsonb_path_match_tz", path_match, TYPE_BOOL, .flags = FUNCTION_STABLE),
+    FORMS(SQL_FUNCTION, "jsonb_path_query_first_tz", path_query_first, TYPE_JSONB, .flags = FUNCTION_STABLE),
+    FORMS(SQL_FUNCTION, "jsonb_path_query_array_tz", path_query_array, TYPE_JSONB, .flags = FUNCTION_STABLE),
+    FORMS(SQL_SET, "jsonb_path_query_tz", path_query, TYPE_JSONB, .flags = FUNCTION_STABLE),
     {0},
 };

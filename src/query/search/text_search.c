@@ -269,12 +269,53 @@ static bool matches(struct call *call, const struct value *args, struct value *o
     return ok && give(out, value_bool(found));
 }
 
+struct highlighter {
+    struct sql_context *context;
+    const struct configuration *configuration;
+    const struct query *query;
+    struct bytes options;
+};
+
+/* Copies JSON text with a headline in place of each string. */
+static bool put_headlines(const struct highlighter *how, struct bytes json, struct buf *out)
+{
+    enum json_kind kind = json_text_kind(json);
+    struct bytes key, member;
+    struct value marked;
+    if (!value_check_size(how->context, out->n) || !sql_work(how->context, json.n)) return false;
+    if (kind == JSON_KIND_STRING) {
+        if (!json_text_unquote(how->context, json, &json) ||
+            !make_headline(how->context, how->configuration, json, how->query, how->options, &marked))
+            return false;
+        json_quote(value_view(marked), out);
+        return true;
+    }
+    buf_put(out, json.p, kind < JSON_KIND_ARRAY ? json.n : 1);
+    if (kind < JSON_KIND_ARRAY) return true;
+    for (size_t position = 0, count = 0; json_text_next(json, &position, &key, &member); count++) {
+        if (count > 0) buf_put_u8(out, ',');
+        if (kind == JSON_KIND_OBJECT) {
+            buf_put_bytes(out, key);
+            buf_put_u8(out, ':');
+        }
+        if (!put_headlines(how, member, out)) return false;
+    }
+    buf_put_u8(out, json.p[json.n - 1]);
+    return true;
+}
+
 static bool headline(struct call *call, const struct value *args, struct value *out)
 {
-    const struct configuration *configuration = configuration_of(call->context, args[0]);
-    return configuration != NULL &&
-           make_headline(call->context, configuration, value_view(args[1]), tsquery_read(call->context->arena, args[2]),
-                         call->argument_count > 3 ? value_view(args[3]) : BYTES_LIT(""), out);
+    struct sql_context *context = call->context;
+    struct highlighter how = {context, configuration_of(context, args[0]), tsquery_read(context->arena, args[2]),
+                              call->argument_count > 3 ? value_view(args[3]) : BYTES_LIT("")};
+    if (how.configuration == NULL) return false;
+    if (call->result_type == TYPE_TEXT)
+        return make_headline(context, how.configuration, value_view(args[1]), how.query, how.options, out);
+    struct buf json = {0};
+    return value_cast(context, call->result_type, TYPE_TEXT, -1, CAST_EXPLICIT, args[1], out) &&
+           value_from_buf(context, put_headlines(&how, text_trim(value_view(*out)), &json), &json, out) &&
+           value_cast(context, TYPE_TEXT, call->result_type, -1, CAST_EXPLICIT, *out, out);
 }
 
 /* ---- vectors ---- */
@@ -416,6 +457,10 @@ const struct function text_search_functions[] = {
     SQL_FUNCTION("websearch_to_tsquery", to_tsquery, TYPE_TSQUERY, (TYPE_REGCONFIG, TYPE_TEXT), .variant = QUERY_OR),
     SQL_FUNCTION("ts_headline", headline, TYPE_TEXT, (TYPE_REGCONFIG, TYPE_TEXT, TYPE_TSQUERY)),
     SQL_FUNCTION("ts_headline", headline, TYPE_TEXT, (TYPE_REGCONFIG, TYPE_TEXT, TYPE_TSQUERY, TYPE_TEXT)),
+    SQL_FUNCTION("ts_headline", headline, TYPE_JSON, (TYPE_REGCONFIG, TYPE_JSON, TYPE_TSQUERY)),
+    SQL_FUNCTION("ts_headline", headline, TYPE_JSON, (TYPE_REGCONFIG, TYPE_JSON, TYPE_TSQUERY, TYPE_TEXT)),
+    SQL_FUNCTION("ts_headline", headline, TYPE_JSONB, (TYPE_REGCONFIG, TYPE_JSONB, TYPE_TSQUERY)),
+    SQL_FUNCTION("ts_headline", headline, TYPE_JSONB, (TYPE_REGCONFIG, TYPE_JSONB, TYPE_TSQUERY, TYPE_TEXT)),
     RANKING("ts_rank", rank_by_frequency),
     RANKING("ts_rank_cd", rank_by_covers),
     SQL_OPERATOR("@@", matches, TYPE_BOOL, (TYPE_TSVECTOR, TYPE_TSQUERY)),

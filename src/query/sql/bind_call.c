@@ -1,8 +1,10 @@
 /* bind_call.c - calls of scalar functions, aggregates, window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/collations.h"
+#include "query/func/variadic.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_extension.h"
+#include "query/sql/bind_hypothetical.h"
 #include "query/value/array.h"
 
 static bool resolve_function(struct binder *binder, const char *name, struct expr **args, size_t count, int location,
@@ -62,11 +64,31 @@ static bool spread_variadic(struct binder *binder, struct expr_list *args, int l
         return true;
     }
     if (array->kind != EXPR_CONSTANT || !type_is_array(array->type) || array->value.null)
-        return bind_false(binder, location, "0A000", "VARIADIC with an array that is not written out is not supported");
+        return bind_false(binder, location, "0A000",
+                          "VARIADIC with an array that is not written out is not supported for this function");
     for (size_t i = 0; i < array_count(array->value); i++)
         expr_list_add(binder->builder, args,
                       expr_constant(binder->builder, type_element(array->type), array_at(array->value, i)));
     return true;
+}
+
+/* For a function that spreads the array itself. */
+static void resolve_spreading(struct binder *binder, const struct function *function, struct plan_call *call,
+                              int location)
+{
+    uint32_t *types = ARENA_ARRAY(binder->arena, uint32_t, call->args.count);
+    for (size_t i = 0; i < call->args.count; i++) {
+        struct expr *argument = call->args.items[i];
+        types[i] = function->parameters[i] == TYPE_ANYARRAY ? argument->type : function->parameters[i];
+        if (function->parameters[i] == TYPE_ANYARRAY && !type_is_array(types[i]))
+            bind_error(binder, location, "42804", "VARIADIC argument must be an array");
+        else if (!cast_allowed(argument->type, types[i], CAST_IMPLICIT))
+            bind_error(binder, location, "42883", "function %s does not take an argument of type %s", function->name,
+                       bind_type_name(binder, argument->type));
+        else call->args.items[i] = bind_coerce(binder, argument, types[i], -1, CAST_IMPLICIT);
+    }
+    call->argument_count = call->args.count;
+    call->resolved = (struct resolved_call){function, function->result, types};
 }
 
 static bool bind_arguments(struct binder *binder, const char *name, const PgQuery__FuncCall *syntax,
@@ -94,7 +116,7 @@ static bool bind_arguments(struct binder *binder, const char *name, const PgQuer
                               i + 1);
         args->items[i] = expr_constant(binder->builder, TYPE_UNKNOWN, value_string(text));
     }
-    return !syntax->func_variadic || args->count == 0 || spread_variadic(binder, args, syntax->location);
+    return true;
 }
 
 bool sorts_by_bytes(const PgQuery__SortBy *syntax)
@@ -225,8 +247,9 @@ static bool mentions_any(const struct plan_call *call, struct pending_calls othe
     return false;
 }
 
-static struct expr *add_aggregate(struct binder *binder, struct scope *owner, struct pending_call *pending)
+struct expr *bind_aggregate(struct binder *binder, const size_t *references, struct pending_call *pending)
 {
+    struct scope *owner = owning_scope(binder, references);
     int location = pending->location;
     if (!owner->clause.aggregates)
         return bind_fail(binder, location, "42803", "aggregate functions are not allowed in %s", owner->clause.name);
@@ -253,7 +276,14 @@ struct expr *bind_grouping(struct binder *binder, const PgQuery__GroupingFunc *s
         expr_list_add(binder->builder, &pending.grouping, bind_expr(binder, syntax->args[i]));
         if (pending.grouping.items[i] == NULL) return NULL;
     }
-    return add_aggregate(binder, owning_scope(binder, references), &pending);
+    return bind_aggregate(binder, references, &pending);
+}
+
+bool bind_check_direct_argument(struct binder *binder, const struct expr *argument)
+{
+    return !binder->under_grouping_sets || argument->columns.count == 0 ||
+           bind_false(binder, argument->location, "0A000",
+                      "a column before WITHIN GROUP is not supported with grouping sets");
 }
 
 /* Appends the sort keys to the arguments. DISTINCT also sorts, by the arguments, as it does in PostgreSQL. */
@@ -262,6 +292,8 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
     struct builder *builder = binder->builder;
     struct expr_list arguments = {call->args.items, call->argument_count};
     call->order = ARENA_ARRAY(binder->arena, struct sort_key, syntax->n_agg_order + arguments.count);
+    for (size_t i = 0; syntax->agg_within_group && i < arguments.count - syntax->n_agg_order; i++)
+        if (!bind_check_direct_argument(binder, arguments.items[i])) return false;
     for (size_t i = 0; i < syntax->n_agg_order; i++) {
         const PgQuery__SortBy *by = syntax->agg_order[i]->sort_by;
         struct expr *key = syntax->agg_within_group ? arguments.items[arguments.count - syntax->n_agg_order + i]
@@ -385,6 +417,12 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
              !extensions_have_function(&binder->builder->txn->names, schema, name))
         return bind_fail(binder, syntax->location, "42883", "function %s.%s does not exist", schema, name);
     if (!bind_arguments(binder, name, syntax, &call->args)) return NULL;
+    if (syntax->func_variadic && function_spreading(name, call->args.count) != NULL) {
+        resolve_spreading(binder, function_spreading(name, call->args.count), call, syntax->location);
+        return NULL;
+    }
+    if (syntax->func_variadic && call->args.count != 0 && !spread_variadic(binder, &call->args, syntax->location))
+        return NULL;
     for (size_t i = 0; syntax->agg_within_group && i < syntax->n_agg_order; i++)
         expr_list_add(binder->builder, &call->args, bind_expr(binder, syntax->agg_order[i]->sort_by->node));
     if (binder->builder->failed) return NULL;
@@ -395,14 +433,29 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
         return expr_constant(binder->builder, TYPE_REGTYPE,
                              value_int(type_declared(TYPE_NONE, call->args.items[0]->typmod)));
 
+    if (call->args.count == 1 && call->args.items[0]->type == TYPE_UNKNOWN &&
+        call->args.items[0]->kind == EXPR_CONSTANT && strcmp(name, "pg_typeof") == 0)
+        return expr_constant(binder->builder, TYPE_REGTYPE, value_int(TYPE_UNKNOWN));
+
     call->argument_count = call->args.count;
     (void)resolve_function(binder, name, call->args.items, call->args.count, syntax->location, &call->resolved);
     return NULL;
 }
 
+/* json_populate_record and its kin give the type of their first argument, whose domain must hold for the result. */
+static struct expr *within_domain(struct binder *binder, const struct plan_call *call, struct expr *result)
+{
+    const struct function *function = call->resolved.function;
+    if (result == NULL || (function->flags & FUNCTION_ROUTINE) != 0 ||
+        strstr(function->name, "_populate_record") == NULL || !modifier_is_domain(call->args.items[0]->typmod))
+        return result;
+    return bind_coerce(binder, result, result->type, call->args.items[0]->typmod, CAST_ASSIGNMENT);
+}
+
 struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
 {
     const size_t *references = count_references(binder);
+    if (is_hypothetical(syntax)) return bind_hypothetical(binder, syntax, references);
     struct pending_call *pending = ARENA_NEW(binder->arena, struct pending_call);
     struct plan_call *call = &pending->call;
     pending->location = syntax->location;
@@ -424,10 +477,9 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
         bool keyed;
         if (!bind_extreme_keys(binder, call->args.items, 1, &keyed)) return NULL;
         if (keyed) call->resolved.result_type = call->resolved.argument_types[0] = TYPE_BYTEA;
-        struct expr *result = syntax->over != NULL ? bind_window_call(binder, syntax, pending)
-                              : bind_aggregate_order(binder, syntax, call)
-                                  ? add_aggregate(binder, owning_scope(binder, references), pending)
-                                  : NULL;
+        struct expr *result = syntax->over != NULL                         ? bind_window_call(binder, syntax, pending)
+                              : bind_aggregate_order(binder, syntax, call) ? bind_aggregate(binder, references, pending)
+                                                                           : NULL;
         return keyed ? bind_text_of_key(binder, result, type, collation) : result;
     }
     expr_list_add(binder->builder, &call->args, NULL); /* room for one more */
@@ -436,10 +488,11 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (syntax->over != NULL) return bind_window_call(binder, syntax, pending);
     if (strcmp(call->resolved.function->name, "cairn.documents") == 0)
         binder->statement->description.reads_documents = true;
-    if (call->resolved.function->kind == FUNCTION_SET) return bind_set_call(binder, pending);
+    if (call->resolved.function->kind == FUNCTION_SET)
+        return within_domain(binder, call, bind_set_call(binder, pending));
     if (is_routine && call->resolved.function->kind == FUNCTION_SCALAR) return bind_routine_result(binder, call);
     if (call->resolved.function->kind != FUNCTION_AGGREGATE)
-        return expr_call(binder->builder, EXPR_CALL, &call->resolved, call->args.items, call->args.count);
-    return bind_aggregate_order(binder, syntax, call) ? add_aggregate(binder, owning_scope(binder, references), pending)
-                                                      : NULL;
+        return within_domain(
+            binder, call, expr_call(binder->builder, EXPR_CALL, &call->resolved, call->args.items, call->args.count));
+    return bind_aggregate_order(binder, syntax, call) ? bind_aggregate(binder, references, pending) : NULL;
 }

@@ -180,6 +180,13 @@ static bool is_among(const char *name, const char *const *names)
     return *names != NULL;
 }
 
+/* In these languages, the lower case of I depends on its dot. */
+static bool has_own_cases(const char *locale)
+{
+    return locale != NULL && strcspn(locale, "-_@") == 2 &&
+           (strncmp(locale, "tr", 2) == 0 || strncmp(locale, "az", 2) == 0 || strncmp(locale, "lt", 2) == 0);
+}
+
 bool bind_collate_call(struct binder *binder, struct resolved_call *call, struct expr **args, size_t *count)
 {
     /* These find equal parts by their bytes. */
@@ -226,6 +233,14 @@ bool bind_collate_call(struct binder *binder, struct resolved_call *call, struct
         return bind_false(binder, args[0]->location, "0A000", "nondeterministic collations are not supported for %s",
                           strstr(name, "~~") != NULL ? "LIKE" : name);
     if (by_unicode != NULL && rules.unicode) call->function = by_unicode;
+    if (strstr(name, "~~*") == NULL || !has_own_cases(rules.casing)) return true;
+    if (type_is_array(args[1]->type))
+        return bind_false(binder, args[1]->location, "0A000", "ILIKE with an array is not supported in this collation");
+    for (size_t i = 0; i < 2; i++) {
+        struct expr *pair[] = {bind_coerce(binder, args[i], TYPE_TEXT, -1, CAST_IMPLICIT),
+                               locale_constant(binder, rules.casing)};
+        args[i] = call_hidden(binder, COLLATED_LOWER, TYPE_TEXT, pair, 2);
+    }
     return true;
 }
 

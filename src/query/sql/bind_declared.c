@@ -9,6 +9,8 @@
 #include "query/value/jsonb.h"
 #include "query/value/row_types.h"
 
+enum { CASTS_FIELDS = 1 }; /* the variant for the result of a user's function */
+
 struct declared_function {
     struct function base;
     struct row_type row;
@@ -33,7 +35,8 @@ static bool from_record(struct call *call, const struct value *args, struct valu
     bool fits = record_count(args[0]) == row.count;
     for (size_t i = 0; fits && i < row.count; i++) {
         uint32_t type = record_type_at(args[0], i);
-        fits = cast_allowed(type, row.fields[i].type, CAST_ASSIGNMENT);
+        fits = call->function->variant == CASTS_FIELDS ? cast_allowed(type, row.fields[i].type, CAST_ASSIGNMENT)
+                                                       : type == row.fields[i].type || record_at(args[0], i).null;
         if (fits && !value_cast(call->context, type, row.fields[i].type, row.fields[i].modifier, CAST_ASSIGNMENT,
                                 record_at(args[0], i), &fields[i]))
             return false;
@@ -72,9 +75,9 @@ static struct expr *bind_json_rows(struct binder *binder, const PgQuery__Node *n
     return NULL;
 }
 
-struct expr *bind_declared_record(struct binder *binder, const PgQuery__RangeFunction *syntax, int32_t **out_typmods)
+struct expr *bind_declared_record(struct binder *binder, const PgQuery__Node *node, PgQuery__Node **definitions,
+                                  size_t count, int32_t **out_typmods)
 {
-    size_t count = syntax->n_coldeflist;
     if (count > RELATION_COLUMNS_MAX)
         return bind_fail(binder, -1, "54011", "column definition lists can have at most %d entries",
                          RELATION_COLUMNS_MAX);
@@ -83,7 +86,7 @@ struct expr *bind_declared_record(struct binder *binder, const PgQuery__RangeFun
                                  ARENA_ARRAY(binder->arena, uint32_t, count), count};
     *out_typmods = ARENA_ARRAY(binder->arena, int32_t, count);
     for (size_t i = 0; i < count; i++) {
-        const PgQuery__ColumnDef *column = syntax->coldeflist[i]->column_def;
+        const PgQuery__ColumnDef *column = definitions[i]->column_def;
         if (column->coll_clause != NULL)
             return bind_unsupported(binder, column->location, "COLLATE in a column definition list");
         if (!bind_type(binder, column->type_name, &shape.types[i], &(*out_typmods)[i])) return NULL;
@@ -95,7 +98,6 @@ struct expr *bind_declared_record(struct binder *binder, const PgQuery__RangeFun
         shape.names[i] = arena_strdup(binder->arena, column->colname);
         fields[i] = (struct row_field){shape.names[i], shape.types[i], (*out_typmods)[i]};
     }
-    const PgQuery__Node *node = syntax->functions[0]->list->items[0];
     binder->scope->clause = (struct clause){"functions in FROM", .sets = true};
     struct expr *json = bind_json_rows(binder, node);
     struct expr *value = json != NULL || binder->builder->failed ? json : bind_expr(binder, node);
@@ -103,11 +105,13 @@ struct expr *bind_declared_record(struct binder *binder, const PgQuery__RangeFun
     if (json == NULL && (value->type != TYPE_RECORD || value->shape != NULL))
         return bind_fail(binder, -1, "42601",
                          "a column definition list is only allowed for functions returning \"record\"");
+    bool is_users = NODE_IS(node, FUNC_CALL) && function_named(bind_result_name(node)) == NULL;
     struct declared_function *function = ARENA_NEW(binder->arena, struct declared_function);
     function->base = (struct function){.name = "declared_columns",
                                        .flags = FUNCTION_STABLE | FUNCTION_SESSION,
                                        .result = TYPE_RECORD,
                                        .parameters = {value->type},
+                                       .variant = is_users ? CASTS_FIELDS : 0,
                                        .scalar = json != NULL ? from_json : from_record};
     function->row = (struct row_type){fields, count};
     struct expr *record = expr_call(binder->builder, EXPR_CALL,

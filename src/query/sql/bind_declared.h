@@ -5,7 +5,8 @@
 
 #include "query/sql/binder_internal.h"
 
-/* The item's one call, as a record that has the declared columns as its shape. `out_typmods` gets one for each. */
-struct expr *bind_declared_record(struct binder *binder, const PgQuery__RangeFunction *syntax, int32_t **out_typmods);
+/* The call, as a record that has the declared columns as its shape. `out_typmods` gets one for each. */
+struct expr *bind_declared_record(struct binder *binder, const PgQuery__Node *node, PgQuery__Node **definitions,
+                                  size_t count, int32_t **out_typmods);
 
 #endif

@@ -3,6 +3,7 @@
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_composite.h"
 #include "query/value/array.h"
+#include "query/value/stacking.h"
 
 #define PARAMETERS_MAX 65535
 
@@ -191,9 +192,7 @@ static struct expr *bind_array(struct binder *binder, const PgQuery__AArrayExpr 
                                    ? bind_array(binder, node->a_array_expr, type, typmod)
                                    : bind_expr_for(binder, node, type_element(type), CAST_EXPLICIT);
         if (element == NULL) return NULL;
-        if (element->type == TYPE_INT2VECTOR || element->type == TYPE_OIDVECTOR)
-            return bind_unsupported(binder, syntax->location, "an array of int2vector or oidvector values");
-        model.number |= type_is_array(element->type);
+        model.number |= type_stacks(element->type);
         expr_list_add(binder->builder, &elements, element);
     }
     if (type != TYPE_NONE) {
@@ -218,7 +217,7 @@ static struct expr *bind_type_cast(struct binder *binder, const PgQuery__TypeCas
     uint32_t type;
     int32_t typmod;
     if (!bind_type(binder, syntax->type_name, &type, &typmod)) return NULL;
-    if (NODE_IS(syntax->arg, A_ARRAY_EXPR) && type_is_array(type) && type_array_of(type_element(type)) == type)
+    if (NODE_IS(syntax->arg, A_ARRAY_EXPR) && type_stacks(type))
         return bind_coerce(
             binder, bind_array(binder, syntax->arg->a_array_expr, type, modifier_of_array(modifier_of_element(typmod))),
             type, typmod, CAST_EXPLICIT);
@@ -323,9 +322,14 @@ static struct expr *bind_element(struct binder *binder, struct expr *container, 
     if (container->type == TYPE_JSONB) {
         if (slice) return bind_fail(binder, container->location, "42804", "jsonb subscript does not support slices");
         struct expr_list path = {0};
-        for (size_t i = 0; i < count; i++)
-            expr_list_add(binder->builder, &path,
-                          bind_cast(binder, bind_expr(binder, indices[i]->a_indices->uidx), TYPE_TEXT, -1, -1));
+        for (size_t i = 0; i < count; i++) {
+            struct expr *step = bind_expr(binder, indices[i]->a_indices->uidx);
+            if (step != NULL && !cast_allowed(step->type, TYPE_TEXT, CAST_IMPLICIT) &&
+                !cast_allowed(step->type, TYPE_INT4, CAST_IMPLICIT) && step->type != TYPE_INT8)
+                return bind_fail(binder, step->location, "42804", "subscript type %s is not supported",
+                                 bind_type_name(binder, step->type));
+            expr_list_add(binder->builder, &path, bind_cast(binder, step, TYPE_TEXT, -1, -1));
+        }
         return bind_operator(binder, "#>", container,
                              expr_node(binder->builder, EXPR_ARRAY, TYPE_TEXT_ARRAY, path.items, count), -1);
     }

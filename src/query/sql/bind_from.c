@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
+#include "query/func/single_row.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_declared.h"
 #include "query/sql/bind_policy.h"
@@ -250,48 +251,109 @@ static struct plan *bind_subquery_item(struct binder *binder, const PgQuery__Ran
     return add_item(binder, *out, syntax->alias) ? query.plan : NULL;
 }
 
-/* The columns of one function in FROM, as expressions over the results of the scope's set-returning calls. */
-static bool bind_function_columns(struct binder *binder, const PgQuery__Node *node, const char *scalar_name,
-                                  struct named_columns *out)
+/* Beside other functions, one that returns no set gives a set of one row. */
+static struct expr *bind_as_set(struct binder *binder, struct expr *value)
 {
+    struct pending_call pending = {.call = {.argument_count = 1}, .location = value->location};
+    pending.call.resolved = (struct resolved_call){single_row_functions, value->type,
+                                                   arena_copy(binder->arena, &value->type, sizeof value->type)};
+    expr_list_add(binder->builder, &pending.call.args, value);
+    struct expr *column = bind_pending(binder, &binder->scope->sets, &pending);
+    if (column != NULL) column->shape = value->shape;
+    return column;
+}
+
+/* The columns of one function in FROM, as expressions over the results of the scope's set-returning calls. A column
+ * without a name is a record that is computed once, and whose fields are the columns. */
+static bool bind_function_columns(struct binder *binder, const PgQuery__Node *node, const char *scalar_name,
+                                  bool has_neighbours, struct named_columns *out)
+{
+    const struct pending_calls *sets = &binder->scope->sets;
+    size_t sets_before = sets->count;
     struct expr *result = bind_known(binder,
                                      bind_in_clause(binder, node, (struct clause){"functions in FROM", .sets = true}));
     if (result == NULL) return false;
-    if (result->shape != NULL && result->kind == EXPR_CALL) { /* it is called once, not for each field */
-        struct named_column whole = {.value = result};
-        named_columns_add(binder, out, whole);
-        return true;
-    }
-    if (result->shape != NULL) {
-        for (size_t i = 0; i < result->shape->count; i++)
-            named_columns_add(binder, out,
-                              (struct named_column){result->shape->names[i], bind_field(binder, result, i)});
-        return true;
-    }
     const char *name = scalar_name != NULL ? scalar_name : bind_result_name(node);
-    const struct pending_calls *sets = &binder->scope->sets;
-    const struct function *set = sets->count != 0 ? sets->items[sets->count - 1].call.resolved.function : NULL;
+    const struct function *set = sets->count != sets_before ? sets->items[sets->count - 1].call.resolved.function
+                                                            : NULL;
     if (set != NULL && result->kind == EXPR_COLUMN && set->columns != NULL) name = set->columns[0].name;
     if (bind_routine_column_name(binder, result) != NULL) name = bind_routine_column_name(binder, result);
-    named_columns_add(binder, out, (struct named_column){arena_strdup(binder->arena, name), result});
+    const struct function *function = set != NULL ? set : result->function;
+    if (result->type == TYPE_RECORD && result->shape == NULL && function != NULL &&
+        (function->flags & FUNCTION_ROUTINE) != 0)
+        return bind_false(binder, result->location, "42601",
+                          "a column definition list is required for functions returning \"record\"");
+    if (set == NULL && has_neighbours && (result = bind_as_set(binder, result)) == NULL) return false;
+    if (result->shape == NULL || result->kind == EXPR_CALL) {
+        named_columns_add(
+            binder, out,
+            (struct named_column){result->shape == NULL ? arena_strdup(binder->arena, name) : NULL, result});
+        return true;
+    }
+    for (size_t i = 0; i < result->shape->count; i++)
+        named_columns_add(binder, out, (struct named_column){result->shape->names[i], bind_field(binder, result, i)});
     return true;
 }
 
 /* unnest(a, b) in FROM means unnest(a) and unnest(b), side by side. */
 static bool bind_from_function(struct binder *binder, const PgQuery__Node *node, const char *scalar_name,
-                               struct named_columns *out)
+                               bool has_neighbours, struct named_columns *out)
 {
     if (!NODE_IS(node, FUNC_CALL) || node->func_call->n_args < 2 || strcmp(bind_result_name(node), "unnest") != 0)
-        return bind_function_columns(binder, node, scalar_name, out);
+        return bind_function_columns(binder, node, scalar_name, has_neighbours, out);
     for (size_t i = 0; i < node->func_call->n_args; i++) {
         PgQuery__FuncCall call = *node->func_call;
         PgQuery__Node single = *node;
         call.args += i;
         call.n_args = 1;
         single.func_call = &call;
-        if (!bind_function_columns(binder, &single, NULL, out)) return false;
+        if (!bind_function_columns(binder, &single, NULL, true, out)) return false;
     }
     return true;
+}
+
+/* One function of the item. `out_typmods` is set if it has a column definition list. */
+static bool bind_listed_function(struct binder *binder, const PgQuery__RangeFunction *syntax,
+                                 const PgQuery__List *function, struct named_columns *out, int32_t **out_typmods)
+{
+    struct scope *scope = binder->scope;
+    const PgQuery__Node *call = function->items[0], *own = function->items[1];
+    bool several = syntax->n_functions > 1;
+    if (syntax->n_coldeflist != 0 && (several || syntax->ordinality || NODE_IS(own, LIST)))
+        return bind_false(binder, -1, "42601", "put the column definition list inside ROWS FROM(), after its function");
+    if (syntax->n_coldeflist == 0 && !NODE_IS(own, LIST))
+        return bind_from_function(binder, call, !several && syntax->alias != NULL ? syntax->alias->aliasname : NULL,
+                                  several, out);
+    struct clause clause = scope->clause;
+    size_t sets_before = scope->sets.count;
+    struct expr *record = NODE_IS(own, LIST)
+                              ? bind_declared_record(binder, call, own->list->items, own->list->n_items, out_typmods)
+                              : bind_declared_record(binder, call, syntax->coldeflist, syntax->n_coldeflist,
+                                                     out_typmods);
+    scope->clause = clause;
+    if (record != NULL && several && scope->sets.count == sets_before) record = bind_as_set(binder, record);
+    named_columns_add(binder, out, (struct named_column){.value = record});
+    return record != NULL;
+}
+
+/* Appends one function's columns, with the fields of a record in its place. */
+static void add_function_columns(struct binder *binder, struct plan_mapper *records, struct named_columns given,
+                                 const int32_t *typmods, struct named_columns *out)
+{
+    for (size_t i = 0; i < given.count; i++) {
+        if (given.items[i].name != NULL) {
+            named_columns_add(binder, out, given.items[i]);
+            continue;
+        }
+        const struct record_shape *shape = given.items[i].value->shape;
+        struct expr *row = plan_mapper_column(records, given.items[i].value);
+        row->shape = shape;
+        for (size_t k = 0; k < shape->count; k++) {
+            struct expr *field = bind_field(binder, row, k);
+            if (typmods != NULL) field->typmod = typmods[k];
+            named_columns_add(binder, out, (struct named_column){shape->names[k], field});
+        }
+    }
 }
 
 static struct plan *bind_function_item(struct binder *binder, const PgQuery__RangeFunction *syntax,
@@ -305,27 +367,11 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
         struct plan *plan = (bind_is_stream(syntax) ? bind_stream : bind_files)(binder, syntax, item);
         return plan != NULL && add_item(binder, item, syntax->alias) ? plan : NULL;
     }
-    int32_t *typmods = NULL;
-    for (size_t i = 0; i < syntax->n_functions; i++) {
-        const PgQuery__List *function = syntax->functions[i]->list;
-        if (NODE_IS(function->items[1], LIST) ||
-            (syntax->n_coldeflist != 0 && (syntax->n_functions > 1 || syntax->ordinality)))
-            return bind_unsupported(binder, -1, "a column definition list in ROWS FROM or WITH ORDINALITY");
-        if (i == 0) item->name = arena_strdup(binder->arena, bind_result_name(function->items[0]));
-        if (syntax->n_coldeflist != 0) {
-            struct clause clause = scope->clause;
-            named_columns_add(binder, &item->columns,
-                              (struct named_column){.value = bind_declared_record(binder, syntax, &typmods)});
-            scope->clause = clause;
-            if (builder->failed) return NULL;
-            break;
-        }
-        const char *scalar_name = syntax->n_functions == 1 && syntax->alias != NULL ? syntax->alias->aliasname : NULL;
-        size_t sets_before = scope->sets.count;
-        if (!bind_from_function(binder, function->items[0], scalar_name, &item->columns)) return NULL;
-        if (syntax->n_functions > 1 && scope->sets.count == sets_before)
-            return bind_unsupported(binder, -1, "a function that returns no set beside others in ROWS FROM");
-    }
+    int32_t **typmods = ARENA_ARRAY(binder->arena, int32_t *, syntax->n_functions);
+    struct named_columns *given = ARENA_ARRAY(binder->arena, struct named_columns, syntax->n_functions);
+    item->name = arena_strdup(binder->arena, bind_result_name(syntax->functions[0]->list->items[0]));
+    for (size_t i = 0; i < syntax->n_functions; i++)
+        if (!bind_listed_function(binder, syntax, syntax->functions[i]->list, &given[i], &typmods[i])) return NULL;
     for (size_t i = 0; i < scope->sets.count; i++)
         if (scope->sets.items[i].level != 0)
             return bind_fail(binder, scope->sets.items[i].location, "0A000",
@@ -334,18 +380,10 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
                                  bind_plan_sets(binder, plan_one_row(builder), scope->sets, syntax->ordinality != 0)};
     struct column_list produced = mapper.input->produces;
     scope->sets = (struct pending_calls){0};
-    if (item->columns.count == 1 && item->columns.items[0].name == NULL) {
-        const struct record_shape *shape = item->columns.items[0].value->shape;
-        struct expr *row = plan_mapper_column(&mapper, item->columns.items[0].value);
-        row->shape = shape;
-        mapper = (struct plan_mapper){builder, plan_mapper_finish(&mapper)};
-        item->columns = (struct named_columns){0};
-        for (size_t i = 0; i < shape->count; i++)
-            named_columns_add(binder, &item->columns,
-                              (struct named_column){shape->names[i], bind_field(binder, row, i)});
-        for (size_t i = 0; typmods != NULL && i < shape->count; i++) item->columns.items[i].value->typmod = typmods[i];
-    }
-    item->is_scalar = typmods == NULL && item->columns.count == 1 && !syntax->ordinality;
+    for (size_t i = 0; i < syntax->n_functions; i++)
+        add_function_columns(binder, &mapper, given[i], typmods[i], &item->columns);
+    mapper = (struct plan_mapper){builder, plan_mapper_finish(&mapper)};
+    item->is_scalar = typmods[0] == NULL && item->columns.count == 1 && !syntax->ordinality;
     for (size_t i = 0; i < item->columns.count; i++) {
         struct named_column *column = &item->columns.items[i];
         column->value = expr_column(builder, plan_mapper_add(&mapper, column->value, column->name));

@@ -167,6 +167,8 @@ static bool arrange_arguments(struct binder *binder, const struct match *match, 
         if (own.count == 0) {
             value = bind_stored_expr(binder, parameter->default_sql, NULL);
             uint32_t type = routine_actual_type(routine, parameter->type, types);
+            if (value != NULL && type != TYPE_NONE && type_is_polymorphic(parameter->type) && expr_is_null(value))
+                value = expr_constant(binder->builder, type, value_null()); /* a bare NULL is stored as text */
             value = type != TYPE_NONE ? bind_assign(binder, value, type, -1, parameter->name)
                                       : bind_known(binder, value);
         } else if (parameter->mode == MODE_VARIADIC && match->spreads) {

@@ -3,6 +3,7 @@
 #include "query/sql/bind_collation.h"
 #include "query/sql/binder_internal.h"
 #include "query/sql/print.h"
+#include "query/value/stacking.h"
 
 static bool bind_inner_query(struct binder *binder, const PgQuery__SubLink *syntax, struct bound_query *out)
 {
@@ -42,10 +43,9 @@ static struct expr *value_subquery(struct binder *binder, enum subquery_kind kin
     struct expr model = {
         .type = result->type, .typmod = result->typmod, .location = location, .collation = result->collation};
     if (kind == SUBQUERY_SCALAR) model.shape = result->shape;
-    else if (!type_is_array(result->type)) model.type = type_array_of(result->type);
+    else if (!type_stacks(result->type)) model.type = type_array_of(result->type);
     if (kind != SUBQUERY_SCALAR)
-        model.typmod = modifier_of_array(type_is_array(result->type) ? modifier_of_element(model.typmod)
-                                                                     : model.typmod);
+        model.typmod = modifier_of_array(type_stacks(result->type) ? modifier_of_element(model.typmod) : model.typmod);
     if (model.type == TYPE_NONE)
         return bind_fail(binder, location, "42704", "could not find array type for data type %s",
                          bind_type_name(binder, result->type));

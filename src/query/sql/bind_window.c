@@ -9,6 +9,9 @@ static const PgQuery__WindowDef *find_window(struct binder *binder, const char *
     for (size_t i = 0; i < *count; i++) {
         const PgQuery__WindowDef *window = binder->scope->select->window_clause[i]->window_def;
         if (strcmp(window->name, name) != 0) continue;
+        for (size_t k = i + 1; k < binder->scope->select->n_window_clause; k++)
+            if (strcmp(binder->scope->select->window_clause[k]->window_def->name, name) == 0)
+                return bind_fail(binder, location, "42P20", "window \"%s\" is already defined", name);
         *count = i;
         return window;
     }
@@ -59,8 +62,14 @@ static struct expr *bind_range_edge(struct binder *binder, const PgQuery__Node *
     if (offset == NULL) return NULL;
     char category = type_category(value->type);
     bool is_integer = category == 'N' && type_representation(value->type) == REPR_INTEGER;
+    bool is_typed = offset->type != TYPE_UNKNOWN;
     if ((category != 'N' && category != 'D' && category != 'T') ||
-        (is_integer && offset->type != TYPE_UNKNOWN && type_representation(offset->type) != REPR_INTEGER))
+        (is_typed && !cast_allowed(offset->type,
+                                   category != 'N'               ? TYPE_INTERVAL
+                                   : value->type == TYPE_NUMERIC ? TYPE_NUMERIC
+                                                                 : TYPE_FLOAT8,
+                                   CAST_IMPLICIT)) ||
+        (is_integer && is_typed && type_representation(offset->type) != REPR_INTEGER))
         return bind_fail(binder, offset->location, "0A000",
                          "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s and offset type %s",
                          bind_type_name(binder, value->type), bind_type_name(binder, offset->type));

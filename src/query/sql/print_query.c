@@ -158,6 +158,17 @@ static void print_from_function(struct printer *printer, const PgQuery__Node *no
     print_text(printer, ")");
 }
 
+static void print_column_definitions(struct printer *printer, PgQuery__Node **definitions, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        print_text(printer, i == 0 ? " (" : ", ");
+        print_name(printer, definitions[i]->column_def->colname);
+        print_text(printer, " ");
+        print_type_name(printer, definitions[i]->column_def->type_name);
+    }
+    if (count != 0) print_text(printer, ")");
+}
+
 static void print_function_item(struct printer *printer, const PgQuery__Node *node)
 {
     const PgQuery__RangeFunction *syntax = node->range_function;
@@ -172,22 +183,18 @@ static void print_function_item(struct printer *printer, const PgQuery__Node *no
     if (is_source) printer->notes = NULL;
     for (size_t i = 0; i < syntax->n_functions; i++) {
         if (i > 0) print_text(printer, ", ");
-        if (NODE_IS(syntax->functions[i]->list->items[1], LIST)) print_unsupported(printer);
+        const PgQuery__Node *definitions = syntax->functions[i]->list->items[1];
         print_from_function(printer, syntax->functions[i]->list->items[0]);
+        if (!NODE_IS(definitions, LIST)) continue;
+        print_text(printer, " AS");
+        print_column_definitions(printer, definitions->list->items, definitions->list->n_items);
     }
     printer->notes = notes;
     if (syntax->is_rowsfrom) print_text(printer, ")");
     if (syntax->ordinality) print_text(printer, " WITH ORDINALITY");
     if (syntax->n_coldeflist != 0) print_text(printer, " AS");
     print_alias(printer, node, syntax->alias, NULL);
-    for (size_t i = 0; i < syntax->n_coldeflist; i++) {
-        const PgQuery__ColumnDef *column = syntax->coldeflist[i]->column_def;
-        print_text(printer, i == 0 ? " (" : ", ");
-        print_name(printer, column->colname);
-        print_text(printer, " ");
-        print_type_name(printer, column->type_name);
-    }
-    if (syntax->n_coldeflist != 0) print_text(printer, ")");
+    print_column_definitions(printer, syntax->coldeflist, syntax->n_coldeflist);
 }
 
 static void print_item(struct printer *printer, const PgQuery__Node *node);
@@ -447,10 +454,10 @@ static void print_values(struct printer *printer, const PgQuery__SelectStmt *sel
     for (size_t r = 0; r < select->n_values_lists; r++) {
         const PgQuery__List *row = select->values_lists[r]->list;
         print_text(printer, r == 0 ? " VALUES (" : ", (");
-        for (size_t i = 0; i < row->n_items; i++) {
+        for (size_t i = 0, printed = 0; i < row->n_items; i++) {
             const struct note *note = printer_note(printer, row->items[i]);
             for (size_t k = 0; k < print_value_count(printer, row->items[i]); k++) {
-                if (i + k > 0) print_text(printer, ",");
+                if (printed++ > 0) print_text(printer, ",");
                 if (note != NULL && note->is_expanded) print_value(printer, row->items[i], k);
                 else print_bare_expr(printer, row->items[i]);
             }

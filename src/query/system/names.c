@@ -131,6 +131,12 @@ static bool find_function(struct sql_context *context, const char *name, uint32_
     return true;
 }
 
+static bool check_namespace(struct sql_context *context, const char *name)
+{
+    return name == NULL || schema_find_namespace(&context->txn->names, name) != 0 ||
+           sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
+}
+
 static bool has_parameters(const struct function *function, const uint32_t *types, size_t count)
 {
     return function_parameter_count(function) == count &&
@@ -161,7 +167,7 @@ static bool find_procedure(struct sql_context *context, struct bytes text, uint3
     if (start == 0 || depth > 0)
         return sql_fail(context->error, "22P02", "expected a %s parenthesis", start == 0 ? "left" : "right");
     if (!split_name(context, bytes_of(text.p, open), &namespace_name, &name) ||
-        !routine_oid_of(context, namespace_name, name, types, count, out))
+        !check_namespace(context, namespace_name) || !routine_oid_of(context, namespace_name, name, types, count, out))
         return false;
     const struct function *f;
     for (size_t number = 0; *out == 0 && (f = function_at(number)) != NULL; number++)
@@ -180,8 +186,7 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
         return sql_fail(context->error, "42602", "invalid name syntax");
     switch (type) {
     case TYPE_REGCLASS:
-        if (namespace_name != NULL && schema_find_namespace(&context->txn->names, namespace_name) == 0)
-            return sql_fail(context->error, "3F000", "schema \"%s\" does not exist", namespace_name);
+        if (!check_namespace(context, namespace_name)) return false;
         *out = find_class(context->txn, namespace_name, name);
         return *out != 0 ||
                sql_fail(context->error, "42P01", "relation \"%s%s%s\" does not exist",
@@ -193,7 +198,8 @@ bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes 
         *out = role_oid(context, name);
         return *out != 0 || sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
     case TYPE_REGPROC:
-        return routine_oid_of(context, namespace_name, name, NULL, 0, out) &&
+        return check_namespace(context, namespace_name) &&
+               routine_oid_of(context, namespace_name, name, NULL, 0, out) &&
                (*out != 0 || find_function(context, name, out));
     default:
         return sql_fail(context->error, "0A000", "input of type %s is not supported", type_format(context, type, -1));

@@ -194,7 +194,8 @@ static enum outcome read_word(struct parser *parser, const struct sql_context *c
     struct bytes word = bytes_of(start, (size_t)(parser->at - start));
     int month = find_name(word, month_names, 12);
     if (month != 0) {
-        if (parser->named_month != 0 || has_date(parser)) return BAD_SYNTAX;
+        if (parser->named_month != 0 || has_date(parser) || (parser->number_count == 2 && start[-1] == '-'))
+            return BAD_SYNTAX;
         parser->named_month = month;
         if (!has_date(parser) && (*parser->at == '-' || *parser->at == '/' || *parser->at == '.')) parser->at++;
         return PARSED;
@@ -310,6 +311,8 @@ bool datetime_parse(struct sql_context *context, uint32_t type, struct bytes tex
 
     const struct time_zone *zone = parser.has_zone ? &parser.zone : context->time_zone;
     if (type == TYPE_DATE) return date_result(context, date, out);
+    if (type == TYPE_TIMESTAMPTZ && zone != NULL && zone->rules.n == 0) /* only UTC must be in range */
+        return timestamp_result(context, (__int128)date * DAY_US + time_us - zone->offset_s * SECOND_US, out);
     if (!timestamp_result(context, (__int128)date * DAY_US + time_us, out)) return false;
     if (type == TYPE_TIMESTAMPTZ) return timestamp_to_utc(context, zone, out->i, out);
     if (type == TYPE_TIME) *out = value_int(time_us);

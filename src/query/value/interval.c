@@ -61,7 +61,7 @@ struct parser {
 
 struct amount {
     int sign;
-    int64_t whole;   /* without the sign */
+    __int128 whole;  /* without the sign */
     double fraction; /* likewise */
 };
 
@@ -71,7 +71,7 @@ static bool read_amount(struct parser *parser, struct amount *out)
     if (*parser->at == '-' || *parser->at == '+') parser->at += 1 + strspn(parser->at + 1, " ");
     if (!ascii_is_digit(parser->at[*parser->at == '.'])) return false;
     for (; ascii_is_digit(*parser->at); parser->at++) {
-        if (out->whole > (INT64_MAX - (*parser->at - '0')) / 10) parser->out_of_range = true;
+        if (out->whole > INT64_MAX) parser->out_of_range = true;
         else out->whole = out->whole * 10 + (*parser->at - '0');
     }
     if (*parser->at != '.') return true;
@@ -88,8 +88,10 @@ static bool read_amount(struct parser *parser, struct amount *out)
 /* A fraction of a year becomes months, of a month days, and of a day time. */
 static bool add_amount(struct parser *parser, struct amount amount, enum time_unit unit)
 {
-    if (unit == UNIT_NONE || unit == UNIT_QUARTER || (parser->seen & 1u << unit) != 0) return false;
-    parser->seen |= 1u << unit;
+    if (unit == UNIT_NONE || unit == UNIT_QUARTER) return false;
+    unsigned covered = unit == UNIT_SECOND && amount.fraction != 0 ? (2u << UNIT_SECOND) - 1 : 1u << unit;
+    if ((parser->seen & covered) != 0) return false;
+    parser->seen |= covered;
     int64_t size = units[unit].size;
     __int128 whole = (__int128)amount.whole * amount.sign;
     double fraction = amount.fraction * amount.sign;
@@ -111,6 +113,8 @@ static bool add_amount(struct parser *parser, struct amount amount, enum time_un
 /* The rest of "h:m", "h:m:s" or "m:s.f", after the first number. */
 static bool read_clock(struct parser *parser, struct amount first, bool minutes_first)
 {
+    enum { CLOCK_UNITS = (2u << UNIT_HOUR) - 1 };
+    if ((parser->seen & CLOCK_UNITS) != 0) return false;
     struct amount parts[3] = {first};
     size_t count = 1;
     for (; count < 3 && *parser->at == ':'; count++) {
@@ -123,6 +127,7 @@ static bool read_clock(struct parser *parser, struct amount first, bool minutes_
     enum time_unit unit = count == 2 && (minutes_first || parts[1].fraction != 0) ? UNIT_MINUTE : UNIT_HOUR;
     for (size_t i = 0; i < count; i++, unit--)
         if (!add_amount(parser, parts[i], unit)) return false;
+    parser->seen |= CLOCK_UNITS;
     return true;
 }
 
@@ -182,31 +187,63 @@ static bool read_fields(struct parser *parser, int fields)
     return parser->seen != 0;
 }
 
+/* ISO 8601 allows an exponent too. */
+static bool read_iso_amount(struct parser *parser, struct amount *out)
+{
+    const char *start = parser->at;
+    if (!read_amount(parser, out)) return false;
+    if (ascii_lower((uint8_t)*parser->at) != 'e') return true;
+    char *end;
+    double number = fabs(strtod(start, &end));
+    if (end <= parser->at) return false;
+    parser->at = end;
+    parser->out_of_range |= !(number <= 1e15);
+    if (number <= 1e15) *out = (struct amount){out->sign, (int64_t)number, number - trunc(number)};
+    return true;
+}
+
+/* The date or the time without designators, after its first number: 0001-02-03 or 00010203, 04:05:06 or 040506. */
+static bool read_positional(struct parser *parser, struct amount amount, size_t digits, bool in_time)
+{
+    static const enum time_unit order[2][3] = {{UNIT_YEAR, UNIT_MONTH, UNIT_DAY},
+                                               {UNIT_HOUR, UNIT_MINUTE, UNIT_SECOND}};
+    const enum time_unit *unit = order[in_time];
+    char separator = in_time ? ':' : '-';
+    if (*parser->at != separator && digits == (in_time ? 6 : 8))
+        return add_amount(parser, (struct amount){amount.sign, amount.whole / 10000}, unit[0]) &&
+               add_amount(parser, (struct amount){amount.sign, amount.whole / 100 % 100}, unit[1]) &&
+               add_amount(parser, (struct amount){amount.sign, amount.whole % 100, amount.fraction}, unit[2]);
+    for (size_t i = 0; add_amount(parser, amount, unit[i]); i++) {
+        if (i == 2 || *parser->at != separator) return true;
+        parser->at++;
+        if (!read_iso_amount(parser, &amount)) break;
+    }
+    return false;
+}
+
 /* ISO 8601, after the P: 1Y2M3DT4H5M6S. */
 static bool read_designators(struct parser *parser)
 {
-    bool in_time = false;
+    bool in_time = false, is_first = true;
     while (*parser->at != '\0') {
         struct amount amount;
         if (*parser->at == 'T') {
-            in_time = true;
+            in_time = is_first = true;
             parser->at++;
             continue;
         }
-        if (!read_amount(parser, &amount)) return false;
-        if (!in_time && parser->seen == 0 && *parser->at == '-') { /* the other form: 0001-02-03T04:05:06 */
-            bool ok = add_amount(parser, amount, UNIT_YEAR);
-            for (size_t i = 0; ok && i < 2 && *parser->at == '-'; i++) {
-                parser->at++;
-                ok = read_amount(parser, &amount) && add_amount(parser, amount, i == 0 ? UNIT_MONTH : UNIT_DAY);
-            }
-            if (!ok || (*parser->at != 'T' && *parser->at != '\0')) return false;
+        size_t digits = strspn(parser->at + (*parser->at == '-'), "0123456789");
+        if (!read_iso_amount(parser, &amount)) return false;
+        if (strchr(in_time ? ":" : "-T", *parser->at) != NULL) { /* also at the end */
+            if (!is_first || !read_positional(parser, amount, digits, in_time) ||
+                strchr(in_time ? "" : "T", *parser->at) == NULL)
+                return false;
             continue;
         }
-        if (in_time && *parser->at == ':') return read_clock(parser, amount, false) && *parser->at == '\0';
+        is_first = false;
         enum time_unit unit = time_unit_find(bytes_of(parser->at++, 1));
         if (unit == UNIT_MINUTE && !in_time) unit = UNIT_MONTH;
-        if (parser->at[-1] == '\0' || in_time != (unit < UNIT_DAY) || !add_amount(parser, amount, unit)) return false;
+        if (in_time != (unit < UNIT_DAY) || !add_amount(parser, amount, unit)) return false;
     }
     return parser->seen != 0;
 }

@@ -9,6 +9,9 @@
 
 #include "query/value/value.h"
 
+/* Only in the signatures of users' routines. */
+enum { TYPE_ANYCOMPATIBLEMULTIRANGE = 4538, TYPE_ANYCOMPATIBLENONARRAY = 5079, TYPE_ANYCOMPATIBLERANGE = 5080 };
+
 struct range_kind {
     uint32_t range, multirange, element;
 };

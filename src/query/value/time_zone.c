@@ -21,6 +21,7 @@ extern const uint32_t time_zone_file_count;
 extern const uint8_t time_zone_data[];
 
 enum { TZIF_HEADER_BYTES = 44, TZIF_TYPE_BYTES = 6 };
+#define RULE_IN_NAME BYTES_LIT("P") /* in place of a TZif file: the zone's name is a POSIX rule with daylight time */
 
 /* ---- POSIX rules, such as CET-1CEST,M3.5.0,M10.5.0/3 ---- */
 
@@ -72,12 +73,40 @@ static struct zone_state state_by_rule(const char *rule, int64_t utc)
     west_s -= 3600;
     rule = read_duration(read_abbreviation(rule, &daylight), &west_s);
     daylight.offset_s = -west_s;
+    if (rule[0] == '\0' && daylight.abbreviation[0] != '\0') rule = ",M3.2.0,M11.1.0"; /* as in the United States */
     if (rule[0] != ',' || rule[1] != 'M') return standard;
     int year = civil_of_timestamp(utc).year;
     int64_t start, end, now = floor_divide(utc, SECOND_US);
     read_transition(read_transition(rule, year, &start), year, &end);
     bool started = now >= start - standard.offset_s, ended = now >= end - daylight.offset_s;
     return (start < end ? started && !ended : started || !ended) ? daylight : standard;
+}
+
+/* Returns what follows a transition that read_transition can read, or NULL. */
+static const char *check_transition(const char *p)
+{
+    if (p[0] != ',' || p[1] != 'M' || !ascii_is_digit(p[2])) return NULL;
+    char *end;
+    long month = strtol(p + 2, &end, 10);
+    if (month < 1 || month > 12 || end[0] != '.' || end[1] < '1' || end[1] > '5' || end[2] != '.' || end[3] < '0' ||
+        end[3] > '6')
+        return NULL;
+    int32_t time_s = 0;
+    if (end[4] != '/') return end + 4;
+    p = read_duration(end + 5, &time_s);
+    return p != end + 5 && abs(time_s) < 168 * 3600 ? p : NULL;
+}
+
+/* Whether this can follow the standard time of a rule: a name, perhaps an offset, and perhaps two transitions. */
+static bool is_daylight_rule(const char *p, int32_t standard_west_s)
+{
+    struct zone_state daylight;
+    int32_t west_s = standard_west_s - 3600;
+    p = read_duration(read_abbreviation(p, &daylight), &west_s);
+    if (daylight.abbreviation[0] == '\0' || abs(west_s) >= ZONE_OFFSET_LIMIT_S) return false;
+    if (*p == '\0') return true;
+    for (size_t i = 0; i < 2 && p != NULL; i++) p = check_transition(p);
+    return p != NULL && *p == '\0';
 }
 
 /* ---- TZif ---- */
@@ -107,6 +136,7 @@ struct zone_state time_zone_at(const struct time_zone *zone, int64_t utc)
         state.offset_s = zone->offset_s;
         return state;
     }
+    if (zone->rules.n == RULE_IN_NAME.n) return state_by_rule(zone->name, utc);
     struct tzif block = tzif_block(tzif_block(zone->rules.p, 4).end, 8);
     int64_t unix_s = floor_divide(utc, SECOND_US) + SQL_EPOCH_UNIX_US / SECOND_US;
     size_t passed = 0;
@@ -127,6 +157,8 @@ struct zone_state time_zone_at(const struct time_zone *zone, int64_t utc)
 int32_t time_zone_offset_of_local(const struct time_zone *zone, int64_t local)
 {
     int32_t before = time_zone_at(zone, local - DAY_US).offset_s, after = time_zone_at(zone, local + DAY_US).offset_s;
+    if (before != after && zone->name[0] == '\0' && time_zone_at(zone, local - before * SECOND_US).offset_s == after)
+        return after; /* an abbreviation has its new meaning in the hour that it skips */
     return before == after || time_zone_at(zone, local - after * SECOND_US).offset_s == after ? after : before;
 }
 
@@ -157,7 +189,9 @@ static bool find_named_or_posix(struct bytes name, struct time_zone *out)
         if (file != NULL) return time_zone_listed((size_t)(file - time_zone_files), out);
         struct zone_state unused;
         const char *offset = read_abbreviation(zone.name, &unused), *end = read_duration(offset, &zone.offset_s);
-        if (end == offset || *end != '\0' || abs(zone.offset_s) >= ZONE_OFFSET_LIMIT_S) return false;
+        if (end == offset || abs(zone.offset_s) >= ZONE_OFFSET_LIMIT_S) return false;
+        if (*end != '\0' && !is_daylight_rule(end, zone.offset_s)) return false;
+        if (*end != '\0') zone.rules = RULE_IN_NAME;
         zone.offset_s = -zone.offset_s;
     }
     *out = zone;
@@ -200,14 +234,16 @@ bool time_zone_find_in_value(struct bytes name, struct time_zone *out)
     static const struct {
         const char *name;
         int offset_minutes;
-    } abbreviations[] = {{"z", 0},      {"utc", 0},     {"gmt", 0},     {"ut", 0},     {"zulu", 0},   {"wet", 0},
-                         {"bst", 60},   {"cet", 60},    {"met", 60},    {"wat", 60},   {"cest", 120}, {"mest", 120},
-                         {"eet", 120},  {"ist", 120},   {"sast", 120},  {"eest", 180}, {"eat", 180},  {"pkt", 300},
-                         {"ict", 420},  {"hkt", 480},   {"sgt", 480},   {"awst", 480}, {"jst", 540},  {"kst", 540},
-                         {"acst", 570}, {"aest", 600},  {"acdt", 630},  {"aedt", 660}, {"nzst", 720}, {"nzdt", 780},
-                         {"ndt", -150}, {"adt", -180},  {"brt", -180},  {"nst", -210}, {"ast", -240}, {"edt", -240},
-                         {"est", -300}, {"cdt", -300},  {"cst", -360},  {"mdt", -360}, {"mst", -420}, {"pdt", -420},
-                         {"pst", -480}, {"akdt", -480}, {"akst", -540}, {"hst", -600}};
+    } abbreviations[] = {
+        {"z", 0},        {"utc", 0},     {"gmt", 0},     {"ut", 0},     {"zulu", 0},   {"wet", 0},    {"bst", 60},
+        {"cet", 60},     {"met", 60},    {"wat", 60},    {"cest", 120}, {"mest", 120}, {"eet", 120},  {"ist", 120},
+        {"sast", 120},   {"eest", 180},  {"eat", 180},   {"pkt", 300},  {"ict", 420},  {"hkt", 480},  {"sgt", 480},
+        {"awst", 480},   {"jst", 540},   {"kst", 540},   {"acst", 570}, {"aest", 600}, {"acdt", 630}, {"aedt", 660},
+        {"nzst", 720},   {"nzdt", 780},  {"ndt", -150},  {"adt", -180}, {"brt", -180}, {"nst", -210}, {"ast", -240},
+        {"edt", -240},   {"est", -300},  {"cdt", -300},  {"cst", -360}, {"mdt", -360}, {"mst", -420}, {"pdt", -420},
+        {"pst", -480},   {"akdt", -480}, {"akst", -540}, {"hst", -600}, {"uct", 0},    {"mez", 60},   {"mesz", 120},
+        {"metdst", 120}, {"idt", 180},   {"msd", 240},   {"aft", 270},  {"npt", 345},  {"mmt", 390},  {"myt", 480},
+        {"pht", 480},    {"brst", -120}, {"uyt", -180},  {"bot", -240}, {"cot", -300}, {"pet", -300}};
     for (size_t i = 0; i < sizeof abbreviations / sizeof *abbreviations; i++) {
         if (!bytes_equal_nocase(name, abbreviations[i].name)) continue;
         *out = (struct time_zone){.offset_s = abbreviations[i].offset_minutes * 60};

@@ -5,6 +5,7 @@
 #include "query/value/datetime.h"
 #include "query/value/ltree.h"
 #include "query/value/numeric.h"
+#include "query/value/range.h"
 #include "query/value/type_io.h"
 
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io; /* query/search */
@@ -91,6 +92,9 @@ static const struct type_info types[] = {
     {TYPE_ANYMULTIRANGE, 0, "anymultirange", "anymultirange", -1, 'P', false, REPR_RANGE},
     {TYPE_ANYCOMPATIBLE, 0, "anycompatible", "anycompatible", 4, 'P', false, REPR_BYTES},
     {TYPE_ANYCOMPATIBLEARRAY, 0, "anycompatiblearray", "anycompatiblearray", -1, 'P', false, REPR_ARRAY},
+    {TYPE_ANYCOMPATIBLENONARRAY, 0, "anycompatiblenonarray", "anycompatiblenonarray", 4, 'P', false, REPR_BYTES},
+    {TYPE_ANYCOMPATIBLERANGE, 0, "anycompatiblerange", "anycompatiblerange", -1, 'P', false, REPR_RANGE},
+    {TYPE_ANYCOMPATIBLEMULTIRANGE, 0, "anycompatiblemultirange", "anycompatiblemultirange", -1, 'P', false, REPR_RANGE},
 };
 enum { TYPE_COUNT = sizeof types / sizeof *types, CHARACTERS_MAX = 10485760 };
 

@@ -17,5 +17,3 @@ SELECT jsonb_path_query('"a"', '$ + 1');
 SELECT jsonb_path_query('1', '$ / 0');
 SELECT jsonb_path_query('1', '$x', silent => true);
 SELECT jsonb_path_match('1', '$');
--- refused
-SELECT jsonb_path_query('"2024-01-01"', '$.datetime()');

@@ -23,4 +23,3 @@ DROP EXTENSION hstore;
 SELECT greatest(v, 'a') FROM vectors;
 SELECT r FROM (SELECT ROW(v) r FROM vectors OFFSET 0) s ORDER BY r;
 CREATE TABLE by_words (v tsvector) PARTITION BY RANGE (v);
-SELECT ARRAY['1 2'::int2vector, '3 4'::int2vector];
