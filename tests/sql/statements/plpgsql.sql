@@ -36,7 +36,7 @@ BEGIN
     SELECT * INTO w FROM t WHERE id = 2;
     w.id := 9;
     INSERT INTO t VALUES (w.*) RETURNING * INTO whole;
-    RETURN NEXT whole;
+    RETURN NEXT whole::text;
     SELECT id, v INTO n, name FROM t WHERE id = 77;
     RETURN NEXT found || coalesce(name, '-');
     FOR r IN SELECT id, v AS other FROM t ORDER BY id LOOP
