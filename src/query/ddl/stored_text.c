@@ -757,12 +757,59 @@ static bool view_follow_column(struct ddl *ddl, const struct relation *view, con
                              view);
 }
 
+/* Stored text names the columns of a function in FROM by position, so only the last of an item can gain one. */
+static void inspect_function(struct rewrite *rewrite, ProtobufCMessage *message)
+{
+    const PgQuery__RangeFunction *item = (PgQuery__RangeFunction *)message;
+    for (size_t i = 0; message->descriptor == &pg_query__range_function__descriptor && i < item->n_functions; i++) {
+        const PgQuery__Node *node = item->functions[i]->list->items[0];
+        const PgQuery__FuncCall *call = NODE_IS(node, FUNC_CALL) ? node->func_call : NULL;
+        bool added_last = rewrite->position == rewrite->table->column_count && i + 1 == item->n_functions &&
+                          !item->ordinality;
+        if (call != NULL && call->n_funcname == 2 && !added_last &&
+            is_renamed(rewrite, string_of(call->funcname[0]), string_of(call->funcname[1])))
+            rewrite->changed = true;
+    }
+}
+
+static bool check_views_of_routine(struct ddl *ddl, const struct relation *routine, const struct relation *table,
+                                   size_t position)
+{
+    size_t count;
+    const struct relation *const *users = schema_spelling(&ddl->txn->names, ddl->arena, routine->name, &count);
+    for (size_t i = 0; i < count; i++) {
+        struct rewrite search = {
+            ddl,           inspect_function, schema_namespace_name(&ddl->txn->names, routine->namespace_oid),
+            routine->name, .table = table,   .position = position};
+        PgQuery__ParseResult *parsed;
+        if (users[i]->view_sql == NULL) continue;
+        if (!sql_parse(bytes_str(users[i]->view_sql), ddl->arena, &parsed, ddl->err) || !walk(&search, &parsed->base))
+            return false;
+        if (search.changed)
+            return sql_fail(
+                ddl->err, "0A000",
+                "adding or dropping a column of \"%s\" is not supported while view \"%s\" reads its rows from function %s",
+                table->name, users[i]->name, routine->name);
+    }
+    return true;
+}
+
+static bool returns_rows_of(const struct relation *object, const struct relation *table)
+{
+    return object->routine != NULL &&
+           (object->routine->result_relation == table->oid || object->routine->result == type_of_rows(table->oid));
+}
+
 bool views_follow_column(struct ddl *ddl, const struct relation *table, size_t position, const char *name)
 {
     if (!views_save_resolved(ddl, table->oid)) return false;
     size_t count;
     const struct relation *const *objects = schema_linked(&ddl->txn->names, ddl->arena,
                                                           link_of_id(LINK_USES, table->oid), &count);
+    bool renamed = position != table->column_count && name != NULL;
+    for (size_t i = 0; i < count && !renamed; i++)
+        if (returns_rows_of(objects[i], table) && !check_views_of_routine(ddl, objects[i], table, position))
+            return false;
     /* Routines come first: a body is bound through the views that it names, which can't be bound once they have the new name. */
     for (int routines = 1; routines >= 0; routines--)
         for (size_t i = 0; i < count; i++)

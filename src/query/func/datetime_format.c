@@ -137,6 +137,15 @@ static bool to_char(struct call *call, const struct value *args, struct value *o
     return value_from_buf(call->context, ok, &text, out);
 }
 
+static bool time_of_day(struct call *call, const struct value *args, struct value *out)
+{
+    const struct sql_hooks *hooks = call->context->hooks;
+    if (hooks == NULL || hooks->clock_us == NULL)
+        return sql_unsupported(call->context->error, "reading the clock here");
+    struct value now[] = {value_int(hooks->clock_us(call->context)), value_string("Dy Mon DD HH24:MI:SS.US YYYY TZ")};
+    return to_char(&(struct call){call->context, .argument_types = &(uint32_t){TYPE_TIMESTAMPTZ}}, now, out);
+}
+
 static bool from_char(struct call *call, const struct value *args, struct value *out)
 {
     struct read_moment moment = {.type = call->result_type};
@@ -147,6 +156,7 @@ const struct function datetime_format_functions[] = {
     SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_TIMESTAMP, TYPE_TEXT), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_TIMESTAMPTZ, TYPE_TEXT), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("to_char", to_char, TYPE_TEXT, (TYPE_INTERVAL, TYPE_TEXT), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("timeofday", time_of_day, TYPE_TEXT, (TYPE_NONE), .flags = FUNCTION_VOLATILE),
     SQL_FUNCTION("to_date", from_char, TYPE_DATE, (TYPE_TEXT, TYPE_TEXT), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("to_timestamp", from_char, TYPE_TIMESTAMPTZ, (TYPE_TEXT, TYPE_TEXT), .flags = FUNCTION_STABLE),
     {0},

@@ -196,11 +196,17 @@ static bool make_timestamp(struct call *call, const struct value *args, struct v
         return false;
     if (call->result_type == TYPE_TIMESTAMP) return true;
     if (call->argument_count == 6) return timestamp_to_utc(call->context, call->context->time_zone, out->i, out);
-    if (!find_zone(call, args[6], &zone)) return false;
-    if (ascii_is_digit(args[6].p[0]))
+    struct bytes name = value_view(args[6]);
+    if (name.n != 0 && ascii_is_digit(name.p[0]))
         return sql_fail(call->context->error, "22023", "a numeric time zone must start with - or +");
-    if (args[6].p[0] == '+' || args[6].p[0] == '-')
-        zone.offset_s = -zone.offset_s; /* here an offset is ISO's, not POSIX's */
+    if (name.n > 1 && (name.p[0] == '+' || name.p[0] == '-')) { /* here an offset is ISO's, not POSIX's */
+        if (!datetime_parse(call->context, TYPE_TIMETZ,
+                            bytes_str(arena_printf(call->context->arena, "00:00%.*s", SHOWN(name))), &time))
+            return sql_fail(call->context->error, "22023", "numeric time zone \"%.*s\" is invalid", SHOWN(name));
+        zone = (struct time_zone){.offset_s = timetz_offset(time)};
+    } else if (!find_zone(call, args[6], &zone)) {
+        return false;
+    }
     return timestamp_to_utc(call->context, &zone, out->i, out);
 }
 

@@ -4,7 +4,7 @@
 #include "query/func/extension.h"
 #include "query/func/func_internal.h"
 #include "query/func/json_populate.h"
-#include "query/func/single_row.h"
+#include "query/func/row_functions.h"
 #include "query/func/time_windows.h"
 #include "query/func/type_functions.h"
 #include "query/func/variadic.h"
@@ -28,7 +28,7 @@ static const struct function *const tables[] = {
     json_populate_functions, range_functions,          bit_functions,
     text_search_functions,   json_path_functions,      default_search_functions,
     network_functions,       operator_name_functions,  part_functions,
-    unicode_text_functions,  spreading_functions,      single_row_functions,
+    unicode_text_functions,  spreading_functions,      row_functions,
 };
 enum { TABLE_COUNT = sizeof tables / sizeof *tables };
 
@@ -156,7 +156,6 @@ bool function_is_unsupported(const char *name)
                                              "to_regcollation",
                                              "regcollation",
                                              "setseed",
-                                             "timeofday",
                                              "inet_",
                                              "point",
                                              "box",

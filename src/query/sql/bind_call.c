@@ -5,6 +5,7 @@
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_extension.h"
 #include "query/sql/bind_hypothetical.h"
+#include "query/sql/bind_rows.h"
 #include "query/value/array.h"
 
 static bool resolve_function(struct binder *binder, const char *name, struct expr **args, size_t count, int location,
@@ -425,6 +426,10 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
         return NULL;
     for (size_t i = 0; syntax->agg_within_group && i < syntax->n_agg_order; i++)
         expr_list_add(binder->builder, &call->args, bind_expr(binder, syntax->agg_order[i]->sort_by->node));
+    if (binder->builder->failed) return NULL;
+    if (call->args.count == 1 && syntax->n_args == 1 &&
+        (strcmp(name, "array_agg") == 0 || strcmp(name, "pg_typeof") == 0))
+        call->args.items[0] = bind_with_row_type(binder, syntax->args[0], call->args.items[0]);
     if (binder->builder->failed) return NULL;
     uint32_t cast = cast_named(name, call->args);
     if (cast != TYPE_NONE) return bind_cast(binder, call->args.items[0], cast, -1, syntax->location);

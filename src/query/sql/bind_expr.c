@@ -1,5 +1,6 @@
 /* bind_expr.c - expressions other than operators, calls and subqueries.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/func/row_functions.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_composite.h"
 #include "query/value/array.h"
@@ -96,6 +97,12 @@ static struct expr *bind_null_test(struct binder *binder, const PgQuery__NullTes
     struct builder *builder = binder->builder;
     struct expr *arg = bind_expr(binder, syntax->arg);
     if (arg == NULL) return NULL;
+    if (arg->type == TYPE_RECORD && arg->shape == NULL) {
+        const struct function *test =
+            &row_functions[syntax->nulltesttype == PG_QUERY__NULL_TEST_TYPE__IS_NULL ? ROW_IS_NULL : ROW_IS_NOT_NULL];
+        return expr_call(builder, EXPR_CALL, &(struct resolved_call){test, TYPE_BOOL, (uint32_t *)test->parameters},
+                         &arg, 1);
+    }
     struct expr_list tests = {0}, shared = {0};
     if (arg->shape != NULL && arg->kind != EXPR_ROW) arg = bind_share(binder, &shared, arg);
     for (size_t i = 0; i < (arg->shape != NULL ? arg->shape->count : 1); i++) {

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
-#include "query/func/single_row.h"
+#include "query/func/row_functions.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_declared.h"
 #include "query/sql/bind_policy.h"
@@ -255,7 +255,7 @@ static struct plan *bind_subquery_item(struct binder *binder, const PgQuery__Ran
 static struct expr *bind_as_set(struct binder *binder, struct expr *value)
 {
     struct pending_call pending = {.call = {.argument_count = 1}, .location = value->location};
-    pending.call.resolved = (struct resolved_call){single_row_functions, value->type,
+    pending.call.resolved = (struct resolved_call){&row_functions[ROW_AS_SET], value->type,
                                                    arena_copy(binder->arena, &value->type, sizeof value->type)};
     expr_list_add(binder->builder, &pending.call.args, value);
     struct expr *column = bind_pending(binder, &binder->scope->sets, &pending);

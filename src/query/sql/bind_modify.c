@@ -7,6 +7,7 @@
 #include "query/catalog/view_triggers.h"
 #include "query/sql/bind_composite.h"
 #include "query/sql/bind_policy.h"
+#include "query/sql/bind_rows.h"
 
 struct from_item *bind_written_table(struct binder *binder, const PgQuery__RangeVar *name, const char *action)
 {
@@ -268,16 +269,45 @@ static bool place_value(struct binder *binder, struct insertion *insertion, size
 }
 
 /* DEFAULT leaves a NULL in insertion->row. */
-static bool place_values(struct binder *binder, struct insertion *insertion, PgQuery__Node **nodes, size_t count)
+/* One row of VALUES. What a star such as NEW.* stands for is bound already, and has no node. */
+struct value_row {
+    struct row_item {
+        const PgQuery__Node *node;
+        struct expr *value;
+    } * items;
+    size_t count;
+};
+
+/* It reuses the memory that `out` has from an earlier row. */
+static bool expand_row(struct binder *binder, PgQuery__Node **nodes, size_t count, struct value_row *out)
 {
-    for (size_t i = 0; i < count; i++) insertion->row[insertion->positions.ids[i]] = NULL;
+    size_t room = out->count;
+    out->count = 0;
     for (size_t i = 0; i < count; i++) {
+        struct named_columns fields = {0};
+        bool is_star = ends_in_star(nodes[i]);
+        if (is_star && !bind_target(binder, nodes[i], "", &fields)) return false;
+        for (size_t k = 0; k < (is_star ? fields.count : 1); k++) {
+            if (out->count >= room) out->items = arena_grow(binder->arena, out->items, out->count, sizeof *out->items);
+            out->items[out->count++] = is_star ? (struct row_item){.value = fields.items[k].value}
+                                               : (struct row_item){nodes[i]};
+        }
+    }
+    return true;
+}
+
+static bool place_values(struct binder *binder, struct insertion *insertion, struct value_row row)
+{
+    for (size_t i = 0; i < row.count; i++) insertion->row[insertion->positions.ids[i]] = NULL;
+    for (size_t i = 0; i < row.count; i++) {
+        const PgQuery__Node *node = row.items[i].node;
         bool is_part = insertion->has_parts && insertion->syntax->cols[i]->res_target->n_indirection != 0;
         uint32_t type = is_part ? TYPE_NONE : insertion->relation->columns[insertion->positions.ids[i]].type;
-        if (NODE_IS(nodes[i], SET_TO_DEFAULT) && is_part)
+        if (NODE_IS(node, SET_TO_DEFAULT) && is_part)
             return bind_false(binder, -1, "0A000", "cannot set a part of a column to DEFAULT");
-        if (!NODE_IS(nodes[i], SET_TO_DEFAULT) &&
-            !place_value(binder, insertion, i, bind_expr_for(binder, nodes[i], type, CAST_ASSIGNMENT)))
+        if (!NODE_IS(node, SET_TO_DEFAULT) &&
+            !place_value(binder, insertion, i,
+                         node != NULL ? bind_expr_for(binder, node, type, CAST_ASSIGNMENT) : row.items[i].value))
             return false;
     }
     return true;
@@ -289,14 +319,21 @@ static struct plan *bind_inserted_values(struct binder *binder, struct insertion
 {
     struct builder *builder = binder->builder;
     struct plan values = {.kind = PLAN_VALUES, .row_count = select->n_values_lists};
-    size_t width = select->values_lists[0]->list->n_items;
-    if (!check_value_count(binder, insertion, width)) return NULL;
-    struct expr **defaults = ARENA_ARRAY(binder->arena, struct expr *, width);
+    struct value_row row = {0};
+    size_t width = 0;
+    struct expr **defaults = NULL;
     binder->scope->clause = (struct clause){"VALUES", .sets = values.row_count == 1};
     for (size_t r = 0; r < values.row_count; r++) {
-        const PgQuery__List *row = select->values_lists[r]->list;
-        if (row->n_items != width) return bind_fail(binder, -1, "42601", "VALUES lists must all be the same length");
-        if (!place_values(binder, insertion, row->items, width)) return NULL;
+        const PgQuery__List *list = select->values_lists[r]->list;
+        if (!expand_row(binder, list->items, list->n_items, &row) ||
+            (r == 0 && !check_value_count(binder, insertion, row.count)))
+            return NULL;
+        if (r == 0) {
+            width = row.count;
+            defaults = ARENA_ARRAY(binder->arena, struct expr *, width);
+        }
+        if (row.count != width) return bind_fail(binder, -1, "42601", "VALUES lists must all be the same length");
+        if (!place_values(binder, insertion, row)) return NULL;
         for (size_t i = 0; i < width && values.row_count > 1; i++) { /* a column in parts is repeated */
             struct expr *value = insertion->row[insertion->positions.ids[i]];
             if (value == NULL && defaults[i] == NULL)
@@ -315,22 +352,12 @@ static struct plan *bind_inserted_values(struct binder *binder, struct insertion
     return bind_plan_sets(binder, plan_one_row(builder), binder->scope->sets, false);
 }
 
-/* VALUES (NEW.*) has more values than it shows. */
-static bool has_star(const PgQuery__List *row)
-{
-    for (size_t i = 0; i < row->n_items; i++) {
-        const PgQuery__ColumnRef *ref = NODE_IS(row->items[i], COLUMN_REF) ? row->items[i]->column_ref : NULL;
-        if (ref != NULL && NODE_IS(ref->fields[ref->n_fields - 1], A_STAR)) return true;
-    }
-    return false;
-}
-
 static struct plan *bind_inserted_rows(struct binder *binder, struct insertion *insertion)
 {
     if (insertion->syntax->select_stmt == NULL) return plan_one_row(binder->builder);
     const PgQuery__SelectStmt *select = insertion->syntax->select_stmt->select_stmt;
     if (select->n_values_lists != 0 && select->n_sort_clause == 0 && select->limit_count == NULL &&
-        select->limit_offset == NULL && select->with_clause == NULL && !has_star(select->values_lists[0]->list))
+        select->limit_offset == NULL && select->with_clause == NULL)
         return bind_inserted_values(binder, insertion, select);
     struct bound_query query;
     if (!bind_select(binder, select, (struct select_options){.keep_unknown = true}, &query) ||
@@ -348,10 +375,11 @@ bool bind_merged_row(struct binder *binder, const struct relation *relation, con
         .n_cols = syntax->n_target_list, .cols = syntax->target_list, .override = syntax->override};
     struct insertion insertion = {&insert, relation,
                                   .row = ARENA_ARRAY(binder->arena, struct expr *, relation->column_count)};
-    if (!bind_insert_columns(binder, &insertion) || !check_value_count(binder, &insertion, syntax->n_values))
-        return false;
+    struct value_row row = {0};
     binder->scope->clause = (struct clause){"VALUES"};
-    if (!place_values(binder, &insertion, syntax->values, syntax->n_values)) return false;
+    if (!bind_insert_columns(binder, &insertion) || !expand_row(binder, syntax->values, syntax->n_values, &row) ||
+        !check_value_count(binder, &insertion, row.count) || !place_values(binder, &insertion, row))
+        return false;
     for (size_t i = 0; i < relation->column_count; i++)
         expr_list_add(binder->builder, out,
                       insertion.row[i] != NULL ? insertion.row[i] : bind_default(binder, &relation->columns[i]));

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
+#include "query/sql/bind_rows.h"
 #include "query/sql/binder_internal.h"
 #include "query/sql/variables.h"
 #include "query/value/scalar.h"
@@ -222,6 +223,20 @@ static bool names_column(struct binder *binder, const PgQuery__ColumnRef *ref)
     return false;
 }
 
+struct expr *bind_with_row_type(struct binder *binder, const PgQuery__Node *node, struct expr *row)
+{
+    if (row == NULL || row->type != TYPE_RECORD || !NODE_IS(node, COLUMN_REF) || row->kind == EXPR_PARAMETER)
+        return row;
+    const PgQuery__ColumnRef *ref = node->column_ref;
+    if (ref->n_fields != (ends_in_star(node) ? 2 : 1) || row->kind == EXPR_COLUMN) return row;
+    const struct from_item *item = find_item(binder, NULL, node_string(ref->fields[0]));
+    const struct relation *relation = item != NULL ? item->relation : NULL;
+    if (relation == NULL || relation->oid < OID_FIRST_USER ||
+        schema_object(&binder->builder->txn->names, relation->oid) != relation)
+        return row;
+    return bind_coerce(binder, row, type_of_rows(relation->oid), -1, CAST_IMPLICIT);
+}
+
 /* Resolved text has a routine's parameter by its number, which no later column can take. */
 static void note_variable(struct binder *binder, const PgQuery__Node *node, const struct expr *variable)
 {
@@ -318,7 +333,7 @@ static bool is_star(const PgQuery__Node *node)
     return NODE_IS(node, COLUMN_REF) && NODE_IS(node->column_ref->fields[node->column_ref->n_fields - 1], A_STAR);
 }
 
-static bool ends_in_star(const PgQuery__Node *node)
+bool ends_in_star(const PgQuery__Node *node)
 {
     return is_star(node) || (NODE_IS(node, A_INDIRECTION) &&
                              NODE_IS(node->a_indirection->indirection[node->a_indirection->n_indirection - 1], A_STAR));
