@@ -249,6 +249,7 @@ static void on_done(struct env_job *job)
     queues(r)->reads_out -= d->request != NULL;
     engine_snapshot_release(h->engine, d->disk.snapshot);
     d->disk.snapshot = NULL;
+    if (!h->closing) rows_worker_has_read(h->rows);
     if (r->stopped && d->status == ST_OK) d->status = ST_STOPPED; /* its rows may be wrong */
     if (d->status == ST_CORRUPT && !r->dropped && !h->closing)
         replica_fence(r, "a row that was read can't be: %s", d->disk.err.text);

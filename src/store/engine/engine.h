@@ -52,8 +52,8 @@ enum engine_read {
     ENGINE_MEMORY,
     ENGINE_DISK,
     ENGINE_SCAN, /* an iterator's: as ENGINE_DISK, for many rows, one after another: the disk is read ahead */
-    /* engine_get's: as ENGINE_MEMORY, but small blocks are also read from the kernel's page cache, at some microseconds each.
-     * Every failure is ST_NOT_READY, so that a worker's read reports it. */
+    /* As ENGINE_MEMORY, but small blocks are also read from the kernel's page cache, at some microseconds each; by an iterator
+     * only a few dozen. Every failure is ST_NOT_READY, so that a worker's read reports it. */
     ENGINE_PAGE_CACHE,
 };
 
@@ -82,6 +82,7 @@ bool engine_iter_valid(const struct engine_iter *it);
 enum status engine_iter_status(const struct engine_iter *it, struct error *err); /* ST_NOT_READY, ST_CORRUPT, … */
 struct bytes engine_iter_key(const struct engine_iter *it);                      /* until the next move */
 struct bytes engine_iter_value(const struct engine_iter *it);                    /* until the next move */
+unsigned engine_iter_blocks_read(const struct engine_iter *it);                  /* with ENGINE_PAGE_CACHE */
 void engine_iter_free(struct engine_iter *it);
 
 struct engine_snapshot *engine_snapshot_take(struct engine *e);

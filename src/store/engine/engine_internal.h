@@ -87,6 +87,7 @@ struct engine_iter {
     struct bytes lo, hi; /* the implementation sets these, … */
     uint64_t wasted; /* … and this at each measured move: about how many dead rows it passed; 0 if they were few */
     unsigned measured_moves; /* left */
+    unsigned blocks_read;    /* from the kernel's page cache */
     struct view_gaps view;
     struct buf from; /* where the last measured move began */
 };

@@ -286,5 +286,6 @@ void engine_iter_prev(struct engine_iter *it)
 
 void engine_iter_seek_prev(struct engine_iter *it, struct bytes key) { it->ops->iter_seek_prev(it, key); }
 bool engine_iter_valid(const struct engine_iter *it) { return it->ops->iter_valid(it); }
+unsigned engine_iter_blocks_read(const struct engine_iter *it) { return it->blocks_read; }
 struct bytes engine_iter_key(const struct engine_iter *it) { return it->ops->iter_key(it); }
 struct bytes engine_iter_value(const struct engine_iter *it) { return it->ops->iter_value(it); }

@@ -90,6 +90,19 @@ static enum status get(enum engine_read mode, size_t value_bytes)
     return ST_OK;
 }
 
+/* The same by an iterator, which is positioned twice. */
+static enum status scan(enum engine_read mode, size_t value_bytes)
+{
+    struct engine_iter *it = engine_iter_new(engine, NULL, BYTES_LIT("a"), BYTES_LIT("z"), mode);
+    engine_iter_first(it);
+    engine_iter_first(it);
+    enum status st = engine_iter_status(it, NULL);
+    assert_int_equal(engine_iter_valid(it), st == ST_OK);
+    if (st == ST_OK) assert_int_equal(engine_iter_value(it).n, value_bytes);
+    engine_iter_free(it);
+    return st;
+}
+
 static void a_small_block_is_read_where_the_file_system_allows(void **state)
 {
     uint8_t byte;
@@ -100,6 +113,9 @@ static void a_small_block_is_read_where_the_file_system_allows(void **state)
     close(fd);
     assert_int_equal(get(ENGINE_MEMORY, SMALL_BYTES), ST_NOT_READY);
     assert_int_equal(get(ENGINE_PAGE_CACHE, SMALL_BYTES), supported ? ST_OK : ST_NOT_READY);
+    reopen();
+    assert_int_equal(scan(ENGINE_MEMORY, SMALL_BYTES), ST_NOT_READY);
+    assert_int_equal(scan(ENGINE_PAGE_CACHE, SMALL_BYTES), supported ? ST_OK : ST_NOT_READY);
 }
 
 static void a_refused_block_does_not_uncover_an_older_value(void **state)
@@ -107,6 +123,7 @@ static void a_refused_block_does_not_uncover_an_older_value(void **state)
     write_file(SMALL_BYTES);
     write_file(LARGE_BYTES);
     assert_int_equal(get(ENGINE_PAGE_CACHE, LARGE_BYTES), ST_NOT_READY);
+    assert_int_equal(scan(ENGINE_PAGE_CACHE, LARGE_BYTES), ST_NOT_READY);
     assert_int_equal(get(ENGINE_DISK, LARGE_BYTES), ST_OK);
     assert_int_equal(get(ENGINE_PAGE_CACHE, LARGE_BYTES), ST_OK); /* from the block cache */
 }
@@ -118,6 +135,7 @@ static void damage_is_left_for_a_worker_to_report(void **state)
     assert_int_equal(pwrite(fd, "damage", 6, SMALL_BYTES / 2), 6);
     close(fd);
     assert_int_equal(get(ENGINE_PAGE_CACHE, SMALL_BYTES), ST_NOT_READY);
+    assert_int_equal(scan(ENGINE_PAGE_CACHE, SMALL_BYTES), ST_NOT_READY);
     assert_int_equal(get(ENGINE_DISK, SMALL_BYTES), ST_CORRUPT);
 }
 

@@ -194,7 +194,7 @@ static void assert_scan(struct engine *e, const struct engine_snapshot *snap, co
         if (m->rows[i] == 0) continue;
         if (!engine_iter_valid(it)) {
             assert_int_equal(engine_iter_status(it, NULL), ST_NOT_READY);
-            assert_int_equal(mode, ENGINE_MEMORY);
+            assert_int_not_equal(mode, ENGINE_DISK);
             break;
         }
         assert_true(bytes_equal(engine_iter_key(it), key_of(i, key)));
@@ -288,6 +288,7 @@ static void three_agree(void **state)
                     assert_row(sides[i].e, &m, s.lo, mode);
                     assert_row(sides[i].e, &m, (s.lo + s.hi) / 2, ENGINE_PAGE_CACHE);
                     assert_scan(sides[i].e, NULL, &m, s.lo, s.hi, s.reverse, mode);
+                    assert_scan(sides[i].e, NULL, &m, s.lo, s.hi, !s.reverse, ENGINE_PAGE_CACHE);
                 }
             } else if (s.kind == STEP_SNAPSHOT) {
                 snapshot_step(sides, 2, seen, &m, &s);

@@ -44,6 +44,7 @@ enum {
     FILE_BYTES = 64 << 20,
     SYNC_BYTES = 512 << 10,
     BLOCK_BYTES = 4096,
+    PAGE_CACHE_BLOCKS_MAX = 64, /* that one iterator reads on an event loop */
     SCAN_AHEAD_BYTES = 64 << 10,
     SKIPPED_MAX =
         50000, /* tombstones and old versions in one move of an event loop's iterator; more are for a worker */
@@ -80,11 +81,11 @@ struct rocks_iter {
     rocksdb_readoptions_t *read; /* points at lo and hi */
     struct buf bounds;           /* lo, then hi */
     bool valid;                  /* what RocksDB said after the last move */
-    bool memory;                 /* ENGINE_MEMORY … */
-    bool cold;                   /* … which was not enough to make it … */
-    bool not_ready;              /* … or for its last move */
-    struct rocks_steps steps;    /* before a measured move */
-    char *block_error;           /* of the first block that could not be read; the iterator stays invalid */
+    enum engine_read mode;
+    bool cold;                /* it stays not ready: it could not be made, or has been refused a block */
+    bool not_ready;           /* since its last move */
+    struct rocks_steps steps; /* before a measured move */
+    char *block_error;        /* of the first block that could not be read; the iterator stays invalid */
 };
 
 /* Rows whose keys begin with FAR have a file of their own. They lie behind all others: one file with both would reach over all that is
@@ -324,7 +325,8 @@ static inline uint64_t move_begin(struct engine_iter *base)
         rocks_count_misses(true);
         it->steps = rocks_count_steps();
     }
-    if (!it->memory) {
+    if (it->mode != ENGINE_MEMORY) {
+        if (it->mode == ENGINE_PAGE_CACHE) rocks_no_wait_begin();
         rocks_watch_blocks();
         return 0;
     }
@@ -340,16 +342,26 @@ static uint64_t wasted_since(struct rocks_steps before)
     return wasted >= WASTED_MIN ? wasted : 0;
 }
 
+/* RocksDB may keep a block that it failed to read, and pass over it at the next seek. So a failure lasts. */
+static void end_page_cache_move(struct rocks_iter *it)
+{
+    bool complete = rocks_no_wait_end();
+    it->base.blocks_read += rocks_no_wait_reads();
+    it->cold = it->cold || !complete || it->block_error != NULL || it->base.blocks_read > PAGE_CACHE_BLOCKS_MAX;
+    it->not_ready = it->cold;
+}
+
 static inline void move_end(struct engine_iter *base, uint64_t misses)
 {
     struct rocks_iter *it = (struct rocks_iter *)base;
     it->valid = rocksdb_iter_valid(it->it);
     if (base->measured_moves != 0) base->wasted = wasted_since(it->steps);
-    if (!it->memory) {
+    if (it->mode != ENGINE_MEMORY) {
         if (base->measured_moves != 0) rocks_count_misses(false);
         char *error = rocks_block_error();
         if (it->block_error == NULL) it->block_error = error;
-        else rocksdb_free(error);
+        else if (error != NULL) rocksdb_free(error);
+        if (it->mode == ENGINE_PAGE_CACHE) end_page_cache_move(it);
         return;
     }
     it->not_ready = it->cold || rocks_misses() != misses;
@@ -371,9 +383,10 @@ static struct engine_iter *rocks_iter_new(struct engine *base, const struct inne
     it->base.hi = bytes_of(p + lo.n, hi.n);
     if (lo.n != 0) rocksdb_readoptions_set_iterate_lower_bound(it->read, p, lo.n);
     if (hi.n != 0) rocksdb_readoptions_set_iterate_upper_bound(it->read, p + lo.n, hi.n);
-    it->memory = mode == ENGINE_MEMORY;
-    if (it->memory) rocksdb_readoptions_set_read_tier(it->read, READ_TIER_MEMORY);
-    if (it->memory) rocksdb_readoptions_set_max_skippable_internal_keys(it->read, SKIPPED_MAX);
+    it->mode = mode;
+    if (mode == ENGINE_MEMORY) rocksdb_readoptions_set_read_tier(it->read, READ_TIER_MEMORY);
+    if (mode == ENGINE_MEMORY || mode == ENGINE_PAGE_CACHE)
+        rocksdb_readoptions_set_max_skippable_internal_keys(it->read, SKIPPED_MAX);
     if (s != NULL) {
         rocksdb_readoptions_set_snapshot(it->read, (const rocksdb_snapshot_t *)s);
         /* Copies and scrubs read each block once. A client's scan may come again; its blocks enter the cache at low priority, below
@@ -449,7 +462,8 @@ static enum status rocks_iter_status(const struct engine_iter *it, struct error 
         return error_set(err, starts(r->block_error, "Corruption") ? ST_CORRUPT : ST_IO, "engine scan: %s",
                          r->block_error);
     rocksdb_iter_get_error(inner(it), &text);
-    return take_error(text, ST_NOT_READY, "engine scan", err);
+    enum status st = take_error(text, ST_NOT_READY, "engine scan", err);
+    return st != ST_OK && r->mode == ENGINE_PAGE_CACHE ? error_set(err, ST_NOT_READY, "engine scan") : st;
 }
 
 static struct bytes rocks_iter_key(const struct engine_iter *it)

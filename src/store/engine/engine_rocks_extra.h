@@ -29,6 +29,7 @@ void rocks_use_block_files(rocksdb_options_t *options);
  * read was refused; then what RocksDB answered must be discarded. */
 void rocks_no_wait_begin(void);
 bool rocks_no_wait_end(void);
+unsigned rocks_no_wait_reads(void); /* how many blocks it read between them */
 
 /* engine_rocks_blocks.cc. Does this version of RocksDB need the check? Then iterators must not set readahead_size. */
 bool rocks_checks_blocks(void);

@@ -28,6 +28,7 @@ constexpr size_t NO_WAIT_BYTES_MAX = 16 << 10;
 
 thread_local bool no_wait;
 thread_local bool refused; /* a read, since no_wait was set */
+thread_local unsigned reads;
 
 IOStatus error_of(const std::string &doing, int code)
 {
@@ -48,6 +49,7 @@ class BlockFile : public rocksdb::FSRandomAccessFile
         if (!no_wait) return ReadWaiting(offset, size, result, scratch);
         refused = refused || !ReadCached(offset, size, scratch);
         if (refused) return IOStatus::Busy();
+        reads++;
         *result = rocksdb::Slice(scratch, size);
         return IOStatus::OK();
     }
@@ -128,6 +130,7 @@ extern "C" void rocks_no_wait_begin(void)
 {
     no_wait = true;
     refused = false;
+    reads = 0;
 }
 
 extern "C" bool rocks_no_wait_end(void)
@@ -135,3 +138,5 @@ extern "C" bool rocks_no_wait_end(void)
     no_wait = false;
     return !refused;
 }
+
+extern "C" unsigned rocks_no_wait_reads(void) { return reads; }

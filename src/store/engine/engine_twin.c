@@ -505,6 +505,7 @@ static struct engine_iter *twin_iter_new(struct engine *base, const struct inner
                                          struct bytes hi, enum engine_read mode)
 {
     struct twin_iter *it = mem_zalloc(sizeof *it);
+    if (mode == ENGINE_PAGE_CACHE) mode = ENGINE_MEMORY;
     if (mode != ENGINE_MEMORY) on_worker((struct twin *)base);
     it->base.ops = base->ops;
     it->t = (struct twin *)base;

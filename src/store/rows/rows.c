@@ -555,12 +555,22 @@ static void queue_task(struct rows *r)
 
 /* Newer kernels start to read a block that the page cache lacks, and that blocks if the disk's queue is full. So such
  * misses are limited, and each batch that the workers finish allows one more: a slow disk is left to the workers. */
-static enum engine_read next_read_mode(struct rows *r)
+static enum engine_read next_read_mode(const struct rows *r)
 {
-    if (r->page_reads == ROWS_PAGE_READS_MAX || r->page_misses == ROWS_PAGE_MISSES_MAX) return ENGINE_MEMORY;
-    r->page_reads++;
-    queue_task(r);
-    return ENGINE_PAGE_CACHE;
+    bool pauses = r->page_reads >= ROWS_PAGE_READS_MAX || r->page_misses >= ROWS_PAGE_MISSES_MAX;
+    return pauses ? ENGINE_MEMORY : ENGINE_PAGE_CACHE;
+}
+
+static void count_page_reads(struct rows *r, unsigned reads, enum status st)
+{
+    r->page_reads += reads;
+    r->page_misses += st == ST_NOT_READY;
+    if (reads != 0) queue_task(r);
+}
+
+void rows_worker_has_read(struct rows *r)
+{
+    if (r->page_misses != 0) r->page_misses--;
 }
 
 /* A read that finds its row not ready is queued and runs once more before it fetches the row. That second look-up
@@ -574,10 +584,9 @@ static enum status ask_engine(struct rows *r, struct bytes key, uint32_t hash, s
     }
     enum engine_read mode = next_read_mode(r);
     enum status st = engine_get(r->e, key, mode, out, NULL);
-    if (st != ST_NOT_READY) return st;
-    *noted = hash;
-    if (mode == ENGINE_PAGE_CACHE) r->page_misses++;
-    return ST_NOT_READY;
+    if (mode == ENGINE_PAGE_CACHE) count_page_reads(r, 1, st);
+    if (st == ST_NOT_READY) *noted = hash;
+    return st;
 }
 
 static enum status get(struct rows *r, struct bytes key, bool whole, struct bytes *out)
@@ -934,11 +943,13 @@ enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool rev
         at = dirty_below(r, lo);
         end = hi.n != 0 ? dirty_below(r, hi) : r->dirty_n;
     }
-    struct engine_iter *it = engine_iter_new(r->e, NULL, lo, hi, ENGINE_MEMORY);
+    enum engine_read mode = next_read_mode(r);
+    struct engine_iter *it = engine_iter_new(r->e, NULL, lo, hi, mode);
     if (reverse) engine_iter_last(it);
     else engine_iter_first(it);
     skip_deleted(r, it, reverse);
     enum status st = merge(r, it, at, end - at, reverse, each, ctx);
+    if (mode == ENGINE_PAGE_CACHE) count_page_reads(r, engine_iter_blocks_read(it), st);
     engine_iter_free(it);
     return st;
 }
@@ -1028,7 +1039,7 @@ static void fetch_done(struct env_job *job)
     struct fetch_batch *batch = CONTAINER_OF(job, struct fetch_batch, job);
     struct rows *r = batch->r;
     r->fetch_ns = (7 * r->fetch_ns + batch->took_ns / batch->count) / 8;
-    if (r->page_misses != 0) r->page_misses--;
+    rows_worker_has_read(r);
     for (struct fetch *f = batch->fetches; f < batch->fetches + batch->count; f++) {
         if (!r->closed) install(r, f);
         run_waiters(r, &f->waiters); /* before anything may evict the row */

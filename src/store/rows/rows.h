@@ -92,6 +92,9 @@ enum status rows_fetch_range(struct rows *r, struct bytes lo, struct bytes hi, u
  * past it and will be asked for. Only a hint: it ends when part of the range is deleted or forgotten, or when too many wait. */
 void rows_preload(struct rows *r, struct bytes lo, struct bytes hi);
 
+/* A worker has finished a read, so the loop may try the page cache once more: see ROWS_PAGE_MISSES_MAX. */
+void rows_worker_has_read(struct rows *r);
+
 /* Scans [lo, hi) (dirty rows included; an empty hi: to the end), calls each(ctx, key, value) until it returns false;
  * each must not call r. ST_NOT_READY when blocks are not in memory: some calls may have been made. `reverse` goes from
  * hi down. */
