@@ -9,6 +9,7 @@
 #include "query/value/row_types.h"
 
 #define BYTES_PER_WORK   64 /* of arguments or results, which count as much as one row */
+#define SMALL_EXPR_MAX   16 /* nodes: it needs no check of the stack, and no poll */
 #define SORTED_ARRAY_MIN 8  /* from this many elements on, a fixed IN list is sorted and searched */
 
 /* Some rows of a batch. A result has one value for each of them, without gaps. */
@@ -338,11 +339,15 @@ __attribute__((noinline)) static bool compute(struct evaluator *evaluator, const
     return c.next == count || heavy_run(&evaluator->context, compute_remaining_rows, &c);
 }
 
+static bool is_free_cast(const struct expr *cast)
+{
+    return cast->typmod == -1 && cast_is_free(cast->args[0]->type, cast->type);
+}
+
 static bool eval_arguments_first(struct evaluator *evaluator, const struct expr *expr, const struct rows *rows,
                                  const struct value **out)
 {
-    if (expr->kind == EXPR_CAST && expr->typmod == -1 && cast_is_free(expr->args[0]->type, expr->type))
-        return eval(evaluator, expr->args[0], rows, out);
+    if (expr->kind == EXPR_CAST && is_free_cast(expr)) return eval(evaluator, expr->args[0], rows, out);
     const struct value **args = arena_alloc(evaluator->context.arena, expr->arg_count * sizeof *args);
     for (size_t i = 0; i < expr->arg_count; i++)
         if (!eval(evaluator, expr->args[i], rows, &args[i])) return false;
@@ -527,13 +532,39 @@ bool expr_eval(struct evaluator *evaluator, const struct expr *expr, const struc
     return eval_in(evaluator, expr, &(struct rows){batch->columns, NULL, batch->count}, false, arena, out);
 }
 
+/* Small arithmetic and comparisons, of which the loops of routines are made, need no columns. */
+static bool eval_one(struct evaluator *evaluator, const struct expr *expr, struct value *out)
+{
+    if (expr->kind == EXPR_CONSTANT || expr->kind == EXPR_PARAMETER) {
+        *out = expr->kind == EXPR_CONSTANT ? expr->value : evaluator->parameters[expr->number];
+        return true;
+    }
+    if (expr->kind == EXPR_CAST && expr->size <= SMALL_EXPR_MAX && is_free_cast(expr))
+        return eval_one(evaluator, expr->args[0], out);
+    if (expr->kind != EXPR_CALL || expr->arg_count != 2 || expr->size > SMALL_EXPR_MAX) {
+        const struct value *result;
+        if (!eval(evaluator, expr, &(struct rows){.count = 1}, &result)) return false;
+        *out = *result;
+        return true;
+    }
+    struct value left, right;
+    const struct value *args[] = {&left, &right};
+    if (!eval_one(evaluator, expr->args[0], &left) || !eval_one(evaluator, expr->args[1], &right)) return false;
+    evaluator->work++;
+    if (expr->function->batch == NULL || evaluator->sites != NULL) return compute(evaluator, expr, args, 1, out);
+    struct call call = {&evaluator->context, expr->function, expr->argument_types, 2, expr->type};
+    return expr->function->batch(&call, args, 1, out);
+}
+
 bool expr_eval_once(struct evaluator *evaluator, const struct expr *expr, struct arena *arena, struct value *out)
 {
-    const struct value *result;
+    struct arena *enclosing = evaluator->context.arena;
     ASSERT((expr->flags & EXPR_HAS_INPUT) == 0);
-    if (!eval_in(evaluator, expr, &(struct rows){.count = 1}, false, arena, &result)) return false;
-    *out = *result;
-    return true;
+    evaluator->context.arena = arena;
+    heavy_charge(&evaluator->context, arena);
+    bool ok = eval_one(evaluator, expr, out);
+    evaluator->context.arena = enclosing;
+    return ok;
 }
 
 bool expr_eval_all(struct evaluator *evaluator, struct expr *const *exprs, size_t count, const struct batch *batch,
