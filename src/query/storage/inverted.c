@@ -3,7 +3,7 @@
  *
  * The entries of one term are sorted by their rows' keys, so a search merges them, and skips ahead in one list to where
  * another is. The caller checks each row again, so a search may find too many. It uses that to stop reading a list that costs
- * more than the rows that it rules out.
+ * more than the rows that it rules out, and to let a few rows through unchecked where that saves a round trip.
  *
  * At SERIALIZABLE the skipped parts need no validation. A row was passed over only because some list was read at its key, or
  * to its end, and did not have it; a writer that makes the row match adds an entry there. */
@@ -12,13 +12,17 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
+#include "data/cursors.h"
 #include "query/expr/builder.h"
 #include "query/expr/heavy.h"
 #include "query/storage/storage_internal.h"
 
 enum {
     FIRST_PAGE_ENTRIES = 128,
-    PAGE_ENTRIES_MAX = 4096,
+    PROBE_ENTRIES = 32,         /* the first page of a list that is needed with others, and so may be mostly skipped */
+    PAGE_ENTRIES_MAX = 2000,    /* a leader reads so many without a worker */
+    STARTED_LISTS_MAX = 128,    /* whose first pages are asked for together */
+    UNCHECKED_ROWS_MAX = 16,    /* that cost less than a list's next page */
     PAGES_BYTES_MAX = 16 << 20, /* of all terms of a search together, and again of all its prefixes */
     TERMS_MAX = 1024,           /* further ones find all rows */
     FREE_ENTRIES = 2048,        /* that a list may always read */
@@ -103,6 +107,8 @@ struct row_list {
     size_t text_capacity;
     bool is_last_page;
     size_t next;
+    size_t first_entries; /* the size of its first page */
+    size_t unchecked;     /* the rows that it has let through in place of reading a page */
 
     struct row_list **children;
     size_t count, needed;
@@ -113,6 +119,7 @@ struct term_cursor {
     struct arena *arena;
     unsigned flags;
     struct row_list *root;
+    bool started;
     size_t terms, prefix_bytes;
     size_t cost; /* of all its lists */
     uint8_t *after;
@@ -128,13 +135,19 @@ static void *room(struct arena *arena, void *memory, size_t *capacity, size_t by
     return arena_alloc(arena, *capacity);
 }
 
-/* Makes the rows of a range's first entries the list's page. */
-static bool read_page(struct term_cursor *cursor, struct row_list *list, struct data_range range, size_t count_max,
+static struct data_cursor *open_range(struct term_cursor *cursor, struct data_range range, size_t expected_entries)
+{
+    struct sql_txn *txn = cursor->txn;
+    return data_scan(txn->data, txn->database->table, range, storage_read_flags(txn, cursor->flags), expected_entries);
+}
+
+static size_t term_page_bytes(const struct term_cursor *cursor) { return PAGES_BYTES_MAX / 4 / cursor->terms; }
+
+/* Makes the rows of the scan's first entries the list's page, and closes the scan. */
+static bool read_page(struct term_cursor *cursor, struct row_list *list, struct data_cursor *scan, size_t count_max,
                       size_t bytes_max)
 {
     struct sql_txn *txn = cursor->txn;
-    struct data_cursor *scan = data_scan(txn->data, txn->database->table, range, storage_read_flags(txn, cursor->flags),
-                                         count_max <= PAGE_ENTRIES_MAX ? count_max : 0);
     struct buf keys = {0};
     bool ok = true;
     list->next = list->page_count = 0;
@@ -202,15 +215,20 @@ static bool open_list(struct term_cursor *cursor, const struct term_search *sear
         }
         size_t unbounded = search->count - list->count;
         list->needed = search->needed - unbounded;
+        for (size_t i = 0; i < list->count && list->count > 1 && list->needed == list->count; i++)
+            list->children[i]->first_entries = PROBE_ENTRIES;
         if (search->needed > unbounded) *out = list;
         return true;
     }
     cursor->terms++;
+    list->first_entries = FIRST_PAGE_ENTRIES;
     list->range = (struct data_range){term_bound(arena, search, false), term_bound(arena, search, true)};
     if (search->kind == SEARCH_PREFIX) {
         struct sql_context context = sql_txn_local_context(cursor->txn, arena, cursor->err);
         if (cursor->prefix_bytes >= PAGES_BYTES_MAX / 4) return true;
-        if (!read_page(cursor, list, list->range, SIZE_MAX, PAGES_BYTES_MAX / 4 - cursor->prefix_bytes)) return false;
+        if (!read_page(cursor, list, open_range(cursor, list->range, 0), SIZE_MAX,
+                       PAGES_BYTES_MAX / 4 - cursor->prefix_bytes))
+            return false;
         cursor->prefix_bytes += list->text_capacity;
         if (!list->is_last_page) return true;
         if (!heavy_run_if_large(&context, list->page_capacity, sort_page, list)) return false;
@@ -229,6 +247,64 @@ bool term_cursor_open(struct sql_txn *txn, const struct term_search *search, uns
     return true;
 }
 
+/* ---- the first pages ---- */
+
+static void list_unread_terms(struct row_list *list, struct buf *out)
+{
+    if (list->children == NULL && !list->is_last_page) buf_put(out, (const void *)&list, sizeof(struct row_list *));
+    for (size_t i = 0; list->children != NULL && i < list->count; i++) list_unread_terms(list->children[i], out);
+}
+
+static bool read_together(struct term_cursor *cursor, struct row_list *const *lists, size_t count)
+{
+    struct sql_txn *txn = cursor->txn;
+    struct data_cursor *scans[STARTED_LISTS_MAX] = {0};
+    for (size_t i = 0; i < count; i++) scans[i] = open_range(cursor, lists[i]->range, lists[i]->first_entries);
+    bool ok = sql_txn_ok(txn, data_cursors_start(scans, count, &txn->data_error), cursor->err);
+    for (size_t i = 0; i < count; i++) {
+        if (ok) ok = read_page(cursor, lists[i], scans[i], lists[i]->first_entries, term_page_bytes(cursor));
+        else data_cursor_close(scans[i]);
+    }
+    return ok;
+}
+
+/* Lists that have been read whole come first, then those of several terms, and then those whose first page reaches furthest. */
+static int by_rarity(const void *left, const void *right)
+{
+    const struct row_list *a = *(struct row_list *const *)left, *b = *(struct row_list *const *)right;
+    if (a->is_last_page != b->is_last_page) return b->is_last_page - a->is_last_page;
+    if (a->is_last_page || a->page_count == 0 || b->page_count == 0)
+        return (a->page_count > b->page_count) - (a->page_count < b->page_count);
+    return bytes_compare(b->page[b->page_count - 1], a->page[a->page_count - 1]);
+}
+
+/* Puts the rare lists first, and adds up what has been read. */
+static void prepare_merge(struct row_list *list)
+{
+    if (list->children == NULL) return;
+    qsort((void *)list->children, list->count, sizeof(void *), by_rarity);
+    for (size_t i = 0; i < list->count; i++) {
+        prepare_merge(list->children[i]);
+        list->cost += list->children[i]->cost;
+    }
+}
+
+static bool read_first_pages(struct term_cursor *cursor)
+{
+    struct buf unread = {0};
+    bool ok = cursor->started = true;
+    list_unread_terms(cursor->root, &unread);
+    size_t count = BUF_COUNT(unread, struct row_list *);
+    for (size_t first = 0; ok && first < count; first += STARTED_LISTS_MAX)
+        ok = read_together(cursor, BUF_ITEMS(unread, struct row_list *) + first,
+                           MIN(count - first, (size_t)STARTED_LISTS_MAX));
+    buf_deinit(&unread);
+    prepare_merge(cursor->root);
+    return ok;
+}
+
+/* ---- merging ---- */
+
 static bool seek_term(struct term_cursor *cursor, struct row_list *list, struct bytes target)
 {
     while (list->next < list->page_count && bytes_compare(list->page[list->next], target) < 0) list->next++;
@@ -236,9 +312,10 @@ static bool seek_term(struct term_cursor *cursor, struct row_list *list, struct 
         struct buf from = {0};
         buf_put_bytes(&from, list->range.lo);
         if (target.n != 0) buf_put_bytes(&from, target);
-        bool ok = read_page(cursor, list, (struct data_range){buf_view(&from), list->range.hi},
-                            MIN(FIRST_PAGE_ENTRIES + 2 * list->cost, (size_t)PAGE_ENTRIES_MAX),
-                            PAGES_BYTES_MAX / 4 / cursor->terms);
+        size_t count = MIN(FIRST_PAGE_ENTRIES + 3 * list->cost, (size_t)PAGE_ENTRIES_MAX);
+        bool ok = read_page(cursor, list,
+                            open_range(cursor, (struct data_range){buf_view(&from), list->range.hi}, count), count,
+                            term_page_bytes(cursor));
         buf_deinit(&from);
         if (!ok) return false;
     }
@@ -252,42 +329,93 @@ static int by_current(const void *a, const void *b)
     return bytes_compare((*(struct row_list *const *)a)->current, (*(struct row_list *const *)b)->current);
 }
 
-/* Where all are needed, the cheapest list bounds the rows that are found. */
-static bool costs_too_much(const struct row_list *list, const struct row_list *child)
+static bool has_reached(const struct row_list *list, struct bytes target)
 {
-    if (list->needed != list->count || child->cost <= FREE_ENTRIES) return false;
-    for (size_t i = 0; i < list->count; i++)
-        if (child->cost > FREE_ENTRIES + ENTRIES_PER_ROW * list->children[i]->cost && list->children[i]->cost != 0)
-            return true;
+    return list->current.n != 0 && bytes_compare(list->current, target) >= 0;
+}
+
+/* Copies the row into the list's own memory. */
+static struct bytes stand_at(struct term_cursor *cursor, struct row_list *list, struct bytes row)
+{
+    list->text = room(cursor->arena, list->text, &list->text_capacity, row.n);
+    return list->current = bytes_of(memcpy(list->text, row.p, row.n), row.n);
+}
+
+/* Where all are needed, the cheapest list that has come this far bounds the rows that were found. */
+static bool costs_too_much(const struct row_list *list, const struct row_list *child, struct bytes target)
+{
+    for (size_t i = 0; i < list->count && child->cost > FREE_ENTRIES; i++) {
+        const struct row_list *other = list->children[i];
+        if (child->cost > FREE_ENTRIES + ENTRIES_PER_ROW * other->cost && has_reached(other, target)) return true;
+    }
     return false;
+}
+
+/* Whether a term's list should take a row for granted, which the children before it have, in place of reading another page. That
+ * pays if few such rows are left: the first child is nearly at its end, or two have agreed. */
+static bool may_leave_unchecked(const struct row_list *list, size_t position, struct bytes row)
+{
+    const struct row_list *child = list->children[position], *first = list->children[0];
+    if (position == 0 || child->children != NULL || child->is_last_page || child->unchecked == UNCHECKED_ROWS_MAX ||
+        bytes_compare(child->page[child->page_count - 1], row) >= 0)
+        return false;
+    return position > 1 || (first->is_last_page && first->page_count - first->next <= UNCHECKED_ROWS_MAX);
+}
+
+static bool seek(struct term_cursor *cursor, struct row_list *list, struct bytes target);
+
+/* A child is asked only for a row that all before it have, so the later ones read little. */
+static bool seek_in_all(struct term_cursor *cursor, struct row_list *list, struct bytes target)
+{
+    for (size_t i = 0; i < list->count;) {
+        struct row_list *child = list->children[i];
+        if (costs_too_much(list, child, target)) {
+            list->needed = --list->count;
+            memmove((void *)&list->children[i], (const void *)&list->children[i + 1],
+                    (list->count - i) * sizeof(void *));
+        } else if (may_leave_unchecked(list, i, target)) {
+            child->unchecked++;
+            i++;
+        } else {
+            if (!seek(cursor, child, target)) return false;
+            list->ended = child->ended;
+            if (list->ended) return true;
+            bool moves_on = i == 0 || !bytes_equal(child->current, target);
+            if (moves_on) target = stand_at(cursor, list, child->current);
+            i = moves_on && i != 0 ? 0 : i + 1;
+            if (i == 0 && list->count > 16 && !sql_txn_poll(cursor->txn, cursor->err)) return false;
+        }
+    }
+    return true;
+}
+
+static bool seek_in_some(struct term_cursor *cursor, struct row_list *list, struct bytes target)
+{
+    for (;;) {
+        for (size_t i = 0; i < list->count && list->count >= list->needed;) {
+            if (!seek(cursor, list->children[i], target)) return false;
+            if (list->children[i]->ended) list->children[i] = list->children[--list->count];
+            else i++;
+        }
+        list->ended = list->count < list->needed;
+        if (list->ended) return true;
+        /* No row before that of the needed-th child can be in enough lists. */
+        qsort((void *)list->children, list->count, sizeof(void *), by_current);
+        target = stand_at(cursor, list, list->children[list->needed - 1]->current);
+        if (bytes_equal(list->children[0]->current, target)) return true;
+        if (list->count > 16 && !sql_txn_poll(cursor->txn, cursor->err)) return false;
+    }
 }
 
 /* Moves to the list's first row that is not before `target`. The target must not lie in this list's own memory. */
 static bool seek(struct term_cursor *cursor, struct row_list *list, struct bytes target)
 {
-    if (list->ended || (list->current.n != 0 && bytes_compare(list->current, target) >= 0)) return true;
+    if (list->ended || has_reached(list, target)) return true;
     if (list->children == NULL) return seek_term(cursor, list, target);
-    for (size_t cost_before = cursor->cost;;) {
-        for (size_t i = 0; i < list->count && list->count >= list->needed;) {
-            struct row_list *child = list->children[i];
-            bool dropped = costs_too_much(list, child);
-            if (!dropped && !seek(cursor, child, target)) return false;
-            list->needed -= dropped;
-            if (dropped || child->ended) list->children[i] = list->children[--list->count];
-            else i++;
-        }
-        list->cost += cursor->cost - cost_before;
-        cost_before = cursor->cost;
-        list->ended = list->count < list->needed;
-        if (list->ended) return true;
-        /* No row before that of the needed-th child can be in enough lists. */
-        qsort((void *)list->children, list->count, sizeof(void *), by_current);
-        struct bytes pivot = list->children[list->needed - 1]->current;
-        list->text = room(cursor->arena, list->text, &list->text_capacity, pivot.n);
-        target = list->current = bytes_of(memcpy(list->text, pivot.p, pivot.n), pivot.n);
-        if (bytes_equal(list->children[0]->current, target)) return true;
-        if (list->count > 16 && !sql_txn_poll(cursor->txn, cursor->err)) return false;
-    }
+    size_t cost_before = cursor->cost;
+    bool ok = (list->needed == list->count ? seek_in_all : seek_in_some)(cursor, list, target);
+    list->cost += cursor->cost - cost_before;
+    return ok;
 }
 
 bool term_cursor_next(struct term_cursor *cursor, struct bytes *out, struct sql_error *err)
@@ -297,6 +425,7 @@ bool term_cursor_next(struct term_cursor *cursor, struct bytes *out, struct sql_
     cursor->err = err;
     cursor->after = room(cursor->arena, cursor->after, &cursor->after_capacity, size);
     if (size != 0) ((uint8_t *)memcpy(cursor->after, root->current.p, size - 1))[size - 1] = 0;
+    if (!cursor->started && !read_first_pages(cursor)) return false;
     if ((cursor->terms > 16 && !sql_txn_poll(cursor->txn, err)) || !seek(cursor, root, bytes_of(cursor->after, size)))
         return false;
     *out = root->ended ? (struct bytes){0} : root->current;
