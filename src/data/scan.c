@@ -9,6 +9,8 @@
 #include "data/data_internal.h"
 
 #define FIRST_PAGE_ROWS   256u
+#define SKIPPED_PAGE_ROWS 64u /* at least, after data_cursor_skip */
+#define PAGE_GROWTH       4u
 #define PAGE_ROWS_MAX     16384u
 #define BULK_ROWS         1024u /* a page of more than this is read by a worker */
 #define SHARED_RANGES_MAX 128u  /* of one request */
@@ -190,7 +192,7 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     set_key(&c->page_lo, c->reverse && cut.n != 0 ? cut : buf_view(&c->lo));
     set_key(&c->page_hi, !c->reverse && cut.n != 0 ? cut : buf_view(&c->hi));
     set_key(c->reverse ? &c->hi : &c->lo, cut);
-    c->page_rows = MIN(4 * c->page_rows, PAGE_ROWS_MAX);
+    c->page_rows = MIN(PAGE_GROWTH * c->page_rows, PAGE_ROWS_MAX);
 
     struct txn *t = c->txn;
     bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
@@ -338,6 +340,16 @@ static enum status fetch_page(struct data_session *s, struct data_cursor *c, str
     st = take_answer(s, c, loose, &call, err);
     call_deinit(&call);
     return st;
+}
+
+void data_cursor_skip(struct data_cursor *c, struct bytes key)
+{
+    struct buf *edge = c->reverse ? &c->hi : &c->lo;
+    int order = bytes_compare(key, buf_view(edge));
+    if (c->exhausted || (c->reverse ? order >= 0 : order <= 0)) return;
+    set_key(edge, key);
+    c->exhausted = c->hi.n != 0 && bytes_compare(buf_view(&c->lo), buf_view(&c->hi)) >= 0;
+    c->page_rows = MAX(c->page_rows / PAGE_GROWTH, SKIPPED_PAGE_ROWS);
 }
 
 bool data_cursor_is_ready(const struct data_cursor *c) { return c->in_page || c->exhausted; }

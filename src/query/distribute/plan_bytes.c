@@ -7,7 +7,7 @@
 #include "query/exec/spill.h"
 #include "query/plan/split_source.h"
 
-enum { PLAN_FORMAT = 3, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 4, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 
@@ -168,6 +168,15 @@ static void transfer_scan(struct transfer *transfer, struct plan *plan)
     NUMBER(scan->low_inclusive);
     NUMBER(scan->high_inclusive);
     NUMBER(scan->backward);
+    ARRAY(scan->column_tests, scan->column_test_count, struct column_test);
+    for (size_t i = 0; i < scan->column_test_count; i++) {
+        struct column_test *test = &scan->column_tests[i];
+        NUMBER(test->column);
+        NUMBER(test->comparison);
+        NUMBER(test->any);
+        transfer_expr(transfer, &test->value);
+        transfer->in.failed |= scan->index == NULL || (size_t)test->column >= scan->relation->column_count;
+    }
     transfer_wanted(transfer, &scan->wanted, plan->width);
 }
 

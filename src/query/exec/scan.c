@@ -186,11 +186,11 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
     }
     *out = NULL;
     if (scan->term_count != 0 && !scan_search(op, &options.search)) return false;
-    if (scan->column_test_count != 0 && !compute_limits(op, &options)) return false;
     if (scan_is_cached(scan) && options.rows_hint == 0) {
         state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
         return cached_table_open(exec_evaluator(op)->txn, &options, &state->cached, exec_error(op));
     }
+    if (scan->column_test_count != 0 && !compute_limits(op, &options)) return false; /* the cache needs all rows */
     if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null) {
         size_t count;
         if ((scan->low != NULL && !expr_eval_once(exec_evaluator(op), scan->low, &op->scratch, &low)) ||

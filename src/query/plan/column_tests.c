@@ -33,16 +33,23 @@ static bool as_test(const struct plan *scan, struct expr *condition, struct colu
     return false;
 }
 
+/* Of a primary key, only a column that the scan can skip by (storage/skipping.h). */
+static bool is_in_entries(const struct scan *scan, int column)
+{
+    if (!scan->index->primary) return index_gives_column(scan->relation, scan->index, (size_t)column);
+    for (size_t k = scan->key_count + 1; k < scan->index->key_count; k++)
+        if (scan->index->keys[k].column == column) return true;
+    return false;
+}
+
 void find_column_tests(struct builder *builder, struct plan *plan, struct expr_list conditions, struct expr_list used)
 {
     struct scan *scan = plan->scan;
     struct column_test test;
-    bool is_parent = relation_is_partitioned(scan->relation),
-         has_entries = scan->index != NULL && !scan->index->primary;
-    for (size_t i = 0; i < conditions.count && (is_parent || has_entries); i++) {
+    bool is_parent = relation_is_partitioned(scan->relation);
+    for (size_t i = 0; i < conditions.count && (is_parent || scan->index != NULL); i++) {
         if (scan->column_test_count == TESTS_MAX || !as_test(plan, conditions.items[i], &test)) continue;
-        if (!is_parent && (!index_gives_column(scan->relation, scan->index, (size_t)test.column) ||
-                           expr_list_has(builder, used, conditions.items[i])))
+        if (!is_parent && (!is_in_entries(scan, test.column) || expr_list_has(builder, used, conditions.items[i])))
             continue;
         scan->column_tests = arena_grow(builder->arena, scan->column_tests, scan->column_test_count, sizeof test);
         scan->column_tests[scan->column_test_count++] = test;

@@ -40,6 +40,7 @@ static struct plan *exchange(struct builder *builder, struct plan model, struct 
     ASSERT(input != NULL);
     model.kind = PLAN_EXCHANGE;
     model.rows = input->rows;
+    model.skipped = input->skipped;
     model.cost = input->cost + input->rows * COST_KEPT_ROW;
     return with_inputs(builder, &model, input, NULL);
 }

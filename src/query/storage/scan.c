@@ -11,6 +11,7 @@
 #include "query/storage/inverted.h"
 #include "query/storage/pruning.h"
 #include "query/storage/routing.h"
+#include "query/storage/skipping.h"
 #include "query/storage/storage_internal.h"
 #include "session/gate/gate.h"
 
@@ -54,6 +55,7 @@ struct table_scan {
     const bool *wanted;
     const struct column_limit *limits; /* which entries must be within */
     size_t limit_count;
+    const struct skipping *skipping; /* or NULL */
     unsigned flags;
     size_t rows_hint, rows_followed;
     struct arena arena, batch_arena;
@@ -234,6 +236,8 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     scan->placed = relation->placement.kind != PLACED_IN_DATABASE && scan->through == NULL;
     if (scan->placed && relation->placement.replicas == PLACEMENT_ALL_NODES) scan->flags |= DATA_NEARBY;
     if (index_has_buckets(options->index)) prepare_buckets(scan, options);
+    if (options->limit_count != 0 && options->index != NULL && !scan->placed && scan->buckets.index == NULL)
+        scan->skipping = skipping_of(options, &scan->arena);
     if (scan->placed && count == 0 && add_spans_around_entries(scan, options->share)) return scan;
     if (count > 1) reserve_spans(scan, count);
     for (size_t i = 0; i < MAX(count, (size_t)1); i++) {
@@ -437,6 +441,7 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
         if (!sql_txn_ok(txn, data_next(scan->cursor, &scan->page, &scan->page_left, &txn->data_error), err))
             return false;
         txn->schema_checked = true;
+        if (scan->skipping != NULL) skip_after_page(scan->skipping, scan->cursor, scan->page, scan->page_left);
     }
     size_t count = MIN(scan->page_left, room);
     *out = (struct entries){.count = count};
