@@ -352,14 +352,14 @@ static bool costs_too_much(const struct row_list *list, const struct row_list *c
 }
 
 /* Whether a term's list should take a row for granted, which the children before it have, in place of reading another page. That
- * pays if few such rows are left: the first child is nearly at its end, or two have agreed. */
+ * pays if few such rows are left: the first child has few in all, or two have agreed. */
 static bool may_leave_unchecked(const struct row_list *list, size_t position, struct bytes row)
 {
     const struct row_list *child = list->children[position], *first = list->children[0];
     if (position == 0 || child->children != NULL || child->is_last_page || child->unchecked == UNCHECKED_ROWS_MAX ||
         bytes_compare(child->page[child->page_count - 1], row) >= 0)
         return false;
-    return position > 1 || (first->is_last_page && first->page_count - first->next <= UNCHECKED_ROWS_MAX);
+    return position > 1 || (first->is_last_page && first->cost <= UNCHECKED_ROWS_MAX);
 }
 
 static bool seek(struct term_cursor *cursor, struct row_list *list, struct bytes target);
