@@ -235,9 +235,9 @@ static bool fill_for_left_row(struct join_state *state)
 static bool gives_nothing(const struct join_state *state)
 {
     const struct plan *plan = state->base.plan;
-    return plan->method == JOIN_HASH && (plan->join == JOIN_INNER || plan->join == JOIN_SEMI) && !plan->is_volatile &&
-           state->filled && state->right.count == 0 && state->parts.current.depth == 0 &&
-           state->parts.filling == NULL && state->base.execution->task == NULL;
+    bool needs_right = plan->join == JOIN_INNER || plan->join == JOIN_SEMI || plan->join == JOIN_RIGHT;
+    return plan->method == JOIN_HASH && needs_right && !plan->is_volatile && state->filled && state->right.count == 0 &&
+           state->parts.current.depth == 0 && state->parts.filling == NULL && state->base.execution->task == NULL;
 }
 
 static bool next_left_batch(struct join_state *state, size_t wanted)

@@ -117,6 +117,19 @@ static void add_semi_join(struct region *region, enum join_kind kind, const stru
                                                                        expr_combine(builder, EXPR_AND, conditions)};
 }
 
+/* An EXISTS needs those of its conditions that name none of its own rows, so the outer query can check them. Returns the others. */
+static struct expr_list lift_conditions(struct builder *builder, struct expr_list conditions, struct column_set own,
+                                        struct expr_list *out_lifted)
+{
+    struct expr_list kept = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        bool stays = column_set_overlaps(condition->columns, own) || (condition->flags & EXPR_HAS_SUBQUERY) != 0;
+        expr_list_add(builder, stays ? &kept : out_lifted, condition);
+    }
+    return kept;
+}
+
 /* A correlated subquery becomes a semi or anti join if only its WHERE names the outer query. */
 static bool add_existence(struct region *region, enum join_kind kind, const struct plan *plan,
                           struct expr_list conditions, struct expr_list *out_conditions)
@@ -124,6 +137,7 @@ static bool add_existence(struct region *region, enum join_kind kind, const stru
     struct builder *builder = region->planner->builder;
     if (plan->kind != PLAN_FILTER || column_set_overlaps(plan->inputs[0]->outer, region->columns)) return false;
     split_condition(builder, plan->filter, &conditions);
+    if (kind == JOIN_SEMI) conditions = lift_conditions(builder, conditions, plan->outputs, out_conditions);
     bool has_key = false;
     for (size_t i = 0; i < conditions.count; i++) {
         const struct expr *condition = conditions.items[i];

@@ -147,7 +147,11 @@ static struct plan *optimize_scan(struct planner *planner, const struct plan *lo
     split_correlated(planner->builder, conditions, logical->outputs, &correlated, &local);
     struct plan *kept = plan_scan(planner, logical, local, no_conditions, no_goal);
     struct plan *probe = probe_kept_rows(planner, kept, correlated);
-    if (probe == NULL || !indexed) return probe != NULL ? probe : direct;
+    if (probe == NULL) return direct;
+    if (!indexed) { /* without a key, a run that finds nothing passes over all rows either way */
+        bool stops_early = probe->exprs.count == 0 && direct->skipped != 0 && planner->runs != 0;
+        return stops_early && 2 * planner->runs * direct->cost < kept->cost ? direct : probe;
+    }
     bool keeps = probe->exprs.count != 0 && fits_in_memory(planner, kept->rows) &&
                  kept->cost + kept->rows * COST_KEPT_ROW + planner->runs * probe->cost < planner->runs * direct->cost;
     return keeps ? probe : direct;
