@@ -11,6 +11,7 @@
 #include "backup/server_internal.h"
 #include "base/diag.h"
 #include "blob/transfer.h"
+#include "data/audited.h"
 #include "model/catalog/catalog.h"
 
 static uint64_t setting_number(const struct catalog *catalog, const char *name)
@@ -29,6 +30,14 @@ bool backup_is_overdue(const struct catalog *catalog, uint64_t wall_ms)
 {
     uint64_t max_age_ms = setting_number(catalog, BACKUP_MAX_AGE_SETTING);
     return max_age_ms != 0 && wall_ms - MIN(setting_number(catalog, BACKUP_LAST_SETTING), wall_ms) > max_age_ms;
+}
+
+enum status served_audit(struct served *r, const char *event, enum status st)
+{
+    struct audit audit;
+    if (audit_begin(&audit, event, access_audited_name(data_access(data_of(r->session)), r->principal), st))
+        audit_end(&audit);
+    return st;
 }
 
 static enum status serve_expect(struct served *r)
@@ -89,7 +98,8 @@ static enum status serve_hold(struct served *r)
     if (hold_owner(r) != 0 && hold_owner(r) != owner)
         return error_set(r->err, ST_BUSY, "another backup of this cluster is running");
     snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64, owner, renewals);
-    return data_set_setting(r->session, DATA_HOLD_SETTING, value, r->err);
+    st = data_set_setting(r->session, DATA_HOLD_SETTING, value, r->err);
+    return renewals == 0 ? served_audit(r, "backup_begun", st) : st;
 }
 
 static enum status serve_release(struct served *r)
@@ -97,7 +107,9 @@ static enum status serve_release(struct served *r)
     uint64_t owner = reader_varint(&r->in);
     hlc_t finished = reader_varint(&r->in);
     if (!reader_done(&r->in)) return served_malformed(r);
-    enum status st = finished != 0 ? set_number(r, BACKUP_LAST_SETTING, hlc_ms(finished)) : ST_OK;
+    enum status st = finished != 0
+                         ? served_audit(r, "backup_finished", set_number(r, BACKUP_LAST_SETTING, hlc_ms(finished)))
+                         : ST_OK;
     if (st == ST_OK) st = data_catch_up_settings(r->session, r->err);
     return st == ST_OK && hold_owner(r) == owner ? data_set_setting(r->session, DATA_HOLD_SETTING, "", r->err) : st;
 }

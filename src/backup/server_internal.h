@@ -22,6 +22,8 @@ struct served {
 };
 
 static inline struct bytes served_rest(struct served *r) { return reader_bytes(&r->in, reader_left(&r->in)); }
+enum status served_audit(struct served *r, const char *event, enum status st); /* records it, and returns `st` */
+
 static inline enum status served_malformed(struct served *r)
 {
     return error_set(r->err, ST_INVALID, "the request is malformed");

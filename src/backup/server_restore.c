@@ -19,7 +19,7 @@ enum status serve_mark(struct served *r)
     struct bytes mark = served_rest(r);
     if (mark.n == 0 || mark.n >= sizeof value) return served_malformed(r);
     snprintf(value, sizeof value, "%.*s", (int)mark.n, (const char *)mark.p);
-    return data_set_setting(r->session, DATA_RESTORE_SETTING, value, r->err);
+    return served_audit(r, "restore_begun", data_set_setting(r->session, DATA_RESTORE_SETTING, value, r->err));
 }
 
 /* ---- tables ---- */
@@ -240,5 +240,7 @@ enum status serve_finish(struct served *r)
     enum status st = data_catch_up_settings(r->session, r->err);
     if (st == ST_OK) st = add_roles(r, &policy);
     policy_deinit(&policy);
-    return st == ST_OK ? data_set_setting(r->session, DATA_RESTORE_SETTING, "", r->err) : st;
+    return st == ST_OK
+               ? served_audit(r, "restore_finished", data_set_setting(r->session, DATA_RESTORE_SETTING, "", r->err))
+               : st;
 }

@@ -336,7 +336,9 @@ int serve_main(int argc, char **argv)
     struct tls_context *tls = s.settings.node.tls;
     tls_use_for_connections(tls);
     struct certificate_watch *certificates = tls != NULL ? certificate_watch_new(s.loops[0], tls) : NULL;
-    enum status st = node_start(s.env, s.loops, count, &s.settings.node, &s.node, &err);
+    struct env_audit_file *audit = NULL;
+    enum status st = s.settings.audit_log[0] != 0 ? env_real_audit_open(s.settings.audit_log, &audit, &err) : ST_OK;
+    if (st == ST_OK) st = node_start(s.env, s.loops, count, &s.settings.node, &s.node, &err);
     if (st == ST_OK) {
         env_real_on_signal(s.loops[0], on_signal, &s);
         make_ballast(s.settings.dir);
@@ -348,6 +350,7 @@ int serve_main(int argc, char **argv)
                       ? ": another process listens there; stop it, or give another address with --listen"
                       : "");
     }
+    env_real_audit_close(audit);
     certificate_watch_stop(certificates);
     for (uint16_t i = 0; i < count; i++) env_real_loop_free(s.loops[i]);
     certificate_watch_free(certificates);

@@ -22,6 +22,11 @@ void env_real_loop_stop(struct env_loop *loop);
  * are dropped; stop and run once more to have them run. NULL is fine. */
 void env_real_loop_free(struct env_loop *loop);
 
+/* Makes the file the sink of base/audit.h. Open and close it while no loop runs. */
+struct env_audit_file;
+enum status env_real_audit_open(const char *path, struct env_audit_file **out, struct error *err);
+void env_real_audit_close(struct env_audit_file *file); /* writes what is left; NULL is fine */
+
 /* A thread that runs fn(arg); joined with env_real_thread_join. */
 struct env_thread;
 struct env_thread *env_real_thread_new(const char *name, void (*fn)(void *arg), void *arg);

@@ -7,17 +7,23 @@
 
 #include "env/real_internal.h"
 
-static void print(void *ctx, enum diag_level level, const char *line)
+void real_time_text(char out[REAL_TIME_TEXT_BYTES])
 {
-    static const char *const names[] = {"debug", "info", "warn", "error"};
-    char out[1200], when[32];
     struct timespec t;
     struct tm utc;
     clock_gettime(CLOCK_REALTIME, &t);
     gmtime_r(&t.tv_sec, &utc);
-    strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%S", &utc);
+    size_t n = strftime(out, REAL_TIME_TEXT_BYTES, "%Y-%m-%dT%H:%M:%S", &utc);
+    snprintf(out + n, REAL_TIME_TEXT_BYTES - n, ".%03ldZ", t.tv_nsec / 1000000);
+}
+
+static void print(void *ctx, enum diag_level level, const char *line)
+{
+    static const char *const names[] = {"debug", "info", "warn", "error"};
+    char out[1200], when[REAL_TIME_TEXT_BYTES];
+    real_time_text(when);
     const char *name = (unsigned)level < ARRAY_COUNT(names) ? names[level] : "?";
-    int n = snprintf(out, sizeof out - 1, "%s.%03ldZ %-5s %s", when, t.tv_nsec / 1000000, name, line);
+    int n = snprintf(out, sizeof out - 1, "%s %-5s %s", when, name, line);
     size_t size = n < 0 ? 0 : MIN((size_t)n, sizeof out - 2);
     for (size_t i = 0; i < size; i++) /* users' text must not begin a line, nor steer a terminal */
         if ((uint8_t)out[i] < ' ' || out[i] == 0x7f) out[i] = '?';

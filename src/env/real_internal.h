@@ -198,4 +198,7 @@ void real_worker_submit(struct env_worker *w, struct env_loop *loop, struct env_
 void real_worker_free(struct env_worker *w);
 void real_process_stats(struct env *env, struct env_process_stats *out);
 
+enum { REAL_TIME_TEXT_BYTES = 40 };
+void real_time_text(char out[REAL_TIME_TEXT_BYTES]); /* now, as in RFC 3339 */
+
 #endif

@@ -94,6 +94,8 @@ static const struct setting rows[] = {
      OWN(cluster_key)},
     {"cluster-key-file", NULL, "FILE", "none", "file that holds the cluster key, which then is on no command line",
      SETTING_TEXT, false, OWN(cluster_key_file)},
+    {"audit-log", NULL, "FILE", "none", "appends logins, grants, DDL, backups and restores to this file, as JSON lines",
+     SETTING_TEXT, false, OWN(audit_log)},
     {"insecure", NULL, NULL, NULL, "allows listening beyond this machine without passwords or encryption", SETTING_FLAG,
      false, OWN(insecure), 0, 1},
     {"redis-redirects", NULL, NULL, NULL,

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "blob/files/files_internal.h"
 #include "blob/service_internal.h"
+#include "data/audited.h"
 
 /* ---- rows ---- */
 
@@ -195,7 +196,9 @@ enum status bucket_create(struct blob_client *c, const char *name, const struct 
     bool asks_for_more = layout_is_coded(bucket->layout) || bucket->layout.parity > LAYOUT_DEFAULT.parity;
     enum status st = asks_for_more && bucket_check(c, name) != ST_OK ? blob_survive_losses(c, bucket->layout.parity)
                                                                      : ST_OK;
-    return st == ST_OK ? blob_transact(c, BLOB_LATEST, create_bucket_body, &change) : st;
+    if (st == ST_OK) st = blob_transact(c, BLOB_LATEST, create_bucket_body, &change);
+    audit_object(data_audited_user(c->session), st, "create", "bucket", name);
+    return st;
 }
 
 static enum status edit_bucket_body(struct blob_client *c, void *ctx)
@@ -271,7 +274,9 @@ static enum status drop_bucket_body(struct blob_client *c, void *ctx)
 enum status bucket_drop(struct blob_client *c, const char *name)
 {
     struct bucket_change change = {.name = name};
-    return blob_transact(c, BLOB_LATEST, drop_bucket_body, &change);
+    enum status st = blob_transact(c, BLOB_LATEST, drop_bucket_body, &change);
+    audit_object(data_audited_user(c->session), st, "drop", "bucket", name);
+    return st;
 }
 
 /* ---- files ---- */

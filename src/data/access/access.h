@@ -39,6 +39,8 @@ bool access_is_locked(const struct access *access);
 struct principal access_principal_of(const struct env_stream *stream);             /* before any login */
 bool access_is_logged_in(const struct access *access, struct principal principal); /* or needs not be */
 const char *access_name(const struct access *access, struct principal principal);  /* NULL: it is no user */
+/* For the audit log: its name, "(certificate)" for a node's, or NULL. */
+const char *access_audited_name(const struct access *access, struct principal principal);
 unsigned access_privileges(const struct access *access, struct principal principal, struct access_object object);
 /* No privileges: a login is enough. */
 enum status access_check(const struct access *access, struct principal principal, struct access_object object,

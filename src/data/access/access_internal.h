@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "data/access/access.h"
 
-enum { FAILURE_SLOTS = 2048 };
+enum { FAILURE_SLOTS = 2048, AUDITED_SLOTS = 512 };
 
 struct access {
     struct data *data;
@@ -23,6 +23,7 @@ struct access {
     /* When each client's failures will be forgotten. Unknown names have slots apart, so they lock nobody out. */
     uint64_t forgiven_ns[2][FAILURE_SLOTS];
     uint64_t failures, failures_logged, logged_ns;
+    uint64_t audited[AUDITED_SLOTS]; /* hashes of the recent logins over HTTP that are in the audit log */
 };
 
 void access_forget_passwords(struct access *access);

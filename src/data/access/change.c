@@ -1,5 +1,6 @@
 /* change.c - changes the policy in the catalog, by compare-and-set.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/audit.h"
 #include "base/diag.h"
 #include "data/access/access_internal.h"
 #include "data/data.h"
@@ -97,10 +98,32 @@ static enum status encode_changed(struct access *access, const struct policy_cha
     return error_set(err, ST_TOO_LARGE, "users and grants may take at most %u MiB", CATALOG_ACCESS_BYTES_MAX >> 20);
 }
 
+static const char *const verbs[] = {"create", "drop", "login",    "password",  "grant",
+                                    "revoke", "key",  "drop-key", "bypassrls", "nobypassrls"};
+
+static void audit_change(const char *by, enum status outcome, const struct policy_change *change)
+{
+    struct audit audit;
+    struct json *j = &audit.json;
+    if (!audit_begin(&audit, "access", by, outcome)) return;
+    json_put_text(j, "change", verbs[change->verb]);
+    json_put_text(j, "role", change->role);
+    if (change->verb == POLICY_SET_LOGIN) json_put_bool(j, "login", change->can_log_in);
+    if (change->verb == POLICY_ADD_KEY || change->verb == POLICY_DROP_KEY) json_put_text(j, "key", change->key.id);
+    if (change->verb == POLICY_GRANT || change->verb == POLICY_REVOKE) {
+        struct buf privileges = {0};
+        privileges_describe(change->privileges, &privileges);
+        if (change->object.type != ON_ROLE) json_put_bytes(j, "level", buf_view(&privileges));
+        json_put_text(j, "on", object_type_name(change->object.type));
+        if (change->object.type == ON_RELATION) json_put_text(j, "database", change->object.name);
+        json_put_text(j, "name", change->object.type == ON_RELATION ? change->label : change->object.name);
+        buf_deinit(&privileges);
+    }
+    audit_end(&audit);
+}
+
 static void log_changes(const char *by, const struct policy_change *changes, size_t count)
 {
-    static const char *const verbs[] = {"create", "drop", "login",    "password",  "grant",
-                                        "revoke", "key",  "drop-key", "bypassrls", "nobypassrls"};
     for (size_t i = 0; i < count; i++)
         if (i == 0 || changes[i].verb != changes[i - 1].verb || changes[i].role != changes[i - 1].role)
             diag(DIAG_INFO, "access.changed change=%s role=%s by=%s", verbs[changes[i].verb], changes[i].role, by);
@@ -111,8 +134,9 @@ enum status access_change(struct access *access, struct principal principal, con
 {
     struct buf encoded = {0}, by = {0};
     bool applied = false;
-    const char *name = access_name(access, principal);
-    buf_printf(&by, "%s%c", name != NULL ? name : principal.is_node ? "(certificate)" : "(anybody)", 0);
+    const char *name = access_audited_name(access, principal);
+    bool is_known = name != NULL;
+    buf_printf(&by, "%s%c", is_known ? name : "(anybody)", 0);
     enum status st = authorize(access, principal, changes, count, err);
     if (st == ST_OK) st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_2, "users", err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
@@ -125,6 +149,7 @@ enum status access_change(struct access *access, struct principal principal, con
         if (st == ST_OK) st = encode_changed(access, changes, count, &encoded, err);
         if (st == ST_OK) st = propose(access, buf_view(&encoded), &applied, err);
     }
+    for (size_t i = 0; i < count; i++) audit_change(is_known ? (const char *)by.p : NULL, st, &changes[i]);
     if (st == ST_OK) log_changes((const char *)by.p, changes, count);
     buf_deinit(&encoded);
     buf_deinit(&by);

@@ -6,6 +6,7 @@
  * exists. */
 #include <openssl/crypto.h>
 
+#include "base/audit.h"
 #include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/hash.h"
@@ -30,14 +31,51 @@ void access_forget_passwords(struct access *access)
     access->verified = (struct map){0};
 }
 
+/* Of the client's host and the user. */
+static uint64_t client_hash(const struct access *access, const struct login *login)
+{
+    const char *colon = strrchr(login->peer, ':');
+    struct bytes host = bytes_of(login->peer, colon != NULL ? (size_t)(colon - login->peer) : 0);
+    return hash64(login->user, hash64(host, get_u64(access->secret)));
+}
+
+/* ---- the audit log ---- */
+
+const char *access_audited_name(const struct access *access, struct principal principal)
+{
+    const char *name = access_name(access, principal);
+    return name != NULL || !principal.is_node ? name : "(certificate)";
+}
+
+static void audit_login(const char *event, const struct login *login, const char *user, uint64_t more_like_it)
+{
+    struct audit audit;
+    if (!audit_begin(&audit, event, user, ST_OK)) return;
+    json_put_text(&audit.json, "protocol", login->protocol);
+    json_put_text(&audit.json, "client", login->peer);
+    if (more_like_it != 0) json_put_u64(&audit.json, "more_like_it", more_like_it);
+    audit_end(&audit);
+}
+
+/* The protocols on HTTP log in with every request, so a client of theirs is recorded once a minute. */
+static void audit_success(struct access *access, const struct login *login, struct principal principal)
+{
+    const char *protocol = login->protocol;
+    if (!audit_is_on()) return;
+    if (strcmp(protocol, "http") == 0 || strcmp(protocol, "s3") == 0 || strcmp(protocol, "dynamodb") == 0) {
+        uint64_t minute = env_now_ns(access->env) / (60 * NS_PER_S);
+        uint64_t mark = hash64(bytes_str(protocol), client_hash(access, login) + minute);
+        if (access->audited[mark % AUDITED_SLOTS] == mark) return;
+        access->audited[mark % AUDITED_SLOTS] = mark;
+    }
+    audit_login("login", login, access_name(access, principal), 0);
+}
+
 /* ---- failures ---- */
 
 static uint64_t *failure_slot(struct access *access, const struct login *login, struct principal principal)
 {
-    const char *colon = strrchr(login->peer, ':');
-    struct bytes host = bytes_of(login->peer, colon != NULL ? (size_t)(colon - login->peer) : 0);
-    uint64_t hash = hash64(login->user, hash64(host, get_u64(access->secret)));
-    return &access->forgiven_ns[principal.role_id != 0][hash % FAILURE_SLOTS];
+    return &access->forgiven_ns[principal.role_id != 0][client_hash(access, login) % FAILURE_SLOTS];
 }
 
 static bool is_throttled(struct access *access, const struct login *login, struct principal principal)
@@ -54,6 +92,7 @@ static void log_failure(struct access *access, const struct login *login, struct
     if (access->logged_ns != 0 && now - access->logged_ns < NS_PER_S / 10) return;
     diag(DIAG_WARN, "login.failed protocol=%s address=%s user=%s more_like_it=%llu", login->protocol, login->peer,
          name != NULL ? name : "(unknown)", (unsigned long long)(access->failures - access->failures_logged - 1));
+    audit_login("login_failed", login, name, access->failures - access->failures_logged - 1);
     access->logged_ns = now;
     access->failures_logged = access->failures;
 }
@@ -63,7 +102,10 @@ static enum status finish(struct access *access, const struct login *login, stru
 {
     if (!access->known) return error_set(err, ST_UNAVAILABLE, "this node does not know the cluster's users yet");
     bool throttled = is_throttled(access, login, principal);
-    if (proven && !throttled && access_name(access, principal) != NULL) return ST_OK;
+    if (proven && !throttled && access_name(access, principal) != NULL) {
+        audit_success(access, login, principal);
+        return ST_OK;
+    }
     uint64_t now = env_now_ns(access->env), *forgiven_ns = failure_slot(access, login, principal);
     if (!throttled) *forgiven_ns = MAX(*forgiven_ns, now) + FAILURE_NS;
     log_failure(access, login, principal);

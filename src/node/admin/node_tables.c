@@ -184,6 +184,7 @@ static void done(struct table_change *t)
     struct exchange_change *c = CONTAINER_OF(t, struct exchange_change, change);
     const struct catalog_table *table = gate_table_named(c->shard->gate, bytes_str(c->name));
     int http = 503;
+    table_change_audit(t);
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++)
         if (codes[i].status == t->status) http = codes[i].http;
     if (t->status == ST_OUTCOME_UNKNOWN)
@@ -364,6 +365,7 @@ static void submit_if_allowed(struct shard *s, struct http_exchange *x, const st
                               struct table_change *c)
 {
     if (node_http_allows(s, x, r, (struct access_object){ON_TABLE, c->definition.name}, MAY_ADMINISTER)) {
+        table_change_set_user(c, access_audited_name(s->access, r->principal));
         submit(s, x, c, false);
     } else {
         buf_deinit(&c->tenants);

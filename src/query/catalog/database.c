@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/audited.h"
 #include "data/clock.h"
 #include "data/erase.h"
 #include "data/sweeper.h"
@@ -138,13 +139,19 @@ static enum status add_database(struct sql_txn *txn, const char *name, const str
     return st;
 }
 
+static bool report_creation(struct sql_txn *txn, const char *name, enum status st, struct sql_error *err)
+{
+    audit_object(data_audited_user(txn->data), st, "create", "database", name);
+    if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", name);
+    return sql_txn_ok(txn, st, err);
+}
+
 bool database_create(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
                      struct sql_error *err)
 {
     enum status st = locale->collate != NULL ? add_database(txn, name, locale, 0)
                                              : database_registry_add(txn->side, name, &txn->data_error);
-    if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", name);
-    return sql_txn_ok(txn, st, err);
+    return report_creation(txn, name, st, err);
 }
 
 bool database_create_like(struct sql_txn *txn, const char *name, const char *template_name, struct sql_error *err)
@@ -155,8 +162,7 @@ bool database_create_like(struct sql_txn *txn, const char *name, const char *tem
         !locale_of_database(txn, &txn->arena, template->oid, &locale, err))
         return false;
     enum status st = add_database(txn, name, &locale, template->table);
-    if (st == ST_EXISTS) return sql_fail(err, "42P04", "database \"%s\" already exists", name);
-    return sql_txn_ok(txn, st, err);
+    return report_creation(txn, name, st, err);
 }
 
 bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
@@ -175,6 +181,7 @@ bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
     database_registry_key(name, &key);
     if (st == ST_OK || st == ST_NOT_FOUND) st = data_delete(txn->side, registry, buf_view(&key), &txn->data_error);
     buf_deinit(&key);
+    audit_object(data_audited_user(txn->data), st, "drop", "database", name);
     return sql_txn_ok(txn, st, err);
 }
 

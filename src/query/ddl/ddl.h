@@ -6,6 +6,7 @@
 #ifndef CAIRN_QUERY_DDL_DDL_H
 #define CAIRN_QUERY_DDL_DDL_H
 
+#include "query/catalog/schema.h"
 #include "query/sql/parse.h"
 
 struct relation;
@@ -29,5 +30,7 @@ bool option_bool(const PgQuery__DefElem *option, struct arena *arena, bool *out,
 /* Resolves the SQL that earlier versions stored, in objects that were just loaded. Fails only if it is cancelled. */
 bool ddl_resolve_old_object(struct sql_txn *txn, struct schema_view *view, struct relation *object,
                             struct sql_error *err);
+
+const char *ddl_kind_name(enum object_kind kind);
 
 #endif

@@ -62,7 +62,6 @@ bool ddl_find_column(struct ddl *ddl, const struct relation *table, const char *
 /* "first_second_label", shortened to fit and numbered until nothing in the namespace has it. `second` may be NULL. */
 const char *ddl_choose_name(struct ddl *ddl, uint32_t namespace_oid, const char *first, const char *second,
                             const char *label);
-const char *ddl_kind_name(enum object_kind kind);
 const char *ddl_qualified(struct ddl *ddl, const char *schema, const char *name); /* quoted as SQL needs it */
 bool ddl_check_storage_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count);
 

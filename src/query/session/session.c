@@ -284,6 +284,8 @@ void sql_session_free(struct sql_session *session)
     sql_settings_deinit(&session->settings);
     buf_deinit(&session->advisory_locks);
     map_deinit(&session->prepared);
+    buf_deinit(&session->audited_statements);
+    buf_deinit(&session->audited_texts);
     wait_graph_free(session->wait_graph);
     mem_free(session);
 }

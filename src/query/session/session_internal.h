@@ -144,8 +144,9 @@ struct sql_session {
     char applied_role[NAME_BYTES_MAX + 1]; /* the setting `role` as txn->names.user follows it */
     char last_query[1024];                 /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;
-    char client[64];               /* HOST:PORT; or empty */
-    struct wait_graph *wait_graph; /* blocking.c; or NULL */
+    struct buf audited_statements, audited_texts; /* audit_ddl.c */
+    char client[64];                              /* HOST:PORT; or empty */
+    struct wait_graph *wait_graph;                /* blocking.c; or NULL */
 
     struct map prepared; /* by a hash of the name */
     struct list portals;

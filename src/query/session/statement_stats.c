@@ -4,10 +4,12 @@
 
 #include <stdio.h>
 
+#include "base/audit.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "query/func/support.h"
 #include "query/session/answers.h"
+#include "query/session/audit_ddl.h"
 #include "query/session/session_internal.h"
 #include "query/sql/tokens.h"
 
@@ -76,6 +78,7 @@ void statement_stats_begin(struct sql_session *session, struct statement *statem
         map_set(&stats->entries, key, entry);
     }
     list_push_back(&stats->by_use, &entry->in_by_use);
+    if (audit_is_on()) audit_ddl_statement(session, entry->text);
 }
 
 /* NULL if it was removed while its statement ran. */

@@ -9,6 +9,7 @@
 #include "data/snapshot.h"
 #include "query/ddl/ddl.h"
 #include "query/func/func.h"
+#include "query/session/audit_ddl.h"
 #include "query/session/listen.h"
 #include "query/session/replication.h"
 #include "query/session/session_internal.h"
@@ -114,7 +115,9 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
              listen_before_commit(session, err) && catalog_prepare_commit(session->txn, err);
         changed_schema = session->txn->catalog.changes.n > 0;
         advisory_before_commit(session);
-        ok = ok && sql_txn_ok(session->txn, txn_commit(session->txn->data, &session->txn->data_error), err);
+        enum status st = ok ? txn_commit(session->txn->data, &session->txn->data_error) : ST_CANCELLED;
+        audit_ddl_commit(session, st);
+        ok = ok && sql_txn_ok(session->txn, st, err);
         txn_abort(session->txn->data);
     }
     storage_end_transaction(session->txn, ok);

@@ -11,6 +11,7 @@
 
 #include <stdio.h>
 
+#include "base/audit.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
@@ -312,4 +313,16 @@ void table_change_submit(struct gate *g, struct table_change *t)
         break;
     }
     submit(t, proposed);
+}
+
+void table_change_set_user(struct table_change *t, const char *user)
+{
+    snprintf(t->user, sizeof t->user, "%s", user != NULL ? user : "");
+}
+
+void table_change_audit(const struct table_change *t)
+{
+    const char *action = t->verb == TABLE_CREATE ? "create" : t->verb == TABLE_DROP ? "drop" : "alter";
+    if (t->verb != TABLE_LOOK)
+        audit_object(t->user[0] != 0 ? t->user : NULL, t->status, action, "key-value table", t->definition.name);
 }

@@ -56,6 +56,7 @@ struct table_change {
     uint8_t verb;
     struct table_definition definition; /* ALTER, DROP: its name says which table */
     uint32_t given;
+    char user[64];                /* see table_change_set_user */
     struct table_borders borders; /* CREATE, REPARTITION: of an ordered table; taken over */
     struct buf tenants;           /* ASSIGN, UNASSIGN: their names, each lp; taken over */
     uint32_t tenant_count;
@@ -84,5 +85,9 @@ enum status table_change_key(struct table_change *t, struct bytes key, uint64_t 
 void table_change_submit(struct gate *g, struct table_change *t);
 /* Of a change that is done: which nodes have not confirmed it, and what that means, for people. False: all have. */
 bool table_change_warning(const struct table_change *t, char *out, size_t max);
+
+/* For the audit log: the first before a client's change is submitted, the second when it is done. `user` may be NULL. */
+void table_change_set_user(struct table_change *t, const char *user);
+void table_change_audit(const struct table_change *t);
 
 #endif

@@ -1,6 +1,7 @@
 /* mongo_command.c - the table of commands, and what is checked before one runs.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
+#include "data/audited.h"
 #include "data/clock.h"
 #include "wire/mongo/mongo_watch.h"
 
@@ -30,6 +31,7 @@ enum trait {
     CACHES = 8,        /* only reads or writes documents, and so may use cached descriptors */
     ONLY_READS = 16,
     MONITORS = 32, /* needs the privilege to monitor the cluster */
+    AUDITED = 64,  /* changes collections or indexes */
     DATA = STORED | TRANSACTIONAL,
     WRITE = DATA | CACHES,
     READ = DATA | CACHES | ONLY_READS,
@@ -58,14 +60,15 @@ static const struct command_kind {
     {"distinct", mongo_distinct, READ, MAY_READ, "key query hint collation"},
     {"explain", mongo_explain, STORED, MAY_READ, "verbosity"},
     {"commitTransaction abortTransaction", acknowledge, DATA, 0, ""},
-    {"create", mongo_create, DATA, MAY_ADMINISTER, "idIndex " COLLECTION_OPTIONS},
-    {"collMod", mongo_modify_collection, STORED, MAY_ADMINISTER,
+    {"create", mongo_create, DATA | AUDITED, MAY_ADMINISTER, "idIndex " COLLECTION_OPTIONS},
+    {"collMod", mongo_modify_collection, STORED | AUDITED, MAY_ADMINISTER,
      "index validator validationLevel validationAction viewOn pipeline cappedSize cappedMax"},
-    {"drop", mongo_drop, STORED, MAY_ADMINISTER, ""},
-    {"dropDatabase", mongo_drop_database, STORED, MAY_ADMINISTER, ""},
-    {"renameCollection", mongo_rename_collection, STORED, 0, "to dropTarget"},
-    {"createIndexes", mongo_create_indexes, STORED, MAY_ADMINISTER, "indexes ignoreUnknownIndexOptions commitQuorum"},
-    {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED, MAY_ADMINISTER, "index"},
+    {"drop", mongo_drop, STORED | AUDITED, MAY_ADMINISTER, ""},
+    {"dropDatabase", mongo_drop_database, STORED | AUDITED, MAY_ADMINISTER, ""},
+    {"renameCollection", mongo_rename_collection, STORED | AUDITED, 0, "to dropTarget"},
+    {"createIndexes", mongo_create_indexes, STORED | AUDITED, MAY_ADMINISTER,
+     "indexes ignoreUnknownIndexOptions commitQuorum"},
+    {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED | AUDITED, MAY_ADMINISTER, "index"},
     {"reIndex", mongo_reindex, STORED, MAY_ADMINISTER, ""},
     {"listIndexes", mongo_list_indexes, STORED, MAY_READ, "cursor"},
     {"listCollections", mongo_list_collections, STORED, MAY_READ, "filter cursor nameOnly authorizedCollections"},
@@ -164,6 +167,23 @@ static void check_options(struct mongo_command *command, const struct command_ki
     }
 }
 
+static void audit_command(struct mongo_command *command)
+{
+    const struct doc_context *context = &command->context;
+    struct bson name = bson_first(command->message.body).value, to = command_field(command, "to");
+    enum status outcome = doc_ok(context)                        ? ST_OK
+                          : context->code == DOC_OUTCOME_UNKNOWN ? ST_OUTCOME_UNKNOWN
+                                                                 : ST_INVALID;
+    struct audit audit;
+    if (!audit_begin(&audit, "ddl", data_audited_user(context->session), outcome)) return;
+    json_put_text(&audit.json, "client", command->peer);
+    json_put_text(&audit.json, "database", command->message.database);
+    json_put_text(&audit.json, "command", command->name);
+    if (name.type == BSON_STRING) json_put_text(&audit.json, "collection", bson_text(name));
+    if (to.type == BSON_STRING) json_put_text(&audit.json, "to", bson_text(to));
+    audit_end(&audit);
+}
+
 static void run_with_session(struct mongo_command *command, const struct command_kind *kind)
 {
     struct doc_context *context = &command->context;
@@ -174,6 +194,7 @@ static void run_with_session(struct mongo_command *command, const struct command
     mongo_operation_begin(command);
     if (doc_ok(context)) kind->run(command);
     mongo_operation_end(command);
+    if ((kind->traits & AUDITED) != 0) audit_command(command);
 }
 
 void mongo_command_run(struct mongo_command *command)

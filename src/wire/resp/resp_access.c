@@ -20,6 +20,11 @@ const char *resp_access_user(const struct resp_conn *c)
     return name != NULL ? name : "default";
 }
 
+const char *resp_access_audited_user(const struct resp_conn *c)
+{
+    return access_audited_name(access_of(c->door), c->identity.principal);
+}
+
 void cmd_acl_whoami(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     resp_put_bulk_str(resp_conn_out(c), resp_access_user(c));

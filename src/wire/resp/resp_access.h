@@ -28,6 +28,7 @@ enum resp_admission resp_access_admit(struct resp_conn *c, const struct command 
                                       size_t argc);
 void resp_access_reset(struct resp_conn *c); /* as it was before any login; also before it is freed */
 const char *resp_access_user(const struct resp_conn *c);
+const char *resp_access_audited_user(const struct resp_conn *c); /* see access_audited_name */
 bool resp_access_locked(const struct resp_door *d);
 /* For what a script does beyond its own table. If it returns false, it has appended the error reply. */
 bool resp_access_allows(const struct resp_door *d, struct principal principal, struct access_object object,

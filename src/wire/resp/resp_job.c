@@ -1,6 +1,7 @@
 /* resp_job.c - commands that take several requests: over slots, over partitions, over keys.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/resp_job.h"
+#include "base/audit.h"
 
 #include <stdlib.h>
 
@@ -690,6 +691,9 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
         all_free(&a->job);
         return;
     }
+    const struct catalog_table *own = a->all_tables ? NULL : gate_table(d->gate, c->table);
+    if (a->op.opcode == KV_FLUSH)
+        audit_object(resp_access_audited_user(c), ST_OK, "flush", "key-value table", own != NULL ? own->is.name : NULL);
     if (keys_have_parts(c->by) && resp_dealt_list(cmd, a->op.opcode, buf_view(&a->body))) {
         all_free(&a->job);
         return;

@@ -33,6 +33,7 @@ static void job_end(struct table_job *j)
 static void on_change_done(struct table_change *t)
 {
     struct table_job *j = CONTAINER_OF(t, struct table_job, change);
+    table_change_audit(t);
     j->again = false;
     if (j->cmd->conn != NULL) j->answered(j, &j->cmd->reply);
     if (!j->again) job_end(j);
@@ -60,6 +61,7 @@ static void begin(struct resp_conn *c, const struct table_job *first, enum table
     }
     struct table_job *j = mem_copy(first, sizeof *first);
     j->cmd = cmd;
+    table_change_set_user(&j->change, resp_access_audited_user(c));
     ask(j, verb, answered);
 }
 
