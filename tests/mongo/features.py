@@ -63,6 +63,9 @@ def check_text_search(db: Any) -> None:
                             ("cafe", [2]), ("the", []), ("-coffee", []), ('coffee -"and cream"', [1])]:
         same(search(words), expected, words)
     same(search("haus", language="de"), [3])
+    db.french.create_index([("title", "text")], default_language="french")
+    db.french.insert_one({"_id": 1, "title": "un bon nouveau café"})
+    same([ids(db.french.find({"$text": {"$search": words}})) for words in ("bon nouveau", "café")], [[], [1]])
     same(search("Coffee", caseSensitive=True), [1])
     same(search("cafe", diacriticSensitive=True), [])
     score, query = {"$meta": "textScore"}, {"$text": {"$search": "coffee cream"}}

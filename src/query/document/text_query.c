@@ -111,7 +111,14 @@ static bool is_stop_word(const struct configuration *language, struct bytes word
          "they're they've wasn't we'd we'll we're we've weren't what's when's where's who's why's won't would wouldn't "
          "you'd you'll you're you've",
          "can don just now s t will"},
-        {"french", "ceci cela cet cette elles ici ils les leurs ni où quel quelle quelles quels sans si soi",
+        {"french",
+         "a alors aucun aussi autre avant avoir bon car ceci cela cet cette ceux chaque ci comme comment "
+         "dedans dehors depuis deux devoir devrait devrez devriez devrions devrons devront dois doit donc dos "
+         "droite dès début dù elles encore faire fais faisez fait faites fois font force haut hors ici ils "
+         "juste les leurs là maintenant moins mot ni nom nommé nommée nommés nouveau nouveaux où parce parole "
+         "personne personnes peu peut plupart pourquoi quand quel quelle quelles quels sans seulement si sien "
+         "soi sous sujet tandis tellement tels tous tout trop très valeur voient vois voit vont vu ça état "
+         "être",
          "ayante ayantes ayants c s étante étantes étants étée étées"},
         {"german", "dass", "anderr"},
         {"spanish", "sido siendo vosotras vosotros",
