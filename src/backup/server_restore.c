@@ -222,6 +222,7 @@ static enum status add_roles(struct served *r, const struct policy *from)
         add_change(&changes, (struct policy_change){POLICY_SET_PASSWORD, role->name, .password = role->password});
         if (role->bypasses_row_security)
             add_change(&changes, (struct policy_change){POLICY_BYPASS_ROW_SECURITY, role->name});
+        if (role->inherits_nothing) add_change(&changes, (struct policy_change){POLICY_INHERIT_NOTHING, role->name});
         add_rights(from, role, &rights);
     }
     buf_put_bytes(&changes, buf_view(&rights));

@@ -3,7 +3,7 @@
 
 A statement ends with a semicolon at the end of a line, outside $$. Outside transactions each goes to the next node, so
 every script also shows that no node works with an old schema; a script that begins with `-- one session` stays on one.
-After the line `-- refused`, Cairn must answer each statement with 0A000.
+After the line `-- refused`, Cairn must answer each statement with 0A000. Further arguments choose scripts by name.
 """
 # SPDX-License-Identifier: Apache-2.0
 import re
@@ -64,6 +64,7 @@ def differences(script, ports, postgres_port):
 
 def main():
     scripts = sorted(Path(__file__).with_name("statements").glob("*.sql"))
+    scripts = [script for script in scripts if script.stem in sys.argv[2:] or len(sys.argv) == 2]
     failed = False
     with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster, Postgres() as postgres:
         for script in scripts:

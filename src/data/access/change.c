@@ -98,8 +98,8 @@ static enum status encode_changed(struct access *access, const struct policy_cha
     return error_set(err, ST_TOO_LARGE, "users and grants may take at most %u MiB", CATALOG_ACCESS_BYTES_MAX >> 20);
 }
 
-static const char *const verbs[] = {"create", "drop", "login",    "password",  "grant",
-                                    "revoke", "key",  "drop-key", "bypassrls", "nobypassrls"};
+static const char *const verbs[] = {"create", "drop",     "login",     "password",    "grant",     "revoke",
+                                    "key",    "drop-key", "bypassrls", "nobypassrls", "noinherit", "inherit"};
 
 static void audit_change(const char *by, enum status outcome, const struct policy_change *change)
 {
@@ -140,8 +140,8 @@ enum status access_change(struct access *access, struct principal principal, con
     enum status st = authorize(access, principal, changes, count, err);
     if (st == ST_OK) st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_2, "users", err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].verb == POLICY_BYPASS_ROW_SECURITY)
-            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "BYPASSRLS", err);
+        if (changes[i].verb == POLICY_BYPASS_ROW_SECURITY || changes[i].verb == POLICY_INHERIT_NOTHING)
+            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "BYPASSRLS and NOINHERIT", err);
     if (st == ST_OK) st = propose(access, BYTES_LIT(""), &applied, err);
     for (int attempt = 0; st == ST_OK && !applied; attempt++) {
         st = attempt < ATTEMPTS_MAX ? authorize(access, principal, changes, count, err)

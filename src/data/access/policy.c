@@ -127,16 +127,24 @@ static bool contains(const uint64_t *ids, size_t count, uint64_t id)
 }
 
 /* The role and all that it is a member of. A count above ROLE_REACH_MAX means that there are too many. */
-static size_t reach(const struct policy *policy, uint64_t role_id, uint64_t out[ROLE_REACH_MAX + 1])
+static size_t reach(const struct policy *policy, uint64_t role_id, bool inheriting, uint64_t out[ROLE_REACH_MAX + 1])
 {
     size_t count = 1;
     out[0] = role_id;
     for (size_t i = 0; i < count; i++) {
+        const struct role *role = inheriting ? policy_role(policy, out[i]) : NULL;
+        if (role != NULL && role->inherits_nothing) continue;
         size_t at = grant_place(policy, out[i], (struct access_object){ON_ROLE});
         for (; at < policy->grant_count && policy->grants[at].role_id == out[i] && count <= ROLE_REACH_MAX; at++)
             if (!contains(out, count, policy->grants[at].object_id)) out[count++] = policy->grants[at].object_id;
     }
     return count;
+}
+
+bool policy_is_member(const struct policy *policy, uint64_t member_id, uint64_t role_id, bool inheriting)
+{
+    uint64_t roles[ROLE_REACH_MAX + 1];
+    return contains(roles, reach(policy, member_id, inheriting, roles), role_id);
 }
 
 static bool has_relation_in(const struct policy *policy, uint64_t role_id, const char *database)
@@ -151,7 +159,7 @@ unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct
 {
     uint64_t roles[ROLE_REACH_MAX + 1];
     unsigned privileges = 0;
-    for (size_t i = 0, count = reach(policy, role_id, roles); i < count; i++) {
+    for (size_t i = 0, count = reach(policy, role_id, true, roles); i < count; i++) {
         privileges |= granted(policy, roles[i], (struct access_object){ON_CLUSTER}) | granted(policy, roles[i], object);
         if (object.type == ON_RELATION)
             privileges |= granted(policy, roles[i], (struct access_object){ON_DATABASE, object.name});
@@ -222,7 +230,7 @@ static enum status resolve(const struct policy *policy, uint64_t role_id, const 
     const struct role *group = policy_role_named(policy, bytes_str(out->name));
     if (group == NULL) return error_set(err, ST_NOT_FOUND, "role \"%s\" does not exist", out->name);
     out->id = group->id;
-    if (change->verb == POLICY_GRANT && contains(reached, reach(policy, group->id, reached), role_id))
+    if (change->verb == POLICY_GRANT && contains(reached, reach(policy, group->id, false, reached), role_id))
         return error_set(err, ST_INVALID, "role \"%s\" would be a member of itself", change->role);
     return ST_OK;
 }
@@ -298,6 +306,8 @@ static enum status apply_one(struct policy *policy, const struct policy_change *
     case POLICY_SET_LOGIN: role->can_log_in = change->can_log_in; return ST_OK;
     case POLICY_BYPASS_ROW_SECURITY: role->bypasses_row_security = true; return ST_OK;
     case POLICY_OBEY_ROW_SECURITY: role->bypasses_row_security = false; return ST_OK;
+    case POLICY_INHERIT_NOTHING: role->inherits_nothing = true; return ST_OK;
+    case POLICY_INHERIT: role->inherits_nothing = false; return ST_OK;
     case POLICY_SET_PASSWORD: role->password = change->password; return ST_OK;
     case POLICY_ADD_KEY: return add_key(policy, role, change->key, err);
     case POLICY_DROP_KEY: return drop_key(policy, role, change->key.id, err);
@@ -326,7 +336,7 @@ enum status policy_apply(struct policy *policy, const struct policy_change *chan
         may_unlock = may_unlock || changes[i].may_unlock;
     }
     for (size_t i = 0; i < policy->role_count; i++)
-        if (reach(policy, policy->roles[i].id, reached) > ROLE_REACH_MAX)
+        if (reach(policy, policy->roles[i].id, false, reached) > ROLE_REACH_MAX)
             return error_set(err, ST_TOO_LARGE, "role \"%s\" would be a member of more than %d roles",
                              policy->roles[i].name, ROLE_REACH_MAX - 1);
     if (policy_has_users(policy) ? has_administrator(policy) : !had_users || may_unlock) return ST_OK;

@@ -49,6 +49,7 @@ struct role {
     char name[ROLE_NAME_MAX + 1];
     bool can_log_in;
     bool bypasses_row_security; /* its members do not inherit that */
+    bool inherits_nothing;      /* NOINHERIT: it has the privileges of its roles only after SET ROLE */
     struct scram_verifier password;
 };
 
@@ -84,6 +85,8 @@ const struct role *policy_role(const struct policy *policy, uint64_t id);
 const struct role *policy_role_named(const struct policy *policy, struct bytes name);
 const struct access_key *policy_key(const struct policy *policy, struct bytes id);
 const struct grant *policy_grants_of(const struct policy *policy, uint64_t role_id, size_t *out_count);
+/* Whether a role is the other, or belongs to it. With `inheriting`, it must also have its privileges without SET ROLE. */
+bool policy_is_member(const struct policy *policy, uint64_t member_id, uint64_t role_id, bool inheriting);
 unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct access_object object);
 
 enum policy_verb {
@@ -97,6 +100,8 @@ enum policy_verb {
     POLICY_DROP_KEY,
     POLICY_BYPASS_ROW_SECURITY,
     POLICY_OBEY_ROW_SECURITY,
+    POLICY_INHERIT_NOTHING,
+    POLICY_INHERIT,
 };
 
 struct policy_change {

@@ -9,14 +9,15 @@
 #include "data/access/policy.h"
 
 enum { POLICY_FORMAT = 1 };
-enum { ROLE_LOGS_IN = 1, ROLE_BYPASSES_ROW_SECURITY = 2 /* from CLUSTER_VERSION_3 */ };
+enum { ROLE_LOGS_IN = 1, /* from CLUSTER_VERSION_3: */ ROLE_BYPASSES_ROW_SECURITY = 2, ROLE_INHERITS_NOTHING = 4 };
 
 static void put_role(const struct role *role, struct buf *out)
 {
     buf_put_u64(out, role->id);
     buf_put_lp(out, bytes_str(role->name));
-    buf_put_u8(out,
-               (role->can_log_in ? ROLE_LOGS_IN : 0) | (role->bypasses_row_security ? ROLE_BYPASSES_ROW_SECURITY : 0));
+    buf_put_u8(out, (role->can_log_in ? ROLE_LOGS_IN : 0) |
+                        (role->bypasses_row_security ? ROLE_BYPASSES_ROW_SECURITY : 0) |
+                        (role->inherits_nothing ? ROLE_INHERITS_NOTHING : 0));
     buf_put_u32(out, role->password.iterations);
     if (role->password.iterations == 0) return;
     buf_put_lp(out, bytes_of(role->password.salt, role->password.salt_size));
@@ -65,6 +66,7 @@ static bool get_role(struct reader *in, uint64_t previous_id, struct role *out)
     uint8_t flags = reader_u8(in);
     out->can_log_in = (flags & ROLE_LOGS_IN) != 0;
     out->bypasses_row_security = (flags & ROLE_BYPASSES_ROW_SECURITY) != 0;
+    out->inherits_nothing = (flags & ROLE_INHERITS_NOTHING) != 0;
     out->password.iterations = reader_u32(in);
     if (out->password.iterations == 0) return true;
     struct bytes salt = reader_lp(in);

@@ -1,14 +1,15 @@
-/* defaults.c - what ALTER DEFAULT PRIVILEGES, ALTER DATABASE SET and ALTER ROLE SET have stored.
+/* defaults.c - what ALTER DEFAULT PRIVILEGES, ALTER DATABASE SET, ALTER ROLE SET and GRANT ON DATABASE have stored.
  * SPDX-License-Identifier: Apache-2.0
  *
- * An entry is scope u32 | role id u64 | role name lp | privileges u8 | object kind u8 | name lp | value lp. */
+ * An entry is scope u32 | role id u64 | role name lp | privileges u8 | object kind u8 | name lp | value lp.
+ * With WIDE_PRIVILEGES in the object kind, the privileges follow as a u32. */
 #include "query/catalog/defaults.h"
 
 #include "query/catalog/database_registry.h"
 #include "query/catalog/txn.h"
 #include "session/gate/gate.h"
 
-enum { LIST_BYTES_MAX = 256 << 10 };
+enum { LIST_BYTES_MAX = 256 << 10, WIDE_PRIVILEGES = 0x80 };
 
 static bool is_stored(struct sql_txn *txn)
 {
@@ -36,7 +37,7 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
         return !to_change || sql_fail(err, "0A000", "stored defaults: not until all nodes are upgraded");
     enum status st = find_table(txn, kind, to_change, &table);
     if (st == ST_NOT_FOUND) return true;
-    bool in_transaction = to_change || (kind == DEFAULT_PRIVILEGES && !txn->historic);
+    bool in_transaction = to_change || (kind != DEFAULT_SETTINGS && !txn->historic);
     if (st == ST_OK)
         st = data_get(in_transaction ? txn->data : txn->side, table, &key, 1, to_change ? DATA_UPDATE : DATA_NO_LOCK,
                       DATA_LATEST, &stored, &txn->data_error);
@@ -48,9 +49,11 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
         entry->grant.role_id = reader_u64(&in);
         entry->grant.role_name = arena_string(&txn->arena, reader_lp(&in));
         entry->grant.privileges = reader_u8(&in);
-        entry->object_kind = (char)reader_u8(&in);
+        uint8_t kind_byte = reader_u8(&in);
+        entry->object_kind = (char)(kind_byte & ~WIDE_PRIVILEGES);
         entry->name = arena_string(&txn->arena, reader_lp(&in));
         entry->value = arena_string(&txn->arena, reader_lp(&in));
+        if ((kind_byte & WIDE_PRIVILEGES) != 0) entry->grant.privileges = reader_u32(&in);
     }
     return true;
 }
@@ -68,9 +71,11 @@ bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_
         buf_put_u64(&value, entry->grant.role_id);
         buf_put_lp(&value, bytes_str(entry->grant.role_name));
         buf_put_u8(&value, (uint8_t)entry->grant.privileges);
-        buf_put_u8(&value, (uint8_t)entry->object_kind);
+        bool wide = entry->grant.privileges > UINT8_MAX;
+        buf_put_u8(&value, (uint8_t)(entry->object_kind | (wide ? WIDE_PRIVILEGES : 0)));
         buf_put_lp(&value, bytes_str(entry->name));
         buf_put_lp(&value, bytes_str(entry->value));
+        if (wide) buf_put_u32(&value, entry->grant.privileges);
     }
     enum status st = find_table(txn, kind, true, &table);
     if (value.n > LIST_BYTES_MAX) st = error_set(&txn->data_error, ST_TOO_LARGE, "there are too many defaults");

@@ -1,8 +1,8 @@
-/* defaults.h - what ALTER DEFAULT PRIVILEGES, ALTER DATABASE SET and ALTER ROLE SET have stored.
+/* defaults.h - what ALTER DEFAULT PRIVILEGES, ALTER DATABASE SET, ALTER ROLE SET and GRANT ON DATABASE have stored.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   two short lists, each the value of one key. Every database has default privileges of its own. The settings of
- *            all databases and roles are in the default database.
+ * Purpose:   three short lists, each the value of one key. Every database has default privileges of its own. The settings of
+ *            all databases and roles, and the grants on databases, are in the default database.
  * Threading: the session's fiber. */
 #ifndef CAIRN_QUERY_CATALOG_DEFAULTS_H
 #define CAIRN_QUERY_CATALOG_DEFAULTS_H
@@ -10,11 +10,11 @@
 #include "query/catalog/schema.h"
 
 /* These numbers are stored. */
-enum default_kind { DEFAULT_PRIVILEGES, DEFAULT_SETTINGS };
+enum default_kind { DEFAULT_PRIVILEGES, DEFAULT_SETTINGS, DEFAULT_DATABASE_GRANTS };
 
 /* PUBLIC may call a new routine by default, so there an entry for all roles says that it may not. */
 struct default_entry {
-    uint32_t scope;            /* the oid of a schema for privileges, of a database for a setting; 0: all */
+    uint32_t scope;            /* the oid of a schema for privileges, else of a database; 0: all */
     struct stored_grant grant; /* its role is the grantee, or the role whose setting it is; role_name "": all roles */
     char object_kind;          /* of privileges: OBJECT_TABLE, OBJECT_SEQUENCE or OBJECT_ROUTINE */
     const char *name;          /* of the role that creates the objects, or of the setting */

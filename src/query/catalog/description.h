@@ -29,8 +29,17 @@ struct query_dependency {
     bool direct;  /* not only through a view */
     bool written; /* rows are changed or locked */
     bool inserted, updated, deleted;
-    bool scanned;             /* its rows are read: it is not only the target of a plain INSERT */
-    const bool *used_columns; /* for each of its columns: whether the statement itself names it */
+    bool scanned;                             /* its rows are read: it is not only the target of a plain INSERT */
+    const bool *used_columns;                 /* for each of its columns: whether the statement itself names it */
+    bool *inserted_columns, *updated_columns; /* likewise; NULL: none */
+};
+
+/* Who needs a privilege on a relation for the statement to run. */
+struct query_access {
+    size_t dependency;           /* its position */
+    const struct relation *view; /* the owner of this view; NULL: the current user */
+    bool writes;
+    bool names_columns; /* the dependency lists the columns of this access, so grants on those are enough */
 };
 
 struct query_description {
@@ -51,6 +60,8 @@ struct query_description {
     size_t parameter_count;
     const struct query_dependency *dependencies;
     size_t dependency_count;
+    struct query_access *accesses;
+    size_t access_count;
 };
 
 struct query_options {

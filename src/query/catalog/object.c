@@ -485,6 +485,56 @@ static void transfer_replication_fields(struct transfer *transfer, struct relati
     NUMBER(table->loads);
 }
 
+static bool has_grantors(const struct relation *object)
+{
+    for (size_t i = 0; i < object->grant_count; i++)
+        if (object->grants[i].grantor != NULL) return true;
+    return false;
+}
+
+static void transfer_grantors(struct transfer *transfer, struct relation *object)
+{
+    for (size_t i = 0; i < object->grant_count; i++) TEXT(object->grants[i].grantor);
+}
+
+static bool has_column_grants(const struct relation *table)
+{
+    for (size_t i = 0; i < table->grant_count; i++)
+        if (table->grants[i].column != 0) return true;
+    return false;
+}
+
+static void transfer_granted_columns(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->grant_count; i++) NUMBER(table->grants[i].column);
+}
+
+static bool has_set_columns(const struct relation *table)
+{
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].set_columns != 0) return true;
+    return false;
+}
+
+static void transfer_set_columns(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->constraint_count; i++) NUMBER(table->constraints[i].set_columns);
+}
+
+static bool has_shown_settings(const struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].clustered) return true;
+    return table->options != NULL || table->unlogged;
+}
+
+static void transfer_shown_settings(struct transfer *transfer, struct relation *table)
+{
+    TEXT(table->options);
+    NUMBER(table->unlogged);
+    for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].clustered);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -505,6 +555,10 @@ static const struct section {
     {'w', has_index_options, transfer_index_options},
     {'i', has_included_values, transfer_included_values},
     {'o', has_owner, transfer_owner},
+    {'G', has_grantors, transfer_grantors},
+    {'C', has_column_grants, transfer_granted_columns},
+    {'c', has_set_columns, transfer_set_columns},
+    {'s', has_shown_settings, transfer_shown_settings},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

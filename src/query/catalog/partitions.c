@@ -91,8 +91,8 @@ const struct index *partition_index(const struct relation *partition, const stru
 static bool foreign_keys_alike(const struct constraint *a, const struct constraint *b)
 {
     bool alike = a->column_count == b->column_count && a->parent_oid == b->parent_oid && a->on_delete == b->on_delete &&
-                 a->on_update == b->on_update && a->match_full == b->match_full && a->deferrable == b->deferrable &&
-                 a->initially_deferred == b->initially_deferred;
+                 a->set_columns == b->set_columns && a->on_update == b->on_update && a->match_full == b->match_full &&
+                 a->deferrable == b->deferrable && a->initially_deferred == b->initially_deferred;
     for (size_t i = 0; alike && i < a->column_count; i++)
         alike = a->columns[i] == b->columns[i] && a->parent_numbers[i] == b->parent_numbers[i];
     return alike;

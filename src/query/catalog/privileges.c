@@ -2,7 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/privileges.h"
 
+#include <stdio.h>
+
 #include "query/catalog/cql_names.h"
+#include "query/catalog/defaults.h"
+#include "query/catalog/partitions.h"
 #include "query/catalog/routine.h"
 #include "query/catalog/row_security.h"
 #include "query/catalog/txn.h"
@@ -20,6 +24,13 @@ bool privileges_connect(struct sql_txn *txn, struct sql_error *err)
     struct error refusal;
     enum status st = data_authorize(txn->data, database, MAY_CONNECT, &refusal);
     return allowed(st == ST_OK ? data_authorize(txn->side, database, MAY_CONNECT, &refusal) : st, &refusal, err);
+}
+
+bool privileges_become(struct sql_txn *txn, struct principal principal, const char *user, struct sql_error *err)
+{
+    snprintf(txn->names.user, sizeof txn->names.user, "%s", user);
+    sql_txn_set_principal(txn, principal);
+    return privileges_connect(txn, err);
 }
 
 /* ---- roles ---- */
@@ -41,25 +52,21 @@ bool privileges_role_exists(const struct sql_txn *txn, const struct stored_grant
 }
 
 /* A role is a member of itself. */
-static bool is_member(const struct sql_txn *txn, uint64_t member, uint64_t role)
+static bool is_member(const struct sql_txn *txn, uint64_t member, uint64_t role, bool inheriting)
 {
-    uint64_t reached[ROLE_REACH_MAX + 1] = {member};
-    for (size_t i = 0, count = member != 0; i < count; i++) {
-        if (reached[i] == role) return true;
-        size_t grant_count;
-        const struct grant *grants = policy_grants_of(access_policy(access_of(txn)), reached[i], &grant_count);
-        for (size_t g = 0; g < grant_count && count < ARRAY_COUNT(reached); g++) {
-            size_t known = 0;
-            while (known < count && reached[known] != grants[g].object_id) known++;
-            if (grants[g].type == ON_ROLE && known == count) reached[count++] = grants[g].object_id;
-        }
-    }
-    return false;
+    return member != 0 && policy_is_member(access_policy(access_of(txn)), member, role, inheriting);
+}
+
+bool privileges_user_inherits(const struct sql_txn *txn, const char *user, const char *role)
+{
+    return strcmp(user, role) == 0 ||
+           is_member(txn, privileges_role_id(txn, user), privileges_role_id(txn, role), true);
 }
 
 bool privileges_user_is_member(const struct sql_txn *txn, const char *user, const char *role)
 {
-    return strcmp(user, role) == 0 || is_member(txn, privileges_role_id(txn, user), privileges_role_id(txn, role));
+    return strcmp(user, role) == 0 ||
+           is_member(txn, privileges_role_id(txn, user), privileges_role_id(txn, role), false);
 }
 
 static const char *session_user(const struct sql_txn *txn)
@@ -67,11 +74,14 @@ static const char *session_user(const struct sql_txn *txn)
     return sql_settings_get(txn->settings, "cairn.login", NULL);
 }
 
-/* SET ROLE only takes privileges away: the data layer still sees the user that logged in. */
+/* After SET ROLE the data layer still sees the user that logged in, so the role's privileges are applied here. So are those of
+ * a SECURITY DEFINER routine's owner in a cluster without users, where the data layer allows everything. */
 static bool acts_as_role(const struct sql_txn *txn)
 {
-    const char *role = txn->settings->role;
-    return role != NULL && strcmp(role, txn->names.user) == 0 && strcmp(role, session_user(txn)) != 0;
+    const char *role = txn->settings->role, *user = txn->names.user;
+    bool is_set = role != NULL && strcmp(role, user) == 0;
+    return (is_set || (!access_is_locked(access_of(txn)) && role_named(txn, user) != NULL)) &&
+           strcmp(user, session_user(txn)) != 0;
 }
 
 bool privileges_are_enforced(const struct sql_txn *txn)
@@ -83,7 +93,8 @@ static bool may_become(const struct sql_txn *txn, const char *role)
 {
     return (access_privileges(access_of(txn), data_principal(txn->data), (struct access_object){ON_CLUSTER}) &
             MAY_ADMINISTER) != 0 ||
-           privileges_user_is_member(txn, session_user(txn), role);
+           privileges_user_is_member(txn, session_user(txn), role) ||
+           is_member(txn, data_principal(txn->data).role_id, privileges_role_id(txn, role), true);
 }
 
 bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql_error *err)
@@ -95,21 +106,67 @@ bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql
 
 /* ---- what is held ---- */
 
-static unsigned stored_for(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id)
+unsigned privileges_all_on(enum object_kind kind)
+{
+    switch (kind) {
+    case OBJECT_TABLE:
+    case OBJECT_VIEW: return MAY_WRITE | MAY_TRUNCATE | MAY_REFERENCE | MAY_TRIGGER;
+    case OBJECT_SEQUENCE: return MAY_READ | MAY_INSERT | MAY_UPDATE; /* MAY_INSERT is USAGE */
+    case OBJECT_ROUTINE: return MAY_EXECUTE;
+    case OBJECT_NAMESPACE: return MAY_USE_SCHEMA | MAY_CREATE;
+    default: return 0;
+    }
+}
+
+const struct stored_grant *privileges_owner_grant(const struct relation *object)
+{
+    for (size_t i = 0; i < object->grant_count; i++)
+        if ((object->grants[i].privileges & MAY_OWN) != 0) return &object->grants[i];
+    return NULL;
+}
+
+/* An administrator also has the privileges that the cluster's policy does not know. */
+static unsigned widened(unsigned of_policy) { return (of_policy & MAY_ADMINISTER) != 0 ? ~0u : of_policy; }
+
+static bool applies_to(const struct sql_txn *txn, const struct stored_grant *grant, uint64_t role_id)
+{
+    return grant->role_id == 0 || (privileges_role_exists(txn, grant) && is_member(txn, role_id, grant->role_id, true));
+}
+
+/* Column 0 is the whole object. */
+static unsigned stored_on(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id, int column)
 {
     unsigned privileges = 0;
     for (size_t i = 0; relation != NULL && i < relation->grant_count; i++) {
         const struct stored_grant *grant = &relation->grants[i];
-        if (grant->role_id == 0 || (privileges_role_exists(txn, grant) && is_member(txn, role_id, grant->role_id)))
-            privileges |= grant->privileges;
+        bool meant = column == ANY_COLUMN ? relation_column_by_number(relation, grant->column) >= 0
+                                          : grant->column == column;
+        if (meant && applies_to(txn, grant, role_id)) privileges |= grant->privileges;
     }
     return privileges;
+}
+
+static unsigned stored_for(const struct sql_txn *txn, const struct relation *relation, uint64_t role_id)
+{
+    return stored_on(txn, relation, role_id, 0);
+}
+
+static uint64_t current_role_id(const struct sql_txn *txn)
+{
+    if (!acts_as_role(txn)) return data_principal(txn->data).role_id;
+    return may_become(txn, txn->names.user) ? privileges_role_id(txn, txn->names.user) : 0;
+}
+
+unsigned privileges_on_column(const struct sql_txn *txn, const char *user, const struct relation *relation, int column)
+{
+    return stored_on(txn, relation,
+                     strcmp(user, txn->names.user) == 0 ? current_role_id(txn) : privileges_role_id(txn, user), column);
 }
 
 static unsigned held_by_role(const struct sql_txn *txn, uint64_t role_id, struct access_object object,
                              const struct relation *relation)
 {
-    return (role_id != 0 ? policy_privileges(access_policy(access_of(txn)), role_id, object) : 0) |
+    return (role_id != 0 ? widened(policy_privileges(access_policy(access_of(txn)), role_id, object)) : 0) |
            stored_for(txn, relation, role_id);
 }
 
@@ -117,11 +174,10 @@ static unsigned held_by_role(const struct sql_txn *txn, uint64_t role_id, struct
 static unsigned held_on(const struct sql_txn *txn, struct access_object object, const struct relation *relation)
 {
     struct principal principal = data_principal(txn->data);
-    unsigned privileges = access_privileges(access_of(txn), principal, object) |
+    unsigned privileges = widened(access_privileges(access_of(txn), principal, object)) |
                           stored_for(txn, relation, principal.role_id);
     if (!acts_as_role(txn)) return privileges;
-    uint64_t role_id = may_become(txn, txn->names.user) ? privileges_role_id(txn, txn->names.user) : 0;
-    return privileges & (held_by_role(txn, role_id, object, relation) | MAY_CONNECT);
+    return held_by_role(txn, current_role_id(txn), object, relation) | (privileges & MAY_CONNECT);
 }
 
 unsigned privileges_of_user(struct sql_txn *txn, const char *user, struct access_object object)
@@ -131,8 +187,29 @@ unsigned privileges_of_user(struct sql_txn *txn, const char *user, struct access
     if (strcmp(user, txn->names.user) == 0) return held_on(txn, object, relation);
     if (access_is_locked(access_of(txn))) return held_by_role(txn, privileges_role_id(txn, user), object, relation);
     return strcmp(user, session_user(txn)) == 0
-               ? MAY_ALL
+               ? widened(MAY_ALL)
                : held_by_role(txn, privileges_role_id(txn, user), object, relation) | MAY_CONNECT;
+}
+
+bool privileges_in_database(struct sql_txn *txn, const char *user, struct database_entry database, unsigned *out,
+                            struct sql_error *err)
+{
+    struct default_list list;
+    *out = privileges_of_user(txn, user, (struct access_object){ON_DATABASE, database.name});
+    if ((*out & MAY_ADMINISTER) != 0) return true;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &list, err)) return false;
+    uint64_t role_id = privileges_role_id(txn, user);
+    for (size_t i = 0; i < list.count; i++)
+        if (list.entries[i].scope == database.oid && applies_to(txn, &list.entries[i].grant, role_id))
+            *out |= list.entries[i].grant.privileges & ~(unsigned)MAY_OWN; /* which only names the owner here */
+    if (!access_is_locked(access_of(txn)) && (*out & TEMPORARY_REVOKED) == 0) *out |= MAY_CREATE_TEMPORARY;
+    return true;
+}
+
+bool privileges_include_role(const struct sql_txn *txn, const char *role)
+{
+    return (held_on(txn, (struct access_object){ON_CLUSTER}, NULL) & MAY_ADMINISTER) != 0 ||
+           (privileges_role_id(txn, role) != 0 && privileges_user_is_member(txn, txn->names.user, role));
 }
 
 bool privileges_check(struct sql_txn *txn, struct access_object object, unsigned privileges, struct sql_error *err)
@@ -159,7 +236,7 @@ struct access_object privileges_object(const struct sql_txn *txn, const struct r
                                   (uint64_t)txn->database->oid << 32 | relation->oid};
 }
 
-static unsigned held(const struct sql_txn *txn, const struct relation *relation)
+unsigned privileges_held(const struct sql_txn *txn, const struct relation *relation)
 {
     return held_on(txn, privileges_object(txn, relation), relation);
 }
@@ -167,7 +244,8 @@ static unsigned held(const struct sql_txn *txn, const struct relation *relation)
 bool privileges_hold_any(const struct sql_txn *txn, const struct relation *relation)
 {
     return relation->oid < OID_FIRST_USER ||
-           (held(txn, relation) & (MAY_READ | MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0;
+           (privileges_held(txn, relation) & (privileges_all_on(OBJECT_TABLE) | MAY_OWN)) != 0 ||
+           stored_on(txn, relation, current_role_id(txn), ANY_COLUMN) != 0;
 }
 
 /* The catalogs describe the schema, which every user of the database may see. What shows keys needs more. */
@@ -185,11 +263,6 @@ bool relation_holds_cql_rows(struct sql_txn *txn, const struct relation *relatio
     return schema != NULL && schema_find_relation(&txn->names, schema, CQL_KEYSPACE_RELATION) != NULL;
 }
 
-static bool owns(const struct sql_txn *txn, const char *role, const struct relation *table)
-{
-    return table->owner != NULL && privileges_user_is_member(txn, role, table->owner);
-}
-
 bool privileges_role_administers(const struct sql_txn *txn, const char *role)
 {
     uint64_t id = privileges_role_id(txn, role);
@@ -204,8 +277,8 @@ bool privileges_view_under_policies(const struct sql_txn *txn, const struct rela
     const struct role *owner = role_named(txn, view->owner);
     if (owner != NULL && owner->bypasses_row_security) return false;
     if (table->forces_row_security) return true;
-    unsigned privileges = held_by_role(txn, privileges_role_id(txn, view->owner), privileges_object(txn, table), NULL);
-    return (privileges & MAY_ADMINISTER) == 0 && !owns(txn, view->owner, table);
+    if (owner == NULL) return privileges_owner_grant(view) != NULL; /* or else an administrator left it behind */
+    return (held_by_role(txn, owner->id, privileges_object(txn, table), table) & MAY_OWN) == 0;
 }
 
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table)
@@ -215,10 +288,9 @@ bool privileges_under_policies(const struct sql_txn *txn, const struct relation 
     if (role != NULL && role->bypasses_row_security &&
         (acts_as_role(txn) ? may_become(txn, role->name) : role->id == data_principal(txn->data).role_id))
         return false;
-    if (!table->forces_row_security && owns(txn, txn->names.user, table)) return false;
     unsigned privileges = table->forces_row_security ? held_on(txn, (struct access_object){ON_CLUSTER}, NULL)
-                                                     : held(txn, table);
-    return (privileges & MAY_ADMINISTER) == 0;
+                                                     : privileges_held(txn, table);
+    return (privileges & MAY_OWN) == 0;
 }
 
 static bool fail_row_security(const struct relation *table, struct sql_error *err)
@@ -235,6 +307,15 @@ bool privileges_check_relation(struct sql_txn *txn, const struct relation *relat
            (!privileges_under_policies(txn, relation) || fail_row_security(relation, err));
 }
 
+static bool deny(const struct relation *relation, struct sql_error *err)
+{
+    const char *kind = relation->kind == OBJECT_VIEW        ? "view"
+                       : relation->kind == OBJECT_SEQUENCE  ? "sequence"
+                       : relation->kind == OBJECT_NAMESPACE ? "schema"
+                                                            : "table";
+    return sql_fail(err, "42501", "permission denied for %s %s", kind, relation->name);
+}
+
 bool privileges_check_grants(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                              struct sql_error *err)
 {
@@ -242,12 +323,8 @@ bool privileges_check_grants(struct sql_txn *txn, const struct relation *relatio
     if (relation->oid < OID_FIRST_USER && privileges == MAY_READ) return check_system_relation(txn, relation, err);
     if ((privileges & (MAY_INSERT | MAY_UPDATE | MAY_DELETE)) != 0 && relation_holds_cql_rows(txn, relation))
         return privileges_check_database(txn, MAY_ADMINISTER, err);
-    if (relation->continuous.state_id != 0 && !row_security_check_sources(txn, relation, err)) return false;
-    if ((held(txn, relation) & privileges) == privileges) return true;
-    const char *kind = relation->kind == OBJECT_VIEW       ? "view"
-                       : relation->kind == OBJECT_SEQUENCE ? "sequence"
-                                                           : "table";
-    return sql_fail(err, "42501", "permission denied for %s %s", kind, relation->name);
+    if (relation->continuous.state_id != 0 && !row_security_check_sources(txn, NULL, relation, err)) return false;
+    return (privileges_held(txn, relation) & privileges) == privileges || deny(relation, err);
 }
 
 /* The grants of a CQL table are on the view that has its name. */
@@ -263,36 +340,104 @@ static const struct relation *granted_relation(struct sql_txn *txn, const struct
 bool privileges_check_open(struct sql_txn *txn, const struct relation *relation, bool writes, struct sql_error *err)
 {
     if (!access_is_locked(access_of(txn))) return true;
-    if (relation->row_security && (held(txn, relation) & MAY_ADMINISTER) == 0 && !owns(txn, txn->names.user, relation))
+    if (relation->row_security && (privileges_held(txn, relation) & MAY_OWN) == 0)
         return fail_row_security(relation, err);
     unsigned any = (writes ? 0u : MAY_READ) | MAY_INSERT | MAY_UPDATE | MAY_DELETE | MAY_ADMINISTER;
-    if ((stored_for(txn, relation, data_principal(txn->data).role_id) & any) != 0)
-        return privileges_check_database(txn, MAY_CONNECT, err);
+    unsigned own = stored_for(txn, relation, data_principal(txn->data).role_id) |
+                   (acts_as_role(txn) ? privileges_held(txn, relation) : 0);
+    if ((own & (any | MAY_OWN)) != 0) return privileges_check_database(txn, MAY_CONNECT, err);
     struct error refusal;
     return allowed(
         data_authorize_any(txn->data, privileges_object(txn, granted_relation(txn, relation)), any, &refusal), &refusal,
         err);
 }
 
-/* What is read through a view needs no grant of its own, as only a database's administrators create views. That does not
- * hold for the relations of the cluster, which are not theirs. */
+static unsigned changes_of(const struct query_dependency *used)
+{
+    return (used->inserted ? MAY_INSERT : 0u) | (used->updated ? MAY_UPDATE | MAY_READ : 0u) |
+           (used->deleted ? MAY_DELETE | MAY_READ : 0u);
+}
+
+bool privileges_cover_columns(const struct sql_txn *txn, const struct relation *relation, unsigned privilege,
+                              const bool *named)
+{
+    uint64_t role_id = current_role_id(txn);
+    bool any = false;
+    for (size_t i = 0; named != NULL && i < relation->column_count; i++) {
+        if (named[i] && (stored_on(txn, relation, role_id, relation->columns[i].number) & privilege) == 0) return false;
+        any |= named[i];
+    }
+    return any || (stored_on(txn, relation, role_id, ANY_COLUMN) & privilege) != 0;
+}
+
+/* Of the privileges that a statement needs on a relation that it names itself, those that it has for its columns. */
+static unsigned met_by_columns(const struct sql_txn *txn, const struct query_dependency *used)
+{
+    const struct relation *relation = used->relation;
+    bool reads_nothing = used->updated || used->deleted;
+    for (size_t i = 0; i < relation->column_count; i++) reads_nothing &= !used->used_columns[i];
+    return (reads_nothing || privileges_cover_columns(txn, relation, MAY_READ, used->used_columns) ? MAY_READ : 0u) |
+           (privileges_cover_columns(txn, relation, MAY_INSERT, used->inserted_columns) ? MAY_INSERT : 0u) |
+           (privileges_cover_columns(txn, relation, MAY_UPDATE, used->updated_columns) ? MAY_UPDATE : 0u);
+}
+
+/* The kind of change is noted for the table and for the outermost view. A view between them needs all that the statement
+ * does. */
+static unsigned needed_to_write(const struct query_description *description, const struct query_dependency *used)
+{
+    unsigned needed = changes_of(used);
+    bool is_view = used->relation->kind == OBJECT_VIEW, is_between = is_view && needed == 0;
+    for (size_t i = 0; is_view && i < description->dependency_count; i++)
+        if (is_between || description->writers > 1 || description->dependencies[i].updated)
+            needed |= changes_of(&description->dependencies[i]);
+    return needed != 0 ? needed : MAY_UPDATE; /* to lock rows */
+}
+
+/* A view that an administrator of the database has made reaches all of it. */
+static bool check_through_view(struct sql_txn *txn, const struct relation *view, const struct relation *relation,
+                               unsigned privileges, struct sql_error *err)
+{
+    const struct stored_grant *owner = privileges_owner_grant(view);
+    if (privileges != MAY_READ && relation_holds_cql_rows(txn, relation))
+        return privileges_check_grants(txn, relation, privileges, err);
+    if (owner == NULL) return true;
+    uint64_t role_id = privileges_role_exists(txn, owner) ? owner->role_id : 0;
+    if (relation->continuous.state_id != 0 && !row_security_check_sources(txn, view, relation, err)) return false;
+    return (held_by_role(txn, role_id, privileges_object(txn, relation), relation) & privileges) == privileges ||
+           deny(relation, err);
+}
+
+/* The relations of the cluster are not the database's, so they need the user's own grant, also through a view. */
 bool privileges_check_query(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)
 {
-    for (size_t i = 0; i < description->dependency_count; i++) {
-        const struct query_dependency *used = &description->dependencies[i];
-        bool reads = used->relation->oid < OID_FIRST_USER || (used->direct && (used->scanned || !used->written));
-        unsigned needed = (reads ? MAY_READ : 0u) | (used->inserted ? MAY_INSERT : 0u) |
-                          (used->updated ? MAY_UPDATE : 0u) | (used->deleted ? MAY_DELETE : 0u);
-        if (used->written && !used->inserted && !used->deleted) needed |= MAY_UPDATE; /* also to lock rows */
-        if (used->updated) needed |= MAY_READ;
-        if (!privileges_check_grants(txn, used->relation, needed, err)) return false;
+    for (size_t i = 0; i < description->access_count; i++) {
+        const struct query_access *access = &description->accesses[i];
+        const struct query_dependency *used = &description->dependencies[access->dependency];
+        unsigned needed = access->writes ? needed_to_write(description, used) : MAY_READ;
+        bool is_own = access->view == NULL || used->relation->oid < OID_FIRST_USER;
+        if (privileges_check_grants(txn, used->relation, is_own ? needed : 0, err)) {
+            if (!is_own && !check_through_view(txn, access->view, used->relation, needed, err)) return false;
+        } else if (!access->names_columns || used->relation->oid < OID_FIRST_USER ||
+                   relation_holds_cql_rows(txn, used->relation) ||
+                   !privileges_check_grants(txn, used->relation, needed & ~met_by_columns(txn, used), err)) {
+            return false;
+        }
     }
     return true;
 }
 
+bool privileges_show_values(struct sql_txn *txn, const struct relation *table)
+{
+    struct sql_error ignored;
+    for (; table != NULL; table = partition_parent(&txn->names, table))
+        if (privileges_check_relation(txn, table, MAY_READ, &ignored)) return true;
+    return false;
+}
+
 bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err)
 {
-    return !routine->routine->restricted || !privileges_are_enforced(txn) || (held(txn, routine) & MAY_EXECUTE) != 0 ||
+    return !routine->routine->restricted || !privileges_are_enforced(txn) ||
+           (privileges_held(txn, routine) & MAY_EXECUTE) != 0 ||
            sql_fail(err, "42501", "permission denied for %s %s",
                     routine->routine->is_procedure ? "procedure" : "function", routine->name);
 }
@@ -300,8 +445,8 @@ bool privileges_check_execute(struct sql_txn *txn, const struct relation *routin
 /* Who may insert into a table may draw from the sequences of its columns. */
 bool privileges_check_nextval(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err)
 {
-    if (held(txn, sequence) & (MAY_INSERT | MAY_UPDATE)) return true;
+    if (privileges_held(txn, sequence) & (MAY_INSERT | MAY_UPDATE)) return true;
     const struct relation *owner = schema_object(&txn->names, sequence->sequence.owner_oid);
-    return (owner != NULL && held(txn, owner) & MAY_INSERT) ||
+    return (owner != NULL && privileges_held(txn, owner) & MAY_INSERT) ||
            privileges_check_relation(txn, sequence, MAY_INSERT, err);
 }

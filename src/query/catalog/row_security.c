@@ -25,7 +25,7 @@ bool policies_apply(const struct sql_txn *txn, const struct relation *view, cons
 bool policy_covers(const struct sql_txn *txn, const struct relation *view, const struct row_policy *policy)
 {
     for (size_t i = 0; i < policy->role_count; i++)
-        if (privileges_user_is_member(txn, view != NULL ? view->owner : txn->names.user, policy->roles[i])) return true;
+        if (privileges_user_inherits(txn, view != NULL ? view->owner : txn->names.user, policy->roles[i])) return true;
     return policy->role_count == 0;
 }
 
@@ -56,7 +56,8 @@ uint64_t row_security_hash(struct sql_txn *txn, const struct query_description *
     return hash;
 }
 
-bool row_security_check_sources(struct sql_txn *txn, const struct relation *view, struct sql_error *err)
+bool row_security_check_sources(struct sql_txn *txn, const struct relation *through, const struct relation *view,
+                                struct sql_error *err)
 {
     struct buf found = {0};
     struct map seen = {0};
@@ -65,7 +66,7 @@ bool row_security_check_sources(struct sql_txn *txn, const struct relation *view
     for (size_t i = 0; ok && i < BUF_COUNT(found, uint32_t); i++) {
         const struct relation *source = schema_object(&txn->names, BUF_ITEMS(found, uint32_t)[i]);
         if (source == NULL || map_set(&seen, source->oid, &seen) != NULL) continue;
-        if (privileges_under_policies(txn, source))
+        if (policies_apply(txn, through, source))
             ok = sql_fail(err, "42501", "permission denied for continuous view %s: table \"%s\" has row-level security",
                           view->name, source->name);
         for (size_t k = 0; k < source->depends_on_count; k++) buf_put(&found, &source->depends_on[k], sizeof(uint32_t));

@@ -47,6 +47,7 @@ bool policy_covers(const struct sql_txn *txn, const struct relation *view, const
 /* Of all that decides which policies the current user's statement is bound with, but for the schema. */
 uint64_t row_security_hash(struct sql_txn *txn, const struct query_description *description);
 /* A continuous view has what it computed from all rows, so a user whom the policies of a source apply to can't read it. */
-bool row_security_check_sources(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+bool row_security_check_sources(struct sql_txn *txn, const struct relation *through, const struct relation *view,
+                                struct sql_error *err);
 
 #endif

@@ -110,6 +110,7 @@ struct index {
     enum index_method method; /* as the user named it */
     const char *options;      /* PostgreSQL's storage parameters, which are only shown: "a=1,b=off"; or NULL */
     bool inverted;            /* it has an entry for each term of each key */
+    bool clustered;           /* only shown */
     bool stores_included; /* its entries hold the INCLUDE columns; one made below cluster version 3 only lists them */
 };
 
@@ -150,6 +151,7 @@ struct constraint {
     uint32_t parent_oid;
     int16_t *parent_numbers; /* column.number in the parent, for each of columns */
     enum foreign_action on_delete, on_update;
+    uint32_t set_columns; /* ON DELETE SET NULL (…) and SET DEFAULT (…): a bit for each of columns; 0: all */
     bool match_full, deferrable, initially_deferred, validated;
     const char *comment;
 };
@@ -206,12 +208,14 @@ struct collation_definition {
     bool nondeterministic;
 };
 
-/* A grant that is part of a relation's definition: one to PUBLIC, or one that came from default privileges. A role must have
+/* A grant that is part of an object's definition, and not of the cluster's policy. A role must have
  * both the id and the name, as either may have been used again since, in this cluster or in one restored from it. */
 struct stored_grant {
     uint64_t role_id; /* 0: PUBLIC */
     const char *role_name;
-    unsigned privileges; /* enum privilege */
+    unsigned privileges; /* enum privilege, and those of privileges.h */
+    const char *grantor; /* the role that used its grant option; NULL: the owner or an administrator */
+    int16_t column;      /* its column.number; 0: the whole object */
 };
 
 /* Where a virtual relation puts its rows. The values are copied. */
@@ -257,9 +261,13 @@ struct relation {
     uint32_t revision; /* of a placed table: how often it was stored without another change; see catalog_store */
     bool row_security, forces_row_security; /* ENABLE and FORCE ROW LEVEL SECURITY */
     struct row_policy *policy;              /* of OBJECT_POLICY */
-    const char *owner;                      /* of a table or a view; NULL: an administrator of the cluster */
+    const char *owner;                      /* see privileges.h; NULL: the administrators of the database */
     unsigned view_options;                  /* enum view_option */
     struct partitioning *partitioning;      /* or NULL: it is neither PARTITION BY nor PARTITION OF */
+
+    /* What tunes PostgreSQL's storage and replication is only shown. */
+    const char *options; /* as those of an index */
+    bool unlogged;
 
     struct continuous_options continuous;
     bool followed; /* a job has read its changes, so its writers put them into the change feed */

@@ -245,7 +245,8 @@ bool sequence_position(struct sql_txn *txn, const struct relation *sequence, str
 bool sequence_current(struct sql_txn *txn, const struct relation *sequence, int64_t *out, struct sql_error *err)
 {
     const struct sequence_use *use = find_use(txn, sequence != NULL ? sequence->oid : txn->last_sequence);
-    if (use != NULL && use->has_current) {
+    if (use != NULL && use->has_current &&
+        (sequence != NULL || schema_object(&txn->names, txn->last_sequence) != NULL)) {
         *out = use->current;
         return true;
     }

@@ -527,6 +527,9 @@ bool sql_settings_set(struct sql_settings *settings, const char *name, const cha
     if (definition == NULL) {
         if (strchr(name, '.') == NULL || strncasecmp(name, "cairn.", 6) == 0 || strlen(name) > 255)
             return sql_fail(err, "42704", "unrecognized configuration parameter \"%s\"", name);
+        if (strcasecmp(name, "plpgsql.extra_errors") == 0 && value != NULL && *value != 0 &&
+            strcasecmp(value, "none") != 0)
+            return sql_unsupported(err, "plpgsql.extra_errors");
         if (settings->value_count >= USER_SETTINGS_MAX && find_value(settings, name) == NULL)
             return sql_fail(err, "54000", "a session can have at most %d settings", USER_SETTINGS_MAX);
     } else {
@@ -565,6 +568,12 @@ void sql_settings_reset_all(struct sql_settings *settings)
             strcmp(settings->values[i].name, "session_authorization") != 0)
             store(settings, settings->values[i].name, NULL, SETTING_SESSION);
     derive(settings);
+}
+
+bool sql_settings_is_local(const struct sql_settings *settings, const char *name)
+{
+    const struct setting_value *value = find_value(settings, name);
+    return value != NULL && value->texts[SETTING_LOCAL] != NULL;
 }
 
 bool sql_settings_takes_names(const char *name) { return strcasecmp(name, "search_path") == 0; }

@@ -69,6 +69,7 @@ bool sql_settings_set(struct sql_settings *settings, const char *name, const cha
 void sql_settings_reset_all(struct sql_settings *settings);
 /* NULL if there is no such setting. out_name, which may be NULL, gets the name in its usual case. */
 const char *sql_settings_get(const struct sql_settings *settings, const char *name, const char **out_name);
+bool sql_settings_is_local(const struct sql_settings *settings, const char *name); /* its value is that of SET LOCAL */
 bool sql_settings_takes_names(const char *name); /* its value is a list of identifiers, quoted as in SQL */
 
 /* Settings of the transaction: roll back to an earlier undo_count, or end it (roll back to 0 first to abort). */

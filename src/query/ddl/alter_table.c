@@ -6,10 +6,12 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/index_method.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/policy.h"
 #include "query/ddl/publication_ddl.h"
 #include "query/ddl/routine.h"
+#include "query/ddl/tuning.h"
 #include "query/ddl/types.h"
 #include "query/storage/cached_table.h"
 
@@ -360,6 +362,14 @@ bool table_apply_cache_option(struct ddl *ddl, uint32_t oid, PgQuery__Node *cons
            cached_table_mark(ddl->txn, table, ddl->err);
 }
 
+static bool keep_options(struct ddl *ddl, uint32_t oid, const PgQuery__List *options, bool resets)
+{
+    if (!tuning_has_options(options->items, options->n_items)) return true; /* storing it would end a move */
+    struct relation *table = ddl_edit(ddl, oid);
+    return table != NULL && tuning_set_options(ddl, table, options->items, options->n_items, resets) &&
+           ddl_store(ddl, table);
+}
+
 static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool is_only)
 {
     const PgQuery__List *options = command->def->list;
@@ -368,7 +378,7 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
         if (placement_is_asked(options->items + i, 1)) places = true;
         else is_only = false;
     }
-    return ddl_check_table_options(ddl, options->items, options->n_items) &&
+    return ddl_check_table_options(ddl, options->items, options->n_items) && keep_options(ddl, oid, options, resets) &&
            table_apply_cache_option(ddl, oid, options->items, options->n_items, resets) &&
            (!places || repartition_table(ddl, ddl_object(ddl, oid), options, resets, is_only));
 }
@@ -376,7 +386,7 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
 bool alter_table_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
                          bool is_only)
 {
-    if (command->subtype == COMMAND(ChangeOwner)) return relation_change_owner(ddl, found, command->newowner);
+    if (command->subtype == COMMAND(ChangeOwner)) return object_change_owner(ddl, found->oid, command->newowner);
     bool sets_options = command->subtype == COMMAND(SetRelOptions) || command->subtype == COMMAND(ResetRelOptions);
     if (sets_options && found->kind == OBJECT_VIEW) {
         struct relation *view = ddl_edit(ddl, found->oid);
@@ -385,6 +395,11 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
                view_apply_options(ddl, view, options->items, options->n_items,
                                   command->subtype == COMMAND(ResetRelOptions)) &&
                ddl_store(ddl, view);
+    }
+    if (tuning_handles(command) && (found->kind == OBJECT_TABLE ||
+                                    (found->kind == OBJECT_SEQUENCE && *command->name == 0 && command->def == NULL))) {
+        struct relation *object = ddl_edit(ddl, found->oid);
+        return object != NULL && tuning_alter(ddl, object, command);
     }
     bool sets_view_default = command->subtype == COMMAND(ColumnDefault) && found->kind == OBJECT_VIEW;
     if (sets_view_default && !ddl_require_version_3(ddl, "a default of a view")) return false;
@@ -416,10 +431,9 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     case COMMAND(DropConstraint):
     case COMMAND(ValidateConstraint):
     case COMMAND(AlterConstraint): return alter_constraint(ddl, table, command);
-    case COMMAND(SetLogged):
-    case COMMAND(SetUnLogged):
-    case COMMAND(DropCluster):
-    case COMMAND(DropOids): return true; /* every table is logged, and none is clustered or has oids */
+    case COMMAND(DropOids): return true; /* no table has them */
+    case COMMAND(SetTableSpace): return table_check_placement(ddl, command->name, "");
+    case COMMAND(SetAccessMethod): return table_check_placement(ddl, "", command->name);
     case COMMAND(ForceRowSecurity):
     case COMMAND(NoForceRowSecurity):
         table->forces_row_security = command->subtype == COMMAND(ForceRowSecurity);

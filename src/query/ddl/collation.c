@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "query/catalog/collations.h"
+#include "query/ddl/owners.h"
 #include "query/func/collator.h"
 #include "query/value/scalar.h"
 
@@ -25,7 +26,8 @@ bool ddl_find_collation(struct ddl *ddl, const PgQuery__List *names, bool missin
         return missing_ok;
     }
     if (oid != COLLATION_DEFAULT) *out = ddl_object(ddl, oid);
-    return *out != NULL || sql_fail(ddl->err, "2BP01", "collation \"%s\" is required by the database system", name);
+    if (*out != NULL) return ddl_check_owner(ddl, *out);
+    return sql_fail(ddl->err, "2BP01", "collation \"%s\" is required by the database system", name);
 }
 
 /* Below version 3 every database has the locale C, so a collation that does the same need not be stored. */

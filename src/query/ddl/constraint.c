@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/exclusion.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/storage/exclusion.h"
 
@@ -206,6 +207,11 @@ static bool find_parent_key(struct ddl *ddl, struct relation *table, struct cons
         else if (!find_key_column(ddl, parent, string_of(node->pk_attrs[i]), &columns[i])) return false;
         constraint->parent_numbers[i] = parent->columns[columns[i]].number;
     }
+    bool *named = ARENA_ARRAY(ddl->arena, bool, parent->column_count);
+    for (size_t i = 0; i < count; i++) named[columns[i]] = true;
+    if (!privileges_cover_columns(ddl->txn, parent, MAY_REFERENCE, named) &&
+        !privileges_check_grants(ddl->txn, parent, MAY_REFERENCE, ddl->err))
+        return false;
     for (size_t i = 0; i < parent->index_count && constraint->index_oid == 0; i++)
         if (has_exactly_these_keys(&parent->indexes[i], columns, count)) constraint->index_oid = parent->indexes[i].oid;
     if (constraint->index_oid == 0)
@@ -234,13 +240,27 @@ static bool sets_columns(enum foreign_action action)
     return action == FOREIGN_SET_NULL || action == FOREIGN_SET_DEFAULT;
 }
 
+static bool read_set_columns(struct ddl *ddl, const struct relation *table, struct constraint *constraint,
+                             const PgQuery__Constraint *node)
+{
+    for (size_t i = 0; i < node->n_fk_del_set_cols; i++) {
+        const char *name = string_of(node->fk_del_set_cols[i]);
+        int position;
+        size_t at = 0;
+        if (!find_key_column(ddl, table, name, &position)) return false;
+        while (at < constraint->column_count && constraint->columns[at] != position) at++;
+        if (at == constraint->column_count)
+            return sql_fail(ddl->err, "42P10", "column \"%s\" in ON DELETE SET must be part of the foreign key", name);
+        constraint->set_columns |= UINT32_C(1) << at;
+    }
+    return constraint->set_columns == 0 || ddl_require_version_3(ddl, "a column list in ON DELETE SET");
+}
+
 static bool add_foreign(struct ddl *ddl, struct relation *table, struct constraint *constraint,
                         const PgQuery__Constraint *node, const char *column)
 {
     const struct relation *found;
-    if (node->n_fk_del_set_cols > 0)
-        return sql_unsupported(ddl->err, "a column list in ON DELETE SET NULL or SET DEFAULT");
-    if (!ddl_find(ddl, node->pktable, OBJECT_TABLE, false, &found)) return false;
+    if (!ddl_find_granted(ddl, node->pktable, OBJECT_TABLE, MAY_REFERENCE, &found)) return false;
     if (found->temporary != table->temporary)
         return sql_fail(ddl->err, "42P16", "a foreign key can't connect a temporary and a permanent table");
     if (found->on_commit == 'd' && table->on_commit == 0)
@@ -268,7 +288,8 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
         names = i == 0 ? name : arena_printf(ddl->arena, "%s_%s", names, name);
     }
     name_if_unnamed(ddl, table, constraint, names, "fkey");
-    if (!find_parent_key(ddl, table, constraint, parent, node) || !foreign_check_types(ddl, table, constraint))
+    if (!find_parent_key(ddl, table, constraint, parent, node) || !foreign_check_types(ddl, table, constraint) ||
+        !read_set_columns(ddl, table, constraint, node))
         return false;
     foreign_add_child(ddl, parent, table->oid);
     return (parent == table || ddl_store(ddl, parent)) && ddl_store(ddl, table) &&
@@ -287,6 +308,8 @@ bool constraint_add(struct ddl *ddl, uint32_t table_oid, const PgQuery__Constrai
         return sql_fail(ddl->err, "42710", "constraint \"%s\" for relation \"%s\" already exists", node->conname,
                         table->name);
     }
+    if (node->is_no_inherit && relation_is_partitioned(table))
+        return sql_fail(ddl->err, "42P16", "cannot add NO INHERIT constraint to partitioned table \"%s\"", table->name);
     struct constraint *constraint = OBJECT_APPEND(table, table->constraints, table->constraint_count);
     if (!catalog_new_oid(ddl->txn, &constraint->oid, ddl->err)) return false;
     if (*node->conname != 0) constraint->name = object_text(table, node->conname);

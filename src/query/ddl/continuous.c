@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/continuous/view.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/owners.h"
 #include "query/value/datetime.h"
 
 #define INTERVAL_DEFAULT_US (SECOND_US / 2)
@@ -54,6 +55,7 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill)
     struct sql_txn *txn = ddl->txn;
     struct continuous_options *options = &view->continuous;
     const struct time_zone *zone = &txn->settings->time_zone;
+    if (!ddl_check_administrator(ddl)) return false; /* its job reads with the rights of the node */
     if (options->state_id == 0) {
         options->created_us = txn->context.transaction_time_us;
         options->zone_name = zone->rules.n != 0 ? object_text(view, zone->name) : NULL;

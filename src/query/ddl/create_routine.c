@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "query/catalog/links.h"
 #include "query/ddl/grants.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/routine.h"
 #include "query/sql/routine_body.h"
 #include "query/value/scalar.h"
@@ -185,6 +186,9 @@ bool routine_apply_option(struct ddl *ddl, struct relation *object, const PgQuer
 {
     struct routine *routine = object->routine;
     const char *name = option->defname;
+    if (strcmp(name, "leakproof") == 0 && option->arg->boolean->boolval &&
+        !privileges_check_cluster(ddl->txn, MAY_ADMINISTER, ddl->err))
+        return false;
     if (strcmp(name, "set") == 0) return apply_set(ddl, object, option->arg->variable_set_stmt);
     if (strcmp(name, "security") == 0) routine->security_definer = option->arg->boolean->boolval;
     else if (routine->is_procedure) return invalid(ddl, "invalid attribute in procedure definition");
@@ -301,11 +305,13 @@ static bool check_replacement(struct ddl *ddl, const struct routine *old, const 
 /* The new definition takes the oid, the owner, the grants and the comment of the old one. */
 static bool take_place_of(struct ddl *ddl, struct relation *object, const struct relation *found)
 {
+    if (!ddl_check_owner(ddl, found)) return false;
     const struct relation *old = ddl_edit(ddl, found->oid); /* it lives as long as the statement */
     if (old == NULL || !check_replacement(ddl, old->routine, object->routine)) return false;
     struct routine *routine = object->routine;
     object->oid = old->oid;
     object->comment = object_text(object, old->comment);
+    object->owner = object_text(object, old->owner);
     routine->owner = object_text(object, old->routine->owner);
     routine->owner_role = old->routine->owner_role;
     routine->restricted = old->routine->restricted;
@@ -313,9 +319,8 @@ static bool take_place_of(struct ddl *ddl, struct relation *object, const struct
     object->grants = NULL;
     for (const struct stored_grant *grant = old->grants; grant != NULL && grant < old->grants + old->grant_count;
          grant++)
-        *OBJECT_APPEND(object, object->grants, object->grant_count) = (struct stored_grant){
-            grant->role_id, object_text(object, grant->role_name), grant->privileges};
-    return true;
+        grants_change(object, *grant, true);
+    return ddl_check_definer(ddl, object);
 }
 
 struct relation *routine_new(struct ddl *ddl, PgQuery__Node *const *names, size_t count)
@@ -330,7 +335,7 @@ struct relation *routine_new(struct ddl *ddl, PgQuery__Node *const *names, size_
     *object->routine = (struct routine){.volatility = ROUTINE_VOLATILE,
                                         .parallel = 'u',
                                         .owner = object_text(object, ddl->txn->names.user),
-                                        .owner_role = data_principal(ddl->txn->data).role_id};
+                                        .owner_role = privileges_role_id(ddl->txn, ddl->txn->names.user)};
     return grants_take_routine_defaults(ddl, object) ? object : NULL;
 }
 

@@ -7,7 +7,9 @@
 #include "query/catalog/user_types.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/exclusion.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
+#include "query/ddl/tuning.h"
 #include "query/ddl/types.h"
 
 #define CONSTRAINT_TYPE(kind) PG_QUERY__CONSTR_TYPE__CONSTR_##kind
@@ -208,11 +210,17 @@ static bool copy_columns(struct ddl *ddl, struct relation *table, const struct r
         if ((options & LIKE_DEFAULTS) != 0 && from->identity == 0)
             column->default_sql = object_text(table, from->default_sql);
         if ((options & LIKE_IDENTITY) == 0 || from->identity == 0) continue;
-        const struct sequence *sequence = &owned_sequence(ddl, source->oid, from->number)->sequence;
-        if (sequence->start != 1 || sequence->increment != 1 || sequence->cycle)
-            return sql_unsupported(ddl->err, "LIKE with an identity that has sequence options");
+        struct sequence sequence = owned_sequence(ddl, source->oid, from->number)->sequence;
         column->identity = from->identity;
-        if (!create_owned_sequence(ddl, table, column, NULL, 0)) return false;
+        struct relation *own = create_owned_sequence(ddl, table, column, NULL, 0)
+                                   ? ddl_edit(ddl, owned_sequence(ddl, table->oid, column->number)->oid)
+                                   : NULL;
+        if (own == NULL) return false;
+        sequence.origin = sequence.start;
+        sequence.owner_oid = table->oid;
+        sequence.owner_number = column->number;
+        own->sequence = sequence;
+        if (!ddl_store(ddl, own)) return false;
     }
     return true;
 }
@@ -319,6 +327,7 @@ static bool begin_table(struct ddl *ddl, const PgQuery__RangeVar *name, bool if_
         return sql_fail(ddl->err, "42P16", "ON COMMIT can only be used on temporary tables");
     if (on_commit == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DELETE_ROWS) table->on_commit = 'd';
     if (on_commit == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DROP) table->on_commit = 'x';
+    tuning_set_persistence(ddl, table, name);
     ddl->empty_table = table->oid;
     *out = table;
     return true;
@@ -341,6 +350,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         !begin_table(ddl, node->relation, node->if_not_exists, node->oncommit, &table))
         return false;
     if (table == NULL) return true;
+    if (!tuning_set_options(ddl, table, node->options, node->n_options, false)) return false;
     if (node->partbound != NULL && !partition_copy_columns(ddl, table, node)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++) {
         const PgQuery__Node *element = node->table_elts[i];
@@ -348,6 +358,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         if (NODE_IS(element, COLUMN_DEF) && !column_add(ddl, table, element->column_def)) return false;
         if (NODE_IS(element, TABLE_LIKE_CLAUSE) &&
             (!ddl_find_relation(ddl->txn, element->table_like_clause->relation, false, &source, ddl->err) ||
+             (source->kind != OBJECT_COMPOSITE && !privileges_check_grants(ddl->txn, source, MAY_READ, ddl->err)) ||
              !copy_columns(ddl, table, source, element->table_like_clause->options)))
             return false;
     }
@@ -417,7 +428,8 @@ static bool create_from_query(struct ddl *ddl, PgQuery__Node *select, const PgQu
                                    column->collation);
     }
     uint64_t rows = 0;
-    ok = ok && placement_apply(ddl, table, into->options, into->n_options) && ddl_store(ddl, table) &&
+    ok = ok && tuning_set_options(ddl, table, into->options, into->n_options, false) &&
+         placement_apply(ddl, table, into->options, into->n_options) && ddl_store(ddl, table) &&
          (into->skip_data || table_fill(ddl, table, query, &rows));
     if (!into->skip_data) snprintf(ddl->tag, COMMAND_TAG_BYTES, "SELECT %" PRIu64, rows);
     callbacks->inner_close(query);

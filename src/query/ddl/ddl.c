@@ -7,9 +7,11 @@
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/grants.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/policy.h"
 #include "query/ddl/publication_ddl.h"
 #include "query/ddl/routine.h"
+#include "query/ddl/tuning.h"
 #include "query/ddl/types.h"
 #include "query/ddl/undo.h"
 #include "session/gate/gate.h"
@@ -51,6 +53,7 @@ static struct relation *hold(struct ddl *ddl, struct relation *object)
 
 struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namespace_oid, const char *name)
 {
+    if (ddl->unchecked && !ddl_check_administrator(ddl)) return NULL;
     /* A view that is not saved yet may name a type or a sequence that the new one would hide. */
     if ((kind == OBJECT_ENUM || kind == OBJECT_SEQUENCE) && namespace_oid != OID_NAMESPACE_PUBLIC &&
         !views_save_resolved(ddl, 0))
@@ -64,11 +67,13 @@ struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namesp
     struct relation *object = hold(ddl, object_new(kind, oid, namespace_oid, name));
     object->temporary = namespace_oid != 0 && namespace_oid == ddl->txn->names.temporary_namespace;
     if (kind == OBJECT_TABLE || kind == OBJECT_SEQUENCE) object->storage_id = oid;
+    if (kind != OBJECT_NAMESPACE || *name != 0) object_take_creator(ddl, object); /* a temporary one has no name yet */
     return grants_take_defaults(ddl, object) ? object : NULL;
 }
 
 struct relation *ddl_edit(struct ddl *ddl, uint32_t oid)
 {
+    if (ddl->unchecked && !ddl_check_administrator(ddl)) return NULL;
     const struct relation *object = ddl_object(ddl, oid);
     if (object == NULL) sql_txn_stale(ddl->txn, ddl->err);
     if (object == NULL || !catalog_lock(ddl->txn, object, DATA_EXCLUSIVE, ddl->err)) return NULL;
@@ -134,8 +139,8 @@ bool ddl_find_relation(struct sql_txn *txn, const PgQuery__RangeVar *name, bool 
     return sql_fail(err, "42P01", "relation \"%s%s%s\" does not exist", schema, *schema != 0 ? "." : "", name->relname);
 }
 
-bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, bool missing_ok,
-              const struct relation **out)
+static bool find_of_kind(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, bool missing_ok,
+                         const struct relation **out)
 {
     if (!ddl_find_relation(ddl->txn, name, missing_ok, out, ddl->err)) return false;
     if (*out == NULL) return true;
@@ -143,6 +148,18 @@ bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind k
         return sql_fail(ddl->err, "42501", "permission denied: \"%s\" is a system catalog", name->relname);
     return kind == 0 || relation_shown_kind(*out) == kind ||
            sql_fail(ddl->err, "42809", "\"%s\" is not a %s", name->relname, ddl_kind_name(kind));
+}
+
+bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, bool missing_ok,
+              const struct relation **out)
+{
+    return find_of_kind(ddl, name, kind, missing_ok, out) && ddl_check_owner(ddl, *out);
+}
+
+bool ddl_find_granted(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, unsigned privilege,
+                      const struct relation **out)
+{
+    return find_of_kind(ddl, name, kind, false, out) && *out != NULL && ddl_check_privilege(ddl, *out, privilege);
 }
 
 bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, const struct relation **out)
@@ -157,7 +174,8 @@ bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, con
         *out = schema_find_enum(&ddl->txn->names, name.schemaname, name.relname); /* behind a built-in type */
     if (*out == NULL && missing_ok)
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "type \"%s\" does not exist, skipping", name.relname);
-    return *out != NULL || missing_ok || sql_fail(ddl->err, "42704", "type \"%s\" does not exist", name.relname);
+    if (*out != NULL) return ddl_check_owner(ddl, *out);
+    return missing_ok || sql_fail(ddl->err, "42704", "type \"%s\" does not exist", name.relname);
 }
 
 bool ddl_find_column(struct ddl *ddl, const struct relation *table, const char *name, int *out)
@@ -290,6 +308,7 @@ static bool drop_abandoned(struct ddl *ddl)
 
 static bool temporary_namespace(struct ddl *ddl, uint32_t *out)
 {
+    if (!ddl_check_in_database(ddl, MAY_CREATE_TEMPORARY)) return false;
     *out = schema_find_namespace(&ddl->txn->names, "pg_temp");
     if (*out != 0) return true;
     if (!drop_abandoned(ddl)) return false;
@@ -315,7 +334,8 @@ bool ddl_creation_namespace(struct ddl *ddl, const PgQuery__RangeVar *name, uint
     else if (schema_search_path(&ddl->txn->names, false, out, 1) == 0)
         return sql_fail(ddl->err, "3F000", "no schema has been selected to create in");
     if (*out == 0) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", schema);
-    if (ddl_object(ddl, *out) != NULL) return true;
+    if (*out == ddl->txn->names.temporary_namespace) return temporary_namespace(ddl, out);
+    if (ddl_object(ddl, *out) != NULL) return ddl_check_privilege(ddl, ddl_object(ddl, *out), MAY_CREATE);
     return sql_fail(ddl->err, "42501", "permission denied to create \"%s.%s\"",
                     schema_namespace_name(&ddl->txn->names, *out), name->relname);
 }
@@ -433,6 +453,17 @@ static const char *tag_of_idle_drop(const PgQuery__Node *node)
     case OBJECT_TYPE(EVENT_TRIGGER): return "DROP EVENT TRIGGER";
     case OBJECT_TYPE(FDW): return "DROP FOREIGN DATA WRAPPER";
     case OBJECT_TYPE(FOREIGN_SERVER): return "DROP SERVER";
+    case OBJECT_TYPE(FOREIGN_TABLE): return "DROP FOREIGN TABLE";
+    case OBJECT_TYPE(STATISTIC_EXT): return "DROP STATISTICS";
+    case OBJECT_TYPE(CAST): return "DROP CAST";
+    case OBJECT_TYPE(OPERATOR): return "DROP OPERATOR";
+    case OBJECT_TYPE(OPCLASS): return "DROP OPERATOR CLASS";
+    case OBJECT_TYPE(OPFAMILY): return "DROP OPERATOR FAMILY";
+    case OBJECT_TYPE(CONVERSION): return "DROP CONVERSION";
+    case OBJECT_TYPE(TSPARSER): return "DROP TEXT SEARCH PARSER";
+    case OBJECT_TYPE(TSTEMPLATE): return "DROP TEXT SEARCH TEMPLATE";
+    case OBJECT_TYPE(TSDICTIONARY): return "DROP TEXT SEARCH DICTIONARY";
+    case OBJECT_TYPE(TSCONFIGURATION): return "DROP TEXT SEARCH CONFIGURATION";
     default: return NULL;
     }
 }
@@ -469,6 +500,9 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return "DROP DATABASE";
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return "TRUNCATE TABLE";
     case PG_QUERY__NODE__NODE_COMMENT_STMT: return "COMMENT";
+    case PG_QUERY__NODE__NODE_CLUSTER_STMT: return "CLUSTER";
+    case PG_QUERY__NODE__NODE_REASSIGN_OWNED_STMT: return "REASSIGN OWNED";
+    case PG_QUERY__NODE__NODE_DROP_OWNED_STMT: return "DROP OWNED";
     case PG_QUERY__NODE__NODE_DROP_STMT: return tag_for(ddl, "DROP", node->drop_stmt->remove_type);
     case PG_QUERY__NODE__NODE_ALTER_TABLE_STMT: return tag_for(ddl, "ALTER", node->alter_table_stmt->objtype);
     case PG_QUERY__NODE__NODE_RENAME_STMT:
@@ -493,7 +527,8 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
 {
     if (tag_of_idle_drop(node) != NULL) return true;
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
-    if (publication_statement_tag(node) != NULL) return publication_statement_run(ddl, node);
+    if (publication_statement_tag(node) != NULL)
+        return ddl_check_administrator(ddl) && publication_statement_run(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     switch (node->node_case) {
@@ -516,14 +551,18 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return update_extension(ddl, node->alter_extension_stmt);
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(ddl, node->createdb_stmt);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
-    case PG_QUERY__NODE__NODE_CALL_STMT: return undo_run(ddl, node->call_stmt->funccall);
+    case PG_QUERY__NODE__NODE_CALL_STMT:
+        return ddl_check_administrator(ddl) && undo_run(ddl, node->call_stmt->funccall);
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return truncate_tables(ddl, node->truncate_stmt);
     case PG_QUERY__NODE__NODE_COMMENT_STMT: return comment_on(ddl, node->comment_stmt);
+    case PG_QUERY__NODE__NODE_CLUSTER_STMT: return tuning_cluster(ddl, node->cluster_stmt);
     case PG_QUERY__NODE__NODE_DROP_STMT: return drop_objects(ddl, node->drop_stmt);
     case PG_QUERY__NODE__NODE_ALTER_TABLE_STMT: return alter_table(ddl, node->alter_table_stmt);
     case PG_QUERY__NODE__NODE_RENAME_STMT: return rename_object(ddl, node->rename_stmt);
     case PG_QUERY__NODE__NODE_ALTER_OBJECT_SCHEMA_STMT: return move_to_schema(ddl, node->alter_object_schema_stmt);
-    default: return true; /* OWNER TO: these objects have no owners */
+    case PG_QUERY__NODE__NODE_REASSIGN_OWNED_STMT: return reassign_owned(ddl, node->reassign_owned_stmt);
+    case PG_QUERY__NODE__NODE_DROP_OWNED_STMT: return drop_owned(ddl, node->drop_owned_stmt);
+    default: return alter_owner(ddl, node->alter_owner_stmt);
     }
 }
 
@@ -543,6 +582,8 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     const char *tag = tag_of(&ddl, node);
     if (tag == NULL || !sql_txn_check_writable(txn, tag, err)) return false;
     ddl.tag = out_tag;
+    ddl.drops = NODE_IS(node, DROP_STMT);
+    ddl.unchecked = true;
     snprintf(out_tag, COMMAND_TAG_BYTES, "%s", tag);
     bool ok = (txn->run->fresh || catalog_refresh(txn, err)) && dispatch(&ddl, node) && cache_new_table(&ddl, node);
     ddl_end(&ddl);

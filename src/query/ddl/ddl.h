@@ -23,6 +23,8 @@ bool ddl_drop_temporary(struct sql_txn *txn, struct sql_error *err);
 bool ddl_find_relation(struct sql_txn *txn, const PgQuery__RangeVar *name, bool missing_ok, const struct relation **out,
                        struct sql_error *err);
 
+const char *ddl_role_name(struct sql_txn *txn, const PgQuery__RoleSpec *role); /* "public" for PUBLIC */
+
 /* The value of an option such as `FORMAT csv` as text; NULL if it has none, or it is a list. */
 const char *option_text(const PgQuery__DefElem *option, struct arena *arena);
 bool option_bool(const PgQuery__DefElem *option, struct arena *arena, bool *out, struct sql_error *err);

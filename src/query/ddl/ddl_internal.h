@@ -23,6 +23,8 @@ struct ddl {
     struct buf dropping;  /* of uint32_t: objects that the statement drops, which therefore depend on nothing */
     uint32_t empty_table; /* the table that the statement creates, whose rows need no pass */
     bool cascade;
+    bool drops;     /* it is DROP, which the owner of an object's schema may run too */
+    bool unchecked; /* it has passed no check of owners.h yet, so only an administrator may change anything */
     const struct relation *examined; /* whose texts text_names_object is asked about, if the object may be a routine */
     struct buf retyped;              /* of int16_t: the numbers of the columns whose type the statement has changed */
 };
@@ -54,9 +56,12 @@ PgQuery__RangeVar ddl_name_of(PgQuery__Node *const *names, size_t count);
 bool ddl_creation_namespace(struct ddl *ddl, const PgQuery__RangeVar *name, uint32_t *out);
 bool ddl_already_there(struct ddl *ddl, uint32_t namespace_oid,
                        const char *name); /* for IF NOT EXISTS: gives a notice */
+/* These finders give only what the user owns; ddl_find_granted asks for another privilege. */
 /* As ddl_find_relation, and error 42809 unless it is of this kind; kind 0 takes any that users can change. */
 bool ddl_find(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, bool missing_ok,
               const struct relation **out);
+bool ddl_find_granted(struct ddl *ddl, const PgQuery__RangeVar *name, enum object_kind kind, unsigned privilege,
+                      const struct relation **out);
 bool ddl_find_enum(struct ddl *ddl, PgQuery__RangeVar name, bool missing_ok, const struct relation **out);
 bool ddl_find_column(struct ddl *ddl, const struct relation *table, const char *name, int *out);
 /* "first_second_label", shortened to fit and numbered until nothing in the namespace has it. `second` may be NULL. */
@@ -218,6 +223,7 @@ bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node);
 bool drop_database(struct ddl *ddl, const PgQuery__DropdbStmt *node);
 bool comment_on(struct ddl *ddl, const PgQuery__CommentStmt *node);
 bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node);
+bool alter_owner(struct ddl *ddl, const PgQuery__AlterOwnerStmt *node);
 bool move_to_schema(struct ddl *ddl, const PgQuery__AlterObjectSchemaStmt *node);
 
 #endif

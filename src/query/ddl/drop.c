@@ -6,6 +6,7 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/index_method.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/policy.h"
 #include "query/ddl/routine.h"
@@ -384,6 +385,7 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
 {
     const struct relation *object = ddl_object(ddl, oid);
     if (object == NULL) return true;
+    if (ddl->unchecked && !ddl_check_administrator(ddl)) return false;
     if (fiber_stack_left() < FIBER_STACK_BYTES / 4) return sql_fail(ddl->err, "54001", "stack depth limit exceeded");
     if (storage_has_deferred(ddl->txn, oid))
         return sql_fail(ddl->err, "55006", "cannot DROP TABLE \"%s\" because it has pending trigger events",
@@ -411,6 +413,7 @@ static bool find_index_to_drop(struct ddl *ddl, const PgQuery__RangeVar *name, b
                              : missing(ddl, missing_ok, "42704", "index", name->relname);
     const struct constraint *constraint = constraint_find(table, index->name);
     *out = index->oid;
+    if (!ddl_check_owner(ddl, table)) return false;
     if (constraint == NULL || constraint->index_oid != index->oid || constraint->kind == CONSTRAINT_FOREIGN)
         return true;
     return sql_fail(ddl->err, "2BP01", "cannot drop index %s because constraint %s on table %s requires it",
@@ -424,8 +427,8 @@ static bool find_to_drop(struct ddl *ddl, const PgQuery__DropStmt *node, const P
     if (node->remove_type == OBJECT_TYPE(SCHEMA)) {
         *out = schema_find_namespace(&ddl->txn->names, string_of(target));
         if (*out == 0) return missing(ddl, node->missing_ok, "3F000", "schema", string_of(target));
-        return ddl_object(ddl, *out) != NULL ||
-               sql_fail(ddl->err, "2BP01", "cannot drop schema %s because it is required by the database system",
+        if (ddl_object(ddl, *out) != NULL) return ddl_check_owner(ddl, ddl_object(ddl, *out));
+        return sql_fail(ddl->err, "2BP01", "cannot drop schema %s because it is required by the database system",
                         string_of(target));
     }
     if (node->remove_type == OBJECT_TYPE(EXTENSION)) {
@@ -457,6 +460,17 @@ static bool find_to_drop(struct ddl *ddl, const PgQuery__DropStmt *node, const P
     return *out != 0;
 }
 
+/* Completes ddl->dropping from this position on: partitions go with their parents, and so depend on nothing either. */
+static void add_partitions(struct ddl *ddl, size_t first)
+{
+    for (size_t i = first; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
+        const struct relation *table = ddl_object(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
+        for (size_t k = 0; table != NULL && k < partition_count(table); k++)
+            if (!is_listed(&ddl->dropping, table->partitioning->partitions[k]))
+                buf_put(&ddl->dropping, &table->partitioning->partitions[k], sizeof(uint32_t));
+    }
+}
+
 bool drop_objects(struct ddl *ddl, const PgQuery__DropStmt *node)
 {
     if (node->concurrent && !sql_txn_check_alone(ddl->txn, "DROP INDEX CONCURRENTLY", ddl->err)) return false;
@@ -465,6 +479,7 @@ bool drop_objects(struct ddl *ddl, const PgQuery__DropStmt *node)
     for (size_t i = 0; i < node->n_objects; i++)
         if (!find_to_drop(ddl, node, node->objects[i], &oids[i])) return false;
     buf_put(&ddl->dropping, oids, node->n_objects * sizeof *oids);
+    add_partitions(ddl, 0);
     for (size_t i = 0; i < node->n_objects; i++)
         if (oids[i] != 0 && !(node->remove_type == OBJECT_TYPE(INDEX) ? partitions_drop_index(ddl, oids[i])
                                                                       : drop_object(ddl, oids[i])))
@@ -485,8 +500,10 @@ static bool add_children(struct ddl *ddl, const struct relation *table)
                 return sql_hint(ddl->err, "Truncate table \"%s\" at the same time, or use TRUNCATE ... CASCADE.",
                                 child->name);
             }
+            if (!ddl_check_privilege(ddl, child, MAY_TRUNCATE)) return false;
             sql_txn_notice(ddl->txn, "NOTICE", "00000", "truncate cascades to table \"%s\"", child->name);
             buf_put(&ddl->dropping, &child->oid, sizeof child->oid);
+            add_partitions(ddl, BUF_COUNT(ddl->dropping, uint32_t) - 1);
         }
     }
     return true;
@@ -497,19 +514,17 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
     ddl->cascade = node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
     for (size_t i = 0; i < node->n_relations; i++) {
         const struct relation *table;
-        if (!ddl_find(ddl, node->relations[i]->range_var, OBJECT_TABLE, false, &table)) return false;
+        if (!ddl_find_granted(ddl, node->relations[i]->range_var, OBJECT_TABLE, MAY_TRUNCATE, &table)) return false;
         if (!node->relations[i]->range_var->inh && relation_is_partitioned(table))
             return sql_fail(ddl->err, "42809", "cannot truncate only a partitioned table");
         buf_put(&ddl->dropping, &table->oid, sizeof table->oid);
     }
+    add_partitions(ddl, 0);
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         const struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
         if (table == NULL) return false;
         for (const struct relation *above = table; above != NULL; above = partition_parent(&ddl->txn->names, above))
             if (!add_children(ddl, above)) return false;
-        for (size_t k = 0; k < partition_count(table); k++)
-            if (!is_listed(&ddl->dropping, table->partitioning->partitions[k]))
-                buf_put(&ddl->dropping, &table->partitioning->partitions[k], sizeof(uint32_t));
     }
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         const struct relation *table = ddl_object(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
@@ -525,7 +540,8 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
         if (!table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
         for (size_t k = 0; node->restart_seqs && k < table->column_count; k++) {
             const struct relation *sequence = owned_sequence(ddl, table->oid, table->columns[k].number);
-            if (sequence != NULL && !restart_sequence(ddl, sequence->oid)) return false;
+            if (sequence != NULL && (!ddl_check_owner(ddl, sequence) || !restart_sequence(ddl, sequence->oid)))
+                return false;
         }
     }
     return true;

@@ -3,6 +3,7 @@
 #include "query/ddl/extension.h"
 
 #include "query/catalog/extensions.h"
+#include "query/ddl/owners.h"
 #include "query/func/extension.h"
 #include "query/value/type_io.h"
 
@@ -57,7 +58,7 @@ bool create_extension(struct ddl *ddl, const PgQuery__CreateExtensionStmt *node)
         if (strcmp(option->defname, "new_version") == 0 && !check_version(ddl, extension, string_of(option->arg)))
             return false;
     }
-    if (!ddl_require_version_3(ddl, "CREATE EXTENSION")) return false;
+    if (!ddl_require_version_3(ddl, "CREATE EXTENSION") || !ddl_check_in_database(ddl, MAY_CREATE)) return false;
     struct relation *object = ddl_new(ddl, OBJECT_EXTENSION, OID_NAMESPACE_EXTENSIONS, name);
     if (object != NULL) object->comment = object_text(object, extension->comment);
     return object != NULL && set_schema(ddl, object, schema);
@@ -69,7 +70,8 @@ bool ddl_find_extension(struct ddl *ddl, const char *name, bool missing_ok, cons
     if (is_plpgsql(name)) return sql_unsupported(ddl->err, "changing the extension plpgsql");
     if (*out == NULL && missing_ok)
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "extension \"%s\" does not exist, skipping", name);
-    return *out != NULL || missing_ok || sql_fail(ddl->err, "42704", "extension \"%s\" does not exist", name);
+    if (*out != NULL) return ddl_check_owner(ddl, *out);
+    return missing_ok || sql_fail(ddl->err, "42704", "extension \"%s\" does not exist", name);
 }
 
 bool update_extension(struct ddl *ddl, const PgQuery__AlterExtensionStmt *node)

@@ -5,6 +5,8 @@
 #include "query/catalog/extensions.h"
 #include "query/catalog/operator_classes.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/owners.h"
+#include "query/ddl/tuning.h"
 #include "query/search/terms.h"
 
 bool index_set_method(struct ddl *ddl, struct index *index, const PgQuery__IndexStmt *node)
@@ -125,22 +127,11 @@ static bool is_option_of_method(const struct index *index, const char *name)
 bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option,
                        bool resets)
 {
-    const char *name = (*option)->def_elem->defname, *kept = "";
-    const char *value = (*option)->def_elem->arg != NULL ? option_text((*option)->def_elem, ddl->arena) : "true";
+    const char *name = (*option)->def_elem->defname;
     bool is_known = is_option_of_method(index, name) || strcmp(name, "fillfactor") == 0 ||
                     strcmp(name, "deduplicate_items") == 0;
-    if (!is_known) return ddl_check_storage_options(ddl, option, 1);
-    if (ddl_cluster_version(ddl) < CLUSTER_VERSION_3) return true;
-    if (value == NULL || *value == '\0' || strlen(value) > NAME_BYTES_MAX || strpbrk(value, ",='\\") != NULL)
-        return sql_fail(ddl->err, "22023", "invalid value for option \"%s\"", name);
-    const char *prefix = arena_printf(ddl->arena, "%s=", name);
-    for (char *rest = index->options != NULL ? arena_strdup(ddl->arena, index->options) : NULL; rest != NULL;) {
-        const char *old = strsep(&rest, ",");
-        if (strncmp(old, prefix, strlen(prefix)) != 0) kept = arena_printf(ddl->arena, "%s,%s", kept, old);
-    }
-    if (!resets) kept = arena_printf(ddl->arena, "%s,%s%s", kept, prefix, value);
-    index->options = *kept != '\0' ? object_text(table, kept + 1) : NULL;
-    return true;
+    return is_known ? tuning_keep_option(ddl, table, &index->options, (*option)->def_elem, resets)
+                    : ddl_check_storage_options(ddl, option, 1);
 }
 
 bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
@@ -150,13 +141,16 @@ bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     const struct index *old = schema_find_index(&ddl->txn->names, node->relation->schemaname, name, &found);
     if (old == NULL) return node->missing_ok || sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist", name);
     ptrdiff_t position = old - found->indexes;
-    struct relation *table = ddl_edit(ddl, found->oid);
+    struct relation *table = ddl_check_owner(ddl, found) ? ddl_edit(ddl, found->oid) : NULL;
     if (table == NULL) return false;
     for (size_t i = 0; i < node->n_cmds; i++) {
         const PgQuery__AlterTableCmd *command = node->cmds[i]->alter_table_cmd;
         bool resets = command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions;
         if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner)
             continue; /* an index has its table's owner */
+        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_SetTableSpace &&
+            strcmp(command->name, "pg_default") == 0)
+            continue;
         if (!resets && command->subtype != PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions)
             return sql_unsupported(ddl->err, "this form of ALTER INDEX");
         for (size_t k = 0; k < command->def->list->n_items; k++) {

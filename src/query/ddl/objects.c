@@ -6,6 +6,7 @@
 #include "query/catalog/privileges.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/policy.h"
 #include "query/ddl/types.h"
 
@@ -55,18 +56,32 @@ static bool create_elements(struct ddl *ddl, const char *schema, const PgQuery__
     return ok;
 }
 
+/* The owner of a new schema also gets what was created with it. A sequence of a column follows its table. */
+static bool authorize_schema(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec *role)
+{
+    size_t count;
+    const struct relation *const *members = schema_linked(&ddl->txn->names, ddl->arena, link_of_id(LINK_NAMESPACE, oid),
+                                                          &count);
+    if (!object_change_owner(ddl, oid, role)) return false;
+    for (size_t i = 0; i < count; i++)
+        if (members[i]->namespace_oid == oid && members[i]->sequence.owner_oid == 0 &&
+            !object_change_owner(ddl, members[i]->oid, role))
+            return false;
+    return true;
+}
+
 bool create_schema(struct ddl *ddl, const PgQuery__CreateSchemaStmt *node)
 {
-    const char *name = *node->schemaname != 0           ? node->schemaname
-                       : *node->authrole->rolename != 0 ? node->authrole->rolename
-                                                        : ddl->txn->names.user;
+    const char *name = *node->schemaname != 0 ? node->schemaname : ddl_role_name(ddl->txn, node->authrole);
+    if (!ddl_check_in_database(ddl, MAY_CREATE)) return false;
     if (strncmp(name, "pg_", 3) == 0) return sql_fail(ddl->err, "42939", "unacceptable schema name \"%s\"", name);
     if (node->if_not_exists && ddl_already_there(ddl, 0, name)) return true;
     if (schema_find_namespace(&ddl->txn->names, name) != 0)
         return sql_fail(ddl->err, "42P06", "schema \"%s\" already exists", name);
     struct relation *namespace = ddl_new(ddl, OBJECT_NAMESPACE, 0, name);
     return namespace != NULL && ddl_store(ddl, namespace) &&
-           (node->n_schema_elts == 0 || create_elements(ddl, name, node));
+           (node->n_schema_elts == 0 || create_elements(ddl, name, node)) &&
+           (node->authrole == NULL || authorize_schema(ddl, namespace->oid, node->authrole));
 }
 
 /* ---- views ---- */
@@ -91,6 +106,10 @@ static bool set_view_columns(struct ddl *ddl, struct relation *view, const PgQue
             return sql_fail(ddl->err, "42P16", "cannot change name of view column \"%s\" to \"%s\"", kept->name, name);
         if (column->type != TYPE_UNKNOWN && (kept->type != column->type || kept->typmod != column->typmod))
             return sql_fail(ddl->err, "42P16", "cannot change data type of view column \"%s\"", name);
+        uint32_t collation = kept->collation;
+        if (!column_take_collation(ddl, &view->columns[i], column->collation)) return false;
+        if (collation != 0 && kept->collation != collation)
+            return sql_fail(ddl->err, "42P16", "cannot change collation of view column \"%s\"", name);
     }
     return true;
 }
@@ -123,10 +142,10 @@ static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const st
                                                : NULL;
     if (old != NULL && old->kind != OBJECT_VIEW)
         return sql_fail(ddl->err, "42809", "\"%s\" is not a view", name.relname);
+    if (!ddl_check_owner(ddl, old)) return false;
     struct relation *view = old != NULL ? ddl_edit(ddl, old->oid)
                                         : ddl_new(ddl, OBJECT_VIEW, namespace_oid, name.relname);
     if (view == NULL) return false;
-    if (old == NULL) view_set_creator(ddl, view);
     view->view_sql = object_text(view, text);
     view->view_options = node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__LOCAL_CHECK_OPTION ? VIEW_CHECK_LOCAL
                          : node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__CASCADED_CHECK_OPTION
@@ -315,7 +334,7 @@ bool comment_on(struct ddl *ddl, const PgQuery__CommentStmt *node)
     const char *part = "";
     if (node->objtype == OBJECT_TYPE(EXTENSION) && strcmp(string_of(node->object), "plpgsql") == 0)
         return true; /* dumps of old servers set the comment that it has anyway */
-    if (!find_commented(ddl, node, &found, &part)) return false;
+    if (!find_commented(ddl, node, &found, &part) || !ddl_check_owner(ddl, found)) return false;
     struct relation *object = ddl_edit(ddl, found->oid);
     if (object == NULL) return false;
     const char **comment = &object->comment;

@@ -5,6 +5,7 @@
  * between the indexes or constraints of the two: see partition_index. */
 #include "query/ddl/partition_ddl.h"
 
+#include "query/ddl/owners.h"
 #include "query/ddl/routine.h"
 #include "query/storage/routing.h"
 
@@ -60,6 +61,7 @@ static bool follow_index(struct ddl *ddl, uint32_t oid, const struct relation *p
     index->oid = fresh.oid;
     index->storage_id = fresh.storage_id;
     index->comment = NULL;
+    index->clustered = false;
     index->predicate_sql = object_text(table, from->predicate_sql);
     index->options = object_text(table, from->options);
     index->included = copy_for(table, from->included, from->included_count * sizeof *from->included);
@@ -89,8 +91,13 @@ static bool follow_constraint(struct ddl *ddl, uint32_t oid, const struct constr
     if (taken && from->kind == CONSTRAINT_CHECK)
         return sql_fail(ddl->err, "42804", "child table \"%s\" has different definition for check constraint \"%s\"",
                         table->name, from->name);
+    const char *columns = NULL;
+    for (size_t i = 0; taken && i < from->column_count; i++)
+        columns = arena_printf(ddl->arena, "%s%s%s", i > 0 ? columns : "", i > 0 ? "_" : "",
+                               table->columns[from->columns[i]].name);
     struct constraint *constraint = copy_constraint(
-        ddl, table, from, taken ? ddl_choose_name(ddl, table->namespace_oid, table->name, NULL, "fkey") : from->name);
+        ddl, table, from,
+        taken ? ddl_choose_name(ddl, table->namespace_oid, table->name, columns, "fkey") : from->name);
     if (constraint == NULL) return false;
     if (from->kind == CONSTRAINT_FOREIGN) {
         struct relation *referenced = from->parent_oid == oid ? table : ddl_edit(ddl, from->parent_oid);
@@ -257,7 +264,9 @@ static bool check_references(struct ddl *ddl, uint32_t parent_oid)
 bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)
 {
     const struct relation *found;
-    if (!ddl_find(ddl, command->name, OBJECT_TABLE, false, &found)) return false;
+    if ((command->concurrent && !sql_txn_check_alone(ddl->txn, "ALTER TABLE ... DETACH CONCURRENTLY", ddl->err)) ||
+        !ddl_find(ddl, command->name, OBJECT_TABLE, false, &found))
+        return false;
     if (partition_parent_oid(found) != parent_oid)
         return sql_fail(ddl->err, "42P01", "relation \"%s\" is not a partition of relation \"%s\"", found->name,
                         ddl_object(ddl, parent_oid)->name);
@@ -279,6 +288,7 @@ bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent,
     if (above == NULL || below == NULL)
         return sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist",
                         (above == NULL ? of_parent : of_partition)->relname);
+    if (!ddl_check_owner(ddl, parent)) return false;
     return (partition_parent_oid(table) == parent->oid && partition_index(table, above) != NULL) ||
            sql_fail(ddl->err, "42P17", "cannot attach index \"%s\" as a partition of index \"%s\"", below->name,
                     above->name);
@@ -452,6 +462,8 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
         if (command->subtype == COMMAND(ColumnDefault) || partition_count(table) == 0) break;
         return sql_fail(ddl->err, "42P16", "this change must be made to the partitions too");
     case COMMAND(AddColumn):
+        if (!recurse && partition_count(table) > 0)
+            return sql_fail(ddl->err, "42P16", "column must be added to child tables too");
         return alter_table_command(ddl, table, command, false) &&
                (ddl_object(ddl, oid)->column_count == table->column_count ||
                 follow_new_column(ddl, ddl_object(ddl, oid))) &&
@@ -459,6 +471,13 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
     case COMMAND(AddConstraint): {
         PgQuery__ConstrType kind = command->def->constraint->contype;
         bool has_index = kind == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY || kind == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
+        if (kind == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN && (!recurse || command->def->constraint->skip_validation))
+            return sql_fail(ddl->err, "42809",
+                            "a foreign key on partitioned table \"%s\" cannot have ONLY or NOT VALID", table->name);
+        if (kind == PG_QUERY__CONSTR_TYPE__CONSTR_CHECK && !recurse && partition_count(table) > 0)
+            return sql_fail(ddl->err, "42P16", "constraint must be added to child tables too");
+        if (*command->def->constraint->indexname != 0)
+            return sql_unsupported(ddl->err, "USING INDEX on a table with PARTITION BY");
         return alter_table_command(ddl, table, command, false) && partitions_follow(ddl, oid, recurse || !has_index);
     }
     case COMMAND(AlterConstraint): return alter_all(ddl, oid, command);

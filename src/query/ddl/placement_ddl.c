@@ -6,6 +6,7 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/index_method.h"
+#include "query/ddl/owners.h"
 #include "query/value/array.h"
 #include "table/definition.h"
 
@@ -230,7 +231,8 @@ static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const 
 
 bool placement_apply(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count)
 {
-    return !placement_is_asked(options, count) || place(ddl, table, options, count, table->oid);
+    return !placement_is_asked(options, count) ||
+           (ddl_check_administrator(ddl) && place(ddl, table, options, count, table->oid));
 }
 
 bool placement_change(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count)

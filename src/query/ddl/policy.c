@@ -1,4 +1,4 @@
-/* policy.c - CREATE, ALTER and DROP POLICY, owners, and the options of views.
+/* policy.c - CREATE, ALTER and DROP POLICY, and the options of views.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/policy.h"
 
@@ -202,51 +202,6 @@ bool policies_before_drop(struct ddl *ddl, const struct relation *object)
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++)
         if (BUF_ITEMS(ddl->dropping, uint32_t)[i] == object->namespace_oid) return true;
     return touch_table(ddl, object->namespace_oid);
-}
-
-/* ---- owners ---- */
-
-void view_set_creator(struct ddl *ddl, struct relation *view)
-{
-    if (ddl_cluster_version(ddl) >= CLUSTER_VERSION_3 && privileges_role_id(ddl->txn, ddl->txn->names.user) != 0 &&
-        !privileges_role_administers(ddl->txn, ddl->txn->names.user))
-        view->owner = object_text(view, ddl->txn->names.user);
-}
-
-/* As in PostgreSQL, an owner's rights are a grant, which can be revoked. pg_dump counts on OWNER TO to give it. */
-static void move_owner_grant(struct ddl *ddl, struct relation *object, const char *owner)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < object->grant_count; i++) {
-        const char *role = object->grants[i].role_name;
-        if ((object->owner == NULL || strcmp(role, object->owner) != 0) && (owner == NULL || strcmp(role, owner) != 0))
-            object->grants[kept++] = object->grants[i];
-    }
-    object->grant_count = kept;
-    uint64_t role_id = owner != NULL ? privileges_role_id(ddl->txn, owner) : 0;
-    if (role_id == 0) return;
-    struct stored_grant *grant = OBJECT_APPEND(object, object->grants, object->grant_count);
-    *grant = (struct stored_grant){role_id, object_text(object, owner),
-                                   MAY_READ | MAY_INSERT | MAY_UPDATE | MAY_DELETE};
-}
-
-bool relation_change_owner(struct ddl *ddl, const struct relation *found, const PgQuery__RoleSpec *role)
-{
-    if (role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC)
-        return sql_fail(ddl->err, "42704", "role \"public\" does not exist");
-    const char *owner = *role->rolename != 0 ? role->rolename
-                        : role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_SESSION_USER
-                            ? sql_settings_get(ddl->txn->settings, "session_authorization", NULL)
-                            : ddl->txn->names.user;
-    if (privileges_role_administers(ddl->txn, owner)) owner = NULL;
-    if ((found->kind != OBJECT_TABLE && found->kind != OBJECT_VIEW) || ddl_cluster_version(ddl) < CLUSTER_VERSION_3 ||
-        (owner == NULL && found->owner == NULL))
-        return true;
-    struct relation *object = ddl_edit(ddl, found->oid);
-    if (object == NULL) return false;
-    move_owner_grant(ddl, object, owner);
-    object->owner = owner != NULL ? object_text(object, owner) : NULL;
-    return ddl_store(ddl, object);
 }
 
 /* ---- views ---- */

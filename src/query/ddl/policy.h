@@ -1,4 +1,4 @@
-/* policy.h - the statements on row-level security policies, the owners that they depend on, and the options of views.
+/* policy.h - the statements on row-level security policies, and the options of views.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_QUERY_DDL_POLICY_H
 #define CAIRN_QUERY_DDL_POLICY_H
@@ -10,10 +10,6 @@ const char *policy_statement_tag(const PgQuery__Node *node); /* NULL if the stat
 bool policy_statement_run(struct ddl *ddl, const PgQuery__Node *node);
 /* Before any object is dropped: a table takes its policies along, and a policy changes its table. */
 bool policies_before_drop(struct ddl *ddl, const struct relation *object);
-/* The current user becomes the owner of a new view. */
-void view_set_creator(struct ddl *ddl, struct relation *view);
-/* OWNER TO. It does nothing for objects other than tables and views, and below cluster version 3. */
-bool relation_change_owner(struct ddl *ddl, const struct relation *found, const PgQuery__RoleSpec *role);
 /* Sets or resets options of a view that is being edited. */
 bool view_apply_options(struct ddl *ddl, struct relation *view, PgQuery__Node *const *options, size_t count,
                         bool resets);

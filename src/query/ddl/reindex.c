@@ -11,6 +11,7 @@
 #include "base/mutation.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/owners.h"
 
 struct reindex {
     bool concurrently, verbose;
@@ -71,7 +72,7 @@ static bool add_replacement(struct ddl *ddl, void *ctx)
     replacement->name = object_text(
         table, ddl_choose_name(ddl, table->namespace_oid, index->name, NULL, INDEX_REPLACEMENT_LABEL));
     replacement->comment = NULL;
-    replacement->valid = false;
+    replacement->valid = replacement->clustered = false;
     index_choose_included(ddl, replacement);
     return ddl_store(ddl, table);
 }
@@ -178,7 +179,7 @@ static bool find_target(struct ddl *ddl, const PgQuery__ReindexStmt *node, struc
     if (table->kind != OBJECT_TABLE && table->kind != OBJECT_VIRTUAL)
         return sql_fail(ddl->err, "42809", "\"%s\" is not a table or materialized view", name->relname);
     *out = (struct rebuild){table->oid, index != NULL ? index->oid : 0};
-    return true;
+    return ddl_check_owner(ddl, table);
 }
 
 bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node)
@@ -194,6 +195,7 @@ bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node)
     if (node->kind == PG_QUERY__REINDEX_OBJECT_TYPE__REINDEX_OBJECT_SCHEMA) {
         uint32_t namespace_oid = schema_find_namespace(&ddl->txn->names, node->name);
         return sql_txn_check_alone(ddl->txn, "REINDEX SCHEMA", ddl->err) &&
+               ddl_check_owner(ddl, ddl_object(ddl, namespace_oid)) &&
                (namespace_oid != 0 ? reindex_tables(ddl, &options, namespace_oid)
                                    : sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", node->name));
     }
@@ -203,5 +205,5 @@ bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node)
         return sql_fail(ddl->err, "0A000", "cannot reindex system catalogs concurrently");
     if (strcmp(node->name, sql_txn_database(ddl->txn)) != 0)
         return sql_fail(ddl->err, "0A000", "can only reindex the currently open database");
-    return of_catalogs || reindex_tables(ddl, &options, 0);
+    return ddl_check_administrator(ddl) && (of_catalogs || reindex_tables(ddl, &options, 0));
 }

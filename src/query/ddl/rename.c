@@ -1,12 +1,14 @@
-/* rename.c - RENAME and SET SCHEMA.
+/* rename.c - RENAME, OWNER TO and SET SCHEMA.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/ddl/collation.h"
 #include "query/ddl/extension.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/types.h"
 
 static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
 {
+    if (!found->temporary && !ddl_check_privilege(ddl, ddl_object(ddl, namespace_oid), MAY_CREATE)) return false;
     struct relation *object = ddl_edit(ddl, found->oid);
     if (object == NULL || !catalog_refresh(ddl->txn, ddl->err)) return false; /* to see every view that names it */
     if (namespace_oid == found->namespace_oid && strcmp(name, found->name) == 0)
@@ -23,6 +25,7 @@ static bool rename_schema(struct ddl *ddl, const char *from, const char *to)
 {
     const struct relation *found = schema_view_find(ddl->txn->names.view, 0, from);
     if (found == NULL) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", from);
+    if (!ddl_check_owner(ddl, found) || !ddl_check_in_database(ddl, MAY_CREATE)) return false;
     if (strncmp(to, "pg_", 3) == 0) return sql_fail(ddl->err, "42939", "unacceptable schema name \"%s\"", to);
     if (schema_find_namespace(&ddl->txn->names, to) != 0)
         return sql_fail(ddl->err, "42P06", "schema \"%s\" already exists", to);
@@ -99,7 +102,7 @@ bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node)
     if (type == OBJECT_TYPE(SCHEMA)) return rename_schema(ddl, node->subname, node->newname);
     if ((type == OBJECT_TYPE(INDEX) || type == OBJECT_TYPE(TABLE)) &&
         schema_find_index(&ddl->txn->names, node->relation->schemaname, node->relation->relname, &found) != NULL)
-        return rename_part(ddl, found, node->relation->relname, node->newname, true);
+        return ddl_check_owner(ddl, found) && rename_part(ddl, found, node->relation->relname, node->newname, true);
     if (!find_target(ddl, type, node->relation, node->object, node->missing_ok, &found)) return false;
     if (found == NULL) return true;
     if (type == OBJECT_TYPE(COLUMN) && partition_parent_oid(found) != 0)
@@ -114,6 +117,19 @@ bool rename_object(struct ddl *ddl, const PgQuery__RenameStmt *node)
     if (type == OBJECT_TYPE(TABCONSTRAINT) || type == OBJECT_TYPE(DOMCONSTRAINT))
         return rename_part(ddl, found, node->subname, node->newname, false);
     return move_object(ddl, found, found->namespace_oid, node->newname);
+}
+
+bool alter_owner(struct ddl *ddl, const PgQuery__AlterOwnerStmt *node)
+{
+    const struct relation *found;
+    if (node->object_type == OBJECT_TYPE(SCHEMA)) {
+        found = schema_view_find(ddl->txn->names.view, 0, string_of(node->object));
+        if (found == NULL) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", string_of(node->object));
+        if (!ddl_check_owner(ddl, found)) return false;
+    } else if (!find_target(ddl, node->object_type, node->relation, node->object, false, &found)) {
+        return false;
+    }
+    return object_change_owner(ddl, found->oid, node->newowner);
 }
 
 bool move_to_schema(struct ddl *ddl, const PgQuery__AlterObjectSchemaStmt *node)

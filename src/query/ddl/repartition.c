@@ -12,6 +12,7 @@
 #include "data/deadlock.h"
 #include "query/catalog/cql_names.h"
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/owners.h"
 #include "query/storage/move.h"
 
 #define CLEANUP_NS (10 * NS_PER_S)
@@ -153,7 +154,7 @@ bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQu
                        bool is_whole_statement)
 {
     struct repartition change = {found->oid, options, resets};
-    if (resets && !check_reset(ddl, options)) return false;
+    if (!ddl_check_administrator(ddl) || (resets && !check_reset(ddl, options))) return false;
     if (resets && found->placement.kind == PLACED_IN_DATABASE && found->move.storage_id == 0) return true;
     if (is_whole_statement && ddl->txn->run->alone) return move_online(ddl, &change);
     struct relation *table = ddl_edit(ddl, found->oid);

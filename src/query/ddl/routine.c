@@ -4,6 +4,7 @@
 
 #include "query/catalog/privileges.h"
 #include "query/ddl/grants.h"
+#include "query/ddl/owners.h"
 
 static const char *word_of(PgQuery__ObjectType type)
 {
@@ -95,7 +96,8 @@ static bool find_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuer
 static struct relation *edit_routine(struct ddl *ddl, PgQuery__ObjectType type, const PgQuery__ObjectWithArgs *syntax)
 {
     const struct relation *found;
-    return find_routine(ddl, type, syntax, false, &found) ? ddl_edit(ddl, found->oid) : NULL;
+    return find_routine(ddl, type, syntax, false, &found) && ddl_check_owner(ddl, found) ? ddl_edit(ddl, found->oid)
+                                                                                         : NULL;
 }
 
 static bool edit_listed_trigger(struct ddl *ddl, const PgQuery__List *names, bool missing_ok,
@@ -122,7 +124,8 @@ static bool run_drop(struct ddl *ddl, const PgQuery__DropStmt *node)
     }
     for (size_t i = 0; i < node->n_objects; i++) {
         const struct relation *object;
-        if (!find_routine(ddl, node->remove_type, node->objects[i]->object_with_args, node->missing_ok, &object))
+        if (!find_routine(ddl, node->remove_type, node->objects[i]->object_with_args, node->missing_ok, &object) ||
+            !ddl_check_owner(ddl, object))
             return false;
         if (object != NULL && object->routine->step_oid != 0 && node->remove_type == OBJECT_TYPE(FUNCTION))
             return sql_fail(ddl->err, "42809", "\"%s\" is an aggregate function", object->name);
@@ -153,7 +156,7 @@ static bool run_alter(struct ddl *ddl, const PgQuery__AlterFunctionStmt *node)
         return sql_fail(ddl->err, "42809", "\"%s\" is an aggregate function", object->name);
     for (size_t i = 0; object != NULL && i < node->n_actions; i++)
         if (!routine_apply_option(ddl, object, node->actions[i]->def_elem)) return false;
-    return object != NULL && routine_store(ddl, object);
+    return object != NULL && ddl_check_definer(ddl, object) && routine_store(ddl, object);
 }
 
 /* A NULL schema or name stays as it is. */
@@ -167,6 +170,7 @@ static bool move_routine(struct ddl *ddl, struct relation *object, const char *s
     if (namespace == NULL) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", schema);
     if (schema != NULL && (namespace->temporary || object->temporary))
         return sql_fail(ddl->err, "0A000", "cannot move objects into or out of temporary schemas");
+    if (!object->temporary && !ddl_check_privilege(ddl, namespace, MAY_CREATE)) return false;
     if (name == NULL && namespace->oid == object->namespace_oid) return true;
     if (name == NULL) name = object->name;
     size_t count = routine_input_types(object->routine, types);
@@ -193,36 +197,33 @@ static bool run_rename(struct ddl *ddl, const PgQuery__RenameStmt *node)
     return trigger_store(ddl, table);
 }
 
-/* Only SECURITY DEFINER gives the owner a meaning, and that must not stay with a user whom the statement means to replace. */
 static bool run_owner(struct ddl *ddl, const PgQuery__AlterOwnerStmt *node)
 {
-    struct relation *object = edit_routine(ddl, node->object_type, node->object->object_with_args);
-    const char *name = *node->newowner->rolename != 0 ? node->newowner->rolename : ddl->txn->names.user;
-    if (object == NULL) return false;
-    if (!object->routine->security_definer || !access_is_locked(data_access(ddl->txn->engine->options.data)) ||
-        strcmp(name, object->routine->owner) == 0)
-        return true;
-    if (strcmp(name, ddl->txn->names.user) != 0)
-        return sql_unsupported(ddl->err, "giving a SECURITY DEFINER routine to another user than oneself");
-    object->routine->owner = object_text(object, name);
-    object->routine->owner_role = data_principal(ddl->txn->data).role_id;
-    return routine_store(ddl, object);
+    const struct relation *object = edit_routine(ddl, node->object_type, node->object->object_with_args);
+    return object != NULL && object_change_owner(ddl, object->oid, node->newowner);
+}
+
+/* What the owner gives to PUBLIC is a flag of the routine. */
+static bool set_restricted(struct ddl *ddl, uint32_t oid, bool restricted)
+{
+    struct relation *object = ddl_check_owner(ddl, ddl_object(ddl, oid)) ? ddl_edit(ddl, oid) : NULL;
+    if (object != NULL) object->routine->restricted = restricted;
+    return object != NULL && routine_store(ddl, object);
 }
 
 static bool grant_on(struct ddl *ddl, const PgQuery__GrantStmt *node, uint32_t oid)
 {
-    struct relation *object = ddl_edit(ddl, oid);
-    for (size_t i = 0; object != NULL && i < node->n_grantees; i++) {
+    struct grant_change change;
+    bool ok = grants_begin_change(ddl->txn, ddl_object(ddl, oid), node, MAY_EXECUTE, 0, &change, ddl->err);
+    for (size_t i = 0; ok && change.privileges != 0 && i < node->n_grantees; i++) {
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
-        const char *name = *grantee->rolename != 0 ? grantee->rolename : ddl->txn->names.user;
-        struct stored_grant grant = {privileges_role_id(ddl->txn, name), name, MAY_EXECUTE};
-        if (grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC)
-            object->routine->restricted = !node->is_grant;
-        else if (grant.role_id != 0) grants_change(object, grant, node->is_grant);
-        else if (strcmp(name, ddl->txn->names.user) != 0)
-            return sql_fail(ddl->err, "42704", "role \"%s\" does not exist", name);
+        bool is_public = grantee->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC;
+        ok = is_public && change.grantor == NULL && !change.option
+                 ? set_restricted(ddl, oid, !change.add)
+                 : grants_change_stored(ddl->txn, oid, is_public ? "" : ddl_role_name(ddl->txn, grantee), change,
+                                        ddl->err);
     }
-    return object != NULL && routine_store(ddl, object);
+    return ok;
 }
 
 static bool grant_in_schema(struct ddl *ddl, const PgQuery__GrantStmt *node, const char *schema)
@@ -256,7 +257,6 @@ static bool grant_on_named(struct ddl *ddl, const PgQuery__GrantStmt *node, cons
 
 static bool run_grant(struct ddl *ddl, const PgQuery__GrantStmt *node)
 {
-    if (node->grant_option) return sql_unsupported(ddl->err, "GRANT OPTION");
     for (size_t i = 0; i < node->n_privileges; i++)
         if (strcmp(node->privileges[i]->access_priv->priv_name, "execute") != 0)
             return sql_fail(ddl->err, "0LP01", "invalid privilege type %s for a routine",

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 
 #include "query/ddl/ddl_internal.h"
+#include "query/ddl/owners.h"
+#include "query/ddl/tuning.h"
 
 /* A NULL option was not given; one without an argument is NO MINVALUE, or RESTART without a value. */
 struct sequence_options {
@@ -152,6 +154,7 @@ bool create_sequence(struct ddl *ddl, const PgQuery__CreateSeqStmt *node)
         return false;
     if (node->if_not_exists && ddl_already_there(ddl, namespace_oid, node->sequence->relname)) return true;
     struct relation *object = new_sequence(ddl, namespace_oid, node->sequence->relname, TYPE_INT8, &options);
+    if (object != NULL) tuning_set_persistence(ddl, object, node->sequence);
     return object != NULL && apply_owner(ddl, object, options.owned_by) && ddl_store(ddl, object);
 }
 
@@ -167,6 +170,8 @@ bool create_owned_sequence(struct ddl *ddl, struct relation *table, struct colum
     if (object == NULL) return false;
     object->sequence.owner_oid = table->oid;
     object->sequence.owner_number = column->number;
+    object_take_owner_of(object, table);
+    object->unlogged = table->unlogged;
     object->sequence.of_identity = column->identity != 0;
     column->not_null = true;
     column->default_sql = arena_printf(object_arena(table), "nextval(%s)", sequence_literal(ddl, object));

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
 #include "query/ddl/routine.h"
 
@@ -147,12 +148,23 @@ static enum trigger_state state_of(const PgQuery__AlterTableCmd *command)
 
 bool command_sets_trigger_state(const PgQuery__AlterTableCmd *command) { return state_of(command) != 0; }
 
+/* On either side. They may protect the tables of other owners. */
+static bool has_foreign_keys(struct ddl *ddl, const struct relation *table)
+{
+    uint32_t position = 0;
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].kind == CONSTRAINT_FOREIGN) return true;
+    return schema_next_child(&ddl->txn->names, table, &position) != NULL;
+}
+
 bool set_trigger_state(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command)
 {
     if (*command->name != 0 && trigger_named(table, command->name) == NULL)
         return sql_fail(ddl->err, "42704", "trigger \"%s\" for table \"%s\" does not exist", command->name,
                         table->name);
     if (command->subtype == COMMAND(DisableTrigAll) && !ddl_require_version_3(ddl, "DISABLE TRIGGER ALL")) return false;
+    if (command->subtype == COMMAND(DisableTrigAll) && has_foreign_keys(ddl, table) && !ddl_check_administrator(ddl))
+        return false;
     if (command->subtype == COMMAND(DisableTrigAll) || command->subtype == COMMAND(EnableTrigAll))
         table->foreign_keys_disabled = state_of(command) == TRIGGER_DISABLED;
     for (size_t i = 0; i < table->trigger_count; i++)
@@ -191,7 +203,8 @@ static bool set_function(struct ddl *ddl, struct relation *table, struct trigger
     if (function->routine->result != TYPE_TRIGGER)
         return sql_fail(ddl->err, "42P17", "function %s must return type trigger", name.relname);
     trigger->routine_oid = function->oid;
-    return catalog_lock(ddl->txn, function, DATA_SHARE, ddl->err);
+    return privileges_check_execute(ddl->txn, function, ddl->err) &&
+           catalog_lock(ddl->txn, function, DATA_SHARE, ddl->err);
 }
 
 static bool set_transitions(struct ddl *ddl, struct relation *table, struct trigger *trigger,
@@ -255,7 +268,7 @@ static bool set_conditions(struct ddl *ddl, struct relation *table, struct trigg
 bool create_trigger(struct ddl *ddl, const PgQuery__CreateTrigStmt *node)
 {
     const struct relation *found;
-    if (!ddl_require_version_3(ddl, "triggers") || !ddl_find(ddl, node->relation, 0, false, &found) ||
+    if (!ddl_require_version_3(ddl, "triggers") || !ddl_find_granted(ddl, node->relation, 0, MAY_TRIGGER, &found) ||
         !check_kind(ddl, found, node))
         return false;
     struct relation *table = ddl_edit(ddl, found->oid);

@@ -322,13 +322,6 @@ static bool run_body(struct routine_frame *frame)
            (frame->compiled->routine->language == LANGUAGE_SQL ? run_sql_body(frame) : frame_interpret(frame));
 }
 
-static bool become(struct sql_txn *txn, struct principal principal, const char *user, struct sql_error *err)
-{
-    snprintf(txn->names.user, sizeof txn->names.user, "%s", user);
-    sql_txn_set_principal(txn, principal);
-    return privileges_connect(txn, err);
-}
-
 static bool run_as_definer(struct routine_frame *frame)
 {
     const struct routine *routine = frame->compiled->routine;
@@ -337,10 +330,10 @@ static bool run_as_definer(struct routine_frame *frame)
     struct principal invoker = data_principal(txn->data);
     const char *user = arena_strdup(frame->scratch, txn->names.user);
     /* What was created before the cluster had users has no role, and lends no rights. */
-    bool ok = become(txn, routine->owner_role != 0 ? (struct principal){routine->owner_role} : invoker, routine->owner,
-                     frame->err) &&
+    bool ok = privileges_become(txn, routine->owner_role != 0 ? (struct principal){routine->owner_role} : invoker,
+                                routine->owner, frame->err) &&
               run_body(frame);
-    return become(txn, invoker, user, ok ? frame->err : ARENA_NEW(frame->scratch, struct sql_error)) && ok;
+    return privileges_become(txn, invoker, user, ok ? frame->err : ARENA_NEW(frame->scratch, struct sql_error)) && ok;
 }
 
 /* Applies the routine's SET clauses around its body. */
@@ -361,9 +354,10 @@ static bool run_with_settings(struct routine_frame *frame)
     nested_settings_changed(frame->txn);
     ok = ok && run_as_definer(frame);
     if (!ok || settings->undo_count == undo_after) sql_settings_roll_back(settings, undo_before);
-    for (size_t i = 0; ok && settings->undo_count > undo_before && i < routine->setting_count;
-         i++) /* the body has set others */
-        ok = sql_settings_set(settings, routine->settings[i].name, before[i], SETTING_LOCAL, frame->err);
+    /* The body has set something. As in PostgreSQL, a SET without LOCAL outlasts the routine's own clause. */
+    for (size_t i = 0; ok && settings->undo_count > undo_before && i < routine->setting_count; i++)
+        if (sql_settings_is_local(settings, routine->settings[i].name))
+            ok = sql_settings_set(settings, routine->settings[i].name, before[i], SETTING_LOCAL, frame->err);
     nested_settings_changed(frame->txn);
     return ok;
 }

@@ -316,6 +316,9 @@ bool frame_open_rows(struct routine_frame *frame, const struct step *step, struc
     struct nested_options options = {.stored = true};
     bool opens = step->kind == STEP_OPEN;
     if (opens && !cursor_name(frame, step->variable, &options.cursor)) return false;
+    const struct declaration *declared = opens ? &frame->compiled->program.variables[step->variable] : NULL;
+    if (opens && options.cursor == NULL && declared->constant)
+        return sql_fail(frame->err, "22005", "variable \"%s\" is declared CONSTANT", declared->name);
     if (opens && options.cursor == NULL)
         options.cursor = arena_printf(frame->scratch, "<unnamed portal %" PRIu64 ">",
                                       ++frame->txn->routines->unnamed_cursors);

@@ -169,6 +169,7 @@ bool run_assert_step(struct routine_frame *frame, const struct step *step)
 {
     struct value holds;
     const char *message = NULL, *checks = sql_settings_get(frame->txn->settings, "plpgsql.check_asserts", NULL);
+    if (checks != NULL && *checks == 0) checks = NULL; /* after RESET */
     if (checks != NULL && !frame_convert(frame, (struct typed_value){TYPE_TEXT, value_string(checks)},
                                          (struct full_type){TYPE_BOOL, -1}, &holds))
         return false;

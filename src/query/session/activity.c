@@ -184,7 +184,8 @@ bool activity_locks(struct call *call, const struct value *arguments, struct set
     return end_of_set(state);
 }
 
-const struct function_column activity_prepared_columns[] = {{"name", TYPE_TEXT}, {"statement", TYPE_TEXT}, {0}};
+const struct function_column activity_prepared_columns[] = {
+    {"name", TYPE_TEXT}, {"statement", TYPE_TEXT}, {"parameter_types", TYPE_TEXT}, {0}};
 
 bool activity_prepared(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
@@ -198,6 +199,11 @@ bool activity_prepared(struct call *call, const struct value *arguments, struct 
         answer_put_text(&rows, bytes_str(prepared->name));
         answer_put_text(&rows,
                         utf8_clip(prepared->statement->source->text, rows.n < ANSWER_BYTES_MAX ? ANSWER_BYTES_MAX : 0));
+        struct buf types = {0};
+        for (size_t i = 0; i < prepared->parameter_count && rows.n < ANSWER_BYTES_MAX; i++)
+            buf_printf(&types, "%s%u", i > 0 ? "," : "", prepared->parameter_types[i]);
+        answer_put_text(&rows, buf_view(&types));
+        buf_deinit(&types);
     }
     return (state->data != NULL || answers_keep(call, state, &rows)) &&
            (answers_take_row(call, state, row) || end_of_set(state));

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "query/catalog/user_types.h"
+#include "query/catalog/view_triggers.h"
 #include "query/ddl/ddl.h"
 #include "query/expr/heavy.h"
 #include "query/files/export.h"
@@ -303,16 +304,17 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
 {
     struct sql_session *session = copy->session;
     struct copy_in in = {.copy = copy};
+    bool is_table = copy->table->kind == OBJECT_TABLE;
     if (!copy->table->temporary && !sql_txn_check_writable(session->txn, "COPY FROM", err)) return false;
     in.force_null = named_columns(copy, copy->force_null, err);
     in.force_not_null = named_columns(copy, copy->force_not_null, err);
     if (in.force_null == NULL || in.force_not_null == NULL || !bind_expressions(&in, err) ||
-        !storage_await_loads(session->txn, copy->table, err) ||
-        !table_writer_open(session->txn, copy->table, &in.writer, err))
+        (is_table && !storage_await_loads(session->txn, copy->table, err)) ||
+        !table_writer_open_authorized(session->txn, copy->table, &in.writer, err))
         return false;
     session->txn->storage->streaming = session->txn->run->irrevocable = true;
     progress_begin(session->txn, PROGRESS_COPY, copy->table, NULL);
-    storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);
+    if (is_table) storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);
     if (!triggers_begin(session->txn, copy->table, TRIGGER_INSERT, NULL, err)) {
         table_writer_close(in.writer);
         return false;
@@ -414,8 +416,8 @@ static bool write_row(struct copy_out *out, const struct value *row, struct sql_
 static bool write_table(struct copy_out *out, struct sql_error *err)
 {
     struct table_scan *scan;
-    if (!table_scan_open(out->copy->session->txn, &(struct table_scan_options){.relation = out->copy->table}, &scan,
-                         err))
+    if (!table_scan_open(out->copy->session->txn,
+                         &(struct table_scan_options){.relation = out->copy->table, .authorized = true}, &scan, err))
         return false;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {
@@ -547,20 +549,31 @@ static bool copy_visible_rows(struct copy *copy, const struct portal *portal, st
     return copy_query(copy, portal, parsed->stmts[0]->stmt, err);
 }
 
+static bool check_privileges(const struct copy *copy, struct sql_error *err)
+{
+    struct sql_txn *txn = copy->session->txn;
+    unsigned privilege = copy->node->is_from ? MAY_INSERT : MAY_READ;
+    bool *named = ARENA_ARRAY(&txn->arena, bool, copy->table->column_count + 1);
+    for (size_t i = 0; i < copy->column_count; i++) named[copy->positions[i]] = true;
+    bool covered = !relation_holds_cql_rows(txn, copy->table) &&
+                   privileges_cover_columns(txn, copy->table, privilege, named);
+    return privileges_check_relation(txn, copy->table, covered ? 0 : privilege, err);
+}
+
 static bool copy_table(struct copy *copy, const struct portal *portal, struct sql_error *err)
 {
     if (!catalog_refresh(copy->session->txn, err) ||
         !ddl_find_relation(copy->session->txn, copy->node->relation, false, &copy->table, err))
         return false;
-    if (relation_shown_kind(copy->table) != OBJECT_TABLE) {
+    if (relation_shown_kind(copy->table) != OBJECT_TABLE &&
+        !(copy->node->is_from && view_has_trigger_for(copy->table, TRIGGER_INSERT))) {
         sql_error_set(err, "42809", "cannot copy %s \"%s\", which is not a table", copy->node->is_from ? "to" : "from",
                       copy->table->name);
         return copy->node->is_from ? false : sql_hint(err, "Try the COPY (SELECT ...) TO variant.");
     }
     if (privileges_under_policies(copy->session->txn, copy->table)) return copy_visible_rows(copy, portal, err);
-    return privileges_check_relation(copy->session->txn, copy->table, copy->node->is_from ? MAY_INSERT : MAY_READ,
-                                     err) &&
-           choose_columns(copy, err) && (copy->node->is_from ? copy_from_client(copy, err) : copy_to(copy, NULL, err));
+    return choose_columns(copy, err) && check_privileges(copy, err) &&
+           (copy->node->is_from ? copy_from_client(copy, err) : copy_to(copy, NULL, err));
 }
 
 bool copy_run(struct sql_session *session, struct portal *portal, struct sql_error *err)

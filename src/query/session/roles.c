@@ -2,10 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "query/catalog/privileges.h"
 #include "query/ddl/ddl.h"
 #include "query/ddl/grants.h"
 #include "query/session/session_internal.h"
+#include "session/gate/gate.h"
 
 #define OBJECT_TYPE(kind) PG_QUERY__OBJECT_TYPE__OBJECT_##kind
 
@@ -47,8 +49,7 @@ static bool is_public(const PgQuery__RoleSpec *role)
 /* NULL, with an error, for PUBLIC. */
 static const char *role_name(struct role_statement *statement, const PgQuery__RoleSpec *role)
 {
-    if (role->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING) return role->rolename;
-    if (role->roletype != PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) return statement->session->txn->names.user;
+    if (!is_public(role)) return ddl_role_name(statement->session->txn, role);
     sql_error_set(statement->err, "42704", "role \"public\" does not exist");
     return NULL;
 }
@@ -106,11 +107,16 @@ static bool add_option(struct role_statement *statement, const char *role, const
                                                      .privileges = on ? MAY_ALL : MAY_ADMINISTER});
     if (strcmp(name, "bypassrls") == 0)
         return add(statement, (struct policy_change){on ? POLICY_BYPASS_ROW_SECURITY : POLICY_OBEY_ROW_SECURITY, role});
-    if (strcmp(name, "inherit") == 0 && on) return true;
+    if (strcmp(name, "inherit") == 0)
+        return add(statement, (struct policy_change){on ? POLICY_INHERIT : POLICY_INHERIT_NOTHING, role});
+    const char *text = option_text(option, &statement->session->txn->arena);
+    if (text != NULL && strcmp(text, strcmp(name, "validUntil") == 0 ? "infinity" : "-1") == 0)
+        return true; /* no limit */
     for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)
         if (strcmp(name, lacking[i]) == 0 && !on) return true;
     sql_error_set(statement->err, "0A000", "the role option %s%s is not supported", is_flag && !on ? "no" : "", name);
-    return sql_hint(statement->err, "A role can have LOGIN, PASSWORD, SUPERUSER, BYPASSRLS, IN ROLE and ROLE.");
+    return sql_hint(statement->err,
+                    "A role can have LOGIN, PASSWORD, SUPERUSER, BYPASSRLS, NOINHERIT, IN ROLE and ROLE.");
 }
 
 static bool add_options(struct role_statement *statement, const char *role, PgQuery__Node *const *options, size_t count,
@@ -133,13 +139,29 @@ static bool create_role(struct role_statement *statement, const PgQuery__CreateR
            add_options(statement, node->role, node->options, node->n_options, true);
 }
 
+/* Only this database is searched. What the role owns in another passes to the administrators there. */
+static bool check_owns_nothing(struct role_statement *statement, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    size_t count;
+    if (!catalog_refresh(txn, statement->err)) return false;
+    const struct relation *const *objects = schema_objects(&txn->names, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct stored_grant *owner = privileges_owner_grant(objects[i]);
+        if (owner == NULL || strcmp(owner->role_name, role) != 0 || !privileges_role_exists(txn, owner)) continue;
+        sql_error_set(statement->err, "2BP01", "role \"%s\" cannot be dropped because some objects depend on it", role);
+        return sql_detail(statement->err, "It is the owner of \"%s\".", objects[i]->name);
+    }
+    return true;
+}
+
 static bool drop_roles(struct role_statement *statement, const PgQuery__DropRoleStmt *node)
 {
     statement->tag = "DROP ROLE";
     if (!privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err)) return false;
     for (size_t i = 0; i < node->n_roles; i++) {
         const char *role = role_name(statement, node->roles[i]->role_spec);
-        if (role == NULL) return false;
+        if (role == NULL || !check_owns_nothing(statement, role)) return false;
         if (node->missing_ok && policy_role_named(access_policy(statement->access), bytes_str(role)) == NULL)
             sql_txn_notice(statement->session->txn, "NOTICE", "00000", "role \"%s\" does not exist, skipping", role);
         else if (!add(statement, (struct policy_change){.verb = POLICY_DROP_ROLE, .role = role})) return false;
@@ -161,7 +183,6 @@ static bool grant_roles(struct role_statement *statement, const PgQuery__GrantRo
 
 /* ---- privileges ---- */
 
-/* MAY_ADMINISTER stands for a privilege that only the administrators of the database have. */
 static bool read_privileges(struct role_statement *statement, const PgQuery__GrantStmt *node, unsigned *out)
 {
     static const struct {
@@ -169,37 +190,43 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
         PgQuery__ObjectType type;
         unsigned privileges;
     } rows[] = {
-        {"", OBJECT_TYPE(TABLE), MAY_WRITE},
+        {"", OBJECT_TYPE(TABLE), MAY_WRITE | MAY_TRUNCATE | MAY_REFERENCE | MAY_TRIGGER},
         {"select", OBJECT_TYPE(TABLE), MAY_READ},
         {"insert", OBJECT_TYPE(TABLE), MAY_INSERT},
         {"update", OBJECT_TYPE(TABLE), MAY_UPDATE},
         {"delete", OBJECT_TYPE(TABLE), MAY_DELETE},
-        {"truncate", OBJECT_TYPE(TABLE), MAY_ADMINISTER},
-        {"references", OBJECT_TYPE(TABLE), MAY_ADMINISTER},
-        {"trigger", OBJECT_TYPE(TABLE), MAY_ADMINISTER},
-        {"", OBJECT_TYPE(SEQUENCE), MAY_WRITE},
+        {"truncate", OBJECT_TYPE(TABLE), MAY_TRUNCATE},
+        {"references", OBJECT_TYPE(TABLE), MAY_REFERENCE},
+        {"trigger", OBJECT_TYPE(TABLE), MAY_TRIGGER},
+        {"", OBJECT_TYPE(SEQUENCE), MAY_READ | MAY_INSERT | MAY_UPDATE},
         {"select", OBJECT_TYPE(SEQUENCE), MAY_READ},
         {"usage", OBJECT_TYPE(SEQUENCE), MAY_INSERT},
         {"update", OBJECT_TYPE(SEQUENCE), MAY_UPDATE},
-        {"", OBJECT_TYPE(DATABASE), MAY_ALL},
+        {"", OBJECT_TYPE(DATABASE), MAY_ALL | MAY_CREATE | MAY_CREATE_TEMPORARY},
         {"connect", OBJECT_TYPE(DATABASE), MAY_CONNECT},
-        {"create", OBJECT_TYPE(DATABASE), MAY_ADMINISTER},
-        {"temp", OBJECT_TYPE(DATABASE), MAY_ADMINISTER},
-        {"temporary", OBJECT_TYPE(DATABASE), MAY_ADMINISTER},
-        {"", OBJECT_TYPE(SCHEMA), MAY_CONNECT | MAY_ADMINISTER},
-        {"usage", OBJECT_TYPE(SCHEMA), MAY_CONNECT},
-        {"create", OBJECT_TYPE(SCHEMA), MAY_ADMINISTER},
+        {"create", OBJECT_TYPE(DATABASE), MAY_CREATE},
+        {"temp", OBJECT_TYPE(DATABASE), MAY_CREATE_TEMPORARY},
+        {"temporary", OBJECT_TYPE(DATABASE), MAY_CREATE_TEMPORARY},
+        {"", OBJECT_TYPE(SCHEMA), MAY_USE_SCHEMA | MAY_CREATE},
+        {"usage", OBJECT_TYPE(SCHEMA), MAY_USE_SCHEMA},
+        {"create", OBJECT_TYPE(SCHEMA), MAY_CREATE},
     };
     *out = 0;
     for (size_t i = 0; i < MAX(node->n_privileges, (size_t)1); i++) {
         const PgQuery__AccessPriv *named = node->n_privileges != 0 ? node->privileges[i]->access_priv : NULL;
         const char *name = named != NULL ? named->priv_name : "";
         size_t row = 0;
-        if (named != NULL && named->n_cols != 0) return sql_unsupported(statement->err, "a privilege on columns");
+        if (named != NULL && named->n_cols != 0 &&
+            (node->objtype != OBJECT_TYPE(TABLE) || node->targtype == PG_QUERY__GRANT_TARGET_TYPE__ACL_TARGET_DEFAULTS))
+            return sql_fail(statement->err, "0LP01", "column privileges are only valid for relations");
+        if (named != NULL && named->n_cols != 0) continue; /* see grant_on_columns */
         while (row < ARRAY_COUNT(rows) && (rows[row].type != node->objtype || strcmp(rows[row].name, name) != 0)) row++;
         if (row == ARRAY_COUNT(rows))
-            return sql_fail(statement->err, "0A000", "%s of the privilege %s on this kind of object is not supported",
-                            statement->tag, name[0] != 0 ? name : "all");
+            return *name == 0 || node->objtype == OBJECT_TYPE(TABLESPACE) ||
+                           node->objtype == OBJECT_TYPE(PARAMETER_ACL) || node->objtype == OBJECT_TYPE(LARGEOBJECT) ||
+                           node->objtype == OBJECT_TYPE(FDW) || node->objtype == OBJECT_TYPE(FOREIGN_SERVER)
+                       ? sql_unsupported(statement->err, "a privilege on this kind of object")
+                       : sql_fail(statement->err, "0LP01", "invalid privilege type %s for this kind of object", name);
         *out |= rows[row].privileges;
     }
     return true;
@@ -218,20 +245,21 @@ static bool is_held_by_all(const PgQuery__GrantStmt *node)
     return type == OBJECT_TYPE(TYPE) || type == OBJECT_TYPE(DOMAIN) || type == OBJECT_TYPE(LANGUAGE);
 }
 
-/* Takes MAY_ADMINISTER out of a grant or revocation, with a warning where the grantee is then left without what was asked
- * for. Only ALL ON DATABASE makes an administrator. */
-static unsigned grantable(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *role,
-                          unsigned privileges)
+static bool administers_cluster(struct role_statement *statement)
 {
-    struct sql_txn *txn = statement->session->txn;
-    if (privileges == MAY_ALL || (privileges & MAY_ADMINISTER) == 0) return privileges;
-    if (node->is_grant && (privileges_of_user(txn, role, (struct access_object){ON_DATABASE, sql_txn_database(txn)}) &
-                           MAY_ADMINISTER) == 0)
-        sql_txn_notice(
-            txn, "WARNING", "01007",
-            "not all privileges were granted to \"%s\": CREATE, TEMPORARY, TRUNCATE, REFERENCES and TRIGGER need ALL ON DATABASE",
-            role);
-    return privileges & ~(unsigned)MAY_ADMINISTER;
+    struct sql_error ignored;
+    return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, &ignored);
+}
+
+static bool can_store(struct role_statement *statement)
+{
+    return gate_cluster_version(data_gate(statement->session->engine->options.data)) >= CLUSTER_VERSION_3;
+}
+
+static void warn_not_stored(struct role_statement *statement, const char *role)
+{
+    sql_txn_notice(statement->session->txn, "WARNING", "01007",
+                   "not all privileges were granted to \"%s\": not until all nodes are upgraded", role);
 }
 
 /* In a cluster without users, the session's user may do everything, and is no role that could be given more. */
@@ -239,99 +267,310 @@ static bool is_unlisted_user(struct role_statement *statement, const char *role)
 {
     struct sql_txn *txn = statement->session->txn;
     return !access_is_locked(statement->access) && privileges_role_id(txn, role) == 0 &&
-           strcmp(role, sql_txn_user(txn)) == 0;
+           strcmp(role, sql_settings_get(txn->settings, "cairn.login", NULL)) == 0;
 }
 
-/* `relation` is NULL for a database or a schema. */
-static bool add_for_grantees(struct role_statement *statement, const PgQuery__GrantStmt *node,
-                             const struct relation *relation, struct policy_change change)
+/* What the cluster's policy gives to the role itself. */
+static unsigned in_policy(struct role_statement *statement, const char *role, struct access_object object)
+{
+    size_t count;
+    const struct grant *grants = policy_grants_of(access_policy(statement->access),
+                                                  privileges_role_id(statement->session->txn, role), &count);
+    for (size_t i = 0; i < count; i++)
+        if (grants[i].type == object.type && grants[i].object_id == object.id &&
+            strcmp(grants[i].name, object.name) == 0)
+            return grants[i].privileges;
+    return 0;
+}
+
+/* A stored grant does not let its role connect, as one in the policy does. */
+static bool let_connect(struct role_statement *statement, const char *role, const char *database)
+{
+    struct access_object object = {ON_DATABASE, database};
+    return (in_policy(statement, role, object) & MAY_CONNECT) != 0 || is_unlisted_user(statement, role) ||
+           add(statement,
+               (struct policy_change){.verb = POLICY_GRANT, .role = role, .object = object, .privileges = MAY_CONNECT});
+}
+
+/* An administrator of the cluster puts SELECT, INSERT, UPDATE and DELETE into the cluster's policy, unless the relation has
+ * an owner, who must be able to revoke them. Everything else is stored with the object. */
+static bool grant_to(struct role_statement *statement, const PgQuery__GrantStmt *node, uint32_t oid, const char *role,
+                     struct grant_change change)
 {
     struct sql_txn *txn = statement->session->txn;
-    unsigned asked = change.privileges;
-    uint32_t oid = relation != NULL ? relation->oid : 0;
-    for (size_t i = 0; i < node->n_grantees; i++) {
-        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
-        change.role = is_public(grantee) ? "public" : role_name(statement, grantee);
-        change.privileges = grantable(statement, node, change.role, asked);
-        struct stored_grant stored = {privileges_role_id(txn, change.role), change.role, change.privileges};
-        if (is_public(grantee)) stored = (struct stored_grant){0, "", change.privileges};
-        if (oid != 0 && (is_public(grantee) || !node->is_grant) &&
-            !grants_change_stored(txn, oid, stored, node->is_grant, statement->err))
-            return false;
-        if (is_public(grantee) && node->is_grant && node->objtype == OBJECT_TYPE(DATABASE) &&
-            access_is_locked(statement->access))
-            return sql_unsupported(statement->err, "a grant on a database to PUBLIC");
-        if (is_public(grantee) || change.privileges == 0 || is_unlisted_user(statement, change.role)) continue;
-        if (node->objtype == OBJECT_TYPE(SCHEMA) && !node->is_grant) {
+    const struct relation *object = schema_object(&txn->names, oid);
+    bool administers = administers_cluster(statement);
+    struct policy_change listed = {.verb = change.add ? POLICY_GRANT : POLICY_REVOKE,
+                                   .role = role,
+                                   .object = privileges_object(txn, object),
+                                   .privileges = object->kind == OBJECT_SEQUENCE && node->n_privileges == 0
+                                                     ? MAY_WRITE
+                                                     : change.privileges & MAY_WRITE};
+    if (object->kind != OBJECT_NAMESPACE)
+        listed.label = arena_printf(&txn->arena, "%s.%s", schema_namespace_name(&txn->names, object->namespace_oid),
+                                    object->name);
+    if (is_unlisted_user(statement, role)) return true;
+    if (!change.add) {
+        bool is_listed = change.column == 0 && !change.option && change.grantor == NULL &&
+                         (in_policy(statement, role, listed.object) & listed.privileges) != 0;
+        if (is_listed && !administers)
+            return sql_unsupported(statement->err, "revoking what an administrator of the cluster has granted");
+        if ((change.privileges & MAY_USE_SCHEMA) != 0 && !change.option)
             sql_txn_notice(txn, "WARNING", "01006",
-                           "no privileges could be revoked from \"%s\": whoever may connect may use all schemas",
-                           change.role);
-            continue;
-        }
-        if (!add(statement, change)) return false;
+                           "not all privileges could be revoked from \"%s\": whoever may connect may use all schemas",
+                           role);
+        return grants_change_stored(txn, oid, role, change, statement->err) && (!is_listed || add(statement, listed));
+    }
+    if (administers && change.column == 0 && listed.privileges != 0 && privileges_owner_grant(object) == NULL) {
+        if (!add(statement, listed)) return false;
+        if (!change.option) change.privileges &= ~(unsigned)MAY_WRITE;
+    } else if (administers && !let_connect(statement, role, sql_txn_database(txn))) {
+        return false;
+    }
+    if (can_store(statement) || change.option || change.column != 0 || !administers)
+        return grants_change_stored(txn, oid, role, change, statement->err);
+    if ((change.privileges & ~(unsigned)MAY_USE_SCHEMA) != 0 && node->n_privileges != 0)
+        warn_not_stored(statement, role);
+    return true;
+}
+
+static bool grant_to_all(struct role_statement *statement, const PgQuery__GrantStmt *node, uint32_t oid,
+                         unsigned privileges, int16_t column)
+{
+    struct sql_txn *txn = statement->session->txn;
+    const struct relation *object = schema_object(&txn->names, oid);
+    struct grant_change change;
+    bool of_schema = object->kind == OBJECT_NAMESPACE;
+    bool ok = grants_begin_change(txn, object, node, privileges, column, &change, statement->err);
+    for (size_t i = 0; ok && i < node->n_grantees; i++) {
+        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
+        if (!is_public(grantee)) ok = grant_to(statement, node, oid, role_name(statement, grantee), change);
+        else if (!of_schema || can_store(statement)) ok = grants_change_stored(txn, oid, "", change, statement->err);
+    }
+    return ok;
+}
+
+static bool grant_on_columns(struct role_statement *statement, const PgQuery__GrantStmt *node, uint32_t oid,
+                             const PgQuery__AccessPriv *named)
+{
+    const char *word = named->priv_name;
+    unsigned privileges = *word == 0                        ? MAY_READ | MAY_INSERT | MAY_UPDATE | MAY_REFERENCE
+                          : strcmp(word, "select") == 0     ? MAY_READ
+                          : strcmp(word, "insert") == 0     ? MAY_INSERT
+                          : strcmp(word, "update") == 0     ? MAY_UPDATE
+                          : strcmp(word, "references") == 0 ? (unsigned)MAY_REFERENCE
+                                                            : 0;
+    for (size_t i = 0; i < named->n_cols; i++) {
+        const struct relation *table = schema_object(&statement->session->txn->names, oid);
+        const char *name = named->cols[i]->string->sval;
+        int position = relation_find_column(table, name);
+        if (privileges == 0) return sql_fail(statement->err, "0LP01", "invalid privilege type %s for column", word);
+        if (position < 0)
+            return sql_fail(statement->err, "42703", "column \"%s\" of relation \"%s\" does not exist", name,
+                            table->name);
+        if (!grant_to_all(statement, node, oid, privileges, table->columns[position].number)) return false;
     }
     return true;
 }
 
-static bool add_for_relation(struct role_statement *statement, const PgQuery__GrantStmt *node,
-                             const struct relation *relation, struct policy_change change)
+static bool grant_on(struct role_statement *statement, const PgQuery__GrantStmt *node, const struct relation *object,
+                     unsigned privileges)
 {
-    struct sql_session *session = statement->session;
-    if (relation->oid < OID_FIRST_USER) return sql_unsupported(statement->err, "a grant on a system relation");
-    change.object = privileges_object(session->txn, relation);
-    change.label = arena_printf(&session->txn->arena, "%s.%s",
-                                schema_namespace_name(&session->txn->names, relation->namespace_oid), relation->name);
-    return add_for_grantees(statement, node, relation, change);
+    uint32_t oid = object->oid;
+    if (object->cache == NULL) return sql_unsupported(statement->err, "a grant on a system relation");
+    if (object->kind == OBJECT_COMPOSITE)
+        return sql_fail(statement->err, "42809", "\"%s\" is a composite type", object->name);
+    if (node->objtype == OBJECT_TYPE(SEQUENCE) && object->kind != OBJECT_SEQUENCE)
+        return sql_fail(statement->err, "42809", "\"%s\" is not a sequence", object->name);
+    bool ok = privileges == 0 || grant_to_all(statement, node, oid, privileges, 0);
+    for (size_t i = 0; ok && i < node->n_privileges; i++)
+        ok = grant_on_columns(statement, node, oid, node->privileges[i]->access_priv);
+    return ok;
 }
 
-static bool add_for_object(struct role_statement *statement, const PgQuery__GrantStmt *node,
-                           const PgQuery__Node *object, struct policy_change change)
+static bool grant_on_schema(struct role_statement *statement, const PgQuery__GrantStmt *node, uint32_t schema,
+                            unsigned privileges)
 {
-    struct sql_session *session = statement->session;
-    const struct relation *relation;
-    if (object->node_case == PG_QUERY__NODE__NODE_RANGE_VAR)
-        return ddl_find_relation(session->txn, object->range_var, false, &relation, statement->err) &&
-               add_for_relation(statement, node, relation, change);
-    bool is_database = node->objtype == OBJECT_TYPE(DATABASE);
-    uint32_t schema = schema_find_namespace(&session->txn->names, object->string->sval);
-    if (!is_database && schema == 0)
-        return sql_fail(statement->err, "3F000", "schema \"%s\" does not exist", object->string->sval);
-    if (node->targtype == PG_QUERY__GRANT_TARGET_TYPE__ACL_TARGET_OBJECT) { /* who may connect may use all schemas */
-        change.object = (struct access_object){ON_DATABASE,
-                                               is_database ? object->string->sval : session->txn->names.database_name};
-        return add_for_grantees(statement, node, NULL, change);
-    }
+    struct sql_txn *txn = statement->session->txn;
+    const struct relation *object = schema_object(&txn->names, schema);
+    if (object != NULL) return grant_on(statement, node, object, privileges);
+    bool ok = privileges_check_cluster(txn, MAY_ADMINISTER, statement->err); /* a system schema */
+    for (size_t i = 0; ok && node->is_grant && i < node->n_grantees; i++)
+        ok = is_public(node->grantees[i]->role_spec) ||
+             let_connect(statement, role_name(statement, node->grantees[i]->role_spec), sql_txn_database(txn));
+    return ok;
+}
+
+static bool grant_in_schema(struct role_statement *statement, const PgQuery__GrantStmt *node, uint32_t schema,
+                            unsigned privileges)
+{
+    struct sql_txn *txn = statement->session->txn;
     size_t count;
-    const struct relation *const *all = schema_objects(&session->txn->names, &count);
+    const struct relation *const *all = schema_linked(&txn->names, &txn->arena, link_of_id(LINK_NAMESPACE, schema),
+                                                      &count);
     for (size_t i = 0; i < count; i++) {
         bool meant = node->objtype == OBJECT_TYPE(SEQUENCE)
                          ? all[i]->kind == OBJECT_SEQUENCE
                          : all[i]->kind == OBJECT_TABLE || all[i]->kind == OBJECT_VIEW;
-        if (meant && all[i]->namespace_oid == schema && !add_for_relation(statement, node, all[i], change))
-            return false;
+        if (meant && all[i]->namespace_oid == schema && !grant_on(statement, node, all[i], privileges)) return false;
     }
     return true;
 }
 
+/* ---- databases ---- */
+
+/* The grantee "" is PUBLIC. */
+static bool store_on_database(struct role_statement *statement, const char *name, const char *grantee, unsigned set,
+                              unsigned cleared)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct sql_database *database;
+    struct default_list list;
+    if (!database_open(txn, name, &database, statement->err)) /* the policy's grants go by name, and need none */
+        return set == 0 && strcmp(statement->err->sqlstate, "3D000") == 0;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err)) return false;
+    struct default_entry like = {database->oid, {privileges_role_id(txn, grantee), grantee}, .name = ""};
+    if (*grantee != 0 && like.grant.role_id == 0)
+        return sql_fail(statement->err, "42704", "role \"%s\" does not exist", grantee);
+    unsigned *held = &defaults_entry(txn, &list, like)->grant.privileges;
+    *held = (*held | set) & ~cleared;
+    return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err);
+}
+
+/* ALL makes an administrator. CREATE and TEMPORARY alone are stored. */
+static bool grant_on_database(struct role_statement *statement, const PgQuery__GrantStmt *node, const char *name,
+                              const PgQuery__RoleSpec *grantee, unsigned privileges)
+{
+    const char *role = is_public(grantee) ? "" : role_name(statement, grantee);
+    unsigned stored = privileges & ~(unsigned)MAY_ALL;
+    struct policy_change listed = {.verb = node->is_grant ? POLICY_GRANT : POLICY_REVOKE,
+                                   .role = role,
+                                   .object = {ON_DATABASE, name},
+                                   .privileges = privileges & MAY_ALL};
+    if (is_unlisted_user(statement, role) || (node->grant_option && !node->is_grant)) return true;
+    if (node->grant_option && !privileges_role_administers(statement->session->txn, role))
+        return sql_unsupported(statement->err, "WITH GRANT OPTION on a database");
+    if (*role == 0 && node->is_grant && listed.privileges != 0 && access_is_locked(statement->access))
+        return sql_unsupported(statement->err, "a grant of CONNECT or ALL on a database to PUBLIC");
+    if (*role != 0 && listed.privileges != 0 && !add(statement, listed)) return false;
+    if (stored == 0 || (*role != 0 && node->is_grant && listed.privileges == MAY_ALL)) return true;
+    if (!can_store(statement)) {
+        if (node->is_grant) warn_not_stored(statement, role);
+        return true;
+    }
+    if (node->is_grant)
+        return store_on_database(statement, name, role, stored, 0) &&
+               (*role == 0 || let_connect(statement, role, name));
+    return store_on_database(statement, name, role,
+                             *role == 0 && (stored & MAY_CREATE_TEMPORARY) != 0 ? TEMPORARY_REVOKED : 0u, stored);
+}
+
+/* The owner of a database is one of its administrators, whom the catalogs name. */
+static bool change_database_owner(struct role_statement *statement, const char *name, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct policy_change change = {.verb = POLICY_REVOKE, .object = {ON_DATABASE, name}, .privileges = MAY_ALL};
+    struct sql_database *database;
+    struct default_list list;
+    if (role == NULL || !privileges_check(txn, change.object, MAY_ADMINISTER, statement->err)) return false;
+    uint64_t role_id = privileges_role_id(txn, role);
+    bool is_own = strcmp(role, sql_txn_user(txn)) == 0, administers = administers_cluster(statement);
+    if (!is_own && (role_id == 0 || !administers))
+        sql_txn_notice(txn, "WARNING", "01007", "database \"%s\" keeps its owner: %s", name,
+                       role_id == 0 ? "the role does not exist" : "only an administrator of the cluster changes it");
+    if (!administers || (role_id == 0 && !is_own) || !can_store(statement)) return true;
+    if (!database_open(txn, name, &database, statement->err) ||
+        !defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err))
+        return false;
+    for (size_t i = 0; i < list.count; i++) {
+        struct stored_grant *old = &list.entries[i].grant;
+        if (list.entries[i].scope != database->oid || (old->privileges & MAY_OWN) == 0) continue;
+        old->privileges &= ~(unsigned)MAY_OWN;
+        change.role = old->role_name;
+        if (privileges_role_exists(txn, old) && !add(statement, change)) return false;
+    }
+    if (role_id != 0)
+        defaults_entry(txn, &list, (struct default_entry){database->oid, {role_id, role}, .name = ""})
+            ->grant.privileges |= MAY_OWN;
+    change.verb = POLICY_GRANT;
+    change.role = role;
+    return defaults_write(txn, DEFAULT_DATABASE_GRANTS, list, statement->err) &&
+           (privileges_role_administers(txn, role) || role_id == 0 || add(statement, change));
+}
+
+static bool create_database(struct role_statement *statement, PgQuery__Node *node)
+{
+    const PgQuery__CreatedbStmt *create = node->createdb_stmt;
+    struct sql_txn *txn = statement->session->txn;
+    char tag[COMMAND_TAG_BYTES];
+    statement->tag = "CREATE DATABASE";
+    if (!ddl_run(txn, node, tag, statement->err)) return false;
+    for (size_t i = 0; i < create->n_options; i++) {
+        const char *role = option_text(create->options[i]->def_elem, &txn->arena);
+        if (strcmp(create->options[i]->def_elem->defname, "owner") != 0 || role == NULL) continue;
+        txn->run->irrevocable = true;
+        return sql_txn_restart(txn, statement->err) && change_database_owner(statement, create->dbname, role);
+    }
+    return true;
+}
+
+/* DROP OWNED also takes the role's grants in this database out of the cluster's policy. */
+static bool drop_owned(struct role_statement *statement, PgQuery__Node *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    char tag[COMMAND_TAG_BYTES];
+    statement->tag = "DROP OWNED";
+    if (!ddl_run(txn, node, tag, statement->err)) return false;
+    for (size_t r = 0; administers_cluster(statement) && r < node->drop_owned_stmt->n_roles; r++) {
+        const char *role = role_name(statement, node->drop_owned_stmt->roles[r]->role_spec);
+        size_t count;
+        const struct grant *grants = policy_grants_of(access_policy(statement->access), privileges_role_id(txn, role),
+                                                      &count);
+        for (size_t i = 0; i < count; i++) {
+            struct access_object object = {grants[i].type, sql_txn_database(txn), grants[i].object_id};
+            if ((object.type == ON_RELATION || object.type == ON_DATABASE) &&
+                strcmp(grants[i].name, object.name) == 0 &&
+                !add(statement, (struct policy_change){
+                                    .verb = POLICY_REVOKE, .role = role, .object = object, .privileges = MAY_ALL}))
+                return false;
+        }
+    }
+    return true;
+}
+
+static bool grant_on_named(struct role_statement *statement, const PgQuery__GrantStmt *node, const PgQuery__Node *name,
+                           unsigned privileges)
+{
+    struct sql_txn *txn = statement->session->txn;
+    const struct relation *relation;
+    if (name->node_case == PG_QUERY__NODE__NODE_RANGE_VAR)
+        return ddl_find_relation(txn, name->range_var, false, &relation, statement->err) &&
+               grant_on(statement, node, relation, privileges);
+    if (node->objtype == OBJECT_TYPE(DATABASE)) {
+        bool ok = privileges_check_cluster(txn, MAY_ADMINISTER, statement->err);
+        for (size_t i = 0; ok && i < node->n_grantees; i++)
+            ok = grant_on_database(statement, node, name->string->sval, node->grantees[i]->role_spec, privileges);
+        return ok;
+    }
+    uint32_t schema = schema_find_namespace(&txn->names, name->string->sval);
+    if (schema == 0) return sql_fail(statement->err, "3F000", "schema \"%s\" does not exist", name->string->sval);
+    return (node->objtype == OBJECT_TYPE(SCHEMA) ? grant_on_schema : grant_in_schema)(statement, node, schema,
+                                                                                      privileges);
+}
+
 static bool grant_privileges(struct role_statement *statement, const PgQuery__GrantStmt *node)
 {
-    struct policy_change change = {.verb = node->is_grant ? POLICY_GRANT : POLICY_REVOKE};
+    unsigned privileges;
     statement->tag = node->is_grant ? "GRANT" : "REVOKE";
-    if (node->grant_option && !node->is_grant)
-        return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err);
-    for (size_t i = 0; node->grant_option && i < node->n_grantees; i++) { /* an administrator has the option already */
-        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
-        if (is_public(grantee)) return sql_fail(statement->err, "0LP01", "grant options can only be granted to roles");
-        if (!privileges_role_administers(statement->session->txn, role_name(statement, grantee)))
-            return sql_unsupported(statement->err, "WITH GRANT OPTION for a role that is no superuser");
-    }
+    if (node->grantor != NULL &&
+        strcmp(ddl_role_name(statement->session->txn, node->grantor), sql_txn_user(statement->session->txn)) != 0)
+        return sql_fail(statement->err, "0A000", "grantor must be current user");
     if (is_held_by_all(node))
-        return privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
-               (node->is_grant || sql_unsupported(statement->err, "REVOKE on a type or a language"));
-    bool ok = privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err) &&
-              read_privileges(statement, node, &change.privileges) &&
-              catalog_refresh(statement->session->txn, statement->err);
-    for (size_t i = 0; ok && i < node->n_objects; i++) ok = add_for_object(statement, node, node->objects[i], change);
+        return (node->is_grant && !node->grant_option) ||
+               sql_unsupported(statement->err, "REVOKE or a grant option on a type or a language");
+    bool ok = read_privileges(statement, node, &privileges) && catalog_refresh(statement->session->txn, statement->err);
+    for (size_t i = 0; ok && i < node->n_objects; i++)
+        ok = grant_on_named(statement, node, node->objects[i], privileges);
     return ok;
 }
 
@@ -362,7 +601,12 @@ static bool change_defaults(struct role_statement *statement, const PgQuery__Gra
         if (inverted && target.scope != 0 && node->is_grant && restricts_routines(list))
             return sql_unsupported(statement->err, "a default grant to PUBLIC on the functions of one schema");
         if (inverted && target.scope != 0) continue; /* a schema's defaults only add to those of the database */
-        unsigned privileges = of_routines ? asked : grantable(statement, node, *role != 0 ? role : "public", asked);
+        if (*role == 0 && node->grant_option && node->is_grant)
+            return sql_fail(statement->err, "0LP01", "grant options can only be granted to roles");
+        if (*role == 0 && node->grant_option) continue;
+        unsigned privileges = inverted ? asked
+                                       : grant_change_bits((struct grant_change){node->is_grant, node->grant_option,
+                                                                                 .privileges = asked});
         unsigned *held = &defaults_entry(txn, list, target)->grant.privileges;
         *held = (node->is_grant != 0) != inverted ? *held | privileges : *held & ~privileges;
     }
@@ -376,12 +620,9 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
     const PgQuery__List *schemas = NULL, *creators = NULL;
     struct default_list list;
     statement->tag = "ALTER DEFAULT PRIVILEGES";
-    if (!privileges_check_cluster(txn, MAY_ADMINISTER, statement->err) ||
-        !sql_txn_check_writable(txn, statement->tag, statement->err))
-        return false;
+    if (!sql_txn_check_writable(txn, statement->tag, statement->err)) return false;
     if (is_held_by_all(action) && action->is_grant) return true;
-    if (action->grant_option ||
-        (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE) && !is_on_routines(action)))
+    if (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE) && !is_on_routines(action))
         return sql_unsupported(statement->err, "this kind of default privilege");
     for (size_t i = 0; i < node->n_options; i++)
         *(strcmp(node->options[i]->def_elem->defname, "schemas") == 0
@@ -398,6 +639,9 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
             return sql_fail(statement->err, "3F000", "schema \"%s\" does not exist", schemas->items[s]->string->sval);
         for (size_t c = 0; c < (creators != NULL ? creators->n_items : 1); c++) {
             target.name = creators != NULL ? role_name(statement, creators->items[c]->role_spec) : sql_txn_user(txn);
+            if (target.name != NULL && !privileges_include_role(txn, target.name))
+                return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"",
+                                target.name);
             if (target.name == NULL || !change_defaults(statement, action, target, &list)) return false;
         }
     }
@@ -406,6 +650,14 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
 
 /* ---- dispatch ---- */
 
+static bool names_database_owner(const PgQuery__Node *node)
+{
+    for (size_t i = 0; node->node_case == PG_QUERY__NODE__NODE_CREATEDB_STMT && i < node->createdb_stmt->n_options; i++)
+        if (strcmp(node->createdb_stmt->options[i]->def_elem->defname, "owner") == 0) return true;
+    return node->node_case == PG_QUERY__NODE__NODE_ALTER_OWNER_STMT &&
+           node->alter_owner_stmt->object_type == OBJECT_TYPE(DATABASE);
+}
+
 bool roles_handles(const PgQuery__Node *node)
 {
     return node->node_case == PG_QUERY__NODE__NODE_CREATE_ROLE_STMT ||
@@ -413,18 +665,32 @@ bool roles_handles(const PgQuery__Node *node)
            node->node_case == PG_QUERY__NODE__NODE_DROP_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_GRANT_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT ||
+           node->node_case == PG_QUERY__NODE__NODE_DROP_OWNED_STMT || names_database_owner(node) ||
            (node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT && !is_on_routines(node->grant_stmt)); /* that is DDL */
 }
 
-static bool read_statement(struct role_statement *statement, const PgQuery__Node *node)
+static bool read_statement(struct role_statement *statement, PgQuery__Node *node)
 {
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_GRANT_STMT: return grant_privileges(statement, node->grant_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT:
+        return alter_default_privileges(statement, node->alter_default_privileges_stmt);
+    case PG_QUERY__NODE__NODE_DROP_OWNED_STMT: return drop_owned(statement, node);
+    case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(statement, node);
+    case PG_QUERY__NODE__NODE_ALTER_OWNER_STMT:
+        statement->tag = "ALTER DATABASE";
+        return change_database_owner(statement, node->alter_owner_stmt->object->string->sval,
+                                     role_name(statement, node->alter_owner_stmt->newowner));
+    default: break;
+    }
+    /* access_change checks the user that logged in. */
+    if (statement->session->settings.role != NULL &&
+        !privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err))
+        return false;
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATE_ROLE_STMT: return create_role(statement, node->create_role_stmt);
     case PG_QUERY__NODE__NODE_DROP_ROLE_STMT: return drop_roles(statement, node->drop_role_stmt);
     case PG_QUERY__NODE__NODE_GRANT_ROLE_STMT: return grant_roles(statement, node->grant_role_stmt);
-    case PG_QUERY__NODE__NODE_GRANT_STMT: return grant_privileges(statement, node->grant_stmt);
-    case PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT:
-        return alter_default_privileges(statement, node->alter_default_privileges_stmt);
     default:
         statement->tag = "ALTER ROLE";
         return add_options(statement, role_name(statement, node->alter_role_stmt->role), node->alter_role_stmt->options,
@@ -437,7 +703,6 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
     struct role_statement statement = {session, data_access(session->engine->options.data), .err = err};
     struct error cause;
     if (statement.access == NULL) return sql_unsupported(err, "a change of roles without a cluster");
-    if (session->settings.role != NULL && !privileges_check_cluster(session->txn, MAY_ADMINISTER, err)) return false;
     bool ok = read_statement(&statement, portal->statement->node) &&
               sql_txn_check_writable(session->txn, statement.tag, err);
     size_t count = BUF_COUNT(statement.changes, struct policy_change);
@@ -455,33 +720,17 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
     return ok;
 }
 
+/* All other statements check for themselves. DDL that forgets to is for administrators: see `unchecked` in struct ddl. */
 bool privileges_check_utility(struct sql_session *session, const PgQuery__Node *node, struct sql_error *err)
 {
     switch (node->node_case) {
-    case PG_QUERY__NODE__NODE_TRANSACTION_STMT:
-    case PG_QUERY__NODE__NODE_VARIABLE_SET_STMT:
-    case PG_QUERY__NODE__NODE_VARIABLE_SHOW_STMT:
-    case PG_QUERY__NODE__NODE_DEALLOCATE_STMT:
-    case PG_QUERY__NODE__NODE_FETCH_STMT:
-    case PG_QUERY__NODE__NODE_CLOSE_PORTAL_STMT:
-    case PG_QUERY__NODE__NODE_DISCARD_STMT:
-    case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
-    case PG_QUERY__NODE__NODE_LISTEN_STMT:
-    case PG_QUERY__NODE__NODE_NOTIFY_STMT:
-    case PG_QUERY__NODE__NODE_UNLISTEN_STMT:
-    case PG_QUERY__NODE__NODE_ALTER_DATABASE_SET_STMT: /* these two check for themselves */
-    case PG_QUERY__NODE__NODE_ALTER_ROLE_SET_STMT:
-    case PG_QUERY__NODE__NODE_PREPARE_STMT: /* from here on, the relations are checked when they are used */
-    case PG_QUERY__NODE__NODE_DO_STMT:
-    case PG_QUERY__NODE__NODE_DECLARE_CURSOR_STMT:
-    case PG_QUERY__NODE__NODE_LOCK_STMT:
-    case PG_QUERY__NODE__NODE_COPY_STMT: return true;
     case PG_QUERY__NODE__NODE_CREATEDB_STMT:
         return privileges_check(session->txn, (struct access_object){ON_DATABASE, node->createdb_stmt->dbname},
                                 MAY_ADMINISTER, err);
     case PG_QUERY__NODE__NODE_DROPDB_STMT:
         return privileges_check(session->txn, (struct access_object){ON_DATABASE, node->dropdb_stmt->dbname},
                                 MAY_ADMINISTER, err);
-    default: return roles_handles(node) || privileges_check_database(session->txn, MAY_ADMINISTER, err);
+    case PG_QUERY__NODE__NODE_CHECK_POINT_STMT: return privileges_check_database(session->txn, MAY_ADMINISTER, err);
+    default: return true;
     }
 }

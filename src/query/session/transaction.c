@@ -271,6 +271,7 @@ static bool end_block(struct sql_session *session, bool commit, bool chain, char
 {
     static const char *const levels[] = {"read committed", "repeatable read", "serializable"};
     const char *level = levels[session->settings.isolation], *read_only = session->settings.read_only ? "on" : "off";
+    bool deferrable = chain && strcmp(sql_settings_get(&session->settings, "transaction_deferrable", NULL), "on") == 0;
     if (session->transaction.block == BLOCK_NONE) {
         if (chain)
             return sql_fail(err, "25P01", "%s AND CHAIN can only be used in transaction blocks",
@@ -284,6 +285,8 @@ static bool end_block(struct sql_session *session, bool commit, bool chain, char
     if (!chain) return true;
     session->transaction.block = BLOCK_OPEN;
     return sql_settings_set(&session->settings, "transaction_isolation", level, SETTING_LOCAL, err) &&
+           sql_settings_set(&session->settings, "transaction_deferrable", deferrable ? "on" : "off", SETTING_LOCAL,
+                            err) &&
            sql_settings_set(&session->settings, "transaction_read_only", read_only, SETTING_LOCAL, err);
 }
 

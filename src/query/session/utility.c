@@ -383,7 +383,8 @@ static bool may_lock(struct sql_txn *txn, const struct relation *table, int mode
     if (mode < LOCK_MODE_SHARE && (privileges_check_grants(txn, table, MAY_INSERT, &ignored) ||
                                    privileges_check_grants(txn, table, MAY_DELETE, &ignored)))
         return true;
-    return privileges_check_grants(txn, table, MAY_UPDATE, err);
+    return privileges_check_grants(txn, table, MAY_TRUNCATE, &ignored) ||
+           privileges_check_grants(txn, table, MAY_UPDATE, err);
 }
 
 /* ACCESS SHARE and ACCESS EXCLUSIVE meet at the table's definition. A transaction that cannot write needs no lock: what it
@@ -454,6 +455,17 @@ static bool run_vacuum(struct sql_session *session, struct portal *portal, const
         if (all == NULL &&
             !ddl_find_relation(session->txn, node->rels[i]->vacuum_relation->relation, false, &table, err))
             return false;
+        for (size_t k = 0; all == NULL && k < node->rels[i]->vacuum_relation->n_va_cols; k++) {
+            const char *name = node->rels[i]->vacuum_relation->va_cols[k]->string->sval;
+            if (relation_find_column(table, name) < 0)
+                return sql_fail(err, "42703", "column \"%s\" of relation \"%s\" does not exist", name, table->name);
+        }
+        if ((privileges_held(session->txn, table) & MAY_OWN) == 0) {
+            if (all == NULL)
+                sql_txn_notice(session->txn, "WARNING", "01000", "skipping \"%s\", which only its owner can %s",
+                               table->name, node->is_vacuumcmd ? "vacuum" : "analyze");
+            continue;
+        }
         if (analyze && table->kind == OBJECT_TABLE && !statistics_analyze(session->txn, table, err)) return false;
     }
     return set_tag(portal, node->is_vacuumcmd ? "VACUUM" : "ANALYZE");

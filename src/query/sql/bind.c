@@ -56,6 +56,36 @@ struct query_dependency *bind_depend_on(struct binder *binder, const struct rela
     return &statement->dependencies[at];
 }
 
+void bind_note_access(struct binder *binder, const struct relation *relation, const struct relation *view, bool writes)
+{
+    struct query_description *description = &binder->statement->description;
+    struct query_dependency *dependency = bind_depend_on(binder, relation);
+    struct query_access access = {(size_t)(dependency - binder->statement->dependencies), view, writes,
+                                  binder->view_depth == 0 && view == NULL &&
+                                      !(writes && relation->kind == OBJECT_VIEW)};
+    dependency->written |= writes;
+    description->writes |= writes;
+    for (size_t i = 0; i < description->access_count; i++) {
+        const struct query_access *known = &description->accesses[i];
+        if (known->dependency == access.dependency && known->view == view && known->writes == writes &&
+            known->names_columns == access.names_columns)
+            return;
+    }
+    description->accesses = arena_grow(binder->arena, description->accesses, description->access_count, sizeof access);
+    description->accesses[description->access_count++] = access;
+}
+
+void bind_note_changed_column(struct binder *binder, uint32_t oid, int position, bool inserted)
+{
+    for (size_t i = 0; i < binder->statement->description.dependency_count; i++) {
+        struct query_dependency *changed = &binder->statement->dependencies[i];
+        bool **columns = inserted ? &changed->inserted_columns : &changed->updated_columns;
+        if (changed->relation->oid != oid) continue;
+        if (*columns == NULL) *columns = ARENA_ARRAY(binder->arena, bool, changed->relation->column_count);
+        (*columns)[position] = true;
+    }
+}
+
 bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_options options,
                 struct bound_query *out)
 {

@@ -85,6 +85,7 @@ struct plan *bind_scan(struct binder *binder, struct from_item *item)
     int key = builder_add_column(binder->builder, (struct column_info){"key", item->name, TYPE_BYTEA, -1});
     column_list_add(binder->arena, &model.produces, key);
     bind_depend_on(binder, relation)->scanned = true;
+    bind_note_access(binder, relation, item->owning_view, false);
     struct plan *scan = plan_make(binder->builder, &model, NULL, NULL);
     item->scan = scan;
     return scan;
@@ -164,6 +165,7 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
     PgQuery__ParseResult *parsed;
     struct bound_query query;
     unsigned invoker_depth = binder->invoker_depth;
+    bind_note_access(binder, view, binder->owning_view, false);
     const struct relation *owning_view = bind_enter_view(binder, view);
     binder->scope = NULL;
     binder->view_depth++;
@@ -197,7 +199,10 @@ static struct plan *bind_view(struct binder *binder, struct from_item *item, con
 struct plan *bind_view_scan(struct binder *binder, const struct from_item *item)
 {
     struct from_item rows = {.relation = item->relation};
+    const struct relation *outer = binder->owning_view;
+    binder->owning_view = item->owning_view;
     struct plan *input = bind_view(binder, &rows, NULL);
+    binder->owning_view = outer;
     if (input == NULL) return NULL;
     ASSERT(rows.columns.items != NULL || item->columns.count == 0);
     struct plan_mapper mapper = {binder->builder, input, .produces = bind_result_ids(binder, item->columns)};

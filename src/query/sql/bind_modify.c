@@ -28,7 +28,7 @@ struct from_item *bind_written_table(struct binder *binder, const PgQuery__Range
                                  action);
     if (relation->kind != OBJECT_TABLE && relation->kind != OBJECT_VIEW)
         return bind_fail(binder, -1, "42501", "permission denied: \"%s\" is a system catalog", relation->name);
-    bind_depend_on(binder, relation)->written = binder->statement->description.writes = true;
+    bind_note_access(binder, relation, binder->owning_view, true);
     binder->statement->description.writers++;
     return bind_relation_item(binder, relation, name->alias != NULL ? name->alias->aliasname : relation->name);
 }
@@ -148,6 +148,7 @@ bool bind_assignments(struct binder *binder, const struct from_item *table, PgQu
             return false;
         const struct column *column = &relation->columns[position];
         ASSERT(row != NULL);
+        bind_note_changed_column(binder, relation->oid, position, false);
         bool is_default = NODE_IS(node, SET_TO_DEFAULT), part = target->n_indirection != 0;
         if (!is_default && (column->generated_sql != NULL || column->identity == 'a'))
             return bind_false(binder, -1, "428C9", "column \"%s\" can only be updated to DEFAULT", column->name);
@@ -225,6 +226,8 @@ static bool check_value_count(struct binder *binder, const struct insertion *ins
     if (note != NULL) note->value_count = count;
     if (count > insertion->positions.count)
         return bind_false(binder, -1, "42601", "INSERT has more expressions than target columns");
+    for (size_t i = 0; i < count; i++)
+        bind_note_changed_column(binder, insertion->relation->oid, insertion->positions.ids[i], true);
     if (count >= insertion->syntax->n_cols) return true;
     return bind_false(binder, insertion->syntax->cols[count]->res_target->location, "42601",
                       "INSERT has more target columns than expressions");

@@ -150,8 +150,12 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
             return row_version(binder, item, location);
         if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
         if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
-            strcmp(binder->scope->clause.name, "RETURNING") != 0)
+            strcmp(binder->scope->clause.name, "RETURNING") != 0) {
+            const struct index *primary = relation_primary(item->relation); /* whose values it shows */
+            for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
+                use_column(binder, &item->columns.items[primary->keys[i].column], location);
             return expr_column(binder->builder, item->scan->produces.ids[item->scan->produces.count - 1]);
+        }
         if (strcmp(name, "tableoid") == 0 && relation_is_partitioned(item->relation)) {
             if (item->scan == NULL || strcmp(binder->scope->clause.name, "RETURNING") == 0)
                 return bind_unsupported(binder, location, "tableoid of a changed row of a table with PARTITION BY");

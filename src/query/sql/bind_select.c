@@ -351,7 +351,7 @@ static bool bind_locks(struct binder *binder, const PgQuery__SelectStmt *syntax,
             clause->wait_policy == PG_QUERY__LOCK_WAIT_POLICY__LockWaitSkip    ? ROW_SKIP_LOCKED
             : clause->wait_policy == PG_QUERY__LOCK_WAIT_POLICY__LockWaitError ? ROW_NOWAIT
                                                                                : ROW_WAIT};
-        bind_depend_on(binder, item->relation)->written = binder->statement->description.writes = true;
+        bind_note_access(binder, item->relation, NULL, true);
         if (lock->target_count == 1 && scope->join_conditions.count != 0)
             lock->filter = expr_combine(binder->builder, EXPR_AND, scope->join_conditions);
         bind_hide_rows(binder, item, POLICY_UPDATE);

@@ -40,6 +40,7 @@ static void take_defaults(struct binder *binder, struct from_item *table)
 {
     const struct relation *view = table->view->relation, *relation = table->relation;
     for (size_t i = 0; i < view->column_count; i++) {
+        if (view->columns[i].default_sql != NULL && bind_view_column(binder, table, i) < 0) return;
         for (size_t k = 0; view->columns[i].default_sql != NULL && k < relation->column_count; k++) {
             if (!expr_equal(binder->builder, table->columns.items[k].value, table->view->columns.items[i].value))
                 continue;
@@ -97,7 +98,7 @@ struct from_item *bind_written_view(struct binder *binder, const struct relation
         return bind_failed_at(binder, -1);
     if (!is_simple(parsed->stmts[0]->stmt->select_stmt)) return not_updatable(binder, view, action);
     struct scope *enclosing = binder->scope, scope = {.select = parsed->stmts[0]->stmt->select_stmt};
-    bind_depend_on(binder, view);
+    bind_note_access(binder, view, binder->owning_view, true);
     binder->scope = &scope;
     binder->view_depth++;
     const struct relation *owning_view = bind_enter_view(binder, view);
@@ -124,7 +125,6 @@ void bind_note_view_write(struct binder *binder, const struct from_item *table, 
 {
     if (table->view == NULL) return;
     struct query_dependency *view = bind_depend_on(binder, table->view->relation);
-    view->written = true;
     view->scanned |= kind != PLAN_INSERT;
     *(kind == PLAN_INSERT ? &view->inserted : kind == PLAN_UPDATE ? &view->updated : &view->deleted) = true;
 }

@@ -195,6 +195,9 @@ void *bind_unsupported(struct binder *binder, int location, const char *what);
 void *bind_failed_at(struct binder *binder, int location);
 const char *bind_type_name(struct binder *binder, uint32_t type);
 struct query_dependency *bind_depend_on(struct binder *binder, const struct relation *relation);
+/* Its rows are read, or changed or locked, with the rights of the owner of `view`; with NULL, of the current user. */
+void bind_note_access(struct binder *binder, const struct relation *relation, const struct relation *view, bool writes);
+void bind_note_changed_column(struct binder *binder, uint32_t oid, int position, bool inserted);
 bool bind_query(struct binder *binder, const PgQuery__Node *node, struct select_options options,
                 struct bound_query *out);
 /* An expression stored as text, in a scope that has only this item (which may be NULL). */

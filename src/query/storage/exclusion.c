@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "query/catalog/exclusions.h"
+#include "query/catalog/privileges.h"
 #include "query/func/func.h"
 #include "query/storage/storage_internal.h"
 #include "query/value/range.h"
@@ -181,7 +182,8 @@ static bool require_no_conflict(struct check *check, struct table_row row, bool 
     const char *own = describe(check, check->keys), *other = describe(check, check->other);
     sql_error_set(err, "23P01", "%s exclusion constraint \"%s\"",
                   existing ? "could not create" : "conflicting key value violates", check->exclusion->name);
-    sql_error_detail(err, "Key %s conflicts with %skey %s.", own, existing ? "" : "existing ", other);
+    if (privileges_show_values(check->txn, check->table))
+        sql_error_detail(err, "Key %s conflicts with %skey %s.", own, existing ? "" : "existing ", other);
     return blame_constraint(check->txn, check->table, check->exclusion->name, err);
 }
 

@@ -19,6 +19,7 @@
 #include "base/mutation.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/privileges.h"
 #include "query/catalog/user_types.h"
 #include "query/storage/exclusion.h"
 #include "query/storage/storage_internal.h"
@@ -506,6 +507,7 @@ static bool violation(struct batch *batch, const struct noted_key *key, struct s
                       name, child);
         sql_error_detail(err, "Key (%s)=(%s) is still referenced from table \"%s\".", names, values, child);
     }
+    if (!privileges_show_values(batch->txn, added ? reference->child : reference->parent)) err->detail[0] = 0;
     return blame_constraint(batch->txn, reference->child, name, err);
 }
 
@@ -531,7 +533,9 @@ static bool act_on_row(struct batch *batch, struct table_writer *writer, const s
     if (action == FOREIGN_CASCADE && batch->kind == NOTE_PARENT_DELETED) return table_delete(writer, row, err);
     struct value *values = arena_copy(scratch, row->values, reference->child->column_count * sizeof *values);
     struct sql_context context = sql_txn_local_context(batch->txn, scratch, err);
+    uint32_t chosen = batch->kind == NOTE_PARENT_DELETED ? reference->constraint->set_columns : 0;
     for (size_t i = 0; i < reference->count; i++) {
+        if (chosen != 0 && (chosen >> i & 1) == 0) continue;
         const struct column *column = &reference->child->columns[reference->constraint->columns[i]];
         struct value *value = &values[reference->constraint->columns[i]];
         *value = value_null();

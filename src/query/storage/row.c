@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "query/catalog/covering.h"
+#include "query/catalog/privileges.h"
 #include "query/func/collator.h"
 #include "query/sql/print.h"
 #include "query/storage/buckets.h"
@@ -200,6 +201,7 @@ bool blame_constraint(struct sql_txn *txn, const struct relation *table, const c
 static void describe_failing_row(struct sql_txn *txn, const struct relation *table, const struct value *values,
                                  struct arena *scratch, struct sql_error *err)
 {
+    if (!privileges_show_values(txn, table)) return;
     struct sql_context context = sql_txn_local_context(txn, scratch, err);
     struct buf text = {0};
     for (size_t i = 0; i < table->column_count; i++)
@@ -267,7 +269,7 @@ static void describe_duplicate(struct sql_txn *txn, const struct relation *table
                                      : sql_show_expression(&context, part->expression_sql, true));
         buf_printf(&values, "%s%s", i > 0 ? ", " : "", value_describe(&context, part->type, value));
     }
-    if (ok)
+    if (ok && privileges_show_values(txn, table))
         sql_error_detail(err, "Key (%.*s)=(%.*s) already exists.", (int)names.n, (const char *)names.p, (int)values.n,
                          (const char *)values.p);
     buf_deinit(&names);

@@ -1,7 +1,10 @@
 /* catalog_views.c - the relations of pg_catalog that are queries over the others, or have no rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #define VIEW_SCHEMA OID_NAMESPACE_CATALOG
+#include "query/system/column_statistics.h"
 #include "query/system/views_internal.h"
+
+enum { TYPE_REGTYPE_ARRAY = 2211 };
 
 /* clang-format off */
 static struct column pg_authid_columns[] = {
@@ -77,10 +80,11 @@ QUERY(12213, pg_policies, pg_policies_columns,
     "JOIN pg_policy ON polrelid = c.oid");
 
 static struct column pg_prepared_statements_columns[] = {
-    C(1, name, TEXT), C(2, statement, TEXT), C(3, prepare_time, TIMESTAMPTZ), C(4, parameter_types, TEXT_ARRAY),
+    C(1, name, TEXT), C(2, statement, TEXT), C(3, prepare_time, TIMESTAMPTZ), C(4, parameter_types, REGTYPE_ARRAY),
     C(5, from_sql, BOOL), C(6, generic_plans, INT8), C(7, custom_plans, INT8)};
 QUERY(12214, pg_prepared_statements, pg_prepared_statements_columns,
-    "SELECT * FROM pg_prepared_statement()");
+    "SELECT name, statement, string_to_array(parameter_types, ',')::oid[]::regtype[] parameter_types "
+    "FROM pg_prepared_statement()");
 
 static struct column pg_prepared_xacts_columns[] = {
     C(1, transaction, XID), C(2, gid, TEXT), C(3, prepared, TIMESTAMPTZ), C(4, owner, NAME), C(5, database, NAME)};
@@ -127,7 +131,14 @@ QUERY(12221, pg_shadow, pg_shadow_columns,
 static struct column pg_shdepend_columns[] = {
     C(1, dbid, OID), C(2, classid, OID), C(3, objid, OID), C(4, objsubid, INT4), C(5, refclassid, OID),
     C(6, refobjid, OID), C(7, deptype, CHAR)};
-EMPTY(1214, pg_shdepend, pg_shdepend_columns);
+QUERY(1214, pg_shdepend, pg_shdepend_columns,
+    "WITH owned (classid, objid, owner, acl) AS (SELECT 1259, oid, relowner, relacl FROM pg_class WHERE relkind NOT IN "
+    "('i', 'I', 'c') UNION ALL SELECT 2615, oid, nspowner, nspacl FROM pg_namespace UNION ALL SELECT 1255, oid, "
+    "proowner, proacl FROM pg_proc UNION ALL SELECT 1247, oid, typowner, NULL FROM pg_type WHERE typtype IN ('e', 'd')) "
+    "SELECT d.oid dbid, classid::oid, objid, 0 objsubid, 1260::oid refclassid, refobjid, deptype::\"char\" FROM "
+    "(SELECT classid, objid, owner refobjid, 'o' deptype FROM owned UNION SELECT classid, objid, a.grantee, 'a' FROM "
+    "owned, aclexplode(acl) a WHERE a.grantee <> owner UNION SELECT 3256, oid, unnest(polroles), 'r' FROM pg_policy) x, "
+    "pg_database d WHERE datname = current_database() AND refobjid > 16383");
 
 static struct column pg_shmem_allocations_columns[] = {
     C(1, name, TEXT), C(2, off, INT8), C(3, size, INT8), C(4, allocated_size, INT8)};
@@ -391,7 +402,8 @@ static struct column pg_stats_columns[] = {
     C(9, most_common_freqs, FLOAT4_ARRAY), C(10, histogram_bounds, TEXT), C(11, correlation, FLOAT4),
     C(12, most_common_elems, TEXT), C(13, most_common_elem_freqs, FLOAT4_ARRAY),
     C(14, elem_count_histogram, FLOAT4_ARRAY)};
-REFUSED(12265, pg_stats, pg_stats_columns);
+_Static_assert(ARRAY_COUNT(pg_stats_columns) == PG_STATS_COLUMNS, "produce_pg_stats fills every column");
+VIEW(12265, pg_stats, pg_stats_columns, .produce = produce_pg_stats);
 
 static struct column pg_stats_ext_columns[] = {
     C(1, schemaname, NAME), C(2, tablename, NAME), C(3, statistics_schemaname, NAME), C(4, statistics_name, NAME),

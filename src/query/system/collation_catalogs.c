@@ -36,7 +36,8 @@ static void add_collation(struct system_scan *scan, uint32_t oid)
     row_int(scan, "oid", oid);
     row_text(scan, "collname", collation.name);
     row_int(scan, "collnamespace", collation.namespace_oid);
-    row_int(scan, "collowner", owner_oid(scan->txn, NULL));
+    row_int(scan, "collowner",
+            relation_owner_oid(scan, oid >= OID_FIRST_USER ? schema_object(&scan->txn->names, oid) : NULL));
     row_char(scan, "collprovider", is_default ? 'd' : collation.definition.icu_locale != NULL ? 'i' : 'c');
     row_int(scan, "collisdeterministic", !collation.definition.nondeterministic);
     row_int(scan, "collencoding", -1);

@@ -131,11 +131,11 @@ static void put_index_key(struct sql_context *context, const struct relation *ta
     if (key->nulls_first != key->descending) buf_put_text(out, key->nulls_first ? " NULLS FIRST" : " NULLS LAST");
 }
 
-size_t index_option_list(struct arena *arena, const struct index *index, struct value **out)
+size_t option_list(struct arena *arena, const char *options, struct value **out)
 {
     size_t count = 0;
     *out = NULL;
-    for (char *rest = index->options != NULL ? arena_strdup(arena, index->options) : NULL; rest != NULL; count++) {
+    for (char *rest = options != NULL ? arena_strdup(arena, options) : NULL; rest != NULL; count++) {
         *out = arena_grow(arena, *out, count, sizeof **out);
         (*out)[count] = value_string(strsep(&rest, ","));
     }
@@ -145,7 +145,7 @@ size_t index_option_list(struct arena *arena, const struct index *index, struct 
 static void put_index_options(struct sql_context *context, const struct index *index, struct buf *out)
 {
     struct value *options;
-    size_t count = index_option_list(context->arena, index, &options);
+    size_t count = option_list(context->arena, index->options, &options);
     for (size_t i = 0; i < count; i++) {
         char *value = arena_string(context->arena, value_view(options[i]));
         const char *name = strsep(&value, "="), *quote = strcmp(quoted_name(context, value), value) != 0 ? "'" : "";
@@ -218,6 +218,10 @@ static void put_foreign_key(struct sql_context *context, const struct relation *
         buf_printf(out, " ON UPDATE %s", foreign_action_name(constraint->on_update));
     if (constraint->on_delete != FOREIGN_NO_ACTION)
         buf_printf(out, " ON DELETE %s", foreign_action_name(constraint->on_delete));
+    size_t count = 0;
+    for (size_t i = 0; i < constraint->column_count; i++)
+        if ((constraint->set_columns >> i & 1) != 0) positions[count++] = constraint->columns[i];
+    if (count > 0) put_columns(" ", table, positions, count, out);
 }
 
 const char *constraint_definition(struct sql_context *context, const struct relation *table,

@@ -18,7 +18,7 @@ static void add_extension(struct system_scan *scan, uint32_t oid, const char *na
     row_begin(scan);
     row_int(scan, "oid", oid);
     row_text(scan, "extname", name);
-    row_int(scan, "extowner", owner_oid(scan->txn, NULL));
+    row_int(scan, "extowner", relation_owner_oid(scan, schema_find_extension(&scan->txn->names, name)));
     row_int(scan, "extnamespace", schema);
     row_int(scan, "extrelocatable", oid >= OID_FIRST_USER);
     row_text(scan, "extversion", version);

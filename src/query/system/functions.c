@@ -172,6 +172,14 @@ static bool trigger_depth(struct call *call, const struct value *args, struct va
     return give(out, value_int(routine_trigger_depth(call->context->txn)));
 }
 
+static bool get_parameter_default(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, (uint32_t)args[0].i);
+    bool exists = object != NULL && args[1].i >= 1 && (size_t)args[1].i <= object->routine->parameter_count;
+    const char *text = exists ? object->routine->parameters[args[1].i - 1].default_sql : NULL;
+    return give(out, text != NULL ? value_string(expression_definition(call->context, text)) : value_null());
+}
+
 static bool get_function_result(struct call *call, const struct value *args, struct value *out)
 {
     const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
@@ -404,6 +412,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_trigger_depth", trigger_depth, TYPE_INT4, (TYPE_NONE),
                  .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_function_identity_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_function_arg_default", get_parameter_default, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
                  .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_function_result", get_function_result, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_table_is_visible", table_is_visible, TYPE_BOOL, (TYPE_OID),

@@ -36,7 +36,7 @@ static void add_schema(struct system_scan *scan, uint32_t oid)
     row_text(scan, "catalog_name", sql_txn_database(scan->txn));
     row_text(scan, "schema_name", schema_namespace_name(&scan->txn->names, oid));
     row_text(scan, "schema_owner",
-             oid == OID_NAMESPACE_PUBLIC ? "pg_database_owner" : role_name(&scan->context, owner_oid(scan->txn, NULL)));
+             role_name(&scan->context, relation_owner_oid(scan, schema_object(&scan->txn->names, oid))));
     row_end(scan);
 }
 

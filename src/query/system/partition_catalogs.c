@@ -76,50 +76,72 @@ static bool key_definition(struct call *call, const struct value *args, struct v
     return give(out, value_string(text));
 }
 
-static bool ancestors(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+/* A table of a tree of partitions, or one of its indexes. */
+struct member {
+    const struct relation *table; /* NULL: it is in no such tree */
+    const struct index *index;
+    uint32_t parent_oid;
+};
+
+static struct member find_member(struct call *call, uint32_t oid)
 {
-    const struct relation *table = table_argument(call, state->position++ == 0 ? args[0] : state->current);
-    if (table == NULL || table->partitioning == NULL) return end_of_set(state);
-    state->current = value_int(partition_parent_oid(table));
-    return give(row, value_int(table->oid));
+    struct sql_names *names = &call->context->txn->names;
+    struct member member = {schema_object(names, oid)};
+    if (member.table == NULL) member.index = schema_index(names, oid, &member.table);
+    if (member.table == NULL) return member;
+    const struct index *above = member.index != NULL ? partition_parent_index(names, member.table, member.index) : NULL;
+    member.parent_oid = member.index == NULL ? partition_parent_oid(member.table) : above != NULL ? above->oid : 0;
+    return member.parent_oid != 0 || relation_is_partitioned(member.table) ? member : (struct member){0};
 }
 
-struct tree_member {
+static bool ancestors(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    struct value oid = state->position++ == 0 ? args[0] : state->current;
+    struct member member = find_member(call, (uint32_t)oid.i);
+    if (member.table == NULL) return end_of_set(state);
+    state->current = value_int(member.parent_oid);
+    return give(row, oid);
+}
+
+struct queued {
     uint32_t oid;
     int64_t level;
 };
 
-/* Level by level. `data` is the queue of tables, and `current` its length. */
+static void enqueue(struct call *call, struct set_state *state, struct queued item)
+{
+    state->data = arena_grow(call->state_arena, state->data, (size_t)state->current.i, sizeof item);
+    ((struct queued *)state->data)[state->current.i++] = item;
+}
+
+/* Level by level. `data` is the queue, and `current` its length. */
 static bool tree(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
-    if (state->position == 0) {
-        if (schema_index(&call->context->txn->names, (uint32_t)args[0].i, NULL) != NULL)
-            return sql_unsupported(call->context->error, "pg_partition_tree of an index");
-        state->data = arena_grow(call->state_arena, NULL, (size_t)state->current.i++, sizeof(struct tree_member));
-        *(struct tree_member *)state->data = (struct tree_member){(uint32_t)args[0].i};
-    }
+    if (state->position == 0) enqueue(call, state, (struct queued){(uint32_t)args[0].i});
     if (state->position == state->current.i) return end_of_set(state);
-    struct tree_member member = ((struct tree_member *)state->data)[state->position++];
-    const struct relation *table = table_argument(call, value_int(member.oid));
-    if (table == NULL || table->partitioning == NULL) return end_of_set(state);
-    for (size_t i = 0; i < partition_count(table); i++) {
-        state->data = arena_grow(call->state_arena, state->data, (size_t)state->current.i, sizeof member);
-        ((struct tree_member *)state->data)[state->current.i++] = (struct tree_member){
-            table->partitioning->partitions[i], member.level + 1};
+    struct queued item = ((struct queued *)state->data)[state->position++];
+    struct member member = find_member(call, item.oid);
+    if (member.table == NULL) return end_of_set(state);
+    for (size_t i = 0; i < partition_count(member.table); i++) {
+        const struct relation *partition = partition_at(&call->context->txn->names, member.table, i);
+        const struct index *index = partition != NULL && member.index != NULL ? partition_index(partition, member.index)
+                                                                              : NULL;
+        if (partition != NULL && (index != NULL || member.index == NULL))
+            enqueue(call, state, (struct queued){index != NULL ? index->oid : partition->oid, item.level + 1});
     }
-    row[0] = value_int(table->oid);
-    row[1] = partition_parent_oid(table) != 0 ? value_int(partition_parent_oid(table)) : value_null();
-    row[2] = value_bool(!relation_is_partitioned(table));
-    row[3] = value_int(member.level);
+    row[0] = value_int(item.oid);
+    row[1] = member.parent_oid != 0 ? value_int(member.parent_oid) : value_null();
+    row[2] = value_bool(!relation_is_partitioned(member.table));
+    row[3] = value_int(item.level);
     return true;
 }
 
 static bool root(struct call *call, const struct value *args, struct value *out)
 {
     *out = value_null();
-    for (const struct relation *table = table_argument(call, args[0]); table != NULL && table->partitioning != NULL;
-         table = table_argument(call, value_int(partition_parent_oid(table))))
-        *out = value_int(table->oid);
+    struct member member;
+    for (uint32_t oid = (uint32_t)args[0].i; (member = find_member(call, oid)).table != NULL; oid = member.parent_oid)
+        *out = value_int(oid);
     return true;
 }
 

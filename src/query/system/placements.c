@@ -53,9 +53,14 @@ static const char *base_name(struct system_scan *scan, const struct relation *ta
  * as pg_dump adds the primary keys last. So they are in cairn.placements only. */
 void row_placement_options(struct system_scan *scan, const struct relation *table)
 {
-    const struct placement *placement = &table->placement;
-    struct value cached = value_string("cache=true");
-    if (placement->kind == PLACED_IN_DATABASE && table->cache_id != 0) row_array(scan, "reloptions", &cached, 1);
+    struct arena *arena = scan->context.arena;
+    struct value *options;
+    size_t count = option_list(arena, table->options, &options);
+    if (table->placement.kind == PLACED_IN_DATABASE && table->cache_id != 0) {
+        options = arena_grow(arena, options, count, sizeof *options);
+        options[count++] = value_string("cache=true");
+    }
+    if (count > 0) row_array(scan, "reloptions", options, count);
 }
 
 static void row_options(struct system_scan *scan, const struct relation *table)

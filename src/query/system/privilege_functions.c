@@ -29,25 +29,25 @@ enum subject {
 };
 enum { OF_COLUMNS = OF_TABLE | OF_COLUMN | OF_ANY_COLUMN };
 
-/* Whoever may connect to a database may use its schemas, types and functions. Only its administrators create anything. */
+/* Whoever may connect to a database may use its schemas, types and functions. */
 static const struct {
     const char *word;
     unsigned subjects, privilege;
 } words[] = {{"select", OF_COLUMNS | OF_SEQUENCE, MAY_READ},
              {"insert", OF_COLUMNS, MAY_INSERT},
              {"update", OF_COLUMNS | OF_SEQUENCE, MAY_UPDATE},
-             {"references", OF_COLUMNS, MAY_ADMINISTER},
+             {"references", OF_COLUMNS, MAY_REFERENCE},
              {"delete", OF_TABLE, MAY_DELETE},
-             {"truncate", OF_TABLE, MAY_ADMINISTER},
-             {"trigger", OF_TABLE, MAY_ADMINISTER},
+             {"truncate", OF_TABLE, MAY_TRUNCATE},
+             {"trigger", OF_TABLE, MAY_TRIGGER},
              {"usage", OF_SEQUENCE, MAY_INSERT},
              {"usage", OF_SCHEMA | OF_TYPE | OF_LANGUAGE | OF_SERVER | OF_ROLE, MAY_CONNECT},
-             {"member", OF_ROLE, MAY_CONNECT},
+             {"member", OF_ROLE, MAY_READ},
              {"execute", OF_FUNCTION, MAY_CONNECT},
              {"connect", OF_DATABASE, MAY_CONNECT},
-             {"create", OF_DATABASE | OF_SCHEMA | OF_TABLESPACE, MAY_ADMINISTER},
-             {"temp", OF_DATABASE, MAY_ADMINISTER},
-             {"temporary", OF_DATABASE, MAY_ADMINISTER}};
+             {"create", OF_DATABASE | OF_SCHEMA | OF_TABLESPACE, MAY_CREATE},
+             {"temp", OF_DATABASE, MAY_CREATE_TEMPORARY},
+             {"temporary", OF_DATABASE, MAY_CREATE_TEMPORARY}};
 
 struct question {
     struct sql_context *context;
@@ -56,7 +56,7 @@ struct question {
     struct value object;
     bool by_oid, unknown;
     struct access_object target;
-    unsigned granted_to_all;
+    unsigned granted;               /* beside the grants on the target */
     const char *role;               /* of OF_ROLE */
     const struct relation *routine; /* if the object is one */
 };
@@ -85,14 +85,18 @@ static bool find_relation(struct question *question, const struct value *column,
     if (question->subject == OF_SEQUENCE && relation->kind != OBJECT_SEQUENCE)
         return sql_fail(context->error, "42809", "\"%s\" is not a sequence", relation->name);
     question->target = privileges_object(context->txn, relation);
-    if (relation->oid < OID_FIRST_USER && relation->namespace_oid != OID_NAMESPACE_CAIRN)
-        question->granted_to_all = MAY_READ;
-    if (question->subject != OF_COLUMN) return true;
-    if (column_type == TYPE_INT2)
-        question->unknown = column->i >= 0 && relation_column_by_number(relation, (int16_t)column->i) < 0;
-    else if (relation_find_column(relation, text_of(question, *column)) < 0)
-        return sql_fail(context->error, "42703", "column \"%s\" of relation \"%s\" does not exist",
-                        text_of(question, *column), relation->name);
+    if (relation->oid < OID_FIRST_USER && relation->namespace_oid != OID_NAMESPACE_CAIRN) question->granted = MAY_READ;
+    int number = question->subject == OF_ANY_COLUMN ? ANY_COLUMN : 0;
+    if (question->subject == OF_COLUMN) {
+        int position = column_type == TYPE_INT2 ? relation_column_by_number(relation, (int16_t)column->i)
+                                                : relation_find_column(relation, text_of(question, *column));
+        if (position < 0 && column_type != TYPE_INT2)
+            return sql_fail(context->error, "42703", "column \"%s\" of relation \"%s\" does not exist",
+                            text_of(question, *column), relation->name);
+        question->unknown = position < 0 && column->i >= 0;
+        if (position >= 0) number = relation->columns[position].number;
+    }
+    if (number != 0) question->granted |= privileges_on_column(context->txn, question->user, relation, number);
     return true;
 }
 
@@ -106,7 +110,8 @@ static bool find_database(struct question *question)
         question->target.name = databases[i].name;
         if (question->by_oid ? databases[i].oid == question->object.i
                              : strcmp(text_of(question, question->object), databases[i].name) == 0)
-            return true;
+            return privileges_in_database(question->context->txn, question->user, databases[i], &question->granted,
+                                          question->context->error);
     }
     return fail_unknown(question, "3D000", "database");
 }
@@ -134,8 +139,11 @@ static bool find_object(struct question *question)
     switch (question->subject) {
     case OF_DATABASE: return find_database(question);
     case OF_SCHEMA:
-        return schema_namespace_name(names, question->by_oid ? oid : schema_find_namespace(names, name)) != NULL ||
-               fail_unknown(question, "3F000", "schema");
+        if (!question->by_oid) oid = schema_find_namespace(names, name);
+        question->granted = privileges_of_user(context->txn, question->user, question->target) & MAY_CONNECT;
+        if (schema_object(names, oid) != NULL)
+            question->target = privileges_object(context->txn, schema_object(names, oid));
+        return schema_namespace_name(names, oid) != NULL || fail_unknown(question, "3F000", "schema");
     case OF_TYPE:
         if (!question->by_oid) return system_object_oid(context, TYPE_REGTYPE, bytes_str(name), &oid);
         return type_name(context, oid) != NULL || fail_unknown(question, "42704", "type");
@@ -154,15 +162,21 @@ static bool find_object(struct question *question)
 }
 
 /* An administrator has every role, as a superuser does. */
-static bool holds(const struct question *question, unsigned privilege)
+static bool holds(const struct question *question, unsigned privilege, bool to_grant)
 {
     struct sql_txn *txn = question->context->txn;
-    if (question->subject == OF_ROLE && privileges_user_is_member(txn, question->user, question->role)) return true;
-    if (question->routine != NULL && question->routine->routine->restricted)
-        return (privileges_of_user(txn, question->user, privileges_object(txn, question->routine)) & MAY_EXECUTE) != 0;
-    if (question->subject == OF_ROLE || privilege == 0)
+    const struct relation *routine = question->routine;
+    if (question->subject == OF_ROLE && !to_grant &&
+        (privilege == MAY_CONNECT ? privileges_user_inherits : privileges_user_is_member)(txn, question->user,
+                                                                                          question->role))
+        return true;
+    if (question->subject == OF_ROLE || (to_grant && question->subject == OF_DATABASE))
         return (privileges_of_user(txn, question->user, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER) != 0;
-    return ((privileges_of_user(txn, question->user, question->target) | question->granted_to_all) & privilege) != 0;
+    if (routine != NULL && (routine->routine->restricted || to_grant))
+        return (privileges_of_user(txn, question->user, privileges_object(txn, routine)) &
+                (to_grant ? MAY_OWN | grant_options_for(MAY_EXECUTE) : MAY_EXECUTE)) != 0;
+    if (to_grant) privilege = MAY_OWN | grant_options_for(privilege == MAY_CONNECT ? MAY_USE_SCHEMA : privilege);
+    return ((privileges_of_user(txn, question->user, question->target) | question->granted) & privilege) != 0;
 }
 
 static bool answer(struct question *question, char *list, struct value *out)
@@ -181,8 +195,7 @@ static bool answer(struct question *question, char *list, struct value *out)
             i++;
         if (i == ARRAY_COUNT(words))
             return sql_fail(question->context->error, "22023", "unrecognized privilege type: \"%s\"", word);
-        struct question of_cluster = {question->context, OF_DATABASE, question->user};
-        if (!question->unknown) out->i |= to_grant ? holds(&of_cluster, 0) : holds(question, words[i].privilege);
+        if (!question->unknown) out->i |= holds(question, words[i].privilege, to_grant);
     }
     if (question->unknown) *out = value_null();
     return true;

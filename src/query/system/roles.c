@@ -17,7 +17,7 @@ struct shown_role {
     uint32_t oid;
     uint64_t id; /* 0: it is not in the policy */
     const char *name;
-    bool is_administrator, can_log_in, bypasses_row_security;
+    bool is_administrator, can_log_in, bypasses_row_security, inherits_nothing;
 };
 
 struct shown_roles {
@@ -42,9 +42,13 @@ static const struct shown_role *role_with_id(struct shown_roles roles, uint64_t 
 static void show(struct arena *arena, const struct policy *policy, const struct role *role, struct shown_roles *roles)
 {
     unsigned privileges = policy_privileges(policy, role->id, (struct access_object){ON_CLUSTER});
-    roles->items[roles->count++] = (struct shown_role){
-        OID_FIRST_ROLE + (uint32_t)role->id, role->id,         arena_strdup(arena, role->name),
-        (privileges & MAY_ADMINISTER) != 0,  role->can_log_in, role->bypasses_row_security};
+    roles->items[roles->count++] = (struct shown_role){OID_FIRST_ROLE + (uint32_t)role->id,
+                                                       role->id,
+                                                       arena_strdup(arena, role->name),
+                                                       (privileges & MAY_ADMINISTER) != 0,
+                                                       role->can_log_in,
+                                                       role->bypasses_row_security,
+                                                       role->inherits_nothing};
 }
 
 /* Does not yield, as the policy may change then. */
@@ -57,7 +61,13 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
     struct shown_roles roles = {
         ARENA_ARRAY(arena, struct shown_role, (sees_all ? policy->role_count : ROLE_REACH_MAX) + 2), 2};
     roles.items[0] = (struct shown_role){OID_DATABASE_OWNER, 0, "pg_database_owner"};
-    roles.items[1] = (struct shown_role){OID_USER, own != NULL ? own->id : 0, sql_txn_user(txn), sees_all, true};
+    roles.items[1] = (struct shown_role){OID_USER,
+                                         own != NULL ? own->id : 0,
+                                         sql_txn_user(txn),
+                                         sees_all,
+                                         own == NULL || own->can_log_in,
+                                         own != NULL && own->bypasses_row_security,
+                                         own != NULL && own->inherits_nothing};
     for (size_t i = 0; sees_all && i < policy->role_count; i++)
         if (&policy->roles[i] != own) show(arena, policy, &policy->roles[i], &roles);
     for (size_t i = 1; !sees_all && i < roles.count; i++) {
@@ -97,10 +107,26 @@ uint32_t owner_oid(struct sql_txn *txn, const char *database)
 }
 
 /* An owner whom the user does not see in pg_roles is not shown. */
-uint32_t relation_owner_oid(struct system_scan *scan, const struct relation *relation)
+uint32_t relation_owner_oid(struct system_scan *scan, const struct relation *object)
 {
-    uint32_t oid = relation->owner != NULL ? role_oid(&scan->context, relation->owner) : 0;
-    return oid != 0 ? oid : owner_oid(scan->txn, NULL);
+    const struct stored_grant *grant = object != NULL ? privileges_owner_grant(object) : NULL;
+    bool has_owner = object != NULL && object->owner != NULL &&
+                     (grant == NULL || privileges_role_exists(scan->txn, grant));
+    uint32_t oid = has_owner ? role_oid(&scan->context, object->owner) : 0;
+    return oid != 0                                                ? oid
+           : object != NULL && object->oid == OID_NAMESPACE_PUBLIC ? OID_DATABASE_OWNER
+                                                                   : owner_oid(scan->txn, NULL);
+}
+
+uint32_t database_owner_oid(struct system_scan *scan, const struct default_list *grants, struct database_entry database)
+{
+    for (size_t i = 0; i < grants->count; i++) {
+        const struct stored_grant *grant = &grants->entries[i].grant;
+        if (grants->entries[i].scope == database.oid && (grant->privileges & MAY_OWN) != 0 &&
+            privileges_role_exists(scan->txn, grant) && role_oid(&scan->context, grant->role_name) != 0)
+            return role_oid(&scan->context, grant->role_name);
+    }
+    return owner_oid(scan->txn, database.name);
 }
 
 struct shown_grant {
@@ -131,17 +157,30 @@ const char *role_name_in_acl(struct arena *arena, const char *name)
     return strpbrk(name, "-.@$+") != NULL ? arena_printf(arena, "\"%s\"", name) : name;
 }
 
-static struct value acl_item(struct arena *arena, const char *role, unsigned may, bool sequence, const char *grantor)
+static struct value acl_item(struct arena *arena, const char *role, unsigned may, enum object_kind kind,
+                             const char *grantor)
 {
-    return value_string(arena_printf(arena, "%s=%s%s%s%s%s/%s", role_name_in_acl(arena, role),
-                                     may & MAY_INSERT && !sequence ? "a" : "", may & MAY_READ ? "r" : "",
-                                     may & MAY_UPDATE ? "w" : "", may & MAY_DELETE && !sequence ? "d" : "",
-                                     may & MAY_INSERT && sequence ? "U" : "", grantor));
-}
-
-static struct value execute_item(struct arena *arena, const char *role, const char *grantor)
-{
-    return value_string(arena_printf(arena, "%s=X/%s", role_name_in_acl(arena, role), grantor));
+    const struct {
+        unsigned privilege;
+        char letter;
+    } letters[] = {{kind == OBJECT_SEQUENCE ? 0u : MAY_INSERT, 'a'},
+                   {MAY_READ, 'r'},
+                   {MAY_UPDATE, 'w'},
+                   {MAY_DELETE, 'd'},
+                   {MAY_TRUNCATE, 'D'},
+                   {MAY_REFERENCE, 'x'},
+                   {MAY_TRIGGER, 't'},
+                   {MAY_EXECUTE, 'X'},
+                   {kind == OBJECT_SEQUENCE ? (unsigned)MAY_INSERT : MAY_USE_SCHEMA, 'U'},
+                   {MAY_CREATE, 'C'}};
+    char text[2 * ARRAY_COUNT(letters) + 1] = {0};
+    for (size_t i = 0, length = 0; i < ARRAY_COUNT(letters); i++) {
+        if ((may & letters[i].privilege & privileges_all_on(kind)) == 0) continue;
+        text[length++] = letters[i].letter;
+        if ((may & grant_options_for(letters[i].privilege)) != 0) text[length++] = '*';
+    }
+    return value_string(
+        arena_printf(arena, "%s=%s/%s", role_name_in_acl(arena, role), text, role_name_in_acl(arena, grantor)));
 }
 
 static bool is_shown(struct system_scan *scan, const struct stored_grant *grant)
@@ -183,29 +222,26 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
     struct value *items = ARENA_ARRAY(arena, struct value, list.count + 2);
     for (size_t i = 0; i < list.count && sql_keep_going(&scan->context); i++) {
         const struct default_entry *first = &list.entries[i];
-        const char *creator = role_name_in_acl(arena, first->name);
-        bool sequence = first->object_kind == OBJECT_SEQUENCE, routine = first->object_kind == OBJECT_ROUTINE;
+        const char *creator = first->name;
+        enum object_kind object_kind = (enum object_kind)first->object_kind;
+        bool routine = object_kind == OBJECT_ROUTINE;
         size_t count = 0;
         if (done[i] || !is_shown(scan, &first->grant)) continue;
         bool is_public = routine && first->scope == 0;
         for (size_t k = i; k < list.count; k++)
             is_public &= !share_row(first, &list.entries[k]) || *list.entries[k].grant.role_name != 0;
-        if (is_public) items[count++] = execute_item(arena, "", creator);
+        if (is_public) items[count++] = acl_item(arena, "", MAY_EXECUTE, object_kind, creator);
         if (kind == DEFAULT_PRIVILEGES && first->scope == 0) /* a list for all schemas replaces the built-in one */
-            items[count++] = value_string(arena_printf(arena, "%s=%s/%s", creator,
-                                                       routine    ? "X"
-                                                       : sequence ? "rwU"
-                                                                  : "arwdDxt",
-                                                       creator));
+            items[count++] = acl_item(arena, creator, privileges_all_on(object_kind), object_kind, creator);
         for (size_t k = i; k < list.count; k++) {
             const struct default_entry *entry = &list.entries[k];
             if (!share_row(first, entry) || !is_shown(scan, &entry->grant)) continue;
             done[k] = true;
             if (routine && *entry->grant.role_name == 0) continue;
-            items[count++] = routine ? execute_item(arena, entry->grant.role_name, creator)
-                             : kind == DEFAULT_SETTINGS
+            items[count++] = kind == DEFAULT_SETTINGS
                                  ? value_string(arena_printf(arena, "%s=%s", entry->name, entry->value))
-                                 : acl_item(arena, entry->grant.role_name, entry->grant.privileges, sequence, creator);
+                                 : acl_item(arena, entry->grant.role_name, entry->grant.privileges, object_kind,
+                                            creator);
         }
         add_defaults(scan, first, i, items, count);
     }
@@ -215,47 +251,73 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
 bool pg_default_acl_rows(struct system_scan *scan) { return default_rows(scan, DEFAULT_PRIVILEGES); }
 bool pg_db_role_setting_rows(struct system_scan *scan) { return default_rows(scan, DEFAULT_SETTINGS); }
 
-/* As in PostgreSQL, it is NULL without grants, and otherwise begins with the owner's rights. */
+struct acl {
+    struct stored_grant *items;
+    size_t count;
+};
+
+static void acl_add(struct arena *arena, struct acl *acl, const char *role, unsigned privileges, const char *grantor)
+{
+    size_t at = 0;
+    while (at < acl->count &&
+           (strcmp(acl->items[at].role_name, role) != 0 || strcmp(acl->items[at].grantor, grantor) != 0))
+        at++;
+    if (at == acl->count) {
+        acl->items = arena_grow(arena, acl->items, acl->count++, sizeof *acl->items);
+        acl->items[at] = (struct stored_grant){0, role, 0, grantor};
+    }
+    acl->items[at].privileges |= privileges;
+}
+
+/* As in PostgreSQL, it is NULL while it has only what a new object has. `number` is that of a column, or 0. */
+static void row_grants(struct system_scan *scan, const char *column, const struct shown_grant *of_policy,
+                       const struct relation *object, int number)
+{
+    struct arena *arena = scan->context.arena;
+    const struct stored_grant *of_owner = privileges_owner_grant(object);
+    unsigned all = privileges_all_on(object->kind);
+    bool restricted = object->routine != NULL && object->routine->restricted;
+    bool changed = of_policy != NULL || restricted || object->oid == OID_NAMESPACE_PUBLIC;
+    for (size_t i = 0; i < object->grant_count; i++)
+        changed |= object->grants[i].column == number && object->grants[i].privileges != (all | MAY_OWN);
+    if (all == 0 || !changed) return;
+    const char *owner = role_name(&scan->context, relation_owner_oid(scan, object));
+    struct acl acl = {0};
+    if (object->routine != NULL && !restricted) acl_add(arena, &acl, "", MAY_EXECUTE, owner);
+    if (number == 0) acl_add(arena, &acl, owner, of_owner != NULL ? of_owner->privileges : all, owner);
+    if (object->oid == OID_NAMESPACE_PUBLIC) acl_add(arena, &acl, "", MAY_USE_SCHEMA, owner);
+    for (; of_policy != NULL; of_policy = of_policy->next)
+        acl_add(arena, &acl, of_policy->role, of_policy->privileges, owner);
+    for (size_t i = 0; i < object->grant_count && sql_keep_going(&scan->context); i++) {
+        const struct stored_grant *grant = &object->grants[i];
+        if (grant == of_owner || grant->column != number || !is_shown(scan, grant)) continue;
+        bool sees_grantor = grant->grantor != NULL && role_oid(&scan->context, grant->grantor) != 0;
+        acl_add(arena, &acl, grant->role_name, grant->privileges, sees_grantor ? grant->grantor : owner);
+    }
+    struct value *items = ARENA_ARRAY(arena, struct value, acl.count);
+    size_t count = 0;
+    for (const struct stored_grant *item = acl.items; item < acl.items + acl.count; item++)
+        if ((item->privileges & all) != 0)
+            items[count++] = acl_item(arena, item->role_name, item->privileges, object->kind, item->grantor);
+    row_array(scan, column, items, count);
+}
+
 void row_relation_grants(struct system_scan *scan, const struct map *grants, const struct relation *relation)
 {
-    const struct shown_grant *first = map_get(grants, relation->oid);
-    struct arena *arena = scan->context.arena;
-    for (size_t i = 0; i < relation->grant_count; i++) {
-        const struct stored_grant *stored = &relation->grants[i];
-        if (!is_shown(scan, stored)) continue;
-        struct shown_grant shown = {first, stored->role_name, stored->privileges};
-        first = arena_copy(arena, &shown, sizeof shown);
-    }
-    if (first == NULL) return;
-    bool sequence = relation->kind == OBJECT_SEQUENCE;
-    const char *owner = role_name(&scan->context, relation_owner_oid(scan, relation)),
-               *grantor = role_name_in_acl(arena, owner);
-    size_t count = 1;
-    for (const struct shown_grant *grant = first; grant != NULL; grant = grant->next) count++;
-    struct value *items = ARENA_ARRAY(arena, struct value, count);
-    items[0] = value_string(arena_printf(arena, "%s=%s/%s", grantor, sequence ? "rwU" : "arwdDxt", grantor));
-    count = 1;
-    for (const struct shown_grant *grant = first; grant != NULL; grant = grant->next) {
-        if (strcmp(grant->role, owner) == 0) continue;
-        items[count++] = acl_item(arena, grant->role, grant->privileges, sequence, grantor);
-    }
-    row_array(scan, "relacl", items, count);
+    row_grants(scan, "relacl", map_get(grants, relation->oid), relation, 0);
 }
 
 void row_routine_grants(struct system_scan *scan, const struct relation *object)
 {
-    if (object->grant_count == 0 && !object->routine->restricted) return;
-    struct arena *arena = scan->context.arena;
-    const char *owner = role_name(&scan->context, owner_oid(scan->txn, NULL)),
-               *grantor = role_name_in_acl(arena, owner);
-    struct value *items = ARENA_ARRAY(arena, struct value, object->grant_count + 2);
-    size_t count = 0;
-    if (!object->routine->restricted) items[count++] = execute_item(arena, "", grantor);
-    items[count++] = execute_item(arena, owner, grantor);
-    for (size_t i = 0; i < object->grant_count; i++)
-        if (is_shown(scan, &object->grants[i]) && strcmp(object->grants[i].role_name, owner) != 0)
-            items[count++] = execute_item(arena, object->grants[i].role_name, grantor);
-    row_array(scan, "proacl", items, count);
+    row_grants(scan, "proacl", NULL, object, 0);
+}
+void row_schema_grants(struct system_scan *scan, const struct relation *object)
+{
+    row_grants(scan, "nspacl", NULL, object, 0);
+}
+void row_column_grants(struct system_scan *scan, const struct relation *table, int number)
+{
+    row_grants(scan, "attacl", NULL, table, number);
 }
 
 bool pg_roles_rows(struct system_scan *scan)
@@ -265,7 +327,7 @@ bool pg_roles_rows(struct system_scan *scan)
         row_begin(scan);
         row_text(scan, "rolname", role->name);
         row_int(scan, "rolsuper", role->is_administrator);
-        row_int(scan, "rolinherit", true);
+        row_int(scan, "rolinherit", !role->inherits_nothing);
         row_int(scan, "rolcreaterole", role->is_administrator);
         row_int(scan, "rolcreatedb", role->is_administrator);
         row_int(scan, "rolcanlogin", role->can_log_in);

@@ -49,7 +49,7 @@ static void add_routine(struct system_scan *scan, const struct relation *object)
     row_int(scan, "oid", object->oid);
     row_text(scan, "proname", object->name);
     row_int(scan, "pronamespace", object->namespace_oid);
-    row_int(scan, "proowner", owner_oid(scan->txn, NULL));
+    row_int(scan, "proowner", relation_owner_oid(scan, object));
     row_int(scan, "prolang", routine->step_oid != 0 ? OID_LANGUAGE_INTERNAL : (int)routine->language);
     row_set(scan, "procost", value_float(routine->cost != NULL ? strtof(routine->cost, NULL) : 100));
     row_set(scan, "prorows",

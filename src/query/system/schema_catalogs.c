@@ -21,11 +21,9 @@ static void add_namespace(struct system_scan *scan, uint32_t oid)
     row_begin(scan);
     row_int(scan, "oid", oid);
     row_text(scan, "nspname", schema_namespace_name(&scan->txn->names, oid));
-    row_int(scan, "nspowner", oid == OID_NAMESPACE_PUBLIC ? OID_DATABASE_OWNER : owner_oid(scan->txn, NULL));
-    /* What a new PostgreSQL database grants, so that a dump changes nothing. */
-    struct value grants[] = {value_string("pg_database_owner=UC/pg_database_owner"),
-                             value_string("=U/pg_database_owner")};
-    if (oid == OID_NAMESPACE_PUBLIC) row_array(scan, "nspacl", grants, 2);
+    const struct relation *object = schema_object(&scan->txn->names, oid);
+    row_int(scan, "nspowner", relation_owner_oid(scan, object));
+    if (object != NULL) row_schema_grants(scan, object);
     row_end(scan);
 }
 
@@ -47,7 +45,7 @@ static void begin_class(struct system_scan *scan, const struct relation *object,
     row_int(scan, "relnamespace", object->namespace_oid);
     row_int(scan, "relowner", relation_owner_oid(scan, object));
     row_set(scan, "reltuples", value_float(-1));
-    row_char(scan, "relpersistence", object->temporary ? 't' : 'p');
+    row_char(scan, "relpersistence", object->temporary ? 't' : object->unlogged ? 'u' : 'p');
     row_int(scan, "relispopulated", !object->unpopulated);
     row_char(scan, "relreplident", 'n');
 }
@@ -82,6 +80,20 @@ static void set_continuous_options(struct system_scan *scan, const struct contin
     row_array(scan, "reloptions", texts, options->watermark_us >= 0 ? 3 : 2);
 }
 
+/* How many partitions have the parent's index; with `complete`, also in all their own partitions. */
+static size_t count_partition_indexes(struct system_scan *scan, const struct relation *parent,
+                                      const struct index *index, bool complete)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = partition_at(&scan->txn->names, parent, i);
+        const struct index *own = partition != NULL ? partition_index(partition, index) : NULL;
+        count += own != NULL &&
+                 (!complete || count_partition_indexes(scan, partition, own, true) == partition_count(partition));
+    }
+    return count;
+}
+
 bool pg_class_rows(struct system_scan *scan)
 {
     struct map grants = {0};
@@ -93,6 +105,7 @@ bool pg_class_rows(struct system_scan *scan)
         begin_class(scan, object, object->oid, object->name);
         row_int(scan, "reltype", object_type_oid(object));
         row_int(scan, "relam", kind == 'r' || kind == 'm' ? OID_HEAP : 0);
+        row_int(scan, "relfilenode", relation_is_partitioned(object) ? 0 : object->storage_id);
         row_int(scan, "relhasindex", object->index_count > 0);
         row_char(scan, "relkind", relation_is_partitioned(object) ? 'p' : kind);
         if (relation_is_partitioned(object)) row_int(scan, "relam", 0);
@@ -116,9 +129,12 @@ bool pg_class_rows(struct system_scan *scan)
             row_int(scan, "relam", index_methods[index->method].oid);
             row_char(scan, "relkind", relation_is_partitioned(object) ? 'I' : 'i');
             row_int(scan, "relispartition", partition_parent_index(&scan->txn->names, object, index) != NULL);
+            if (!relation_is_partitioned(object))
+                row_int(scan, "relfilenode", index->storage_id != 0 ? index->storage_id : index->oid);
+            row_int(scan, "relhassubclass", count_partition_indexes(scan, object, index, false) > 0);
             row_int(scan, "relnatts", (int64_t)(index->key_count + index->included_count));
             struct value *options;
-            size_t option_count = index_option_list(scan->context.arena, index, &options);
+            size_t option_count = option_list(scan->context.arena, index->options, &options);
             if (option_count != 0) row_array(scan, "reloptions", options, option_count);
             row_end(scan);
         }
@@ -149,7 +165,11 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     row_char(scan, "attidentity", column->identity);
     row_char(scan, "attgenerated", column->generated_sql != NULL ? 's' : 0);
     row_int(scan, "attisdropped", dropped);
-    row_int(scan, "attislocal", true);
+    const struct relation *table = dropped ? NULL : schema_view_object(scan->txn->names.view, relation_oid);
+    bool is_inherited = table != NULL && partition_parent_oid(table) != 0;
+    if (table != NULL) row_column_grants(scan, table, number);
+    row_int(scan, "attislocal", !is_inherited);
+    row_int(scan, "attinhcount", is_inherited);
     row_int(scan, "attcollation", column_collation(column));
     row_end(scan);
 }
@@ -247,7 +267,9 @@ static void add_index(struct system_scan *scan, const struct relation *table, co
     row_int(scan, "indisexclusion", exclusion != NULL);
     row_int(scan, "indimmediate",
             exclusion != NULL ? !exclusion->deferrable : index_deferrable_key(table, index) == NULL);
-    row_int(scan, "indisvalid", index->valid);
+    row_int(scan, "indisclustered", index->clustered);
+    row_int(scan, "indisvalid",
+            index->valid && count_partition_indexes(scan, table, index, true) == partition_count(table));
     row_int(scan, "indisready", true);
     row_int(scan, "indislive", true);
     row_int(scan, "indisreplident", table->identity_index_oid == index->oid);
@@ -311,11 +333,16 @@ static void add_constraint(struct system_scan *scan, const struct relation *tabl
     row_int(scan, "conislocal", above == NULL);
     row_int(scan, "coninhcount", above != NULL);
     row_int(scan, "conparentid", above != NULL && !check ? above->oid : 0);
-    row_int(scan, "connoinherit", !check);
+    row_int(scan, "connoinherit", !check && above == NULL);
     for (size_t i = 0; i < count; i++) numbers[i].i = table->columns[constraint->columns[i]].number;
     if (count > 0) row_array(scan, "conkey", numbers, count);
     for (size_t i = 0; i < count && foreign; i++) numbers[i].i = constraint->parent_numbers[i];
     if (foreign) row_array(scan, "confkey", numbers, count);
+    size_t set_count = 0;
+    for (size_t i = 0; i < count && constraint->set_columns != 0; i++)
+        if ((constraint->set_columns >> i & 1) != 0)
+            numbers[set_count++].i = table->columns[constraint->columns[i]].number;
+    if (set_count > 0) row_array(scan, "confdelsetcols", numbers, set_count);
     if (constraint->kind == CONSTRAINT_EXCLUSION) row_exclusion(scan, table, constraint);
     if (check) row_text(scan, "conbin", expression_definition(&scan->context, constraint->check_sql));
     row_end(scan);
@@ -631,7 +658,7 @@ bool pg_sequences_rows(struct system_scan *scan)
         if (object->kind != OBJECT_SEQUENCE) continue;
         if (!sequence_position(scan->txn, object, &at, scan->context.error)) return false;
         begin_named(scan, object, "sequencename");
-        row_text(scan, "sequenceowner", role_name(&scan->context, owner_oid(scan->txn, NULL)));
+        row_text(scan, "sequenceowner", role_name(&scan->context, relation_owner_oid(scan, object)));
         row_int(scan, "data_type", sequence->type);
         row_int(scan, "start_value", sequence->start);
         row_int(scan, "min_value", sequence->min);

@@ -4,6 +4,7 @@
 
 #include "query/catalog/catalog.h"
 #include "query/catalog/database_registry.h"
+#include "query/catalog/defaults.h"
 #include "query/catalog/operator_classes.h"
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
@@ -24,7 +25,7 @@ static void add_type(struct system_scan *scan, uint32_t type, uint32_t namespace
     row_int(scan, "oid", type);
     row_text(scan, "typname", type_name(&scan->context, type));
     row_int(scan, "typnamespace", namespace_oid);
-    row_int(scan, "typowner", owner_oid(scan->txn, NULL));
+    row_int(scan, "typowner", relation_owner_oid(scan, object));
     row_int(scan, "typlen", length);
     row_int(scan, "typbyval", length > 0 && length <= 8);
     row_char(scan, "typtype",
@@ -177,12 +178,15 @@ bool pg_database_rows(struct system_scan *scan)
 {
     struct database_entry *databases;
     size_t count;
-    if (!database_list(scan->txn, scan->context.arena, &databases, &count, scan->context.error)) return false;
+    struct default_list grants;
+    if (!database_list(scan->txn, scan->context.arena, &databases, &count, scan->context.error) ||
+        !defaults_read(scan->txn, DEFAULT_DATABASE_GRANTS, false, &grants, scan->context.error))
+        return false;
     for (size_t i = 0; i < count; i++) {
         row_begin(scan);
         row_int(scan, "oid", databases[i].oid);
         row_text(scan, "datname", databases[i].name);
-        row_int(scan, "datdba", owner_oid(scan->txn, databases[i].name));
+        row_int(scan, "datdba", database_owner_oid(scan, &grants, databases[i]));
         row_int(scan, "encoding", ENCODING_UTF8);
         row_int(scan, "datistemplate", databases[i].oid == OID_TEMPLATE_DATABASE);
         row_int(scan, "datallowconn", true);

@@ -108,8 +108,13 @@ static struct column column_privileges_columns[] = {
     C(1, grantor, NAME), C(2, grantee, NAME), C(3, table_catalog, NAME), C(4, table_schema, NAME),
     C(5, table_name, NAME), C(6, column_name, NAME), C(7, privilege_type, VARCHAR), C(8, is_grantable, VARCHAR)};
 QUERY(12288, column_privileges, column_privileges_columns,
-    "SELECT * FROM information_schema.table_privileges JOIN information_schema.columns USING (table_catalog, "
-    "table_schema, table_name) WHERE privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'REFERENCES')");
+    "SELECT grantor, grantee, table_catalog, table_schema, table_name, column_name, privilege_type, is_grantable FROM "
+    "information_schema.table_privileges JOIN information_schema.columns USING (table_catalog, table_schema, "
+    "table_name) WHERE privilege_type IN ('SELECT', 'INSERT', 'UPDATE', 'REFERENCES') UNION SELECT "
+    "pg_get_userbyid(a.grantor), CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(a.grantee) END, "
+    "current_database(), nspname, relname, attname, a.privilege_type, CASE WHEN a.is_grantable THEN 'YES' ELSE 'NO' END "
+    "FROM pg_attribute JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace, "
+    "aclexplode(attacl) a WHERE attacl IS NOT NULL AND has_any_column_privilege(c.oid, 'SELECT, INSERT, UPDATE')");
 
 static struct column column_udt_usage_columns[] = {
     C(1, udt_catalog, NAME), C(2, udt_schema, NAME), C(3, udt_name, NAME), C(4, table_catalog, NAME),
@@ -245,7 +250,8 @@ QUERY(12304, parameters, parameters_columns,
     "END parameter_mode, 'NO' is_result, 'NO' as_locator, nullif(proargnames[a.n], '') parameter_name, CASE WHEN "
     "t.typcategory = 'A' THEN 'ARRAY' WHEN t.typnamespace = 11 THEN format_type(t.oid, NULL) ELSE 'USER-DEFINED' END "
     "data_type, current_database() udt_catalog, (SELECT nspname FROM pg_namespace WHERE oid = t.typnamespace) "
-    "udt_schema, t.typname udt_name, a.n dtd_identifier FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace, "
+    "udt_schema, t.typname udt_name, a.n dtd_identifier, pg_get_function_arg_default(p.oid, a.n::int) "
+    "parameter_default FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace, "
     "unnest(coalesce(proallargtypes, proargtypes::oid[])) WITH ORDINALITY a(type, n) JOIN pg_type t ON t.oid = a.type");
 
 QUERY(12305, role_column_grants, column_privileges_columns,

@@ -10,6 +10,9 @@
 #include "query/value/array.h"
 #include "query/value/scalar.h"
 
+struct database_entry;
+struct default_list;
+
 /* PostgreSQL's fixed oids. */
 enum {
     OID_USER = 10, /* whoever is connected */
@@ -95,7 +98,7 @@ const struct relation *next_constant_relation(struct sql_context *context, const
 const char *expression_definition(struct sql_context *context, const char *sql);
 const char *index_definition(struct sql_context *context, const struct relation *table, const struct index *index,
                              bool pretty);
-size_t index_option_list(struct arena *arena, const struct index *index, struct value **out); /* as in reloptions */
+size_t option_list(struct arena *arena, const char *options, struct value **out); /* as in reloptions */
 const char *index_key_definition(struct sql_context *context, const struct relation *table, const struct index_key *key,
                                  bool pretty);
 const char *constraint_definition(struct sql_context *context, const struct relation *table,
@@ -116,7 +119,11 @@ const char *role_name_in_acl(struct arena *arena, const char *name); /* quoted w
 /* Who is shown as the owner of a database and its objects: the session's user if it has an owner's rights, which are those
  * of the database's administrators. `database` is NULL for the session's. */
 uint32_t owner_oid(struct sql_txn *txn, const char *database);
-uint32_t relation_owner_oid(struct system_scan *scan, const struct relation *relation);
+uint32_t relation_owner_oid(struct system_scan *scan, const struct relation *object); /* NULL: a built-in one */
+uint32_t database_owner_oid(struct system_scan *scan, const struct default_list *grants,
+                            struct database_entry database);
+void row_column_grants(struct system_scan *scan, const struct relation *table, int number);
+void row_schema_grants(struct system_scan *scan, const struct relation *object);
 /* Maps the oids of the database's relations to the grants on them, of the roles that the session may see. */
 void find_relation_grants(struct system_scan *scan, struct map *out);
 void row_relation_grants(struct system_scan *scan, const struct map *grants,

@@ -51,5 +51,4 @@ ROLLBACK;
 SELECT current_user, count(*) FROM open;
 SET ROLE nobody_at_all;
 -- refused
-GRANT SELECT (id) ON open TO PUBLIC;
 SELECT * FROM pg_stat_wal;

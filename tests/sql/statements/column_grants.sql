@@ -1,0 +1,54 @@
+-- one session
+-- Grants on columns, and roles that inherit nothing.
+CREATE ROLE nurse;
+CREATE ROLE porter NOINHERIT IN ROLE nurse CONNECTION LIMIT -1;
+GRANT USAGE, CREATE ON SCHEMA column_grants TO nurse, porter;
+CREATE TABLE patient (id int PRIMARY KEY, ward int CHECK (ward > 0), diagnosis text);
+CREATE VIEW open_files WITH (security_invoker) AS SELECT * FROM patient;
+INSERT INTO patient VALUES (1, 1, 'flu');
+GRANT SELECT (id, ward), INSERT (id), UPDATE (ward), REFERENCES (ward) ON patient TO nurse;
+GRANT ALL ON open_files TO nurse;
+GRANT DELETE (id) ON patient TO nurse;
+GRANT SELECT (missing) ON patient TO nurse;
+SELECT attname, attacl::text FROM pg_attribute WHERE attrelid = 'patient'::regclass AND attnum > 0 ORDER BY 1;
+SELECT column_name::text, privilege_type::text FROM information_schema.column_privileges WHERE grantee = 'nurse' AND table_name = 'patient' ORDER BY 1, 2;
+SELECT has_column_privilege('nurse', 'patient', 'ward', 'update'), has_column_privilege('nurse', 'patient', 'id', 'update'),
+    has_any_column_privilege('nurse', 'patient', 'insert'), has_table_privilege('nurse', 'patient', 'select'),
+    pg_has_role('porter', 'nurse', 'member'), pg_has_role('porter', 'nurse', 'usage');
+SET ROLE nurse;
+SELECT id, ward FROM patient;
+SELECT count(*) FROM patient;
+SELECT * FROM patient;
+SELECT p FROM patient p;
+SELECT id FROM patient WHERE diagnosis = 'flu';
+SELECT id FROM patient ORDER BY diagnosis;
+SELECT 1 FROM patient NATURAL JOIN (VALUES ('flu')) v (diagnosis);
+SELECT id FROM patient FOR UPDATE;
+SELECT diagnosis FROM open_files;
+UPDATE open_files SET ward = 2 RETURNING diagnosis;
+INSERT INTO patient (id) VALUES (2);
+INSERT INTO patient VALUES (3, 1);
+INSERT INTO patient VALUES (2) ON CONFLICT (id) DO UPDATE SET ward = 4;
+INSERT INTO patient VALUES (2) ON CONFLICT (id) DO UPDATE SET diagnosis = '';
+UPDATE patient SET ward = ward + 1 RETURNING 1;
+UPDATE patient SET ward = length(diagnosis);
+UPDATE patient SET id = 5 WHERE id = 1;
+DO $$ DECLARE detail text; BEGIN UPDATE patient SET ward = 0;
+    EXCEPTION WHEN check_violation THEN GET STACKED DIAGNOSTICS detail = pg_exception_detail; ASSERT detail NOT LIKE '%flu%'; END $$;
+DELETE FROM patient;
+CREATE TABLE visit (patient int REFERENCES patient);
+SET ROLE porter;
+SELECT id FROM patient;
+RESET ROLE;
+ALTER ROLE porter INHERIT;
+SET ROLE porter;
+SELECT id FROM patient ORDER BY 1;
+RESET ROLE;
+REVOKE SELECT ON patient FROM nurse;
+GRANT DELETE ON patient TO nurse;
+SET ROLE nurse;
+SELECT id FROM patient;
+DELETE FROM patient WHERE id = 1;
+UPDATE patient SET ward = 9;
+DELETE FROM patient;
+RESET ROLE;

@@ -1,0 +1,20 @@
+-- What tunes PostgreSQL's storage is checked, and shown in the catalogs.
+CREATE UNLOGGED TABLE crates (id serial PRIMARY KEY, code text NOT NULL UNIQUE, note text UNIQUE) WITH (fillfactor = 70);
+ALTER TABLE crates SET (autovacuum_enabled = false, fillfactor = 5);
+ALTER TABLE crates SET (autovacuum_enabled = false, fillfactor = 80);
+ALTER TABLE crates REPLICA IDENTITY USING INDEX crates_note_key;
+ALTER TABLE crates REPLICA IDENTITY USING INDEX crates_code_key;
+CLUSTER crates;
+CLUSTER crates USING missing;
+CLUSTER crates USING crates_note_key;
+ALTER TABLE crates CLUSTER ON crates_pkey;
+CLUSTER crates;
+SELECT relname, relpersistence, relreplident, reloptions FROM pg_class WHERE relnamespace = 'tuning'::regnamespace ORDER BY 1;
+SELECT indexrelid::regclass::text, indisclustered, indisreplident FROM pg_index WHERE indrelid = 'crates'::regclass ORDER BY 1;
+ALTER TABLE crates SET LOGGED, SET WITHOUT CLUSTER, REPLICA IDENTITY FULL, RESET (fillfactor);
+SELECT relpersistence, relreplident, reloptions FROM pg_class WHERE oid = 'crates'::regclass;
+INSERT INTO crates SELECT n, n, CASE WHEN n % 4 = 0 THEN n END FROM generate_series(1, 200) n;
+ALTER TABLE crates ADD shelf int;
+UPDATE crates SET shelf = id % 5;
+ANALYZE crates;
+SELECT attname, inherited, null_frac, n_distinct FROM pg_stats WHERE schemaname = 'tuning' ORDER BY 1;
