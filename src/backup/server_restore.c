@@ -211,13 +211,16 @@ static enum status add_roles(struct served *r, const struct policy *from)
     struct access *access = data_access(data_of(r->session));
     const struct policy *existing = access_policy(access);
     struct buf changes = {0}, rights = {0};
+    /* SQL's objects name their owners and grantees by id too. So the roles whose ids are still free come first, and keep them. */
+    size_t first = 0;
+    while (first < from->role_count && from->roles[first].id <= existing->last_role_id) first++;
     for (size_t i = 0; i < from->role_count; i++) {
-        const struct role *role = &from->roles[i];
+        const struct role *role = &from->roles[(first + i) % from->role_count];
         if (policy_role_named(existing, bytes_str(role->name)) != NULL) {
             buf_printf(r->out, "%s%s", r->out->n != 0 ? ", " : "", role->name);
             continue;
         }
-        add_change(&changes, (struct policy_change){POLICY_CREATE_ROLE, role->name});
+        add_change(&changes, (struct policy_change){POLICY_CREATE_ROLE, role->name, .object.id = role->id});
         add_change(&changes, (struct policy_change){POLICY_SET_LOGIN, role->name, .can_log_in = role->can_log_in});
         add_change(&changes, (struct policy_change){POLICY_SET_PASSWORD, role->name, .password = role->password});
         if (role->bypasses_row_security)

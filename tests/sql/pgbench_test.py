@@ -16,3 +16,6 @@ with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
             assert "processed: 80/80" in report and "failed transactions: 0 " in report, report
     assert history(cluster.nodes[0]) == 240
     check_balances(cluster.nodes[0])
+    run("pgbench", cluster.nodes[1], "-i", "-q", "--partitions", "4", "--foreign-keys")
+    assert "processed: 40/40" in run("pgbench", cluster.nodes[2], "-n", "-c", "2", "-t", "20")
+    check_balances(cluster.nodes[0])

@@ -179,7 +179,7 @@ static bool is_role_name(const char *name)
            strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.@$+") == length;
 }
 
-static enum status create_role(struct policy *policy, const char *name, struct error *err)
+static enum status create_role(struct policy *policy, const char *name, uint64_t wished_id, struct error *err)
 {
     if (policy_role_named(policy, bytes_str(name)) != NULL)
         return error_set(err, ST_EXISTS, "role \"%s\" already exists", name);
@@ -187,7 +187,8 @@ static enum status create_role(struct policy *policy, const char *name, struct e
         return error_set(err, ST_TOO_LARGE, "a cluster has at most %d users and roles", ROLES_MAX);
     policy->roles = mem_realloc(policy->roles, (policy->role_count + 1) * sizeof *policy->roles);
     struct role *role = &policy->roles[policy->role_count++];
-    *role = (struct role){.id = ++policy->last_role_id};
+    policy->last_role_id = MAX(policy->last_role_id + 1, wished_id);
+    *role = (struct role){.id = policy->last_role_id};
     snprintf(role->name, sizeof role->name, "%s", name);
     return ST_OK;
 }
@@ -297,7 +298,8 @@ static enum status apply_one(struct policy *policy, const struct policy_change *
     if (!is_role_name(change->role))
         return error_set(err, ST_INVALID, "the name of a user or role has 1 to %d letters, digits and _ - . @ $ +",
                          ROLE_NAME_MAX);
-    if (change->verb == POLICY_CREATE_ROLE) return create_role(policy, change->role, err);
+    if (change->verb == POLICY_CREATE_ROLE) /* a restore passes the id that the role had */
+        return create_role(policy, change->role, change->object.id, err);
     const struct role *found = policy_role_named(policy, bytes_str(change->role));
     if (found == NULL) return error_set(err, ST_NOT_FOUND, "role \"%s\" does not exist", change->role);
     struct role *role = &policy->roles[found - policy->roles];

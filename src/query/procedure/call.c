@@ -329,6 +329,10 @@ static bool run_as_definer(struct routine_frame *frame)
     if (!routine->security_definer) return run_body(frame);
     struct principal invoker = data_principal(txn->data);
     const char *user = arena_strdup(frame->scratch, txn->names.user);
+    if (routine->owner_role != 0 && privileges_role_id(txn, routine->owner) != routine->owner_role)
+        return sql_fail(frame->err, "42501",
+                        "permission denied: the owner of a SECURITY DEFINER routine, \"%s\", no longer exists",
+                        routine->owner);
     /* What was created before the cluster had users has no role, and lends no rights. */
     bool ok = privileges_become(txn, routine->owner_role != 0 ? (struct principal){routine->owner_role} : invoker,
                                 routine->owner, frame->err) &&

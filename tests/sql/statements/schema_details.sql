@@ -32,8 +32,9 @@ SELECT lastval();
 -- Views.
 CREATE VIEW shouted AS SELECT note COLLATE "C", upper(note) FROM ticket;
 CREATE OR REPLACE VIEW shouted AS SELECT note COLLATE "POSIX", upper(note) FROM ticket;
-ALTER VIEW shouted ALTER upper SET DEFAULT 'X';
-INSERT INTO shouted (note) VALUES ('x');
+CREATE VIEW louder AS SELECT note, upper(note) FROM ticket;
+ALTER VIEW louder ALTER upper SET DEFAULT 'X';
+INSERT INTO louder (note) VALUES ('x');
 -- Settings in routines and chained transactions.
 CREATE FUNCTION lasting(note text DEFAULT 'kept') RETURNS text LANGUAGE sql SET app.mode = 'inner' AS $$ SELECT set_config('app.mode', note, false) $$;
 SELECT lasting(), current_setting('app.mode');
