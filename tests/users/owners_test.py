@@ -71,6 +71,20 @@ def an_administrator_of_a_database_lends_only_its_own_rights(root):
     denied(dba, "TABLE made", "DROP TABLE made")
 
 
+def code_runs_as_its_owner(root, app):
+    works(root, "CREATE ROLE keeper", "CREATE TABLE kept AS SELECT 1 n", "ALTER TABLE kept OWNER TO keeper",
+          "CREATE FUNCTION keep() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'SELECT n FROM public.kept'",
+          "ALTER FUNCTION keep OWNER TO keeper")
+    assert works(app, "SELECT keep()") == "1\n"
+    works(app, "CREATE FUNCTION own(int) RETURNS int IMMUTABLE RETURN 1 / (current_user = 'app')::int",
+          "CREATE TABLE indexed AS SELECT 1 n", "CREATE INDEX ON indexed (own(n))",
+          "CREATE FUNCTION other() RETURNS text SET role = root LANGUAGE sql AS 'SELECT current_user'",
+          "CREATE FUNCTION switch() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'SET ROLE root'")
+    works(root, "REINDEX TABLE app.indexed", "REINDEX TABLE CONCURRENTLY app.indexed")
+    denied(app, "SELECT other()")
+    denied(root, "SELECT app.switch()")
+
+
 def a_user_without_inherit_must_set_the_role(root):
     works(root, "CREATE ROLE visitor", "GRANT SELECT ON secret TO visitor")
     proxy = user(root, "proxy", "NOINHERIT IN ROLE visitor")
@@ -98,5 +112,6 @@ with Cluster(CAIRN, 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     an_owner_runs_its_migrations(root, app, guest)
     an_owner_reaches_nothing_else(root, app)
     an_administrator_of_a_database_lends_only_its_own_rights(root)
+    code_runs_as_its_owner(root, app)
     a_user_without_inherit_must_set_the_role(root)
     a_restore_keeps_the_owners(root)

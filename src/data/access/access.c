@@ -51,7 +51,7 @@ struct principal access_principal_of(const struct env_stream *stream)
 const char *access_name(const struct access *access, struct principal principal)
 {
     const struct role *role = access != NULL ? policy_role(&access->policy, principal.role_id) : NULL;
-    return role != NULL && role->can_log_in ? role->name : NULL;
+    return role != NULL && (role->can_log_in || principal.is_lent) ? role->name : NULL;
 }
 
 bool access_is_logged_in(const struct access *access, struct principal principal)
@@ -62,7 +62,9 @@ bool access_is_logged_in(const struct access *access, struct principal principal
 unsigned access_privileges(const struct access *access, struct principal principal, struct access_object object)
 {
     if (!access_is_locked(access) || principal.is_node) return MAY_ALL;
-    return access_name(access, principal) != NULL ? policy_privileges(&access->policy, principal.role_id, object) : 0;
+    if (access_name(access, principal) == NULL) return 0;
+    return policy_privileges(&access->policy, principal.role_id, object) |
+           (principal.is_lent && object.type == ON_DATABASE ? MAY_CONNECT : 0u);
 }
 
 enum status access_check(const struct access *access, struct principal principal, struct access_object object,

@@ -93,12 +93,19 @@ static bool may_become(const struct sql_txn *txn, const char *role)
 {
     return (access_privileges(access_of(txn), data_principal(txn->data), (struct access_object){ON_CLUSTER}) &
             MAY_ADMINISTER) != 0 ||
-           privileges_user_is_member(txn, session_user(txn), role) ||
-           is_member(txn, data_principal(txn->data).role_id, privileges_role_id(txn, role), true);
+           is_member(txn, data_principal(txn->data).role_id, privileges_role_id(txn, role), false);
+}
+
+bool privileges_check_current_role(struct sql_txn *txn, struct sql_error *err)
+{
+    return !acts_as_role(txn) || may_become(txn, txn->names.user) ||
+           sql_fail(err, "42501", "permission denied to role \"%s\"", txn->names.user);
 }
 
 bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql_error *err)
 {
+    if (data_principal(txn->data).is_lent)
+        return sql_fail(err, "42501", "permission denied to set a role in code that runs with its owner's rights");
     if (strcmp(role, "none") == 0 || strcmp(role, session_user(txn)) == 0) return true;
     if (!may_become(txn, role)) return sql_fail(err, "42501", "permission denied to set role \"%s\"", role);
     return role_named(txn, role) != NULL || sql_fail(err, "22023", "role \"%s\" does not exist", role);

@@ -84,6 +84,8 @@ unsigned privileges_of_user(struct sql_txn *txn, const char *user, struct access
 bool privileges_user_is_member(const struct sql_txn *txn, const char *user, const char *role);
 /* The same, and it has that role's privileges without SET ROLE. */
 bool privileges_user_inherits(const struct sql_txn *txn, const char *user, const char *role);
+/* Fails if the role that the session has set was dropped, or revoked from its user. */
+bool privileges_check_current_role(struct sql_txn *txn, struct sql_error *err);
 bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql_error *err);
 /* The id of the role that has this name, or 0. */
 uint64_t privileges_role_id(const struct sql_txn *txn, const char *name);

@@ -580,7 +580,7 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
 {
     struct ddl ddl = ddl_begin(txn, err);
     const char *tag = tag_of(&ddl, node);
-    if (tag == NULL || !sql_txn_check_writable(txn, tag, err)) return false;
+    if (tag == NULL || !sql_txn_check_writable(txn, tag, err) || !privileges_check_current_role(txn, err)) return false;
     ddl.tag = out_tag;
     ddl.drops = NODE_IS(node, DROP_STMT);
     ddl.unchecked = true;

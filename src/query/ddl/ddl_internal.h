@@ -157,6 +157,8 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill);
 bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node);
 /* Adds the index that `table`, which is being edited, has as its last; stores the table, and fills the index. */
 bool index_finish(struct ddl *ddl, struct relation *table);
+bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index,
+                 bool online);                                       /* its entries */
 struct index *index_append(struct ddl *ddl, struct relation *table); /* NULL: failed */
 bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
 void index_choose_included(struct ddl *ddl, struct index *index); /* before its entries are built */

@@ -224,7 +224,8 @@ static bool take_defaults(struct ddl *ddl, struct relation *object)
 bool grants_take_defaults(struct ddl *ddl, struct relation *object)
 {
     return object->temporary ||
-           (object->kind != OBJECT_TABLE && object->kind != OBJECT_VIEW && object->kind != OBJECT_SEQUENCE) ||
+           (object->kind != OBJECT_TABLE && object->kind != OBJECT_VIEW && object->kind != OBJECT_SEQUENCE &&
+            (object->kind != OBJECT_NAMESPACE || *object->name == 0)) ||
            take_defaults(ddl, object);
 }
 

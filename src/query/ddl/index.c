@@ -3,6 +3,7 @@
 #include "query/ddl/collation.h"
 #include "query/ddl/exclusion.h"
 #include "query/ddl/index_method.h"
+#include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
 
 enum { ONLINE_ATTEMPTS_MAX = 30 };
@@ -80,6 +81,27 @@ const char *index_key_names(struct ddl *ddl, const struct relation *table, const
     return names;
 }
 
+struct index_build {
+    const struct relation *table;
+    const struct index *index;
+    bool online;
+};
+
+static bool build_entries(struct ddl *ddl, const void *ctx)
+{
+    const struct index_build *build = ctx;
+    return (build->online ? storage_build_index_online : storage_build_index)(ddl->txn, build->table, build->index,
+                                                                              ddl->err);
+}
+
+bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index, bool online)
+{
+    struct index_build build = {table, index, online};
+    bool computes = index->predicate_sql != NULL;
+    for (size_t i = 0; i < index->key_count; i++) computes |= index->keys[i].column < 0;
+    return computes ? ddl_run_as_owner(ddl, table, build_entries, &build) : build_entries(ddl, &build);
+}
+
 /* The rows are ordered by the primary key, so a table that gets one is rewritten. */
 bool index_finish(struct ddl *ddl, struct relation *table)
 {
@@ -88,7 +110,7 @@ bool index_finish(struct ddl *ddl, struct relation *table)
     bool has_rows = table->oid != ddl->empty_table;
     if (!index.primary)
         return ddl_store(ddl, table) &&
-               (!has_rows || storage_build_index(ddl->txn, table, &table->indexes[table->index_count - 1], ddl->err));
+               (!has_rows || index_build(ddl, table, &table->indexes[table->index_count - 1], false));
     if (table->index_count > 1 && table->indexes[0].primary)
         return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
     memmove(table->indexes + 1, table->indexes, (table->index_count - 1) * sizeof index);
@@ -206,7 +228,7 @@ static bool fill(struct ddl *ddl, void *index_oid)
     const struct relation *table;
     const struct index *index = find_built(ddl, *(uint32_t *)index_oid, &table);
     /* It is valid already if REINDEX has come between. */
-    return index != NULL && (index->valid || storage_build_index_online(ddl->txn, table, index, ddl->err));
+    return index != NULL && (index->valid || index_build(ddl, table, index, true));
 }
 
 bool index_fill_online(struct ddl *ddl, uint32_t index_oid) { return ddl_commit_step(ddl, fill, &index_oid); }

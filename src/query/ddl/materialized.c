@@ -92,20 +92,10 @@ bool create_materialized_view(struct ddl *ddl, const PgQuery__CreateTableAsStmt 
     return true;
 }
 
-/* Or else an administrator who refreshes a view would lend its rights to the owner's query. */
-static bool fill_as_owner(struct ddl *ddl, const struct relation *view)
+static bool fill_again(struct ddl *ddl, const void *view)
 {
-    struct sql_txn *txn = ddl->txn;
-    const struct stored_grant *owner = privileges_owner_grant(view);
-    struct principal invoker = data_principal(txn->data);
-    const char *user = arena_strdup(ddl->arena, sql_txn_user(txn));
     uint64_t rows = 0;
-    if (owner == NULL) return materialized_view_fill(ddl, view, &rows);
-    if (!privileges_role_exists(txn, owner))
-        return sql_fail(ddl->err, "42704", "the owner of \"%s\" no longer exists", view->name);
-    bool ok = privileges_become(txn, (struct principal){owner->role_id}, owner->role_name, ddl->err) &&
-              materialized_view_fill(ddl, view, &rows);
-    return privileges_become(txn, invoker, user, ok ? ddl->err : ARENA_NEW(ddl->arena, struct sql_error)) && ok;
+    return materialized_view_fill(ddl, view, &rows);
 }
 
 bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStmt *node)
@@ -121,5 +111,6 @@ bool refresh_materialized_view(struct ddl *ddl, const PgQuery__RefreshMatViewStm
     if (view->continuous.state_id != 0)
         return table_renew_storage(ddl, view) && continuous_start(ddl, view, !node->skip_data);
     view->unpopulated = node->skip_data;
-    return table_renew_storage(ddl, view) && ddl_store(ddl, view) && (node->skip_data || fill_as_owner(ddl, view));
+    return table_renew_storage(ddl, view) && ddl_store(ddl, view) &&
+           (node->skip_data || ddl_run_as_owner(ddl, view, fill_again, view));
 }

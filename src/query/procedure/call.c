@@ -334,8 +334,9 @@ static bool run_as_definer(struct routine_frame *frame)
                         "permission denied: the owner of a SECURITY DEFINER routine, \"%s\", no longer exists",
                         routine->owner);
     /* What was created before the cluster had users has no role, and lends no rights. */
-    bool ok = privileges_become(txn, routine->owner_role != 0 ? (struct principal){routine->owner_role} : invoker,
-                                routine->owner, frame->err) &&
+    bool ok = privileges_become(
+                  txn, routine->owner_role != 0 ? (struct principal){routine->owner_role, .is_lent = true} : invoker,
+                  routine->owner, frame->err) &&
               run_body(frame);
     return privileges_become(txn, invoker, user, ok ? frame->err : ARENA_NEW(frame->scratch, struct sql_error)) && ok;
 }
@@ -351,7 +352,9 @@ static bool run_with_settings(struct routine_frame *frame)
     for (size_t i = 0; ok && i < routine->setting_count; i++) {
         const char *value = sql_settings_get(settings, routine->settings[i].name, NULL);
         before[i] = value != NULL ? arena_strdup(frame->scratch, value) : NULL;
-        ok = sql_settings_set(settings, routine->settings[i].name, routine->settings[i].value, SETTING_LOCAL,
+        ok = (strcasecmp(routine->settings[i].name, "role") != 0 ||
+              privileges_check_set_role(frame->txn, routine->settings[i].value, frame->err)) &&
+             sql_settings_set(settings, routine->settings[i].name, routine->settings[i].value, SETTING_LOCAL,
                               frame->err);
     }
     size_t undo_after = settings->undo_count;

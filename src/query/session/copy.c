@@ -327,7 +327,7 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
         snprintf(err->context, sizeof err->context, "COPY %s, line %" PRIu64 "%s%s", copy->table->name, copy->line,
                  in.failed_column != NULL ? ", column " : "", in.failed_column != NULL ? in.failed_column : "");
     ok = ok && table_writer_finish(in.writer, err);
-    copy->row_count -= table_writer_rows_skipped(in.writer);
+    if (is_table) copy->row_count -= table_writer_rows_skipped(in.writer);
     copy_reader_deinit(&reader);
     table_writer_close(in.writer);
     return ok;

@@ -4,6 +4,7 @@
 
 #include "base/cluster_version.h"
 #include "query/catalog/privileges.h"
+#include "query/catalog/row_security.h"
 #include "query/ddl/ddl.h"
 #include "query/ddl/grants.h"
 #include "query/session/session_internal.h"
@@ -148,9 +149,14 @@ static bool check_owns_nothing(struct role_statement *statement, const char *rol
     const struct relation *const *objects = schema_objects(&txn->names, &count);
     for (size_t i = 0; i < count; i++) {
         const struct stored_grant *owner = privileges_owner_grant(objects[i]);
-        if (owner == NULL || strcmp(owner->role_name, role) != 0 || !privileges_role_exists(txn, owner)) continue;
+        const struct row_policy *policy = objects[i]->policy;
+        bool depends = owner != NULL && strcmp(owner->role_name, role) == 0 && privileges_role_exists(txn, owner);
+        for (size_t k = 0; policy != NULL && k < policy->role_count; k++)
+            depends |= strcmp(policy->roles[k], role) == 0;
+        if (!depends) continue;
         sql_error_set(statement->err, "2BP01", "role \"%s\" cannot be dropped because some objects depend on it", role);
-        return sql_detail(statement->err, "It is the owner of \"%s\".", objects[i]->name);
+        return sql_detail(statement->err, "It is %s \"%s\".", policy != NULL ? "a target of policy" : "the owner of",
+                          objects[i]->name);
     }
     return true;
 }
@@ -198,6 +204,7 @@ static bool read_privileges(struct role_statement *statement, const PgQuery__Gra
         {"truncate", OBJECT_TYPE(TABLE), MAY_TRUNCATE},
         {"references", OBJECT_TYPE(TABLE), MAY_REFERENCE},
         {"trigger", OBJECT_TYPE(TABLE), MAY_TRIGGER},
+        {"usage", OBJECT_TYPE(TABLE), MAY_USE_SCHEMA}, /* see grant_on */
         {"", OBJECT_TYPE(SEQUENCE), MAY_READ | MAY_INSERT | MAY_UPDATE},
         {"select", OBJECT_TYPE(SEQUENCE), MAY_READ},
         {"usage", OBJECT_TYPE(SEQUENCE), MAY_INSERT},
@@ -382,6 +389,11 @@ static bool grant_on(struct role_statement *statement, const PgQuery__GrantStmt 
         return sql_fail(statement->err, "42809", "\"%s\" is a composite type", object->name);
     if (node->objtype == OBJECT_TYPE(SEQUENCE) && object->kind != OBJECT_SEQUENCE)
         return sql_fail(statement->err, "42809", "\"%s\" is not a sequence", object->name);
+    if (node->objtype == OBJECT_TYPE(TABLE) && (privileges & MAY_USE_SCHEMA) != 0) { /* TABLE may name a sequence */
+        if (object->kind != OBJECT_SEQUENCE)
+            return sql_fail(statement->err, "0LP01", "invalid privilege type USAGE for table");
+        privileges |= MAY_INSERT;
+    }
     bool ok = privileges == 0 || grant_to_all(statement, node, oid, privileges, 0);
     for (size_t i = 0; ok && i < node->n_privileges; i++)
         ok = grant_on_columns(statement, node, oid, node->privileges[i]->access_priv);
@@ -590,6 +602,8 @@ static bool change_defaults(struct role_statement *statement, const PgQuery__Gra
     unsigned asked = MAY_EXECUTE;
     bool of_routines = is_on_routines(node);
     if (!of_routines && !read_privileges(statement, node, &asked)) return false;
+    if ((asked & ~privileges_all_on((enum object_kind)target.object_kind)) != 0)
+        return sql_fail(statement->err, "0LP01", "invalid privilege type for this kind of object");
     for (size_t i = 0; i < node->n_grantees; i++) {
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
         const char *role = is_public(grantee) ? "" : role_name(statement, grantee);
@@ -622,8 +636,7 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
     statement->tag = "ALTER DEFAULT PRIVILEGES";
     if (!sql_txn_check_writable(txn, statement->tag, statement->err)) return false;
     if (is_held_by_all(action) && action->is_grant) return true;
-    if (action->objtype != OBJECT_TYPE(TABLE) && action->objtype != OBJECT_TYPE(SEQUENCE) && !is_on_routines(action))
-        return sql_unsupported(statement->err, "this kind of default privilege");
+    if (is_held_by_all(action)) return sql_unsupported(statement->err, "revoking a default privilege on types");
     for (size_t i = 0; i < node->n_options; i++)
         *(strcmp(node->options[i]->def_elem->defname, "schemas") == 0
               ? &schemas
@@ -632,7 +645,10 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
         return false;
     struct default_entry target = {.object_kind = OBJECT_SEQUENCE};
     if (action->objtype == OBJECT_TYPE(TABLE)) target.object_kind = OBJECT_TABLE;
+    else if (action->objtype == OBJECT_TYPE(SCHEMA)) target.object_kind = OBJECT_NAMESPACE;
     else if (is_on_routines(action)) target.object_kind = OBJECT_ROUTINE;
+    if (target.object_kind == OBJECT_NAMESPACE && schemas != NULL)
+        return sql_fail(statement->err, "0LP01", "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS");
     for (size_t s = 0; s < (schemas != NULL ? schemas->n_items : 1); s++) {
         if (schemas != NULL &&
             (target.scope = schema_find_namespace(&txn->names, schemas->items[s]->string->sval)) == 0)
@@ -703,7 +719,7 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
     struct role_statement statement = {session, data_access(session->engine->options.data), .err = err};
     struct error cause;
     if (statement.access == NULL) return sql_unsupported(err, "a change of roles without a cluster");
-    bool ok = read_statement(&statement, portal->statement->node) &&
+    bool ok = privileges_check_current_role(session->txn, err) && read_statement(&statement, portal->statement->node) &&
               sql_txn_check_writable(session->txn, statement.tag, err);
     size_t count = BUF_COUNT(statement.changes, struct policy_change);
     if (ok && count != 0) {

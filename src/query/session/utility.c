@@ -94,8 +94,8 @@ static bool set_value(struct sql_session *session, const PgQuery__VariableSetStm
     const char *value;
     if (!utility_setting_text(session, node, &value, err)) return false;
     if (strcmp(node->name, "session_authorization") == 0) return set_authorization(session, value, scope, err);
-    return (value == NULL || strcasecmp(node->name, "role") != 0 ||
-            privileges_check_set_role(session->txn, value, err)) &&
+    return (strcasecmp(node->name, "role") != 0 ||
+            privileges_check_set_role(session->txn, value != NULL ? value : "none", err)) &&
            sql_settings_set(&session->settings, node->name, value, scope, err);
 }
 
@@ -380,10 +380,9 @@ static bool may_lock(struct sql_txn *txn, const struct relation *table, int mode
 {
     struct sql_error ignored;
     if (mode == LOCK_MODE_ACCESS_SHARE) return privileges_check_grants(txn, table, MAY_READ, err);
-    if (mode < LOCK_MODE_SHARE && (privileges_check_grants(txn, table, MAY_INSERT, &ignored) ||
-                                   privileges_check_grants(txn, table, MAY_DELETE, &ignored)))
-        return true;
-    return privileges_check_grants(txn, table, MAY_TRUNCATE, &ignored) ||
+    return (mode < LOCK_MODE_SHARE && privileges_check_grants(txn, table, MAY_INSERT, &ignored)) ||
+           privileges_check_grants(txn, table, MAY_DELETE, &ignored) ||
+           privileges_check_grants(txn, table, MAY_TRUNCATE, &ignored) ||
            privileges_check_grants(txn, table, MAY_UPDATE, err);
 }
 

@@ -497,6 +497,10 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
                                                                                             : CONFLICT_NOTHING;
     if (syntax->infer != NULL && !bind_arbiters(binder, syntax->infer, table, insert)) return false;
     if (insert->on_conflict == CONFLICT_NOTHING) return true;
+    for (size_t i = 0; i < insert->arbiter_count && table->view == NULL; i++) /* their columns are read */
+        for (size_t k = 0; k < insert->arbiters[i]->key_count; k++)
+            if (insert->arbiters[i]->keys[k].column >= 0)
+                *table->columns.items[insert->arbiters[i]->keys[k].column].used = true;
     if (table->view_barriers.count != 0)
         return bind_false(binder, -1, "0A000",
                           "ON CONFLICT DO UPDATE on a view with security_barrier is not supported");

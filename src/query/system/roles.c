@@ -55,7 +55,10 @@ static void show(struct arena *arena, const struct policy *policy, const struct 
 static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
 {
     struct sql_error ignored;
-    bool sees_all = privileges_check_cluster(txn, MAY_ADMINISTER, &ignored);
+    bool administers = privileges_check_cluster(txn, MAY_ADMINISTER, &ignored);
+    bool sees_all = administers || (access_privileges(data_access(txn->engine->options.data), data_principal(txn->data),
+                                                      (struct access_object){ON_CLUSTER}) &
+                                    MAY_ADMINISTER) != 0; /* also after SET ROLE */
     const struct policy *policy = policy_of(txn);
     const struct role *own = policy_role_named(policy, bytes_str(sql_txn_user(txn)));
     struct shown_roles roles = {
@@ -64,7 +67,7 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
     roles.items[1] = (struct shown_role){OID_USER,
                                          own != NULL ? own->id : 0,
                                          sql_txn_user(txn),
-                                         sees_all,
+                                         administers,
                                          own == NULL || own->can_log_in,
                                          own != NULL && own->bypasses_row_security,
                                          own != NULL && own->inherits_nothing};
