@@ -87,8 +87,8 @@ static bool set_config(struct call *call, const struct value *arguments, struct 
     if (arguments[0].null) return sql_fail(call->context->error, "22004", "SET requires parameter name");
     const char *name = text_argument(call, arguments[0]),
                *value = arguments[1].null ? NULL : text_argument(call, arguments[1]);
-    if (value != NULL && strcasecmp(name, "role") == 0 &&
-        !privileges_check_set_role(session->txn, value, call->context->error))
+    if (strcasecmp(name, "role") == 0 &&
+        !privileges_check_set_role(session->txn, value != NULL ? value : "none", call->context->error))
         return false;
     if (!sql_settings_set(&session->settings, name, value,
                           value_is_true(arguments[2]) ? SETTING_LOCAL : SETTING_SESSION, call->context->error))
