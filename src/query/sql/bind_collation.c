@@ -141,6 +141,8 @@ struct expr *bind_key_in(struct binder *binder, struct expr *expr, uint32_t coll
     if (expr != NULL && !bind_check_record(binder, expr, use)) return NULL;
     if (expr != NULL && use == KEY_FOR_ORDER && type_sorts_by_key(expr->type)) return sort_key(binder, expr, "", true);
     if (expr == NULL || (collation == 0 && use == KEY_FOR_EQUALITY) || !is_text(expr->type)) return expr;
+    if (collation == COLLATION_UNDECIDED)
+        return bind_fail(binder, expr->location, "42P21", "collation mismatch between implicit collations");
     if (!find_rules(binder, collation, expr->location, &rules)) return NULL;
     if (use == KEY_FOR_EQUALITY ? !rules.nondeterministic : rules.order == NULL) return expr;
     return sort_key(binder, expr, rules.order, !rules.nondeterministic);
@@ -166,6 +168,8 @@ static bool collate_comparison(struct binder *binder, struct resolved_call *call
     enum comparison comparison = call->function->comparison;
     if (call->function->name[0] == '~') return true; /* ~<~ and its kin compare bytes */
     enum key_use use = comparison == COMPARE_EQ || comparison == COMPARE_NE ? KEY_FOR_EQUALITY : KEY_FOR_ORDER;
+    if (collation == COLLATION_UNDECIDED && is_text(args[0]->type))
+        return find_rules(binder, collation, args[0]->location, &(struct collation_rules){0});
     struct expr *left = bind_key_in(binder, args[0], collation, use);
     if (left == args[0] || left == NULL) return left != NULL;
     args[0] = left;
@@ -220,7 +224,8 @@ bool bind_collate_call(struct binder *binder, struct resolved_call *call, struct
     const char *name = call->function->name;
     const struct function *by_unicode = function_by_unicode(call->function);
     struct collation_rules rules;
-    if (by_unicode == NULL && (collation == 0 || !is_among(name, searches))) return true;
+    if (by_unicode == NULL && collation != COLLATION_MISMATCH && (collation == 0 || !is_among(name, searches)))
+        return true;
     if (!find_rules(binder, collation, args[0]->location, &rules)) return false;
     for (size_t i = 0; rules.casing != NULL && i < ARRAY_COUNT(cases); i++) {
         if (strcmp(name, cases[i]) != 0) continue;
