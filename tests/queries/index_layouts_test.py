@@ -49,6 +49,23 @@ INSERT INTO t SELECT * FROM saved
 REINDEX INDEX t_note; REINDEX INDEX h_note
 ALTER TABLE t ALTER at TYPE bigint; ALTER TABLE h ALTER at TYPE bigint
 """
+# A row's key follows the values in an entry. Here it begins with a hash, whose first byte is 0xff for one row in 256.
+EQUAL_VALUES = """
+CREATE TABLE topic (id int PRIMARY KEY); INSERT INTO topic VALUES (0), (1)
+CREATE TABLE post (id int PRIMARY KEY, topic int REFERENCES topic ON DELETE CASCADE, a int, b int, c int, d int) \
+    «WITH (partitions = 3)»
+CREATE INDEX ON post (topic); CREATE INDEX ON post (a DESC); CREATE UNIQUE INDEX ON post (d)
+CREATE INDEX ON post (b) «WITH (local)»; CREATE INDEX ON post (c) «WITH (buckets = 4)»
+INSERT INTO post SELECT g, g % 2, g % 2, g % 2, g % 2 FROM generate_series(1, 2000) g
+SELECT count(*) FROM post WHERE topic = 1
+SELECT count(*) FROM post WHERE topic <= 0
+SELECT count(*) FROM post WHERE a >= 1
+SELECT count(*) FROM post WHERE b = 1
+SELECT count(*) FROM post WHERE c IN (0, 1)
+SELECT count(*) FROM post WHERE d IS NULL
+DELETE FROM topic
+SELECT count(*) FROM post
+"""
 SCANS = """
 SELECT id FROM $ WHERE at = 700
 SELECT id FROM $ WHERE at IN (7, 21, 28, -2, 99999) ORDER BY at
@@ -134,6 +151,7 @@ def main():
         rows(connections[1], "SET enable_seqscan = off; SET enable_hashjoin = off; SET cairn.distribute = never")
         rows(connections[2], "SET enable_seqscan = off; SET cairn.distribute = always")
         check_a_write_commits_in_one_partition(cluster.nodes[0], connections[0])
+        compare(postgres, connections[1:], EQUAL_VALUES)
         compare(postgres, connections, CHANGES)
         check_scans(postgres, connections)
         compare(postgres, connections, REBUILDS)

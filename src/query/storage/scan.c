@@ -100,14 +100,15 @@ bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, en
 }
 
 /* No key encoding begins with 0xff, so `prefix + 0xff` lies after all keys that continue the prefix with a value. A
- * hidden row id does not begin with it either. */
-static struct bytes bound_key(struct arena *arena, struct buf *key, const struct index_key *part,
+ * hidden row id does not begin with it either. But an entry of a secondary index ends with its row's key, which in a
+ * hashed table begins with two bytes of any value. */
+static struct bytes bound_key(struct table_scan *scan, struct buf *key, const struct index_key *part,
                               const struct value *value, bool after)
 {
     size_t length = key->n;
     if (value != NULL) value_encode_key(part->type, *value, index_key_flags(part), key);
-    if (after) buf_put_u8(key, 0xff);
-    struct bytes copy = arena_bytes(arena, buf_view(key));
+    if (after) buf_put(key, "\xff\xff\xff", scan->through != NULL ? 3 : 1);
+    struct bytes copy = arena_bytes(&scan->arena, buf_view(key));
     key->n = length;
     return copy;
 }
@@ -115,15 +116,14 @@ static struct bytes bound_key(struct arena *arena, struct buf *key, const struct
 static struct span span_of(struct table_scan *scan, const struct index *index, const struct table_range *range,
                            struct buf *key)
 {
-    struct arena *arena = &scan->arena;
     buf_clear(key);
     index_put_keys(scan->relation, index, range->equal, index != NULL ? range->equal_count : 0, key);
     if (index == NULL && range->equal_count != 0) placed_put_hash(scan->relation, NULL, range->equal, key);
     if (index != NULL && index_keys_are_unique(index, range->equal, range->equal_count))
-        return (struct span){.range.lo = arena_bytes(arena, buf_view(key)), .single = true};
+        return (struct span){.range.lo = arena_bytes(&scan->arena, buf_view(key)), .single = true};
     if (index == NULL || (range->low == NULL && range->high == NULL && !range->not_null))
         return (struct span){
-            .range = {bound_key(arena, key, NULL, NULL, false), bound_key(arena, key, NULL, NULL, true)}};
+            .range = {bound_key(scan, key, NULL, NULL, false), bound_key(scan, key, NULL, NULL, true)}};
     if ((range->low != NULL && range->low->null) || (range->high != NULL && range->high->null)) return (struct span){0};
 
     const struct index_key *part = range->equal_count < index->key_count ? &index->keys[range->equal_count]
@@ -134,10 +134,10 @@ static struct span span_of(struct table_scan *scan, const struct index *index, c
     bool last_inclusive = part->descending ? range->low_inclusive : range->high_inclusive;
     const struct value null = value_null();
     struct span span = {0};
-    if (first != NULL) span.range.lo = bound_key(arena, key, part, first, !first_inclusive);
-    else span.range.lo = bound_key(arena, key, part, part->nulls_first ? &null : NULL, part->nulls_first);
-    if (last != NULL) span.range.hi = bound_key(arena, key, part, last, last_inclusive);
-    else span.range.hi = bound_key(arena, key, part, part->nulls_first ? NULL : &null, part->nulls_first);
+    if (first != NULL) span.range.lo = bound_key(scan, key, part, first, !first_inclusive);
+    else span.range.lo = bound_key(scan, key, part, part->nulls_first ? &null : NULL, part->nulls_first);
+    if (last != NULL) span.range.hi = bound_key(scan, key, part, last, last_inclusive);
+    else span.range.hi = bound_key(scan, key, part, part->nulls_first ? NULL : &null, part->nulls_first);
     return span;
 }
 
