@@ -101,6 +101,7 @@ struct row_list {
 
     /* Of a term, and of a prefix, which has all its rows in one page. */
     struct data_range range;
+    bool is_prefix;
     struct bytes *page;
     size_t page_count, page_capacity;
     uint8_t *text; /* the bytes of the page's keys */
@@ -135,10 +136,18 @@ static void *room(struct arena *arena, void *memory, size_t *capacity, size_t by
     return arena_alloc(arena, *capacity);
 }
 
-static struct data_cursor *open_range(struct term_cursor *cursor, struct data_range range, size_t expected_entries)
+/* The entries of one term have their rows' keys after it, so their values are not needed. */
+static struct bytes row_of_entry(const struct row_list *list, const struct data_row *entry)
+{
+    return list->is_prefix ? entry->value : bytes_of(entry->key.p + list->range.lo.n, entry->key.n - list->range.lo.n);
+}
+
+static struct data_cursor *open_range(struct term_cursor *cursor, const struct row_list *list, struct data_range range,
+                                      size_t expected_entries)
 {
     struct sql_txn *txn = cursor->txn;
-    return data_scan(txn->data, txn->database->table, range, storage_read_flags(txn, cursor->flags), expected_entries);
+    unsigned flags = cursor->flags | (list->is_prefix ? 0u : DATA_KEYS_ONLY);
+    return data_scan(txn->data, txn->database->table, range, storage_read_flags(txn, flags), expected_entries);
 }
 
 static size_t term_page_bytes(const struct term_cursor *cursor) { return PAGES_BYTES_MAX / 4 / cursor->terms; }
@@ -158,7 +167,7 @@ static bool read_page(struct term_cursor *cursor, struct row_list *list, struct 
              sql_txn_poll(txn, cursor->err);
         list->is_last_page = ok && count == 0;
         for (size_t i = 0; ok && i < count && keys.n < bytes_max; i++, list->page_count++)
-            buf_put_lp(&keys, rows[i].value);
+            buf_put_lp(&keys, row_of_entry(list, &rows[i]));
     }
     data_cursor_close(scan);
     txn->schema_checked |= ok;
@@ -223,10 +232,11 @@ static bool open_list(struct term_cursor *cursor, const struct term_search *sear
     cursor->terms++;
     list->first_entries = FIRST_PAGE_ENTRIES;
     list->range = (struct data_range){term_bound(arena, search, false), term_bound(arena, search, true)};
-    if (search->kind == SEARCH_PREFIX) {
+    list->is_prefix = search->kind == SEARCH_PREFIX;
+    if (list->is_prefix) {
         struct sql_context context = sql_txn_local_context(cursor->txn, arena, cursor->err);
         if (cursor->prefix_bytes >= PAGES_BYTES_MAX / 4) return true;
-        if (!read_page(cursor, list, open_range(cursor, list->range, 0), SIZE_MAX,
+        if (!read_page(cursor, list, open_range(cursor, list, list->range, 0), SIZE_MAX,
                        PAGES_BYTES_MAX / 4 - cursor->prefix_bytes))
             return false;
         cursor->prefix_bytes += list->text_capacity;
@@ -259,7 +269,8 @@ static bool read_together(struct term_cursor *cursor, struct row_list *const *li
 {
     struct sql_txn *txn = cursor->txn;
     struct data_cursor *scans[STARTED_LISTS_MAX] = {0};
-    for (size_t i = 0; i < count; i++) scans[i] = open_range(cursor, lists[i]->range, lists[i]->first_entries);
+    for (size_t i = 0; i < count; i++)
+        scans[i] = open_range(cursor, lists[i], lists[i]->range, lists[i]->first_entries);
     bool ok = sql_txn_ok(txn, data_cursors_start(scans, count, &txn->data_error), cursor->err);
     for (size_t i = 0; i < count; i++) {
         if (ok) ok = read_page(cursor, lists[i], scans[i], lists[i]->first_entries, term_page_bytes(cursor));
@@ -314,8 +325,8 @@ static bool seek_term(struct term_cursor *cursor, struct row_list *list, struct 
         if (target.n != 0) buf_put_bytes(&from, target);
         size_t count = MIN(FIRST_PAGE_ENTRIES + 3 * list->cost, (size_t)PAGE_ENTRIES_MAX);
         bool ok = read_page(cursor, list,
-                            open_range(cursor, (struct data_range){buf_view(&from), list->range.hi}, count), count,
-                            term_page_bytes(cursor));
+                            open_range(cursor, list, (struct data_range){buf_view(&from), list->range.hi}, count),
+                            count, term_page_bytes(cursor));
         buf_deinit(&from);
         if (!ok) return false;
     }
