@@ -413,6 +413,12 @@ static bool has_shape(struct value record, const struct layout *layout, const st
 static bool source_read(struct variable_source *source, const struct variable_use *use, struct value *out)
 {
     const struct variable *variable = &CONTAINER_OF(source, struct routine_frame, source)->variables[use->number];
+    if (use->field == NULL && !type_is_row(use->type)) {
+        *out = variable->value;
+        return variable->is.type == use->type && variable->is.typmod == use->typmod &&
+               variable->is.collation == use->collation &&
+               bytes_equal(field_collations(variable), use->field_collations);
+    }
     struct field field = {0, variable->is.type, variable->is.typmod, variable->value, variable->is.collation};
     if (use->field != NULL && !find_field(variable, use->field, &field)) return false;
     *out = field.value;

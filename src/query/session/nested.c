@@ -41,34 +41,58 @@ bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, s
 void nested_release(struct statement *statement) { statement_unref(statement); }
 const PgQuery__Node *nested_syntax(const struct statement *statement) { return statement->node; }
 
+/* The statement's plan, if that is of a lone expression and fits the variables. Otherwise *out is NULL. A loop comes here for each
+ * of its expressions, so the last plan is tried first, which reads the variables only once. */
+static bool plan_expression(struct sql_session *session, struct statement *statement, struct variable_source *variables,
+                            struct arena *arena, struct plan **out, struct value **out_parameters,
+                            struct sql_error *err)
+{
+    struct plan *plan = statement->plan;
+    if (plan != NULL && plan->expression != NULL && plan->description->dependency_count == 0 &&
+        plan_is_current(session, plan)) {
+        *out_parameters = arena_alloc(arena, plan->description->parameter_count * sizeof(struct value));
+        if (variables_read(variables, plan->description, *out_parameters)) {
+            plan->references++;
+            *out = plan;
+            return true;
+        }
+    }
+    *out = NULL;
+    if (statement->node->node_case != PG_QUERY__NODE__NODE_SELECT_STMT ||
+        statement->node->select_stmt->n_from_clause != 0 || !statement_is_query(statement->node) ||
+        statement->node == statement->source->misnamed)
+        return true;
+    if (!statement_plan(session, statement, variables, &plan, err)) {
+        err->position = 0;
+        return false;
+    }
+    plan->expression = query_lone_expression(plan->query);
+    *out_parameters = arena_alloc(arena, plan->description->parameter_count * sizeof(struct value));
+    if (plan->expression != NULL && variables_read(variables, plan->description, *out_parameters)) *out = plan;
+    else plan_unref(plan);
+    return true;
+}
+
 bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
                      bool (*prepare)(struct variable_source *variables), struct arena *arena,
                      struct query_column *out_column, struct value *out, struct sql_error *err)
 {
     struct plan *plan;
+    struct value *parameters;
     *out_column = (struct query_column){0};
-    if (statement->node->node_case != PG_QUERY__NODE__NODE_SELECT_STMT ||
-        statement->node->select_stmt->n_from_clause != 0 || !statement_is_query(statement->node) ||
-        statement->node == statement->source->misnamed)
-        return true;
-    if (!statement_plan(session_of_txn(txn), statement, variables, &plan, err)) {
-        err->position = 0;
-        return false;
-    }
-    const struct query_description *description = query_describe(plan->query);
-    const struct expr *expr = query_lone_expression(plan->query);
+    if (!plan_expression(session_of_txn(txn), statement, variables, arena, &plan, &parameters, err)) return false;
+    if (plan == NULL) return true;
+    const struct query_description *description = plan->description;
     bool ok = true;
     /* With a function of a view that may be out of date, it takes the long way, which refreshes that. */
-    if (expr != NULL && (!description->calls_routines || txn->run->fresh)) {
-        struct value *parameters = arena_alloc(arena, description->parameter_count * sizeof *parameters);
+    if (!description->calls_routines || txn->run->fresh) {
         struct evaluator evaluator = {.txn = txn, .context = txn->context, .parameters = parameters};
         evaluator.context.error = err;
-        if (variables_read(variables, description, parameters)) {
-            ok = (!description->calls_routines || prepare(variables)) && expr_eval_once(&evaluator, expr, arena, out);
-            if (ok) *out = value_copy(arena, *out);
-            out_column->type = description->columns[0].type;
-            out_column->field_collations = field_collations_copy(arena, description->columns[0].field_collations);
-        }
+        ok = (!description->calls_routines || prepare(variables)) &&
+             expr_eval_once(&evaluator, plan->expression, arena, out);
+        if (ok) *out = value_copy(arena, *out);
+        out_column->type = description->columns[0].type;
+        out_column->field_collations = field_collations_copy(arena, description->columns[0].field_collations);
     }
     plan_unref(plan);
     return ok;

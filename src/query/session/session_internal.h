@@ -39,9 +39,12 @@ struct source {
 struct plan {
     size_t references;
     struct query *query;
+    const struct query_description *description;
+    const struct expr *expression; /* all that it computes, once a routine has evaluated it so; or NULL */
     struct schema_view *view;      /* the last one that it was found to fit */
     struct schema_lookups lookups; /* that planning made */
     uint64_t settings_hash, policies_hash, statistics_epoch, made_ns;
+    char user[NAME_BYTES_MAX + 1];
     bool self_checking; /* its one table's guard tells if the plan is out of date, so the view needs no refresh first */
 };
 
@@ -210,6 +213,7 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
 /* A reference to the query that a portal should run: that of its plan, or one planned for its parameters' values. */
 bool portal_query(struct sql_session *session, const struct portal *portal, struct variable_source *variables,
                   struct query **out, struct sql_error *err);
+bool plan_is_current(const struct sql_session *session, const struct plan *plan); /* for this view, user and settings */
 /* Whether planning in the session's view would find the same objects. */
 bool plan_fits_view(struct sql_session *session, struct plan *plan);
 void plan_unref(struct plan *plan);

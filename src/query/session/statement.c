@@ -184,13 +184,17 @@ bool plan_fits_view(struct sql_session *session, struct plan *plan)
 
 static uint64_t plan_settings_hash(const struct sql_session *session)
 {
-    return hash64(bytes_str(session->txn->names.user),
-                  session->settings.plan_hash + session->txn->names.temporary_namespace);
+    return session->settings.plan_hash + session->txn->names.temporary_namespace;
+}
+
+static bool plan_fits_settings(const struct sql_session *session, const struct plan *plan)
+{
+    return plan->settings_hash == plan_settings_hash(session) && strcmp(plan->user, session->txn->names.user) == 0;
 }
 
 static bool plan_is_usable(struct sql_session *session, struct plan *plan)
 {
-    if (plan->settings_hash != plan_settings_hash(session) || !plan_fits_view(session, plan)) return false;
+    if (!plan_fits_settings(session, plan) || !plan_fits_view(session, plan)) return false;
     const struct query_description *description = query_describe(plan->query);
     if (description->reads_files || plan->policies_hash != row_security_hash(session->txn, description)) return false;
     if (description->point || (description->dependency_count == 0 && description->kind == QUERY_SELECT)) return true;
@@ -230,12 +234,14 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
     struct plan *plan = mem_alloc(sizeof *plan);
     *plan = (struct plan){.references = 2,
                           .query = query,
+                          .description = description,
                           .view = schema_view_ref(session->txn->names.view),
                           .lookups = lookups,
                           .settings_hash = plan_settings_hash(session),
                           .policies_hash = row_security_hash(session->txn, description),
                           .statistics_epoch = session->txn->database->statistics_epoch,
                           .made_ns = sql_txn_clock_ns(session->txn)};
+    memcpy(plan->user, session->txn->names.user, sizeof plan->user);
     plan->self_checking = !session->txn->names.shadowable && description->kind != QUERY_EXPLAIN &&
                           description->dependency_count == 1 &&
                           description->dependencies[0].relation->kind == OBJECT_TABLE &&
@@ -245,9 +251,9 @@ bool statement_plan(struct sql_session *session, struct statement *statement, st
     return true;
 }
 
-static bool plan_is_current(const struct sql_session *session, const struct plan *plan)
+bool plan_is_current(const struct sql_session *session, const struct plan *plan)
 {
-    return plan->view == session->txn->names.view && plan->settings_hash == plan_settings_hash(session);
+    return plan->view == session->txn->names.view && plan_fits_settings(session, plan);
 }
 
 bool portal_query(struct sql_session *session, const struct portal *portal, struct variable_source *variables,
