@@ -12,6 +12,7 @@
 #define SKIPPED_PAGE_ROWS 64u /* at least, after data_cursor_skip */
 #define PAGE_GROWTH       4u
 #define PAGE_ROWS_MAX     16384u
+#define AHEAD_ROWS        4096u /* a page of so many is asked for before it is needed */
 #define BULK_ROWS         1024u /* a page of more than this is read by a worker */
 #define SHARED_RANGES_MAX 128u  /* of one request */
 #define OWN_ROWS_MAX      4096u /* of the transaction's own, for one data_next */
@@ -173,6 +174,12 @@ static bool next_stored(struct reader *in, struct data_row *out)
     return !in->failed;
 }
 
+/* Pages that are read ahead grow slowly, so that the caller and the leader each have about as much to do at a time. */
+static size_t next_page_rows(size_t rows)
+{
+    return MIN(rows < AHEAD_ROWS ? PAGE_GROWTH * rows : rows + rows / 4, PAGE_ROWS_MAX);
+}
+
 static enum status take_page(struct data_cursor *c, struct call *call, struct error *err)
 {
     struct data_row row;
@@ -192,7 +199,7 @@ static enum status take_page(struct data_cursor *c, struct call *call, struct er
     set_key(&c->page_lo, c->reverse && cut.n != 0 ? cut : buf_view(&c->lo));
     set_key(&c->page_hi, !c->reverse && cut.n != 0 ? cut : buf_view(&c->hi));
     set_key(c->reverse ? &c->hi : &c->lo, cut);
-    c->page_rows = MIN(PAGE_GROWTH * c->page_rows, PAGE_ROWS_MAX);
+    c->page_rows = next_page_rows(c->page_rows);
 
     struct txn *t = c->txn;
     bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
@@ -258,7 +265,7 @@ static void read_ahead(void *ctx)
 /* A scan that has come this far is likely to go on, so the leader reads the next page while the caller works on this one. */
 static void ask_ahead(const struct data_session *s, struct data_cursor *c)
 {
-    if (c->exhausted || c->page_rows < PAGE_ROWS_MAX || c->expects_few || s->data->stopping) return;
+    if (c->exhausted || c->page_rows < AHEAD_ROWS || c->expects_few || s->data->stopping) return;
     c->ahead = mem_zalloc(sizeof *c->ahead);
     c->ahead->data = s->data;
     build_request(s, c, false, &c->ahead->call);
@@ -348,6 +355,7 @@ void data_cursor_skip(struct data_cursor *c, struct bytes key)
     int order = bytes_compare(key, buf_view(edge));
     if (c->exhausted || (c->reverse ? order >= 0 : order <= 0)) return;
     set_key(edge, key);
+    c->expects_few = true; /* a page that was read ahead would be skipped too */
     c->exhausted = c->hi.n != 0 && bytes_compare(buf_view(&c->lo), buf_view(&c->hi)) >= 0;
     c->page_rows = MAX(c->page_rows / PAGE_GROWTH, SKIPPED_PAGE_ROWS);
 }
