@@ -261,13 +261,15 @@ static void describe_duplicate(struct sql_txn *txn, const struct relation *table
     for (size_t i = 0; ok && i < index->key_count; i++) {
         const struct index_key *part = &index->keys[i];
         struct value value;
-        ok = type_key_is_decodable(part->type) && part->sort_locale == NULL &&
-             value_decode_key(context.arena, part->type, index_key_flags(part), &in, &value);
+        /* These two keys hold a text that equals the value: in lower case, or without its padding. */
+        uint32_t type = part->type == TYPE_CITEXT || part->type == TYPE_BPCHAR ? TYPE_TEXT : part->type;
+        ok = type_key_is_decodable(type) && part->sort_locale == NULL &&
+             value_decode_key(context.arena, type, index_key_flags(part), &in, &value);
         if (!ok) break;
         buf_printf(&names, "%s%s", i > 0 ? ", " : "",
                    part->column >= 0 ? table->columns[part->column].name
                                      : sql_show_expression(&context, part->expression_sql, true));
-        buf_printf(&values, "%s%s", i > 0 ? ", " : "", value_describe(&context, part->type, value));
+        buf_printf(&values, "%s%s", i > 0 ? ", " : "", value_describe(&context, type, value));
     }
     if (ok && privileges_show_values(txn, table))
         sql_error_detail(err, "Key (%.*s)=(%.*s) already exists.", (int)names.n, (const char *)names.p, (int)values.n,

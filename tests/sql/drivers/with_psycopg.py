@@ -35,6 +35,14 @@ with psycopg.connect() as connection:
     except psycopg.errors.UniqueViolation as error:
         assert error.diag.constraint_name == "note_body_key"
         assert error.diag.message_detail == "Key (body)=(n1) already exists."
+    try:
+        with connection.transaction():
+            connection.execute("CREATE EXTENSION IF NOT EXISTS citext")
+            connection.execute("CREATE TABLE member (mail citext, land char(2), UNIQUE (mail, land))")
+            connection.execute("INSERT INTO member VALUES ('A@b', 'de'), ('a@b', 'de')")
+        raise AssertionError("the duplicate was accepted")
+    except psycopg.errors.UniqueViolation as error:
+        assert error.diag.message_detail == "Key (mail, land)=(a@b, de) already exists."
     for i in range(10):
         assert connection.execute("SELECT body FROM note WHERE id = %s", (i + 1,)).fetchone() == (f"n{i}",)
     with connection.cursor("many") as cursor:
