@@ -3,12 +3,13 @@
 #include "base/audit.h"
 #include "base/diag.h"
 #include "data/access/access_internal.h"
+#include "data/access/role_options.h"
 #include "data/data.h"
 #include "model/catalog/catalog_access.h"
 #include "model/result.h"
 #include "session/gate/gate.h"
 
-enum { ATTEMPTS_MAX = 100 };
+enum { ATTEMPTS_MAX = 100, DELEGATED_CHANGES_MAX = 256 /* of a user with CREATEROLE, in one statement */ };
 #define CATALOG_WAIT_NS (10 * NS_PER_S)
 
 /* Five random bits for each character. */
@@ -78,7 +79,11 @@ static enum status authorize(struct access *access, struct principal principal, 
         own = strcmp(changes[i].role, self) == 0 &&
               (verb == POLICY_SET_PASSWORD || verb == POLICY_ADD_KEY || verb == POLICY_DROP_KEY);
     }
-    return own ? ST_OK : access_check(access, principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER, err);
+    bool delegated = self != NULL && role_has_option(&access->policy, principal.role_id, ROLE_OPTION_CREATEROLE) &&
+                     count <= DELEGATED_CHANGES_MAX;
+    for (size_t i = 0; delegated && i < count; i++) delegated = createrole_allows(&access->policy, &changes[i]);
+    return own || delegated ? ST_OK
+                            : access_check(access, principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER, err);
 }
 
 static enum status encode_changed(struct access *access, const struct policy_change *changes, size_t count,
@@ -140,8 +145,10 @@ enum status access_change(struct access *access, struct principal principal, con
     enum status st = authorize(access, principal, changes, count, err);
     if (st == ST_OK) st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_2, "users", err);
     for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (changes[i].verb == POLICY_BYPASS_ROW_SECURITY || changes[i].verb == POLICY_INHERIT_NOTHING)
-            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "BYPASSRLS and NOINHERIT", err);
+        if (changes[i].verb == POLICY_BYPASS_ROW_SECURITY || changes[i].verb == POLICY_INHERIT_NOTHING ||
+            (changes[i].verb == POLICY_GRANT && is_role_option(changes[i].object)))
+            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3,
+                                      "BYPASSRLS, NOINHERIT, CREATEDB and CREATEROLE", err);
     if (st == ST_OK) st = propose(access, BYTES_LIT(""), &applied, err);
     for (int attempt = 0; st == ST_OK && !applied; attempt++) {
         st = attempt < ATTEMPTS_MAX ? authorize(access, principal, changes, count, err)

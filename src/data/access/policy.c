@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/access/role_options.h"
 
 void policy_deinit(struct policy *policy)
 {
@@ -165,6 +166,9 @@ unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct
             privileges |= granted(policy, roles[i], (struct access_object){ON_DATABASE, object.name});
         if (object.type == ON_DATABASE && has_relation_in(policy, roles[i], object.name)) privileges |= MAY_CONNECT;
     }
+    if (object.type == ON_DATABASE && object.name != NULL && strcmp(object.name, "postgres") == 0 &&
+        role_has_option(policy, role_id, ROLE_OPTION_CREATEDB))
+        privileges |= MAY_CONNECT; /* where tools connect to create a database */
     if (object.type == ON_CLUSTER && privileges & MAY_READ) privileges |= MAY_MONITOR;
     return privileges & (MAY_WRITE | MAY_ADMINISTER) ? privileges | MAY_CONNECT : privileges;
 }
@@ -223,6 +227,7 @@ static enum status resolve(const struct policy *policy, uint64_t role_id, const 
 {
     uint64_t reached[ROLE_REACH_MAX + 1];
     *out = change->object;
+    if (is_role_option(*out)) return ST_OK;
     if (out->type == ON_CLUSTER || out->type == ON_CHANNELS) out->name = "";
     else if (!is_object_name(out->name))
         return error_set(err, ST_INVALID, "the name of a %s has 1 to %d printable bytes, and no wildcard",

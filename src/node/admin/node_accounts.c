@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <jansson.h>
 
+#include "data/access/role_options.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
 
@@ -22,11 +23,14 @@ static void answer_object(struct http_exchange *x, struct json *j)
 static void put_grant(struct json *j, const struct grant *grant)
 {
     struct buf privileges = {0};
-    privileges_describe(grant->privileges, &privileges);
+    bool is_option = is_role_option((struct access_object){grant->type, grant->name});
+    if (is_option) buf_put_bytes(&privileges, bytes_str(grant->name));
+    else privileges_describe(grant->privileges, &privileges);
     json_begin_object(j, NULL);
     json_put_bytes(j, "level", buf_view(&privileges));
     json_put_text(j, "on", object_type_name(grant->type));
-    if (grant->name[0] != 0) json_put_text(j, grant->type == ON_RELATION ? "database" : "name", grant->name);
+    if (grant->name[0] != 0 && !is_option)
+        json_put_text(j, grant->type == ON_RELATION ? "database" : "name", grant->name);
     if (grant->type == ON_RELATION) json_put_text(j, "name", grant->label);
     json_end_object(j);
     buf_deinit(&privileges);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/cluster_version.h"
+#include "data/access/role_options.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/row_security.h"
 #include "query/ddl/ddl.h"
@@ -17,6 +18,7 @@ struct role_statement {
     struct access *access;
     struct buf changes; /* of struct policy_change */
     const char *tag;
+    bool is_authorized; /* the changes follow from CREATEDB, which access_change does not know of */
     struct sql_error *err;
 };
 
@@ -69,6 +71,12 @@ static bool add_membership(struct role_statement *statement, bool grant, const c
 
 /* ---- roles ---- */
 
+static bool user_has_option(struct sql_txn *txn, const char *option)
+{
+    const struct access *access = data_access(txn->engine->options.data);
+    return access != NULL && role_has_option(access_policy(access), privileges_role_id(txn, sql_txn_user(txn)), option);
+}
+
 static bool add_password(struct role_statement *statement, const char *role, const char *password)
 {
     struct policy_change change = {.verb = POLICY_SET_PASSWORD, .role = role};
@@ -92,7 +100,6 @@ static bool add_members(struct role_statement *statement, const char *role, cons
 
 static bool add_option(struct role_statement *statement, const char *role, const PgQuery__DefElem *option, bool grant)
 {
-    static const char *const lacking[] = {"createdb", "createrole", "isreplication"};
     const char *name = option->defname;
     bool is_flag = option->arg != NULL && option->arg->node_case == PG_QUERY__NODE__NODE_BOOLEAN;
     bool on = is_flag && option->arg->boolean->boolval;
@@ -108,16 +115,20 @@ static bool add_option(struct role_statement *statement, const char *role, const
                                                      .privileges = on ? MAY_ALL : MAY_ADMINISTER});
     if (strcmp(name, "bypassrls") == 0)
         return add(statement, (struct policy_change){on ? POLICY_BYPASS_ROW_SECURITY : POLICY_OBEY_ROW_SECURITY, role});
+    if (is_role_option((struct access_object){ON_CLUSTER, name}))
+        return add(statement, role_option_change(role, name, on));
     if (strcmp(name, "inherit") == 0)
         return add(statement, (struct policy_change){on ? POLICY_INHERIT : POLICY_INHERIT_NOTHING, role});
     const char *text = option_text(option, &statement->session->txn->arena);
     if (text != NULL && strcmp(text, strcmp(name, "validUntil") == 0 ? "infinity" : "-1") == 0)
         return true; /* no limit */
-    for (size_t i = 0; i < ARRAY_COUNT(lacking); i++)
-        if (strcmp(name, lacking[i]) == 0 && !on) return true;
-    sql_error_set(statement->err, "0A000", "the role option %s%s is not supported", is_flag && !on ? "no" : "", name);
-    return sql_hint(statement->err,
-                    "A role can have LOGIN, PASSWORD, SUPERUSER, BYPASSRLS, NOINHERIT, IN ROLE and ROLE.");
+    bool is_replication = strcmp(name, "isreplication") == 0;
+    if (is_replication && !on) return true;
+    sql_error_set(statement->err, "0A000", "the role option %s is not supported",
+                  is_replication ? "replication" : name);
+    return sql_hint(
+        statement->err,
+        "A role can have LOGIN, PASSWORD, SUPERUSER, CREATEDB, CREATEROLE, BYPASSRLS, NOINHERIT, IN ROLE and ROLE.");
 }
 
 static bool add_options(struct role_statement *statement, const char *role, PgQuery__Node *const *options, size_t count,
@@ -164,7 +175,9 @@ static bool check_owns_nothing(struct role_statement *statement, const char *rol
 static bool drop_roles(struct role_statement *statement, const PgQuery__DropRoleStmt *node)
 {
     statement->tag = "DROP ROLE";
-    if (!privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err)) return false;
+    if (!user_has_option(statement->session->txn, ROLE_OPTION_CREATEROLE) &&
+        !privileges_check_cluster(statement->session->txn, MAY_ADMINISTER, statement->err))
+        return false;
     for (size_t i = 0; i < node->n_roles; i++) {
         const char *role = role_name(statement, node->roles[i]->role_spec);
         if (role == NULL || !check_owns_nothing(statement, role)) return false;
@@ -478,19 +491,13 @@ static bool grant_on_database(struct role_statement *statement, const PgQuery__G
 }
 
 /* The owner of a database is one of its administrators, whom the catalogs name. */
-static bool change_database_owner(struct role_statement *statement, const char *name, const char *role)
+static bool store_database_owner(struct role_statement *statement, const char *name, const char *role)
 {
     struct sql_txn *txn = statement->session->txn;
     struct policy_change change = {.verb = POLICY_REVOKE, .object = {ON_DATABASE, name}, .privileges = MAY_ALL};
+    uint64_t role_id = privileges_role_id(txn, role);
     struct sql_database *database;
     struct default_list list;
-    if (role == NULL || !privileges_check(txn, change.object, MAY_ADMINISTER, statement->err)) return false;
-    uint64_t role_id = privileges_role_id(txn, role);
-    bool is_own = strcmp(role, sql_txn_user(txn)) == 0, administers = administers_cluster(statement);
-    if (!is_own && (role_id == 0 || !administers))
-        sql_txn_notice(txn, "WARNING", "01007", "database \"%s\" keeps its owner: %s", name,
-                       role_id == 0 ? "the role does not exist" : "only an administrator of the cluster changes it");
-    if (!administers || (role_id == 0 && !is_own) || !can_store(statement)) return true;
     if (!database_open(txn, name, &database, statement->err) ||
         !defaults_read(txn, DEFAULT_DATABASE_GRANTS, true, &list, statement->err))
         return false;
@@ -510,20 +517,76 @@ static bool change_database_owner(struct role_statement *statement, const char *
            (privileges_role_administers(txn, role) || role_id == 0 || add(statement, change));
 }
 
+static bool change_database_owner(struct role_statement *statement, const char *name, const char *role)
+{
+    struct sql_txn *txn = statement->session->txn;
+    if (role == NULL ||
+        !privileges_check(txn, (struct access_object){ON_DATABASE, name}, MAY_ADMINISTER, statement->err))
+        return false;
+    uint64_t role_id = privileges_role_id(txn, role);
+    bool is_own = strcmp(role, sql_txn_user(txn)) == 0, administers = administers_cluster(statement);
+    if (!is_own && (role_id == 0 || !administers))
+        sql_txn_notice(txn, "WARNING", "01007", "database \"%s\" keeps its owner: %s", name,
+                       role_id == 0 ? "the role does not exist" : "only an administrator of the cluster changes it");
+    if (!administers || (role_id == 0 && !is_own) || !can_store(statement)) return true;
+    return store_database_owner(statement, name, role);
+}
+
 static bool create_database(struct role_statement *statement, PgQuery__Node *node)
 {
     const PgQuery__CreatedbStmt *create = node->createdb_stmt;
     struct sql_txn *txn = statement->session->txn;
+    const char *owner = NULL;
     char tag[COMMAND_TAG_BYTES];
+    struct sql_error ignored;
     statement->tag = "CREATE DATABASE";
+    for (size_t i = 0; i < create->n_options; i++)
+        if (strcmp(create->options[i]->def_elem->defname, "owner") == 0)
+            owner = option_text(create->options[i]->def_elem, &txn->arena);
+    bool by_option = user_has_option(txn, ROLE_OPTION_CREATEDB) &&
+                     !privileges_check(txn, (struct access_object){ON_DATABASE, create->dbname}, MAY_ADMINISTER,
+                                       &ignored);
+    if (by_option && owner == NULL) owner = arena_strdup(&txn->arena, sql_txn_user(txn));
+    if (by_option && !privileges_include_role(txn, owner))
+        return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"", owner);
     if (!ddl_run(txn, node, tag, statement->err)) return false;
-    for (size_t i = 0; i < create->n_options; i++) {
-        const char *role = option_text(create->options[i]->def_elem, &txn->arena);
-        if (strcmp(create->options[i]->def_elem->defname, "owner") != 0 || role == NULL) continue;
-        txn->run->irrevocable = true;
-        return sql_txn_restart(txn, statement->err) && change_database_owner(statement, create->dbname, role);
+    if (owner == NULL) return true;
+    txn->run->irrevocable = true;
+    statement->is_authorized = by_option;
+    return sql_txn_restart(txn, statement->err) &&
+           (by_option ? store_database_owner : change_database_owner)(statement, create->dbname, owner);
+}
+
+/* Tools drop a database before they create it. The statement keeps its refusal if the database exists. */
+static bool drop_absent(struct role_statement *statement, const PgQuery__DropdbStmt *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct sql_database *database;
+    struct sql_error cause;
+    if (database_open(txn, node->dbname, &database, &cause)) return false;
+    if (!node->missing_ok || strcmp(cause.sqlstate, "3D000") != 0) {
+        *statement->err = cause;
+        return false;
     }
+    sql_txn_notice(txn, "NOTICE", "00000", "database \"%s\" does not exist, skipping", node->dbname);
     return true;
+}
+
+/* Grants on a database go by its name and outlast it, so that its administrator can create it again. An owner with CREATEDB
+ * does not need that, and would gather a grant for each scratch database. */
+static bool drop_database(struct role_statement *statement, PgQuery__Node *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct policy_change change = {POLICY_REVOKE, arena_strdup(&txn->arena, sql_txn_user(txn)),
+                                   .object = {ON_DATABASE, node->dropdb_stmt->dbname}, .privileges = MAY_ALL};
+    char tag[COMMAND_TAG_BYTES];
+    statement->tag = "DROP DATABASE";
+    if (!privileges_check(txn, change.object, MAY_ADMINISTER, statement->err))
+        return drop_absent(statement, node->dropdb_stmt);
+    if (!ddl_run(txn, node, tag, statement->err)) return false;
+    statement->is_authorized = true; /* the user only gives up its own grant */
+    return !user_has_option(txn, ROLE_OPTION_CREATEDB) || in_policy(statement, change.role, change.object) == 0 ||
+           add(statement, change);
 }
 
 /* DROP OWNED also takes the role's grants in this database out of the cluster's policy. */
@@ -666,12 +729,12 @@ static bool alter_default_privileges(struct role_statement *statement, const PgQ
 
 /* ---- dispatch ---- */
 
-static bool names_database_owner(const PgQuery__Node *node)
+static bool is_about_database(const PgQuery__Node *node)
 {
-    for (size_t i = 0; node->node_case == PG_QUERY__NODE__NODE_CREATEDB_STMT && i < node->createdb_stmt->n_options; i++)
-        if (strcmp(node->createdb_stmt->options[i]->def_elem->defname, "owner") == 0) return true;
-    return node->node_case == PG_QUERY__NODE__NODE_ALTER_OWNER_STMT &&
-           node->alter_owner_stmt->object_type == OBJECT_TYPE(DATABASE);
+    return node->node_case == PG_QUERY__NODE__NODE_CREATEDB_STMT ||
+           node->node_case == PG_QUERY__NODE__NODE_DROPDB_STMT ||
+           (node->node_case == PG_QUERY__NODE__NODE_ALTER_OWNER_STMT &&
+            node->alter_owner_stmt->object_type == OBJECT_TYPE(DATABASE));
 }
 
 bool roles_handles(const PgQuery__Node *node)
@@ -681,7 +744,7 @@ bool roles_handles(const PgQuery__Node *node)
            node->node_case == PG_QUERY__NODE__NODE_DROP_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_GRANT_ROLE_STMT ||
            node->node_case == PG_QUERY__NODE__NODE_ALTER_DEFAULT_PRIVILEGES_STMT ||
-           node->node_case == PG_QUERY__NODE__NODE_DROP_OWNED_STMT || names_database_owner(node) ||
+           node->node_case == PG_QUERY__NODE__NODE_DROP_OWNED_STMT || is_about_database(node) ||
            (node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT && !is_on_routines(node->grant_stmt)); /* that is DDL */
 }
 
@@ -693,6 +756,7 @@ static bool read_statement(struct role_statement *statement, PgQuery__Node *node
         return alter_default_privileges(statement, node->alter_default_privileges_stmt);
     case PG_QUERY__NODE__NODE_DROP_OWNED_STMT: return drop_owned(statement, node);
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(statement, node);
+    case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(statement, node);
     case PG_QUERY__NODE__NODE_ALTER_OWNER_STMT:
         statement->tag = "ALTER DATABASE";
         return change_database_owner(statement, node->alter_owner_stmt->object->string->sval,
@@ -718,13 +782,16 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
 {
     struct role_statement statement = {session, data_access(session->engine->options.data), .err = err};
     struct error cause;
+    if (statement.access == NULL && is_about_database(portal->statement->node))
+        return ddl_run(session->txn, portal->statement->node, portal->tag, err);
     if (statement.access == NULL) return sql_unsupported(err, "a change of roles without a cluster");
     bool ok = privileges_check_current_role(session->txn, err) && read_statement(&statement, portal->statement->node) &&
               sql_txn_check_writable(session->txn, statement.tag, err);
     size_t count = BUF_COUNT(statement.changes, struct policy_change);
     if (ok && count != 0) {
         session->txn->run->irrevocable = true;
-        enum status st = access_change(statement.access, data_principal(session->txn->data),
+        enum status st = access_change(statement.access,
+                                       statement.is_authorized ? PRINCIPAL_NODE : data_principal(session->txn->data),
                                        BUF_ITEMS(statement.changes, struct policy_change), count, &cause);
         ok = st == ST_OK || failed(&statement, st, &cause);
     }
@@ -741,10 +808,12 @@ bool privileges_check_utility(struct sql_session *session, const PgQuery__Node *
 {
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_CREATEDB_STMT:
-        return privileges_check(session->txn, (struct access_object){ON_DATABASE, node->createdb_stmt->dbname},
+        return user_has_option(session->txn, ROLE_OPTION_CREATEDB) ||
+               privileges_check(session->txn, (struct access_object){ON_DATABASE, node->createdb_stmt->dbname},
                                 MAY_ADMINISTER, err);
     case PG_QUERY__NODE__NODE_DROPDB_STMT:
-        return privileges_check(session->txn, (struct access_object){ON_DATABASE, node->dropdb_stmt->dbname},
+        return user_has_option(session->txn, ROLE_OPTION_CREATEDB) ||
+               privileges_check(session->txn, (struct access_object){ON_DATABASE, node->dropdb_stmt->dbname},
                                 MAY_ADMINISTER, err);
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT: return privileges_check_database(session->txn, MAY_ADMINISTER, err);
     default: return true;

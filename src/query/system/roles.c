@@ -1,9 +1,11 @@
 /* roles.c - the cluster's users and roles as PostgreSQL's catalogs show them.
  * SPDX-License-Identifier: Apache-2.0
  *
- * An administrator sees all of them. Any other user sees itself and the roles that it belongs to, as it may not list users.
+ * An administrator, or a user with CREATEROLE, sees all of them.
+ * Any other user sees itself and the roles that it belongs to, as it may not list users.
  * The connected user has OID_USER, also in a cluster without users, where it is no role of the policy. */
 #include "data/access/access.h"
+#include "data/access/role_options.h"
 #include "query/catalog/defaults.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
@@ -61,6 +63,7 @@ static struct shown_roles shown_roles(struct sql_txn *txn, struct arena *arena)
                                     MAY_ADMINISTER) != 0; /* also after SET ROLE */
     const struct policy *policy = policy_of(txn);
     const struct role *own = policy_role_named(policy, bytes_str(sql_txn_user(txn)));
+    sees_all = sees_all || role_has_option(policy, data_principal(txn->data).role_id, ROLE_OPTION_CREATEROLE);
     struct shown_roles roles = {
         ARENA_ARRAY(arena, struct shown_role, (sees_all ? policy->role_count : ROLE_REACH_MAX) + 2), 2};
     roles.items[0] = (struct shown_role){OID_DATABASE_OWNER, 0, "pg_database_owner"};
@@ -323,6 +326,11 @@ void row_column_grants(struct system_scan *scan, const struct relation *table, i
     row_grants(scan, "attacl", NULL, table, number);
 }
 
+static bool has_option(const struct system_scan *scan, const struct shown_role *role, const char *option)
+{
+    return role->is_administrator || role_has_option(policy_of(scan->txn), role->id, option);
+}
+
 bool pg_roles_rows(struct system_scan *scan)
 {
     struct shown_roles roles = shown_roles(scan->txn, scan->context.arena);
@@ -331,8 +339,8 @@ bool pg_roles_rows(struct system_scan *scan)
         row_text(scan, "rolname", role->name);
         row_int(scan, "rolsuper", role->is_administrator);
         row_int(scan, "rolinherit", !role->inherits_nothing);
-        row_int(scan, "rolcreaterole", role->is_administrator);
-        row_int(scan, "rolcreatedb", role->is_administrator);
+        row_int(scan, "rolcreaterole", has_option(scan, role, ROLE_OPTION_CREATEROLE));
+        row_int(scan, "rolcreatedb", has_option(scan, role, ROLE_OPTION_CREATEDB));
         row_int(scan, "rolcanlogin", role->can_log_in);
         row_int(scan, "rolreplication", false);
         row_int(scan, "rolconnlimit", -1);
@@ -352,7 +360,7 @@ bool pg_user_rows(struct system_scan *scan)
         row_begin(scan);
         row_text(scan, "usename", role->name);
         row_int(scan, "usesysid", role->oid);
-        row_int(scan, "usecreatedb", role->is_administrator);
+        row_int(scan, "usecreatedb", has_option(scan, role, ROLE_OPTION_CREATEDB));
         row_int(scan, "usesuper", role->is_administrator);
         row_int(scan, "userepl", false);
         row_int(scan, "usebypassrls", role->is_administrator || role->bypasses_row_security);

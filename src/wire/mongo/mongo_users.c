@@ -153,7 +153,7 @@ static struct bson privileges_of(struct mongo_command *command, const struct rol
         size_t count = 0;
         const struct grant *grants = policy_grants_of(policy, holder->id, &count);
         for (size_t i = 0; i < count; i++)
-            if (grants[i].type == ON_DATABASE || grants[i].type == ON_CLUSTER)
+            if (grants[i].type == ON_DATABASE || (grants[i].type == ON_CLUSTER && grants[i].name[0] == 0))
                 doc_put(&list, "", privilege_on(context, grants[i].name, grants[i].privileges));
         struct doc_list groups = inherited ? memberships(command, holder) : (struct doc_list){0};
         for (size_t i = 0; i < groups.count; i++) {

@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""CREATEDB and CREATEROLE: what an application's user may do with them, and what it still may not."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import psycopg2
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from cluster import Cluster  # noqa: E402
+
+PASSWORD = "a long password"
+
+
+def run(user, *statements, database="postgres"):
+    """The rows of the last statement, or the SQLSTATE of the first that fails."""
+    connection = psycopg2.connect(host="127.0.0.1", port=cluster.port, user=user, password=PASSWORD, dbname=database)
+    connection.autocommit = True
+    try:
+        cursor = connection.cursor()
+        for statement in statements:
+            cursor.execute(statement)
+        return cursor.fetchall() if cursor.description else None
+    except psycopg2.Error as error:
+        return error.pgcode
+    finally:
+        connection.close()
+
+
+def check(expected, user, *statements, **options):
+    outcome = run(user, *statements, **options)
+    assert outcome == expected, (user, statements, outcome)
+
+
+def user_list():
+    return subprocess.check_output([sys.argv[1], "user", "list", "--address", f"127.0.0.1:{cluster.port}"], text=True,
+                                   env=os.environ | {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD})
+
+
+def databases():
+    check(None, "root", f"CREATE USER app CREATEDB PASSWORD '{PASSWORD}'", "CREATE DATABASE other",
+          f"CREATE USER member PASSWORD '{PASSWORD}' IN ROLE app", "GRANT CONNECT ON DATABASE postgres TO member")
+    check([(True, False, False)], "app",
+          "SELECT rolcreatedb, rolcreaterole, rolsuper FROM pg_roles WHERE rolname = user")
+    check([("app",)], "app", "CREATE DATABASE shop",
+          "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'shop'")
+    check([(1,)], "app", "CREATE TABLE t AS SELECT 1", "TABLE t", database="shop")
+    check(None, "app", "CREATE DATABASE shadow TEMPLATE shop", "DROP DATABASE shadow", "DROP DATABASE IF EXISTS shadow")
+    check("3D000", "app", "DROP DATABASE shadow")
+    check("42P04", "app", "CREATE DATABASE other")
+    for statement in ("DROP DATABASE other", "CREATE DATABASE copy TEMPLATE other", "CREATE DATABASE gift OWNER root",
+                      "CREATE ROLE friend", "CREATE TABLE t ()"):
+        check("42501", "app", statement)
+    check("42501", "member", "CREATE DATABASE inherited")
+    listed = user_list()
+    assert "createdb on cluster\n" in listed and "database shop" in listed, listed
+    assert "shadow" not in listed and "other" not in listed, listed
+    check(None, "root", "ALTER ROLE app NOCREATEDB")
+    check("42501", "app", "CREATE DATABASE late", database="shop")
+
+
+def roles():
+    check(None, "root", f"CREATE USER maker CREATEROLE PASSWORD '{PASSWORD}'",
+          "GRANT CONNECT ON DATABASE postgres TO maker", "CREATE ROLE exempt BYPASSRLS",
+          "CREATE ROLE reader IN ROLE pg_read_all_data", "CREATE ROLE deputy NOINHERIT IN ROLE root")
+    check([("clerk",)], "maker", "CREATE ROLE team NOSUPERUSER NOBYPASSRLS", "CREATE USER clerk CREATEDB IN ROLE team",
+          "ALTER ROLE clerk PASSWORD 'another'", "SELECT rolname FROM pg_roles WHERE rolname = 'clerk'")
+    for statement in ("CREATE ROLE x SUPERUSER", "CREATE ROLE x BYPASSRLS", "ALTER ROLE maker SUPERUSER",
+                      "ALTER ROLE root PASSWORD 'x'", "ALTER ROLE root NOSUPERUSER", "ALTER ROLE deputy LOGIN",
+                      "GRANT root TO maker", "GRANT deputy TO maker", "GRANT exempt TO clerk", "GRANT reader TO clerk",
+                      "GRANT pg_read_all_data TO maker", "CREATE ROLE x IN ROLE root", "DROP ROLE reader",
+                      "GRANT ALL ON DATABASE other TO maker", "CREATE DATABASE mine"):
+        check("42501", "maker", statement)
+    check(None, "maker", "REVOKE team FROM clerk", "DROP ROLE clerk, team")
+
+
+with Cluster(sys.argv[1]) as cluster:
+    check(None, "root", f"CREATE USER root SUPERUSER PASSWORD '{PASSWORD}'")
+    databases()
+    roles()
