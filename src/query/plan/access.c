@@ -263,6 +263,14 @@ static void merge_partitions(const struct request *request, struct path *path)
     if (!scan->merges) path->ordered = 0;
 }
 
+/* A lookup join finds no row by a NULL. */
+static bool is_join_key(const struct request *request, struct expr *column)
+{
+    for (size_t i = 0; i < request->join_keys.count; i++)
+        if (is_key(request, request->join_keys.items[i], column)) return true;
+    return false;
+}
+
 /* A partial index can be used if the conditions imply its predicate, or exclude the NULLs that it excludes. */
 static bool predicate_holds(const struct request *request, struct expr *predicate)
 {
@@ -275,7 +283,8 @@ static bool predicate_holds(const struct request *request, struct expr *predicat
                         part->args[0]->args[0]->kind == EXPR_COLUMN;
         if ((part->flags & EXPR_LATE) != 0) return false;
         bool holds = expr_list_has(builder, request->filter, part) ||
-                     (not_null && rejects_nulls(builder, request->conditions, part->columns));
+                     (not_null && (rejects_nulls(builder, request->conditions, part->columns) ||
+                                   is_join_key(request, part->args[0]->args[0])));
         for (size_t c = 0; c < request->conditions.count && !holds; c++)
             holds = condition_implies(builder, request->conditions.items[c], part);
         if (!holds) return false;

@@ -120,6 +120,14 @@ static struct plan *plan_for_left_row(struct planner *planner, enum join_kind ki
     return lateral.plan;
 }
 
+/* A lookup join serves these. A column that is converted, as a timestamp is to a timestamptz, needs a range. */
+static bool has_only_plain_keys(const struct join_choice *choice)
+{
+    for (size_t i = 1; i < choice->keys.count; i += 2)
+        if (expr_strip_casts(choice->keys.items[i])->kind != EXPR_COLUMN && choice->method != JOIN_LOOKUP) return false;
+    return choice->rest.count == 0;
+}
+
 /* Runs the right side for each left row. That serves what a lookup join can't: ranges, OR, and subqueries in FROM. */
 static void consider_lateral(struct planner *planner, enum join_kind kind, double left_rows, struct join_side *right,
                              struct expr_list conditions, struct join_choice *choice)
@@ -128,7 +136,8 @@ static void consider_lateral(struct planner *planner, enum join_kind kind, doubl
     bool one_is_enough = kind == JOIN_SEMI || kind == JOIN_ANTI;
     if (left_rows * (COST_RUN + COST_ROUND_TRIP) >= choice->cost || logical->kind == PLAN_VALUES ||
         logical->is_volatile || right->physical->is_volatile || planner->settings->nested_loop_disabled ||
-        (logical->kind == PLAN_SCAN && (!scan_has_keys(logical->scan) || (choice->rest.count == 0 && !one_is_enough))))
+        (logical->kind == PLAN_SCAN &&
+         (!scan_has_keys(logical->scan) || (has_only_plain_keys(choice) && !one_is_enough))))
         return;
     struct expr_list pushed = {0}, rest = {0};
     for (size_t i = 0; i < conditions.count; i++) {
