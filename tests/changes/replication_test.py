@@ -109,6 +109,7 @@ REFUSED = [
     "ALTER TABLE bare REPLICA IDENTITY USING INDEX bare_x_idx", "SELECT pg_drop_replication_slot('absent')",
     "SELECT pg_create_logical_replication_slot('first', 'pgoutput')",
     "SELECT pg_create_logical_replication_slot('Bad', 'pgoutput')",
+    "SELECT * FROM pg_get_publication_tables(repeat('x', 5000000))",
 ]
 
 

@@ -221,7 +221,7 @@ static bool begin_sets(struct expand_state *state)
             set->arguments[a] = *value;
             if (a == 0 && call->args.items[a]->kind == EXPR_INPUT) set->lasting = value_view(*value);
             set->state.done |= value->null && (call->resolved.function->flags & FUNCTION_TAKES_NULL) == 0;
-            set->is_heavy |= value->n > HEAVY_INPUT_BYTES && (call->resolved.function->flags & FUNCTION_ROUTINE) == 0 &&
+            set->is_heavy |= value->n > HEAVY_INPUT_BYTES && (call->resolved.function->flags & FUNCTION_SESSION) == 0 &&
                              type_representation(call->args.items[a]->type) == REPR_BYTES;
         }
         arena_init(&set->ahead_arena, exec_scratch_limit(op->execution));
