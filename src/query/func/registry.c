@@ -162,7 +162,15 @@ bool function_is_unsupported(const char *name)
                                              "circle",
                                              "polygon",
                                              "query_to_",
-                                             "table_to_"};
+                                             "table_to_",
+                                             "cursor_to_xml",
+                                             "schema_to_xml",
+                                             "database_to_xml",
+                                             "current_query",
+                                             "has_parameter_privilege",
+                                             "oidvectortypes",
+                                             "makeaclitem",
+                                             "mxid_age"};
     for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++)
         if (strncmp(name, beginnings[i], strlen(beginnings[i])) == 0) return true;
     return false;
