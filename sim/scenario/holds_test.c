@@ -101,13 +101,20 @@ static void replay(struct model *m, const struct data_version *v, hlc_t *last_ts
     m->count++;
 }
 
-/* Replays until the reader has nothing more for now, or has passed `until`. */
+/* Replays until the reader has nothing more for now or has passed `until`, but not for ever if writers keep up. */
 static enum status replay_some(struct version_reader *r, struct model *m, hlc_t until, hlc_t *last_ts,
                                struct error *err)
 {
     const struct data_version *v;
     enum status st;
-    while ((st = versions_next(r, &v, err)) == ST_OK && v != NULL && v->ts <= until) replay(m, v, last_ts);
+    while ((st = versions_next(r, &v, err)) == ST_OK && v != NULL && v->ts <= until) {
+        if (until == UINT64_MAX && v->ts > *last_ts) { /* so that a follower that dies behind has not worked in vain */
+            followed.model = *m;
+            followed.model.position = v->ts - 1;
+        }
+        replay(m, v, last_ts);
+        if (m->count % 40 == 0) break;
+    }
     if (st == ST_TOO_OLD) FIND("held versions are gone");
     if (st == ST_OK) m->position = MIN(versions_resolved(r), until);
     return st;
