@@ -243,9 +243,9 @@ struct access_object privileges_object(const struct sql_txn *txn, const struct r
                                   (uint64_t)txn->database->oid << 32 | relation->oid};
 }
 
-unsigned privileges_held(const struct sql_txn *txn, const struct relation *relation)
+unsigned privileges_held(const struct sql_txn *txn, const struct relation *object)
 {
-    return held_on(txn, privileges_object(txn, relation), relation);
+    return held_on(txn, privileges_object(txn, object), object);
 }
 
 bool privileges_hold_any(const struct sql_txn *txn, const struct relation *relation)

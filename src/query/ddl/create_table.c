@@ -286,8 +286,9 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
                                                                    : "key";
     struct index written = *index; /* with its keys in the user's order */
     written.keys = ARENA_ARRAY(ddl->arena, struct index_key, index->key_count);
+    const struct constraint *exclusion = exclusion_of_index(source, from);
     for (size_t i = 0; i < index->key_count; i++)
-        written.keys[i] = index->keys[exclusion_of_index(source, from) != NULL ? exclusion_key_of(constraint, i) : i];
+        written.keys[i] = index->keys[exclusion != NULL ? exclusion_key_of(exclusion, i) : i];
     index->name = object_text(table, ddl_choose_name(ddl, table->namespace_oid, table->name,
                                                      primary ? NULL : index_key_names(ddl, table, &written), label));
     return (constraint == NULL || copy_constraint(ddl, table, constraint, index, first)) && index_finish(ddl, table);

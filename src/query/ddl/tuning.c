@@ -80,7 +80,8 @@ static bool mark_clustered(struct ddl *ddl, struct relation *table, const char *
     if (index != NULL && (index->predicate_sql != NULL || !index->valid ||
                           (index->method != INDEX_BTREE && index->method != INDEX_GIST)))
         return sql_fail(ddl->err, "0A000", "cannot cluster on index \"%s\"", name);
-    for (size_t i = 0; i < table->index_count; i++) table->indexes[i].clustered = &table->indexes[i] == index;
+    for (size_t i = 0; i < table->index_count; i++)
+        table->indexes[i].clustered = strcmp(table->indexes[i].name, name) == 0;
     return true;
 }
 
