@@ -458,7 +458,8 @@ static void print_values(struct printer *printer, const PgQuery__SelectStmt *sel
             const struct note *note = printer_note(printer, row->items[i]);
             for (size_t k = 0; k < print_value_count(printer, row->items[i]); k++) {
                 if (printed++ > 0) print_text(printer, ",");
-                if (note != NULL && note->is_expanded) print_value(printer, row->items[i], k);
+                if ((note != NULL && note->is_expanded) || NODE_IS(row->items[i], COLUMN_REF))
+                    print_value(printer, row->items[i], k);
                 else print_bare_expr(printer, row->items[i]);
             }
         }

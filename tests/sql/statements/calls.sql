@@ -44,6 +44,9 @@ SELECT * FROM jsonb_populate_record(ROW(1, 2)::rising, '{"high": 7}');
 SELECT jsonb_populate_record(ROW(1, 2)::rising, '{"low": 7}');
 SELECT * FROM json_populate_recordset(ROW(1, 2)::rising, '[{"low": 7}]');
 CREATE VIEW listed AS SELECT v.* FROM scores s, LATERAL (VALUES (0, s.*), (1, 2, 3, 'z')) v;
+CREATE VIEW listed_whole AS SELECT v.column1::text FROM scores s, LATERAL (VALUES (s)) v;
+SELECT * FROM listed_whole ORDER BY 1;
+DROP VIEW listed_whole;
 SELECT * FROM listed ORDER BY 1, 2, 3, 4;
 SELECT to_regproc('nowhere.now')::text, to_regprocedure('nowhere.abs(int)')::text;
 -- refused
