@@ -115,6 +115,8 @@ static const struct cli_command commands[] = {
      "Covers the tables of SQL, CQL and DynamoDB and the collections of MongoDB, or only the one that is named. It reads\n"
      "snapshots and holds up no writer. The exit code is 1 if it finds a problem or can't check everything.",
      check_main, check_help},
+    {"top", "[--watch] [--address HOST:PORT]", "shows the busy SQL sessions of all nodes, and the costliest statements",
+     "Only an administrator sees those of other users.", top_main, top_help},
     {"undo", "[TABLE] [--database NAME] [--address HOST:PORT]",
      "lists the SQL tables that were dropped or truncated, or brings one back",
      "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """From any node, an operator sees who blocks whom and which statements take the time."""
 # SPDX-License-Identifier: Apache-2.0
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -89,6 +90,13 @@ def check_statements(cluster):
         "SELECT min_exec_time, mean_exec_time, max_exec_time, total_exec_time, userid::regrole::text "
         "FROM pg_stat_statements WHERE query LIKE '%pg_sleep($%'")
     assert 45 <= least <= mean <= most and abs(total - 3 * mean) < 0.001 and user == "cairn"
+
+    sessions[2]("BEGIN; SELECT '\x1b[2J\x9b\n'")
+    top = subprocess.check_output([sys.argv[1], "top", "--address", cluster.nodes[0].address], text=True)
+    sessions[2]("ROLLBACK")
+    shown = top.splitlines()[1]
+    assert shown.split()[:3] == [str(sessions[2].pid), "cairn", "open"] and shown.endswith("SELECT ' [2J  '"), top
+    assert "SELECT $1, $2, pg_sleep($3)" in top, top
 
     sessions[2]("\n".join(f"SELECT 1 AS kind_{number};" for number in range(2500)))
     (kinds,), = watcher("SELECT count(*) FROM pg_stat_statements WHERE query LIKE '%AS kind%'")
