@@ -288,6 +288,7 @@ static void row_grants(struct system_scan *scan, const char *column, const struc
         changed |= object->grants[i].column == number && object->grants[i].privileges != (all | MAY_OWN);
     if (all == 0 || !changed) return;
     const char *owner = role_name(&scan->context, relation_owner_oid(scan, object));
+    if (owner == NULL) owner = "pg_database_owner"; /* as for every owner that the user does not see */
     struct acl acl = {0};
     if (object->routine != NULL && !restricted) acl_add(arena, &acl, "", MAY_EXECUTE, owner);
     if (number == 0) acl_add(arena, &acl, owner, of_owner != NULL ? of_owner->privileges : all, owner);
