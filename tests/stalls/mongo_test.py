@@ -26,7 +26,7 @@ NO_OPERATORS = {"$each", "$position", "$options", "$date", "$oid", "$path", "$va
                 "$polygon",
                 "$center", "$centerSphere", "$uniqueDocs", "$minDistance", "$maxDistance"}
 # These have commands of their own, or read no documents.
-ELSEWHERE = {"$collStats", "$indexStats", "$currentOp"}
+ELSEWHERE = {"$collStats", "$indexStats", "$currentOp", "$changeStream"}
 TIME_EXPIRED = 50
 reprlib.aRepr.maxlevel = 8
 

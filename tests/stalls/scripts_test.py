@@ -7,6 +7,7 @@ import sys
 import time
 
 import redis
+from cluster import PATIENT, Cluster
 from watched import watched_node
 
 CHAIN = "local a return " + "a or " * 15000 + "7"
@@ -36,17 +37,36 @@ def check_compiling(watched, client):
     assert b"near '+'" in answer(watched, client, "EVAL", script, 0, plain + "return +")
 
 
+# The string makes cjson touch its buffer, so that a leak shows as resident memory.
+EXHAUSTS_MEMORY = ("return pcall(cjson.decode, "
+                   "'[\"' .. string.rep('a', 20e6) .. '\",' .. string.rep('{},', 1.5e6) .. '0]')")
+
+
+def check_json_leaks_nothing(binary):
+    """On a node whose allocator returns freed memory at once. Usually it keeps that for ten seconds."""
+    with Cluster(binary, 0, ["--shards", "1", "--partitions", "1", "--memory", "256MiB", *PATIENT]) as cluster:
+        node = cluster.new_node()
+        node.variables["MALLOC_CONF"] = "dirty_decay_ms:0"
+        node.start()
+        node.wait_ready()
+        client = redis.Redis(host="127.0.0.1", port=node.port)
+        sizes = []
+        for _ in range(8):
+            try:
+                found = client.eval(EXHAUSTS_MEMORY, 0)
+            except redis.ResponseError as error:
+                found = error
+            assert "more memory" in str(found), found
+            sizes.append(round(node.resident_mib()))
+        assert min(sizes[-2:]) - max(sizes[:2]) < 60, f"the node grows with each failure: {sizes} MiB"
+
+
 def check_json(watched, client):
     script = "return #cjson.decode(cjson.encode(cjson.decode('[' .. string.rep('1.5,', 1000000) .. '0]')))"
     found = answer(watched, client, "EVAL", script, 0)
     assert found == 1000001 or TOO_SLOW in found, found
-    # The string makes cjson touch its buffer, so that a leak shows as resident memory.
-    script = "return pcall(cjson.decode, '[\"' .. string.rep('a', 20e6) .. '\",' .. string.rep('{},', 1.5e6) .. '0]')"
-    sizes = []
     for _ in range(8):
-        assert "more memory" in answer(watched, client, "EVAL", script, 0)
-        sizes.append(watched.memory_kib("VmRSS") >> 10)
-    assert min(sizes[-2:]) - max(sizes[:2]) < 60, f"the node grows with each failure: {sizes} MiB"
+        assert "more memory" in answer(watched, client, "EVAL", EXHAUSTS_MEMORY, 0)
     assert answer(watched, client, "EVAL", "return cjson.decode('[5]')[1]", 0) == 5
 
 
@@ -71,6 +91,7 @@ def check_stall_is_logged(watched):
 
 
 def main():
+    check_json_leaks_nothing(sys.argv[1])
     with watched_node(sys.argv[1]) as watched:
         client = redis.Redis(host="127.0.0.1", port=watched.node.port)
         check_json(watched, client)

@@ -460,8 +460,6 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
                  .variant = false),
-    SQL_FUNCTION("pg_relation_is_publishable", constant_answer, TYPE_BOOL, (TYPE_REGCLASS), .flags = FUNCTION_STABLE,
-                 .variant = false),
     SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
     SQL_FUNCTION("pg_table_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
