@@ -184,7 +184,7 @@ static void put_token(struct printer *printer, enum token token, const char *spe
     case ROMAN: put_roman(printer, *spelling == 'R'); return;
     case POINT:
         start_number(printer);
-        if (printer->finest == 0 && !printer->overflow) return;
+        if (printer->finest == 0 && !printer->overflow && printer->layout.whole_digits != 0) return;
         mark = '.';
         break;
     case COMMA: mark = printer->started ? ',' : 0; break;

@@ -154,6 +154,10 @@ static bool run_and_release(struct sql_session *session, struct portal *portal, 
     portal->in_use = true;
     bool ok = run_portal(session, portal, execute, err);
     portal->in_use = false;
+    /* Programs expect this code from a snapshot that lacks a placed table, at every cluster version. */
+    if (!ok && session->settings.isolation != SQL_READ_COMMITTED && strcmp(err->sqlstate, "57P03") == 0 &&
+        storage_uses_table_that_is_down(session->txn))
+        memcpy(err->sqlstate, "40001", sizeof "40001");
     if (portal->dropped) portal_free(session, portal);
     return ok;
 }

@@ -59,6 +59,14 @@ bool storage_snapshot_all(struct sql_txn *txn, struct sql_error *err)
     return storage_snapshot(txn, available, count, err);
 }
 
+bool storage_uses_table_that_is_down(const struct sql_txn *txn)
+{
+    const struct placed_storage *placed = BUF_ITEMS(txn->storage->placed, struct placed_storage);
+    for (size_t i = 0; i < BUF_COUNT(txn->storage->placed, struct placed_storage); i++)
+        if (data_table_is_down(data_of(txn->data), placed[i].table)) return true;
+    return false;
+}
+
 const struct placed_storage *placed_storage_of(const struct sql_txn *txn, struct bytes key)
 {
     const struct placed_storage *all = BUF_ITEMS(txn->storage->placed, struct placed_storage);

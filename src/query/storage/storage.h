@@ -60,6 +60,7 @@ struct storage_session {
 bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table, struct sql_error *err);
 /* Takes the transaction's snapshot, if it has none, over the database's table and those of these objects. */
 bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects, size_t count, struct sql_error *err);
+bool storage_uses_table_that_is_down(const struct sql_txn *txn);       /* a placed one, in part at least */
 bool storage_snapshot_all(struct sql_txn *txn, struct sql_error *err); /* but those that are down */
 
 /* The keys must lie in one Cairn table. */
