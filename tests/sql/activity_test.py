@@ -102,8 +102,12 @@ def check_statements(cluster):
     (kinds,), = watcher("SELECT count(*) FROM pg_stat_statements WHERE query LIKE '%AS kind%'")
     assert 1900 < kinds <= 2000, kinds
 
-    sessions[1]("SELECT pg_sleep(1.1), 'a password' AS \"two\nlines\"")
-    slow = [line for line in cluster.nodes[1].log.read_text().splitlines() if "request.slow" in line][-1]
+    def logged():  # A line follows its reply, and is left out if it comes within 0.1 s of another.
+        sessions[1]("SELECT pg_sleep(1.1), 'a password' AS \"two\nlines\"")
+        lines = cluster.nodes[1].log.read_text().split("\n")[:-1]
+        return next((line for line in lines if "request.slow" in line and "two" in line), None)
+
+    slow = wait_until(logged, "the slow statement is logged")
     assert slow.endswith(r'user="cairn" database="cairn" statement="SELECT pg_sleep($1), $2 AS \"two\x0alines\""'), slow
     assert f" pid={sessions[1].pid} client=127.0.0.1:" in slow
 
