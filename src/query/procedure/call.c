@@ -12,6 +12,7 @@
 enum { COMPILED_MAX = 512, ROUTINE_STACK_BYTES = 256 << 10 /* what one statement may need */ };
 
 typedef struct statement *statement_pointer;
+typedef struct formula *formula_pointer;
 
 /* ---- compiled routines ---- */
 
@@ -81,6 +82,7 @@ static struct compiled *compile(struct sql_txn *txn, const struct relation *obje
     if (!program->names_conflict) program->conflict = conflict_by_setting(txn, routine);
     compiled->statement_count = program->text_count;
     compiled->statements = ARENA_ARRAY(&compiled->arena, statement_pointer, program->text_count);
+    compiled->formulas = ARENA_ARRAY(&compiled->arena, formula_pointer, program->text_count);
     compiled->types = ARENA_ARRAY(&compiled->arena, struct full_type, program->variable_count);
     return compiled;
 }

@@ -46,8 +46,9 @@ struct compiled {
     struct program program;
     struct statement **statements; /* by the number of their text, each NULL until it first runs; or a body in SQL */
     size_t statement_count;
+    struct formula **formulas; /* as `statements`; NULL for a body in SQL */
 
-    struct schema_view *view; /* in which `types` were found */
+    struct schema_view *view; /* in which `types` and `formulas` were found */
     uint64_t plan_hash;
     struct arena type_arena;
     struct full_type *types; /* by variable; TYPE_NONE until it is first declared */
@@ -102,8 +103,21 @@ static inline bool frame_count_step(struct routine_frame *frame)
     return ++frame->txn->routines->steps % STEPS_PER_POLL != 0 || sql_txn_poll(frame->txn, frame->err);
 }
 
+static inline bool compiled_fits_view(const struct compiled *compiled, const struct sql_txn *txn)
+{
+    return compiled->view == txn->names.view && compiled->plan_hash == txn->settings->plan_hash;
+}
+
+/* ---- formula.c ---- */
+
+/* False is no error: the expression's plan has to compute it. */
+bool formula_compute(const struct routine_frame *frame, const struct sql_text *text, struct typed_value *out);
+void formula_learn(struct routine_frame *frame, const struct sql_text *text); /* after its plan has computed it */
+void formula_forget(struct formula *formula);                                 /* NULL is fine */
+
 /* ---- variables.c ---- */
 
+void compiled_follow_view(struct compiled *compiled, const struct sql_txn *txn); /* forgets what it found in another */
 void variables_init(struct routine_frame *frame);
 void variables_deinit(struct routine_frame *frame);
 const struct layout *layout_of_relation(const struct relation *relation, struct arena *arena);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "query/procedure/frame_internal.h"
+#include "query/value/scalar.h"
 
 /* A routine that only computes never gets here, and so costs the statement that calls it nothing. */
 bool frame_enter(struct routine_frame *frame)
@@ -60,7 +61,7 @@ static bool read_lone_value(struct routine_frame *frame, struct portal *portal, 
            (row == NULL || sql_fail(frame->err, "21000", "query returned more than one row"));
 }
 
-bool frame_evaluate(struct routine_frame *frame, const struct sql_text *text, struct typed_value *out)
+static bool evaluate_by_plan(struct routine_frame *frame, const struct sql_text *text, struct typed_value *out)
 {
     struct statement *statement;
     struct portal *portal = NULL;
@@ -71,11 +72,17 @@ bool frame_evaluate(struct routine_frame *frame, const struct sql_text *text, st
         return false;
     out->type = column.type;
     out->field_collations = column.field_collations;
+    if (type_is_integer(out->type) || out->type == TYPE_BOOL) formula_learn(frame, text);
     if (out->type != TYPE_NONE) return true;
     bool ok = frame_run(frame, statement, (struct nested_options){.stored = true}, &portal) &&
               read_lone_value(frame, portal, out);
     nested_close(frame->txn, portal);
     return ok;
+}
+
+bool frame_evaluate(struct routine_frame *frame, const struct sql_text *text, struct typed_value *out)
+{
+    return formula_compute(frame, text, out) || evaluate_by_plan(frame, text, out);
 }
 
 bool frame_evaluate_as(struct routine_frame *frame, const struct sql_text *text, uint32_t type, struct value *out)

@@ -169,6 +169,16 @@ static bool require_field(const struct routine_frame *frame, int number, const c
 
 /* ---- declaring ---- */
 
+void compiled_follow_view(struct compiled *compiled, const struct sql_txn *txn)
+{
+    if (compiled_fits_view(compiled, txn)) return;
+    schema_view_unref(compiled->view);
+    compiled->view = schema_view_ref(txn->names.view);
+    compiled->plan_hash = txn->settings->plan_hash;
+    memset(compiled->types, 0, compiled->program.variable_count * sizeof *compiled->types);
+    for (size_t i = 0; i < compiled->program.text_count; i++) formula_forget(compiled->formulas[i]);
+}
+
 bool variable_find_type(struct routine_frame *frame, int number, struct full_type *out)
 {
     struct compiled *compiled = frame->compiled;
@@ -182,12 +192,7 @@ bool variable_find_type(struct routine_frame *frame, int number, struct full_typ
         *out = (struct full_type){field.type, field.typmod, .collation = field.collation};
         return true;
     }
-    if (compiled->view != frame->txn->names.view || compiled->plan_hash != frame->txn->settings->plan_hash) {
-        schema_view_unref(compiled->view);
-        compiled->view = schema_view_ref(frame->txn->names.view);
-        compiled->plan_hash = frame->txn->settings->plan_hash;
-        memset(compiled->types, 0, compiled->program.variable_count * sizeof *compiled->types);
-    }
+    compiled_follow_view(compiled, frame->txn);
     *out = compiled->types[number];
     if (out->type != TYPE_NONE) return true;
     if (!frame->txn->run->fresh)

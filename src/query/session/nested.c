@@ -98,6 +98,17 @@ bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct va
     return ok;
 }
 
+const struct expr *nested_built_in_expression(struct sql_txn *txn, const struct statement *statement,
+                                              const struct variable_use **out_variables)
+{
+    const struct plan *plan = statement->plan;
+    if (plan == NULL || plan->description->dependency_count != 0 || plan->description->calls_routines ||
+        !plan_is_current(session_of_txn(txn), plan))
+        return NULL;
+    *out_variables = plan->description->variables;
+    return plan->expression;
+}
+
 static bool check_allowed(const PgQuery__Node *node, const struct portal *portal, bool read_only, struct sql_error *err)
 {
     if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT)

@@ -9,6 +9,7 @@
 #include "query/sql/parse.h"
 #include "query/sql/variables.h"
 
+struct expr;
 struct portal;
 struct statement;
 
@@ -24,6 +25,9 @@ bool nested_send_notices(struct sql_txn *txn, struct sql_error *err); /* waits f
 bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
                      bool (*prepare)(struct variable_source *variables), struct arena *arena,
                      struct query_column *out_column, struct value *out, struct sql_error *err);
+/* What nested_evaluate last computed, if that depends on no user's object; else NULL. Valid until the statement is used again. */
+const struct expr *nested_built_in_expression(struct sql_txn *txn, const struct statement *statement,
+                                              const struct variable_use **out_variables);
 
 struct nested_options {
     struct variable_source *variables;
