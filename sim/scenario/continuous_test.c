@@ -1,8 +1,8 @@
 /* continuous_test.c - continuous views and topologies under faults: a view equals its query over the input of its
  * checkpoint, and a topology loses no record. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/format/pg_message.h"
 #include "sim/scenario/rig_test_util.h"
-#include "wire/pg/pg_message.h"
 
 #include "model/catalog/catalog.h"
 

@@ -5,8 +5,8 @@
 #ifndef CAIRN_SIM_PG_CLIENT_TEST_UTIL_H
 #define CAIRN_SIM_PG_CLIENT_TEST_UTIL_H
 
+#include "query/format/pg_message.h"
 #include "sim/scenario/rig_test_util.h"
-#include "wire/pg/pg_message.h"
 
 #define PG_CLIENT_PATIENCE_NS (15 * NS_PER_S)
 

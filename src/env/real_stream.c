@@ -399,6 +399,21 @@ struct env_stream *real_connect(struct env_loop *loop, const char *address, cons
     return tls_connect(loop, tls_context_for_connections(), address, events, ctx, connected);
 }
 
+struct env_stream *tls_connect_plain(struct env_loop *loop, const char *address, const struct env_stream_events *events,
+                                     void *ctx, void (*connected)(struct env_stream *, void *, enum status))
+{
+    return loop->env->ops->connect == real_connect ? tls_connect(loop, NULL, address, events, ctx, connected)
+                                                   : env_connect(loop, address, events, ctx, connected);
+}
+
+void tls_start(struct env_stream *s, struct tls_context *context, const char *host)
+{
+    struct real_stream *r = stream_of(s);
+    ASSERT(s->loop->env->ops->stream_write == real_stream_write && r->tls == NULL);
+    r->tls = tls_session_connect(context, host, &loop_of(r)->tls_wire);
+    write_encrypted(r);
+}
+
 void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes first)
 {
     struct real_stream *r = stream_of(s);

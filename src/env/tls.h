@@ -23,6 +23,8 @@ enum tls_role {
     TLS_NODE,               /* needs all three files; accepts clients and nodes, and connects only to nodes */
     TLS_CLIENT,             /* needs ca.crt, or without a directory uses the system's authorities */
     TLS_CLIENT_CERTIFICATE, /* the same, and presents tls.crt if it and its key can be read */
+    TLS_CLIENT_OF_FILE,     /* as TLS_CLIENT, but in place of a directory it is given the file of the authorities */
+    TLS_CLIENT_UNVERIFIED,  /* needs no files, and accepts any server */
 };
 
 /* Reads the files, so it blocks. The error names the file and what is wrong with it. */
@@ -40,6 +42,11 @@ void tls_use_for_connections(struct tls_context *context);
 struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *context, const char *address,
                                const struct env_stream_events *events, void *ctx,
                                void (*connected)(struct env_stream *s, void *ctx, enum status st));
+/* As env_connect, in the simulator too, but without TLS whatever the process uses. */
+struct env_stream *tls_connect_plain(struct env_loop *loop, const char *address, const struct env_stream_events *events,
+                                     void *ctx, void (*connected)(struct env_stream *s, void *ctx, enum status st));
+/* Starts the client's side of the handshake on an open stream. The certificate must name `host`, unless that is NULL. */
+void tls_start(struct env_stream *s, struct tls_context *context, const char *host);
 /* Starts the server's side of the handshake. `first` holds the bytes that were read from the stream so far. */
 void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes first);
 

@@ -64,7 +64,7 @@ static int read_file(const char *directory, const char *name, struct buf *out)
 {
     char path[512];
     uint8_t piece[4096];
-    snprintf(path, sizeof path, "%s/%s", directory, name);
+    snprintf(path, sizeof path, "%s%s%s", directory, *name != 0 ? "/" : "", name);
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) return errno;
     ssize_t n = 0;
@@ -78,9 +78,10 @@ static void files_read(const struct tls_context *context, struct files *out, uin
 {
     uint8_t digests[FILE_COUNT][SHA256_DIGEST_LENGTH] = {0};
     *out = (struct files){.error = {ENOENT, ENOENT, ENOENT}};
-    size_t count = context->directory[0] == 0 ? 0 : context->role == TLS_CLIENT ? 1 : FILE_COUNT;
+    bool is_file = context->role == TLS_CLIENT_OF_FILE;
+    size_t count = context->directory[0] == 0 ? 0 : context->role == TLS_CLIENT || is_file ? 1 : FILE_COUNT;
     for (size_t i = 0; i < count; i++) {
-        out->error[i] = read_file(context->directory, file_names[i], &out->content[i]);
+        out->error[i] = read_file(context->directory, is_file ? "" : file_names[i], &out->content[i]);
         SHA256(out->content[i].p, out->content[i].n, digests[i]);
     }
     SHA256(&digests[0][0], sizeof digests, digest);
@@ -203,7 +204,8 @@ static enum status install(struct tls_context *context, const struct files *file
     set_policy(ssl);
     enum status st = ST_OK;
     uint64_t expiry_ms = UINT64_MAX;
-    if (context->directory[0] == 0) SSL_CTX_set_default_verify_paths(ssl);
+    if (context->role == TLS_CLIENT_UNVERIFIED) SSL_CTX_set_verify(ssl, SSL_VERIFY_NONE, NULL);
+    else if (context->directory[0] == 0) SSL_CTX_set_default_verify_paths(ssl);
     else st = load_authorities(ssl, files, err);
     bool has_identity = files->error[CERTIFICATE] == 0 && files->error[KEY] == 0;
     if (st == ST_OK && (context->role == TLS_NODE || has_identity)) st = load_identity(ssl, files, err);

@@ -128,7 +128,8 @@ struct tls_session *tls_session_connect(struct tls_context *context, const char 
     SSL_set_connect_state(session->ssl);
     session->needs_node = tls_context_role(context) == TLS_NODE;
     session->wire = wire;
-    if (!session->needs_node && X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session->ssl), host) != 1) {
+    if (!session->needs_node && host != NULL &&
+        X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session->ssl), host) != 1) {
         if (SSL_set1_host(session->ssl, host) != 1) fail(session, "the host name is not valid");
         SSL_set_tlsext_host_name(session->ssl, host);
     }

@@ -10,7 +10,7 @@ enum { FORMAT = 1 };
 
 const char *job_kind_name(enum job_kind kind)
 {
-    static const char *const names[JOB_KIND_COUNT] = {"mapreduce", "sql", "view", "topology"};
+    static const char *const names[JOB_KIND_COUNT] = {"mapreduce", "sql", "view", "topology", "subscription"};
     return names[kind];
 }
 

@@ -22,7 +22,7 @@ enum {
 };
 
 /* The numbers of these four enums are stored. */
-enum job_kind { JOB_MAPREDUCE, JOB_SQL, JOB_VIEW, JOB_TOPOLOGY, JOB_KIND_COUNT };
+enum job_kind { JOB_MAPREDUCE, JOB_SQL, JOB_VIEW, JOB_TOPOLOGY, JOB_SUBSCRIPTION, JOB_KIND_COUNT };
 enum job_state { JOB_RUNNING, JOB_SUCCEEDED, JOB_FAILED, JOB_CANCELLED, JOB_STATE_COUNT };
 enum job_stage { STAGE_MAP, STAGE_REDUCE, STAGE_SQL, STAGE_COUNT };
 enum attempt_outcome {

@@ -86,6 +86,8 @@ static enum status cancel_body(struct job_store *s, void *ctx)
     struct job job;
     enum status st = job_get(s, *id, DATA_UPDATE, &job);
     if (st != ST_OK || job.state == JOB_CANCELLED) return st;
+    if (job.state == JOB_RUNNING && job.kind == JOB_SUBSCRIPTION) /* which would go on to say that it is enabled */
+        return error_set(&s->client.err, ST_INVALID, "use ALTER SUBSCRIPTION ... DISABLE to end job %" PRIu64, *id);
     if (job.state == JOB_RUNNING) return end_job(s, &job, JOB_CANCELLED);
     return error_set(&s->client.err, ST_EXISTS, "job %" PRIu64 " has already %s", *id, job_state_name(job.state));
 }

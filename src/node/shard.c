@@ -763,6 +763,7 @@ void shard_open_doors(struct shard *s)
                                      .shard = s->index,
                                      .shard_count = n->shard_count,
                                      .start_view = standing_start_view,
+                                     .start_subscription = standing_start_subscription,
                                      .clients_max = s->options.clients_max,
                                      .broadcast = signal_sql,
                                      .ctx = s};

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "env/tls.h"
 #include "mesh/mesh_frame.h"
-#include "wire/pg/pg_message.h"
+#include "query/format/pg_message.h"
 #include "wire/port_detect.h"
 
 /* A connection that has not said yet what it speaks. */

@@ -15,26 +15,7 @@ import psycopg2.extras
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import DEFAULT_OPTIONS, Cluster, wait_until  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
-
-
-def connect(port, database="cairn", **options):
-    connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname=database, **options)
-    connection.autocommit = True
-    return connection
-
-
-def run(connection, statement):
-    with connection.cursor() as cursor:
-        cursor.execute(statement)
-        return cursor.fetchall() if cursor.description else None
-
-
-def fails(connection, statement):
-    try:
-        run(connection, statement)
-    except psycopg2.Error as error:
-        return error.pgcode
-    return None
+from statements import connect, fails, run  # noqa: E402
 
 
 def replication(port, database="cairn"):

@@ -48,15 +48,28 @@ class Postgres:
             locale = ["--locale=C", "--lc-ctype=C.UTF-8", "-E", "UTF8"]  # that of a new database of Cairn
             made = self.tool("initdb", "-D", "data", "-U", "cairn", "-A", "trust", *locale, "-N")
         assert made.returncode == 0, made.stderr
+        self.serve()
+        if not self.standby_of:
+            self.tool("createdb", *self.address(), "cairn").check_returncode()
+
+    def serve(self) -> None:
         settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "timezone=UTC", *self.settings]
         command = [str(BIN / "postgres"), "-D", "data", "-p", str(self.port), *(f"--{item}" for item in settings)]
         self.process = subprocess.Popen(command, user=ACCOUNT, cwd=self.directory, stderr=subprocess.DEVNULL)
         wait_until(lambda: self.tool("pg_isready", *self.address()).returncode == 0, "PostgreSQL is ready")
-        if not self.standby_of:
-            self.tool("createdb", *self.address(), "cairn").check_returncode()
 
-    def __exit__(self, *_: object) -> None:
+    def crash(self) -> None:
+        """All its processes end at once, without a checkpoint. `serve` recovers it."""
         if self.process is not None:
             self.process.send_signal(signal.SIGQUIT)
             self.process.wait()
+            self.process = None
+
+    def require_password(self, user: str, method: str = "scram-sha-256", kind: str = "host") -> None:
+        """Takes effect at the next start or reload."""
+        rules = self.directory / "data" / "pg_hba.conf"
+        rules.write_text(f"{kind} all {user} 127.0.0.1/32 {method}\nhost all {user} all reject\n" + rules.read_text())
+
+    def __exit__(self, *_: object) -> None:
+        self.crash()
         shutil.rmtree(self.directory)

@@ -122,7 +122,8 @@ SQL = {
                     CLUSTER_READ),
     **dict.fromkeys(["DROP DATABASE gone", "CREATE ROLE root", "ALTER ROLE gone PASSWORD 'x'", "DROP ROLE gone",
                      "GRANT CONNECT ON DATABASE cairn TO gone", "GRANT root TO gone",
-                     "SELECT pg_cancel_backend(1)"], ADMIN),
+                     "DROP SUBSCRIPTION gone", "ALTER SUBSCRIPTION gone ENABLE",
+                     "CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p", "SELECT pg_cancel_backend(1)"], ADMIN),
 }
 
 MONGO = {name: users for users, names in [

@@ -11,7 +11,7 @@ enum { FORMAT = 1 };
 
 void standing_task_encode(const struct standing_task *task, struct buf *out)
 {
-    const uint64_t numbers[] = {task->job,  task->kind,     task->needs_programs, task->view_oid, task->attempt,
+    const uint64_t numbers[] = {task->job,  task->kind,     task->needs_programs, task->oid,    task->attempt,
                                 task->node, task->ready_ms, task->log_entries,    task->failing};
     buf_put_u8(out, FORMAT);
     for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
@@ -24,9 +24,9 @@ bool standing_task_decode(struct bytes value, struct standing_task *out)
     if (reader_u8(&in) != FORMAT) return false;
     *out = (struct standing_task){.job = reader_varint(&in)};
     uint64_t kind = reader_varint(&in);
-    out->kind = kind == JOB_VIEW ? JOB_VIEW : JOB_TOPOLOGY;
+    out->kind = kind == JOB_VIEW ? JOB_VIEW : kind == JOB_SUBSCRIPTION ? JOB_SUBSCRIPTION : JOB_TOPOLOGY;
     out->needs_programs = reader_varint(&in) != 0;
-    out->view_oid = (uint32_t)reader_varint(&in);
+    out->oid = (uint32_t)reader_varint(&in);
     out->attempt = reader_varint(&in);
     out->node = reader_varint(&in);
     out->ready_ms = reader_varint(&in);
@@ -56,11 +56,11 @@ enum status standing_job_add(struct job_store *s, struct standing_task *task, co
     return st == ST_OK ? job_put(s, &job) : st;
 }
 
-enum status standing_start_view(struct data_session *session, const char *database, uint32_t oid, const char *name,
-                                uint64_t *out_job, struct error *err)
+static enum status start_for_object(enum job_kind kind, struct data_session *session, const char *database,
+                                    uint32_t oid, const char *name, uint64_t *out_job, struct error *err)
 {
     struct job_store store = {.client.session = session};
-    struct standing_task task = {.kind = JOB_VIEW, .view_oid = oid};
+    struct standing_task task = {.kind = kind, .oid = oid};
     char output[JOB_PATH_BYTES];
     snprintf(task.database, sizeof task.database, "%s", database);
     snprintf(output, sizeof output, "%s.%s", database, name);
@@ -69,6 +69,18 @@ enum status standing_start_view(struct data_session *session, const char *databa
     buf_deinit(&store.value);
     *out_job = task.job;
     return st == ST_OK ? ST_OK : error_set(err, st, "%s", store.client.err.text);
+}
+
+enum status standing_start_view(struct data_session *session, const char *database, uint32_t oid, const char *name,
+                                uint64_t *out_job, struct error *err)
+{
+    return start_for_object(JOB_VIEW, session, database, oid, name, out_job, err);
+}
+
+enum status standing_start_subscription(struct data_session *session, const char *database, uint32_t oid,
+                                        const char *name, uint64_t *out_job, struct error *err)
+{
+    return start_for_object(JOB_SUBSCRIPTION, session, database, oid, name, out_job, err);
 }
 
 void standing_log(struct standing_run *run, const char *text, const char *error_output)
@@ -90,7 +102,7 @@ void standing_log_missed(struct standing_run *run, uint64_t entries)
 static bool step_view(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
 {
     struct view_progress progress;
-    if (!job_session_view_epoch(run->session, run->task.view_oid, run->task.job, &progress, err)) return false;
+    if (!job_session_view_epoch(run->session, run->task.oid, run->task.job, &progress, err)) return false;
     const struct checkpoint *checkpoint = &progress.checkpoint;
     uint64_t now_ms = env_wall_ms(env_loop_env(data_loop(run->options->data)));
     *out = (struct standing_step){progress.pause_ns, progress.gone};

@@ -1,4 +1,4 @@
-/* standing.h - jobs that run until they are cancelled: continuous views and topologies.
+/* standing.h - jobs that run until they are cancelled: continuous views, topologies and subscriptions.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   such a job has one task, which a node holds by a lease. The lease only decides who does the work; the job's
@@ -12,14 +12,14 @@
 #include "job/store.h"
 #include "query/session/job_session.h"
 
-static inline bool job_is_standing(const struct job *job) { return job->kind == JOB_VIEW || job->kind == JOB_TOPOLOGY; }
+static inline bool job_is_standing(const struct job *job) { return job->kind >= JOB_VIEW; }
 
 struct standing_task {
     uint64_t job;
     enum job_kind kind;
     bool needs_programs;
     char database[NAME_BYTES_MAX + 1];
-    uint32_t view_oid;
+    uint32_t oid;     /* of its view or subscription */
     uint64_t attempt; /* rises with each claim */
     uint64_t node;    /* that holds it; 0: none has yet */
     uint64_t ready_ms;
@@ -35,6 +35,9 @@ enum status standing_job_add(struct job_store *s, struct standing_task *task, co
 /* The same for a view, in a SQL session's transaction: sql_engine_options.start_view. */
 enum status standing_start_view(struct data_session *session, const char *database, uint32_t oid, const char *name,
                                 uint64_t *out_job, struct error *err);
+
+enum status standing_start_subscription(struct data_session *session, const char *database, uint32_t oid,
+                                        const char *name, uint64_t *out_job, struct error *err);
 
 /* ---- a node's part ---- */
 
@@ -77,6 +80,8 @@ struct standing_work {
     bool (*step)(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err);
     void (*end)(void *state); /* after an error, and at the end, if `step` has set a state; may block */
 };
-extern const struct standing_work view_work, topology_work;
+extern const struct standing_work view_work, topology_work, subscription_work;
+/* Whether the error says nothing about the job, which only has to try again. */
+bool standing_error_comes_of_the_cluster(const struct sql_error *err);
 
 #endif

@@ -51,7 +51,7 @@ struct supervisor {
 
 /* ---- the work ---- */
 
-static bool comes_of_the_cluster(const struct sql_error *err)
+bool standing_error_comes_of_the_cluster(const struct sql_error *err)
 {
     return strncmp(err->sqlstate, "40", 2) == 0 || strncmp(err->sqlstate, "57", 2) == 0 ||
            strcmp(err->sqlstate, "53000") == 0 || strcmp(err->sqlstate, "72000") == 0;
@@ -69,7 +69,9 @@ static void do_work(void *ctx)
 {
     struct held_job *job = ctx;
     struct standing_run *run = &job->run;
-    const struct standing_work *work = run->task.kind == JOB_VIEW ? &view_work : &topology_work;
+    const struct standing_work *work = run->task.kind == JOB_VIEW       ? &view_work
+                                       : run->task.kind == JOB_TOPOLOGY ? &topology_work
+                                                                        : &subscription_work;
     struct env *env = job->supervisor->env;
     uint64_t retry_ns = RETRY_MIN_NS, worked_ns = env_now_ns(env);
     void *state = NULL;
@@ -84,7 +86,8 @@ static void do_work(void *ctx)
             retry_ns = RETRY_MIN_NS;
             worked_ns = env_now_ns(env) + step.pause_ns;
         } else if (!atomic_load(&run->stop)) {
-            if (!comes_of_the_cluster(&err) || env_now_ns(env) > worked_ns + TOLERATED_NS) show_error(job, &err);
+            if (!standing_error_comes_of_the_cluster(&err) || env_now_ns(env) > worked_ns + TOLERATED_NS)
+                show_error(job, &err);
             if (state != NULL) work->end(state);
             state = NULL;
             step.pause_ns = retry_ns = MIN(2 * retry_ns, RETRY_MAX_NS);

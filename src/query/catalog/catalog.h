@@ -31,6 +31,7 @@ enum key_prefix {
     PREFIX_PROGRESS,     /* + a random number: see storage/progress.c */
     PREFIX_NOTIFICATION, /* see notification_log.c */
     PREFIX_DEFAULTS,     /* + enum default_kind: see defaults.c */
+    PREFIX_SUBSCRIPTION, /* see subscription.c */
 };
 
 struct catalog_key {

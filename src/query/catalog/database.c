@@ -13,6 +13,7 @@
 #include "query/catalog/notification_log.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/slots.h"
+#include "query/catalog/subscription.h"
 #include "query/catalog/txn.h"
 
 static const struct database_entry built_in[] = {{OID_DEFAULT_DATABASE, SQL_DEFAULT_DATABASE},
@@ -165,6 +166,22 @@ bool database_create_like(struct sql_txn *txn, const char *name, const char *tem
     return report_creation(txn, name, st, err);
 }
 
+/* The slot that one would leave behind could fill its source's disk. */
+static bool check_no_subscriptions(struct sql_txn *txn, const char *name, uint32_t oid, struct sql_error *err)
+{
+    struct subscription_store store = {txn, txn->side, .arena = &txn->arena, .err = err};
+    struct database_table_name table;
+    struct subscription *all;
+    size_t count = 0;
+    enum status st = data_internal_table_open(txn->side, database_table_name(&table, oid), &store.table,
+                                              &txn->data_error);
+    if (st == ST_NOT_FOUND) return true;
+    if (!sql_txn_ok(txn, st, err)) return false;
+    if (data_table_is_down(data_of(txn->side), store.table)) return true;
+    return subscription_list(&store, &all, &count) &&
+           (count == 0 || sql_fail(err, "55006", "database \"%s\" is used by subscription \"%s\"", name, all[0].name));
+}
+
 bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
 {
     uint32_t oid, registry;
@@ -172,7 +189,8 @@ bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
     if (oid == txn->database->oid) return sql_fail(err, "55006", "cannot drop the currently open database");
     if (oid < OID_FIRST_USER)
         return sql_fail(err, "0A000", "dropping the built-in database \"%s\" is not supported", name);
-    if (!open_table(txn, OID_DEFAULT_DATABASE, &registry, err)) return false;
+    if (!check_no_subscriptions(txn, name, oid, err) || !open_table(txn, OID_DEFAULT_DATABASE, &registry, err))
+        return false;
     struct database_table_name table;
     const char *placed = arena_printf(&txn->arena, "%s.", database_table_name(&table, oid));
     enum status st = data_internal_tables_drop(txn->side, placed, &txn->data_error);

@@ -57,6 +57,8 @@ struct sql_engine_options {
     /* Adds the job of a continuous view to the open transaction. */
     enum status (*start_view)(struct data_session *session, const char *database, uint32_t oid, const char *name,
                               uint64_t *out_job, struct error *err);
+    enum status (*start_subscription)(struct data_session *session, const char *database, uint32_t oid,
+                                      const char *name, uint64_t *out_job, struct error *err); /* likewise */
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;
 };

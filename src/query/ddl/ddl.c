@@ -11,6 +11,7 @@
 #include "query/ddl/policy.h"
 #include "query/ddl/publication_ddl.h"
 #include "query/ddl/routine.h"
+#include "query/ddl/subscription_ddl.h"
 #include "query/ddl/tuning.h"
 #include "query/ddl/types.h"
 #include "query/ddl/undo.h"
@@ -416,7 +417,6 @@ static const char *unsupported_statement(struct ddl *ddl, const PgQuery__Node *n
         PgQuery__Node__NodeCase node;
         const char *name;
     } names[] = {
-        {PG_QUERY__NODE__NODE_CREATE_SUBSCRIPTION_STMT, "logical replication (CREATE SUBSCRIPTION)"},
         {PG_QUERY__NODE__NODE_CREATE_RANGE_STMT, "CREATE TYPE ... AS RANGE"},
         {PG_QUERY__NODE__NODE_RULE_STMT, "CREATE RULE"},
         {PG_QUERY__NODE__NODE_CREATE_STATS_STMT, "CREATE STATISTICS"},
@@ -473,6 +473,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     if (tag_of_idle_drop(node) != NULL) return tag_of_idle_drop(node);
     if (defines_collation(node)) return "CREATE COLLATION";
     if (publication_statement_tag(node) != NULL) return publication_statement_tag(node);
+    if (subscription_statement_tag(node) != NULL) return subscription_statement_tag(node);
     if (policy_statement_tag(node) != NULL) return policy_statement_tag(node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_tag(ddl, node);
     switch (node->node_case) {
@@ -529,6 +530,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     if (defines_collation(node)) return create_collation(ddl, node->define_stmt);
     if (publication_statement_tag(node) != NULL)
         return ddl_check_administrator(ddl) && publication_statement_run(ddl, node);
+    if (subscription_statement_tag(node) != NULL) return subscription_statement_run(ddl, node);
     if (policy_statement_tag(node) != NULL) return policy_statement_run(ddl, node);
     if (routine_statement_tag(ddl, node) != NULL) return routine_statement_run(ddl, node);
     switch (node->node_case) {

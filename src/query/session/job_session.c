@@ -72,6 +72,30 @@ bool job_session_commit(struct sql_session *session, struct sql_error *err) { re
 
 void job_session_abort(struct sql_session *session) { transaction_abort(session); }
 
+bool job_session_next_statement(struct sql_session *session, struct sql_error *err)
+{
+    session_begin_message(session, err);
+    return transaction_enter(session, err);
+}
+
+static void begin_copy(void *ctx, bool from_client, bool binary, size_t column_count) {}
+
+bool job_session_copy(struct sql_session *session, const char *text,
+                      bool (*read)(void *ctx, struct bytes *out, struct sql_error *err), void *ctx,
+                      struct sql_error *err)
+{
+    const struct sql_frontend *own = session->frontend;
+    struct sql_frontend copying = *own;
+    copying.copy_begin = begin_copy;
+    copying.copy_read = read;
+    session->frontend = &copying;
+    session->frontend_ctx = ctx;
+    bool ok = sql_session_query(session, bytes_str(text), err);
+    session->frontend = own;
+    session->frontend_ctx = NULL;
+    return ok;
+}
+
 bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct view_progress *out,
                             struct sql_error *err)
 {

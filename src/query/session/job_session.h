@@ -20,6 +20,13 @@ bool job_session_begin(struct sql_session *session, struct sql_error *err);
 bool job_session_commit(struct sql_session *session, struct sql_error *err);
 void job_session_abort(struct sql_session *session); /* does nothing outside a transaction */
 
+/* Within a transaction. The first begins a statement for a caller that uses table storage itself. The second runs a
+ * COPY FROM STDIN, whose data `read` gives as the front end's copy_read does. */
+bool job_session_next_statement(struct sql_session *session, struct sql_error *err);
+bool job_session_copy(struct sql_session *session, const char *text,
+                      bool (*read)(void *ctx, struct bytes *out, struct sql_error *err), void *ctx,
+                      struct sql_error *err);
+
 /* Runs one epoch of a continuous view, in a transaction of its own. */
 bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct view_progress *out,
                             struct sql_error *err);

@@ -8,6 +8,7 @@
 #include "query/catalog/row_security.h"
 #include "query/session/session_internal.h"
 #include "query/sql/qualified.h"
+#include "query/sql/tokens.h"
 #include "query/sql/variables.h"
 #include "query/value/scalar.h"
 
@@ -52,14 +53,33 @@ static bool parse(struct sql_session *session, struct source *source, struct sql
     return sql_txn_ok(session->txn, st, err) && job.ok;
 }
 
+enum { SEARCHED_BYTES_MAX = 8192 }; /* of a text; far less of it is ever shown */
+
+/* A misspelt statement has a password too, so either word is enough if the text has one or a URI. */
+static bool may_hold_connection(const struct source *source)
+{
+    char start[SEARCHED_BYTES_MAX + 1];
+    const char *text = (const char *)source->text.p;
+    if (source->text.n > SEARCHED_BYTES_MAX) {
+        start[SEARCHED_BYTES_MAX] = 0;
+        text = memcpy(start, text, SEARCHED_BYTES_MAX);
+    }
+    if (strcasestr(text, "connection") == NULL && strcasestr(text, "subscription") == NULL) return false;
+    return strcasestr(text, "password") != NULL || strstr(text, "://") != NULL ||
+           (strcasestr(text, "connection") != NULL && strcasestr(text, "subscription") != NULL);
+}
+
 bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err)
 {
     struct source *source = mem_zalloc(sizeof *source);
     source->references = 1;
     source->database_oid = session->txn->database->oid;
     source->text = bytes_of(arena_string(&source->arena, text), text.n);
+    source->has_secret = may_hold_connection(source);
     source_blame(session, source);
     if (!parse(session, source, err)) {
+        char *quoted = source->has_secret ? strstr(err->message, " at or near ") : NULL;
+        if (quoted != NULL) *quoted = 0;
         source_unref(source);
         return false;
     }
@@ -80,9 +100,15 @@ void source_blame(struct sql_session *session, struct source *source)
     source_unref(session->error_source);
     session->error_source = source;
     if (source == NULL || session->txn->run != &session->txn->bottom) return;
+    struct buf masked = {0};
     struct bytes shown = utf8_clip(source->text, sizeof session->last_query - 1);
+    if (source->has_secret) {
+        sql_normalize(shown, shown.n, &masked);
+        shown = utf8_clip(buf_view(&masked), sizeof session->last_query - 1);
+    }
     if (shown.n > 0) memcpy(session->last_query, shown.p, shown.n);
     session->last_query[shown.n] = 0;
+    if (source->has_secret) buf_deinit(&masked);
 }
 
 struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,

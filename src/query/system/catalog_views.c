@@ -287,17 +287,6 @@ QUERY(12400, pg_stat_statements, pg_stat_statements_columns,
     "sum(total_ns)::float8 / 1e6 total_exec_time, min(min_ns)::float8 / 1e6 min_exec_time, "
     "max(max_ns)::float8 / 1e6 max_exec_time, sum(squares_ms) squares FROM pg_stat_get_statements() GROUP BY 1, 2, 3, 4) s");
 
-static struct column pg_stat_subscription_columns[] = {
-    C(1, subid, OID), C(2, subname, NAME), C(3, pid, INT4), C(4, relid, OID), C(5, received_lsn, TEXT),
-    C(6, last_msg_send_time, TIMESTAMPTZ), C(7, last_msg_receipt_time, TIMESTAMPTZ), C(8, latest_end_lsn, TEXT),
-    C(9, latest_end_time, TIMESTAMPTZ)};
-EMPTY(12241, pg_stat_subscription, pg_stat_subscription_columns);
-
-static struct column pg_stat_subscription_stats_columns[] = {
-    C(1, subid, OID), C(2, subname, NAME), C(3, apply_error_count, INT8), C(4, sync_error_count, INT8),
-    C(5, stats_reset, TIMESTAMPTZ)};
-EMPTY(12242, pg_stat_subscription_stats, pg_stat_subscription_stats_columns);
-
 QUERY(12243, pg_stat_sys_indexes, pg_stat_all_indexes_columns,
     "SELECT * FROM pg_stat_all_indexes WHERE schemaname IN ('pg_catalog', 'information_schema')");
 
@@ -422,10 +411,6 @@ static struct column pg_stats_ext_exprs_columns[] = {
     C(17, elem_count_histogram, FLOAT4_ARRAY)};
 EMPTY(12267, pg_stats_ext_exprs, pg_stats_ext_exprs_columns);
 
-static struct column pg_subscription_rel_columns[] = {
-    C(1, srsubid, OID), C(2, srrelid, OID), C(3, srsubstate, CHAR), C(4, srsublsn, TEXT)};
-EMPTY(6102, pg_subscription_rel, pg_subscription_rel_columns);
-
 static struct column pg_timezone_abbrevs_columns[] = {
     C(1, abbrev, TEXT), C(2, utc_offset, INTERVAL), C(3, is_dst, BOOL)};
 REFUSED(12269, pg_timezone_abbrevs, pg_timezone_abbrevs_columns);
@@ -454,15 +439,14 @@ const struct relation *const catalog_views[] = {
     &view_pg_stat_progress_analyze, &view_pg_stat_progress_basebackup, &view_pg_stat_progress_cluster,
     &view_pg_stat_progress_vacuum, &view_pg_stat_recovery_prefetch, &view_pg_stat_replication,
     &view_pg_stat_replication_slots, &view_pg_stat_slru, &view_pg_stat_ssl, &view_pg_stat_statements,
-    &view_pg_stat_subscription,
-    &view_pg_stat_subscription_stats, &view_pg_stat_sys_indexes, &view_pg_stat_sys_tables, &view_pg_stat_user_functions,
+    &view_pg_stat_sys_indexes, &view_pg_stat_sys_tables, &view_pg_stat_user_functions,
     &view_pg_stat_user_indexes, &view_pg_stat_user_tables, &view_pg_stat_wal, &view_pg_stat_wal_receiver,
     &view_pg_stat_xact_all_tables, &view_pg_stat_xact_sys_tables, &view_pg_stat_xact_user_functions,
     &view_pg_stat_xact_user_tables, &view_pg_statio_all_indexes, &view_pg_statio_all_sequences,
     &view_pg_statio_all_tables, &view_pg_statio_sys_indexes, &view_pg_statio_sys_sequences, &view_pg_statio_sys_tables,
     &view_pg_statio_user_indexes, &view_pg_statio_user_sequences, &view_pg_statio_user_tables, &view_pg_statistic,
     &view_pg_statistic_ext_data, &view_pg_stats, &view_pg_stats_ext, &view_pg_stats_ext_exprs,
-    &view_pg_subscription_rel, &view_pg_timezone_abbrevs, &view_pg_ts_config_map, &view_pg_user_mapping,
+    &view_pg_timezone_abbrevs, &view_pg_ts_config_map, &view_pg_user_mapping,
     &view_pg_user_mappings};
 const size_t catalog_view_count = ARRAY_COUNT(catalog_views);
 /* clang-format on */

@@ -476,6 +476,37 @@ static struct column pg_subscription_columns[] = {REQUIRED(1, oid, OID),
                                                   REQUIRED(13, subsynccommit, TEXT),
                                                   REQUIRED(14, subpublications, TEXT_ARRAY)};
 
+static struct column pg_subscription_rel_columns[] = {NULLABLE(1, srsubid, OID), NULLABLE(2, srrelid, OID),
+                                                      NULLABLE(3, srsubstate, CHAR), NULLABLE(4, srsublsn, TEXT)};
+
+static struct column pg_stat_subscription_columns[] = {NULLABLE(1, subid, OID),
+                                                       NULLABLE(2, subname, NAME),
+                                                       NULLABLE(3, pid, INT4),
+                                                       NULLABLE(4, relid, OID),
+                                                       NULLABLE(5, received_lsn, TEXT),
+                                                       NULLABLE(6, last_msg_send_time, TIMESTAMPTZ),
+                                                       NULLABLE(7, last_msg_receipt_time, TIMESTAMPTZ),
+                                                       NULLABLE(8, latest_end_lsn, TEXT),
+                                                       NULLABLE(9, latest_end_time, TIMESTAMPTZ)};
+
+static struct column pg_stat_subscription_stats_columns[] = {
+    NULLABLE(1, subid, OID), NULLABLE(2, subname, NAME), NULLABLE(3, apply_error_count, INT8),
+    NULLABLE(4, sync_error_count, INT8), NULLABLE(5, stats_reset, TIMESTAMPTZ)};
+
+static struct column cluster_subscriptions_columns[] = {NULLABLE(1, name, TEXT),
+                                                        NULLABLE(2, state, TEXT),
+                                                        NULLABLE(3, job, INT8),
+                                                        NULLABLE(4, position, TEXT),
+                                                        NULLABLE(5, complete_until, TIMESTAMPTZ),
+                                                        NULLABLE(6, transactions, INT8),
+                                                        NULLABLE(7, missing_rows, INT8),
+                                                        NULLABLE(8, sqlstate, TEXT),
+                                                        NULLABLE(9, error, TEXT)};
+
+static struct column cluster_subscribed_tables_columns[] = {
+    NULLABLE(1, subscription, TEXT), NULLABLE(2, schema_name, TEXT), NULLABLE(3, name, TEXT),
+    NULLABLE(4, copied, BOOL),       NULLABLE(5, rows_copied, INT8), NULLABLE(6, rows_estimate, INT8)};
+
 static struct column pg_transform_columns[] = {REQUIRED(1, oid, OID), REQUIRED(2, trftype, OID),
                                                REQUIRED(3, trflang, OID), REQUIRED(4, trffromsql, REGPROC),
                                                REQUIRED(5, trftosql, REGPROC)};

@@ -165,6 +165,8 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 #define FILLED_CATALOGS(X) \
     X(2600, pg_aggregate) \
     X(6104, pg_publication) X(6237, pg_publication_namespace) X(6106, pg_publication_rel) \
+    X(6100, pg_subscription) X(6102, pg_subscription_rel) X(12241, pg_stat_subscription) \
+    X(12242, pg_stat_subscription_stats) \
     X(2612, pg_language) X(2620, pg_trigger) X(3256, pg_policy) X(2616, pg_opclass) X(3602, pg_ts_config) \
     X(826, pg_default_acl) X(2964, pg_db_role_setting) X(2611, pg_inherits) X(3350, pg_partitioned_table) \
     X(3079, pg_extension) X(12060, pg_available_extensions) X(12061, pg_available_extension_versions) \
@@ -183,7 +185,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
     X(2995, pg_largeobject_metadata) \
     X(2753, pg_opfamily) \
     X(3596, pg_seclabel) X(12010, pg_seclabels) X(2396, pg_shdescription) X(3592, pg_shseclabel) \
-    X(3381, pg_statistic_ext) X(6100, pg_subscription) X(3576, pg_transform) \
+    X(3381, pg_statistic_ext) X(3576, pg_transform) \
     X(3600, pg_ts_dict) X(3601, pg_ts_parser) X(3764, pg_ts_template)
 #define STANDARD_VIEWS(X) \
     X(12011, schemata) X(12012, tables) X(12013, columns) X(12014, views) X(12015, sequences) \
@@ -192,7 +194,8 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 #define CLUSTER_VIEWS(X) \
     X(12101, nodes) X(12102, tables) X(12103, partitions) X(12104, locks) \
     X(12110, jobs) X(12111, job_attempts) X(12112, job_counters) X(12113, column_cache) X(12120, placements) \
-    X(12121, index_placements) X(12130, continuous_views) X(12140, progress) X(12150, holds)
+    X(12121, index_placements) X(12130, continuous_views) X(12140, progress) X(12150, holds) \
+    X(12170, subscriptions) X(12171, subscribed_tables)
 /* clang-format on */
 
 #define DECLARE_CATALOG(number, name)  bool name##_rows(struct system_scan *scan);

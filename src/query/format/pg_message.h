@@ -4,8 +4,8 @@
  * Purpose:   a message is a type byte, a big-endian length that counts itself, and a body. The first message of a
  *            connection has no type byte.
  * Threading: pure. */
-#ifndef CAIRN_WIRE_PG_PG_MESSAGE_H
-#define CAIRN_WIRE_PG_PG_MESSAGE_H
+#ifndef CAIRN_QUERY_FORMAT_PG_MESSAGE_H
+#define CAIRN_QUERY_FORMAT_PG_MESSAGE_H
 
 #include "base/bytes.h"
 

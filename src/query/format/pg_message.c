@@ -1,6 +1,6 @@
 /* pg_message.c - the frames of PostgreSQL's protocol.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "wire/pg/pg_message.h"
+#include "query/format/pg_message.h"
 
 enum pg_frame pg_message_parse(struct bytes input, bool typed, struct pg_message *out)
 {
