@@ -190,7 +190,7 @@ def bad_input_is_refused(node):
     for text in (b"", b"{", b"\xff", b"[" * 100_000):
         refused("SerializationException", "not valid JSON", "PutItem", text)
     refused("RequestEntityTooLargeException", "16 MiB", "PutItem", b" " * ((16 << 20) + 1))
-    refused("UnknownOperationException", "ExecuteStatement", "ExecuteStatement", {})
+    refused("UnknownOperationException", "CreateBackup", "CreateBackup", {})
     refused("ValidationException", "StreamSpecification", "UpdateTable",
             {"TableName": "accounts", "StreamSpecification": {"StreamEnabled": True}})
     refused("ValidationException", "TableName", "Scan", {"TableName": ":tokens"})

@@ -44,6 +44,10 @@ def check(node, certificates):
     fails(denied, reader.update_item, TableName="items", Key=ITEM)
     fails(denied, reader.batch_write_item, RequestItems={"items": [{"DeleteRequest": {"Key": ITEM}}]})
     fails(denied, reader.transact_write_items, TransactItems=[{"Delete": {"TableName": "items", "Key": ITEM}}])
+    insert = {"Statement": "INSERT INTO items VALUE {'id': 'ink'}"}
+    fails(denied, reader.execute_statement, **insert)
+    fails(denied, reader.execute_transaction, TransactStatements=[insert])
+    same(reader.batch_execute_statement(Statements=[insert])["Responses"][0]["Error"]["Code"], "AccessDenied")
     fails(denied, create_table, client=writer, name="other", id="S")
     fails(denied, writer.delete_table, TableName="items")
     fails(denied, writer.update_time_to_live, TableName="items",

@@ -91,6 +91,16 @@ int attribute_compare(const struct attribute *a, const struct attribute *b)
     return a->type == ATTRIBUTE_NUMBER ? compare_numbers(a->text, b->text) : bytes_compare(a->text, b->text);
 }
 
+bool attribute_prefix_end(struct arena *arena, struct bytes prefix, struct bytes *out)
+{
+    while (prefix.n > 0 && prefix.p[prefix.n - 1] == 0xff) prefix.n--;
+    if (prefix.n == 0) return false;
+    uint8_t *end = arena_copy(arena, prefix.p, prefix.n);
+    end[prefix.n - 1]++;
+    *out = bytes_of(end, prefix.n);
+    return true;
+}
+
 bool attribute_equal(const struct attribute *a, const struct attribute *b)
 {
     if (a->type != b->type) return false;

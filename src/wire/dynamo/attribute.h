@@ -58,6 +58,8 @@ static inline enum attribute_type attribute_element_type(const struct attribute 
 /* These check all of DynamoDB's rules, those for size and nesting too. */
 bool attribute_read(struct sql_context *context, struct bytes node, struct attribute *out);
 bool item_read(struct sql_context *context, struct bytes node, struct attribute *out);
+bool attribute_read_number(struct sql_context *context, struct bytes text, struct bytes *out);
+bool attribute_sort_set(struct attribute *set, struct sql_error *err); /* fails if it is empty or has duplicates */
 bool attribute_check_name(struct bytes name, struct sql_error *err);
 bool item_check_limits(const struct attribute *item, struct sql_error *err); /* after a change */
 
@@ -69,6 +71,8 @@ size_t attribute_size(const struct attribute *attribute); /* as DynamoDB counts 
 size_t item_size(const struct attribute *item);
 
 int attribute_compare(const struct attribute *a, const struct attribute *b); /* scalars of one type */
+/* The least bytes that come after all that begin with the prefix; false if there are none. */
+bool attribute_prefix_end(struct arena *arena, struct bytes prefix, struct bytes *out);
 bool attribute_equal(const struct attribute *a, const struct attribute *b);
 bool attribute_add_numbers(struct sql_context *context, const struct attribute *a, const struct attribute *b,
                            bool subtract, struct attribute *out);

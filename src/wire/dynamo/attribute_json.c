@@ -75,7 +75,7 @@ static struct bytes format_decimal(struct arena *arena, const struct decimal *nu
     return bytes_of(text, length);
 }
 
-static bool read_number(struct sql_context *context, struct bytes text, struct bytes *out)
+bool attribute_read_number(struct sql_context *context, struct bytes text, struct bytes *out)
 {
     struct sql_error *err = context->error;
     struct decimal number;
@@ -100,7 +100,7 @@ bool attribute_add_numbers(struct sql_context *context, const struct attribute *
     struct buf text = {0};
     numeric_format(result, &text);
     *out = (struct attribute){.type = ATTRIBUTE_NUMBER};
-    bool ok = read_number(context, buf_view(&text), &out->text);
+    bool ok = attribute_read_number(context, buf_view(&text), &out->text);
     buf_deinit(&text);
     return ok;
 }
@@ -133,7 +133,7 @@ static bool read_scalar(struct sql_context *context, enum attribute_type type, s
         return json_expect(node, JSON_KIND_STRING, bytes_str(attribute_type_names[type]), context->error);
     *out = (struct attribute){.type = type, .text = jsonb_string(node)};
     if (type == ATTRIBUTE_STRING) return true;
-    return (type == ATTRIBUTE_NUMBER ? read_number : read_binary)(context, out->text, &out->text);
+    return (type == ATTRIBUTE_NUMBER ? attribute_read_number : read_binary)(context, out->text, &out->text);
 }
 
 static bool make_children(struct reading *reading, struct bytes node, enum attribute_type type, struct attribute *out)
@@ -153,19 +153,23 @@ static bool make_children(struct reading *reading, struct bytes node, enum attri
 
 static int compare_elements(const void *a, const void *b) { return attribute_compare(a, b); }
 
+bool attribute_sort_set(struct attribute *set, struct sql_error *err)
+{
+    if (set->count == 0) return dynamo_invalid(err, INVALID_VALUES "A set may not be empty");
+    qsort(set->children, set->count, sizeof *set, compare_elements);
+    for (size_t i = 1; i < set->count; i++)
+        if (bytes_equal(set->children[i - 1].text, set->children[i].text))
+            return dynamo_invalid(err, INVALID_VALUES "Input collection contains duplicates");
+    return true;
+}
+
 static bool read_set(struct reading *reading, struct bytes node, enum attribute_type type, struct attribute *out)
 {
-    struct sql_error *err = reading->context->error;
     if (!make_children(reading, node, type, out)) return false;
-    if (out->count == 0) return dynamo_invalid(err, INVALID_VALUES "A set may not be empty");
     for (size_t i = 0; i < out->count; i++)
         if (!read_scalar(reading->context, attribute_element_type(out), jsonb_at(node, i), &out->children[i]))
             return false;
-    qsort(out->children, out->count, sizeof *out, compare_elements);
-    for (size_t i = 1; i < out->count; i++)
-        if (bytes_equal(out->children[i - 1].text, out->children[i].text))
-            return dynamo_invalid(err, INVALID_VALUES "Input collection contains duplicates");
-    return true;
+    return attribute_sort_set(out, reading->context->error);
 }
 
 static bool read_value(struct reading *reading, struct bytes node, struct attribute *out);

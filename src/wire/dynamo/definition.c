@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/dynamo/definition.h"
 
+#include <stdio.h>
+
 #include "base/status.h"
 
 enum {
@@ -134,6 +136,10 @@ static void add_table_keys(const struct dynamo_table *table, struct dynamo_index
 
 /* ---- settings ---- */
 
+#define CAPACITY_PARAMETERS "ProvisionedThroughput OnDemandThroughput WarmThroughput"
+
+static bool is_given(struct throughput units) { return units.reads > 0 || units.writes > 0; }
+
 static bool read_throughput(struct bytes object, const struct dynamo_table *table, struct throughput *out,
                             struct sql_error *err)
 {
@@ -148,13 +154,61 @@ static bool read_throughput(struct bytes object, const struct dynamo_table *tabl
            parameter_integer(node, "WriteCapacityUnits", 1, INT64_MAX, &out->writes, err);
 }
 
-static bool check_off(struct bytes request, const char *parameter, const char *flag, struct sql_error *err)
+/* An update may give one member alone. With a minimum of -1, that value removes the limit. */
+static bool read_units(struct bytes object, const char *parameter, const char *reads, const char *writes, int64_t min,
+                       struct throughput *out, struct sql_error *err)
 {
     struct bytes node = {0};
-    bool on = false;
-    if (!parameter_node(request, parameter, JSON_KIND_OBJECT, &node, err)) return false;
-    if (node.p != NULL && !parameter_flag(node, flag, &on, err)) return false;
-    return !on || dynamo_invalid(err, "%s is not supported, unless %s is false", parameter, flag);
+    char known[64];
+    if (!parameter_node(object, parameter, JSON_KIND_OBJECT, &node, err)) return false;
+    if (node.p == NULL) return true;
+    snprintf(known, sizeof known, "%s %s", reads, writes);
+    if (!parameters_check(node, known, err) || !parameter_integer(node, reads, min, INT64_MAX, &out->reads, err) ||
+        !parameter_integer(node, writes, min, INT64_MAX, &out->writes, err))
+        return false;
+    *out = (struct throughput){MAX(out->reads, 0), MAX(out->writes, 0)};
+    return true;
+}
+
+static bool read_capacity(struct bytes object, const struct dynamo_table *table, struct dynamo_index *index,
+                          struct sql_error *err)
+{
+    if (!read_throughput(object, table, &index->throughput, err) ||
+        !read_units(object, "WarmThroughput", "ReadUnitsPerSecond", "WriteUnitsPerSecond", 1, &index->warm, err) ||
+        !read_units(object, "OnDemandThroughput", "MaxReadRequestUnits", "MaxWriteRequestUnits", -1,
+                    &index->on_demand_max, err))
+        return false;
+    return table->on_demand || !is_given(index->on_demand_max) ||
+           dynamo_invalid(err, INVALID_VALUES "OnDemandThroughput needs the BillingMode PAY_PER_REQUEST");
+}
+
+/* A key of the user's own would decide who can read the table, so that is refused. */
+static bool read_encryption(struct bytes request, struct dynamo_table *table, struct sql_error *err)
+{
+    static const char *const types[] = {"KMS", "AES256", NULL};
+    struct bytes node = {0}, key = {0};
+    int type = 0;
+    if (!parameter_node(request, "SSESpecification", JSON_KIND_OBJECT, &node, err)) return false;
+    if (node.p == NULL) return true;
+    table->wants_encryption = false;
+    if (!parameter_flag(node, "Enabled", &table->wants_encryption, err)) return false;
+    if (!table->wants_encryption) return true;
+    if (!parameters_check(node, "Enabled SSEType KMSMasterKeyId", err) ||
+        !parameter_choice(node, "SSEType", types, &type, err) || !parameter_text(node, "KMSMasterKeyId", &key, err))
+        return false;
+    return key.n == 0 || text_is(key, "alias/aws/dynamodb") ||
+           dynamo_invalid(err,
+                          "SSESpecification with a KMSMasterKeyId is not supported: Cairn does not encrypt tables");
+}
+
+bool definition_needs_version_3(const struct dynamo_table *table)
+{
+    bool needs = table->infrequent_access || table->wants_encryption;
+    for (size_t i = 0; i <= table->index_count; i++) {
+        const struct dynamo_index *index = i == 0 ? &table->primary : &table->indexes[i - 1];
+        needs |= is_given(index->warm) || is_given(index->on_demand_max);
+    }
+    return needs;
 }
 
 const char *const stream_view_names[] = {"KEYS_ONLY", "NEW_IMAGE", "OLD_IMAGE", "NEW_AND_OLD_IMAGES", NULL};
@@ -180,19 +234,21 @@ static bool read_stream(struct bytes request, struct dynamo_stream *stream, stru
 
 static bool read_settings(struct bytes request, struct dynamo_table *table, struct sql_error *err)
 {
-    static const char *const modes[] = {"PROVISIONED", "PAY_PER_REQUEST", NULL}, *const classes[] = {"STANDARD", NULL};
-    int mode = table->on_demand, table_class = 0;
+    static const char *const modes[] = {"PROVISIONED", "PAY_PER_REQUEST", NULL};
+    static const char *const classes[] = {"STANDARD", "STANDARD_INFREQUENT_ACCESS", NULL};
+    int mode = table->on_demand, table_class = table->infrequent_access;
     if (!parameter_choice(request, "BillingMode", modes, &mode, err) ||
         !parameter_choice(request, "TableClass", classes, &table_class, err) ||
         !parameter_flag(request, "DeletionProtectionEnabled", &table->deletion_protected, err) ||
-        !read_stream(request, &table->stream, err) || !check_off(request, "SSESpecification", "Enabled", err))
+        !read_stream(request, &table->stream, err) || !read_encryption(request, table, err))
         return false;
     table->on_demand = mode == 1;
-    if (table->on_demand) {
-        table->primary.throughput = (struct throughput){0};
-        for (size_t i = 0; i < table->index_count; i++) table->indexes[i].throughput = (struct throughput){0};
+    table->infrequent_access = table_class == 1;
+    for (size_t i = 0; i <= table->index_count; i++) {
+        struct dynamo_index *index = i == 0 ? &table->primary : &table->indexes[i - 1];
+        *(table->on_demand ? &index->throughput : &index->on_demand_max) = (struct throughput){0};
     }
-    if (!read_throughput(request, table, &table->primary.throughput, err)) return false;
+    if (!read_capacity(request, table, &table->primary, err)) return false;
     return table->on_demand || table->primary.throughput.reads > 0 ||
            dynamo_invalid(err,
                           INVALID_VALUES "ProvisionedThroughput is required unless BillingMode is PAY_PER_REQUEST");
@@ -285,11 +341,11 @@ static bool add_index(struct sql_context *context, struct bytes object, bool glo
     struct sql_error *err = context->error;
     struct dynamo_index index = {.global = global};
     if (!parameters_check(
-            object, global ? "IndexName KeySchema Projection ProvisionedThroughput" : "IndexName KeySchema Projection",
+            object, global ? "IndexName KeySchema Projection " CAPACITY_PARAMETERS : "IndexName KeySchema Projection",
             err) ||
         !parameter_text(object, "IndexName", &index.name, err) ||
         !definition_check_name(index.name, "IndexName", err) || !read_keys(object, declared, &index, err) ||
-        !read_projection(object, &index, err) || !read_throughput(object, table, &index.throughput, err) ||
+        !read_projection(object, &index, err) || !read_capacity(object, table, &index, err) ||
         (!global && !check_local_index(table, &index, err)))
         return false;
     if (definition_find_index(table, index.name) != NULL)
@@ -326,13 +382,13 @@ static bool update_index(struct sql_context *context, struct bytes entry, const 
         return dynamo_invalid(err, "An element of GlobalSecondaryIndexUpdates has one of Create, Update and Delete");
     struct bytes verb = jsonb_key_at(entry, 0), object = jsonb_at(entry, 0), name = {0};
     if (text_is(verb, "Create")) return add_index(context, object, true, declared, table);
-    if (!parameters_check(object, "IndexName ProvisionedThroughput", err) ||
+    if (!parameters_check(object, "IndexName " CAPACITY_PARAMETERS, err) ||
         !parameter_text(object, "IndexName", &name, err))
         return false;
     struct dynamo_index *index = definition_find_index(table, name);
     if (index == NULL || !index->global)
         return sql_fail(err, DYNAMO_NOT_FOUND, "Requested resource not found: Index: %.*s not found", SHOWN(name));
-    if (text_is(verb, "Update")) return read_throughput(object, table, &index->throughput, err);
+    if (text_is(verb, "Update")) return read_capacity(object, table, index, err);
     table->index_count--;
     memmove(index, index + 1, (size_t)(table->indexes + table->index_count - index) * sizeof *index);
     return true;

@@ -38,9 +38,9 @@ struct dynamo_index {
     struct dynamo_key keys[ORDER_KEYS_MAX];
     size_t key_count, order_count;
     enum index_projection projection;
-    struct bytes included; /* a jsonb array of names */
-    struct throughput throughput;
-    const struct index *stored; /* NULL until it is built */
+    struct bytes included;                             /* a jsonb array of names */
+    struct throughput throughput, on_demand_max, warm; /* 0: not given */
+    const struct index *stored;                        /* NULL until it is built */
 };
 
 struct dynamo_tag {
@@ -64,6 +64,8 @@ struct dynamo_table {
     size_t index_count;
     struct dynamo_index expiry; /* by the TTL attribute alone, without a slot; key_count is 0 while TTL is off */
     bool on_demand, deletion_protected;
+    bool infrequent_access; /* its class, which changes nothing */
+    bool wants_encryption;  /* it gets none, and its description says so */
     struct dynamo_stream stream;
     struct dynamo_tag *tags;
     size_t tag_count;
@@ -78,7 +80,8 @@ static inline size_t slot_column(const struct dynamo_table *table) { return tabl
 
 #define DEFINITION_PARAMETERS                                                                                 \
     "TableName KeySchema AttributeDefinitions GlobalSecondaryIndexes LocalSecondaryIndexes BillingMode Tags " \
-    "ProvisionedThroughput DeletionProtectionEnabled StreamSpecification SSESpecification TableClass"
+    "ProvisionedThroughput DeletionProtectionEnabled StreamSpecification SSESpecification TableClass "        \
+    "OnDemandThroughput WarmThroughput"
 
 bool definition_check_name(struct bytes name, const char *parameter,
                            struct sql_error *err); /* of a table or an index */
@@ -90,6 +93,8 @@ bool definition_add_tags(struct sql_context *context, struct bytes tags, struct 
 bool definition_set_expiry(struct dynamo_table *table, struct bytes attribute,
                            struct sql_error *err); /* no bytes: off */
 
+/* Whether the stored form has members that came with cluster version 3. */
+bool definition_needs_version_3(const struct dynamo_table *table);
 struct dynamo_index *definition_find_index(const struct dynamo_table *table, struct bytes name); /* or NULL */
 bool index_projects(const struct dynamo_index *index, struct bytes attribute);
 struct attribute index_projection_of(struct arena *arena, const struct dynamo_index *index,

@@ -60,6 +60,54 @@ static void print_throughput(const struct printer *printer, struct throughput th
     json_end_object(printer->out);
 }
 
+/* A description always has the warm throughput, because Terraform waits for its status. Without one that was given, it has the
+ * numbers that DynamoDB starts with. */
+static void print_warm_throughput(const struct printer *printer, const struct dynamo_index *index)
+{
+    struct throughput warm = index->warm;
+    if (printer->arn != NULL) {
+        struct throughput usual = printer->table->on_demand ? (struct throughput){12000, 4000} : index->throughput;
+        warm = (struct throughput){warm.reads > 0 ? warm.reads : usual.reads,
+                                   warm.writes > 0 ? warm.writes : usual.writes};
+    } else if (warm.reads == 0 && warm.writes == 0) {
+        return;
+    }
+    json_begin_object(printer->out, "WarmThroughput");
+    if (warm.reads > 0) json_put_i64(printer->out, "ReadUnitsPerSecond", warm.reads);
+    if (warm.writes > 0) json_put_i64(printer->out, "WriteUnitsPerSecond", warm.writes);
+    if (printer->arn != NULL)
+        json_put_text(printer->out, "Status", index->global && index->stored == NULL ? "CREATING" : "ACTIVE");
+    json_end_object(printer->out);
+}
+
+static void print_capacity(const struct printer *printer, const struct dynamo_index *index)
+{
+    struct throughput most = index->on_demand_max;
+    print_throughput(printer, index->throughput);
+    print_warm_throughput(printer, index);
+    if (most.reads == 0 && most.writes == 0) return;
+    json_begin_object(printer->out, "OnDemandThroughput");
+    json_put_i64(printer->out, "MaxReadRequestUnits", most.reads > 0 ? most.reads : -1);
+    json_put_i64(printer->out, "MaxWriteRequestUnits", most.writes > 0 ? most.writes : -1);
+    json_end_object(printer->out);
+}
+
+static void print_storage(const struct printer *printer)
+{
+    struct json *out = printer->out;
+    bool described = printer->arn != NULL;
+    if (printer->table->infrequent_access) {
+        if (described) json_begin_object(out, "TableClassSummary");
+        json_put_text(out, "TableClass", "STANDARD_INFREQUENT_ACCESS");
+        if (described) json_end_object(out);
+    }
+    if (!printer->table->wants_encryption) return;
+    json_begin_object(out, described ? "SSEDescription" : "SSESpecification");
+    if (described) json_put_text(out, "Status", "DISABLED");
+    else json_put_bool(out, "Enabled", true);
+    json_end_object(out);
+}
+
 static void print_index(const struct printer *printer, const struct dynamo_index *index)
 {
     static const char *const projections[] = {"ALL", "KEYS_ONLY", "INCLUDE"};
@@ -76,7 +124,7 @@ static void print_index(const struct printer *printer, const struct dynamo_index
         json_end_array(out);
     }
     json_end_object(out);
-    if (index->global) print_throughput(printer, index->throughput);
+    if (index->global) print_capacity(printer, index);
     if (printer->arn != NULL) {
         json_put_text(out, "IndexArn", arena_printf(printer->arena, "%s/index/%.*s", printer->arn, SHOWN(index->name)));
         if (index->global) json_put_text(out, "IndexStatus", index->stored != NULL ? "ACTIVE" : "CREATING");
@@ -106,7 +154,8 @@ static void print_table(const struct printer *printer)
     json_put_bool(printer->out, "DeletionProtectionEnabled", table->deletion_protected);
     definition_describe_keys(printer->out, &table->primary);
     print_declared(printer->out, table);
-    print_throughput(printer, table->primary.throughput);
+    print_capacity(printer, &table->primary);
+    print_storage(printer);
     print_indexes(printer, true);
     print_indexes(printer, false);
     if (!table->stream.enabled) return;

@@ -1,8 +1,7 @@
 /* dynamo_fuzz.c - any request is read or refused, and what is read can be evaluated, stored and read again.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "wire/dynamo/definition.h"
-#include "wire/dynamo/expression.h"
+#include "wire/dynamo/partiql.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -47,6 +46,42 @@ static void try_expressions(struct sql_context *context, struct bytes request)
     ASSERT(attribute_equal(&item, &untouched));
 }
 
+/* An item that meets the condition lies in exactly one span of the plan. */
+static void check_plan(struct sql_context *context, const struct partiql *select, const struct dynamo_index *index,
+                       const struct attribute *item)
+{
+    struct partiql_plan plan;
+    size_t holding = 0;
+    if (!partiql_plan(context, select, index, &plan) || plan.scans) return;
+    for (size_t i = 0; i < plan.count; i++)
+        holding += partiql_compare_span(&plan, &plan.spans[i], attribute_member(item, index->keys[0].name),
+                                        attribute_member(item, index->keys[1].name)) == 0;
+    ASSERT(holding == 1 || (holding == 0 && !condition_holds(select->where, item)));
+}
+
+static void try_statement(struct sql_context *context, struct bytes request)
+{
+    const struct dynamo_index index = {.keys = {{BYTES_LIT("p"), ATTRIBUTE_STRING}, {BYTES_LIT("r"), ATTRIBUTE_NUMBER}},
+                                       .key_count = 2};
+    struct partiql statement;
+    struct attribute item, result;
+    struct value sample;
+    if (!partiql_read(context, request, &statement)) return;
+    bool ok = jsonb_parse(context,
+                          BYTES_LIT("{\"p\":{\"S\":\"a\"},\"r\":{\"N\":\"2\"},\"s\":{\"SS\":[\"x\"]},"
+                                    "\"m\":{\"M\":{\"l\":{\"L\":[{\"NULL\":true}]}}}}"),
+                          &sample) &&
+              item_read(context, value_view(sample), &item);
+    ASSERT(ok);
+    if (statement.verb == PARTIQL_INSERT) check_round_trips(context, &statement.item);
+    if (statement.where != NULL) condition_holds(statement.where, &item);
+    if (item_update(context, &statement.update, &item, &result)) check_round_trips(context, &result);
+    result = partiql_project(context->arena, &statement, &item);
+    check_round_trips(context, &result);
+    partiql_key(context, &statement, &index, &result);
+    check_plan(context, &statement, &index, &item);
+}
+
 static void try_definition(struct sql_context *context, struct bytes request)
 {
     struct dynamo_table table, again;
@@ -71,6 +106,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         jsonb_kind(value_view(request)) == JSON_KIND_OBJECT) {
         try_expressions(&context, value_view(request));
         try_definition(&context, value_view(request));
+        try_statement(&context, value_view(request));
     }
     arena_deinit(&arena);
     return 0;

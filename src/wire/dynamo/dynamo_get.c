@@ -10,8 +10,6 @@ struct item_get {
     uint64_t price; /* in half units of capacity, for each READ_UNIT_BYTES */
 };
 
-enum { PRICE_EVENTUAL = 1, PRICE_CONSISTENT = 2, PRICE_TRANSACTIONAL = 4 };
-
 /* Reads all but the key. */
 static bool read_options(struct dynamo_request *request, struct bytes object, struct item_get *out)
 {

@@ -67,6 +67,7 @@ static inline uint64_t capacity_units(size_t bytes, size_t unit_bytes)
     return bytes == 0 ? 1 : (bytes + unit_bytes - 1) / unit_bytes;
 }
 enum { READ_UNIT_BYTES = 4096, WRITE_UNIT_BYTES = 1024 };
+enum { PRICE_EVENTUAL = 1, PRICE_CONSISTENT = 2, PRICE_TRANSACTIONAL = 4 }; /* half units, for each READ_UNIT_BYTES */
 
 /* ---- dynamo_login.c ---- */
 
@@ -128,6 +129,7 @@ bool dynamo_untag_resource(struct dynamo_request *request);
 bool dynamo_list_tags(struct dynamo_request *request);
 bool dynamo_describe_backups(struct dynamo_request *request);
 bool dynamo_describe_endpoints(struct dynamo_request *request);
+bool dynamo_describe_limits(struct dynamo_request *request);
 
 #define EXPRESSION_PARAMETERS "ExpressionAttributeNames ExpressionAttributeValues "
 
@@ -145,6 +147,10 @@ bool dynamo_read_transact_items(struct dynamo_request *request, const char *verb
 
 bool dynamo_query(struct dynamo_request *request);
 bool dynamo_scan(struct dynamo_request *request);
+
+bool dynamo_execute_statement(struct dynamo_request *request);
+bool dynamo_batch_execute(struct dynamo_request *request);
+bool dynamo_execute_transaction(struct dynamo_request *request);
 
 /* ---- dynamo_upkeep.c ---- */
 

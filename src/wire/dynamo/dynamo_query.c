@@ -1,39 +1,17 @@
 /* dynamo_query.c - reads one page of a table or an index: Query and Scan.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "wire/dynamo/dynamo_internal.h"
+#include "wire/dynamo/dynamo_page.h"
 
 enum { PAGE_BYTES = 1 << 20, SEGMENTS_MAX = 1000000 };
+enum { ANSWER_BYTES_MAX = 32 << 20 }; /* a SELECT can show one nested value under several names */
 /* Rows in the first read; later ones grow. Each entry of an index brings a whole item, however large. */
 enum { FIRST_TABLE_ROWS = 256, FIRST_INDEX_ROWS = 32 };
-enum selection { SELECT_ALL, SELECT_PROJECTED, SELECT_SPECIFIC, SELECT_COUNT };
-
-struct page {
-    const struct dynamo_table *table;
-    const struct dynamo_index *index;
-    const struct item_term *filter;
-    struct item_term *key_condition; /* of a query: an AND of conditions that have their key on the left */
-    struct item_actions projection;
-    enum selection selection;
-    bool consistent, forward;
-    int64_t limit;
-
-    struct table_range range; /* of the whole query or segment; it points at the values here */
-    struct value equal[2], low, high;
-
-    uint64_t scanned, matched, bytes;
-    /* What DynamoDB would read: the index's entries, and with `fetches` each item too. */
-    uint64_t index_bytes, fetched_units;
-    bool fetches;
-    bool full;
-};
 
 /* ---- parameters ---- */
 
-static bool read_index(struct dynamo_request *request, struct page *page)
+bool page_choose_index(struct dynamo_request *request, struct page *page, struct bytes name)
 {
-    struct bytes name = {0};
     page->index = &page->table->primary;
-    if (!parameter_text(request->parameters, "IndexName", &name, request->err)) return false;
     if (name.p == NULL) return true;
     page->index = definition_find_index(page->table, name);
     if (page->index == NULL)
@@ -42,6 +20,13 @@ static bool read_index(struct dynamo_request *request, struct page *page)
         return dynamo_invalid(request->err, "Cannot read from backfilling secondary index: %.*s", SHOWN(name));
     return !(page->index->global && page->consistent) ||
            dynamo_invalid(request->err, "Consistent reads are not supported on global secondary indexes");
+}
+
+bool page_need_attribute(struct dynamo_request *request, struct page *page, struct bytes name)
+{
+    page->fetches |= !index_projects(page->index, name);
+    return !page->fetches || !page->index->global ||
+           dynamo_invalid(request->err, INVALID_VALUES "The global index does not project %.*s", SHOWN(name));
 }
 
 static bool read_selection(struct dynamo_request *request, struct page *page)
@@ -63,19 +48,15 @@ static bool read_selection(struct dynamo_request *request, struct page *page)
     page->fetches = selection == SELECT_ALL;
     if (page->fetches && index->global)
         return dynamo_invalid(request->err, "Select ALL_ATTRIBUTES needs a global index whose projection is ALL");
-    for (size_t i = 0; i < page->projection.count; i++) {
-        struct bytes name = page->projection.list[i].path.steps[0].name;
-        page->fetches |= !index_projects(index, name);
-        if (page->fetches && index->global)
-            return dynamo_invalid(request->err, INVALID_VALUES "The global index does not project %.*s", SHOWN(name));
-    }
+    for (size_t i = 0; i < page->projection.count; i++)
+        if (!page_need_attribute(request, page, page->projection.list[i].path.steps[0].name)) return false;
     return true;
 }
 
 /* `out_keys` is NULL for a scan. */
 static bool read_page(struct dynamo_request *request, struct page *page, const struct item_term **out_keys)
 {
-    struct bytes parameters = request->parameters;
+    struct bytes parameters = request->parameters, index = {0};
     struct expression_reader reader;
     *page = (struct page){.forward = true, .limit = INT64_MAX};
     return parameter_flag(parameters, "ConsistentRead", &page->consistent, request->err) &&
@@ -86,24 +67,12 @@ static bool read_page(struct dynamo_request *request, struct page *page, const s
            expression_read_condition(&reader, out_keys != NULL ? CONDITION_OF_QUERY : CONDITION_OF_SCAN,
                                      &page->filter) &&
            expression_read_projection(&reader, &page->projection) && expression_reader_finish(&reader) &&
-           dynamo_open_named_table(request, parameters, MAY_READ, &page->table) && read_index(request, page) &&
+           dynamo_open_named_table(request, parameters, MAY_READ, &page->table) &&
+           parameter_text(parameters, "IndexName", &index, request->err) && page_choose_index(request, page, index) &&
            read_selection(request, page);
 }
 
 /* ---- the range of a query ---- */
-
-/* Turns ":v < key" into "key > :v". */
-static struct item_term with_key_first(struct arena *arena, const struct item_term *term)
-{
-    if (term->kind > TERM_GREATER_OR_EQUAL || term->arguments[0].kind != TERM_VALUE) return *term;
-    struct item_term turned = {.kind = term->kind};
-    if (term->kind >= TERM_LESS)
-        turned.kind = term->kind >= TERM_GREATER ? term->kind - (TERM_GREATER - TERM_LESS)
-                                                 : term->kind + (TERM_GREATER - TERM_LESS);
-    expression_add_argument(arena, &turned, &term->arguments[1]);
-    expression_add_argument(arena, &turned, &term->arguments[0]);
-    return turned;
-}
 
 static bool collect_key_conditions(struct dynamo_request *request, const struct item_term *term, struct item_term *all)
 {
@@ -116,7 +85,7 @@ static bool collect_key_conditions(struct dynamo_request *request, const struct 
         return dynamo_invalid(request->err,
                               "This operator is not supported in a key condition: OR, NOT, IN, <>, contains, "
                               "attribute_exists and the like are for filters");
-    struct item_term condition = with_key_first(&request->arena, term);
+    struct item_term condition = condition_with_path_first(&request->arena, term);
     for (size_t i = 0; i < condition.count; i++)
         if (condition.arguments[i].kind != (i == 0 ? TERM_PATH : TERM_VALUE))
             return dynamo_invalid(
@@ -125,17 +94,6 @@ static bool collect_key_conditions(struct dynamo_request *request, const struct 
     if (condition.arguments[0].path.count > 1)
         return dynamo_invalid(request->err, "A key condition cannot have nested attributes");
     expression_add_argument(&request->arena, all, &condition);
-    return true;
-}
-
-/* The least bytes that come after all that begin with the prefix; false if there are none. */
-static bool prefix_end(struct arena *arena, struct bytes prefix, struct value *out)
-{
-    while (prefix.n > 0 && prefix.p[prefix.n - 1] == 0xff) prefix.n--;
-    if (prefix.n == 0) return false;
-    uint8_t *end = arena_copy(arena, prefix.p, prefix.n);
-    end[prefix.n - 1]++;
-    *out = value_bytes(bytes_of(end, prefix.n));
     return true;
 }
 
@@ -151,7 +109,10 @@ static bool bound_range_key(struct dynamo_request *request, struct page *page, c
     range->high = kind == TERM_GREATER || kind == TERM_GREATER_OR_EQUAL ? NULL : &page->high;
     range->low_inclusive = kind != TERM_GREATER;
     range->high_inclusive = kind != TERM_LESS && kind != TERM_BEGINS_WITH;
-    if (kind == TERM_BEGINS_WITH && !prefix_end(&request->arena, first->text, &page->high)) range->high = NULL;
+    if (kind != TERM_BEGINS_WITH) return true;
+    struct bytes end;
+    if (attribute_prefix_end(&request->arena, first->text, &end)) page->high = value_bytes(end);
+    else range->high = NULL;
     return true;
 }
 
@@ -238,36 +199,37 @@ static size_t ranges_after(const struct page *page, const struct value *position
 
 /* ---- reading ---- */
 
-static void end_items(struct dynamo_request *request, const struct page *page)
-{
-    if (page->selection != SELECT_COUNT) json_end_array(&request->answer);
-}
-
-/* A local index can fetch any attribute from its table, and a global one has only those that it projects. */
+/* A local index can fetch any attribute from its table, and a global one has only those that it projects. The condition of a
+ * SELECT sees only what the index projects, whatever its kind. */
 static void add_item(struct dynamo_request *request, struct page *page, const struct attribute *whole)
 {
     struct arena *arena = &request->arena;
     struct attribute projected = index_projection_of(arena, page->index, whole);
     const struct attribute *visible = page->index->global ? &projected : whole;
+    size_t answered = request->body.n;
     page->scanned++;
-    page->bytes += item_size(whole);
     page->index_bytes += item_size(&projected);
     if (page->fetches) page->fetched_units += capacity_units(item_size(whole), READ_UNIT_BYTES);
-    if (page->filter == NULL || condition_holds(page->filter, visible)) {
-        struct attribute shown = page->selection == SELECT_SPECIFIC ? item_project(arena, &page->projection, visible)
-                                 : page->selection == SELECT_ALL    ? *whole
-                                                                    : projected;
+    if (page->filter == NULL || condition_holds(page->filter, page->select != NULL ? &projected : visible)) {
+        struct attribute shown = page->selection == SELECT_ALL        ? *whole
+                                 : page->selection != SELECT_SPECIFIC ? projected
+                                 : page->select != NULL               ? partiql_project(arena, page->select, visible)
+                                                                      : item_project(arena, &page->projection, visible);
         page->matched++;
         if (page->selection != SELECT_COUNT) item_print(&shown, dynamo_answer_value(request, NULL));
     }
-    page->full = page->scanned == (uint64_t)page->limit || page->bytes >= PAGE_BYTES;
+    page->bytes += item_size(whole);
+    page->full = page->scanned == (uint64_t)page->limit || page->bytes >= PAGE_BYTES || answered >= ANSWER_BYTES_MAX;
     if (!page->full) return;
     struct dynamo_index keys_only = *page->index;
     keys_only.projection = PROJECTION_KEYS_ONLY;
     keys_only.included = (struct bytes){0};
-    struct attribute last_key = index_projection_of(arena, &keys_only, whole);
-    end_items(request, page);
-    item_print(&last_key, dynamo_answer_value(request, "LastEvaluatedKey"));
+    page->last_key = index_projection_of(arena, &keys_only, whole);
+    for (size_t i = 0; i < page->last_key.count; i++) { /* the row is gone once the scan is closed */
+        struct attribute *key = &page->last_key.children[i];
+        key->name = bytes_of(arena_copy(arena, key->name.p, key->name.n), key->name.n);
+        if (attribute_is_scalar(key)) key->text = bytes_of(arena_copy(arena, key->text.p, key->text.n), key->text.n);
+    }
 }
 
 static bool read_items(struct dynamo_request *request, struct page *page, const struct table_scan_options *options)
@@ -283,40 +245,47 @@ static bool read_items(struct dynamo_request *request, struct page *page, const 
             struct attribute item;
             ok = dynamo_item_of_row(request, page->table, &rows[i], &item) && sql_txn_poll(request->txn, request->err);
             if (ok) add_item(request, page, &item);
-            arena_release(&request->arena, mark);
+            if (!page->full) arena_release(&request->arena, mark);
         }
     }
     table_scan_close(scan);
     return ok;
 }
 
-static bool answer_page(struct dynamo_request *request, struct page *page)
+bool page_read(struct dynamo_request *request, struct page *page, const struct value *position)
 {
-    struct value position[1 + ORDER_KEYS_MAX];
     struct table_range ranges[1 + ORDER_KEYS_MAX] = {page->range};
     bool secondary = page->index != &page->table->primary;
     struct table_scan_options options = {
         page->table->relation,
         page->index->stored,
         ranges,
-        1,
+        position != NULL ? ranges_after(page, position, ranges) : 1,
         .backward = !page->forward,
         .rows_hint = (uint64_t)MIN(page->limit, secondary ? FIRST_INDEX_ROWS : FIRST_TABLE_ROWS)};
+    /* An index needs a snapshot, so that each entry leads to the item as it was when the entry was read. */
+    if (!secondary) embedded_set_reads(request->txn, page->consistent ? EMBEDDED_LATEST : EMBEDDED_EVENTUAL);
+    page->index_bytes = page->fetched_units = 0;
+    if (options.range_count > 0 && !read_items(request, page, &options)) return false;
+    uint64_t price = page->consistent ? PRICE_CONSISTENT : PRICE_EVENTUAL;
+    dynamo_charge(request, page->table, page->index, price * capacity_units(page->index_bytes, READ_UNIT_BYTES));
+    dynamo_charge(request, page->table, &page->table->primary, price * page->fetched_units);
+    return true;
+}
+
+static bool answer_page(struct dynamo_request *request, struct page *page)
+{
+    struct value position[1 + ORDER_KEYS_MAX];
     struct bytes start = {0};
     if (!parameter_node(request->parameters, "ExclusiveStartKey", JSON_KIND_OBJECT, &start, request->err) ||
         (start.p != NULL && !read_start(request, page, start, position)))
         return false;
-    if (start.p != NULL) options.range_count = ranges_after(page, position, ranges);
-    /* An index needs a snapshot, so that each entry leads to the item as it was when the entry was read. */
-    if (!secondary) embedded_set_reads(request->txn, page->consistent ? EMBEDDED_LATEST : EMBEDDED_EVENTUAL);
     if (page->selection != SELECT_COUNT) json_begin_array(&request->answer, "Items");
-    if (options.range_count > 0 && !read_items(request, page, &options)) return false;
-    if (!page->full) end_items(request, page);
+    if (!page_read(request, page, start.p != NULL ? position : NULL)) return false;
+    if (page->selection != SELECT_COUNT) json_end_array(&request->answer);
+    if (page->full) item_print(&page->last_key, dynamo_answer_value(request, "LastEvaluatedKey"));
     json_put_u64(&request->answer, "Count", page->matched);
     json_put_u64(&request->answer, "ScannedCount", page->scanned);
-    uint64_t price = page->consistent ? 2 : 1;
-    dynamo_charge(request, page->table, page->index, price * capacity_units(page->index_bytes, READ_UNIT_BYTES));
-    dynamo_charge(request, page->table, &page->table->primary, price * page->fetched_units);
     return true;
 }
 

@@ -5,7 +5,9 @@
  * drops indexes until they match it. */
 #include <stdlib.h>
 
+#include "base/cluster_version.h"
 #include "query/catalog/privileges.h"
+#include "session/gate/gate.h"
 #include "wire/dynamo/dynamo_streams.h"
 
 enum { CREATE_ATTEMPTS_MAX = 3, LISTED_TABLES_MAX = 100, SAMPLED_ITEMS = 16 };
@@ -109,6 +111,16 @@ struct table_statement {
     struct buf sql;
 };
 
+static bool check_version(struct dynamo_request *request, const struct dynamo_table *table)
+{
+    struct error failure;
+    return !definition_needs_version_3(table) ||
+           gate_require_version(data_gate(request->server->data), CLUSTER_VERSION_3,
+                                "OnDemandThroughput, WarmThroughput, SSESpecification and TableClass",
+                                &failure) == ST_OK ||
+           dynamo_invalid(request->err, "%s", failure.text);
+}
+
 static void stamp(struct dynamo_request *request, struct dynamo_table *table)
 {
     uint8_t random[16];
@@ -163,7 +175,8 @@ bool dynamo_create_table(struct dynamo_request *request)
     static const struct index built;
     struct dynamo_table table;
     struct table_statement statement = {&table};
-    if (!definition_read(&request->context, request->parameters, &table)) return false;
+    if (!definition_read(&request->context, request->parameters, &table) || !check_version(request, &table))
+        return false;
     stamp(request, &table);
     /* Another client may create this table, or the table of tokens, in between. */
     bool ok = false;
@@ -213,7 +226,7 @@ static bool change_definition(struct dynamo_request *request, void *ctx)
     struct dynamo_table changed;
     if (!privileges_check_database(request->txn, MAY_ADMINISTER, request->err) || !open_table(request, &current) ||
         !definition_read_stored(&request->context, bytes_str(current->relation->comment), &changed) ||
-        !change->apply(request, &changed) ||
+        !change->apply(request, &changed) || !check_version(request, &changed) ||
         !catalog_lock(request->txn, current->relation, DATA_EXCLUSIVE, request->err))
         return false;
     struct relation *relation = object_copy(current->relation);
@@ -348,6 +361,15 @@ static bool describe_backups(struct dynamo_request *request, void *ctx)
 bool dynamo_describe_backups(struct dynamo_request *request)
 {
     return dynamo_transact(request, describe_backups, NULL);
+}
+
+/* Cairn has no quota. The answer is the largest number that every client reads exactly. */
+bool dynamo_describe_limits(struct dynamo_request *request)
+{
+    static const char *const limits[] = {"AccountMaxReadCapacityUnits", "AccountMaxWriteCapacityUnits",
+                                         "TableMaxReadCapacityUnits", "TableMaxWriteCapacityUnits"};
+    for (size_t i = 0; i < ARRAY_COUNT(limits); i++) json_put_u64(&request->answer, limits[i], (1ull << 53) - 1);
+    return true;
 }
 
 bool dynamo_describe_endpoints(struct dynamo_request *request)

@@ -6,29 +6,16 @@
 
 #include "base/hash.h"
 #include "data/clock.h"
-#include "wire/dynamo/dynamo_internal.h"
+#include "wire/dynamo/dynamo_write.h"
 
 enum { TOKEN_BYTES_MAX = 36, TOKEN_LIFE_S = 600 };
 #define CONDITION_FAILED_TEXT "The conditional request failed"
 
 typedef struct item_address *address_pointer;
 
-enum write_kind { WRITE_PUT, WRITE_UPDATE, WRITE_DELETE, WRITE_CHECK };
-enum returned { RETURN_NONE, RETURN_ALL_OLD, RETURN_UPDATED_OLD, RETURN_ALL_NEW, RETURN_UPDATED_NEW };
-
-struct item_write {
-    enum write_kind kind;
-    struct item_address address; /* the key of a put is its whole item */
-    const struct item_term *condition;
-    struct item_actions update;
-    enum returned returned, returned_on_failure;
-    const struct attribute *old_item; /* NULL if there is none, or if nothing needs it */
-    const struct attribute *new_item; /* NULL: there will be none */
-};
-
 /* ---- reading the request ---- */
 
-static bool read_returned(struct dynamo_request *request, struct bytes object, struct item_write *write)
+bool write_read_returned(struct dynamo_request *request, struct bytes object, struct item_write *write)
 {
     static const char *const all[] = {"NONE", "ALL_OLD", "UPDATED_OLD", "ALL_NEW", "UPDATED_NEW", NULL};
     static const char *const whole[] = {"NONE", "ALL_OLD", NULL};
@@ -71,9 +58,21 @@ static bool read_address(struct dynamo_request *request, struct bytes object, co
 }
 
 /* Conditions and returned values show an item, and a put or an update may create one or replace it. */
-static unsigned privileges_for(enum write_kind kind)
+unsigned write_privileges(enum write_kind kind)
 {
     return MAY_READ | (kind == WRITE_DELETE ? MAY_DELETE : kind == WRITE_CHECK ? 0u : MAY_INSERT | MAY_UPDATE);
+}
+
+bool write_check_key_kept(struct dynamo_request *request, const struct item_write *write)
+{
+    for (size_t i = 0; i < write->update.count; i++) {
+        struct bytes name = write->update.list[i].path.steps[0].name;
+        if (attribute_member(&write->address.key, name) != NULL)
+            return dynamo_invalid(request->err,
+                                  INVALID_VALUES "Cannot update attribute %.*s. This attribute is part of the key",
+                                  SHOWN(name));
+    }
+    return true;
 }
 
 static bool read_write(struct dynamo_request *request, struct bytes object, enum write_kind kind,
@@ -82,20 +81,12 @@ static bool read_write(struct dynamo_request *request, struct bytes object, enum
     struct expression_reader reader;
     const struct dynamo_table *table;
     *out = (struct item_write){.kind = kind};
-    if (!read_returned(request, object, out) || !expression_reader_init(&reader, &request->context, object) ||
-        (kind == WRITE_UPDATE && !expression_read_update(&reader, &out->update)) ||
-        !expression_read_condition(&reader, CONDITION_OF_WRITE, &out->condition) ||
-        !expression_reader_finish(&reader) || !dynamo_open_named_table(request, object, privileges_for(kind), &table) ||
-        !read_address(request, object, table, out))
-        return false;
-    for (size_t i = 0; i < out->update.count; i++) {
-        struct bytes name = out->update.list[i].path.steps[0].name;
-        if (attribute_member(&out->address.key, name) != NULL)
-            return dynamo_invalid(request->err,
-                                  INVALID_VALUES "Cannot update attribute %.*s. This attribute is part of the key",
-                                  SHOWN(name));
-    }
-    return true;
+    return write_read_returned(request, object, out) && expression_reader_init(&reader, &request->context, object) &&
+           (kind != WRITE_UPDATE || expression_read_update(&reader, &out->update)) &&
+           expression_read_condition(&reader, CONDITION_OF_WRITE, &out->condition) &&
+           expression_reader_finish(&reader) &&
+           dynamo_open_named_table(request, object, write_privileges(kind), &table) &&
+           read_address(request, object, table, out) && write_check_key_kept(request, out);
 }
 
 /* ---- one write ---- */
@@ -131,10 +122,15 @@ static bool apply_update(struct dynamo_request *request, struct item_write *writ
     return dynamo_check_index_keys(request, write->address.table, &changed);
 }
 
-static bool decide(struct dynamo_request *request, struct item_write *write)
+bool write_decide(struct dynamo_request *request, struct item_write *write)
 {
     if (!load_old_item(request, write)) return false;
-    if (write->condition != NULL && !condition_holds(write->condition, write->old_item))
+    bool exists = write->address.row.values != NULL;
+    if (exists && write->presence == PRESENCE_FORBIDDEN)
+        return sql_fail(request->err, DYNAMO_DUPLICATE, "Duplicate primary key exists in table");
+    if (!exists && write->presence == PRESENCE_OPTIONAL) return true;
+    if ((!exists && write->presence == PRESENCE_REQUIRED) ||
+        (write->condition != NULL && !condition_holds(write->condition, write->old_item)))
         return sql_fail(request->err, DYNAMO_CONDITION_FAILED, CONDITION_FAILED_TEXT);
     if (write->kind == WRITE_PUT) write->new_item = &write->address.key;
     return write->kind != WRITE_UPDATE || apply_update(request, write);
@@ -179,7 +175,7 @@ static void charge_write(struct dynamo_request *request, const struct item_write
                       2 * index_write_units(&request->arena, &table->indexes[i], write));
 }
 
-static bool store(struct dynamo_request *request, const struct item_write *write, bool transactional)
+bool write_store(struct dynamo_request *request, const struct item_write *write, bool transactional)
 {
     if (request->capacity_report != CAPACITY_NONE) charge_write(request, write, transactional);
     return write->kind == WRITE_CHECK || dynamo_store(request, &write->address, write->new_item);
@@ -192,33 +188,53 @@ static bool lock_all(struct dynamo_request *request, struct item_write *writes, 
     return dynamo_fetch(request, addresses, count, true);
 }
 
-static void report_old_item(struct dynamo_request *request, const struct item_write *write)
+void write_report_old_item(const struct dynamo_request *request, const struct item_write *write, struct buf *out)
 {
-    if (write->returned_on_failure == RETURN_NONE || write->old_item == NULL) return;
-    buf_put_text(&request->error_members, ",\"Item\":");
-    item_print(write->old_item, &request->error_members);
+    if (write->returned_on_failure == RETURN_NONE || write->old_item == NULL ||
+        strcmp(request->err->sqlstate, DYNAMO_CONDITION_FAILED) != 0)
+        return;
+    buf_put_text(out, ",\"Item\":");
+    item_print(write->old_item, out);
 }
 
-static void answer_returned(struct dynamo_request *request, const struct item_write *write)
+const char *write_error_code(const struct sql_error *err)
+{
+    static const struct {
+        const char *sqlstate, *code;
+    } codes[] = {{DYNAMO_CONDITION_FAILED, "ConditionalCheckFailed"},
+                 {DYNAMO_DUPLICATE, "DuplicateItem"},
+                 {DYNAMO_VALIDATION, "ValidationError"},
+                 {DYNAMO_NOT_FOUND, "ResourceNotFound"},
+                 {"42501", "AccessDenied"}};
+    for (size_t i = 0; i < ARRAY_COUNT(codes); i++)
+        if (strcmp(err->sqlstate, codes[i].sqlstate) == 0) return codes[i].code;
+    return NULL;
+}
+
+bool write_returned(struct dynamo_request *request, const struct item_write *write, struct attribute *out)
 {
     const struct attribute *whole = write->returned >= RETURN_ALL_NEW ? write->new_item : write->old_item;
-    if (write->returned == RETURN_NONE || whole == NULL) return;
+    if (write->returned == RETURN_NONE || whole == NULL) return false;
     bool partly = write->returned == RETURN_UPDATED_OLD || write->returned == RETURN_UPDATED_NEW;
+    *out = partly ? item_project(&request->arena, &write->update, whole) : *whole;
+    return out->count > 0;
+}
 
-    struct attribute item = partly ? item_project(&request->arena, &write->update, whole) : *whole;
-    if (item.count > 0) item_print(&item, dynamo_answer_value(request, "Attributes"));
+bool write_alone(struct dynamo_request *request, struct item_write *write)
+{
+    if (!lock_all(request, write, 1)) return false;
+    if (write_decide(request, write)) return write_store(request, write, false);
+    write_report_old_item(request, write, &request->error_members);
+    return false;
 }
 
 static bool write_one(struct dynamo_request *request, enum write_kind kind)
 {
     struct item_write write;
-    if (!read_write(request, request->parameters, kind, &write) || !lock_all(request, &write, 1)) return false;
-    if (!decide(request, &write)) {
-        if (strcmp(request->err->sqlstate, DYNAMO_CONDITION_FAILED) == 0) report_old_item(request, &write);
-        return false;
-    }
-    answer_returned(request, &write);
-    return store(request, &write, false);
+    struct attribute returned;
+    if (!read_write(request, request->parameters, kind, &write) || !write_alone(request, &write)) return false;
+    if (write_returned(request, &write, &returned)) item_print(&returned, dynamo_answer_value(request, "Attributes"));
+    return true;
 }
 
 bool dynamo_put_item(struct dynamo_request *request) { return write_one(request, WRITE_PUT); }
@@ -237,7 +253,7 @@ static bool read_batch_entry(struct dynamo_request *request, struct bytes table_
     struct bytes object = jsonb_at(entry, 0);
     *out = (struct item_write){.kind = text_is(jsonb_key_at(entry, 0), "PutRequest") ? WRITE_PUT : WRITE_DELETE};
     return parameters_check(object, out->kind == WRITE_PUT ? "Item" : "Key", request->err) &&
-           dynamo_open_table(request, table_name, privileges_for(out->kind), &table) &&
+           dynamo_open_table(request, table_name, write_privileges(out->kind), &table) &&
            read_address(request, object, table, out) && sql_txn_poll(request->txn, request->err);
 }
 
@@ -261,7 +277,7 @@ bool dynamo_batch_write(struct dynamo_request *request)
     }
     if (!lock_all(request, writes, count)) return false;
     for (size_t i = 0; i < count; i++)
-        if (!decide(request, &writes[i]) || !store(request, &writes[i], false) ||
+        if (!write_decide(request, &writes[i]) || !write_store(request, &writes[i], false) ||
             !sql_txn_poll(request->txn, request->err))
             return false;
     buf_put_text(dynamo_answer_value(request, "UnprocessedItems"), "{}");
@@ -332,17 +348,17 @@ static bool decide_all(struct dynamo_request *request, struct item_write *writes
     const char *codes = "";
     bool canceled = false;
     for (size_t i = 0; i < count; i++) {
-        bool ok = decide(request, &writes[i]);
-        bool unmet = !ok && strcmp(request->err->sqlstate, DYNAMO_CONDITION_FAILED) == 0;
-        const char *code = ok ? "None" : unmet ? "ConditionalCheckFailed" : "ValidationError";
+        bool ok = write_decide(request, &writes[i]);
+        const char *code = ok ? "None" : write_error_code(request->err);
+        if (code == NULL) code = "ValidationError";
         codes = arena_printf(&request->arena, "%s%s%s", codes, i > 0 ? ", " : "", code);
         buf_printf(reasons, "%s{\"Code\":\"%s\"", i > 0 ? "," : ",\"CancellationReasons\":[", code);
         if (!ok) {
             canceled = true;
             buf_put_text(reasons, ",\"Message\":");
             json_quote(bytes_str(request->err->message), reasons);
+            write_report_old_item(request, &writes[i], reasons);
         }
-        if (unmet) report_old_item(request, &writes[i]);
         buf_put_u8(reasons, '}');
         if (!sql_txn_poll(request->txn, request->err)) {
             buf_clear(reasons);
@@ -357,17 +373,12 @@ static bool decide_all(struct dynamo_request *request, struct item_write *writes
     return true;
 }
 
-bool dynamo_transact_write(struct dynamo_request *request)
+bool write_together(struct dynamo_request *request, struct bytes list, struct item_write *writes, size_t count)
 {
-    struct bytes list, token = {0};
-    if (!dynamo_read_transact_items(request, "Put Update Delete ConditionCheck", &list) ||
-        !parameter_text(request->parameters, "ClientRequestToken", &token, request->err))
-        return false;
-    size_t count = jsonb_count(list), bytes = 0;
-    struct item_write *writes = ARENA_ARRAY(&request->arena, struct item_write, count + 1);
+    struct bytes token = {0};
+    size_t bytes = 0;
+    if (!parameter_text(request->parameters, "ClientRequestToken", &token, request->err)) return false;
     const struct item_address *token_address = token.p != NULL ? &writes[count].address : NULL;
-    for (size_t i = 0; i < count; i++)
-        if (!read_transact_entry(request, jsonb_at(list, i), &writes[i])) return false;
     if (token_address != NULL && !make_token_write(request, token, list, &writes[count])) return false;
     if (!lock_all(request, writes, count + (token_address != NULL))) return false;
     if (token_address != NULL && token_address->row.values != NULL) return check_repetition(request, token_address);
@@ -376,7 +387,18 @@ bool dynamo_transact_write(struct dynamo_request *request)
         bytes += writes[i].new_item != NULL ? item_size(writes[i].new_item) : 0;
         if (bytes > TRANSACTION_BYTES_MAX)
             return dynamo_invalid(request->err, "The items of a transaction cannot be larger than 4 MiB");
-        if (!store(request, &writes[i], true)) return false;
+        if (!write_store(request, &writes[i], true)) return false;
     }
     return token_address == NULL || dynamo_store(request, token_address, &token_address->key);
+}
+
+bool dynamo_transact_write(struct dynamo_request *request)
+{
+    struct bytes list;
+    if (!dynamo_read_transact_items(request, "Put Update Delete ConditionCheck", &list)) return false;
+    size_t count = jsonb_count(list);
+    struct item_write *writes = ARENA_ARRAY(&request->arena, struct item_write, count + 1);
+    for (size_t i = 0; i < count; i++)
+        if (!read_transact_entry(request, jsonb_at(list, i), &writes[i])) return false;
+    return write_together(request, list, writes, count);
 }

@@ -72,6 +72,9 @@ struct item_actions {
     size_t count;
 };
 
+/* What a write gives back of its item. */
+enum returned { RETURN_NONE, RETURN_ALL_OLD, RETURN_UPDATED_OLD, RETURN_ALL_NEW, RETURN_UPDATED_NEW };
+
 /* ---- reading a request (expression_request.c) ---- */
 
 struct placeholders {
@@ -98,6 +101,8 @@ bool expression_read_condition(struct expression_reader *reader, enum condition_
                                const struct item_term **out);
 bool expression_read_projection(struct expression_reader *reader, struct item_actions *out);
 bool expression_read_update(struct expression_reader *reader, struct item_actions *out);
+/* Fails if two paths overlap. `parameter` is for messages. */
+bool expression_sort_actions(struct item_actions *actions, const char *parameter, struct sql_error *err);
 
 /* ---- the text of expressions (expression_parse.c). `parameter` is for messages. ---- */
 
@@ -107,6 +112,9 @@ bool expression_parse_projection(struct expression_reader *reader, struct bytes 
 bool expression_parse_update(struct expression_reader *reader, struct bytes text, struct item_actions *out);
 /* Checks the types and the order of the constant arguments. `name` is the operator as the client wrote it. */
 bool expression_check_constants(const struct item_term *term, struct bytes name, struct sql_error *err);
+/* A call of a function is begun, then given its arguments, then checked. */
+bool expression_begin_call(struct bytes name, bool in_update, struct item_term *out, struct sql_error *err);
+bool expression_check_call(const struct item_term *call, struct sql_error *err);
 void expression_add_argument(struct arena *arena, struct item_term *term, const struct item_term *argument);
 struct item_action *expression_add_action(struct arena *arena, struct item_actions *actions, enum action_kind kind);
 
@@ -114,6 +122,9 @@ struct item_action *expression_add_action(struct arena *arena, struct item_actio
 
 bool condition_holds(const struct item_term *condition, const struct attribute *item); /* the item may be NULL */
 bool condition_names(const struct item_term *condition, struct bytes name); /* whether a path begins with it */
+/* Turns "1 < a" into "a > 1". */
+struct item_term condition_with_path_first(struct arena *arena, const struct item_term *condition);
+const struct attribute *item_follow(const struct item_path *path, const struct attribute *item); /* or NULL */
 struct attribute item_project(struct arena *arena, const struct item_actions *paths, const struct attribute *item);
 bool item_update(struct sql_context *context, const struct item_actions *update, const struct attribute *item,
                  struct attribute *out);

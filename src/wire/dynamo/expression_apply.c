@@ -31,6 +31,11 @@ static const struct attribute *follow(const struct item_path *path, size_t steps
     return item;
 }
 
+const struct attribute *item_follow(const struct item_path *path, const struct attribute *item)
+{
+    return follow(path, path->count, item);
+}
+
 /* ---- conditions ---- */
 
 /* Room for what size() gives. */
@@ -44,7 +49,7 @@ static const struct attribute *operand_value(const struct item_term *operand, co
                                              struct computed *room)
 {
     if (operand->kind == TERM_VALUE) return &operand->value;
-    if (operand->kind == TERM_PATH) return follow(&operand->path, operand->path.count, item);
+    if (operand->kind == TERM_PATH) return item_follow(&operand->path, item);
     const struct attribute *of = operand_value(&operand->arguments[0], item, room);
     if (of == NULL || of->type == ATTRIBUTE_NUMBER || of->type >= ATTRIBUTE_BOOL) return NULL;
     size_t size = of->type == ATTRIBUTE_STRING   ? utf8_length(of->text)
@@ -125,6 +130,18 @@ bool condition_names(const struct item_term *condition, struct bytes name)
     for (size_t i = 0; i < condition->count; i++)
         if (condition_names(&condition->arguments[i], name)) return true;
     return false;
+}
+
+struct item_term condition_with_path_first(struct arena *arena, const struct item_term *condition)
+{
+    if (condition->kind > TERM_GREATER_OR_EQUAL || condition->arguments[0].kind != TERM_VALUE) return *condition;
+    struct item_term turned = {.kind = condition->kind};
+    if (condition->kind >= TERM_LESS)
+        turned.kind = condition->kind >= TERM_GREATER ? condition->kind - (TERM_GREATER - TERM_LESS)
+                                                      : condition->kind + (TERM_GREATER - TERM_LESS);
+    expression_add_argument(arena, &turned, &condition->arguments[1]);
+    expression_add_argument(arena, &turned, &condition->arguments[0]);
+    return turned;
 }
 
 /* ---- projections ---- */
@@ -212,7 +229,7 @@ static bool evaluate(struct sql_context *context, const struct item_term *term, 
     }
     if (term->kind == TERM_PATH || term->kind == TERM_IF_NOT_EXISTS) {
         const struct item_path *path = term->kind == TERM_PATH ? &term->path : &term->arguments[0].path;
-        const struct attribute *found = follow(path, path->count, item);
+        const struct attribute *found = item_follow(path, item);
         if (found == NULL && term->kind == TERM_IF_NOT_EXISTS) return evaluate(context, &term->arguments[1], item, out);
         if (found == NULL)
             return dynamo_invalid(context->error,

@@ -262,27 +262,35 @@ static const struct function {
     {"if_not_exists", TERM_IF_NOT_EXISTS, 2, true, true}, {"list_append", TERM_LIST_APPEND, 2, true, false},
 };
 
-static bool parse_function(struct parser *parser, struct item_term *out)
+bool expression_begin_call(struct bytes name, bool in_update, struct item_term *out, struct sql_error *err)
 {
-    struct bytes name = parser->token;
     const struct function *function = NULL;
     for (size_t i = 0; i < ARRAY_COUNT(functions); i++)
         if (text_is(name, functions[i].name)) function = &functions[i];
-    if (function == NULL) return dynamo_invalid(parser->err, "Invalid function name; function: %.*s", SHOWN(name));
-    if (function->in_update != parser->in_update)
-        return dynamo_invalid(parser->err, "The function is not allowed in this expression; function: %s",
-                              function->name);
-    advance(parser);
+    if (function == NULL) return dynamo_invalid(err, "Invalid function name; function: %.*s", SHOWN(name));
     *out = (struct item_term){.kind = function->kind};
-    if (!count_operator(parser) || !parse_argument_list(parser, out)) return false;
-    if (out->count != function->arguments)
-        return dynamo_invalid(parser->err, "Incorrect number of operands for function %s: %zu", function->name,
-                              out->count);
-    if (function->needs_path && out->arguments[0].kind != TERM_PATH)
-        return dynamo_invalid(parser->err, "The function %s requires a document path", function->name);
-    if (out->kind == TERM_SIZE && out->arguments[0].kind == TERM_SIZE)
-        return dynamo_invalid(parser->err, "The function size can't take a number");
-    return expression_check_constants(out, name, parser->err);
+    return function->in_update == in_update ||
+           dynamo_invalid(err, "The function is not allowed in this expression; function: %s", function->name);
+}
+
+bool expression_check_call(const struct item_term *call, struct sql_error *err)
+{
+    const struct function *function = functions;
+    while (function + 1 < functions + ARRAY_COUNT(functions) && function->kind != call->kind) function++;
+    if (call->count != function->arguments)
+        return dynamo_invalid(err, "Incorrect number of operands for function %s: %zu", function->name, call->count);
+    if (function->needs_path && call->arguments[0].kind != TERM_PATH)
+        return dynamo_invalid(err, "The function %s requires a document path", function->name);
+    if (call->kind == TERM_SIZE && call->arguments[0].kind == TERM_SIZE)
+        return dynamo_invalid(err, "The function size can't take a number");
+    return expression_check_constants(call, bytes_str(function->name), err);
+}
+
+static bool parse_function(struct parser *parser, struct item_term *out)
+{
+    if (!expression_begin_call(parser->token, parser->in_update, out, parser->err)) return false;
+    advance(parser);
+    return count_operator(parser) && parse_argument_list(parser, out) && expression_check_call(out, parser->err);
 }
 
 static bool parse_operand(struct parser *parser, struct item_term *out)

@@ -237,7 +237,7 @@ static int compare_actions(const void *left, const void *right)
     return compare_steps(&a->steps[common], &b->steps[common]);
 }
 
-static bool sort_actions(struct item_actions *actions, const char *parameter, struct sql_error *err)
+bool expression_sort_actions(struct item_actions *actions, const char *parameter, struct sql_error *err)
 {
     if (actions->count > 1) qsort(actions->list, actions->count, sizeof *actions->list, compare_actions);
     for (size_t i = 1; i < actions->count; i++) {
@@ -261,7 +261,7 @@ bool expression_read_projection(struct expression_reader *reader, struct item_ac
     if (!find_forms(reader, "ProjectionExpression", "AttributesToGet", JSON_KIND_ARRAY, &text, &names)) return false;
     if (text.p != NULL)
         return expression_parse_projection(reader, text, out) &&
-               sort_actions(out, "ProjectionExpression", context->error);
+               expression_sort_actions(out, "ProjectionExpression", context->error);
     if (names.p == NULL) return true;
     if (jsonb_count(names) == 0) return dynamo_invalid(context->error, "AttributesToGet must not be empty");
     for (size_t i = 0; i < jsonb_count(names); i++) {
@@ -270,7 +270,7 @@ bool expression_read_projection(struct expression_reader *reader, struct item_ac
             !path_of_name(context, jsonb_string(name), &expression_add_action(context->arena, out, ACTION_KEEP)->path))
             return false;
     }
-    return sort_actions(out, "AttributesToGet", context->error);
+    return expression_sort_actions(out, "AttributesToGet", context->error);
 }
 
 static bool read_attribute_update(struct sql_context *context, struct bytes entry, struct item_action *action)
@@ -303,7 +303,8 @@ bool expression_read_update(struct expression_reader *reader, struct item_action
     *out = (struct item_actions){0};
     if (!find_forms(reader, "UpdateExpression", "AttributeUpdates", JSON_KIND_OBJECT, &text, &entries)) return false;
     if (text.p != NULL)
-        return expression_parse_update(reader, text, out) && sort_actions(out, "UpdateExpression", context->error);
+        return expression_parse_update(reader, text, out) &&
+               expression_sort_actions(out, "UpdateExpression", context->error);
 
     for (size_t i = 0; i < json_count_or_zero(entries); i++) { /* jsonb has sorted them */
         struct item_action *action = expression_add_action(context->arena, out, ACTION_SET);

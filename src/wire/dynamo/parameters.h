@@ -26,6 +26,7 @@
 #define DYNAMO_UNKNOWN_KEY          "DY012"
 #define DYNAMO_TOO_LARGE            "DY013"
 #define DYNAMO_TRIMMED              "DY014"
+#define DYNAMO_DUPLICATE            "DY015"
 
 #define dynamo_invalid(err, ...)    sql_fail(err, DYNAMO_VALIDATION, __VA_ARGS__)
 #define INVALID_VALUES              "One or more parameter values were invalid: "
