@@ -108,7 +108,7 @@ static void put_cql_request(struct model_client *client, struct buf *out)
 {
     static const char *const schema[] = {
         "CREATE KEYSPACE IF NOT EXISTS test WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
-        "CREATE TABLE IF NOT EXISTS test.rows (id int PRIMARY KEY, tag int)",
+        "CREATE TABLE IF NOT EXISTS test.rows (id int PRIMARY KEY, tag int) WITH gc_grace_seconds = 30",
         "CREATE INDEX IF NOT EXISTS by_tag ON test.rows (tag)"};
     enum { QUORUM = 4 };
     struct buf text = {0}, body = {0};

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import lz4.block
 import psycopg2
 from cassandra import ConsistencyLevel, InvalidRequest
 from cassandra.query import SimpleStatement
@@ -53,8 +54,8 @@ def check_sql(session, node):
 
 
 def check_bad_frames(node):
-    def error_code(opcode, body, version=4):
-        stream.write(struct.pack("!BBHBI", version, 0, 7, opcode, len(body)) + body)
+    def error_code(opcode, body, version=4, flags=0):
+        stream.write(struct.pack("!BBHBI", version, flags, 7, opcode, len(body)) + body)
         stream.flush()
         _, _, number, opcode, length = struct.unpack("!BBHBI", stream.read(9))
         body = stream.read(length)
@@ -71,7 +72,20 @@ def check_bad_frames(node):
         same(error_code(7, query + b"\0\4\x08\0\0\0\1x"), 0x0a)  # a paging state that is too short
         same(error_code(10, b"\0\x10" + bytes(16) + b"\0\4\0"), 0x2500)
         same(error_code(7, bytes(17 << 20)), 0x2200)
+        same(error_code(7, query + b"\0\4\0", flags=1), 0x0a)
         same(error_code(7, query + b"\0\4\0"), None)
+
+    def with_lz4(body, claimed):
+        return struct.pack("!I", claimed) + lz4.block.compress(body, store_size=False)
+
+    long = b"SELECT * FROM shop.hits" + b" " * 300000
+    long = struct.pack("!I", len(long)) + long + b"\0\4\0"
+    with socket.create_connection((node.host, node.port)) as connection, connection.makefile("rwb") as stream:
+        same(error_code(1, b"\0\1\0\x0bCOMPRESSION\0\3zip"), 0x0a)
+        same(error_code(1, b"\0\1\0\x0bCOMPRESSION\0\3lz4"), None)
+        for claimed, code in (len(long) - 1, 0x0a), (len(long) + 1, 0x0a), (17 << 20, 0x2200), (len(long), None):
+            same(error_code(7, with_lz4(long, claimed), flags=1), code)
+        same(error_code(7, b"\0", flags=1), 0x0a)
 
 
 def main():

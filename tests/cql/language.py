@@ -228,22 +228,12 @@ def check_schema_changes(session: Any) -> None:
     session.execute("TRUNCATE moving")
     same(rows(session, "SELECT count(*) FROM moving"), [(0,)])
     for kind, words, text in (
-            (InvalidRequest, "USING TIMESTAMP", "INSERT INTO moving (key) VALUES (1) USING TIMESTAMP 1"),
-            (InvalidRequest, "writetime", "SELECT writetime(a) FROM moving"),
             (InvalidRequest, "materialized view", "CREATE MATERIALIZED VIEW v AS SELECT * FROM moving"),
             (SyntaxException, "line 2:6", "SELECT *\nFROM  WHERE"),
             (SyntaxException, "64 levels", "SELECT " + "(" * 100000),
             (ConfigurationException, "one data center",
              "CREATE KEYSPACE k WITH replication = {'class': 'NetworkTopologyStrategy', 'mars': 1}")):
         fails(kind, words, session.execute, text)
-    clock = session.cluster.timestamp_generator
-    for timestamp in 1, clock() * 1000:  # chosen by the application
-        session.cluster.timestamp_generator = lambda: timestamp
-        fails(InvalidRequest, "timestamp", session.execute, "INSERT INTO moving (key) VALUES (1)")
-        same(rows(session, "SELECT count(*) FROM moving"), [(0,)])
-    session.cluster.timestamp_generator = lambda: clock() - 12 * 3600 * 10**6  # a wrong clock
-    session.execute("INSERT INTO moving (key) VALUES (1)")
-    session.cluster.timestamp_generator = clock
     session.execute("DROP TABLE moving")
 
 

@@ -200,7 +200,8 @@ class Cql:
     def create(self) -> None:
         self.run("CREATE KEYSPACE soak WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
         self.run("CREATE TABLE soak.pair (id int PRIMARY KEY, first counter, second counter)")
-        self.run("CREATE TABLE soak.shelf (id int, number bigint, content blob, PRIMARY KEY (id, number))")
+        self.run("CREATE TABLE soak.shelf (id int, number bigint, content blob, PRIMARY KEY (id, number)) "
+                 "WITH gc_grace_seconds = 10")
 
     def raise_pair(self) -> None:
         self.run("UPDATE soak.pair SET first = first + 1, second = second + 1 WHERE id = 1")

@@ -2,11 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The format is permanent. A cell is a varint, the expiry, and then the value. If the parts of the value expire at
- * different times, that varint is EXPIRIES_DIFFER, and a count and each part's expiry come before the value. */
+ * different times, that varint is EXPIRIES_DIFFER, and a count and each part's expiry come before the value.
+ * From cluster version 3 a cell begins with STAMPED and its stamps, after their length. Without a value it ends there. */
 #include "base/status.h"
 #include "query/cql/cql_value.h"
 
-enum { EXPIRIES_DIFFER = 1 };
+enum { EXPIRIES_DIFFER = 1, STAMPED };
 
 struct cql_cell cql_cell_of_items(struct arena *arena, const struct cql_type *type, struct cql_items items,
                                   int64_t *expiries)
@@ -46,17 +47,31 @@ struct cql_cell cql_cell_read(struct arena *arena, const struct cql_type *type, 
     if (stored.null) return (struct cql_cell){0};
     struct reader in = reader_of(value_view(stored));
     int64_t expiry = (int64_t)reader_varint(&in);
-    if (expiry == EXPIRIES_DIFFER && !cql_is_native(type)) return read_parts(arena, type, &in, now);
-    if (!cql_is_live(expiry, now)) return (struct cql_cell){0};
-    return (struct cql_cell){.value = reader_bytes(&in, reader_left(&in)), .expiry = expiry};
+    struct cql_cell cell = {0};
+    struct bytes stamps = CQL_NULL;
+    if (expiry == STAMPED) {
+        stamps = reader_lp(&in);
+        if (in.failed || reader_left(&in) == 0) return (struct cql_cell){.stamps = stamps};
+        expiry = (int64_t)reader_varint(&in);
+    }
+    if (expiry == EXPIRIES_DIFFER && !cql_is_native(type)) cell = read_parts(arena, type, &in, now);
+    else if (cql_is_live(expiry, now)) cell = (struct cql_cell){reader_bytes(&in, reader_left(&in)), expiry};
+    cell.stamps = stamps;
+    return cell;
 }
 
 struct value cql_cell_store(struct arena *arena, const struct cql_type *type, struct cql_cell cell)
 {
-    if (cell.value.p == NULL) return value_null();
+    if (cell.value.p == NULL && cell.stamps.n == 0) return value_null();
     size_t count = cell.expiries != NULL ? cql_split(arena, type, cell.value).count / cql_stride(type) : 0;
-    uint8_t *stored = arena_alloc(arena, (count + 2) * VARINT_MAX + cell.value.n);
-    uint8_t *at = put_varint(stored, count != 0 ? EXPIRIES_DIFFER : (uint64_t)cell.expiry);
+    uint8_t *stored = arena_alloc(arena, (count + 4) * VARINT_MAX + cell.stamps.n + cell.value.n), *at = stored;
+    if (cell.stamps.n != 0) {
+        at = put_varint(put_varint(at, STAMPED), cell.stamps.n);
+        memcpy(at, cell.stamps.p, cell.stamps.n);
+        at += cell.stamps.n;
+    }
+    if (cell.value.p == NULL) return value_bytes(bytes_of(stored, (size_t)(at - stored)));
+    at = put_varint(at, count != 0 ? EXPIRIES_DIFFER : (uint64_t)cell.expiry);
     if (count != 0) at = put_varint(at, count);
     for (size_t i = 0; i < count; i++) at = put_varint(at, (uint64_t)cell.expiries[i]);
     memcpy(at, cell.value.p, cell.value.n);

@@ -130,7 +130,7 @@ static bool read_elements(struct sql_context *context, const struct cql_type *ty
             if (item->p == NULL) return cql_invalid(context->error, "null is not supported inside collections");
         }
     }
-    cql_sort(context->arena, type, out, NULL);
+    cql_sort(context->arena, type, out);
     return true;
 }
 

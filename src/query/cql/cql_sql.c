@@ -77,7 +77,7 @@ static bool index_keys(struct call *call, const struct value *arguments, struct 
         (target != CQL_INDEX_WHOLE && !cql_is_collection(type)))
         return cql_invalid(context->error, "the third argument is not a target for this type");
     size_t stride = target == CQL_INDEX_WHOLE ? 1 : cql_stride(type);
-    struct cql_items items = target == CQL_INDEX_WHOLE ? (struct cql_items){&value, 1}
+    struct cql_items items = target == CQL_INDEX_WHOLE ? (struct cql_items){&value, value.p != NULL}
                                                        : cql_split(context->arena, type, value);
     struct value *keys = ARENA_ARRAY(context->arena, struct value, items.count / stride);
     for (size_t i = 0; i < items.count; i += stride)

@@ -180,7 +180,6 @@ struct bytes cql_join(struct arena *arena, const struct cql_type *type, struct c
 struct sorted_entry {
     struct bytes order, key, value;
     size_t arrival;
-    int64_t expiry;
 };
 
 static int compare_entries(const void *left, const void *right)
@@ -190,7 +189,7 @@ static int compare_entries(const void *left, const void *right)
     return order != 0 ? order : a->arrival < b->arrival ? -1 : 1;
 }
 
-void cql_sort(struct arena *arena, const struct cql_type *type, struct cql_items *items, int64_t *expiries)
+void cql_sort(struct arena *arena, const struct cql_type *type, struct cql_items *items)
 {
     size_t stride = cql_stride(type), count = items->count / stride, kept = 0;
     if (type->kind == CQL_LIST || !cql_is_collection(type) || count < 2) return;
@@ -199,7 +198,7 @@ void cql_sort(struct arena *arena, const struct cql_type *type, struct cql_items
     for (size_t i = 0; i < count; i++, buf_clear(&order)) {
         cql_put_key(type->parts[0], items->at[i * stride], false, &order);
         entries[i] = (struct sorted_entry){cql_copy(arena, buf_view(&order)), items->at[i * stride],
-                                           items->at[i * stride + stride - 1], i, expiries != NULL ? expiries[i] : 0};
+                                           items->at[i * stride + stride - 1], i};
     }
     buf_deinit(&order);
     qsort(entries, count, sizeof *entries, compare_entries);
@@ -207,7 +206,6 @@ void cql_sort(struct arena *arena, const struct cql_type *type, struct cql_items
         if (i + 1 < count && bytes_equal(entries[i].order, entries[i + 1].order)) continue;
         items->at[kept * stride] = entries[i].key;
         items->at[kept * stride + stride - 1] = entries[i].value;
-        if (expiries != NULL) expiries[kept] = entries[i].expiry;
         kept++;
     }
     items->count = kept * stride;
@@ -266,7 +264,7 @@ bool cql_check(struct sql_context *context, const struct cql_type *type, struct 
             else if (!cql_check(context, cql_item_type(type, i), items.at[i], &items.at[i])) return false;
         }
         if (!arena_check(context->arena, value.n, context->error)) return false;
-        if (fault == NULL) cql_sort(context->arena, type, &items, NULL);
+        if (fault == NULL) cql_sort(context->arena, type, &items);
         if (fault == NULL) *out = cql_join(context->arena, type, items);
     }
     return fault == NULL ||

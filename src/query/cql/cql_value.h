@@ -50,8 +50,8 @@ struct bytes cql_join(struct arena *arena, const struct cql_type *type, struct c
 /* Searches a collection in place for the first item at `part` (0: an element or key; 1: a map's value) that equals `wanted`.
  * Returns that element, or that entry's value; null if there is none. */
 struct bytes cql_find(const struct cql_type *type, struct bytes collection, size_t part, struct bytes wanted);
-/* Sorts a set or map. Of equal keys the last stays. `expiries` has one number for each key and moves with it, or is NULL. */
-void cql_sort(struct arena *arena, const struct cql_type *type, struct cql_items *items, int64_t *expiries);
+/* Sorts a set or map. Of equal keys the last stays. */
+void cql_sort(struct arena *arena, const struct cql_type *type, struct cql_items *items);
 static inline size_t cql_stride(const struct cql_type *type) { return type->kind == CQL_MAP ? 2 : 1; }
 
 /* Checks a value that a client has sent, and sorts the sets and maps in it. */
@@ -68,8 +68,9 @@ int64_t cql_token(struct bytes partition_key);                                /*
 
 struct cql_cell {
     struct bytes value;
-    int64_t expiry;    /* of the part that lives longest */
-    int64_t *expiries; /* of each element, map entry or field, if they differ; else NULL */
+    int64_t expiry;      /* of the part that lives longest */
+    int64_t *expiries;   /* of each element, map entry or field, if they differ; else NULL */
+    struct bytes stamps; /* see cql_history.h; also without a value. Cluster version 2 wrote none */
 };
 static inline bool cql_is_live(int64_t expiry, int64_t now) { return expiry == 0 || expiry > now; }
 static inline int64_t cql_later_expiry(int64_t a, int64_t b) { return a == 0 || b == 0 ? 0 : a > b ? a : b; }

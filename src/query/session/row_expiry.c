@@ -30,7 +30,8 @@ static bool find_expired(const struct pass *pass, const struct relation *relatio
                          struct arena *arena, struct table_row *out, size_t *out_count, struct sql_error *err)
 {
     int64_t age_s_max = pass->expiry->age_s_max;
-    struct value oldest = value_int(pass->now_s - age_s_max), now = value_int(pass->now_s);
+    int64_t until_s = pass->now_s - (pass->expiry->delay_s != NULL ? pass->expiry->delay_s(pass->txn, relation) : 0);
+    struct value oldest = value_int(until_s - age_s_max), now = value_int(until_s);
     struct table_range range = {.low = age_s_max != 0 ? &oldest : NULL, .high = &now, .low_inclusive = true};
     struct table_scan_options options = {relation, index, &range, 1, .rows_hint = BATCH_ROWS};
     struct table_scan *scan = NULL;
@@ -58,7 +59,12 @@ static bool delete_unchanged(struct pass *pass, const struct relation *relation,
               table_writer_open(pass->txn, relation, &writer, err);
     for (size_t i = 0; ok && i < count; i++) {
         if (outcomes[i] == ROW_GONE || (outcomes[i] == ROW_CHANGED && !MUTATION("renewed_row_expires"))) continue;
-        ok = table_delete(writer, &rows[i], err) && sql_txn_poll(pass->txn, err);
+        struct sql_context context = sql_txn_local_context(pass->txn, arena, err);
+        struct value *remains = NULL;
+        ok = (pass->expiry->remains == NULL ||
+              pass->expiry->remains(&context, relation, rows[i].values, pass->now_s, &remains)) &&
+             (remains != NULL ? table_update(writer, &rows[i], remains, err) : table_delete(writer, &rows[i], err)) &&
+             sql_txn_poll(pass->txn, err);
         pass->deleted++;
     }
     ok = ok && table_writer_finish(writer, err);

@@ -24,6 +24,20 @@ static const struct index *expiry_index(struct sql_txn *txn, const struct relati
     return NULL;
 }
 
+/* An expired cell counts as deleted when it was written, so its timestamp may have to stay for a while. */
+static bool tombstones_of(struct sql_context *context, const struct relation *relation, const struct value *row,
+                          int64_t now_s, struct value **out)
+{
+    struct cql_row_change change = {cql_table_of(context->txn, relation), row, .covered = CQL_NO_TIMESTAMP,
+                                    .deleted = CQL_NO_TIMESTAMP, .now = now_s};
+    return cql_change_row(context, &change, out);
+}
+
+static int64_t tombstone_delay_s(struct sql_txn *txn, const struct relation *relation)
+{
+    return CQL_TOMBSTONE_OFFSET_S + cql_table_of(txn, relation)->grace_s;
+}
+
 /* ---- events ---- */
 
 static void announce_schema(struct cql_server *server, const char *change, const char *target, const char *keyspace,
@@ -157,6 +171,10 @@ void cql_watch_for_events(struct cql_server *server)
 void cql_background_start(struct cql_server *server)
 {
     env_timer_init(data_loop(server->options.data), &server->event_timer, on_event_timer);
-    server->expiry = (struct row_expiry){&server->sessions, expiry_index};
-    if (server->options.removes_expired) row_expiry_start(server->options.data, &server->expiry, EXPIRY_PERIOD_NS);
+    server->expiry = (struct row_expiry){&server->sessions, expiry_index, CQL_TOMBSTONE_OFFSET_S / 2,
+                                         .remains = tombstones_of};
+    server->purge = (struct row_expiry){&server->sessions, expiry_index, .delay_s = tombstone_delay_s};
+    if (!server->options.removes_expired) return;
+    row_expiry_start(server->options.data, &server->expiry, EXPIRY_PERIOD_NS);
+    row_expiry_start(server->options.data, &server->purge, EXPIRY_PERIOD_NS);
 }

@@ -19,7 +19,8 @@ static void put_selector_name(struct arena *arena, const struct term *term, stru
     if (term->kind == TERM_CALL && term->part_count == 0 && cql_is_aggregate(term)) {
         buf_put_text(out, "count");
     } else if (term->kind == TERM_CALL) {
-        buf_printf(out, "%s%s(", strcmp(term->name, "ttl") == 0 ? "" : "system.", term->name);
+        bool is_keyword = strcmp(term->name, "ttl") == 0 || strcmp(term->name, "writetime") == 0;
+        buf_printf(out, "%s%s(", is_keyword ? "" : "system.", term->name);
         for (size_t i = 0; i < term->part_count; i++) {
             if (i > 0) buf_put_text(out, ", ");
             put_selector_name(arena, &term->parts[i], out);
@@ -326,6 +327,16 @@ static bool check_conditional(struct binder *binder, struct cql_statement *state
                "DELETE statements must restrict all PRIMARY KEY columns with equality relations in order to use IF conditions on rows");
 }
 
+bool cql_bind_timestamp(struct binder *binder, struct cql_statement *statement)
+{
+    if (statement->timestamp == NULL) return true;
+    if (binder->table->has_counters)
+        return cql_invalid(binder->context.error, "Cannot provide custom timestamp for counter updates");
+    if (statement->checks_regular || statement->checks_static)
+        return cql_invalid(binder->context.error, "Cannot provide custom timestamp for conditional updates");
+    return cql_bind_term(binder, statement->timestamp, cql_native(CQL_BIGINT), "[timestamp]");
+}
+
 bool cql_bind_modification(struct binder *binder, struct cql_statement *statement)
 {
     const struct cql_table *table = statement->table = binder->table;
@@ -341,5 +352,6 @@ bool cql_bind_modification(struct binder *binder, struct cql_statement *statemen
             return false;
     if (statement->kind == STATEMENT_INSERT && !statement->changes_static) statement->changes_regular = true;
     return bind_number(binder, statement->ttl, "[ttl]") && bind_conditions(binder, statement) &&
-           cql_bind_where(binder, statement) && check_conditional(binder, statement);
+           cql_bind_where(binder, statement) && check_conditional(binder, statement) &&
+           cql_bind_timestamp(binder, statement);
 }

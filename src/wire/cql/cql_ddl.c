@@ -319,8 +319,8 @@ static bool alter_table(struct definer *definer, const struct cql_table *old)
     for (size_t i = 0; i < syntax->column_count; i++)
         if (!change_column(definer, &table, &syntax->columns[i])) return false;
     table.options = cql_merge_options(definer->arena, table.options, syntax->options);
-    return cql_check_table_options(definer->context, &table, &table.default_ttl) &&
-           store_table(definer, &table, &stored) && define_view(definer, stored) && changed(definer, table.name);
+    return cql_check_table_options(definer->context, &table) && store_table(definer, &table, &stored) &&
+           define_view(definer, stored) && changed(definer, table.name);
 }
 
 static bool define_table(struct definer *definer)

@@ -88,12 +88,15 @@ static void read_queries(struct arena *arena, struct reader *in, struct cql_mess
     if (message->opcode != OPCODE_PREPARE) read_parameters(arena, in, message);
 }
 
-static bool read_startup(struct reader *in, struct sql_error *err)
+static bool read_startup(struct reader *in, struct cql_message *message, struct sql_error *err)
 {
     for (size_t count = read_count(in); count > 0; count--) {
         struct bytes name = read_string(in), value = read_string(in);
-        if (bytes_equal(name, BYTES_LIT("COMPRESSION")) && value.n != 0)
-            return sql_fail(err, "08P01", "Compression is not supported");
+        if (!bytes_equal(name, BYTES_LIT("COMPRESSION"))) continue;
+        size_t i = 0;
+        while (i < COMPRESSION_COUNT && !bytes_equal_nocase(value, cql_compression_names[i])) i++;
+        if (i == COMPRESSION_COUNT) return sql_fail(err, "08P01", "Unknown compression algorithm: use lz4 or snappy");
+        message->compression = (enum cql_compression)i;
     }
     return true;
 }
@@ -118,7 +121,8 @@ bool cql_message_parse(struct arena *arena, struct bytes frame, struct cql_messa
     if (frame.p[0] != CQL_PROTOCOL) /* drivers look for these words, and then try a lower version */
         return sql_fail(err, "08P01", "Invalid or unsupported protocol version (%u); supported versions are (4/v4)",
                         frame.p[0]);
-    if (flags & FRAME_COMPRESSED) return sql_fail(err, "08P01", "Compression is not supported");
+    if (flags & FRAME_COMPRESSED)
+        return sql_fail(err, "08P01", "The frame is compressed, but STARTUP has chosen no compression");
     for (size_t count = flags & FRAME_PAYLOAD ? read_count(&in) : 0; count > 0; count--) {
         read_string(&in);
         read_value(&in);
@@ -126,7 +130,7 @@ bool cql_message_parse(struct arena *arena, struct bytes frame, struct cql_messa
     switch (opcode) {
     case OPCODE_OPTIONS: break;
     case OPCODE_STARTUP:
-        if (!read_startup(&in, err)) return false;
+        if (!read_startup(&in, out, err)) return false;
         break;
     case OPCODE_AUTH_RESPONSE: out->token = read_value(&in); break;
     case OPCODE_REGISTER: read_events(&in, out); break;

@@ -7,6 +7,7 @@
 #ifndef CAIRN_WIRE_CQL_CQL_FRAME_H
 #define CAIRN_WIRE_CQL_CQL_FRAME_H
 
+#include "wire/cql/cql_compression.h"
 #include "wire/cql/cql_plan.h"
 
 enum { CQL_PROTOCOL = 4, CQL_HEADER_BYTES = 9, CQL_FRAME_BYTES_MAX = 16 << 20, CQL_ID_BYTES = 16 };
@@ -60,11 +61,12 @@ struct cql_message {
     bool has_timestamp;
     int64_t timestamp_us; /* since 1970 */
     struct bytes paging_state;
-    struct bytes token; /* of AUTH_RESPONSE */
-    unsigned events;    /* of REGISTER */
+    struct bytes token;               /* of AUTH_RESPONSE */
+    enum cql_compression compression; /* of STARTUP */
+    unsigned events;                  /* of REGISTER */
 };
 
-/* The frame has at least its header. The stream is set also on failure. */
+/* The frame has at least its header, and has been expanded. The stream is set also on failure. */
 bool cql_message_parse(struct arena *arena, struct bytes frame, struct cql_message *out, struct sql_error *err);
 
 /* A response is a header, which cql_frame_end completes, and a body. */

@@ -1,5 +1,6 @@
 /* cql_frame_fuzz.c - any bytes as a frame, as a statement on a table of many types, and as values, text and JSON.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/cql/cql_history.h"
 #include "query/value/scalar.h"
 #include "wire/cql/cql_frame.h"
 
@@ -27,10 +28,32 @@ static void use_value(struct sql_context *context, const struct cql_type *type, 
     ASSERT(bytes_equal(cql_cell_read(context->arena, type, stored, 0).value, value));
 }
 
+/* Any bytes as a stored cell can be merged and stored again. */
+static void read_stored(struct sql_context *context, const struct cql_type *type, struct bytes input)
+{
+    struct cql_history history;
+    struct cql_cell cell = cql_cell_read(context->arena, type, value_bytes(input), 0);
+    if (!cql_history_read(context, type, cell, &history) || !cql_history_merge(context, &history)) return;
+    cql_history_settle(context->arena, &history, CQL_NO_TIMESTAMP, 1, 0);
+    cql_cell_store(context->arena, type, cql_history_cell(context->arena, &history));
+}
+
+static void compress_and_expand(struct arena *arena, enum cql_compression compression, struct bytes input)
+{
+    size_t claimed = cql_expanded_size(compression, input);
+    if (claimed < 1 << 20) cql_expand(compression, input, arena_alloc(arena, claimed));
+    struct buf compressed = {0};
+    uint8_t *expanded = arena_alloc(arena, input.n);
+    cql_compress(compression, input, &compressed);
+    ASSERT(cql_expanded_size(compression, buf_view(&compressed)) == input.n);
+    ASSERT(cql_expand(compression, buf_view(&compressed), expanded) && memcmp(expanded, input.p, input.n) == 0);
+    buf_deinit(&compressed);
+}
+
 static void read_as(struct sql_context *context, const struct cql_type *type, struct bytes input)
 {
     struct bytes value;
-    cql_cell_read(context->arena, type, value_bytes(input), 0);
+    read_stored(context, type, input);
     if (cql_check(context, type, input, &value)) use_value(context, type, value);
     if (sql_check_utf8(input, context->error) && cql_from_json(context, type, input, &value))
         use_value(context, type, value);
@@ -90,6 +113,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size >= CQL_HEADER_BYTES) cql_message_parse(&arena, input, &message, &err);
     run_text((struct binder){context, &keyspace, &table}, input);
     cql_type_read(&arena, input);
+    compress_and_expand(&arena, COMPRESSION_LZ4, input);
+    compress_and_expand(&arena, COMPRESSION_SNAPPY, input);
     for (size_t i = 0; i < table.column_count; i++) read_as(&context, table.columns[i].type, input);
     arena_deinit(&arena);
     return 0;

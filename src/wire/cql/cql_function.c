@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/status.h"
+#include "query/cql/cql_history.h"
 #include "query/expr/heavy.h"
 #include "query/value/datetime.h"
 #include "query/value/numeric.h"
@@ -21,6 +22,7 @@ enum action {
     DO_BLOB_AS,
     DO_TOKEN,
     DO_TTL,
+    DO_WRITETIME,
     DO_TO_JSON,
     DO_FROM_JSON,
     DO_COUNT, /* from here on, the aggregates */
@@ -57,6 +59,7 @@ static const struct cql_function functions[] = {
     {"tounixtimestamp", DO_CONVERT, CQL_BIGINT, CQL_TIMEUUID},
     {"token", DO_TOKEN, CQL_BIGINT},
     {"ttl", DO_TTL, CQL_INT},
+    {"writetime", DO_WRITETIME, CQL_BIGINT},
     {"tojson", DO_TO_JSON, CQL_TEXT},
     {"to_json", DO_TO_JSON, CQL_TEXT},
     {"fromjson", DO_FROM_JSON, 0, CQL_TEXT},
@@ -134,13 +137,14 @@ static bool bind_aggregate(struct binder *binder, struct term *term)
     return true;
 }
 
-static bool bind_ttl(struct binder *binder, struct term *term)
+static bool bind_cell_property(struct binder *binder, struct term *term)
 {
     const struct term *column = term->parts;
-    if (column->kind != TERM_COLUMN) return sql_fail(binder->context.error, "42601", "ttl() takes a column");
+    if (column->kind != TERM_COLUMN) return sql_fail(binder->context.error, "42601", "%s() takes a column", term->name);
     if (!bind_argument(binder, term, 0, NULL)) return false;
+    if (term->function->action == DO_WRITETIME && binder->selection != NULL) binder->selection->has_writetime = true;
     if (column->position >= binder->table->key_count && !cql_is_multicell(column->type)) return true;
-    return cql_invalid(binder->context.error, "Cannot use selection function ttl on %s %s",
+    return cql_invalid(binder->context.error, "Cannot use selection function %s on %s %s", term->name,
                        cql_is_multicell(column->type) ? "the non-frozen column" : "PRIMARY KEY part", column->name);
 }
 
@@ -163,14 +167,13 @@ bool cql_bind_call(struct binder *binder, struct term *term, const struct cql_ty
         term->function = &functions[i];
         overloads++;
     }
-    if (strcmp(term->name, "writetime") == 0) return sql_unsupported(err, "writetime");
     if (overloads == 0) term->function = blob_function(binder->context.arena, term->name);
     if (term->function == NULL) return cql_invalid(err, "Unknown function %s called", term->name);
     if (!check_argument_count(binder, term)) return false;
     enum action action = term->function->action;
     term->type = term->function->result != 0 ? cql_native(term->function->result) : NULL;
     if (action >= DO_COUNT) return bind_aggregate(binder, term);
-    if (action == DO_TTL) return bind_ttl(binder, term);
+    if (action == DO_TTL || action == DO_WRITETIME) return bind_cell_property(binder, term);
     if (action == DO_TO_JSON && binder->selection == NULL)
         return cql_invalid(err, "toJson() may only be used within the selection clause");
     if (action == DO_FROM_JSON && expected == NULL)
@@ -327,6 +330,9 @@ static bool apply(struct scope *scope, const struct term *term, const struct byt
         *out = expiry != 0 ? cql_of_integer(context->arena, expiry - scope->now, 4) : CQL_NULL;
         return true;
     }
+    case DO_WRITETIME:
+        *out = cql_of_integer(context->arena, cql_cell_timestamp(scope->row[term->parts[0].position]), 8);
+        return true;
     case DO_BLOB_AS:
         return cql_check(context, term->type, first, out) ||
                cql_invalid(context->error, "In call to function system.%s: %s", term->name,

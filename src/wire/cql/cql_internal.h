@@ -5,6 +5,7 @@
 
 #include "query/catalog/catalog.h"
 #include "query/catalog/privileges.h"
+#include "query/cql/cql_history.h"
 #include "query/session/embedded.h"
 #include "query/session/row_expiry.h"
 #include "query/storage/table.h"
@@ -30,8 +31,8 @@ struct cql_server {
     struct arena system_arena;
     struct cql_table *system_tables; /* made at their first use */
 
-    struct list host_names; /* for cql_list_nodes */
-    struct row_expiry expiry;
+    struct list host_names;          /* for cql_list_nodes */
+    struct row_expiry expiry, purge; /* of rows that have expired, and of those that hold only tombstones */
     struct env_timer event_timer;
     bool watching; /* event_timer or its fiber runs */
     struct schema_view *announced_view;
@@ -55,6 +56,7 @@ struct cql_request {
 struct cql_call {
     const struct cql_statement *statement;
     const struct bytes *arguments;
+    const struct term *batch_timestamp; /* or NULL */
 };
 
 /* ---- cql_server.c ---- */
@@ -70,6 +72,7 @@ void cql_forget_prepared(struct cql_server *server);          /* does not block 
 void cql_warn(struct cql_request *request, const char *text); /* once, before the result is put; does not block */
 struct scope cql_scope(struct cql_request *request, const struct bytes *arguments);
 bool cql_check_privileges(struct cql_request *request, const struct cql_table *table, unsigned privileges);
+bool cql_require_version_3(struct cql_request *request, const char *feature);
 bool cql_require_keyspace(struct cql_request *request, const char *name, const struct cql_keyspace **out);
 bool cql_require_table(struct cql_request *request, const char *keyspace, const char *name,
                        const struct cql_table **out);
@@ -88,29 +91,93 @@ struct cql_row {
     int64_t marker_expiry;
 };
 
-/* Leaves out what has expired. `stored` is NULL for a row that is absent. Neither of these three blocks. */
+/* The expiry of a row that holds only tombstones: when the last was written, less this. So it is past by any clock. */
+#define CQL_TOMBSTONE_OFFSET_S (INT64_C(1) << 40)
+
+/* Leaves out what has expired. `stored` is NULL for a row that is absent. None of these three blocks. */
 struct cql_row cql_row_read(struct arena *arena, const struct cql_table *table, const struct value *stored,
                             int64_t now);
 bool cql_row_is_live(const struct cql_table *table, const struct cql_row *row);
-struct value *cql_row_store(struct arena *arena, const struct cql_table *table, struct bytes position,
-                            const struct cql_row *row);
+int64_t cql_row_timestamp(const struct cql_table *table, const struct cql_row *row); /* the newest in it */
 /* Fails if a part of the row seems to have expired, but this node's clock has been outvoted. Another node can tell. */
 bool cql_check_clock(struct cql_request *request, const struct cql_table *table, const struct value *stored,
                      int64_t now);
 /* Completes the options, which may name an index; `index_key` is then the key to look for. */
 bool cql_open_scan(struct cql_request *request, const struct cql_table *table, struct cql_spans spans,
                    struct table_scan_options options, struct bytes index_key, struct table_scan **out);
+/* Locks the rows at these positions, present or absent. Those that are absent get no values. All lies in the arena. */
+bool cql_lock_positions(struct cql_request *request, const struct cql_table *table, const struct bytes *positions,
+                        size_t count, enum row_lock_mode mode, struct arena *arena, struct table_row *out);
+/* Inserts, updates or deletes: `old` has no values if the row is absent, and `values` is NULL if it is to be. */
+bool cql_replace_row(struct table_writer *writer, const struct table_row *old, struct value *values,
+                     struct sql_error *err);
 
-/* ---- cql_change.c ---- */
+/* ---- cql_change.c; pure ---- */
+
+/* The timestamp of a statement. Unless the application has chosen it, it is raised above that of what it replaces. */
+struct cql_time {
+    int64_t timestamp;
+    bool chosen;
+};
+bool cql_timestamp_over(struct cql_time time, int64_t replaced, int64_t *out, struct sql_error *err);
 
 struct evaluated_change {
     const struct change *change;
+    size_t column;
     struct bytes key, value;
-    int64_t expiry;
 };
-/* Applies all changes that a statement or a batch makes to the static columns, or to the others. Does not block. */
-bool cql_apply_changes(struct sql_context *context, const struct cql_table *table,
-                       const struct evaluated_change *changes, size_t count, bool to_static, struct cql_row *row);
+
+/* What a statement does to each row that it names. */
+struct cql_effect {
+    struct evaluated_change *changes;
+    size_t change_count;
+    struct cql_time time;
+    int64_t expiry;
+    bool inserts, deletes; /* the row itself, unless it is the static one */
+};
+typedef const struct cql_effect *cql_effect_pointer;
+
+struct cql_row_change {
+    const struct cql_table *table;
+    const struct value *stored; /* NULL if the row is absent */
+    struct bytes position;      /* this and the key's values are needed only then */
+    const struct bytes *key;
+    cql_effect_pointer *effects;
+    size_t effect_count;
+    int64_t covered;     /* the timestamp of an earlier deletion of a range with the row in it, or CQL_NO_TIMESTAMP */
+    int64_t deleted;     /* the same, of a deletion by this request */
+    int64_t now;         /* 0: nothing counts as expired */
+    bool without_stamps; /* the cluster is at version 2 */
+};
+/* Gives the row's new stored values, or NULL if nothing of it has to be kept. */
+bool cql_change_row(struct sql_context *context, const struct cql_row_change *change, struct value **out);
+
+/* ---- cql_ranges.c: the deleted ranges of partitions. All lies in the request's arena. ---- */
+
+struct cql_deleted_range {
+    struct bytes low, high; /* as in a span */
+    struct cql_stamp stamp;
+};
+
+struct cql_partition {
+    const struct cql_table *table;
+    struct bytes position;
+    bool deletes; /* the request deletes a range of it */
+    struct table_row head;
+    struct cql_stamp newest;       /* of its deleted ranges */
+    struct cql_deleted_range next; /* the last that cql_find_deletion has read; its `high` is null before the first */
+};
+
+/* They are of one table, in the order of their positions. */
+bool cql_lock_partitions(struct cql_request *request, struct cql_partition *partitions, size_t count);
+/* The timestamp of the deleted range that holds the position, or CQL_NO_TIMESTAMP. Ask for rising positions. */
+bool cql_find_deletion(struct cql_request *request, struct cql_partition *partition, struct bytes position,
+                       int64_t *out);
+/* Records the deletion of a span. `newest_row` is the newest timestamp in its rows. Gives the deletion's timestamp. */
+bool cql_record_deletion(struct cql_request *request, struct table_writer *writer, struct cql_partition *partition,
+                         struct cql_span span, struct cql_time time, int64_t newest_row, int64_t *out_timestamp);
+bool cql_store_partition(struct cql_request *request, struct table_writer *writer,
+                         const struct cql_partition *partition); /* after its last deletion */
 
 /* ---- cql_system.c; none blocks but cql_system_rows ---- */
 

@@ -1,15 +1,19 @@
 /* cql_modify.c - INSERT, UPDATE and DELETE, alone or in a batch, with their conditions.
  * SPDX-License-Identifier: Apache-2.0
  *
- * All rows that the statements name are locked and read at once, in the order of their keys. Then the conditions are
- * checked, the rows are changed in memory, and written. The statements of a batch share a timestamp, as in Cassandra: the deletion
- * of a row wins over all its writes, and cql_change.c decides between writes. */
+ * The partitions (cql_ranges.c) and then all rows that the statements name are locked and read, in the order of their keys. Then the
+ * conditions are checked, ranges are deleted, and cql_change.c merges all that the statements do to a named row into it. */
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/cluster_version.h"
 #include "base/mutation.h"
+#include "query/expr/heavy.h"
+#include "query/storage/storage.h"
+#include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 #include "query/value/scalar.h"
+#include "session/gate/gate.h"
 #include "wire/cql/cql_internal.h"
 
 #define TIMESTAMP_SLACK_S (24 * 3600) /* a client's clock may be this wrong, as with a mistaken time zone */
@@ -18,14 +22,12 @@ struct named_row {
     const struct cql_table *table;
     struct cql_span span;
     struct table_row stored; /* values is NULL if it is absent */
-    struct cql_row row;
-    bool changed;
-    bool deleted;                                 /* by one of the statements */
-    const struct evaluated_change **last_changes; /* in a batch, for each column; NULL before the first */
-    struct evaluated_change *changes;             /* in a batch: those of all statements, applied together */
-    size_t change_count;
-    bool inserted;
-    int64_t inserted_expiry;
+    struct cql_row row;      /* what is live of that */
+    cql_effect_pointer *effects;
+    size_t effect_count;
+    int64_t covered, deleted;                     /* as in struct cql_row_change */
+    bool is_deleted;                              /* by a statement without a chosen timestamp */
+    const struct evaluated_change **last_changes; /* by such statements, for each column; or NULL */
 };
 
 /* A statement whose terms are evaluated. */
@@ -33,9 +35,8 @@ struct mutation {
     const struct cql_statement *statement;
     struct scope scope;
     struct operand *where, *conditions;
-    struct evaluated_change *changes;
+    struct cql_effect effect;
     struct cql_spans spans;
-    int64_t expiry;
 };
 
 struct writing {
@@ -45,9 +46,12 @@ struct writing {
     size_t mutation_count;
     struct named_row *rows; /* by table and position */
     size_t row_count;
+    struct cql_partition *partitions; /* likewise; none of tables without clustering columns */
+    size_t partition_count;
+    struct arena scratch; /* for one row, or one batch of a scan */
     bool batch;
-    bool overwrites; /* see note_overwrites */
-    bool overtaken;  /* a row that a range deletion has locked was newer than its scan */
+    bool without_stamps; /* the cluster is at version 2 */
+    bool overwrites;     /* see note_overwrites */
 };
 
 static bool is_conditional(const struct cql_statement *statement)
@@ -57,11 +61,6 @@ static bool is_conditional(const struct cql_statement *statement)
 static bool deletes_rows(const struct cql_statement *statement)
 {
     return statement->kind == STATEMENT_DELETE && statement->change_count == 0;
-}
-
-static bool is_static_row(const struct cql_table *table, struct bytes position)
-{
-    return table->key_count > table->partition_count && cql_partition_of(position).n == position.n;
 }
 
 /* ---- evaluating ---- */
@@ -103,7 +102,7 @@ static bool evaluate_expiry(struct mutation *mutation)
     int64_t ttl = cql_is_unset(value) ? statement->table->default_ttl : cql_integer(value);
     if (ttl < 0) return cql_invalid(err, "A TTL must be greater or equal to 0, but was %" PRId64, ttl);
     if (ttl > CQL_TTL_MAX) return cql_invalid(err, "ttl is too large. The maximum is %d", CQL_TTL_MAX);
-    mutation->expiry = ttl != 0 ? mutation->scope.now + ttl : 0;
+    mutation->effect.expiry = ttl != 0 ? mutation->scope.now + ttl : 0;
     return true;
 }
 
@@ -111,10 +110,11 @@ static bool evaluate_changes(struct mutation *mutation)
 {
     const struct cql_statement *statement = mutation->statement;
     struct scope *scope = &mutation->scope;
-    mutation->changes = ARENA_ARRAY(scope->context.arena, struct evaluated_change, statement->change_count);
+    mutation->effect.changes = ARENA_ARRAY(scope->context.arena, struct evaluated_change, statement->change_count);
     for (size_t i = 0; i < statement->change_count; i++) {
-        struct evaluated_change *out = &mutation->changes[i];
+        struct evaluated_change *out = &mutation->effect.changes[i];
         const struct change *change = out->change = &statement->changes[i];
+        out->column = (change->target.kind == TERM_COLUMN ? &change->target : change->target.parts)->position;
         if (!cql_evaluate(scope, &change->value, &out->value)) return false;
         if (change->target.kind != TERM_ELEMENT) continue;
         if (!cql_evaluate(scope, &change->target.parts[1], &out->key)) return false;
@@ -133,15 +133,42 @@ static bool evaluate(struct cql_request *request, struct cql_call call, struct m
     if (!cql_check_privileges(request, statement->table, privileges | (is_conditional(statement) ? MAY_READ : 0u)))
         return false;
     *out = (struct mutation){.statement = statement, .scope = cql_scope(request, call.arguments)};
-    bool whole_partition = deletes_rows(statement) && !statement->access->has_clustering &&
-                           statement->table->has_static;
+    out->effect = (struct cql_effect){.change_count = statement->change_count,
+                                      .inserts = statement->kind == STATEMENT_INSERT,
+                                      .deletes = deletes_rows(statement)};
     return (statement->json_row == NULL || decode_json_row(out)) && evaluate_expiry(out) && evaluate_changes(out) &&
            cql_evaluate_operands(&out->scope, statement->where, statement->where_count, &out->where) &&
            cql_evaluate_operands(&out->scope, statement->conditions, statement->condition_count, &out->conditions) &&
-           cql_spans_of(&out->scope, statement, out->where,
-                        statement->changes_static || statement->checks_static || whole_partition,
+           cql_spans_of(&out->scope, statement, out->where, statement->changes_static || statement->checks_static,
                         statement->changes_regular || statement->checks_regular || deletes_rows(statement),
                         &out->spans);
+}
+
+/* The timestamp that a driver takes from its clock agrees with the order of the log. One that is far from the cluster's time was
+ * chosen by the application, like USING TIMESTAMP. As in Cassandra, counters and conditions use the server's clock. */
+static struct cql_time default_time(struct cql_request *request)
+{
+    const struct cql_message *message = &request->message;
+    int64_t now_us = request->context.hooks->clock_us(&request->context) + SQL_EPOCH_UNIX_US;
+    if (!message->has_timestamp || request->write != WRITES_ROWS) return (struct cql_time){now_us};
+    int64_t ahead_s = message->timestamp_us / SECOND_US - now_us / SECOND_US;
+    return (struct cql_time){message->timestamp_us, ahead_s < -TIMESTAMP_SLACK_S || ahead_s > TIMESTAMP_SLACK_S};
+}
+
+static bool evaluate_time(struct writing *writing, struct mutation *mutation, const struct term *term,
+                          struct cql_time time)
+{
+    struct cql_request *request = writing->request;
+    struct bytes value = CQL_UNSET;
+    if (term != NULL && request->write == WRITES_CONDITIONALLY)
+        return cql_invalid(writing->err, "Cannot provide custom timestamp for conditional BATCH");
+    if (term != NULL && !cql_evaluate(&mutation->scope, term, &value)) return false;
+    if (!cql_is_unset(value) && value.n == 0) return cql_invalid(writing->err, "Invalid null value of timestamp");
+    if (!cql_is_unset(value)) time = (struct cql_time){cql_integer(value), true};
+    if (time.timestamp == CQL_NO_TIMESTAMP)
+        return cql_invalid(writing->err, "Out of bound timestamp: it must be above %" PRId64, CQL_NO_TIMESTAMP);
+    mutation->effect.time = time;
+    return !time.chosen || cql_require_version_3(request, "a timestamp that the application chooses");
 }
 
 /* ---- the rows that the statements name ---- */
@@ -176,7 +203,8 @@ static bool name_rows(struct writing *writing)
          mutation++)
         for (size_t i = 0; i < mutation->spans.count; i++)
             if (mutation->spans.at[i].single)
-                writing->rows[count++] = (struct named_row){mutation->statement->table, mutation->spans.at[i]};
+                writing->rows[count++] = (struct named_row){mutation->statement->table, mutation->spans.at[i],
+                                                            .covered = CQL_NO_TIMESTAMP, .deleted = CQL_NO_TIMESTAMP};
     if (count > 1) qsort(writing->rows, count, sizeof *writing->rows, compare_rows);
     for (size_t i = 0; i < count; i++)
         if (i == 0 || compare_rows(&writing->rows[writing->row_count - 1], &writing->rows[i]) != 0)
@@ -191,34 +219,102 @@ static size_t rows_of_one_table(const struct writing *writing, size_t first)
     return end - first;
 }
 
-static bool lock_rows(struct writing *writing, struct named_row *named, size_t named_count)
+static bool lock_rows(struct writing *writing, struct named_row *named, size_t count)
 {
     struct arena *arena = &writing->request->arena;
     const struct cql_table *table = named->table;
-    struct cql_spans spans = {ARENA_ARRAY(arena, struct cql_span, named_count), named_count};
-    for (size_t i = 0; i < named_count; i++) spans.at[i] = named[i].span;
-    struct table_scan *scan = NULL;
-    bool ok = cql_open_scan(writing->request, table, spans, (struct table_scan_options){.will_lock = true}, CQL_NULL,
-                            &scan);
-    for (size_t count = 1; ok && count > 0;) {
-        const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, writing->err) && arena_check(arena, 0, writing->err);
-        for (size_t i = 0; ok && i < count; i++) {
-            struct table_row *stored = &row_from(writing, table, value_view(rows[i].values[STORED_POSITION]))->stored;
-            *stored = (struct table_row){cql_copy(arena, rows[i].key),
-                                         ARENA_ARRAY(arena, struct value, table->relation->column_count)};
-            for (size_t k = 0; k < table->relation->column_count; k++)
-                stored->values[k] = value_copy(arena, rows[i].values[k]);
-        }
-    }
-    table_scan_close(scan);
-    for (size_t i = 0; ok && i < named_count; i++) {
-        named[i].row = cql_row_read(arena, table, named[i].stored.values, writing->mutations[0].scope.now);
+    struct bytes *positions = ARENA_ARRAY(arena, struct bytes, count);
+    struct table_row *stored = ARENA_ARRAY(arena, struct table_row, count);
+    for (size_t i = 0; i < count; i++) positions[i] = named[i].span.low;
+    bool ok = cql_lock_positions(writing->request, table, positions, count, ROW_LOCK_UPDATE, arena, stored);
+    for (size_t i = 0; ok && i < count; i++) {
+        named[i].stored = stored[i];
+        named[i].row = cql_row_read(arena, table, stored[i].values, writing->mutations[0].scope.now);
         for (size_t k = 0; k < table->key_count; k++) named[i].row.cells[k].value = named[i].span.key[k];
         ok = arena_check(arena, 0, writing->err) &&
-             cql_check_clock(writing->request, table, named[i].stored.values, writing->mutations[0].scope.now);
+             cql_check_clock(writing->request, table, stored[i].values, writing->mutations[0].scope.now);
     }
     return ok;
+}
+
+/* ---- their partitions ---- */
+
+static int compare_partitions(const void *left, const void *right)
+{
+    const struct cql_partition *a = left, *b = right;
+    return compare_rows(&(struct named_row){a->table, {a->position}}, &(struct named_row){b->table, {b->position}});
+}
+
+/* NULL if its table has no ranges, or the cluster does not record them yet. */
+static struct cql_partition *partition_of(const struct writing *writing, const struct cql_table *table,
+                                          struct bytes position)
+{
+    struct cql_partition wanted = {table, cql_partition_of(position)};
+    return writing->partition_count == 0
+               ? NULL
+               : bsearch(&wanted, writing->partitions, writing->partition_count, sizeof wanted, compare_partitions);
+}
+
+static bool name_partitions(struct writing *writing)
+{
+    struct cql_partition *all = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < writing->mutation_count; i++) {
+        const struct mutation *mutation = &writing->mutations[i];
+        const struct cql_table *table = mutation->statement->table;
+        for (size_t k = 0; table->key_count > table->partition_count && k < mutation->spans.count; k++) {
+            struct cql_partition named = {table, cql_partition_of(mutation->spans.at[k].low),
+                                          !mutation->spans.at[k].single};
+            if (count > 0 && compare_partitions(&all[count - 1], &named) == 0) all[count - 1].deletes |= named.deletes;
+            else *CQL_APPEND(&writing->request->arena, all, count) = named;
+        }
+        if (!arena_check(&writing->request->arena, 0, writing->err)) return false;
+    }
+    if (count > 1) qsort(all, count, sizeof *all, compare_partitions);
+    writing->partitions = all;
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0 && compare_partitions(&all[writing->partition_count - 1], &all[i]) == 0)
+            all[writing->partition_count - 1].deletes |= all[i].deletes;
+        else all[writing->partition_count++] = all[i];
+    }
+    return true;
+}
+
+static size_t partitions_of_one_table(const struct writing *writing, size_t first)
+{
+    size_t end = first;
+    while (end < writing->partition_count && writing->partitions[end].table == writing->partitions[first].table) end++;
+    return end - first;
+}
+
+static bool lock_all(struct writing *writing)
+{
+    if (!name_rows(writing) || (!writing->without_stamps && !name_partitions(writing))) return false;
+    for (size_t first = 0, count; first < writing->partition_count; first += count) {
+        count = partitions_of_one_table(writing, first);
+        if (!cql_lock_partitions(writing->request, &writing->partitions[first], count)) return false;
+    }
+    for (size_t first = 0, count; first < writing->row_count; first += count) {
+        count = rows_of_one_table(writing, first);
+        if (!lock_rows(writing, &writing->rows[first], count)) return false;
+    }
+    return true;
+}
+
+/* Deletions below every timestamp of the request change nothing, and need not be looked for. */
+static bool find_covering_deletions(struct writing *writing)
+{
+    int64_t least = INT64_MAX;
+    for (size_t i = 0; i < writing->mutation_count; i++)
+        least = MIN(least, writing->mutations[i].effect.time.timestamp);
+    for (size_t i = 0; i < writing->row_count; i++) {
+        struct named_row *named = &writing->rows[i];
+        struct cql_partition *partition = partition_of(writing, named->table, named->span.low);
+        if (partition != NULL && partition->newest.timestamp >= least &&
+            !cql_find_deletion(writing->request, partition, named->span.low, &named->covered))
+            return false;
+    }
+    return true;
 }
 
 /* A TTL that is counted from a clock that is behind would end early. Locking has told the session the time of the rows'
@@ -229,28 +325,8 @@ static void count_ttls_from_leaders(struct writing *writing)
     for (size_t i = 0; i < writing->mutation_count && !MUTATION("ttl_counted_from_own_clock"); i++) {
         struct mutation *mutation = &writing->mutations[i];
         int64_t behind_s = leaders_now - mutation->scope.now;
-        if (mutation->expiry != 0 && behind_s > 1) mutation->expiry += behind_s;
+        if (mutation->effect.expiry != 0 && behind_s > 1) mutation->effect.expiry += behind_s;
     }
-}
-
-static bool store_rows(struct writing *writing, const struct named_row *named, size_t count)
-{
-    struct table_writer *writer = NULL;
-    bool ok = table_writer_open(writing->request->txn, named->table->relation, &writer, writing->err);
-    for (const struct named_row *end = named + count; ok && named < end; named++) {
-        if (!named->changed) continue;
-        if (!cql_row_is_live(named->table, &named->row)) {
-            ok = named->stored.values == NULL || table_delete(writer, &named->stored, writing->err);
-            continue;
-        }
-        struct value *values = cql_row_store(&writing->request->arena, named->table, named->span.low, &named->row);
-        ok = (named->stored.values != NULL ? table_update(writer, &named->stored, values, writing->err)
-                                           : table_insert(writer, values, writing->err)) &&
-             arena_check(&writing->request->arena, 0, writing->err);
-    }
-    ok = ok && table_writer_finish(writer, writing->err);
-    table_writer_close(writer);
-    return ok;
 }
 
 /* ---- conditions ---- */
@@ -266,7 +342,7 @@ static struct cql_cell *checked_row(struct writing *writing, const struct mutati
     for (size_t i = 0; i < mutation->spans.count; i++) {
         if (!mutation->spans.at[i].single) continue;
         const struct named_row *named = row_from(writing, table, mutation->spans.at[i].low);
-        bool is_static = is_static_row(table, named->span.low), live = cql_row_is_live(table, &named->row);
+        bool is_static = cql_is_static_row(table, named->span.low), live = cql_row_is_live(table, &named->row);
         if (is_static != mutation->statement->checks_regular) *out_exists = live;
         *out_any = *out_any || live;
         for (size_t k = 0; live && k < table->column_count; k++)
@@ -378,14 +454,6 @@ static bool check_one_partition(const struct writing *writing)
 
 /* ---- changes ---- */
 
-static void clear_row(struct named_row *named)
-{
-    const struct cql_table *table = named->table;
-    memset(named->row.cells + table->key_count, 0, (table->column_count - table->key_count) * sizeof *named->row.cells);
-    named->row.marked = false;
-    named->changed = named->deleted = true;
-}
-
 static bool removes(const struct evaluated_change *change)
 {
     return change->value.p == NULL || change->change->kind == CHANGE_DELETE || change->change->kind == CHANGE_SUBTRACT;
@@ -409,150 +477,193 @@ static void note_overwrites(struct writing *writing, const struct mutation *muta
     const struct cql_table *table = named->table;
     if (named->last_changes == NULL)
         named->last_changes = arena_zalloc(&writing->request->arena, table->column_count * sizeof(void *));
-    if (named->deleted && mutation->statement->kind == STATEMENT_INSERT && !is_static) writing->overwrites = true;
+    if (named->is_deleted && mutation->statement->kind == STATEMENT_INSERT && !is_static) writing->overwrites = true;
     for (size_t i = 0; i < mutation->statement->change_count; i++) {
-        const struct evaluated_change *change = &mutation->changes[i];
-        const struct term *target = &change->change->target;
-        size_t column = target->kind == TERM_COLUMN ? target->position : target->parts[0].position;
+        const struct evaluated_change *change = &mutation->effect.changes[i];
+        size_t column = change->column;
         if (table->columns[column].is_static != is_static || cql_is_unset(change->value) || cql_is_unset(change->key))
             continue;
         const struct evaluated_change *earlier = named->last_changes[column];
-        if (!removes(change) && (named->deleted || (earlier != NULL && replaces(change, earlier))))
+        if (!removes(change) && (named->is_deleted || (earlier != NULL && replaces(change, earlier))))
             writing->overwrites = true;
         named->last_changes[column] = change;
     }
 }
 
-static bool change_row(struct writing *writing, struct mutation *mutation, struct named_row *named)
+static void add_effect(struct writing *writing, const struct mutation *mutation, struct named_row *named)
 {
     const struct cql_statement *statement = mutation->statement;
-    bool is_static = is_static_row(named->table, named->span.low);
-    if (deletes_rows(statement) && !(is_static && statement->access->has_clustering)) clear_row(named);
-    if (!(is_static ? statement->changes_static : statement->changes_regular)) return true;
-    named->changed = true;
-    if (writing->batch && !named->table->has_counters) note_overwrites(writing, mutation, named, is_static);
-    if (statement->kind == STATEMENT_INSERT && !is_static) {
-        int64_t expiry = named->inserted ? MAX(named->inserted_expiry, mutation->expiry) : mutation->expiry;
-        named->row = (struct cql_row){named->row.cells, true, expiry};
-        named->inserted = true;
-        named->inserted_expiry = expiry;
-    }
-    for (size_t i = 0; i < statement->change_count; i++) {
-        mutation->changes[i].expiry = mutation->expiry;
-        if (writing->batch)
-            *CQL_APPEND(&writing->request->arena, named->changes, named->change_count) = mutation->changes[i];
-    }
-    if (writing->batch) return arena_check(&writing->request->arena, 0, writing->err);
-    return cql_apply_changes(&writing->request->context, named->table, mutation->changes, statement->change_count,
-                             is_static, &named->row);
+    const struct cql_effect *effect = &mutation->effect;
+    bool is_static = cql_is_static_row(named->table, named->span.low);
+    if (!(is_static ? statement->changes_static : statement->changes_regular || effect->deletes)) return;
+    *CQL_APPEND(&writing->request->arena, named->effects, named->effect_count) = effect;
+    if (!writing->batch || named->table->has_counters || effect->time.chosen) return;
+    named->is_deleted = named->is_deleted || effect->deletes;
+    note_overwrites(writing, mutation, named, is_static);
 }
 
-static bool apply_batched_changes(struct writing *writing)
+static bool write_row(struct writing *writing, struct table_writer *writer, const struct table_row *old,
+                      struct cql_row_change change)
 {
-    for (struct named_row *named = writing->rows; named < writing->rows + writing->row_count; named++) {
-        if (named->deleted) clear_row(named);
-        else if (!cql_apply_changes(&writing->request->context, named->table, named->changes, named->change_count,
-                                    is_static_row(named->table, named->span.low), &named->row))
-            return false;
-        fiber_yield();
-    }
-    return true;
+    struct sql_context context = writing->request->context;
+    struct value *values;
+    context.arena = &writing->scratch;
+    change.stored = old->values;
+    change.without_stamps = writing->without_stamps;
+    return cql_change_row(&context, &change, &values) && cql_replace_row(writer, old, values, writing->err);
 }
 
-/* A span may hold more than its predicates allow, where they bound columns that are ordered in different directions. */
-static bool lies_in_range(struct mutation *mutation, struct arena *scratch, const struct cql_cell *row, bool *out)
+static bool store_rows(struct writing *writing, const struct named_row *named, size_t count)
 {
-    struct scope scope = mutation->scope;
-    scope.context.arena = scratch;
-    scope.row = row;
-    *out = true;
-    for (size_t i = 0; *out && i < mutation->statement->where_count; i++) {
-        const struct predicate *predicate = &mutation->statement->where[i];
-        if (!predicate->enforced && !cql_predicate_holds(&scope, predicate, &mutation->where[i], true, out))
-            return false;
+    struct table_writer *writer = NULL;
+    bool ok = table_writer_open(writing->request->txn, named->table->relation, &writer, writing->err);
+    for (const struct named_row *end = named + count; ok && named < end; named++) {
+        if (named->effect_count == 0 && named->deleted == CQL_NO_TIMESTAMP) continue;
+        arena_reset(&writing->scratch);
+        ok = write_row(writing, writer, &named->stored,
+                       (struct cql_row_change){named->table, NULL, named->span.low, named->span.key, named->effects,
+                                               named->effect_count, named->covered, named->deleted,
+                                               writing->mutations[0].scope.now});
+        if (count > 1) fiber_yield();
     }
-    return true;
+    ok = ok && table_writer_finish(writer, writing->err);
+    table_writer_close(writer);
+    return ok;
 }
 
-static bool delete_batch(struct writing *writing, struct mutation *mutation, struct table_writer *writer,
-                         const struct table_row *rows, size_t count, struct arena *scratch)
+/* ---- ranges ---- */
+
+struct range_deletion {
+    const struct cql_table *table;
+    struct cql_span span;
+    struct cql_time time;
+    struct table_writer *writer;
+    int64_t newest; /* of the rows in it */
+    bool overtaken; /* a row that it has locked was newer than its scan */
+};
+
+static void note_timestamps(struct writing *writing, struct range_deletion *deletion, const struct value *stored)
 {
-    const struct cql_table *table = mutation->statement->table;
-    struct table_row *doomed = ARENA_ARRAY(scratch, struct table_row, count);
-    enum row_lock_outcome *outcomes = ARENA_ARRAY(scratch, enum row_lock_outcome, count);
+    struct cql_row row = cql_row_read(&writing->scratch, deletion->table, stored, 0);
+    deletion->newest = MAX(deletion->newest, cql_row_timestamp(deletion->table, &row));
+}
+
+/* Passes over the named rows, which are written last. */
+static bool delete_batch(struct writing *writing, struct range_deletion *deletion, const struct table_row *rows,
+                         size_t count)
+{
+    const struct cql_table *table = deletion->table;
+    struct table_row *doomed = ARENA_ARRAY(&writing->scratch, struct table_row, count);
+    enum row_lock_outcome *outcomes = ARENA_ARRAY(&writing->scratch, enum row_lock_outcome, count);
     size_t doomed_count = 0;
     for (size_t i = 0; i < count; i++) {
         struct named_row wanted = {table, {value_view(rows[i].values[STORED_POSITION])}},
                          *named = row_from(writing, table, wanted.span.low);
-        bool inside;
-        if (named < writing->rows + writing->row_count && compare_rows(named, &wanted) == 0) continue;
-        if (!lies_in_range(mutation, scratch, cql_row_read(scratch, table, rows[i].values, 0).cells, &inside))
-            return false;
-        if (inside) doomed[doomed_count++] = rows[i];
+        if (named == writing->rows + writing->row_count || compare_rows(named, &wanted) != 0)
+            doomed[doomed_count++] = rows[i];
     }
     if (!table_lock_rows(writing->request->txn, table->relation, doomed, doomed_count, ROW_LOCK_UPDATE, ROW_WAIT,
-                         scratch, outcomes, writing->err))
+                         &writing->scratch, outcomes, writing->err))
         return false;
+    struct cql_row_change change = {table, .covered = CQL_NO_TIMESTAMP, .deleted = deletion->time.timestamp};
     for (size_t i = 0; i < doomed_count; i++) {
-        if (outcomes[i] == ROW_CHANGED) writing->overtaken = true;
-        if (outcomes[i] != ROW_GONE && !table_delete(writer, &doomed[i], writing->err)) return false;
+        if (outcomes[i] == ROW_CHANGED) deletion->overtaken = true;
+        if (outcomes[i] == ROW_GONE) continue;
+        struct arena_mark mark = arena_mark(&writing->scratch);
+        note_timestamps(writing, deletion, doomed[i].values);
+        if (!(deletion->time.chosen ? write_row(writing, deletion->writer, &doomed[i], change)
+                                    : cql_replace_row(deletion->writer, &doomed[i], NULL, writing->err)))
+            return false;
+        arena_release(&writing->scratch, mark);
     }
     return true;
 }
 
-static bool delete_scanned(struct writing *writing, struct mutation *mutation, struct cql_span span)
+/* The scan sees what earlier ranges of the request have changed. */
+static bool delete_scanned(struct writing *writing, struct range_deletion *deletion)
 {
     struct cql_request *request = writing->request;
-    const struct cql_table *table = mutation->statement->table;
-    bool ok = true, inside;
-    struct arena scratch = {0};
-    const struct named_row *end = row_from(writing, table, span.high);
-    for (struct named_row *named = row_from(writing, table, span.low); ok && named < end; named++) {
-        ok = lies_in_range(mutation, &scratch, named->row.cells, &inside);
-        if (ok && inside) clear_row(named);
-    }
     struct table_scan *scan = NULL;
-    struct table_writer *writer = NULL;
+    deletion->overtaken = false;
+    txn_statement(sql_txn_data(request->txn));
     embedded_set_reads(request->txn, EMBEDDED_SNAPSHOT);
-    ok = ok &&
-         cql_open_scan(request, table, (struct cql_spans){&span, 1}, (struct table_scan_options){0}, CQL_NULL, &scan) &&
-         table_writer_open(request->txn, table->relation, &writer, writing->err);
-    for (size_t count = 1; ok && count > 0; arena_reset(&scratch)) {
+    bool ok = storage_finish_statement(request->txn, writing->err) &&
+              cql_open_scan(request, deletion->table, (struct cql_spans){&deletion->span, 1},
+                            (struct table_scan_options){0}, CQL_NULL, &scan);
+    for (size_t count = 1; ok && count > 0; arena_reset(&writing->scratch)) {
         const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, writing->err) &&
-             delete_batch(writing, mutation, writer, rows, count, &scratch);
+        ok = table_scan_next(scan, &rows, &count, writing->err) && delete_batch(writing, deletion, rows, count);
     }
-    ok = ok && table_writer_finish(writer, writing->err);
-    table_writer_close(writer);
     table_scan_close(scan);
-    arena_deinit(&scratch);
     return ok;
 }
 
-/* A batch that has changed one of the rows since the scan may also have added some, and must not be deleted in part. So
- * the range is scanned again; that ends soon, as the rows stay locked. */
-static bool delete_range(struct writing *writing, struct mutation *mutation, struct cql_span span)
+/* At cluster version 2 no lock on the partition keeps writers out. A batch that has changed one of the rows since the scan may also
+ * have added some, and must not be deleted in part. So the range is scanned again; that ends soon, as the rows stay locked. */
+static bool delete_span(struct writing *writing, struct range_deletion *deletion)
 {
+    struct cql_span span = deletion->span;
+    struct named_row *first = row_from(writing, deletion->table, span.low),
+                     *end = row_from(writing, deletion->table, span.high);
     do {
-        writing->overtaken = false;
-        txn_statement(sql_txn_data(writing->request->txn));
-        if (!delete_scanned(writing, mutation, span)) return false;
-    } while (writing->overtaken);
+        if (!delete_scanned(writing, deletion)) return false;
+    } while (deletion->overtaken);
+    for (const struct named_row *named = first; named < end; named++, arena_reset(&writing->scratch))
+        note_timestamps(writing, deletion, named->stored.values);
+    struct cql_partition *partition = partition_of(writing, deletion->table, span.low);
+    int64_t timestamp;
+    if (!(partition != NULL ? cql_record_deletion(writing->request, deletion->writer, partition, span, deletion->time,
+                                                  deletion->newest, &timestamp)
+                            : cql_timestamp_over(deletion->time, deletion->newest, &timestamp, writing->err)))
+        return false;
+    for (struct named_row *named = first; named < end; named++) {
+        named->deleted = MAX(named->deleted, timestamp);
+        named->is_deleted = named->is_deleted || !deletion->time.chosen;
+    }
     return true;
 }
 
+static bool delete_range(struct writing *writing, struct mutation *mutation, struct cql_span span)
+{
+    const struct cql_statement *statement = mutation->statement;
+    if (!statement->access->has_clustering) span.low = cql_partition_of(span.low); /* with the static row */
+    struct cql_spans exact = cql_exact_spans(&mutation->scope, statement, mutation->where, span);
+    struct table_writer *writer = NULL;
+    bool ok = table_writer_open(writing->request->txn, statement->table->relation, &writer, writing->err);
+    for (size_t i = 0; ok && i < exact.count; i++)
+        ok = delete_span(writing, &(struct range_deletion){statement->table, exact.at[i], mutation->effect.time, writer,
+                                                           CQL_NO_TIMESTAMP});
+    ok = ok && table_writer_finish(writer, writing->err);
+    table_writer_close(writer);
+    return ok;
+}
+
+static bool store_partition(struct writing *writing, const struct cql_partition *partition)
+{
+    struct table_writer *writer = NULL;
+    bool ok = table_writer_open(writing->request->txn, partition->table->relation, &writer, writing->err) &&
+              cql_store_partition(writing->request, writer, partition) && table_writer_finish(writer, writing->err);
+    table_writer_close(writer);
+    return ok;
+}
+
+/* ---- the request ---- */
+
 static bool apply(struct writing *writing)
 {
+    if (!find_covering_deletions(writing)) return false;
     for (struct mutation *mutation = writing->mutations; mutation < writing->mutations + writing->mutation_count;
          mutation++) {
-        for (const struct cql_span *span = mutation->spans.at; span < mutation->spans.at + mutation->spans.count;
-             span++)
-            if (span->single ? !change_row(writing, mutation, row_from(writing, mutation->statement->table, span->low))
-                             : !delete_range(writing, mutation, *span))
-                return false;
+        for (size_t i = 0; i < mutation->spans.count; i++) {
+            struct cql_span span = mutation->spans.at[i];
+            if (span.single) add_effect(writing, mutation, row_from(writing, mutation->statement->table, span.low));
+            else if (!delete_range(writing, mutation, span)) return false;
+        }
+        if (!arena_check(&writing->request->arena, 0, writing->err)) return false;
         if (writing->batch) fiber_yield();
     }
-    if (writing->batch && !apply_batched_changes(writing)) return false;
+    for (size_t i = 0; i < writing->partition_count; i++)
+        if (writing->partitions[i].deletes && !store_partition(writing, &writing->partitions[i])) return false;
     for (size_t first = 0, count; first < writing->row_count; first += count) {
         count = rows_of_one_table(writing, first);
         if (!store_rows(writing, &writing->rows[first], count)) return false;
@@ -560,44 +671,47 @@ static bool apply(struct writing *writing)
     return true;
 }
 
-/* The log orders writes, which agrees with a timestamp that a driver takes from its clock. One that the application has chosen asks
- * for another order, like USING TIMESTAMP. Cassandra, too, ignores it for counters and conditions. */
-static bool check_timestamp(const struct writing *writing)
+static bool evaluate_all(struct writing *writing, const struct cql_call *calls)
 {
-    const struct cql_message *message = &writing->request->message;
-    if (!message->has_timestamp || writing->request->write != WRITES_ROWS || writing->mutation_count == 0) return true;
-    int64_t ahead_s = message->timestamp_us / 1000000 - writing->mutations[0].scope.now;
-    return (ahead_s >= -TIMESTAMP_SLACK_S && ahead_s <= TIMESTAMP_SLACK_S) ||
-           sql_fail(
-               writing->err, "0A000",
-               "A timestamp that is more than a day from the cluster's time is not supported: writes take effect in the "
-               "order of their commits");
-}
-
-bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_t count, bool batch)
-{
-    struct writing writing = {request, request->context.error, ARENA_ARRAY(&request->arena, struct mutation, count),
-                              count, .batch = batch};
-    bool conditional = false, applied = true;
+    struct cql_request *request = writing->request;
+    size_t count = writing->mutation_count;
+    bool conditional = false;
     for (size_t i = 0; i < count; i++) {
-        if (!evaluate(request, calls[i], &writing.mutations[i]) || !arena_check(&request->arena, 0, writing.err))
+        if (!evaluate(request, calls[i], &writing->mutations[i]) || !arena_check(&request->arena, 0, writing->err))
             return false;
         conditional = conditional || is_conditional(calls[i].statement);
     }
     request->write = conditional                                            ? WRITES_CONDITIONALLY
                      : count > 0 && calls[0].statement->table->has_counters ? WRITES_COUNTERS
                                                                             : WRITES_ROWS;
-    if (!check_timestamp(&writing) || (conditional && !check_one_partition(&writing)) || !name_rows(&writing))
-        return false;
-    embedded_set_reads(request->txn, EMBEDDED_LATEST);
-    for (size_t first = 0, rows; first < writing.row_count; first += rows) {
-        rows = rows_of_one_table(&writing, first);
-        if (!lock_rows(&writing, &writing.rows[first], rows)) return false;
+    struct cql_time time = default_time(request);
+    for (size_t i = 0; i < count; i++) {
+        const struct term *own = calls[i].statement->timestamp;
+        if (!evaluate_time(writing, &writing->mutations[i], own != NULL ? own : calls[i].batch_timestamp, time))
+            return false;
     }
+    return !conditional || check_one_partition(writing);
+}
+
+bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_t count, bool batch)
+{
+    struct writing writing = {request,
+                              request->context.error,
+                              ARENA_ARRAY(&request->arena, struct mutation, count),
+                              count,
+                              .batch = batch,
+                              .without_stamps = gate_cluster_version(data_gate(request->server->options.data)) <
+                                                CLUSTER_VERSION_3};
+    if (!evaluate_all(&writing, calls) || !lock_all(&writing)) return false;
     count_ttls_from_leaders(&writing);
+    bool conditional = request->write == WRITES_CONDITIONALLY, applied = true;
     for (size_t i = 0; conditional && i < count; i++)
         if (!conditions_hold(&writing, &writing.mutations[i], &applied)) return false;
-    if (applied && !apply(&writing)) return false;
+    arena_init(&writing.scratch, CQL_REQUEST_MEMORY_MAX);
+    heavy_charge(&request->context, &writing.scratch);
+    bool ok = !applied || apply(&writing);
+    arena_deinit(&writing.scratch);
+    if (!ok) return false;
     if (writing.overwrites)
         cql_warn(request, "The batch writes what an earlier statement of it deleted or set. The statements share a "
                           "timestamp, so the deletion or the greater value wins");

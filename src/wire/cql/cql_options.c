@@ -7,13 +7,16 @@
 
 #define misconfigured(context, ...) sql_fail((context)->error, "F0000", __VA_ARGS__)
 
-/* All but the first two tune Cassandra's storage. They change no result, so they are kept only to be shown. */
+enum { DEFAULT_GRACE_S = 864000 };
+
+/* All but the first three tune Cassandra's storage. They change no result, so they are kept only to be shown. */
 static const struct {
     const char *name;
     enum cql_kind kind;
 } table_options[] = {
     {"comment", CQL_TEXT},
     {"default_time_to_live", CQL_INT},
+    {"gc_grace_seconds", CQL_INT},
     {"additional_write_policy", CQL_TEXT},
     {"bloom_filter_fp_chance", CQL_DOUBLE},
     {"caching", CQL_MAP},
@@ -22,7 +25,6 @@ static const struct {
     {"crc_check_chance", CQL_DOUBLE},
     {"dclocal_read_repair_chance", CQL_DOUBLE},
     {"extensions", CQL_MAP},
-    {"gc_grace_seconds", CQL_INT},
     {"max_index_interval", CQL_INT},
     {"memtable", CQL_TEXT},
     {"memtable_flush_period_in_ms", CQL_INT},
@@ -123,9 +125,10 @@ int64_t cql_replication_factor(const struct cql_keyspace *keyspace)
     return 0;
 }
 
-bool cql_check_table_options(struct sql_context *context, const struct cql_table *table, int64_t *out_default_ttl)
+bool cql_check_table_options(struct sql_context *context, struct cql_table *table)
 {
-    *out_default_ttl = 0;
+    table->default_ttl = 0;
+    table->grace_s = DEFAULT_GRACE_S;
     for (size_t i = 0; i < table->options.count; i++) {
         const struct cql_option *option = &table->options.at[i];
         struct bytes value;
@@ -142,10 +145,11 @@ bool cql_check_table_options(struct sql_context *context, const struct cql_table
             return misconfigured(context, "Missing sub-option 'class' for the 'compaction' option");
         if (table_options[known].kind == CQL_INT && cql_integer(value) < 0)
             return misconfigured(context, "%s must be greater than or equal to 0", option->name);
-        if (strcmp(option->name, "default_time_to_live") == 0) *out_default_ttl = cql_integer(value);
+        if (strcmp(option->name, "default_time_to_live") == 0) table->default_ttl = cql_integer(value);
+        if (strcmp(option->name, "gc_grace_seconds") == 0) table->grace_s = cql_integer(value);
     }
-    if (*out_default_ttl > CQL_TTL_MAX)
+    if (table->default_ttl > CQL_TTL_MAX)
         return misconfigured(context, "default_time_to_live must be less than or equal to %d", CQL_TTL_MAX);
-    return *out_default_ttl == 0 || !table->has_counters ||
+    return table->default_ttl == 0 || !table->has_counters ||
            cql_invalid(context->error, "Cannot set default_time_to_live on a table with counters");
 }

@@ -278,7 +278,10 @@ static void parse_using(struct parser *parser, struct cql_statement *statement)
 {
     if (!parser_takes(parser, "using")) return;
     do {
-        if (parser_sees(parser, "timestamp")) parser_refuse(parser, "USING TIMESTAMP");
+        if (parser_takes(parser, "timestamp")) {
+            statement->timestamp = parse_value(parser);
+            continue;
+        }
         if (statement->kind == STATEMENT_DELETE) parser_unexpected(parser, "'timestamp'");
         if (statement->kind == STATEMENT_BATCH) parser_refuse(parser, "A TTL for a whole batch");
         parser_expect(parser, "ttl");
@@ -449,6 +452,8 @@ static void parse_batch(struct parser *parser, struct cql_statement *statement)
     parser_expect(parser, "batch");
     parse_using(parser, statement);
     for (struct cql_statement child = {0}; parse_modification(parser, &child); child = (struct cql_statement){0}) {
+        if (child.timestamp != NULL && statement->timestamp != NULL)
+            parser_fail(parser, "22023", "Timestamp must be set either on BATCH or individual statements");
         *CQL_APPEND(parser->arena, statement->children, statement->child_count) = child;
         parser_takes(parser, ";");
     }

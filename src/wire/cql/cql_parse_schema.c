@@ -171,7 +171,7 @@ static void parse_alteration(struct parser *parser, struct cql_statement *statem
             else parse_column_name(parser, definition);
         } while (parser_takes(parser, ","));
         if (several) parser_expect(parser, ")");
-        if (parser_sees(parser, "using")) parser_refuse(parser, "USING TIMESTAMP");
+        if (parser_sees(parser, "using")) parser_refuse(parser, "Dropping a column USING TIMESTAMP");
     } else if (parser_sees(parser, "alter")) {
         parser_refuse(parser, "Altering the type of a column or field");
     } else {

@@ -47,7 +47,7 @@ struct cql_selection {
     size_t aggregate_count;
     bool *used;           /* for each column: a selector names it */
     size_t group_columns; /* rows that agree in so many columns of the key form a group; 0: no GROUP BY */
-    bool backward;
+    bool backward, has_writetime;
     bool may_lag;          /* a read at ONE may miss acknowledged writes */
     struct bytes metadata; /* the protocol's description of the result's columns */
 };
@@ -68,6 +68,7 @@ struct predicate *cql_fixing(const struct cql_statement *statement, size_t colum
 /* These set statement->table, too. */
 bool cql_bind_select(struct binder *binder, struct cql_statement *statement);
 bool cql_bind_modification(struct binder *binder, struct cql_statement *statement);
+bool cql_bind_timestamp(struct binder *binder, struct cql_statement *statement); /* of a batch, after its statements */
 
 /* ---- evaluation ---- */
 
@@ -123,11 +124,24 @@ struct cql_spans {
 
 bool cql_partition_key(struct sql_context *context, const struct bytes *values, size_t count, struct bytes *out);
 struct bytes cql_partition_of(struct bytes position); /* also the position of its static row */
+static inline bool cql_is_static_row(const struct cql_table *table, struct bytes position)
+{
+    return table->key_count > table->partition_count && cql_partition_of(position).n == position.n;
+}
 struct bytes cql_concat(struct arena *arena, struct bytes first, struct bytes second);
 static inline struct bytes cql_end_of(struct arena *arena, struct bytes prefix)
 {
     return cql_concat(arena, prefix, BYTES_LIT("\xff"));
 }
+/* After its rows and its deleted ranges (cql_ranges.c). */
+static inline struct bytes cql_end_of_partition(struct arena *arena, struct bytes partition)
+{
+    return cql_concat(arena, partition, BYTES_LIT("\xff\xff\xff"));
+}
+/* The parts of a span of cql_spans_of that hold only rows which match. They differ from it where a bound is on several columns
+ * that are ordered in different directions. */
+struct cql_spans cql_exact_spans(struct scope *scope, const struct cql_statement *statement,
+                                 const struct operand *operands, struct cql_span span);
 /* The spans that hold all rows which the predicates can match, in the order of reading. A given partition has the span of
  * its static row first, if `with_static`, and those of its other rows if `with_rows`. */
 bool cql_spans_of(struct scope *scope, const struct cql_statement *statement, const struct operand *operands,

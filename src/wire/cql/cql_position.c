@@ -146,6 +146,12 @@ static int compare_spans(const void *a, const void *b)
     return bytes_compare(((const struct cql_span *)a)->low, ((const struct cql_span *)b)->low);
 }
 
+static bool is_bound_on(const struct predicate *predicate, size_t column)
+{
+    return predicate->op >= OP_LT && predicate->op <= OP_GE && predicate->left.kind <= TERM_COLUMN &&
+           cql_first_column(predicate) == column;
+}
+
 /* The spans are relative to the partition. */
 static bool find_slices(const struct planner *planner, struct cql_spans *out)
 {
@@ -164,15 +170,59 @@ static bool find_slices(const struct planner *planner, struct cql_spans *out)
         if (span->single) continue;
         span->low = cql_concat(arena, prefix, BYTES_LIT("\0")); /* past the static row */
         span->high = cql_end_of(arena, prefix);
-        for (size_t i = 0; i < planner->statement->where_count; i++) {
-            const struct predicate *predicate = &planner->statement->where[i];
-            if (predicate->op >= OP_LT && predicate->op <= OP_GE && predicate->left.kind <= TERM_COLUMN &&
-                cql_first_column(predicate) == fixed && !apply_bound(planner, i, prefix, span))
+        for (size_t i = 0; i < planner->statement->where_count; i++)
+            if (is_bound_on(&planner->statement->where[i], fixed) && !apply_bound(planner, i, prefix, span))
                 return false;
-        }
     }
     if (out->count > 1) qsort(out->at, out->count, sizeof *out->at, compare_spans);
     return true;
+}
+
+/* (a, b) > (x, y) holds where a > x, and where a = x and b > y. Each of these is one span, whatever the columns' directions. */
+static struct cql_spans keep_within_bound(const struct planner *planner, size_t which, struct bytes prefix,
+                                          struct cql_spans spans)
+{
+    struct arena *arena = planner->context->arena;
+    const struct predicate *predicate = &planner->statement->where[which];
+    const struct cql_column *columns = planner->table->columns + cql_first_column(predicate);
+    const struct bytes *values = columns_of(arena, predicate, planner->operands[which].values.at);
+    struct cql_spans kept = {0};
+    for (size_t i = 0, width = cql_column_span(predicate); i < width; i++) {
+        struct buf key = {0};
+        buf_put_bytes(&key, prefix);
+        cql_put_key(columns[i].type, values[i], columns[i].descending, &key);
+        struct bytes longer = cql_take(arena, &key);
+        bool inclusive = i + 1 == width && (predicate->op == OP_LE || predicate->op == OP_GE);
+        bool is_low = (predicate->op >= OP_GT) != columns[i].descending;
+        struct bytes edge = is_low != inclusive ? cql_end_of(arena, longer) : longer;
+        struct bytes low = is_low ? edge : prefix, high = is_low ? cql_end_of(arena, prefix) : edge;
+        for (size_t k = 0; k < spans.count; k++) {
+            struct cql_span part = spans.at[k];
+            if (bytes_compare(low, part.low) > 0) part.low = low;
+            if (bytes_compare(high, part.high) < 0) part.high = high;
+            if (bytes_compare(part.low, part.high) < 0) *CQL_APPEND(arena, kept.at, kept.count) = part;
+        }
+        prefix = longer;
+    }
+    return kept;
+}
+
+struct cql_spans cql_exact_spans(struct scope *scope, const struct cql_statement *statement,
+                                 const struct operand *operands, struct cql_span span)
+{
+    struct arena *arena = scope->context.arena;
+    const struct cql_table *table = statement->table;
+    struct planner planner = {&scope->context, statement, table, operands};
+    size_t fixed = statement->access->fixed_count;
+    struct buf key = {0};
+    buf_put_bytes(&key, cql_partition_of(span.low));
+    for (size_t i = table->partition_count; i < fixed; i++)
+        cql_put_key(table->columns[i].type, span.key[i], table->columns[i].descending, &key);
+    struct bytes prefix = cql_take(arena, &key);
+    struct cql_spans spans = {arena_copy(arena, &span, sizeof span), 1};
+    for (size_t i = 0; i < statement->where_count; i++)
+        if (is_bound_on(&statement->where[i], fixed)) spans = keep_within_bound(&planner, i, prefix, spans);
+    return spans;
 }
 
 /* ---- the whole table ---- */

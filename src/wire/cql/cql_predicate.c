@@ -92,7 +92,7 @@ static bool sort_choices(struct sql_context *context, void *ctx)
     struct choices *c = ctx;
     c->sorted = (struct cql_items){arena_copy(context->arena, c->given.at, c->given.count * sizeof *c->given.at),
                                    c->given.count};
-    cql_sort(context->arena, cql_type_make(context->arena, CQL_SET, &c->type, 1), &c->sorted, NULL);
+    cql_sort(context->arena, cql_type_make(context->arena, CQL_SET, &c->type, 1), &c->sorted);
     return true;
 }
 

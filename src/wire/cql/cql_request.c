@@ -3,11 +3,13 @@
 #include <openssl/sha.h>
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/clock.h"
 #include "query/expr/heavy.h"
 #include "query/value/datetime.h"
 #include "query/value/scalar.h"
+#include "session/gate/gate.h"
 #include "wire/cql/cql_internal.h"
 
 enum { PREPARED_BYTES_MAX = 64 << 20, PREPARED_TEXT_MAX = 1 << 20, PLAN_BYTES_MAX = 32 << 20 };
@@ -32,6 +34,15 @@ struct prepared {
 };
 
 /* ---- names and privileges ---- */
+
+bool cql_require_version_3(struct cql_request *request, const char *feature)
+{
+    struct sql_txn *txn = request->txn;
+    return sql_txn_ok(
+        txn,
+        gate_require_version(data_gate(request->server->options.data), CLUSTER_VERSION_3, feature, &txn->data_error),
+        request->context.error);
+}
 
 bool cql_require_keyspace(struct cql_request *request, const char *name, const struct cql_keyspace **out)
 {
@@ -109,6 +120,7 @@ static bool make_plan(struct cql_request *request, struct arena *arena, struct b
     if (statement->kind < STATEMENT_BATCH && !bind_statement(request, plan, &binder, statement)) return false;
     for (size_t i = 0; i < statement->child_count; i++)
         if (!bind_statement(request, plan, &binder, &statement->children[i])) return false;
+    if (statement->child_count > 0 && !cql_bind_timestamp(&binder, statement)) return false;
     plan->markers = binder.markers;
     return true;
 }
@@ -401,7 +413,7 @@ static bool run_plan(struct cql_request *request, const struct plan *plan, struc
     if (statement->kind != STATEMENT_BATCH) return cql_define(request, statement, keyspace_of(plan, statement));
     struct cql_call *calls = ARENA_ARRAY(&request->arena, struct cql_call, statement->child_count);
     for (size_t i = 0; i < statement->child_count; i++)
-        calls[i] = (struct cql_call){&statement->children[i], call.arguments};
+        calls[i] = (struct cql_call){&statement->children[i], call.arguments, statement->timestamp};
     return run_batch(request, statement->batch, calls, statement->child_count);
 }
 

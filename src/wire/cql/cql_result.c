@@ -160,7 +160,8 @@ static bool add_to_group(struct cql_page *page, const struct cql_cell *row)
         page->group_position = cql_copy(&page->group_arena, buf_view(&page->position));
         page->group_row = ARENA_ARRAY(&page->group_arena, struct cql_cell, column_count);
         for (size_t i = 0; i < column_count; i++)
-            page->group_row[i] = (struct cql_cell){cql_copy(&page->group_arena, row[i].value), row[i].expiry};
+            page->group_row[i] = (struct cql_cell){cql_copy(&page->group_arena, row[i].value), row[i].expiry,
+                                                   .stamps = cql_copy(&page->group_arena, row[i].stamps)};
     }
     page->scope.row = row;
     for (size_t i = 0; i < selection->aggregate_count; i++)

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/clock.h"
 #include "env/clock_guard.h"
+#include "query/storage/row.h"
 #include "wire/cql/cql_internal.h"
 
 struct cql_row cql_row_read(struct arena *arena, const struct cql_table *table, const struct value *stored, int64_t now)
@@ -36,20 +37,43 @@ bool cql_row_is_live(const struct cql_table *table, const struct cql_row *row)
     return row->marked;
 }
 
-struct value *cql_row_store(struct arena *arena, const struct cql_table *table, struct bytes position,
-                            const struct cql_row *row)
+int64_t cql_row_timestamp(const struct cql_table *table, const struct cql_row *row)
 {
-    struct value *stored = ARENA_ARRAY(arena, struct value, STORED_CELLS + table->column_count);
-    int64_t expiry = row->marked ? row->marker_expiry : -1;
-    for (size_t i = 0; i < table->column_count; i++) {
-        stored[STORED_CELLS + i] = cql_cell_store(arena, table->columns[i].type, row->cells[i]);
-        if (i >= table->key_count && row->cells[i].value.p != NULL)
-            expiry = cql_later_expiry(expiry, row->cells[i].expiry);
+    struct cql_cell marker = {row->marked ? BYTES_LIT("") : CQL_NULL,
+                              .stamps = row->cells[table->key_count - 1].stamps};
+    int64_t newest = cql_cell_timestamp(marker);
+    for (size_t i = table->key_count; i < table->column_count; i++)
+        newest = MAX(newest, cql_cell_timestamp(row->cells[i]));
+    return newest;
+}
+
+bool cql_lock_positions(struct cql_request *request, const struct cql_table *table, const struct bytes *positions,
+                        size_t count, enum row_lock_mode mode, struct arena *arena, struct table_row *out)
+{
+    struct sql_error *err = request->context.error;
+    enum row_lock_outcome *outcomes = ARENA_ARRAY(arena, enum row_lock_outcome, MIN(count, (size_t)TABLE_BATCH_ROWS));
+    catalog_guard(request->txn, table->relation);
+    for (size_t first = 0; first < count; first += TABLE_BATCH_ROWS) {
+        size_t end = MIN(count, first + TABLE_BATCH_ROWS);
+        for (size_t i = first; i < end; i++) {
+            struct buf key = {0};
+            struct value position = value_bytes(positions[i]);
+            index_put_keys(table->relation, relation_primary(table->relation), &position, 1, &key);
+            out[i] = (struct table_row){cql_take(arena, &key)};
+        }
+        if (!table_lock_rows(request->txn, table->relation, out + first, end - first, mode, ROW_WAIT, arena, outcomes,
+                             err) ||
+            !arena_check(arena, 0, err))
+            return false;
     }
-    stored[STORED_POSITION] = value_bytes(position);
-    stored[STORED_MARKER] = row->marked ? value_int(row->marker_expiry) : value_null();
-    stored[STORED_EXPIRY] = expiry != 0 ? value_int(expiry) : value_null();
-    return stored;
+    return true;
+}
+
+bool cql_replace_row(struct table_writer *writer, const struct table_row *old, struct value *values,
+                     struct sql_error *err)
+{
+    if (values == NULL) return old->values == NULL || table_delete(writer, old, err);
+    return old->values != NULL ? table_update(writer, old, values, err) : table_insert(writer, values, err);
 }
 
 bool cql_open_scan(struct cql_request *request, const struct cql_table *table, struct cql_spans spans,

@@ -214,7 +214,7 @@ bool cql_define_table(struct sql_context *context, const struct cql_keyspace *ke
                                statement->order[i].column);
         out->columns[column].descending = statement->order[i].descending;
     }
-    return cql_check_table_options(context, out, &out->default_ttl);
+    return cql_check_table_options(context, out);
 }
 
 struct ranked_column {

@@ -46,7 +46,7 @@ struct cql_table {
     struct cql_index *indexes;
     size_t index_count;
     struct cql_options options;
-    int64_t default_ttl;
+    int64_t default_ttl, grace_s; /* the options default_time_to_live and gc_grace_seconds */
     bool has_static, has_counters;
     const struct relation *relation;           /* NULL for a system table */
     void (*produce)(struct system_rows *rows); /* of a system table; NULL if it is empty */
@@ -80,8 +80,8 @@ struct cql_options cql_merge_options(struct arena *arena, struct cql_options old
 /* Also gives the classes their full names. *out_replicas is how many replicas the options ask for. */
 bool cql_check_keyspace_options(struct sql_context *context, const char *keyspace, struct cql_options *options,
                                 int64_t *out_replicas);
-int64_t cql_replication_factor(const struct cql_keyspace *keyspace); /* 0 if it has none */
-bool cql_check_table_options(struct sql_context *context, const struct cql_table *table, int64_t *out_default_ttl);
+int64_t cql_replication_factor(const struct cql_keyspace *keyspace);                /* 0 if it has none */
+bool cql_check_table_options(struct sql_context *context, struct cql_table *table); /* and sets its fields by them */
 
 #define CQL_DATA_CENTER "datacenter1"
 

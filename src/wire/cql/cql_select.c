@@ -50,7 +50,10 @@ static void keep_static_row(struct reading *reading, const struct value *stored)
 {
     struct arena *arena = &reading->partition_arena;
     struct cql_row row = cql_row_read(arena, reading->table, stored, reading->page.scope.now);
-    for (size_t i = 0; i < reading->table->column_count; i++) row.cells[i].value = cql_copy(arena, row.cells[i].value);
+    for (size_t i = 0; i < reading->table->column_count; i++) {
+        row.cells[i].value = cql_copy(arena, row.cells[i].value);
+        row.cells[i].stamps = cql_copy(arena, row.cells[i].stamps);
+    }
     reading->static_row = cql_row_is_live(reading->table, &row) ? row.cells : NULL;
 }
 
@@ -74,7 +77,7 @@ static bool visit(struct reading *reading, const struct value *stored, bool thro
 {
     const struct cql_table *table = reading->table;
     struct bytes position = value_view(stored[STORED_POSITION]), partition = cql_partition_of(position);
-    bool is_static = table->key_count > table->partition_count && partition.n == position.n;
+    bool is_static = cql_is_static_row(table, position);
     arena_reset(&reading->page.scratch);
     if (!cql_check_clock(reading->request, table, stored, reading->page.scope.now)) return false;
     if (table->has_static && !bytes_equal(partition, reading->partition)) {
@@ -114,7 +117,7 @@ static void clip(struct reading *reading, struct cql_spans *spans)
     if (position.n == 0) return;
     bool finished = position.n == partition.n || cql_page_has_enough_of(&reading->page, partition);
     if (!reading->statement->access->partitions_given) {
-        clip_span(arena, spans->at, finished ? cql_end_of(arena, partition) : position, false);
+        clip_span(arena, spans->at, finished ? cql_end_of_partition(arena, partition) : position, false);
         return;
     }
     size_t first = 0, end;
@@ -255,6 +258,7 @@ bool cql_select(struct cql_request *request, struct cql_call call)
     struct reading reading = {.request = request, .statement = statement, .table = statement->table};
     struct scope scope = cql_scope(request, call.arguments);
     bool ok = cql_page_init(&reading.page, request, call) && cql_check_privileges(request, reading.table, MAY_READ) &&
+              (!statement->selection->has_writetime || cql_require_version_3(request, "writetime")) &&
               cql_evaluate_operands(&scope, statement->where, statement->where_count, &reading.operands) &&
               (reading.table->relation != NULL ? read_table(&reading, &scope) : read_system_table(&reading)) &&
               cql_page_finish(&reading.page);

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "env/stall.h"
+#include "query/expr/heavy.h"
 #include "query/value/scalar.h"
 #include "wire/cql/cql_internal.h"
 
@@ -13,6 +14,7 @@ enum {
     QUEUED_BYTES_MAX = 1 << 20,
     IDLE_BUFFER_BYTES = 8 << 10,
     ANONYMOUS_FRAME_BYTES_MAX = 16 << 10,
+    COMPRESSED_BYTES_MIN = 512, /* smaller responses are sent as they are */
 };
 
 enum phase { PHASE_NEW, PHASE_LOGIN, PHASE_CHECKING, PHASE_READY };
@@ -28,6 +30,7 @@ struct connection {
     size_t job_count, job_bytes;
     bool paused;
     enum phase phase;
+    enum cql_compression compression;
     struct principal principal;
     char keyspace[CQL_OBJECT_NAME_MAX + 1];
     unsigned events;
@@ -38,6 +41,8 @@ struct job {
     struct link link;
     struct connection *connection;
     struct bytes frame;
+    size_t size; /* of the frame, once it is expanded */
+    enum cql_compression compression;
     struct cql_request request;
 };
 
@@ -96,7 +101,8 @@ static void put_supported(struct buf *out)
 {
     buf_put_be16(out, 3);
     cql_put_string("COMPRESSION", out);
-    buf_put_be16(out, 0);
+    buf_put_be16(out, COMPRESSION_COUNT - 1);
+    for (size_t i = COMPRESSION_NONE + 1; i < COMPRESSION_COUNT; i++) cql_put_string(cql_compression_names[i], out);
     cql_put_string("CQL_VERSION", out);
     buf_put_be16(out, 1);
     cql_put_string(CQL_LANGUAGE_VERSION, out);
@@ -132,6 +138,7 @@ static bool answer(struct connection *connection, struct cql_request *request, s
         return true;
     case OPCODE_STARTUP: {
         bool admitted = access_is_logged_in(data_access(request->server->options.data), connection->principal);
+        connection->compression = message->compression;
         connection->phase = admitted ? PHASE_READY : PHASE_LOGIN;
         cql_frame_begin(out, message->stream, admitted ? OPCODE_READY : OPCODE_AUTHENTICATE);
         if (!admitted) cql_put_string("org.apache.cassandra.auth.PasswordAuthenticator", out);
@@ -150,6 +157,63 @@ static bool answer(struct connection *connection, struct cql_request *request, s
     }
 }
 
+/* ---- compression ---- */
+
+static bool is_compressed(enum cql_compression compression, const uint8_t *header)
+{
+    return compression != COMPRESSION_NONE && (header[1] & FRAME_COMPRESSED) != 0;
+}
+
+/* Leaves the frame null if it is not valid. */
+static void expand_request(void *ctx)
+{
+    struct job *job = ctx;
+    uint8_t *frame = arena_alloc(&job->request.arena, job->size);
+    memcpy(frame, job->frame.p, CQL_HEADER_BYTES);
+    frame[1] &= (uint8_t)~FRAME_COMPRESSED;
+    bool valid = cql_expand(job->compression, text_from(job->frame, CQL_HEADER_BYTES), frame + CQL_HEADER_BYTES);
+    job->frame = valid ? bytes_of(frame, job->size) : CQL_NULL;
+}
+
+static void compress_response(void *ctx)
+{
+    struct job *job = ctx;
+    struct buf plain = job->request.output, *out = &job->request.output;
+    *out = (struct buf){0};
+    buf_put(out, plain.p, CQL_HEADER_BYTES);
+    out->p[1] |= FRAME_COMPRESSED;
+    cql_compress(job->compression, text_from(buf_view(&plain), CQL_HEADER_BYTES), out);
+    cql_frame_end(out);
+    buf_deinit(&plain);
+}
+
+/* Returns false if the node is stopping, and the work was not done. */
+static bool run_on_frame(struct job *job, size_t size, void (*run)(void *job))
+{
+    if (size <= HEAVY_INPUT_BYTES) {
+        run(job);
+        return true;
+    }
+    struct error ignored;
+    struct data_session *session = data_session_open(job->request.server->options.data, job->connection->principal);
+    bool done = data_offload(session, run, job, &ignored) == ST_OK;
+    data_session_close(session);
+    return done;
+}
+
+static bool read_request(struct job *job, struct sql_error *err)
+{
+    struct cql_request *request = &job->request;
+    request->message.stream = get_be16(job->frame.p + 2);
+    if (is_compressed(job->compression, job->frame.p) && !run_on_frame(job, job->size, expand_request))
+        return sql_fail(err, "57P01", "The node is stopping");
+    if (job->frame.p == NULL)
+        return sql_fail(err, "08P01", "The body is not valid %s", cql_compression_names[job->compression]);
+    return cql_message_parse(&request->arena, job->frame, &request->message, err);
+}
+
+/* ---- jobs ---- */
+
 static void take_frames(struct connection *connection);
 
 static void run_job(void *ctx)
@@ -160,14 +224,14 @@ static void run_job(void *ctx)
     struct cql_request *request = &job->request;
     struct sql_error err;
     if (connection->stream != NULL) {
-        if (cql_message_parse(&request->arena, job->frame, &request->message, &err) &&
-            answer(connection, request, &err))
-            cql_frame_end(&request->output);
+        if (read_request(job, &err) && answer(connection, request, &err)) cql_frame_end(&request->output);
         else cql_frame_error(&request->output, &request->message, request->write, &err);
+        if (job->compression != COMPRESSION_NONE && request->output.n >= COMPRESSED_BYTES_MIN)
+            run_on_frame(job, request->output.n, compress_response); /* else it goes as it is */
     }
     if (connection->stream != NULL) env_stream_write(connection->stream, buf_view(&request->output));
     link_remove(&job->link);
-    connection->job_bytes -= job->frame.n;
+    connection->job_bytes -= job->size;
     arena_deinit(&request->arena);
     buf_deinit(&request->output);
     mem_free(job);
@@ -176,16 +240,18 @@ static void run_job(void *ctx)
     else if (connection->job_count == 0) connection_free(connection);
 }
 
-static void start_job(struct connection *connection, struct bytes frame)
+static void start_job(struct connection *connection, struct bytes frame, size_t size)
 {
     struct job *job = mem_zalloc(sizeof *job);
+    job->size = size;
+    job->compression = connection->compression;
     job->connection = connection;
     job->request.server = connection->server;
     arena_init(&job->request.arena, CQL_REQUEST_MEMORY_MAX);
     job->frame = cql_copy(&job->request.arena, frame);
     list_push_back(&connection->jobs, &job->link);
     connection->job_count++;
-    connection->job_bytes += frame.n;
+    connection->job_bytes += size;
     data_spawn(connection->server->options.data, run_job, job);
 }
 
@@ -225,7 +291,13 @@ static void take_frames(struct connection *connection)
             continue;
         }
         if (size > connection->input.n - taken) break;
-        start_job(connection, bytes_of(header, size));
+        struct bytes frame = bytes_of(header, size);
+        size_t expanded = is_compressed(connection->compression, header)
+                              ? CQL_HEADER_BYTES +
+                                    cql_expanded_size(connection->compression, text_from(frame, CQL_HEADER_BYTES))
+                              : size;
+        if (expanded > size_max) refuse_size(connection, get_be16(header + 2), expanded, size_max);
+        else start_job(connection, frame, expanded);
         taken += size;
     }
     if (taken > 0) buf_consume(&connection->input, taken);

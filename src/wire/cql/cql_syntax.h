@@ -161,7 +161,7 @@ struct cql_statement {
     size_t where_count, condition_count;
     struct ordering *group, *order; /* `order` is also CLUSTERING ORDER */
     size_t group_count, order_count;
-    struct term *limit, *partition_limit, *ttl, *json_row; /* each may be NULL */
+    struct term *limit, *partition_limit, *ttl, *timestamp, *json_row; /* each may be NULL */
     bool default_unset;
     struct change *changes;
     size_t change_count;

@@ -62,7 +62,7 @@ static void set_texts(struct system_rows *rows, const char *name, const char *co
     const struct cql_type *type = rows->table->columns[cql_find_column(rows->table, name)].type;
     struct cql_items items = {ARENA_ARRAY(arena, struct bytes, count), count};
     for (size_t i = 0; i < count; i++) items.at[i] = bytes_str(texts[i]);
-    cql_sort(arena, type, &items, NULL);
+    cql_sort(arena, type, &items);
     set_value(rows, name, cql_join(arena, type, items));
 }
 

@@ -196,7 +196,7 @@ struct literal {
 static bool sort_and_join(struct sql_context *context, void *ctx)
 {
     struct literal *literal = ctx;
-    cql_sort(context->arena, literal->type, &literal->items, NULL);
+    cql_sort(context->arena, literal->type, &literal->items);
     *literal->out = cql_join(context->arena, literal->type, literal->items);
     return true;
 }

@@ -15,7 +15,7 @@ ROWS, BATCH_ROWS = 25_000, 1000
 with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     session = connect(cluster.nodes[0])
     session.execute(KEYSPACE.format("logs"))
-    session.execute("CREATE TABLE logs.lines (file int, line int, PRIMARY KEY (file, line))")
+    session.execute("CREATE TABLE logs.lines (file int, line int, PRIMARY KEY (file, line)) WITH gc_grace_seconds = 1")
     insert = session.prepare("INSERT INTO logs.lines (file, line) VALUES (?, ?) USING TTL ?")
     for file, ttl, first in [*((1, 0, first) for first in range(0, ROWS, BATCH_ROWS)), (2, 1, 0)]:
         batch = BatchStatement()
@@ -49,5 +49,5 @@ with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
         cursor.execute('SELECT count(*) FROM logs."lines$rows"')
         return cursor.fetchone()[0]
 
-    wait_until(lambda: stored_rows() == 2, "the expired rows are deleted")
+    wait_until(lambda: stored_rows() == 2, "the expired rows and the tombstones are deleted")
     session.cluster.shutdown()
