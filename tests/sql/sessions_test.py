@@ -305,6 +305,19 @@ class Sessions(unittest.TestCase):
         self.a("COMMIT")
         self.assertEqual(delete.exception().pgcode, "23503")
 
+    def test_a_child_needs_a_parent_in_its_snapshot(self):
+        self.a("CREATE TABLE child (id int REFERENCES t)")
+        for change, key, sqlstate in (("INSERT INTO t VALUES (3)", 3, "23503"),
+                                      ("DELETE FROM t WHERE id = 2", 2, "40001")):
+            self.a("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+            self.b(change)
+            with self.fails(sqlstate):
+                self.a(f"INSERT INTO child VALUES ({key})")
+            self.a("ROLLBACK")
+        self.a("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT 1")
+        self.b("UPDATE t SET v = 1")
+        self.a("INSERT INTO child VALUES (1); COMMIT")
+
     def test_an_index_build_waits_for_writers(self):
         self.a("BEGIN; UPDATE t SET v = 9 WHERE id = 1")
         build = self.blocked(self.b, "CREATE INDEX ON t (v)")

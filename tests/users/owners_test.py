@@ -71,6 +71,26 @@ def an_administrator_of_a_database_lends_only_its_own_rights(root):
     denied(dba, "TABLE made", "DROP TABLE made")
 
 
+def lent_rights_end_at_a_database_that_others_administer(root):
+    dba = Client(root.node, "dba")
+    assert root.http("PUT", "/vault")[0] == 200 and root.http("PUT", "/vault/a.csv", b"x\nhidden\n")[0] == 200
+    functions = ("CREATE FUNCTION helper() RETURNS text LANGUAGE plpgsql AS "
+                 "$$ BEGIN RETURN (SELECT x FROM read_csv('/vault/a.csv', header => true)); END $$",
+                 "CREATE FUNCTION fetched() RETURNS text SECURITY DEFINER RETURN helper()")
+    works(root, *functions)
+    assert works(dba, "SELECT fetched()") == "hidden\n"
+    works(root, *functions, "CREATE ROLE reader IN ROLE pg_read_all_data", database="shop")
+    assert works(root, "SELECT fetched()", database="shop") == "hidden\n"
+    works(dba, "CREATE MATERIALIZED VIEW fetching AS SELECT helper() WITH NO DATA", database="shop")
+    for statement in ("SELECT fetched()", "ALTER MATERIALIZED VIEW fetching OWNER TO reader"):
+        assert "42501" in dba.psql(statement, database="shop"), statement
+    works(root, "ALTER MATERIALIZED VIEW fetching OWNER TO reader", database="shop")
+    assert "42501" in dba.psql("REFRESH MATERIALIZED VIEW fetching", database="shop")
+    replace = "CREATE OR REPLACE FUNCTION helper() RETURNS text LANGUAGE plpgsql AS $$ BEGIN {}; RETURN user; END $$"
+    assert "42501" in dba.psql(replace.format("ALTER ROLE root PASSWORD NULL"), "SELECT fetched()", database="shop")
+    assert works(dba, replace.format("TRUNCATE goods"), "SELECT fetched()", database="shop").endswith("root\n")
+
+
 def code_runs_as_its_owner(root, app):
     works(root, "CREATE ROLE keeper", "CREATE TABLE kept AS SELECT 1 n", "ALTER TABLE kept OWNER TO keeper",
           "CREATE FUNCTION keep() RETURNS int SECURITY DEFINER LANGUAGE sql AS 'SELECT n FROM public.kept'",
@@ -112,6 +132,7 @@ with Cluster(CAIRN, 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     an_owner_runs_its_migrations(root, app, guest)
     an_owner_reaches_nothing_else(root, app)
     an_administrator_of_a_database_lends_only_its_own_rights(root)
+    lent_rights_end_at_a_database_that_others_administer(root)
     code_runs_as_its_owner(root, app)
     a_user_without_inherit_must_set_the_role(root)
     a_restore_keeps_the_owners(root)

@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import psycopg2
+import pymongo
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster  # noqa: E402
@@ -57,6 +58,13 @@ def databases():
     listed = user_list()
     assert "createdb on cluster\n" in listed and "database shop" in listed, listed
     assert "shadow" not in listed and "other" not in listed, listed
+    with pymongo.MongoClient("127.0.0.1", cluster.port, username="root", password=PASSWORD) as client:
+        client.docs.things.insert_one({})
+    check("42P04", "app", "CREATE DATABASE docs")
+    check("42P04", "app", "CREATE DATABASE template0")
+    check(None, "app", "CREATE DATABASE lost")
+    check(None, "root", "DROP DATABASE lost")
+    assert "lost" not in user_list()
     check(None, "root", "ALTER ROLE app NOCREATEDB")
     check("42501", "app", "CREATE DATABASE late", database="shop")
 

@@ -78,6 +78,8 @@ def a_view_belongs_to_its_creator(root, ann):
     assert ann.psql("TABLE by_dba") == "99\n"
     root.psql("ALTER TABLE notes FORCE ROW LEVEL SECURITY")
     assert ann.psql("TABLE by_dba", "TABLE counted") == "1\n99\n"
+    past = "SELECT count(*) FROM cairn.past(NULL::notes, now())"
+    assert root.psql(past) == "99\n" and "42501" in dba.psql(past)
     target = f"host={root.node.host} port={root.node.port} user=root dbname=cairn"
     assert "by_dba OWNER TO dba" in run("pg_dump", "-s", "-t", "by_dba", target, PGPASSWORD=root.password)
 

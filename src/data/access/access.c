@@ -59,10 +59,16 @@ bool access_is_logged_in(const struct access *access, struct principal principal
     return !access_is_locked(access) || principal.is_node || access_name(access, principal) != NULL;
 }
 
+static bool is_out_of_reach(struct principal principal, struct access_object object)
+{
+    return principal.only_database != NULL && ((object.type != ON_DATABASE && object.type != ON_RELATION) ||
+                                               strcmp(object.name, principal.only_database) != 0);
+}
+
 unsigned access_privileges(const struct access *access, struct principal principal, struct access_object object)
 {
     if (!access_is_locked(access) || principal.is_node) return MAY_ALL;
-    if (access_name(access, principal) == NULL) return 0;
+    if (access_name(access, principal) == NULL || is_out_of_reach(principal, object)) return 0;
     return policy_privileges(&access->policy, principal.role_id, object) |
            (principal.is_lent && object.type == ON_DATABASE ? MAY_CONNECT : 0u);
 }
@@ -77,6 +83,11 @@ enum status access_check(const struct access *access, struct principal principal
                          "this cluster has no users yet: run 'cairn user create' with a node's --tls directory");
     }
     if (privileges == 0 || (access_privileges(access, principal, object) & privileges) == privileges) return ST_OK;
+    if (is_out_of_reach(principal, object))
+        return error_set(
+            err, ST_DENIED,
+            "the rights of '%s' are lent only within database '%s', whose administrators can change its code",
+            access_name(access, principal), principal.only_database);
     struct buf needed = {0};
     privileges_describe(privileges, &needed);
     bool named = object.name != NULL && object.name[0] != 0;

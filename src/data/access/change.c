@@ -72,7 +72,7 @@ static enum status propose(struct access *access, struct bytes encoded, bool *ou
 static enum status authorize(struct access *access, struct principal principal, const struct policy_change *changes,
                              size_t count, struct error *err)
 {
-    const char *self = access_name(access, principal);
+    const char *self = principal.only_database == NULL ? access_name(access, principal) : NULL;
     bool own = self != NULL;
     for (size_t i = 0; own && i < count; i++) {
         enum policy_verb verb = changes[i].verb;

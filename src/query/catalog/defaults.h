@@ -21,6 +21,12 @@ struct default_entry {
     const char *value;         /* of the setting; "" for privileges */
 };
 
+/* An owner has all privileges by default, so this entry too says what is taken away. */
+static inline bool default_is_of_owner(const struct default_entry *entry)
+{
+    return entry->object_kind != 0 && entry->scope == 0 && strcmp(entry->name, entry->grant.role_name) == 0;
+}
+
 struct default_list {
     struct default_entry *entries; /* in the statement's arena */
     size_t count;

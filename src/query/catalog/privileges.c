@@ -57,6 +57,36 @@ static bool is_member(const struct sql_txn *txn, uint64_t member, uint64_t role,
     return member != 0 && policy_is_member(access_policy(access_of(txn)), member, role, inheriting);
 }
 
+static bool administers_cluster(const struct sql_txn *txn, uint64_t role_id)
+{
+    return (policy_privileges(access_policy(access_of(txn)), role_id, (struct access_object){ON_CLUSTER}) &
+            MAY_ADMINISTER) != 0;
+}
+
+/* Whether the database has an administrator that lacks the role's rights. */
+static bool has_lesser_administrator(const struct sql_txn *txn, uint64_t role_id)
+{
+    const struct policy *policy = access_policy(access_of(txn));
+    for (size_t i = 0; i < policy->grant_count; i++) {
+        const struct grant *grant = &policy->grants[i];
+        if (grant->type == ON_DATABASE && (grant->privileges & MAY_ADMINISTER) != 0 &&
+            strcmp(grant->name, txn->names.database_name) == 0 && !is_member(txn, grant->role_id, role_id, false) &&
+            !administers_cluster(txn, grant->role_id))
+            return true;
+    }
+    return false;
+}
+
+/* An administrator of the database can replace any function, view or trigger that the owner's code reaches. It must not
+ * gain the owner's files, other databases or roles by that. */
+struct principal privileges_lent_by(const struct sql_txn *txn, uint64_t role_id)
+{
+    struct principal invoker = data_principal(txn->data);
+    bool gains_nothing = invoker.role_id == role_id && invoker.only_database == NULL;
+    bool confined = !gains_nothing && access_is_locked(access_of(txn)) && has_lesser_administrator(txn, role_id);
+    return (struct principal){role_id, .is_lent = true, .only_database = confined ? txn->names.database_name : NULL};
+}
+
 bool privileges_user_inherits(const struct sql_txn *txn, const char *user, const char *role)
 {
     return strcmp(user, role) == 0 ||
@@ -274,7 +304,7 @@ bool privileges_role_administers(const struct sql_txn *txn, const char *role)
 {
     uint64_t id = privileges_role_id(txn, role);
     if (id == 0) return !access_is_locked(access_of(txn));
-    return (held_by_role(txn, id, (struct access_object){ON_CLUSTER}, NULL) & MAY_ADMINISTER) != 0;
+    return administers_cluster(txn, id);
 }
 
 bool privileges_view_under_policies(const struct sql_txn *txn, const struct relation *view,
@@ -294,6 +324,8 @@ bool privileges_under_policies(const struct sql_txn *txn, const struct relation 
     const struct role *role = acts_as_role(txn) ? role_named(txn, txn->names.user) : role_named(txn, session_user(txn));
     if (role != NULL && role->bypasses_row_security &&
         (acts_as_role(txn) ? may_become(txn, role->name) : role->id == data_principal(txn->data).role_id))
+        return false;
+    if (data_principal(txn->data).only_database != NULL && privileges_role_administers(txn, txn->names.user))
         return false;
     unsigned privileges = table->forces_row_security ? held_on(txn, (struct access_object){ON_CLUSTER}, NULL)
                                                      : privileges_held(txn, table);
@@ -450,9 +482,10 @@ bool privileges_check_execute(struct sql_txn *txn, const struct relation *routin
 }
 
 /* Who may insert into a table may draw from the sequences of its columns. */
-bool privileges_check_nextval(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err)
+bool privileges_check_sequence(struct sql_txn *txn, const struct relation *sequence, unsigned or_else,
+                               struct sql_error *err)
 {
-    if (privileges_held(txn, sequence) & (MAY_INSERT | MAY_UPDATE)) return true;
+    if (privileges_held(txn, sequence) & (MAY_INSERT | or_else)) return true;
     const struct relation *owner = schema_object(&txn->names, sequence->sequence.owner_oid);
     return (owner != NULL && privileges_held(txn, owner) & MAY_INSERT) ||
            privileges_check_relation(txn, sequence, MAY_INSERT, err);

@@ -47,6 +47,8 @@ bool privileges_in_database(struct sql_txn *txn, const char *user, struct databa
 const struct stored_grant *privileges_owner_grant(const struct relation *object); /* or NULL */
 /* Whether the current user administers the cluster, or is a member of the role. */
 bool privileges_include_role(const struct sql_txn *txn, const char *role);
+/* The principal under which an owner's code runs for the current user. */
+struct principal privileges_lent_by(const struct sql_txn *txn, uint64_t role_id);
 /* Makes this the current user, as for SECURITY DEFINER. The caller changes back in the same way. */
 bool privileges_become(struct sql_txn *txn, struct principal principal, const char *user, struct sql_error *err);
 
@@ -74,7 +76,9 @@ bool privileges_check_relation(struct sql_txn *txn, const struct relation *relat
                                struct sql_error *err);
 bool privileges_check_query(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);
 bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err);
-bool privileges_check_nextval(struct sql_txn *txn, const struct relation *sequence, struct sql_error *err);
+/* Requires USAGE, or else the other privilege. */
+bool privileges_check_sequence(struct sql_txn *txn, const struct relation *sequence, unsigned or_else,
+                               struct sql_error *err);
 /* May the user read or write it in any way? Everybody may read the system's relations. */
 bool privileges_hold_any(const struct sql_txn *txn, const struct relation *relation);
 /* Whether grants matter: the cluster has users, or the session has used SET ROLE. */

@@ -1,5 +1,7 @@
 /* composite.c - CREATE TYPE … AS, its attributes, and the types that columns may have.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/partitions.h"
+#include "query/catalog/routine.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/types.h"
 #include "query/value/type_io.h"
@@ -40,6 +42,16 @@ bool create_composite(struct ddl *ddl, const PgQuery__CompositeTypeStmt *node)
     return type != NULL && ddl_store(ddl, type);
 }
 
+static bool index_names_type(struct ddl *ddl, const struct index *index, const struct relation *type, bool *out)
+{
+    if (!text_names_object(ddl, index->predicate_sql, type, out)) return false;
+    for (size_t k = 0; !*out && k < index->key_count; k++) {
+        *out = type_object(index->keys[k].type) == type->oid; /* as a function's result, it is not named */
+        if (!*out && !text_names_object(ddl, index->keys[k].expression_sql, type, out)) return false;
+    }
+    return true;
+}
+
 bool composite_check_unused(struct ddl *ddl, const struct relation *type)
 {
     if (!catalog_lock(ddl->txn, type, DATA_EXCLUSIVE, ddl->err) || !catalog_refresh(ddl->txn, ddl->err)) return false;
@@ -57,6 +69,12 @@ bool composite_check_unused(struct ddl *ddl, const struct relation *type)
         }
         for (size_t k = 0; !used && k < user->constraint_count; k++)
             if (!text_names_object(ddl, user->constraints[k].check_sql, type, &used)) return false;
+        for (size_t k = 0; !used && k < user->index_count; k++)
+            if (!index_names_type(ddl, &user->indexes[k], type, &used)) return false;
+        for (size_t k = 0; !used && k < partition_expression_count(user); k++)
+            if (!text_names_object(ddl, user->partitioning->expressions[k].sql, type, &used)) return false;
+        for (size_t k = 0; !used && k < user->trigger_count; k++)
+            if (!text_names_object(ddl, user->triggers[k].when_sql, type, &used)) return false;
         if (used)
             return sql_fail(ddl->err, "0A000",
                             "changing the attributes of type \"%s\" is not supported while %s \"%s\" uses it",

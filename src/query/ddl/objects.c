@@ -104,6 +104,8 @@ static bool set_view_columns(struct ddl *ddl, struct relation *view, const PgQue
         const struct column *kept = &view->columns[i];
         if (strcmp(kept->name, name) != 0)
             return sql_fail(ddl->err, "42P16", "cannot change name of view column \"%s\" to \"%s\"", kept->name, name);
+        if (type_is_composite(column->type) && kept->type == TYPE_RECORD) /* as an earlier version stored a whole row */
+            view->columns[i].type = column->type;
         if (column->type != TYPE_UNKNOWN && (kept->type != column->type || kept->typmod != column->typmod))
             return sql_fail(ddl->err, "42P16", "cannot change data type of view column \"%s\"", name);
         uint32_t collation = kept->collation;

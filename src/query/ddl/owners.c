@@ -76,7 +76,7 @@ bool ddl_run_as_owner(struct ddl *ddl, const struct relation *object, bool (*ste
     struct principal invoker = data_principal(txn->data);
     const char *user = arena_strdup(ddl->arena, sql_txn_user(txn));
     size_t undo_count = txn->settings->undo_count, deferred_bytes = txn->storage->deferred_triggers.n;
-    bool ok = privileges_become(txn, (struct principal){owner->role_id, .is_lent = true}, owner->role_name, ddl->err) &&
+    bool ok = privileges_become(txn, privileges_lent_by(txn, owner->role_id), owner->role_name, ddl->err) &&
               step(ddl, ctx);
     if (ok && txn->storage->deferred_triggers.n > deferred_bytes) /* it would fire with the invoker's rights */
         ok = sql_fail(ddl->err, "42501", "cannot fire deferred trigger within security-restricted operation");
@@ -155,11 +155,13 @@ static bool give(struct ddl *ddl, uint32_t oid, const char *name)
     return true;
 }
 
-/* Nobody can pass an object to a role whose rights it lacks, or that could not have made it there. */
+/* Nobody can pass an object to a role whose rights it lacks, or that could not have made it there. An administrator of the
+ * database can, but not a query that would then run with that role's rights. */
 static bool check_can_give(struct ddl *ddl, const struct relation *object, const char *name)
 {
-    if (administers(ddl)) return true;
+    if (administers(ddl) && relation_shown_kind(object) != OBJECT_MATERIALIZED_VIEW) return true;
     if (!privileges_include_role(ddl->txn, name)) return fail_membership(ddl, name);
+    if (administers(ddl)) return true;
     if (object->kind == OBJECT_NAMESPACE) return ddl_check_in_database(ddl, MAY_CREATE);
     const struct relation *schema = ddl_object(ddl, object->namespace_oid);
     return schema == NULL || schema->temporary ||

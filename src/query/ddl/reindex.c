@@ -9,6 +9,7 @@
  * replacement's storage id to the index and removes the replacement. So the index answers queries and enforces uniqueness
  * all the while, and keeps its oid, by which constraints name it. */
 #include "base/mutation.h"
+#include "query/catalog/partitions.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/owners.h"
@@ -134,6 +135,25 @@ static bool reindex_table(struct ddl *ddl, const struct reindex *options, struct
     return true;
 }
 
+/* A table with PARTITION BY has its entries in its partitions. */
+static bool reindex_tree(struct ddl *ddl, const struct reindex *options, struct rebuild rebuild)
+{
+    const struct relation *table = ddl_object(ddl, rebuild.table_oid);
+    if (table == NULL || !relation_is_partitioned(table)) return reindex_table(ddl, options, rebuild, false);
+    const struct index *index = rebuild.index_oid != 0 ? schema_index(&ddl->txn->names, rebuild.index_oid, NULL) : NULL;
+    struct rebuild *parts = ARENA_ARRAY(ddl->arena, struct rebuild, partition_count(table));
+    size_t count = 0;
+    for (size_t i = 0; i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&ddl->txn->names, table, i);
+        const struct index *own = partition != NULL && index != NULL ? partition_index(partition, index) : NULL;
+        if (partition != NULL && (rebuild.index_oid == 0 || own != NULL))
+            parts[count++] = (struct rebuild){partition->oid, own != NULL ? own->oid : 0};
+    }
+    for (size_t i = 0; i < count; i++)
+        if (!reindex_tree(ddl, options, parts[i])) return false;
+    return true;
+}
+
 /* Namespace 0 is the whole database. Each table has transactions of its own, so that only one is locked at a time. */
 static bool reindex_tables(struct ddl *ddl, const struct reindex *options, uint32_t namespace_oid)
 {
@@ -143,7 +163,8 @@ static bool reindex_tables(struct ddl *ddl, const struct reindex *options, uint3
     uint32_t own_temporary = schema_find_namespace(&ddl->txn->names, "pg_temp");
     for (size_t i = 0; i < count; i++) {
         const struct relation *object = objects[i];
-        if (object->kind == OBJECT_TABLE && (namespace_oid == 0 || object->namespace_oid == namespace_oid) &&
+        if (object->kind == OBJECT_TABLE && !relation_is_partitioned(object) &&
+            (namespace_oid == 0 || object->namespace_oid == namespace_oid) &&
             (!object->temporary || object->namespace_oid == own_temporary))
             oids[chosen++] = object->oid;
     }
@@ -190,7 +211,10 @@ bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node)
         return false;
     if (node->relation != NULL) {
         struct rebuild rebuild;
-        return find_target(ddl, node, &rebuild) && reindex_table(ddl, &options, rebuild, false);
+        if (!find_target(ddl, node, &rebuild)) return false;
+        return (!relation_is_partitioned(ddl_object(ddl, rebuild.table_oid)) ||
+                sql_txn_check_alone(ddl->txn, "REINDEX of a table with PARTITION BY", ddl->err)) &&
+               reindex_tree(ddl, &options, rebuild);
     }
     if (node->kind == PG_QUERY__REINDEX_OBJECT_TYPE__REINDEX_OBJECT_SCHEMA) {
         uint32_t namespace_oid = schema_find_namespace(&ddl->txn->names, node->name);

@@ -336,9 +336,8 @@ static bool run_as_definer(struct routine_frame *frame)
                         "permission denied: the owner of a SECURITY DEFINER routine, \"%s\", no longer exists",
                         routine->owner);
     /* What was created before the cluster had users has no role, and lends no rights. */
-    bool ok = privileges_become(
-                  txn, routine->owner_role != 0 ? (struct principal){routine->owner_role, .is_lent = true} : invoker,
-                  routine->owner, frame->err) &&
+    bool ok = privileges_become(txn, routine->owner_role != 0 ? privileges_lent_by(txn, routine->owner_role) : invoker,
+                                routine->owner, frame->err) &&
               run_body(frame);
     return privileges_become(txn, invoker, user, ok ? frame->err : ARENA_NEW(frame->scratch, struct sql_error)) && ok;
 }

@@ -8,6 +8,7 @@
 #include "query/catalog/row_security.h"
 #include "query/ddl/ddl.h"
 #include "query/ddl/grants.h"
+#include "query/document/collection.h"
 #include "query/session/session_internal.h"
 #include "session/gate/gate.h"
 
@@ -74,7 +75,8 @@ static bool add_membership(struct role_statement *statement, bool grant, const c
 static bool user_has_option(struct sql_txn *txn, const char *option)
 {
     const struct access *access = data_access(txn->engine->options.data);
-    return access != NULL && role_has_option(access_policy(access), privileges_role_id(txn, sql_txn_user(txn)), option);
+    return access != NULL && data_principal(txn->data).only_database == NULL &&
+           role_has_option(access_policy(access), privileges_role_id(txn, sql_txn_user(txn)), option);
 }
 
 static bool add_password(struct role_statement *statement, const char *role, const char *password)
@@ -490,6 +492,63 @@ static bool grant_on_database(struct role_statement *statement, const PgQuery__G
                              *role == 0 && (stored & MAY_CREATE_TEMPORARY) != 0 ? TEMPORARY_REVOKED : 0u, stored);
 }
 
+static bool find_database_owner(struct sql_txn *txn, const char *name, const char **out, struct sql_error *err)
+{
+    struct sql_database *database;
+    struct default_list list;
+    *out = NULL;
+    if (!database_open(txn, name, &database, err)) return strcmp(err->sqlstate, "3D000") == 0;
+    if (!defaults_read(txn, DEFAULT_DATABASE_GRANTS, false, &list, err)) return false;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct stored_grant *grant = &list.entries[i].grant;
+        if (list.entries[i].scope == database->oid && (grant->privileges & MAY_OWN) != 0 &&
+            privileges_role_exists(txn, grant))
+            *out = grant->role_name;
+    }
+    return true;
+}
+
+struct collection_search {
+    struct doc_context context;
+    uint32_t table;
+    const char *database;
+    bool found;
+};
+
+static enum status search_collections(struct data_session *data, void *ctx, struct error *err)
+{
+    struct collection_search *search = ctx;
+    doc_clear_error(&search->context);
+    search->found = collection_list(&search->context, search->table, search->database).count != 0;
+    return doc_status(&search->context, err);
+}
+
+/* A grant on a database also covers MongoDB's database of that name. */
+static bool has_collections(struct sql_txn *txn, const char *name, bool *out, struct sql_error *err)
+{
+    *out = false;
+    if (strchr(name, '.') != NULL) return true;
+    struct data_session *data = data_session_open(txn->engine->options.data, PRINCIPAL_NODE);
+    struct collection_search search = {{.session = data, .caller = txn->data, .budget = sql_txn_budget(txn)},
+                                       .database = name};
+    enum status st = data_internal_table_open(data, DOCUMENT_TABLE, &search.table, &txn->data_error);
+    if (st == ST_OK) st = txn_run(data, TXN_REPEATABLE_READ, search_collections, &search, &txn->data_error);
+    data_session_close(data);
+    arena_deinit(&search.context.arena);
+    *out = search.found;
+    return st == ST_NOT_FOUND || sql_txn_ok(txn, st, err);
+}
+
+/* CREATEDB gives a grant on the name, so nothing may go by that name yet. */
+static bool check_name_is_free(struct sql_txn *txn, const char *name, struct sql_error *err)
+{
+    bool taken;
+    if (strcmp(name, "template0") == 0 || strcmp(name, "template1") == 0)
+        return sql_fail(err, "42P04", "database \"%s\" already exists", name);
+    return has_collections(txn, name, &taken, err) &&
+           (!taken || sql_fail(err, "42P04", "database \"%s\" already exists, with MongoDB's collections", name));
+}
+
 /* The owner of a database is one of its administrators, whom the catalogs name. */
 static bool store_database_owner(struct role_statement *statement, const char *name, const char *role)
 {
@@ -549,6 +608,7 @@ static bool create_database(struct role_statement *statement, PgQuery__Node *nod
     if (by_option && owner == NULL) owner = arena_strdup(&txn->arena, sql_txn_user(txn));
     if (by_option && !privileges_include_role(txn, owner))
         return sql_fail(statement->err, "42501", "permission denied: must be member of role \"%s\"", owner);
+    if (by_option && !check_name_is_free(txn, create->dbname, statement->err)) return false;
     if (!ddl_run(txn, node, tag, statement->err)) return false;
     if (owner == NULL) return true;
     txn->run->irrevocable = true;
@@ -573,7 +633,8 @@ static bool drop_absent(struct role_statement *statement, const PgQuery__DropdbS
 }
 
 /* Grants on a database go by its name and outlast it, so that its administrator can create it again. An owner with CREATEDB
- * does not need that, and would gather a grant for each scratch database. */
+ * does not need that, and would gather a grant for each scratch database. Nor does an owner keep its grant when another user
+ * drops the database: it would administer the next one of that name. */
 static bool drop_database(struct role_statement *statement, PgQuery__Node *node)
 {
     struct sql_txn *txn = statement->session->txn;
@@ -583,10 +644,19 @@ static bool drop_database(struct role_statement *statement, PgQuery__Node *node)
     statement->tag = "DROP DATABASE";
     if (!privileges_check(txn, change.object, MAY_ADMINISTER, statement->err))
         return drop_absent(statement, node->dropdb_stmt);
-    if (!ddl_run(txn, node, tag, statement->err)) return false;
-    statement->is_authorized = true; /* the user only gives up its own grant */
-    return !user_has_option(txn, ROLE_OPTION_CREATEDB) || in_policy(statement, change.role, change.object) == 0 ||
-           add(statement, change);
+    const char *owner;
+    bool gives_up = user_has_option(txn, ROLE_OPTION_CREATEDB) && in_policy(statement, change.role, change.object) != 0;
+    bool still_used = false;
+    if (!find_database_owner(txn, change.object.name, &owner, statement->err) ||
+        (gives_up && !has_collections(txn, change.object.name, &still_used, statement->err)) ||
+        !ddl_run(txn, node, tag, statement->err))
+        return false;
+    statement->is_authorized = true; /* only grants on the dropped database are taken */
+    if (gives_up && !still_used && !add(statement, change)) return false;
+    if (owner == NULL || strcmp(owner, change.role) == 0 || in_policy(statement, owner, change.object) == 0)
+        return true;
+    change.role = owner;
+    return add(statement, change);
 }
 
 /* DROP OWNED also takes the role's grants in this database out of the cluster's policy. */
@@ -681,6 +751,8 @@ static bool change_defaults(struct role_statement *statement, const PgQuery__Gra
         if (*role == 0 && node->grant_option && node->is_grant)
             return sql_fail(statement->err, "0LP01", "grant options can only be granted to roles");
         if (*role == 0 && node->grant_option) continue;
+        inverted |= default_is_of_owner(&target);
+        if (inverted && node->grant_option && !node->is_grant) continue; /* an owner always has the options */
         unsigned privileges = inverted ? asked
                                        : grant_change_bits((struct grant_change){node->is_grant, node->grant_option,
                                                                                  .privileges = asked});

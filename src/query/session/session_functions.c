@@ -48,7 +48,7 @@ static bool next_value(struct call *call, const struct value *arguments, struct 
     *out = value_int(0);
     return sequence_argument(call, arguments[0], &sequence) &&
            (sequence->temporary || sql_txn_check_writable(call->context->txn, "nextval()", call->context->error)) &&
-           privileges_check_nextval(call->context->txn, sequence, call->context->error) &&
+           privileges_check_sequence(call->context->txn, sequence, MAY_UPDATE, call->context->error) &&
            sequence_next(call->context->txn, sequence, &out->i, call->context->error);
 }
 
@@ -57,7 +57,10 @@ static bool current_value(struct call *call, const struct value *arguments, stru
     const struct relation *sequence = NULL;
     *out = value_int(0);
     if (call->argument_count > 0 && !sequence_argument(call, arguments[0], &sequence)) return false;
-    return sequence_current(call->context->txn, sequence, &out->i, call->context->error);
+    struct sql_txn *txn = call->context->txn;
+    const struct relation *read = sequence != NULL ? sequence : schema_object(&txn->names, txn->last_sequence);
+    return (read == NULL || privileges_check_sequence(txn, read, MAY_READ, call->context->error)) &&
+           sequence_current(txn, sequence, &out->i, call->context->error);
 }
 
 static bool set_value(struct call *call, const struct value *arguments, struct value *out)

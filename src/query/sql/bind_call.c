@@ -1,6 +1,8 @@
 /* bind_call.c - calls of scalar functions, aggregates, window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/collations.h"
+#include "query/catalog/routine.h"
+#include "query/catalog/txn.h"
 #include "query/func/variadic.h"
 #include "query/sql/bind_collation.h"
 #include "query/sql/bind_extension.h"
@@ -168,6 +170,13 @@ static bool same_frame(struct builder *builder, const struct frame *a, const str
            (a->end_offset == NULL || expr_equal(builder, a->end_offset, b->end_offset));
 }
 
+uint32_t bind_returned_rows(struct binder *binder, const struct resolved_call *call)
+{
+    if (type_is_composite(call->result_type)) return type_object(call->result_type);
+    if (call->function == NULL || (call->function->flags & FUNCTION_ROUTINE) == 0) return 0;
+    return schema_object(&binder->builder->txn->names, (uint32_t)call->function->variant)->routine->result_relation;
+}
+
 /* What stands for a call's result: its column, or a record of its columns. */
 static struct expr *pending_result(struct binder *binder, const struct pending_call *pending, int location)
 {
@@ -178,10 +187,10 @@ static struct expr *pending_result(struct binder *binder, const struct pending_c
         named_columns_add(binder, &fields,
                           (struct named_column){binder->builder->columns[column->number].name, column});
     }
-    return fields.count == 1 &&
-                   (pending->call.resolved.result_type != TYPE_RECORD || fields.items[0].value->type == TYPE_RECORD)
+    return fields.count == 1 && (!type_is_row(pending->call.resolved.result_type) ||
+                                 fields.items[0].value->type == pending->call.resolved.result_type)
                ? fields.items[0].value
-               : bind_row(binder, fields);
+               : bind_as_row_of(binder, bind_returned_rows(binder, &pending->call.resolved), bind_row(binder, fields));
 }
 
 struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, struct pending_call *pending)
@@ -426,10 +435,6 @@ static struct expr *bind_built_in(struct binder *binder, const PgQuery__FuncCall
         return NULL;
     for (size_t i = 0; syntax->agg_within_group && i < syntax->n_agg_order; i++)
         expr_list_add(binder->builder, &call->args, bind_expr(binder, syntax->agg_order[i]->sort_by->node));
-    if (binder->builder->failed) return NULL;
-    if (call->args.count == 1 && syntax->n_args == 1 &&
-        (strcmp(name, "array_agg") == 0 || strcmp(name, "pg_typeof") == 0))
-        call->args.items[0] = bind_with_row_type(binder, syntax->args[0], call->args.items[0]);
     if (binder->builder->failed) return NULL;
     uint32_t cast = cast_named(name, call->args);
     if (cast != TYPE_NONE) return bind_cast(binder, call->args.items[0], cast, -1, syntax->location);

@@ -137,7 +137,8 @@ bool bind_check_record(struct binder *binder, const struct expr *expr, enum key_
 struct expr *bind_key_in(struct binder *binder, struct expr *expr, uint32_t collation, enum key_use use)
 {
     struct collation_rules rules;
-    if (expr != NULL && expr->kind == EXPR_ROW && expr->type == TYPE_RECORD) return key_of_row(binder, expr, use);
+    if (expr != NULL && expr->kind == EXPR_ROW && (expr->type == TYPE_RECORD || expr->shape->fields != NULL))
+        return key_of_row(binder, expr, use);
     if (expr != NULL && !bind_check_record(binder, expr, use)) return NULL;
     if (expr != NULL && use == KEY_FOR_ORDER && type_sorts_by_key(expr->type)) return sort_key(binder, expr, "", true);
     if (expr == NULL || (collation == 0 && use == KEY_FOR_EQUALITY) || !is_text(expr->type)) return expr;

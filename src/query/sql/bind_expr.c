@@ -264,7 +264,8 @@ static struct expr *bind_row_constructor(struct binder *binder, const PgQuery__R
 
 struct expr *bind_field(struct binder *binder, struct expr *record, size_t position)
 {
-    if (record->kind == EXPR_ROW && record->type == TYPE_RECORD) return record->args[position];
+    if (record->kind == EXPR_ROW && (record->type == TYPE_RECORD || record->shape->fields != NULL))
+        return record->args[position];
     uint32_t collation = bind_field_collation(binder, record, position);
     if (record->kind == EXPR_ROW) return bind_with_collation(binder, record->args[position], collation);
     struct expr model = {.kind = EXPR_FIELD,

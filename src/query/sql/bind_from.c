@@ -288,6 +288,7 @@ static bool bind_function_columns(struct binder *binder, const PgQuery__Node *no
         (function->flags & FUNCTION_ROUTINE) != 0)
         return bind_false(binder, result->location, "42601",
                           "a column definition list is required for functions returning \"record\"");
+    binder->scope->function_row_type = result->type;
     if (set == NULL && has_neighbours && (result = bind_as_set(binder, result)) == NULL) return false;
     if (result->shape == NULL || result->kind == EXPR_CALL) {
         named_columns_add(
@@ -388,7 +389,10 @@ static struct plan *bind_function_item(struct binder *binder, const PgQuery__Ran
     for (size_t i = 0; i < syntax->n_functions; i++)
         add_function_columns(binder, &mapper, given[i], typmods[i], &item->columns);
     mapper = (struct plan_mapper){builder, plan_mapper_finish(&mapper)};
-    item->is_scalar = typmods[0] == NULL && item->columns.count == 1 && !syntax->ordinality;
+    if (syntax->n_functions == 1 && typmods[0] == NULL && !syntax->ordinality &&
+        type_is_composite(scope->function_row_type))
+        item->row_oid = type_object(scope->function_row_type);
+    item->is_scalar = typmods[0] == NULL && item->columns.count == 1 && !syntax->ordinality && item->row_oid == 0;
     for (size_t i = 0; i < item->columns.count; i++) {
         struct named_column *column = &item->columns.items[i];
         column->value = expr_column(builder, plan_mapper_add(&mapper, column->value, column->name));

@@ -1,11 +1,13 @@
 /* bind_name.c - what names mean: column references, `*`, and the names of results.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/cluster_version.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/sql/bind_rows.h"
 #include "query/sql/binder_internal.h"
 #include "query/sql/variables.h"
 #include "query/value/scalar.h"
+#include "session/gate/gate.h"
 
 #define TARGETS_MAX 1664
 
@@ -99,21 +101,36 @@ static void use_all_columns(struct binder *binder, const struct from_item *item,
         named_columns_add(binder, out, use_column(binder, &item->columns.items[i], location));
 }
 
+/* A node of an earlier version could not read a view whose column has such a type. */
+struct expr *bind_as_row_of(struct binder *binder, uint32_t oid, struct expr *row)
+{
+    struct sql_txn *txn = binder->builder->txn;
+    const struct relation *relation = row != NULL && oid >= OID_FIRST_USER ? schema_object(&txn->names, oid) : NULL;
+    if (relation == NULL || row->shape->count != relation->column_count ||
+        gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
+        return row;
+    for (size_t i = 0; i < relation->column_count; i++)
+        if (row->shape->types[i] != relation->columns[i].type) return row;
+    struct expr model = *row;
+    model.type = type_of_rows(oid);
+    return expr_make(binder->builder, &model, row->args, row->arg_count);
+}
+
 /* The row of a table that an outer join found no match in is NULL, not a row of NULLs. */
 static struct expr *row_of_item(struct binder *binder, const struct from_item *item, struct named_columns fields,
                                 int location)
 {
     struct builder *builder = binder->builder;
-    struct expr *row = bind_row(binder, fields);
+    struct expr *row = bind_as_row_of(binder, item->relation != NULL ? item->relation->oid : item->row_oid,
+                                      bind_row(binder, fields));
     if (row == NULL || !item->nullable) return row;
     /* A stored row has a key even if all its columns are NULL. */
     struct expr *presence = item->scan != NULL ? expr_column(builder, item->scan->produces.ids[fields.count])
                                                : item->presence;
     ASSERT(presence != NULL);
-    struct expr *args[] = {expr_test(builder, EXPR_IS_NULL, presence),
-                           expr_constant(builder, TYPE_RECORD, value_null()), row};
-    struct expr model = {
-        .kind = EXPR_CASE, .type = TYPE_RECORD, .typmod = -1, .location = location, .shape = row->shape};
+    struct expr *args[] = {expr_test(builder, EXPR_IS_NULL, presence), expr_constant(builder, row->type, value_null()),
+                           row};
+    struct expr model = {.kind = EXPR_CASE, .type = row->type, .typmod = -1, .location = location, .shape = row->shape};
     return expr_make(builder, &model, args, 3);
 }
 
@@ -123,8 +140,10 @@ static struct expr *whole_row(struct binder *binder, const struct from_item *ite
     struct named_columns fields = {0};
     use_all_columns(binder, item, location, &fields);
     /* The fields of a relation's row have the names of its columns, whatever their aliases are. */
-    for (size_t i = 0; item->relation != NULL && i < MIN(fields.count, item->relation->column_count); i++)
-        fields.items[i].name = item->relation->columns[i].name;
+    const struct relation *relation = item->row_oid != 0 ? schema_object(&binder->builder->txn->names, item->row_oid)
+                                                         : item->relation;
+    for (size_t i = 0; relation != NULL && i < MIN(fields.count, relation->column_count); i++)
+        fields.items[i].name = relation->columns[i].name;
     bind_note_columns(binder, ref, fields.items, fields.count);
     if (item->is_scalar && fields.count == 1) return fields.items[0].value;
     bind_note_item(binder, ref, item);
@@ -151,6 +170,7 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
         if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
         if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
             strcmp(binder->scope->clause.name, "RETURNING") != 0) {
+            binder->names_ctid = true;
             const struct index *primary = relation_primary(item->relation); /* whose values it shows */
             for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
                 use_column(binder, &item->columns.items[primary->keys[i].column], location);
@@ -225,20 +245,6 @@ static bool names_column(struct binder *binder, const PgQuery__ColumnRef *ref)
         }
     }
     return false;
-}
-
-struct expr *bind_with_row_type(struct binder *binder, const PgQuery__Node *node, struct expr *row)
-{
-    if (row == NULL || row->type != TYPE_RECORD || !NODE_IS(node, COLUMN_REF) || row->kind == EXPR_PARAMETER)
-        return row;
-    const PgQuery__ColumnRef *ref = node->column_ref;
-    if (ref->n_fields != (ends_in_star(node) ? 2 : 1) || row->kind == EXPR_COLUMN) return row;
-    const struct from_item *item = find_item(binder, NULL, node_string(ref->fields[0]));
-    const struct relation *relation = item != NULL ? item->relation : NULL;
-    if (relation == NULL || relation->oid < OID_FIRST_USER ||
-        schema_object(&binder->builder->txn->names, relation->oid) != relation)
-        return row;
-    return bind_coerce(binder, row, type_of_rows(relation->oid), -1, CAST_IMPLICIT);
 }
 
 /* Resolved text has a routine's parameter by its number, which no later column can take. */

@@ -64,7 +64,9 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
     if ((left != NULL && *left == NULL) || *right == NULL || binder->builder->failed) return false;
     if (!operator_resolve(&binder->builder->context, name, left != NULL ? (*left)->type : TYPE_NONE, (*right)->type,
                           out)) {
-        bind_failed_at(binder, location);
+        if (binder->names_ctid && left != NULL && ((*left)->type == TYPE_TID || (*right)->type == TYPE_TID))
+            bind_unsupported(binder, location, "a ctid as a page and an item");
+        else bind_failed_at(binder, location);
         return false;
     }
     if (left != NULL && !bind_check_row_values(binder, *left, *right, location)) return false;
@@ -309,7 +311,7 @@ static uint32_t list_type(struct binder *binder, const struct expr *left, struct
     struct sql_error ignored;
     struct sql_context context = binder->builder->context;
     context.error = &ignored;
-    if (values.count < 2 || !common_type(&context, "IN", types, values.count + 1, &type) || type == TYPE_RECORD ||
+    if (values.count < 2 || !common_type(&context, "IN", types, values.count + 1, &type) || type_is_row(type) ||
         type_is_array(type))
         return TYPE_NONE;
     for (size_t i = 0; i <= values.count; i++)

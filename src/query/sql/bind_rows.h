@@ -6,8 +6,9 @@
 #include "query/sql/binder_internal.h"
 
 bool ends_in_star(const PgQuery__Node *node); /* t.* or (value).* */
-/* `row` is what the node was bound as. If that is a whole row of a user's table or view, it gets the type of those rows in
- * place of `record`. */
-struct expr *bind_with_row_type(struct binder *binder, const PgQuery__Node *node, struct expr *row);
+/* Gives a row of bind_row the type of the rows of this table, view or composite type, if it has their fields. */
+struct expr *bind_as_row_of(struct binder *binder, uint32_t oid, struct expr *row);
+/* The object whose rows a call returns, or 0. */
+uint32_t bind_returned_rows(struct binder *binder, const struct resolved_call *call);
 
 #endif

@@ -85,7 +85,24 @@ static struct expr *make_cast(struct binder *binder, struct expr *expr, uint32_t
 {
     struct expr model = {
         .kind = EXPR_CAST, .type = type, .typmod = typmod, .location = expr->location, .number = (int)where};
+    if (type == TYPE_RECORD && type_is_composite(expr->type)) {
+        model.shape = expr->shape;
+        if (expr->kind == EXPR_ROW && expr->shape->fields != NULL) { /* its fields stay visible to collations */
+            model.kind = EXPR_ROW;
+            model.number = 0;
+            return expr_make(binder->builder, &model, expr->args, expr->arg_count);
+        }
+    }
     return expr_make(binder->builder, &model, &expr, 1);
+}
+
+/* Whether it is written as PostgreSQL's `(page,item)`, alone or first in an array. */
+static bool looks_like_tid(struct binder *binder, struct bytes text)
+{
+    const char *at = arena_string(binder->arena, bytes_of(text.p, MIN(text.n, (size_t)64)));
+    at += strspn(at, "{\" ");
+    size_t inside = *at == '(' ? strspn(at + 1, "0123456789, ") : 0;
+    return inside >= 3 && at[1 + inside] == ')';
 }
 
 static struct expr *type_literal(struct binder *binder, struct expr *literal, uint32_t type, int32_t typmod)
@@ -101,6 +118,8 @@ static struct expr *type_literal(struct binder *binder, struct expr *literal, ui
     if (literal->value.null) return expr_make(binder->builder, &model, NULL, 0);
     struct bytes text = value_view(literal->value);
     if (binder->builder->failed) return NULL;
+    if (binder->names_ctid && (type == TYPE_BYTEA || type_element(type) == TYPE_BYTEA) && looks_like_tid(binder, text))
+        return bind_unsupported(binder, literal->location, "a ctid as a page and an item");
     if (!heavy_value_from(&binder->builder->context, type, model.typmod, false, text, &model.value))
         return bind_failed_at(binder, literal->location);
     if (literal_is_late(binder, type, text)) return make_cast(binder, literal, type, -1, CAST_EXPLICIT);
@@ -182,6 +201,28 @@ struct expr *bind_known(struct binder *binder, struct expr *expr)
     return expr != NULL && expr->type == TYPE_UNKNOWN ? bind_coerce(binder, expr, TYPE_TEXT, -1, CAST_IMPLICIT) : expr;
 }
 
+static bool is_row_of_relation(struct binder *binder, uint32_t type)
+{
+    const struct relation *object = type_is_composite(type)
+                                        ? schema_object(&binder->builder->txn->names, type_object(type))
+                                        : NULL;
+    return object != NULL && object->kind != OBJECT_COMPOSITE;
+}
+
+/* Stored views may combine the rows of different tables, which earlier versions all took for records. */
+static void mix_rows_as_records(struct binder *binder, uint32_t *types, size_t count)
+{
+    uint32_t first = TYPE_NONE;
+    bool mixed = false;
+    for (size_t i = 0; i < count; i++) {
+        if (types[i] != TYPE_RECORD && !is_row_of_relation(binder, types[i])) continue;
+        if (first == TYPE_NONE) first = types[i];
+        mixed |= types[i] != first;
+    }
+    for (size_t i = 0; mixed && i < count; i++)
+        if (is_row_of_relation(binder, types[i])) types[i] = TYPE_RECORD;
+}
+
 bool bind_unify(struct binder *binder, const char *construct, struct expr **exprs, size_t count, uint32_t *out_type,
                 int32_t *out_typmod)
 {
@@ -191,6 +232,7 @@ bool bind_unify(struct binder *binder, const char *construct, struct expr **expr
         types[i] = exprs[i]->type;
     }
     if (binder->builder->failed) return false;
+    mix_rows_as_records(binder, types, count);
     if (!common_type(&binder->builder->context, construct, types, count, out_type)) {
         bind_failed_at(binder, exprs[count - 1]->location);
         return false;

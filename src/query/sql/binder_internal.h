@@ -37,6 +37,7 @@ struct from_item {
     struct expr *presence;           /* if nullable, named and no stored table: NULL just where its row is missing */
     const struct relation *relation; /* or NULL */
     const struct plan *scan;         /* if it is a stored table */
+    uint32_t row_oid;                /* of a function: the object whose rows it returns, or 0 */
     struct expr *xmax; /* in RETURNING of INSERT: 0 for a row that was inserted, 1 for one that was updated */
     struct from_item
         *view; /* of a table that is changed through a view: that, with columns computed from the table's */
@@ -104,6 +105,7 @@ struct scope {
     const PgQuery__LockingClause *lock_all; /* of the query in whose FROM this one is */
     struct expr_list join_conditions;       /* of inner joins that every row of the result satisfies */
     struct pending_calls aggregates, windows, sets;
+    uint32_t function_row_type; /* the result type of the function in FROM that was bound last */
 };
 
 /* A type that an expression was needed as, which may be its own. */
@@ -168,7 +170,8 @@ struct binder {
     struct variable_source *variables;   /* or NULL */
     const PgQuery__Node *other_notation; /* what bind_notation.c is trying, or NULL */
     bool other_notation_failed;
-    bool is_stored; /* it binds resolved text */
+    bool is_stored;  /* it binds resolved text */
+    bool names_ctid; /* so far */
 };
 
 /* A bound SELECT or RETURNING. Each result is a column that the plan gives. */

@@ -49,7 +49,8 @@ static void print_use(struct printer *printer, const PgQuery__Node *node, int us
     const struct coercion *coercion = coercion_of(note, use);
     if (coercion != NULL && is_literal(node)) {
         print_literal(printer, node->a_const, coercion->type, coercion->type == TYPE_INTERVAL ? coercion->typmod : -1);
-    } else if (coercion != NULL && coercion->implicit && coercion->type != note->type && use != USE_BARE) {
+    } else if (coercion != NULL && coercion->implicit && coercion->type != note->type && use != USE_BARE &&
+               coercion->type != TYPE_RECORD) {
         print_text(printer, "(");
         print_node(printer, node);
         print_text(printer, ")::");
@@ -167,14 +168,22 @@ size_t print_value_count(const struct printer *printer, const PgQuery__Node *nod
     return note != NULL && note->is_expanded ? note->columns.count : 1;
 }
 
+static bool is_left_as_it_is(const struct note *note)
+{
+    const struct coercion *coercion = coercion_of(note, 0);
+    return coercion == NULL || coercion->type == note->type;
+}
+
 void print_value(struct printer *printer, const PgQuery__Node *node, size_t position)
 {
     const struct note *note = printer_note(printer, node);
     if (note == NULL || !note->is_expanded) {
         const struct note *ref = NODE_IS(node, COLUMN_REF) ? printer_note(printer, node->column_ref) : NULL;
         print_expr(printer, node);
-        if (ref != NULL && ref->item != NULL) print_text(printer, "::record"); /* or t.* would be expanded */
-    } else if (note->meaning != NULL && NODE_IS(node, COLUMN_REF)) {           /* the fields of a parameter */
+        if (ref == NULL || ref->item == NULL) return;
+        print_text(printer, "::"); /* or t.* would be expanded */
+        print_type(printer, note != NULL && is_left_as_it_is(note) ? note->type : TYPE_RECORD, -1);
+    } else if (note->meaning != NULL && NODE_IS(node, COLUMN_REF)) { /* the fields of a parameter */
         print_text(printer, "(");
         print_node(printer, node);
         print_text(printer, ").");
@@ -455,7 +464,7 @@ static void print_distinct(struct printer *printer, const PgQuery__AExpr *syntax
     bool negated = syntax->kind == KIND(NOT_DISTINCT);
     const PgQuery__Node *other = is_null(syntax->rexpr) ? syntax->lexpr : is_null(syntax->lexpr) ? syntax->rexpr : NULL;
     const struct note *note = other != NULL ? printer_note(printer, other) : NULL;
-    if (note != NULL && note->type != TYPE_RECORD) {
+    if (note != NULL && !type_is_row(note->type)) {
         print_text(printer, "(");
         print_expr(printer, other);
         print_text(printer, negated ? " IS NULL)" : " IS NOT NULL)");
@@ -538,13 +547,16 @@ static void print_resolved_cast(struct printer *printer, const PgQuery__Node *ar
     bool same_type = note != NULL && note->type == type;
     /* A cast keeps `t.*` from being expanded, ROW() from being compared field by field, and ANY ((SELECT ...)) from
      * being read as a test of the subquery's rows. */
-    bool is_row = type == TYPE_RECORD || (type_is_composite(type) && NODE_IS(arg, ROW_EXPR));
+    const struct note *ref = NODE_IS(arg, COLUMN_REF) ? printer_note(printer, arg->column_ref) : NULL;
+    bool is_whole = ref != NULL && ref->item != NULL;
+    bool is_row = type == TYPE_RECORD || (type_is_composite(type) && (NODE_IS(arg, ROW_EXPR) || is_whole));
     bool matters = is_row || (NODE_IS(arg, SUB_LINK) && type_is_array(type));
     if (same_type && note->typmod == typmod && !matters) {
         print_bare_expr(printer, arg);
         return;
     }
-    bool enclosed = !same_type || (!is_row && (!NODE_IS(arg, A_CONST) || modifier_is_domain(typmod)));
+    bool enclosed = (!same_type && !(is_whole && type == TYPE_RECORD)) ||
+                    (!is_row && (!NODE_IS(arg, A_CONST) || modifier_is_domain(typmod)));
     if (enclosed) print_text(printer, "(");
     print_bare_expr(printer, arg);
     print_text(printer, enclosed ? ")::" : "::");

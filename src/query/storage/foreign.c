@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/snapshot.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
@@ -64,6 +65,7 @@ struct batch {
     struct sql_txn *txn;
     struct reference reference;
     enum note_kind kind;
+    bool validates; /* it checks old rows for DDL, which ignores the snapshot */
     struct arena arena;
     struct noted_key keys[FOREIGN_BATCH_KEYS];
     size_t count;
@@ -384,6 +386,41 @@ struct parent_row {
     bool in_primary_key, found;
 };
 
+/* Above READ COMMITTED a new child needs a parent that its snapshot has too. `found` is what the keys hold now. */
+static bool require_in_snapshot(struct batch *batch, const struct relation *parent, const struct bytes *keys,
+                                size_t count, struct data_value *found, struct sql_error *err)
+{
+    struct sql_txn *txn = batch->txn;
+    hlc_t snapshot = txn_snapshot_time(txn->data);
+    if (batch->kind != NOTE_CHILD_ADDED || batch->validates || txn->settings->isolation == SQL_READ_COMMITTED ||
+        snapshot == 0 || !data_snapshots_cover_all_tables(data_of(txn->data)))
+        return true;
+    struct bytes *changed = ARENA_ARRAY(&batch->arena, struct bytes, count);
+    struct data_value **now = ARENA_ARRAY(&batch->arena, struct data_value *, count);
+    size_t changed_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (found[i].found && (found[i].version <= snapshot || found[i].version == DATA_OWN_VERSION)) continue;
+        changed[changed_count] = keys[i];
+        now[changed_count++] = &found[i];
+    }
+    if (changed_count == 0) return true;
+    /* Most were only updated. A read of the transaction's own would make a SERIALIZABLE one fail for that. */
+    struct data_value *then = ARENA_ARRAY(&batch->arena, struct data_value, changed_count);
+    struct data_session *past = data_session_fork(txn->data);
+    txn_begin(past, (struct txn_options){.as_of = snapshot});
+    bool ok = storage_get_through(txn, past, changed, changed_count, DATA_NO_LOCK, DATA_KEYS_ONLY, then, err);
+    data_session_close(past);
+    for (size_t i = 0; ok && i < changed_count; i++) {
+        if (then[i].found == now[i]->found) continue;
+        if (!storage_get(txn, &changed[i], 1, DATA_NO_LOCK, DATA_KEYS_ONLY, &then[i], err)) return false;
+        bool redefined = parent->version > snapshot && parent->version != DATA_OWN_VERSION;
+        if (then[i].found != now[i]->found && (then[i].found || redefined))
+            return sql_fail(err, "40001", "could not serialize access due to concurrent update");
+        now[i]->found = then[i].found;
+    }
+    return ok;
+}
+
 /* Locks the first of the rows, and the others of its table. */
 static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t row_count, struct sql_error *err)
 {
@@ -400,7 +437,9 @@ static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t r
     if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
     if (lock == DATA_KEY_SHARE && !rows[0].in_primary_key && !share_parent_rows(batch, parent, keys, count, found, err))
         return false;
-    if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST, found, err)) return false;
+    if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST, found, err) ||
+        !require_in_snapshot(batch, parent, keys, count, found, err))
+        return false;
     for (size_t i = 0, at = 0; i < row_count; i++)
         if (rows[i].table == parent) rows[i] = (struct parent_row){.found = found[at++].found};
     return true;
@@ -663,13 +702,15 @@ static void copy_note(struct buf *to, const struct note *note, struct bytes valu
 }
 
 /* Runs the notes of the first note's constraint and kind, and leaves the others in `rest`. */
-static bool run_first_group(struct sql_txn *txn, struct bytes notes, struct buf *rest, struct sql_error *err)
+static bool run_first_group(struct sql_txn *txn, struct bytes notes, bool validates, struct buf *rest,
+                            struct sql_error *err)
 {
     struct note first, note;
     memcpy(&first, notes.p, sizeof first);
     struct batch batch;
     batch.txn = txn;
     batch.kind = first.kind;
+    batch.validates = validates;
     batch.arena = (struct arena){0};
     batch.count = 0;
     batch.by_key = (struct bytes_map){0};
@@ -694,12 +735,12 @@ static bool run_first_group(struct sql_txn *txn, struct bytes notes, struct buf 
 }
 
 /* Takes the buffer. */
-static bool run_notes(struct sql_txn *txn, struct buf notes, struct sql_error *err)
+static bool run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err)
 {
     bool ok = true;
     while (ok && notes.n > 0) {
         struct buf rest = {0};
-        ok = run_first_group(txn, buf_view(&notes), &rest, err);
+        ok = run_first_group(txn, buf_view(&notes), validates, &rest, err);
         buf_deinit(&notes);
         notes = rest;
     }
@@ -753,10 +794,10 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
         struct buf actions = {0};
         sort_notes(txn, buf_view(&storage->checks), &actions, &checks, &storage->deferred);
         buf_deinit(&storage->checks);
-        ok = run_notes(txn, actions, err);
+        ok = run_notes(txn, actions, false, err);
     }
     if (!ok) buf_clear(&checks);
-    ok = run_notes(txn, checks, err) && ok && triggers_finish_statement(txn, err);
+    ok = run_notes(txn, checks, false, err) && ok && triggers_finish_statement(txn, err);
     storage->checks_now = storage->nested = false;
     return ok;
 }
@@ -768,7 +809,7 @@ bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err)
     if (!triggers_fire_deferred(txn, true, err)) return false;
     struct buf notes = txn->storage->deferred;
     txn->storage->deferred = (struct buf){0};
-    return run_notes(txn, notes, err);
+    return run_notes(txn, notes, false, err);
 }
 
 /* The notes stay, since a rollback to a savepoint may undo what made the check pass; the commit checks them again. */
@@ -783,7 +824,7 @@ bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool defer
     if (deferred) return true;
     struct buf due = {0};
     sort_notes(txn, buf_view(&storage->deferred), NULL, &due, NULL);
-    return run_notes(txn, due, err) && triggers_fire_deferred(txn, false, err);
+    return run_notes(txn, due, false, err) && triggers_fire_deferred(txn, false, err);
 }
 
 bool storage_has_deferred(struct sql_txn *txn, uint32_t table_oid)
@@ -814,7 +855,7 @@ bool storage_validate_foreign(struct sql_txn *txn, const struct relation *table,
         ok = table_scan_next(scan, &rows, &count, err);
         for (size_t i = 0; ok && i < count; i++) ok = note_child(txn, &reference, rows[i].values, &notes, err);
         if (!ok) buf_clear(&notes);
-        ok = run_notes(txn, notes, err) && ok;
+        ok = run_notes(txn, notes, true, err) && ok;
     }
     table_scan_close(scan);
     return ok;

@@ -206,6 +206,9 @@ static bool kept_scan_start(struct sql_txn *txn, struct kept_scan *kept, const s
     if (then == NULL) then = schema_view_find(past->names.view, now->namespace_oid, now->name);
     if (then == NULL || then->kind != OBJECT_TABLE)
         return sql_fail(err, "42P01", "table \"%s\" did not exist at that time", now->name);
+    if (!privileges_check_relation(txn, now, MAY_READ, err) ||
+        (then->oid != now->oid && !privileges_check_relation(txn, then, MAY_READ, err))) /* it applies no policy */
+        return false;
     kept->column_count = now->column_count;
     kept->sources = ARENA_ARRAY(&past->arena, int, now->column_count + 1);
     kept->values = ARENA_ARRAY(&past->arena, struct value, now->column_count + 1);

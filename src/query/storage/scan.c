@@ -84,19 +84,25 @@ unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags)
     return txn->storage->marked ? flags | DATA_BEFORE_MARK : flags;
 }
 
-bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock, unsigned flags,
-                 struct data_value *out, struct sql_error *err)
+bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
+                         enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err)
 {
     const struct placed_storage *placed = count > 0 ? placed_storage_of(txn, keys[0]) : NULL;
     struct arena arena = {0};
     struct bytes *stored = placed != NULL ? arena_alloc(&arena, count * sizeof *stored) : NULL;
     for (size_t i = 0; stored != NULL && i < count; i++) stored[i] = placed_key_to_stored(&arena, keys[i]);
-    enum status st = data_get(txn->data, placed != NULL ? placed->table : txn->database->table,
-                              placed != NULL ? stored : keys, count, lock, storage_read_flags(txn, flags), out,
-                              &txn->data_error);
+    enum status st = data_get(data, placed != NULL ? placed->table : txn->database->table,
+                              placed != NULL ? stored : keys, count, lock, flags, out, &txn->data_error);
     arena_deinit(&arena);
-    if (st == ST_OK && count > 0) txn->schema_checked = true;
     return sql_txn_ok(txn, st, err);
+}
+
+bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock, unsigned flags,
+                 struct data_value *out, struct sql_error *err)
+{
+    if (!storage_get_through(txn, txn->data, keys, count, lock, storage_read_flags(txn, flags), out, err)) return false;
+    if (count > 0) txn->schema_checked = true;
+    return true;
 }
 
 /* No key encoding begins with 0xff, so `prefix + 0xff` lies after all keys that continue the prefix with a value. A

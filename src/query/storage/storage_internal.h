@@ -36,6 +36,9 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* These data_read_flags, and those that hide what the statement has passed on already. */
 unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags);
+/* As storage_get, in another session than the transaction's. */
+bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
+                         enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err);
 /* table_scan_open, with data_read_flags of the caller's. */
 struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags);
 /* The transaction gives a row of the table another key: see table_check_keys_kept. */

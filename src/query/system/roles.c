@@ -234,16 +234,20 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
         size_t count = 0;
         if (done[i] || !is_shown(scan, &first->grant)) continue;
         bool is_public = routine && first->scope == 0;
-        for (size_t k = i; k < list.count; k++)
-            is_public &= !share_row(first, &list.entries[k]) || *list.entries[k].grant.role_name != 0;
+        unsigned own = privileges_all_on(object_kind);
+        for (size_t k = i; k < list.count; k++) {
+            if (!share_row(first, &list.entries[k])) continue;
+            is_public &= *list.entries[k].grant.role_name != 0;
+            if (default_is_of_owner(&list.entries[k])) own &= ~list.entries[k].grant.privileges;
+        }
         if (is_public) items[count++] = acl_item(arena, "", MAY_EXECUTE, object_kind, creator);
-        if (kind == DEFAULT_PRIVILEGES && first->scope == 0) /* a list for all schemas replaces the built-in one */
-            items[count++] = acl_item(arena, creator, privileges_all_on(object_kind), object_kind, creator);
+        if (kind == DEFAULT_PRIVILEGES && first->scope == 0 && own != 0) /* it replaces the built-in list */
+            items[count++] = acl_item(arena, creator, own, object_kind, creator);
         for (size_t k = i; k < list.count; k++) {
             const struct default_entry *entry = &list.entries[k];
             if (!share_row(first, entry) || !is_shown(scan, &entry->grant)) continue;
             done[k] = true;
-            if (routine && *entry->grant.role_name == 0) continue;
+            if ((routine && *entry->grant.role_name == 0) || default_is_of_owner(entry)) continue;
             items[count++] = kind == DEFAULT_SETTINGS
                                  ? value_string(arena_printf(arena, "%s=%s", entry->name, entry->value))
                                  : acl_item(arena, entry->grant.role_name, entry->grant.privileges, object_kind,

@@ -66,6 +66,10 @@ DROP TABLE spot;
 DROP TYPE spot;
 DROP TYPE person CASCADE;
 SELECT id, main::text FROM people ORDER BY people.main;
+CREATE TYPE indexed_pair AS (a int, b text);
+CREATE TABLE by_pair (x int, y text);
+CREATE INDEX ON by_pair ((ROW(x, y)::indexed_pair));
+ALTER TYPE indexed_pair ALTER ATTRIBUTE b TYPE int;
 -- refused
 ALTER TYPE spot ADD ATTRIBUTE more int;
 CREATE TABLE nested (p plain);

@@ -61,5 +61,17 @@ ROLLBACK;
 BEGIN;
 REINDEX DATABASE cairn;
 ROLLBACK;
+CREATE TABLE split (a int, b int) PARTITION BY LIST (a);
+CREATE TABLE split_rest PARTITION OF split DEFAULT;
+CREATE INDEX split_b ON split (b);
+CREATE TABLE split_files AS SELECT relfilenode FROM pg_class WHERE relname = 'split_rest_b_idx';
+REINDEX INDEX split_b;
+INSERT INTO split_files SELECT relfilenode FROM pg_class WHERE relname = 'split_rest_b_idx';
+REINDEX TABLE CONCURRENTLY split;
+INSERT INTO split_files SELECT relfilenode FROM pg_class WHERE relname = 'split_rest_b_idx';
+SELECT count(DISTINCT relfilenode) FROM split_files;
+BEGIN;
+REINDEX TABLE split;
+ROLLBACK;
 -- refused
 REINDEX (TABLESPACE pg_default) TABLE parent;
