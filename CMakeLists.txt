@@ -115,7 +115,7 @@ target_link_libraries(cairn_query PRIVATE icui18n icuuc stemmer crypt) # collati
 target_link_libraries(cairn_model PRIVATE lz4)
 target_link_libraries(cairn_query PUBLIC pg_query) # it brings its own protobuf-c; only the header is Debian's
 
-target_link_libraries(cairn_backup PRIVATE PkgConfig::FILE_FORMATS PkgConfig::JANSSON)
+target_link_libraries(cairn_backup PRIVATE PkgConfig::FILE_FORMATS PkgConfig::JANSSON PkgConfig::LIBCRYPTO)
 
 include(cmake/console.cmake)
 target_link_libraries(cairn_node PRIVATE cairn_console)

@@ -251,6 +251,8 @@ def drop(system: System) -> None:
     def stored_mib() -> float:
         return sum(node.disk_mib("*.sst") for node in system.nodes)
 
+    if system.nodes:
+        system.sql("SELECT cairn.set_retention('1 second')")  # or the table is kept for `cairn undo`
     before = stored_mib()
     with system.timed(f"DROP TABLE of {rows:,} rows"):
         system.sql("DROP TABLE pgbench_accounts")

@@ -8,19 +8,21 @@
 #ifndef CAIRN_BACKUP_BACKUP_H
 #define CAIRN_BACKUP_BACKUP_H
 
+#include "backup/cipher.h"
 #include "backup/manifest.h"
 #include "backup/storage.h"
 #include "env/fiber.h"
 
 /* The simulator shrinks all of these. */
 struct backup_limits {
-    uint32_t block_bytes;   /* on average; a page of an export has four times as many */
-    uint32_t task_bytes;    /* a task ends once it has moved so many */
-    uint32_t index_entries; /* in a node of an index, on average */
-    uint32_t batch_chunks;  /* that the client has in memory at once */
-    uint32_t prune_blocks;  /* likewise, while it removes old backups */
+    uint32_t block_bytes;     /* on average; a page of an export has four times as many */
+    uint32_t task_bytes;      /* a task ends once it has moved so many */
+    uint32_t index_entries;   /* in a node of an index, on average */
+    uint32_t batch_chunks;    /* that the client has in memory at once */
+    uint32_t prune_blocks;    /* likewise, while it removes old backups */
+    uint32_t segment_seconds; /* of the archive, at most */
 };
-#define BACKUP_LIMITS ((struct backup_limits){256u << 10, 32u << 20, 256, 4096, 1u << 20})
+#define BACKUP_LIMITS ((struct backup_limits){256u << 10, 32u << 20, 256, 4096, 1u << 20, 300})
 
 /* The storage as nodes are told of it. All borrowed. */
 struct backup_place {
@@ -49,6 +51,7 @@ struct backup_options {
     enum backup_via via;
     struct backup_place place;      /* unless VIA_CLIENT */
     void (*note)(const char *text); /* tells the user of something that is no error; may be NULL */
+    const struct backup_key *key;   /* NULL: the place is not encrypted */
 };
 
 struct backup_progress {
@@ -58,6 +61,7 @@ struct backup_progress {
     uint64_t stored_bytes; /* that a backup has added to the storage */
     unsigned nodes;        /* that run the tasks; 0: the client does */
     uint64_t repeated_tasks;
+    hlc_t chain_began, archived; /* the archiver has all changes between these times */
 };
 
 /* Set `options` and zero the rest. */
@@ -88,6 +92,21 @@ enum status backup_create(struct backup_run *run, struct create_options options,
 /* Has the cluster raise an alert when its last good backup is older than this. 0: never. */
 enum status backup_expect(struct backup_run *run, uint64_t max_age_ms);
 
+/* Archives all changes of the cluster, and makes a backup whenever the archive has none to begin with. Once it has begun, it returns
+ * only if another archiver takes over or archiving is ended. The cluster keeps its changes for the next archiver until then. */
+enum status backup_archive(struct backup_run *run);
+enum status backup_end_archive(struct backup_run *run);
+
+/* Seconds are counted from 1970. */
+struct archived_span {
+    uint64_t first_second, last_second;
+};
+/* Appends the spans of time that can be restored, newest first. */
+enum status backup_archived_spans(struct backup_run *run, struct buf *out_spans);
+const char *backup_time_text(uint64_t second, char out[BACKUP_NAME_BYTES]); /* as in "2026-12-26T19:30:00Z" */
+/* Reads all segments and blocks of the archive, and checks them against their hashes. */
+enum status backup_verify_archive(struct backup_run *run);
+
 /* Appends the names of the backups, oldest first, each in BACKUP_NAME_BYTES. */
 enum status backup_list(struct backup_run *run, struct buf *out_names);
 /* `name` NULL: the newest. */
@@ -105,5 +124,13 @@ struct restore_options {
 /* Writes nothing unless all that it needs is undamaged, and all that it would fill is empty. */
 enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
                            const struct restore_options *options);
+
+struct restore_time {
+    uint64_t second;         /* 0: the latest that is archived; it is then set */
+    const char *backup;      /* to begin with; NULL: the newest before that time */
+    struct storage *scratch; /* an empty one, for the blocks that have changed; it is left empty */
+};
+/* Likewise for what the cluster held at the beginning of a second. All data passes through the client. */
+enum status backup_restore_at(struct backup_run *run, struct restore_time *time, const struct restore_options *options);
 
 #endif

@@ -8,11 +8,20 @@
 #include "backup/backup.h"
 #include "model/txn/txn_transfer.h"
 
-#define FILES_TABLE  "_files"
-#define BLOCKS       "blocks"
-#define MANIFESTS    "manifests"
-#define PAUSE_NS_MIN (20 * NS_PER_MS) /* before a request is repeated */
-#define PAUSE_NS_MAX NS_PER_S
+#define FILES_TABLE     "_files"
+#define BLOCKS          "blocks"
+#define MANIFESTS       "manifests"
+#define PAUSE_NS_MIN    (20 * NS_PER_MS) /* before a request is repeated */
+#define PAUSE_NS_MAX    NS_PER_S
+
+#define UNFOLLOWED_TEXT "it is a multi-master or round-robin table, or has primary replication or a salted key"
+
+/* Where chunks lie means nothing in another cluster, so these rows of the table of files are followed and not copied. */
+static inline bool describes_chunks(struct bytes key)
+{
+    uint8_t kind = key.n != 0 ? key.p[0] : 0;
+    return kind == ROW_CHUNK || kind == ROW_TICKET || kind == ROW_CONVERSION || kind == ROW_REPORT;
+}
 
 /* ---- run.c ---- */
 
@@ -29,6 +38,7 @@ uint64_t run_now_ns(const struct backup_run *run);
 enum status run_call(struct backup_run *run, const char *verb, struct buf *body, struct buf *out, struct error *err);
 /* Likewise; the answer is an inventory, which replaces run->cluster. */
 enum status run_call_inventory(struct backup_run *run, const char *verb, struct buf *body);
+enum status run_take_inventory(struct backup_run *run, struct bytes encoded);
 /* One attempt at one node. `message` begins with the cluster's id. ST_UNAVAILABLE: it may be repeated. */
 enum status run_call_node(struct backup_run *run, const char *address, const char *verb, struct bytes message,
                           struct buf *out, struct error *err);
@@ -87,6 +97,31 @@ enum status repository_get_block(struct backup_run *run, const struct block_ref 
 /* Likewise into room for block->size bytes. */
 enum status repository_read_block(struct backup_run *run, const struct block_ref *block, uint8_t *out,
                                   struct error *err);
+
+/* Blocks that lie elsewhere than in BLOCKS, with a prefix before their names. */
+struct block_home {
+    const char *folder;
+    char prefix[BACKUP_NAME_BYTES + 1];
+};
+enum { BLOCK_NAME_BYTES = BACKUP_NAME_BYTES + 2 * BLOCK_HASH_BYTES + 1 };
+enum status repository_put_block_in(struct backup_run *run, const struct block_home *home, struct bytes content,
+                                    struct block_ref *out, struct error *err);
+enum status repository_read_block_in(struct backup_run *run, const struct block_home *home,
+                                     const struct block_ref *block, uint8_t *out, struct error *err);
+
+/* Manifests and segments are named by times. Appends the names, oldest first, each in BACKUP_NAME_BYTES. */
+enum status repository_list_times(struct backup_run *run, const char *folder, struct buf *out_names);
+/* What follows the time with which a name begins; NULL if it begins with none. */
+const char *repository_after_time(const char *name);
+/* ST_DENIED: the run's key is not the object's. */
+enum status repository_get_object(struct backup_run *run, struct storage_name name, struct buf *out);
+/* Writes an object durably, after the blocks in a folder are. Deinits `content`. */
+enum status repository_publish(struct backup_run *run, const char *block_folder, struct storage_name name,
+                               struct buf *content);
+/* The newest backup that is not damaged; it stays empty if there is none. ST_EXISTS: as repository_check_owner. */
+enum status repository_read_previous(struct backup_run *run, struct backup_manifest *out);
+/* ST_EXISTS unless what was found in the place is of run->cluster. */
+enum status repository_check_owner(struct backup_run *run, const struct inventory *found);
 /* Makes the backup exist, once its blocks are durable. */
 enum status repository_put_manifest(struct backup_run *run, const struct backup_manifest *manifest);
 /* Takes the first of the names that a storage has listed. NULL at the end. */
@@ -94,7 +129,7 @@ const char *repository_next_name(struct bytes *names);
 
 /* ---- prune.c ---- */
 
-/* Removes all but the newest `keep` backups and the one named, and the blocks that no backup needs. No backup may be under way. */
+/* Removes all but the newest `keep` backups and the one named, and the blocks and segments that no backup needs. No backup may be under way. */
 enum status repository_prune(struct backup_run *run, uint64_t keep, const char *just_made);
 
 /* ---- check.c ---- */

@@ -1,7 +1,9 @@
 /* check.c - reads the blocks of a backup, and checks them against their hashes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/block_list.h"
+#include "backup/segment.h"
 #include "backup/task.h"
+#include "base/buf_array.h"
 
 /* One stream of all chosen blocks, from which fibers take a task's worth in turn. */
 struct block_check {
@@ -89,5 +91,78 @@ enum status backup_verify(struct backup_run *run, const struct backup_manifest *
 {
     enum status st = check_blocks(run, manifest, (struct block_choice){0});
     run->progress.stage = NULL;
+    return st;
+}
+
+/* ---- the archive ---- */
+
+struct segment_check {
+    struct backup_run *run;
+    struct segment segment;
+    struct block_home home;
+};
+
+/* Replaces the content of `out`. */
+static enum status read_archived(struct segment_check *c, const struct block_ref *block, struct buf *out,
+                                 struct error *err)
+{
+    buf_clear(out);
+    c->run->progress.bytes += block->size;
+    return repository_read_block_in(c->run, &c->home, block, buf_extend(out, block->size), err);
+}
+
+static enum status check_archived_chunks(struct segment_check *c, struct bytes changes, struct error *err)
+{
+    struct key_change change;
+    struct buf content = {0};
+    enum status st = ST_OK;
+    for (struct reader in = reader_of(changes); key_change_get(&in, &change);) {
+        struct reader chunks = reader_of(change.content);
+        reader_bytes(&chunks, sizeof(struct blob_id));
+        while (st == ST_OK && change.kind == CHANGE_BLOB && reader_left(&chunks) != 0) {
+            struct chunk_block chunk = chunk_block_get(&chunks);
+            if (!chunks.failed) st = read_archived(c, &chunk.block, &content, err);
+        }
+    }
+    buf_deinit(&content);
+    return st;
+}
+
+static enum status check_archived_block(void *ctx, size_t index, struct error *err)
+{
+    struct segment_check *c = ctx;
+    struct change_batch batch;
+    struct buf content = {0};
+    enum status st = read_archived(c, &BUF_ITEMS(c->segment.blocks, struct segment_block)[index].block, &content, err);
+    for (struct reader in = reader_of(buf_view(&content)); st == ST_OK && change_batch_get(&in, &batch);)
+        st = check_archived_chunks(c, batch.changes, err);
+    buf_deinit(&content);
+    return st;
+}
+
+enum status backup_verify_archive(struct backup_run *run)
+{
+    struct buf names = {0};
+    hlc_t reached = UINT64_MAX;
+    enum status st = segment_list(run, &names);
+    run_begin_stage(run, "checking the archive", names.n / BACKUP_NAME_BYTES);
+    for (; st == ST_OK && run->progress.done < run->progress.total; run->progress.done++) {
+        const char *name = (const char *)names.p + run->progress.done * BACKUP_NAME_BYTES;
+        struct segment_check c = {run};
+        struct inventory inventory = {0};
+        st = segment_read(run, name, &c.segment);
+        if (st == ST_OK && c.segment.from > reached && c.segment.from != c.segment.chain_began)
+            st = error_set(&run->err, ST_CORRUPT,
+                           "the archive is damaged: the segment before " SEGMENTS "/%s is missing", name);
+        reached = c.segment.to;
+        c.home = segment_home(c.segment.from);
+        if (st == ST_OK) st = segment_read_inventory(run, &c.segment, &inventory);
+        if (st == ST_OK)
+            st = run_parallel(run, BUF_COUNT(c.segment.blocks, struct segment_block), check_archived_block, &c);
+        inventory_deinit(&inventory);
+        segment_deinit(&c.segment);
+    }
+    run->progress.stage = NULL;
+    buf_deinit(&names);
     return st;
 }

@@ -151,28 +151,6 @@ static enum status copy_range(void *ctx, size_t number, struct error *err)
 
 /* ---- the whole ---- */
 
-/* Only one cluster may write to a storage, because its hold is what keeps two backups from removing each other's blocks. */
-static enum status read_previous(struct creation *c)
-{
-    struct backup_run *run = c->run;
-    struct buf names = {0};
-    enum status st = backup_list(run, &names);
-    for (size_t left = names.n; st == ST_OK && left != 0; left -= BACKUP_NAME_BYTES) {
-        st = backup_open(run, (const char *)names.p + left - BACKUP_NAME_BYTES, &c->previous);
-        if (st != ST_CORRUPT) break;
-        run_note(run, "%s", run->err.text);
-        st = ST_OK;
-    }
-    buf_deinit(&names);
-    const struct inventory *before = &c->previous.inventory;
-    if (st == ST_OK && before->moment != 0 &&
-        memcmp(before->cluster_id, run->cluster.cluster_id, CLUSTER_ID_BYTES) != 0)
-        return error_set(&run->err, ST_EXISTS,
-                         "%s holds backups of another cluster: give each cluster a place of its own",
-                         run->options.storage->location);
-    return st;
-}
-
 /* Until the cluster is at version 3, its former binary must be able to restore the backup. That binary knows no such request. */
 static enum status choose_format(struct creation *c)
 {
@@ -181,7 +159,9 @@ static enum status choose_format(struct creation *c)
     struct reader in = reader_of(buf_view(&answer));
     c->made.format = st == ST_OK && reader_varint(&in) >= CLUSTER_VERSION_3 ? MANIFEST_TREES : MANIFEST_FLAT;
     buf_deinit(&answer);
-    return st == ST_STALE ? ST_OK : st;
+    if (st != ST_OK && st != ST_STALE) return st;
+    if (c->made.format == MANIFEST_TREES || c->run->options.key == NULL) return ST_OK;
+    return error_set(&c->run->err, ST_UNSUPPORTED, "encrypted backups: not until all nodes are upgraded");
 }
 
 static enum status write_manifest(struct creation *c)
@@ -228,7 +208,7 @@ enum status backup_create(struct backup_run *run, struct create_options options,
 {
     struct creation c = {run, .main = fiber_current(), .mode = options.full ? PUT_ALWAYS : PUT_IF_ABSENT};
     enum status st = run_call_inventory(run, "inventory", &(struct buf){0});
-    if (st == ST_OK) st = read_previous(&c);
+    if (st == ST_OK) st = repository_read_previous(run, &c.previous);
     if (st == ST_OK) st = take_hold(&c);
     if (st == ST_OK) st = dispatch_begin(run, NULL);
     if (st == ST_OK) st = copy_any_moment(&c);

@@ -41,6 +41,8 @@ static void put_access(const struct backup_run *run, struct buf *out)
     protocol_put_text(account->session_token, out);
     protocol_put_text(run->witness_folder, out);
     protocol_put_text(run->witness, out);
+    const struct backup_key *key = run->options.key;
+    buf_put_lp(out, key != NULL ? bytes_of(key->bytes, sizeof key->bytes) : (struct bytes){0});
 }
 
 static enum status ask_node(struct backup_run *run, struct task_node *node, const char *verb,

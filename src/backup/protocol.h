@@ -13,10 +13,14 @@
  *   expect     the age in ms at which a backup is overdue, or 0    -
  *   version    -                                                   the cluster's version
  *   allows     place: location, endpoint                           -
- *   reaches    place, region, key, secret, token, witness's folder and name  -
+ *   reaches    place, region, key, secret, token, witness's folder and name, the backups' key lp  -
  *   task       the same, and a task (task.h)                       notes lp, the task's answer
  *   locate     table, point                                        the address of its leader, if that is known
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
+ *   archive    owner, whether it begins u8, what is archived or 0  the hold's position, the time in ms, an inventory
+ *   end-archive  -                                                 -
+ *   list-changes    table, rows, since, until, bytes, resume lp    as data_list_changes (data/transfer_changes.h)
+ *   export-changes  the same, and changed keys                     as data_export_changes
  *   read-chunk blob id, index                                      its bytes
  *   mark       the value of DATA_RESTORE_SETTING                   -
  *   create     definition, boundaries                              the table's id

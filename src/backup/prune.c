@@ -9,6 +9,7 @@
 
 #include "backup/backup_internal.h"
 #include "backup/block_list.h"
+#include "backup/segment.h"
 #include "blob/digest.h"
 
 enum { DIGITS_MAX = 4 };
@@ -129,6 +130,7 @@ enum status repository_prune(struct backup_run *run, uint64_t keep, const char *
         if (st == ST_OK && p.pass == 0) st = remove_manifests(&p);
         if (st == ST_OK) st = remove_other_blocks(&p);
     }
+    if (st == ST_OK && p.kept.n != 0) st = segments_prune(run, name_at(&p.kept, 0));
     buf_deinit(&p.kept);
     buf_deinit(&p.doomed);
     buf_deinit(&p.needed);

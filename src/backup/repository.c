@@ -1,4 +1,4 @@
-/* repository.c - the backups in a storage: manifests/NAME, and blocks/SHA256, each one frame of zstd.
+/* repository.c - the backups in a storage: manifests/NAME, and blocks/SHA256, each one frame of zstd. With a key, all are encrypted (cipher.h).
  * SPDX-License-Identifier: Apache-2.0
  *
  * A manifest is written after its blocks and removed before them, so a backup that has a manifest is complete. */
@@ -9,7 +9,7 @@
 #include "backup/backup_internal.h"
 #include "blob/digest.h"
 
-enum { HASH_TEXT_BYTES = 2 * BLOCK_HASH_BYTES + 1, COMPRESSION_LEVEL = 1 };
+enum { COMPRESSION_LEVEL = 1 };
 
 const char *repository_next_name(struct bytes *names)
 {
@@ -21,19 +21,25 @@ const char *repository_next_name(struct bytes *names)
 
 /* ---- blocks ---- */
 
-static struct storage_name block_name(const struct block_ref *block, char text[HASH_TEXT_BYTES])
+static const struct block_home shared_blocks = {BLOCKS};
+
+static struct storage_name block_name(const struct block_home *home, const struct block_ref *block,
+                                      char text[BLOCK_NAME_BYTES])
 {
-    digest_hex(bytes_of(block->hash, BLOCK_HASH_BYTES), text);
-    return (struct storage_name){BLOCKS, text};
+    size_t length = strlen(home->prefix);
+    memcpy(text, home->prefix, length);
+    digest_hex(bytes_of(block->hash, BLOCK_HASH_BYTES), text + length);
+    return (struct storage_name){home->folder, text};
 }
 
 bool repository_has_block(struct backup_run *run, const struct block_ref *block)
 {
-    char text[HASH_TEXT_BYTES];
-    return run->options.storage->ops->has(run->options.storage, block_name(block, text));
+    char text[BLOCK_NAME_BYTES];
+    return run->options.storage->ops->has(run->options.storage, block_name(&shared_blocks, block, text));
 }
 
 struct packing {
+    const struct backup_key *key;
     struct bytes content;
     struct block_ref block;
     struct buf packed;
@@ -42,34 +48,54 @@ struct packing {
 static void hash_content(void *ctx)
 {
     struct packing *p = ctx;
-    memcpy(p->block.hash, digest_of(DIGEST_SHA256, p->content).bytes, BLOCK_HASH_BYTES);
+    memcpy(p->block.hash, cipher_block_hash(p->key, p->content).bytes, BLOCK_HASH_BYTES);
 }
 
+/* A block is encrypted under its hash, wherever it lies. */
 static void pack(void *ctx)
 {
     struct packing *p = ctx;
+    char text[BLOCK_NAME_BYTES];
     buf_reserve(&p->packed, ZSTD_compressBound(p->content.n));
     p->packed.n = ZSTD_compress(p->packed.p, p->packed.cap, p->content.p, p->content.n, COMPRESSION_LEVEL);
     ASSERT(!ZSTD_isError(p->packed.n));
+    cipher_seal(p->key, block_name(&shared_blocks, &p->block, text).name, &p->packed);
+}
+
+static enum status store(struct backup_run *run, const struct block_home *home, struct packing *p,
+                         uint64_t *stored_bytes, struct error *err)
+{
+    struct storage *storage = run->options.storage;
+    char text[BLOCK_NAME_BYTES];
+    if (!fiber_offload(run->options.worker, pack, p)) return error_set(err, ST_STOPPED, "stopped");
+    enum status st = storage->ops->put(storage, block_name(home, &p->block, text), buf_view(&p->packed), err);
+    *stored_bytes += p->packed.n;
+    buf_deinit(&p->packed);
+    return st;
 }
 
 enum status repository_put_block(struct backup_run *run, enum put_mode mode, struct bytes content,
                                  struct block_ref *out, uint64_t *stored_bytes, struct error *err)
 {
-    struct storage *storage = run->options.storage;
-    struct packing p = {content, {.size = (uint32_t)content.n}};
-    char text[HASH_TEXT_BYTES];
+    struct packing p = {run->options.key, content, {.size = (uint32_t)content.n}};
     bool ran = fiber_offload(run->options.worker, hash_content, &p);
     *out = p.block;
-    if (ran && mode == PUT_IF_ABSENT && repository_has_block(run, &p.block)) return ST_OK;
-    if (!ran || !fiber_offload(run->options.worker, pack, &p)) return error_set(err, ST_STOPPED, "stopped");
-    enum status st = storage->ops->put(storage, block_name(&p.block, text), buf_view(&p.packed), err);
-    *stored_bytes += p.packed.n;
-    buf_deinit(&p.packed);
-    return st;
+    if (!ran) return error_set(err, ST_STOPPED, "stopped");
+    if (mode == PUT_IF_ABSENT && repository_has_block(run, &p.block)) return ST_OK;
+    return store(run, &shared_blocks, &p, stored_bytes, err);
+}
+
+enum status repository_put_block_in(struct backup_run *run, const struct block_home *home, struct bytes content,
+                                    struct block_ref *out, struct error *err)
+{
+    struct packing p = {run->options.key, content, {.size = (uint32_t)content.n}};
+    bool ran = fiber_offload(run->options.worker, hash_content, &p);
+    *out = p.block;
+    return ran ? store(run, home, &p, &run->progress.stored_bytes, err) : error_set(err, ST_STOPPED, "stopped");
 }
 
 struct unpacking {
+    const struct backup_key *key;
     const struct block_ref *block;
     struct buf packed;
     uint8_t *content;
@@ -80,23 +106,32 @@ static void unpack(void *ctx)
 {
     struct unpacking *u = ctx;
     size_t size = u->block->size;
-    u->good = ZSTD_decompress(u->content, size, u->packed.p, u->packed.n) == size &&
-              memcmp(digest_of(DIGEST_SHA256, bytes_of(u->content, size)).bytes, u->block->hash, BLOCK_HASH_BYTES) == 0;
+    char text[BLOCK_NAME_BYTES];
+    u->good = cipher_unseal(u->key, block_name(&shared_blocks, u->block, text).name, &u->packed) == UNSEALED &&
+              ZSTD_decompress(u->content, size, u->packed.p, u->packed.n) == size &&
+              memcmp(cipher_block_hash(u->key, bytes_of(u->content, size)).bytes, u->block->hash, BLOCK_HASH_BYTES) ==
+                  0;
+}
+
+enum status repository_read_block_in(struct backup_run *run, const struct block_home *home,
+                                     const struct block_ref *block, uint8_t *out, struct error *err)
+{
+    struct storage *storage = run->options.storage;
+    struct unpacking u = {run->options.key, block};
+    u.content = out;
+    char name[BLOCK_NAME_BYTES];
+    enum status st = storage->ops->get(storage, block_name(home, block, name), &u.packed, err);
+    if (st == ST_OK) fiber_offload(run->options.worker, unpack, &u);
+    buf_deinit(&u.packed);
+    if (st != ST_NOT_FOUND && (st != ST_OK || u.good)) return st;
+    return error_set(err, ST_CORRUPT, "the %s is damaged: %s/%s %s", home == &shared_blocks ? "backup" : "archive",
+                     home->folder, name, st == ST_NOT_FOUND ? "is missing" : "fails its checksum");
 }
 
 enum status repository_read_block(struct backup_run *run, const struct block_ref *block, uint8_t *out,
                                   struct error *err)
 {
-    struct storage *storage = run->options.storage;
-    struct unpacking u = {block};
-    u.content = out;
-    char name[HASH_TEXT_BYTES];
-    enum status st = storage->ops->get(storage, block_name(block, name), &u.packed, err);
-    if (st == ST_OK) fiber_offload(run->options.worker, unpack, &u);
-    buf_deinit(&u.packed);
-    if (st != ST_NOT_FOUND && (st != ST_OK || u.good)) return st;
-    return error_set(err, ST_CORRUPT, "the backup is damaged: " BLOCKS "/%s %s", name,
-                     st == ST_NOT_FOUND ? "is missing" : "fails its checksum");
+    return repository_read_block_in(run, &shared_blocks, block, out, err);
 }
 
 enum status repository_get_block(struct backup_run *run, const struct block_ref *block, struct buf *out,
@@ -105,23 +140,28 @@ enum status repository_get_block(struct backup_run *run, const struct block_ref 
     return repository_read_block(run, block, buf_extend(out, block->size), err);
 }
 
-/* ---- manifests ---- */
+/* ---- objects that are named by a time ---- */
+
+const char *repository_after_time(const char *name)
+{
+    for (const char *pattern = "00000000T000000.000Z"; *pattern != 0; pattern++, name++)
+        if (*pattern == '0' ? *name < '0' || *name > '9' : *name != *pattern) return NULL;
+    return name;
+}
 
 static bool is_backup_name(const char *name)
 {
-    static const char pattern[] = "00000000T000000.000Z";
-    for (size_t i = 0; i < sizeof pattern; i++)
-        if (pattern[i] == '0' ? name[i] < '0' || name[i] > '9' : name[i] != pattern[i]) return false;
-    return true;
+    const char *rest = repository_after_time(name);
+    return rest != NULL && *rest == 0;
 }
 
 static int compare_names(const void *a, const void *b) { return strcmp(a, b); }
 
-enum status backup_list(struct backup_run *run, struct buf *out_names)
+enum status repository_list_times(struct backup_run *run, const char *folder, struct buf *out_names)
 {
     struct storage *storage = run->options.storage;
     struct buf names = {0};
-    enum status st = storage->ops->list(storage, (struct storage_name){MANIFESTS, ""}, &names, &run->err);
+    enum status st = storage->ops->list(storage, (struct storage_name){folder, ""}, &names, &run->err);
     struct bytes left = buf_view(&names);
     for (const char *name; (name = repository_next_name(&left)) != NULL;)
         if (is_backup_name(name))
@@ -131,14 +171,47 @@ enum status backup_list(struct backup_run *run, struct buf *out_names)
     return st;
 }
 
+enum status repository_get_object(struct backup_run *run, struct storage_name name, struct buf *out)
+{
+    static const char *const refusals[] = {
+        [UNSEAL_NEEDS_KEY] = "is encrypted: give its key with --key-file",
+        [UNSEAL_WRONG_KEY] = "is encrypted with another key",
+        [UNSEAL_NOT_ENCRYPTED] = "is not encrypted, or damaged, and a key was given"};
+    struct storage *storage = run->options.storage;
+    enum status st = storage->ops->get(storage, name, out, &run->err);
+    enum unsealed outcome = st == ST_OK ? cipher_unseal(run->options.key, name.name, out) : UNSEALED;
+    if (outcome == UNSEALED) return st;
+    if (outcome == UNSEAL_DAMAGED) return error_set(&run->err, ST_CORRUPT, "it fails its authentication");
+    return error_set(&run->err, ST_DENIED, "%s/%s/%s %s", storage->location, name.folder, name.name, refusals[outcome]);
+}
+
+enum status repository_publish(struct backup_run *run, const char *block_folder, struct storage_name name,
+                               struct buf *content)
+{
+    struct storage *storage = run->options.storage;
+    cipher_seal(run->options.key, name.name, content);
+    enum status st = storage->ops->sync(storage, block_folder, &run->err);
+    if (st == ST_OK) st = storage->ops->put(storage, name, buf_view(content), &run->err);
+    if (st == ST_OK) st = storage->ops->sync(storage, name.folder, &run->err);
+    run->progress.stored_bytes += content->n;
+    buf_deinit(content);
+    return st;
+}
+
+/* ---- manifests ---- */
+
+enum status backup_list(struct backup_run *run, struct buf *out_names)
+{
+    return repository_list_times(run, MANIFESTS, out_names);
+}
+
 static enum status read_manifest(struct backup_run *run, const char *name, struct backup_manifest *out)
 {
     struct storage *storage = run->options.storage;
     struct buf encoded = {0};
     char own_name[BACKUP_NAME_BYTES];
     enum status st = ST_NOT_FOUND;
-    if (is_backup_name(name))
-        st = storage->ops->get(storage, (struct storage_name){MANIFESTS, name}, &encoded, &run->err);
+    if (is_backup_name(name)) st = repository_get_object(run, (struct storage_name){MANIFESTS, name}, &encoded);
     if (st == ST_OK) st = backup_manifest_decode(buf_view(&encoded), out, &run->err);
     buf_deinit(&encoded);
     if (st == ST_NOT_FOUND) return error_set(&run->err, st, "%s has no backup named '%.60s'", storage->location, name);
@@ -163,18 +236,33 @@ enum status backup_open(struct backup_run *run, const char *name, struct backup_
     return st;
 }
 
+/* Only one cluster may write to a storage, because its hold is what keeps two backups from removing each other's blocks. */
+enum status repository_check_owner(struct backup_run *run, const struct inventory *found)
+{
+    if (memcmp(found->cluster_id, run->cluster.cluster_id, CLUSTER_ID_BYTES) == 0) return ST_OK;
+    return error_set(&run->err, ST_EXISTS, "%s holds backups of another cluster: give each cluster a place of its own",
+                     run->options.storage->location);
+}
+
+enum status repository_read_previous(struct backup_run *run, struct backup_manifest *out)
+{
+    struct buf names = {0};
+    enum status st = backup_list(run, &names);
+    for (size_t left = names.n; st == ST_OK && left != 0; left -= BACKUP_NAME_BYTES) {
+        st = backup_open(run, (const char *)names.p + left - BACKUP_NAME_BYTES, out);
+        if (st != ST_CORRUPT) break;
+        run_note(run, "%s", run->err.text);
+        st = ST_OK;
+    }
+    buf_deinit(&names);
+    return st == ST_OK && out->inventory.moment != 0 ? repository_check_owner(run, &out->inventory) : st;
+}
+
 enum status repository_put_manifest(struct backup_run *run, const struct backup_manifest *manifest)
 {
-    struct storage *storage = run->options.storage;
     struct buf encoded = {0};
     char name[BACKUP_NAME_BYTES];
     backup_name(manifest->inventory.moment, name);
     backup_manifest_encode(manifest, &encoded);
-    enum status st = storage->ops->sync(storage, BLOCKS, &run->err);
-    if (st == ST_OK)
-        st = storage->ops->put(storage, (struct storage_name){MANIFESTS, name}, buf_view(&encoded), &run->err);
-    if (st == ST_OK) st = storage->ops->sync(storage, MANIFESTS, &run->err);
-    run->progress.stored_bytes += encoded.n;
-    buf_deinit(&encoded);
-    return st;
+    return repository_publish(run, BLOCKS, (struct storage_name){MANIFESTS, name}, &encoded);
 }

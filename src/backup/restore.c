@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "backup/replay.h"
 #include "backup/restore_internal.h"
 #include "backup/task.h"
 #include "base/hash.h"
@@ -91,6 +92,7 @@ static uint64_t restore_identity(const struct restore *r)
 {
     const struct restore_options *options = r->options;
     uint64_t hash = hash64(buf_view(&r->manifest->inventory.encoded), options->scope);
+    if (r->replay != NULL) hash = hash_u64(hash ^ r->replay->second);
     if (options->scope == RESTORE_ALL) return hash64(bytes_str(options->except != NULL ? options->except : ""), hash);
     return hash64(bytes_str(options->name), hash64(bytes_str(options->new_name), hash));
 }
@@ -279,13 +281,15 @@ static enum status write_all(struct restore *r)
                        : error_prefix(&r->run->err, st, "the restore is unfinished, and --resume continues it: ");
 }
 
-enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
-                           const struct restore_options *options)
+static enum status restore(struct backup_run *run, const struct backup_manifest *manifest,
+                           const struct restore_options *options, struct replay *replay)
 {
-    struct restore r = {run, manifest, options, mem_zalloc((manifest->inventory.table_count + 1) * sizeof *r.tables)};
+    struct restore r = {run, manifest, options, replay};
+    r.tables = mem_zalloc((manifest->inventory.table_count + 1) * sizeof *r.tables);
     enum status st = restore_choose(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0});
     if (st == ST_OK) st = check_no_other_restore(&r);
+    if (st == ST_OK) st = restore_replay_chosen(&r);
     if (st == ST_OK) st = check_backup(&r);
     if (st == ST_OK && options->scope == RESTORE_DATABASE) st = open_database(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0}); /* the check may have taken long */
@@ -298,5 +302,22 @@ enum status backup_restore(struct backup_run *run, const struct backup_manifest 
     dispatch_end(run);
     mem_free(r.tables);
     buf_deinit(&r.blobs);
+    return st;
+}
+
+enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,
+                           const struct restore_options *options)
+{
+    return restore(run, manifest, options, NULL);
+}
+
+enum status backup_restore_at(struct backup_run *run, struct restore_time *time, const struct restore_options *options)
+{
+    struct replay replay;
+    run->options.via = VIA_CLIENT; /* nodes can't see its scratch */
+    enum status st = replay_open(run, time, &replay);
+    time->second = replay.second;
+    if (st == ST_OK) st = restore(run, &replay.manifest, options, &replay);
+    replay_close(&replay);
     return st;
 }

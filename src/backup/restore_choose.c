@@ -6,7 +6,9 @@
 
 #include "backup/block_list.h"
 #include "backup/protocol.h"
+#include "backup/replay.h"
 #include "backup/restore_internal.h"
+#include "base/mem.h"
 #include "blob/chunk/content.h"
 #include "blob/files/manifest.h"
 #include "blob/files/names.h"
@@ -25,15 +27,28 @@ static bool has_prefix(struct bytes text, struct bytes prefix)
     return text.n >= prefix.n && bytes_equal(bytes_of(text.p, prefix.n), prefix);
 }
 
-/* Calls `each` for the records of a table of the backup, in order, until it sets *stop. */
+/* Has the table of this name replayed, or with NULL those that are chosen. */
+static enum status replay_if_needed(struct restore *r, const char *name)
+{
+    size_t count = r->manifest->inventory.table_count;
+    if (r->replay == NULL) return ST_OK;
+    bool *wanted = mem_zalloc(count + 1);
+    for (uint32_t i = 0; i < count; i++)
+        wanted[i] = name != NULL ? strcmp(source_name(r, i), name) == 0 : r->tables[i].chosen;
+    enum status st = replay_tables(r->replay, wanted);
+    mem_free(wanted);
+    return st;
+}
+
+/* Calls `each` for the records of a table of the backup. It may set *stop if it needs no greater keys. */
 static enum status
 each_record(struct restore *r, const char *table,
             enum status (*each)(struct restore *r, void *ctx, const struct key_record *record, bool *stop), void *ctx)
 {
     struct buf content = {0};
     struct key_record record;
-    enum status st = ST_OK;
-    bool stop = false;
+    enum status st = replay_if_needed(r, table);
+    bool stop = false, ignored;
     for (size_t i = 0; st == ST_OK && !stop && i < r->manifest->range_count; i++) {
         struct block_list_cursor cursor = {r->run, &r->manifest->ranges[i]};
         if (strcmp(source_name(r, cursor.range->table), table) != 0) continue;
@@ -43,7 +58,7 @@ each_record(struct restore *r, const char *table,
             if (st == ST_OK) st = repository_get_block(r->run, &block, &content, &r->run->err);
             for (struct reader in = reader_of(buf_view(&content));
                  st == ST_OK && !stop && key_record_get(&in, &record);)
-                st = each(r, ctx, &record, &stop);
+                st = each(r, ctx, &record, r->replay == NULL ? &stop : &ignored); /* the archive's are in no order */
         }
         block_list_cursor_deinit(&cursor);
     }
@@ -205,11 +220,27 @@ static bool is_listed(const char *list, const char *name)
     return false;
 }
 
+/* A table that the inventory lacks, although it may have existed at the time of the replay. NULL: any that is not left out. */
+static const struct table_gap *dropped_table(const struct restore *r, const char *name)
+{
+    const struct table_gap *gap = NULL;
+    for (size_t at = 0; r->replay != NULL && (gap = replay_next_gap(r->replay, &at)) != NULL;) {
+        bool present = false;
+        for (size_t i = 0; i < r->manifest->inventory.table_count; i++)
+            present = present || r->manifest->inventory.tables[i].id == gap->table;
+        if (!present && (name != NULL ? strcmp(gap->name, name) == 0 : !is_listed(r->options->except, gap->name)))
+            break;
+    }
+    return gap;
+}
+
 /* The parts of a salted key bear the name of their table, and so are chosen with it. */
 static enum status choose_table(struct restore *r)
 {
     const struct inventory *inventory = &r->manifest->inventory;
     const struct inventory_table *table = inventory_table_named(inventory, r->options->name);
+    if (dropped_table(r, r->options->name) != NULL)
+        return replay_refuse_gap(r->replay, dropped_table(r, r->options->name));
     if (table == NULL || definition_is_internal(&table->definition))
         return error_set(&r->run->err, ST_NOT_FOUND,
                          "the backup has no key-value table '%.80s'; an SQL table is restored with its database",
@@ -225,15 +256,20 @@ static enum status choose_all(struct restore *r)
 {
     const struct inventory *inventory = &r->manifest->inventory;
     const char *except = r->options->except;
-    size_t unknown = except != NULL;
-    for (const char *c = except; c != NULL && *c != 0; c++) unknown += *c == ',';
+    if (dropped_table(r, NULL) != NULL) return replay_refuse_gap(r->replay, dropped_table(r, NULL));
     for (uint32_t i = 0; i < inventory->table_count; i++) {
         const struct inventory_table *table = &inventory->tables[i];
         r->tables[i].chosen = definition_is_internal(&table->definition) || !is_listed(except, table->definition.name);
-        unknown -= !r->tables[i].chosen && table->salted_in == 0;
     }
-    if (unknown == 0) return ST_OK;
-    return error_set(&r->run->err, ST_NOT_FOUND, "not all of '%.200s' are key-value tables of the backup", except);
+    for (const char *rest = except; rest != NULL; rest = strchr(rest, ',') != NULL ? strchr(rest, ',') + 1 : NULL) {
+        char name[TABLE_NAME_MAX + 2];
+        snprintf(name, sizeof name, "%.*s", (int)strcspn(rest, ","), rest);
+        if (name[0] == TABLE_INTERNAL_MARK ||
+            (inventory_table_named(inventory, name) == NULL && dropped_table(r, name) == NULL))
+            return error_set(&r->run->err, ST_NOT_FOUND, "not all of '%.200s' are key-value tables of the backup",
+                             except);
+    }
+    return ST_OK;
 }
 
 enum status restore_choose(struct restore *r)
@@ -245,6 +281,24 @@ enum status restore_choose(struct restore *r)
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
         snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s", source_name(r, i));
     return choosers[r->options->scope](r);
+}
+
+/* The inventory is listed a little after the replay's time. A placed SQL table has a key from its first commit on, so one without
+ * any was made later, and its name must stay free. */
+static bool is_placed_and_empty(const struct restore *r, uint32_t table)
+{
+    const char *name = source_name(r, table), *rest = within_database(name, database_oid_of_table(name));
+    for (size_t i = 0; i < r->manifest->range_count; i++)
+        if (r->manifest->ranges[i].table == table && r->manifest->ranges[i].blocks != 0) return false;
+    return rest != NULL && *rest != 0;
+}
+
+enum status restore_replay_chosen(struct restore *r)
+{
+    enum status st = replay_if_needed(r, NULL);
+    for (uint32_t i = 0; r->replay != NULL && i < r->manifest->inventory.table_count; i++)
+        r->tables[i].chosen = r->tables[i].chosen && !is_placed_and_empty(r, i);
+    return st;
 }
 
 bool restore_has_chunk(const struct restore *r, const struct chunk_block *chunk)

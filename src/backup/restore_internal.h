@@ -26,6 +26,7 @@ struct restore {
     struct backup_run *run;
     const struct backup_manifest *manifest;
     const struct restore_options *options;
+    struct replay *replay;         /* NULL, or what gives the manifest its ranges */
     struct restored_table *tables; /* as in the manifest's inventory */
     struct restore_rules rules;
     uint32_t source_oid; /* RESTORE_DATABASE */
@@ -36,6 +37,8 @@ struct restore {
 
 /* Sets `chosen`, and the names but for those of a database. Needs no cluster. */
 enum status restore_choose(struct restore *r);
+/* With a replay: has the chosen tables replayed. */
+enum status restore_replay_chosen(struct restore *r);
 bool restore_has_chunk(const struct restore *r, const struct chunk_block *chunk);
 /* Gives a database's tables their names in the cluster. */
 enum status restore_name_database(struct restore *r, uint32_t oid);

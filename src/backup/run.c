@@ -105,18 +105,22 @@ enum status run_call(struct backup_run *run, const char *verb, struct buf *body,
     return st;
 }
 
+enum status run_take_inventory(struct backup_run *run, struct bytes encoded)
+{
+    struct inventory inventory;
+    if (!inventory_decode(encoded, &inventory))
+        return error_set(&run->err, ST_VERSION,
+                         "the cluster's list of tables can't be read: use the version of Cairn that it runs");
+    inventory_deinit(&run->cluster);
+    run->cluster = inventory;
+    return ST_OK;
+}
+
 enum status run_call_inventory(struct backup_run *run, const char *verb, struct buf *body)
 {
     struct buf answer = {0};
-    struct inventory inventory;
     enum status st = run_call(run, verb, body, &answer, &run->err);
-    if (st == ST_OK && !inventory_decode(buf_view(&answer), &inventory))
-        st = error_set(&run->err, ST_VERSION,
-                       "the cluster's list of tables can't be read: use the version of Cairn that it runs");
-    if (st == ST_OK) {
-        inventory_deinit(&run->cluster);
-        run->cluster = inventory;
-    }
+    if (st == ST_OK) st = run_take_inventory(run, buf_view(&answer));
     buf_deinit(&answer);
     return st;
 }

@@ -211,6 +211,10 @@ static const struct {
     {"task", serve_task},
     {"locate", serve_locate},
     {"split", serve_split},
+    {"archive", serve_archive},
+    {"end-archive", serve_end_archive},
+    {"list-changes", serve_list_changes},
+    {"export-changes", serve_export_changes},
 };
 
 static int http_status_of(enum status st)

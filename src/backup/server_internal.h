@@ -35,6 +35,12 @@ enum status serve_reaches(struct served *r);
 enum status serve_task(struct served *r);
 enum status serve_locate(struct served *r);
 
+/* server_archive.c */
+enum status serve_archive(struct served *r);
+enum status serve_end_archive(struct served *r);
+enum status serve_list_changes(struct served *r);
+enum status serve_export_changes(struct served *r);
+
 /* server_restore.c */
 enum status serve_mark(struct served *r);
 enum status serve_create(struct served *r);

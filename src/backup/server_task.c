@@ -127,6 +127,7 @@ struct node_task {
     struct backup_run run;
     struct place_check check;
     struct storage_name witness;
+    struct backup_key key;
     uint64_t began_ns;
 };
 
@@ -193,7 +194,12 @@ static enum status open_storage(struct node_task *task)
     account->session_token = protocol_take_text(&r->in);
     task->witness.folder = protocol_take_text(&r->in);
     task->witness.name = protocol_take_text(&r->in);
-    if (r->in.failed || !is_witness(task->witness) ||
+    struct bytes key = reader_lp(&r->in);
+    if (key.n == sizeof task->key.bytes) {
+        memcpy(task->key.bytes, key.p, key.n);
+        options->key = &task->key;
+    }
+    if (r->in.failed || !is_witness(task->witness) || (key.n != 0 && options->key == NULL) ||
         (account->endpoint != NULL && (account->region == NULL || account->secret == NULL)))
         return served_malformed(r);
     if (account->endpoint != NULL) return open_s3(task);

@@ -53,14 +53,6 @@ static bool ends_block(const struct key_record *record, size_t record_bytes, uin
     return hash_u64(hash) % block_bytes < record_bytes;
 }
 
-/* Where chunks lie means nothing in another cluster, so these rows of the table of files are followed (create_chunks.c) and not
- * copied. */
-static bool describes_chunks(struct bytes key)
-{
-    uint8_t kind = key.n != 0 ? key.p[0] : 0;
-    return kind == ROW_CHUNK || kind == ROW_TICKET || kind == ROW_CONVERSION || kind == ROW_REPORT;
-}
-
 static enum status add_records(struct copier *c, struct bytes records)
 {
     uint32_t block_bytes = c->task->run->options.limits.block_bytes;

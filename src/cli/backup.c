@@ -2,14 +2,17 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "cli/backup.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "backup/backup.h"
+#include "base/buf_array.h"
 #include "base/units.h"
 #include "cli/connection.h"
 #include "env/real.h"
@@ -18,19 +21,23 @@
 #define RETRY_NS    (300 * NS_PER_S) /* after a scheduled backup has failed */
 
 static struct {
-    const char *address, *to, *from, *endpoint, *table, *database, *bucket, *as, *except, *via;
+    const char *address, *to, *from, *endpoint, *table, *database, *bucket, *as, *except, *via, *at, *key_file;
     uint64_t keep, every_ns, rate, parallel;
     bool full, resume, quiet;
 } options = {.address = DEFAULT_ADDRESS, .rate = 256u << 20, .parallel = 4};
 
 static const struct cli_option option_table[] = {
-    {"to", CLI_TEXT, &options.to, "PLACE", "create, schedule: a directory, or s3://BUCKET/PREFIX"},
+    {"to", CLI_TEXT, &options.to, "PLACE", "create, schedule, archive: a directory, or s3://BUCKET/PREFIX"},
     {"from", CLI_TEXT, &options.from, "PLACE", "list, verify, restore: likewise"},
     {"s3-endpoint", CLI_TEXT, &options.endpoint, "URL", "the S3 service of an s3:// place [$AWS_ENDPOINT_URL]"},
+    {"key-file", CLI_TEXT, &options.key_file, "FILE",
+     "the place is encrypted with the 64 hexadecimal digits in this file"},
     {"keep", CLI_NUMBER, &options.keep, "N", "create, schedule: removes all but the newest N backups [keeps all]", 1},
     {"full", CLI_FLAG, &options.full, NULL, "create, schedule: writes every block, also those that the place has"},
     {"every", CLI_DURATION, &options.every_ns, "TIME", "schedule: the time between two backups", NS_PER_S,
      8760 * (3600 * NS_PER_S)},
+    {"at", CLI_TEXT, &options.at, "TIME",
+     "restore: this second of the archive, such as 2026-12-28T09:14:00Z; or latest"},
     {"table", CLI_TEXT, &options.table, "NAME", "restore: only this key-value table"},
     {"database", CLI_TEXT, &options.database, "NAME", "restore: only this SQL database"},
     {"bucket", CLI_TEXT, &options.bucket, "NAME", "restore: only this bucket"},
@@ -52,7 +59,8 @@ void backup_help(void)
     cli_options_help(option_table, ARRAY_COUNT(option_table));
     printf("\nS3 takes $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY, $AWS_SESSION_TOKEN and $AWS_REGION.\n"
            "\nExample: cairn backup create --to /mnt/backups/shop --keep 14\n"
-           "         cairn backup restore --from /mnt/backups/shop --database shop --as shop_yesterday\n");
+           "         cairn backup restore --from /mnt/backups/shop --database shop --as shop_yesterday\n"
+           "         cairn backup restore --from /mnt/backups/shop --at 2026-12-28T09:14:00Z\n");
 }
 
 struct command {
@@ -61,6 +69,7 @@ struct command {
     struct backup_run run;
     struct env_timer progress_timer;
     enum status status;
+    struct backup_key key;
     struct buf path; /* of a directory, made absolute for the nodes */
 };
 
@@ -163,6 +172,31 @@ static enum status expect(struct backup_run *run, const char *age)
     return st;
 }
 
+static enum status archive(struct backup_run *run, const char *unused)
+{
+    return error_prefix(&run->err, backup_archive(run), "not archiving: ");
+}
+
+static enum status end_archive(struct backup_run *run, const char *unused)
+{
+    enum status st = backup_end_archive(run);
+    if (st == ST_OK) printf("the cluster no longer keeps changes for an archive\n");
+    return st;
+}
+
+static enum status list_archive(struct backup_run *run)
+{
+    struct buf spans = {0};
+    char first[BACKUP_NAME_BYTES], last[BACKUP_NAME_BYTES];
+    enum status st = backup_archived_spans(run, &spans);
+    for (size_t i = BUF_COUNT(spans, struct archived_span); i-- != 0;)
+        printf("archived from %s to %s\n",
+               backup_time_text(BUF_ITEMS(spans, struct archived_span)[i].first_second, first),
+               backup_time_text(BUF_ITEMS(spans, struct archived_span)[i].last_second, last));
+    buf_deinit(&spans);
+    return st;
+}
+
 static void print_backup(const char *name, const struct backup_manifest *manifest)
 {
     uint64_t keys = 0, table_bytes = 0;
@@ -187,6 +221,8 @@ static enum status list(struct backup_run *run, const char *unused)
         struct backup_manifest manifest;
         if (backup_open(run, name, &manifest) == ST_OK) {
             print_backup(name, &manifest);
+        } else if (run->err.status == ST_DENIED && at + BACKUP_NAME_BYTES == names.n) {
+            st = ST_DENIED;
         } else {
             print_note(run->err.text);
             damaged++;
@@ -194,7 +230,9 @@ static enum status list(struct backup_run *run, const char *unused)
         backup_manifest_deinit(&manifest);
     }
     buf_deinit(&names);
-    return damaged == 0 ? st : error_set(&run->err, ST_CORRUPT, "%zu of the backups can't be read", damaged);
+    if (st == ST_OK) st = list_archive(run);
+    return damaged == 0 || st != ST_OK ? st
+                                       : error_set(&run->err, ST_CORRUPT, "%zu of the backups can't be read", damaged);
 }
 
 static enum status verify(struct backup_run *run, const char *wanted)
@@ -209,6 +247,91 @@ static enum status verify(struct backup_run *run, const char *wanted)
         printf("%s is whole: %s blocks, %s\n", name, cli_thousands(run->progress.total, blocks),
                cli_bytes(run->progress.bytes, bytes));
     backup_manifest_deinit(&manifest);
+    if (st != ST_OK || wanted != NULL) return st;
+    run->progress.bytes = 0;
+    st = backup_verify_archive(run);
+    clear_progress();
+    if (st == ST_OK && run->progress.total != 0)
+        printf("the archive is whole: %s\n", cli_bytes(run->progress.bytes, bytes));
+    return st;
+}
+
+/* Takes so many digits, and then one of the characters in `ends`, if that is not NULL. */
+static bool take_digits(const char **text, int count, const char *ends, int *out)
+{
+    for (*out = 0; count-- != 0; ++*text) {
+        if (**text < '0' || **text > '9') return false;
+        *out = *out * 10 + (**text - '0');
+    }
+    return ends == NULL || (**text != 0 && strchr(ends, *(*text)++) != NULL);
+}
+
+static bool parse_zone(const char *text, int *out_seconds)
+{
+    int sign = *text == '-' ? -1 : 1, hours = 0, minutes = 0;
+    if (strcmp(text, "Z") == 0 || strcmp(text, " UTC") == 0) return true;
+    if (*text != '+' && *text != '-') return false;
+    text++;
+    if (!take_digits(&text, 2, NULL, &hours)) return false;
+    if (*text != 0) text += *text == ':';
+    if ((*text != 0 || text[-1] == ':') && !take_digits(&text, 2, NULL, &minutes)) return false;
+    *out_seconds = sign * (hours * 3600 + minutes * 60);
+    return *text == 0 && hours < 24 && minutes < 60;
+}
+
+/* "latest" gives 0. */
+static bool parse_time(const char *text, uint64_t *out_second)
+{
+    struct tm given = {0};
+    int zone_seconds = 0;
+    *out_second = 0;
+    if (strcmp(text, "latest") == 0) return true;
+    if (!take_digits(&text, 4, "-", &given.tm_year) || !take_digits(&text, 2, "-", &given.tm_mon) ||
+        !take_digits(&text, 2, "T ", &given.tm_mday) || !take_digits(&text, 2, ":", &given.tm_hour) ||
+        !take_digits(&text, 2, ":", &given.tm_min) || !take_digits(&text, 2, NULL, &given.tm_sec) ||
+        !parse_zone(text, &zone_seconds) || given.tm_year < 1971 || given.tm_year > 4000)
+        return false;
+    given.tm_year -= 1900;
+    given.tm_mon -= 1;
+    struct tm normal = given;
+    *out_second = (uint64_t)(timegm(&normal) - zone_seconds);
+    return normal.tm_mon == given.tm_mon && normal.tm_mday == given.tm_mday && normal.tm_hour == given.tm_hour &&
+           normal.tm_min == given.tm_min;
+}
+
+static const char *variable(const char *name, const char *otherwise)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != 0 ? value : otherwise;
+}
+
+static enum status restore_at(struct backup_run *run, const char *backup, const struct restore_options *what,
+                              char out_name[BACKUP_NAME_BYTES])
+{
+    struct env *env = env_loop_env(run->options.loop);
+    struct restore_time time = {.backup = backup};
+    char directory[PATH_MAX], blocks[PATH_MAX + 8];
+    parse_time(options.at, &time.second);
+    snprintf(directory, sizeof directory, "%s/cairn-restore-%016" PRIx64, variable("TMPDIR", "/tmp"),
+             env_random_u64(env));
+    snprintf(blocks, sizeof blocks, "%s/blocks", directory);
+    time.scratch = storage_open_directory(env, run->options.worker, directory);
+    enum status st = backup_restore_at(run, &time, what);
+    time.scratch->ops->close(time.scratch);
+    (void)env_dir_remove(env, blocks, NULL);
+    (void)env_dir_remove(env, directory, NULL);
+    backup_time_text(time.second, out_name);
+    return st;
+}
+
+static enum status restore_backup(struct backup_run *run, const char *backup, const struct restore_options *what,
+                                  char out_name[BACKUP_NAME_BYTES])
+{
+    struct backup_manifest manifest;
+    enum status st = backup_open(run, backup, &manifest);
+    if (st == ST_OK) st = backup_restore(run, &manifest, what);
+    backup_name(manifest.inventory.moment, out_name);
+    backup_manifest_deinit(&manifest);
     return st;
 }
 
@@ -222,18 +345,14 @@ static enum status restore(struct backup_run *run, const char *wanted)
     what.name = names[what.scope];
     what.new_name = options.as != NULL ? options.as : what.name;
 
-    struct backup_manifest manifest;
     char name[BACKUP_NAME_BYTES], keys[32], bytes[32], took[32];
     uint64_t began_ns = now_ns(run);
-    enum status st = backup_open(run, wanted, &manifest);
-    if (st == ST_OK) st = backup_restore(run, &manifest, &what);
-    backup_name(manifest.inventory.moment, name);
+    enum status st = (options.at != NULL ? restore_at : restore_backup)(run, wanted, &what, name);
     clear_progress();
     if (st == ST_OK)
         printf("restored %s keys and %s of %s in %s", cli_thousands(run->progress.keys, keys),
                cli_bytes(run->progress.bytes, bytes), name, cli_time(now_ns(run) - began_ns, took));
     if (st == ST_OK) print_nodes(&run->progress);
-    backup_manifest_deinit(&manifest);
     return st;
 }
 
@@ -243,8 +362,14 @@ static const struct verb {
     const char **place; /* the option that it needs */
     bool takes_argument;
 } verbs[] = {
-    {"create", create, &options.to},         {"schedule", schedule, &options.to},       {"list", list, &options.from},
-    {"verify", verify, &options.from, true}, {"restore", restore, &options.from, true}, {"expect", expect, NULL, true},
+    {"create", create, &options.to},
+    {"schedule", schedule, &options.to},
+    {"list", list, &options.from},
+    {"verify", verify, &options.from, true},
+    {"restore", restore, &options.from, true},
+    {"expect", expect, NULL, true},
+    {"archive", archive, &options.to},
+    {"end-archive", end_archive},
 };
 
 /* ---- running one ---- */
@@ -260,27 +385,41 @@ static const char *misuse(const struct verb *verb, int argc)
 {
     int parts = (options.table != NULL) + (options.database != NULL) + (options.bucket != NULL);
     if (verb == NULL || (argc == 3 && !verb->takes_argument))
-        return "write: cairn backup create | schedule | list | verify [NAME] | restore [NAME] | expect AGE";
+        return "write: cairn backup create | schedule | archive | end-archive | list | verify [NAME] | restore [NAME] | expect AGE";
     if ((verb->place == &options.to) != (options.to != NULL))
-        return "create and schedule, and nothing else, need --to PLACE";
+        return "create, schedule and archive, and nothing else, need --to PLACE";
     if ((verb->place == &options.from) != (options.from != NULL))
         return "list, verify and restore, and nothing else, need --from PLACE";
     if ((verb->run == schedule) != (options.every_ns != 0)) return "schedule, and nothing else, needs --every TIME";
-    if (options.to == NULL && (options.keep != 0 || options.full))
+    if (verb->run != create && verb->run != schedule && (options.keep != 0 || options.full))
         return "--keep and --full are for create and schedule";
     if (verb->run != restore && (parts != 0 || options.except != NULL || options.resume))
         return "a backup is always of the whole cluster: --table, --database, --bucket, --except and --resume are for restore";
+    if (options.key_file != NULL && verb->place == NULL) return "--key-file goes with --to or --from";
+    if (options.at != NULL && verb->run != restore) return "--at is for restore";
+    if (options.at != NULL && !parse_time(options.at, &(uint64_t){0}))
+        return "--at takes a whole second with its zone, such as 2026-12-28T09:14:00Z or '2026-12-28 10:14:00+01'; or latest";
+    if (options.at != NULL && chosen_via() == VIA_NODES)
+        return "with --at, all data passes through this machine: leave out --via nodes";
     if (options.via != NULL && options.to == NULL && verb->run != restore)
-        return "--via is for create, schedule and restore";
+        return "--via is for create, schedule, archive and restore";
     if (chosen_via() == VIA_CLIENT && strcmp(options.via, "client") != 0) return "--via takes nodes or client";
     if (parts + (options.except != NULL) > 1) return "give only one of --table, --database, --bucket and --except";
     return options.as != NULL && parts == 0 ? "--as needs --table, --database or --bucket" : NULL;
 }
 
-static const char *variable(const char *name, const char *otherwise)
+static enum status read_key(struct command *c)
 {
-    const char *value = getenv(name);
-    return value != NULL && value[0] != 0 ? value : otherwise;
+    struct backup_run *run = &c->run;
+    char text[256];
+    FILE *file = fopen(options.key_file, "r");
+    if (file == NULL) return error_set(&run->err, ST_IO, "%s: %s", options.key_file, strerror(errno));
+    size_t size = fread(text, 1, sizeof text, file);
+    fclose(file);
+    run->options.key = &c->key;
+    if (size < sizeof text && backup_key_parse(bytes_of(text, size), &c->key)) return ST_OK;
+    return error_set(&run->err, ST_INVALID, "%s must hold 64 hexadecimal digits, as `openssl rand -hex 32` prints them",
+                     options.key_file);
 }
 
 static const char *absolute_path(const char *path, struct buf *out)
@@ -319,7 +458,8 @@ static void run_command(void *ctx)
 {
     struct command *c = ctx;
     if (!options.quiet) env_timer_start(&c->progress_timer, progress_interval_ns());
-    c->status = c->verb->place != NULL ? open_place(c, *c->verb->place) : ST_OK;
+    c->status = options.key_file != NULL ? read_key(c) : ST_OK;
+    if (c->status == ST_OK && c->verb->place != NULL) c->status = open_place(c, *c->verb->place);
     if (c->status == ST_OK) c->status = c->verb->run(&c->run, c->argument);
     if (c->status != ST_OK) print_note(c->run.err.text);
     if (c->run.options.storage != NULL) c->run.options.storage->ops->close(c->run.options.storage);

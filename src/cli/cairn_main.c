@@ -83,10 +83,12 @@ static const struct cli_command commands[] = {
      "that has not happened yet.",
      partition_main, partition_help},
     {"backup",
-     "create --to PLACE | schedule --to PLACE --every TIME | list | verify [NAME] | restore [NAME] --from PLACE | expect AGE",
+     "create --to PLACE | schedule --to PLACE --every TIME | archive --to PLACE | end-archive | list | verify [NAME] | "
+     "restore [NAME] [--at TIME] --from PLACE | expect AGE",
      "backs up a whole cluster as it was at one moment, and restores it",
      "A backup runs while the cluster serves, and stores only what the place lacks. It can be restored into a cluster of\n"
-     "any size. NAME defaults to the newest backup. expect raises an alert when the last good backup is older than AGE.",
+     "any size. NAME defaults to the newest backup. expect raises an alert when the last good backup is older than AGE.\n"
+     "archive stays in the foreground and stores every change, so that restore --at can give any second.",
      backup_main, backup_help},
     {"checkpoint", "[list]  [--address HOST:PORT]", "makes or lists checkpoints, which are copies of one node",
      "A checkpoint is a directory of hard links in DATA/checkpoints/. Copy it to other storage to "
@@ -117,8 +119,8 @@ static const struct cli_command commands[] = {
      check_main, check_help},
     {"top", "[--watch] [--address HOST:PORT]", "shows the busy SQL sessions of all nodes, and the costliest statements",
      "Only an administrator sees those of other users.", top_main, top_help},
-    {"undo", "[TABLE] [--database NAME] [--address HOST:PORT]",
-     "lists the SQL tables that were dropped or truncated, or brings one back",
+    {"undo", "[NAME] [--database NAME] [--kind KIND] [--as NAME] [--address HOST:PORT]",
+     "lists the tables, collections and databases that were dropped or truncated, or brings one back",
      "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,
      undo_help},
     {"load", "FILE|- [--key COLUMN] [--table NAME] [--prefix TEXT] [--sql TABLE] …",

@@ -6,6 +6,7 @@
 #include "data/holds.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
@@ -21,6 +22,8 @@
 #define NOTED_BYTES     (1u << 20) /* less growth is not worth a write of the catalog */
 #define STARTING_MAX_MS 600000u    /* after which its maker is taken to be gone */
 #define WINDOW_STEPS    32u
+#define SHORTEST_MS     60000u /* a retention that reaches back less is not shortened for space */
+#define DEFAULT_HOLD    "retention"
 
 const struct catalog *data_holds(struct data *d) { return gate_catalog(d->gate); }
 
@@ -34,9 +37,34 @@ uint64_t data_cluster_number(struct data *d) { return get_be64(data_holds(d)->cl
 
 uint64_t data_hold_limit(const struct data *d) { return d->options.hold_limit_bytes; }
 
-bool data_is_held_before(struct data *d, uint32_t table, hlc_t time)
+bool data_is_held_before(struct data *d, uint32_t table_id, hlc_t time)
 {
-    return catalog_held(data_holds(d), gate_table(d->gate, table)).position < time;
+    const struct catalog *c = data_holds(d);
+    const struct catalog_table *table = gate_table(d->gate, table_id);
+    struct catalog_hold hold;
+    for (size_t at = 0; table != NULL && catalog_next_hold(c, &at, &hold);) {
+        bool gives_way = hold_is_retention(&hold) && c->table_count > CATALOG_TABLES_MAX / 2;
+        if (hold.state != HOLD_LOST && hold.position < time && !gives_way && catalog_hold_covers(c, &hold, table))
+            return true;
+    }
+    return false;
+}
+
+bool data_has_retention(struct data *d, uint32_t table_id)
+{
+    const struct catalog_table *table = gate_table(d->gate, table_id);
+    struct catalog_hold hold;
+    for (size_t at = 0; table != NULL && catalog_next_hold(data_holds(d), &at, &hold);)
+        if (hold_is_retention(&hold) && catalog_hold_covers(data_holds(d), &hold, table)) return true;
+    return false;
+}
+
+bool data_is_unarchived(struct data *d, hlc_t time)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
+        if (hold.table == HOLD_ALL_TABLES && hold.state != HOLD_LOST && hold.position < time) return true;
+    return false;
 }
 
 bool data_holds_need_attention(struct data *d)
@@ -120,6 +148,19 @@ enum status data_hold_set_window(struct data_session *s, const char *name, uint6
     return st;
 }
 
+enum status data_hold_set_note(struct data_session *s, const char *name, const char *note, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        struct catalog_hold changed = hold;
+        snprintf(changed.note, sizeof changed.note, "%s", note);
+        st = replace(s, &hold, &changed, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
 enum status data_hold_drop(struct data_session *s, const char *name, struct error *err)
 {
     struct catalog_hold hold;
@@ -178,6 +219,15 @@ static enum status raise_partitions(struct data_session *s, uint32_t table_id, h
     return st == ST_OK ? call_each_partition_above(s, &table, TXN_OP_TIME, time, ignore_answer, NULL, err) : st;
 }
 
+/* A new retention keeps what it finds: what another hold has kept, or else the history that all internal tables have. */
+static hlc_t inherited_position(struct data *d, const struct catalog_hold *hold)
+{
+    uint64_t now_ms = data_wall_ms(d);
+    hlc_t kept = MIN(catalog_held(data_holds(d), gate_table(d->gate, hold->table)).position,
+                     hlc_from_ms(now_ms - MIN(now_ms, d->options.history_ms)));
+    return MAX(kept, hlc_from_ms(now_ms - MIN(now_ms, hold->window_ms)));
+}
+
 static enum status start(struct data_session *s, struct catalog_hold *hold, struct error *err)
 {
     struct catalog_hold active = *hold;
@@ -193,7 +243,8 @@ static enum status start(struct data_session *s, struct catalog_hold *hold, stru
         if (st == ST_NOT_FOUND && table != hold->table) st = ST_OK; /* it has been dropped meanwhile */
     }
     buf_deinit(&tables);
-    if (count == 0) st = table_unknown(s->data, hold->table, err);
+    if (count == 0 && hold_names_table(hold)) st = table_unknown(s->data, hold->table, err);
+    if (hold_is_retention(hold)) active.position = inherited_position(s->data, hold);
     active.state = HOLD_ACTIVE;
     active.measured_to = active.position;
     if (st == ST_OK) st = replace(s, hold, &active, err);
@@ -206,7 +257,7 @@ enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, 
     struct table_ref table;
     ASSERT(hold->name[0] != 0 && hold->note[0] != 0 && hold->need != HOLD_NEEDS_NOTHING);
     enum status st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "keeping changes", err);
-    if (st == ST_OK) st = table_ref_of(s->data, hold->table, &table, err);
+    if (st == ST_OK && hold_names_table(hold)) st = table_ref_of(s->data, hold->table, &table, err);
     if (st != ST_OK) return st;
     hold->state = HOLD_STARTING;
     hold->bytes = 0;
@@ -297,11 +348,49 @@ static enum status look_after(struct data_session *s, const struct catalog_hold 
     return st;
 }
 
+bool data_shorten_retentions(struct data_session *s)
+{
+    struct catalog_hold hold;
+    struct error err;
+    bool shortened = false;
+    for (size_t at = 0; catalog_next_hold(data_holds(s->data), &at, &hold);) {
+        struct catalog_hold next = hold;
+        uint64_t now_ms = data_wall_ms(s->data), age_ms = now_ms - MIN(hlc_ms(hold.position), now_ms);
+        if (!hold_is_retention(&hold) || hold.state != HOLD_ACTIVE || age_ms < SHORTEST_MS) continue;
+        move_position(&next, hlc_from_ms(now_ms - age_ms / 2));
+        if (replace(s, &hold, &next, &err) != ST_OK) continue;
+        diag(DIAG_WARN, "hold.shortened name=%s seconds=%" PRIu64, hold.name, age_ms / 2000);
+        shortened = true;
+    }
+    return shortened;
+}
+
+static bool wants_default_retention(const struct data *d, const struct catalog *catalog)
+{
+    return d->options.default_retention_ms != 0 && catalog != NULL && catalog->cluster_version >= CLUSTER_VERSION_3;
+}
+
+static enum status keep_default_retention(struct data_session *s, struct error *err)
+{
+    struct data *d = s->data;
+    struct catalog_hold found, hold = {DEFAULT_HOLD, "default", HOLD_ALL_DATABASES, HOLD_NEEDS_HISTORY,
+                                       .window_ms = d->options.default_retention_ms};
+    bool exists = catalog_find_hold(data_holds(d), DEFAULT_HOLD, &found);
+    if (!wants_default_retention(d, data_holds(d))) return exists ? replace(s, &found, NULL, err) : ST_OK;
+    if (!exists || found.state == HOLD_STARTING) return data_hold_ensure(s, &hold, err);
+    return found.window_ms != hold.window_ms ? data_hold_set_window(s, DEFAULT_HOLD, hold.window_ms, err) : ST_OK;
+}
+
 static bool leads_first_partition(struct data *d, uint32_t table)
 {
     struct gate_map map;
     gate_map(d->gate, table, &map);
     return map.partition_count != 0 && map.partitions[0].leader_node == gate_self(d->gate);
+}
+
+static bool has_holds_to_keep(const struct data *d, const struct catalog *catalog)
+{
+    return wants_default_retention(d, catalog) || catalog_next_hold(catalog, &(size_t){0}, &(struct catalog_hold){0});
 }
 
 /* Each hold is the task of one node. Two may take it for theirs, as every change names the value that it replaces. */
@@ -313,11 +402,14 @@ static void keep_holds(void *ctx)
     struct error err;
     for (bool any = true; any && data_sleep(s, LOOK_EVERY_NS, &err) == ST_OK;) {
         const struct clock_guard *clock = gate_clock(d->gate);
-        for (size_t at = 0; !clock->starting && !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
-            if (gate_table_gone(d->gate, hold.table)) (void)!replace(s, &hold, NULL, &err);
-            else if (leads_first_partition(d, hold.table)) (void)!look_after(s, &hold, &err);
+        if (clock->starting || clock->fenced) continue;
+        if (leads_first_partition(d, TABLE_DEFAULT)) (void)!keep_default_retention(s, &err);
+        for (size_t at = 0; !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
+            uint32_t table = hold_names_table(&hold) ? hold.table : TABLE_DEFAULT;
+            if (gate_table_gone(d->gate, table)) (void)!replace(s, &hold, NULL, &err);
+            else if (leads_first_partition(d, table)) (void)!look_after(s, &hold, &err);
         }
-        any = catalog_next_hold(data_holds(d), &(size_t){0}, &hold);
+        any = has_holds_to_keep(d, data_holds(d));
     }
     data_session_close(s);
     d->keeps_holds = false;
@@ -325,8 +417,7 @@ static void keep_holds(void *ctx)
 
 void data_watch_holds(struct data *d, const struct catalog *catalog)
 {
-    struct catalog_hold hold;
-    if (d->keeps_holds || d->stopping || !catalog_next_hold(catalog, &(size_t){0}, &hold)) return;
+    if (d->keeps_holds || d->stopping || !has_holds_to_keep(d, catalog)) return;
     d->keeps_holds = true;
     data_spawn(d, keep_holds, d);
 }

@@ -27,11 +27,15 @@ uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct ca
     return held ? TXN_HELD_RETENTION_MS : table->is.retention_ms;
 }
 
-bool data_is_being_restored(struct data *d)
+const char *data_setting(struct data *d, const char *name)
 {
     const struct catalog *catalog = gate_catalog(d->gate);
-    const char *mark = catalog != NULL ? catalog_setting(catalog, DATA_RESTORE_SETTING) : "";
-    return strncmp(mark, DATA_RESTORING_ALL, strlen(DATA_RESTORING_ALL)) == 0;
+    return catalog != NULL ? catalog_setting(catalog, name) : "";
+}
+
+bool data_is_being_restored(struct data *d)
+{
+    return strncmp(data_setting(d, DATA_RESTORE_SETTING), DATA_RESTORING_ALL, strlen(DATA_RESTORING_ALL)) == 0;
 }
 
 enum status catalog_await_epoch(struct data_session *s, uint64_t epoch, struct error *err)

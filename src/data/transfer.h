@@ -31,6 +31,8 @@ enum status data_catch_up(struct data_session *s, struct error *err);
 enum status data_catch_up_settings(struct data_session *s, struct error *err);
 /* Submits the change (session/admin/table_change.h) and waits for it. Takes over its borders. */
 enum status data_change_table(struct data_session *s, const struct table_change *change, struct error *err);
+/* As this node's catalog has it; "" if it has none. Does not block, and is valid until the fiber does. */
+const char *data_setting(struct data *d, const char *name);
 /* Returns once this node's catalog has the value. */
 enum status data_set_setting(struct data_session *s, const char *name, const char *value, struct error *err);
 

@@ -38,7 +38,8 @@ struct version_reader {
     size_t planned;     /* how many there were at first */
     struct buf lo, hi;
     hlc_t after, hurry;
-    bool only_measures;
+    struct version_mark place; /* of the row at hand; before the first, where the reader begins */
+    bool only_measures, for_archive;
     uint64_t measured;
     bool asked_all; /* since the caller last paused */
     uint64_t pause_ns;
@@ -72,6 +73,7 @@ struct version_reader *versions_open(struct data_session *s, const uint32_t *tab
     ASSERT(count != 0 && after != 0);
     struct version_reader *r = mem_zalloc(sizeof *r);
     *r = (struct version_reader){.session = s, .own = data_session_fork(s), .after = after, .pause_ns = PAUSE_MIN_NS};
+    r->place = version_mark_after(after);
     buf_put(&r->tables, tables, count * sizeof *tables);
     buf_put_bytes(&r->lo, keys.lo);
     buf_put_bytes(&r->hi, keys.hi);
@@ -104,6 +106,15 @@ hlc_t versions_resolved(const struct version_reader *r)
 
 void versions_hurry(struct version_reader *r, hlc_t time) { r->hurry = MAX(r->hurry, time); }
 
+bool versions_for_archive(struct version_reader *r, struct bytes place)
+{
+    r->for_archive = true;
+    if (place.n == sizeof r->place.bytes) memcpy(r->place.bytes, place.p, place.n);
+    return place.n == 0 || place.n == sizeof r->place.bytes;
+}
+
+struct bytes versions_place(const struct version_reader *r) { return bytes_of(r->place.bytes, sizeof r->place.bytes); }
+
 uint64_t versions_pause_ns(const struct version_reader *r) { return r->pause_ns; }
 
 /* ---- fetching ---- */
@@ -133,7 +144,7 @@ static enum status plan_sources(struct version_reader *r, struct version_mark fr
 /* Sources are only ever divided, so they are made anew at a moment when none has rows. */
 static enum status renew_sources(struct version_reader *r, struct error *err)
 {
-    if (source_count(r) == 0) return plan_sources(r, version_mark_after(r->after), err);
+    if (source_count(r) == 0) return plan_sources(r, r->place, err);
     if (source_count(r) <= 2 * r->planned) return ST_OK;
     struct version_mark lowest = source_at(r, 0)->closed;
     for (size_t i = 0; i < source_count(r); i++) {
@@ -257,9 +268,9 @@ static enum status next_row(struct version_reader *r, struct error *err)
         r->asked_all = all && !knows_of_more(r);
     }
     struct source *source = source_at(r, found);
-    struct version_mark mark = version_mark_get(&source->rows);
+    r->place = version_mark_get(&source->rows);
     r->versions = reader_of(reader_lp(&source->rows));
-    r->version = (struct data_version){.ts = version_mark_ts(&mark), .table = source->table.id};
+    r->version = (struct data_version){.ts = version_mark_ts(&r->place), .table = source->table.id};
     r->pause_ns = PAUSE_MIN_NS;
     return source->rows.failed ? error_set(err, ST_CORRUPT, "a partition's versions can't be read") : ST_OK;
 }
@@ -269,7 +280,7 @@ static enum status read_state(struct version_reader *r, struct bytes state, hlc_
                               struct bytes *out, struct error *err)
 {
     *out = state.n != 0 ? bytes_of(state.p + 1, state.n - 1) : BYTES_LIT("");
-    if (state.n == 0 || state.p[0] != KV_LONG) return ST_OK;
+    if (state.n == 0 || state.p[0] != KV_LONG || r->for_archive) return ST_OK;
     struct data_value value;
     txn_begin(r->own, (struct txn_options){.as_of = at});
     data_see(r->own, at);
@@ -281,7 +292,7 @@ static enum status read_state(struct version_reader *r, struct bytes state, hlc_
     return st;
 }
 
-enum status versions_next(struct version_reader *r, const struct data_version **out, struct error *err)
+static enum status next_version_or_note(struct version_reader *r, const struct data_version **out, struct error *err)
 {
     struct data_version *v = &r->version;
     struct logged_version logged;
@@ -300,6 +311,14 @@ enum status versions_next(struct version_reader *r, const struct data_version **
     r->versions = rest;
     *out = v;
     return ST_OK;
+}
+
+enum status versions_next(struct version_reader *r, const struct data_version **out, struct error *err)
+{
+    enum status st;
+    do st = next_version_or_note(r, out, err);
+    while (*out != NULL && !(*out)->existed && !(*out)->exists && !r->for_archive);
+    return st;
 }
 
 enum status versions_measure(struct data_session *s, uint32_t table, hlc_t after, hlc_t *up_to, uint64_t *bytes,

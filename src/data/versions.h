@@ -36,6 +36,12 @@ void versions_hurry(struct version_reader *r, hlc_t time);
 /* How long to pause when there was no version: briefly at first, and longer while there is none. Does not block. */
 uint64_t versions_pause_ns(const struct version_reader *r);
 
+/* Call it before the first version. The reader then gives no values, and gives the notes (model/view/version_notes.h) too, as
+ * versions of keys that neither existed nor exist. With a `place`, it begins after that. False: the place is malformed. */
+bool versions_for_archive(struct version_reader *r, struct bytes place);
+/* Of the last version, which may share it with others. Borrowed until the next call. Neither of these two blocks. */
+struct bytes versions_place(const struct version_reader *r);
+
 /* Adds up the bytes of the versions of a table after one time and up to another, which it lowers to what is resolved. It may
  * include some later ones. */
 enum status versions_measure(struct data_session *s, uint32_t table, hlc_t after, hlc_t *up_to, uint64_t *bytes,

@@ -39,6 +39,7 @@ void node_options_default(struct node_options *o)
                                .request_timeout_ns = 5 * NS_PER_S,
                                .snapshot_history_ns = 15 * NS_PER_S,
                                .stop_grace_ns = 5 * NS_PER_S,
+                               .default_retention_ns = 3600 * NS_PER_S,
                                .hold_limit_bytes = UINT64_C(8) << 30,
                                .idle_poll_ns = 300 * NS_PER_US,
                                .newest_cluster_version = CLUSTER_VERSION_NEWEST,

@@ -51,6 +51,7 @@ struct node_options {
     unsigned txn_piece_items;
     bool txn_few_intents;
     uint64_t snapshot_history_ns;
+    uint64_t default_retention_ns;
     uint64_t hold_limit_bytes;
     uint64_t request_timeout_ns;
     uint64_t stop_grace_ns;          /* for open transactions, after node_stop */

@@ -800,6 +800,7 @@ static void open_data(struct shard *s)
                                               .split_keys = n->options.split_keys,
                                               .split_bytes = n->options.limits.split_bytes,
                                               .history_ms = n->options.snapshot_history_ns / NS_PER_MS,
+                                              .default_retention_ms = n->options.default_retention_ns / NS_PER_MS,
                                               .hold_limit_bytes = n->options.hold_limit_bytes,
                                               .stopped = data_stopped,
                                               .ctx = s});

@@ -192,10 +192,14 @@ static bool find_held(const struct replica *r, struct held *out)
     return r->counters.hold_epoch <= (catalog != NULL ? catalog->epoch : 0);
 }
 
+/* The partitions of a repartitioned table were filled without versions. */
 static void propose_hold(struct replica *r, enum hold_need need)
 {
+    const struct catalog_table *table = catalog_table_of_rows(r->host->catalog, r->table);
+    bool from_birth = need == HOLD_NEEDS_VERSIONS && table->id == table->rows && catalog_table_is_own(table);
     struct buf body = {0};
-    txn_header_put(&(struct txn_header){.at = r->lo, .owner = 1}, &body);
+    txn_header_put(&(struct txn_header){.at = r->lo, .owner = 1, .flags = from_birth ? HOLD_FLAG_FROM_BIRTH : 0},
+                   &body);
     buf_put_varint(&body, r->host->catalog->epoch);
     buf_put_varint(&body, need);
     propose(r, TXN_OP_HOLD, buf_view(&body));

@@ -1,11 +1,14 @@
 """What the tests of backups share: commands, clients, and a bank whose total must not change."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import calendar
 import http.client
 import os
 import random
+import re
 import subprocess
 import threading
+import time
 
 import psycopg2
 import redis  # type: ignore[import]
@@ -115,3 +118,42 @@ def check_bank(node, user=None, password=None):
     rows = sql(node, "SELECT balance FROM accounts", user=user or "cairn", password=password)
     for balances in ([int(value) for value in keys], [row[0] for row in rows]):
         assert len(balances) == ACCOUNTS and sum(balances) == 100 * ACCOUNTS and len(set(balances)) > 1, balances
+
+
+TIME_FORMAT = "%Y-%m-%dT%H:%M:%SZ"
+
+
+def time_text(second):
+    return time.strftime(TIME_FORMAT, time.gmtime(second))
+
+
+def next_second():
+    """A second that began after all writes so far, and before all later ones."""
+    second = int(time.time() + 0.1) + 1
+    wait_until(lambda: time.time() > second + 0.1, "the second has begun")
+    return second
+
+
+class Archiver:
+    """`cairn backup archive`, which is killed at the end."""
+
+    def __init__(self, node, place, *options):
+        self.listing = [node, "backup", "list", "--from", place, *options]
+        self.process = subprocess.Popen(command(node, "backup", "archive", "--to", place, "--quiet", *options),
+                                        env=ENVIRONMENT)
+
+    def last_second(self):
+        assert self.process.poll() is None, "the archiver has ended"
+        listed = subprocess.run(command(*self.listing), capture_output=True, text=True, env=ENVIRONMENT).stdout
+        ends = re.findall(r"archived from \S+ to (\S+)", listed)
+        return calendar.timegm(time.strptime(ends[-1], TIME_FORMAT)) if ends else 0
+
+    def wait_for(self, moment):
+        wait_until(lambda: self.last_second() > moment, "the archive has that moment")
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()

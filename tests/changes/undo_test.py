@@ -6,6 +6,7 @@ import sys
 import time
 
 import psycopg2
+import pymongo
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
 
 SETUP = """
@@ -31,18 +32,23 @@ INSERT INTO prices SELECT i, 'x', i FROM generate_series(1, 2000) i;
 CREATE TABLE log (n int GENERATED ALWAYS AS IDENTITY, line text);
 INSERT INTO log (line) VALUES ('a'), ('b'), ('b');
 CREATE TABLE spread (k int PRIMARY KEY, v int) WITH (partitioning = 'hash', partitions = 2);
+CREATE TABLE beside (k int PRIMARY KEY) WITH (partitioning = 'hash', colocate_with = 'spread');
+CREATE INDEX ON spread (v);
 INSERT INTO spread SELECT i, i FROM generate_series(1, 100) i;
-CREATE TABLE parted (k int) PARTITION BY RANGE (k);
-CREATE TABLE parted_all PARTITION OF parted DEFAULT;
-INSERT INTO parted VALUES (1), (2);
+INSERT INTO beside SELECT k FROM spread;
+CREATE TABLE parted (k serial PRIMARY KEY, customer int REFERENCES customers) PARTITION BY RANGE (k);
+CREATE TABLE parted_low PARTITION OF parted FOR VALUES FROM (0) TO (3000) PARTITION BY HASH (k);
+CREATE TABLE parted_lowest PARTITION OF parted_low FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+CREATE TABLE parted_rest PARTITION OF parted DEFAULT;
+INSERT INTO parted (customer) SELECT 1 FROM generate_series(1, 5000);
 """
 ORDERS = "SELECT * FROM shop.orders ORDER BY id"
 DEFINITION = """SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'shop.orders'::regclass
                 UNION ALL SELECT policyname, qual FROM pg_policies ORDER BY 1"""
 
 
-def connect(port):
-    connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname="cairn")
+def connect(port, database="cairn"):
+    connection = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname=database)
     connection.autocommit = True
     return connection
 
@@ -111,12 +117,66 @@ def check_a_truncation(sql):
     assert rows[:3] == [(1, "a"), (2, "b"), (3, "b")] and rows[3][0] > 3, rows
 
 
-def check_refusals(sql, before):
-    assert fails(sql, "CALL cairn.undo('spread')") == fails(sql, "CALL cairn.undo('parted')") == "0A000"
-    run(sql, "CREATE TABLE spread (v int, k int PRIMARY KEY); CREATE TABLE parted (k int)")
-    for table, count in ("spread", 100), ("parted", 2):
-        run(sql, f"INSERT INTO {table} SELECT * FROM cairn.past(NULL::{table}, '{before}')")
-        assert run(sql, f"SELECT count(*) FROM {table}") == [(count,)]
+def check_partitions(sql):
+    def check_rows():
+        assert run(sql, "SELECT tableoid::regclass::text, count(*) FROM parted GROUP BY 1 ORDER BY 1") == [
+            ("parted_lowest", 2999), ("parted_rest", 2001)]
+        assert run(sql, "SELECT * FROM cairn.check_table('parted')") == []
+
+    assert fails(sql, "CALL cairn.undo('parted_rest')") == "55000"
+    for mistake, name in ((None, "parted"), ("DROP TABLE parted_low", "parted_low"),
+                          ("TRUNCATE parted RESTART IDENTITY", "parted"), ("TRUNCATE parted_rest", "parted_rest")):
+        if mistake:
+            run(sql, mistake)
+        run(sql, f"CALL cairn.undo('{name}')")
+        check_rows()
+    assert run(sql, "INSERT INTO parted (customer) VALUES (2) RETURNING k > 5000") == [(True,)]
+    assert fails(sql, "INSERT INTO parted (customer) VALUES (3)") == "23503"
+    run(sql, "TRUNCATE parted_rest")
+    run(sql, "CREATE TABLE parted_high PARTITION OF parted FOR VALUES FROM (3000) TO (4000)")
+    assert fails(sql, "CALL cairn.undo('parted_rest')") == "55000"
+
+    run(sql, "CALL cairn.undo('beside'); CALL cairn.undo('spread')")
+    assert run(sql, "SELECT count(*) FROM spread JOIN beside USING (k) WHERE v > 50") == [(50,)]
+    assert run(sql, "SELECT * FROM cairn.check_table('spread')") == []
+    assert "colocate_with" in str(run(sql, "SELECT options FROM cairn.placements"))
+
+
+def collections(port):
+    return pymongo.MongoClient("127.0.0.1", port, directConnection=True)
+
+
+def contents(collection):
+    return list(collection.find()), collection.index_information(), collection.options()
+
+
+def check_collections(sql, port, carts):
+    store = collections(port).store
+    assert undo(port, "store").stdout == "store.carts is back.\nstore.events is back.\n"
+    assert contents(store.carts) == carts and store.carts.count_documents({"tags": 7}) == 1
+    assert run(sql, "SELECT * FROM cairn.check_collection('store', 'carts')") == []
+    store.events.insert_one({"_id": 0})
+    assert [event["_id"] for event in store.events.find()] == [8, 0]
+    assert "already exists" in undo(port, "store.carts").stderr
+    store.events.aggregate([{"$limit": 1}, {"$out": "carts"}])
+    assert undo(port, "store.carts", "--as", "other.carts").stdout == "store.carts is back as other.carts.\n"
+    assert contents(collections(port).other.carts) == carts
+    for arguments, code in (("'store.none'", "42P01"), ("'store'", "42602"), ("'store.carts', 'a b.c'", "22023")):
+        assert fails(sql, f"SELECT cairn.undo_collection({arguments})") == code, arguments
+
+
+def check_a_database(sql, port, still_open):
+    wait_until(lambda: fails(still_open, "INSERT INTO kept VALUES (1)") == "3D000", "its sessions can't use it")
+    run(sql, "CREATE DATABASE archive")
+    assert "already exists" in undo(port, "archive").stderr
+    assert undo(port, "archive", "--as", "old").stdout == "archive is back as old.\n"
+    assert run(connect(port, "old"), "SELECT * FROM kept") == [(1,)]
+    assert fails(sql, "SELECT cairn.undo_database('archive', 'older')") == "3D000"
+    assert fails(sql, "SELECT cairn.undo_database('archive', '')") == "42602"
+    assert undo(port, "--kind", "view").returncode == 2 and undo(port, "nothing").returncode == 1
+
+
+def check_refusals(sql):
     assert fails(sql, "CALL cairn.undo('customers')") == "42P01"
     assert fails(sql, "CALL cairn.undo(1)") == fails(sql, "CALL cairn.undo()") == "42883"
     assert fails(sql, "SELECT cairn.set_retention('-1s')") == "22023"
@@ -127,10 +187,18 @@ def check_refusals(sql, before):
 
 
 def main():
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT, "--undo-retention", "1h"]) as cluster:
         sql = connect(cluster.nodes[0].port)
-        run(sql, "SELECT cairn.set_retention('1 day'), cairn.set_retention('1 hour')")
-        assert run(sql, "SELECT retention::text FROM cairn.holds") == [("01:00:00",)]
+        wait_until(lambda: run(sql, "SELECT state FROM cairn.holds") == [("active",)], "the retention has begun")
+        run(sql, "CREATE DATABASE archive")
+        still_open = connect(cluster.port, "archive")
+        run(still_open, "CREATE TABLE kept (k int PRIMARY KEY) WITH (partitioning = 'hash', partitions = 1)")
+        run(still_open, "INSERT INTO kept VALUES (1)")
+        store = collections(cluster.port).store
+        store.carts.create_index("tags", unique=True)
+        store.carts.insert_many({"tags": [n, -n], "text": "x" * (n == 5) * 2_000_000} for n in range(1, 2500))
+        store.create_collection("events", capped=True, size=4096, max=2).insert_many([{"_id": 9}, {"_id": 8}])
+        carts = contents(store.carts)
         for statement in SETUP.split(";\n")[:-1]:
             run(sql, statement)
         orders, definition = run(sql, ORDERS), run(sql, DEFINITION)
@@ -138,22 +206,30 @@ def main():
         (before,), = run(sql, "SELECT clock_timestamp()::text")
         time.sleep(0.1)
         for mistake in ("UPDATE prices SET price = 0", "ALTER TABLE prices DROP old, ADD new int",
-                        "DROP SCHEMA shop CASCADE", "TRUNCATE log RESTART IDENTITY", "DROP TABLE spread, parted",
-                        "CREATE TABLE later (k int)"):
+                        "DROP SCHEMA shop CASCADE", "TRUNCATE log RESTART IDENTITY", "DROP TABLE spread, beside",
+                        "DROP TABLE parted", "CREATE TABLE later (k int)", "DROP DATABASE archive"):
             run(sql, mistake)
+        store.client.drop_database("store")
+        run(sql, "SELECT cairn.set_retention('1 day'), cairn.set_retention('30 minutes')")  # it keeps what is there
+        assert run(sql, "SELECT retention::text FROM cairn.holds ORDER BY 1") == [("00:30:00",), ("01:00:00",)]
         time.sleep(25)  # longer than history is kept without a retention
         cluster.nodes[0].kill()
         port = cluster.nodes[1].port
         sql = connect(port)
-        listed = [line.split()[-2:] for line in undo(port).stdout.splitlines()[1:]]
-        assert listed == [["DROP", "public.spread"], ["DROP", "public.parted"], ["DROP", "public.parted_all"],
-                          ["TRUNCATE", "public.log"], ["DROP", "shop.orders"]], listed
+        listed = [" ".join(line.split()[2:]) for line in undo(port).stdout.splitlines()[1:]]
+        dropped = "parted", "parted_low", "parted_lowest", "parted_rest", "spread", "beside"
+        assert listed == ["collection dropDatabase store.carts", "collection dropDatabase store.events",
+                          "database DROP archive", *(f"table DROP public.{name}" for name in dropped),
+                          "table TRUNCATE public.log", "table DROP shop.orders"], listed
         check_reading(sql, before, orders)
         check_an_update(sql, before)
         check_a_drop(sql, port, orders, definition)
         check_a_truncation(sql)
-        check_refusals(sql, before)
-        run(sql, "SELECT cairn.set_retention('0'), cairn.set_retention('0')")
+        check_partitions(sql)
+        check_collections(sql, port, carts)
+        check_a_database(sql, port, still_open)
+        check_refusals(sql)
+        run(sql, "SELECT cairn.set_retention('0'), cairn.set_retention('0'), cairn.set_retention('1 second')")
         wait_until(lambda: fails(sql, f"SELECT * FROM cairn.past(NULL::log, '{before}')") == "72000", "history goes")
 
 

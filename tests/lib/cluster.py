@@ -40,6 +40,8 @@ AGED = {
     "CAIRN_SNAPSHOT_HISTORY": "5s",
     "CAIRN_SPLIT_KEYS": "2000",
 }
+# Tests see history and dropped tables go. Benchmarks keep them for an hour, as users do.
+WITHOUT_RETENTION = {"CAIRN_UNDO_RETENTION": "0s"}
 
 T = TypeVar("T")
 given_ports: set[int] = set()
@@ -55,8 +57,12 @@ def wait_until(condition: Callable[[], T], what: str) -> T:
     return result
 
 
+def runs_from(folder: str) -> bool:
+    return folder in Path(sys.argv[0]).resolve().parts[-3:-1]
+
+
 def is_quick_test() -> bool:
-    return not {"bench", "full"} & set(Path(sys.argv[0]).resolve().parts[-3:-1])
+    return not runs_from("bench") and not runs_from("full")
 
 
 def free_port() -> int:
@@ -185,7 +191,7 @@ class Cluster:
         join = ["--join", self.nodes[0].address] if self.nodes else []
         directory = self.directory / f"node-{len(self.nodes) + 1}"
         self.nodes.append(Node(self.binary, directory, self.options + join, address))
-        self.nodes[-1].settings = AGED if self.aged else {}
+        self.nodes[-1].settings = (AGED if self.aged else {}) | ({} if runs_from("bench") else WITHOUT_RETENTION)
         return self.nodes[-1]
 
     def wait_healthy(self) -> None:

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "blob/chunk/calls.h"
 #include "blob/keeper/keeper_internal.h"
+#include "data/holds.h"
 #include "data/transfer.h"
 
 enum { CHUNKS_PER_COMMIT = 1024 };
@@ -91,13 +92,19 @@ static void drop_fragments(struct blob_service *s, struct buf *list)
     buf_deinit(&ids);
 }
 
+/* The blob may have belonged to a file at a second that the archive does not have yet. */
+static bool awaits_archive(struct blob_client *c, const struct data_row *ticket)
+{
+    return data_is_unarchived(data_of(c->session), ticket->version) && !MUTATION("archive_lets_chunks_go");
+}
+
 static enum status collect_page(struct blob_client *c, const struct page *page)
 {
     struct collection collection = {0};
     struct blob_id blob;
     enum status st = ST_OK;
     for (const struct data_row *row = page->rows; row < page->rows + page->count; row++)
-        if (ticket_key_decode(row->key, &blob) && is_expired(c, row->value))
+        if (ticket_key_decode(row->key, &blob) && is_expired(c, row->value) && !awaits_archive(c, row))
             collection.keys[collection.count++] = row->key;
     /* A backup may still have to read what has been deleted since it began. */
     if (data_history_held(c->service->catalog) && !MUTATION("backup_lets_chunks_go")) return ST_OK;

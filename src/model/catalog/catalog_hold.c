@@ -71,8 +71,29 @@ bool catalog_find_hold(const struct catalog *c, const char *name, struct catalog
     return false;
 }
 
+static bool has_shorter_retention(const struct catalog *c, const struct catalog_table *table, uint64_t window_ms)
+{
+    struct catalog_hold own;
+    for (size_t at = 0; catalog_next_hold(c, &at, &own);)
+        if (hold_names_table(&own) && hold_is_retention(&own) && own.state == HOLD_ACTIVE &&
+            own.window_ms < window_ms && catalog_hold_covers(c, &own, table))
+            return true;
+    return false;
+}
+
+static bool is_of_database(const struct catalog_table *table)
+{
+    return definition_is_internal(&table->is) && catalog_table_is_own(table) &&
+           (strncmp(table->is.name + 1, "sql.", 4) == 0 || strcmp(table->is.name + 1, "documents") == 0);
+}
+
 bool catalog_hold_covers(const struct catalog *c, const struct catalog_hold *hold, const struct catalog_table *table)
 {
+    if (hold->table == HOLD_ALL_TABLES)
+        return table->id != TABLE_CATALOG && catalog_table_is_own(table) && !is_dealt(table->is.by) &&
+               definition_replication(&table->is) != REPLICATION_PRIMARY;
+    if (hold->table == HOLD_ALL_DATABASES)
+        return is_of_database(table) && !has_shorter_retention(c, table, hold->window_ms);
     if (hold->table == table->id) return true;
     const struct catalog_table *named = definition_is_internal(&table->is) ? catalog_table(c, hold->table) : NULL;
     if (named == NULL || !definition_is_internal(&named->is)) return false;

@@ -16,6 +16,9 @@
 struct catalog;
 struct catalog_table;
 
+/* In place of a table: all that have versions; and those of SQL databases and collections, unless they have a shorter retention. */
+#define HOLD_ALL_TABLES    0u
+#define HOLD_ALL_DATABASES UINT32_MAX
 enum { HOLDS_MAX = 64, HOLD_NAME_MAX = 79, HOLD_NOTE_MAX = 47 };
 
 /*   STARTING ──► ACTIVE ──► LOST
@@ -34,6 +37,16 @@ struct catalog_hold {
     uint64_t bytes;     /* about so many had the versions from the position up to `measured_to` */
     hlc_t measured_to;
 };
+
+static inline bool hold_names_table(const struct catalog_hold *hold)
+{
+    return hold->table != HOLD_ALL_TABLES && hold->table != HOLD_ALL_DATABASES;
+}
+/* Nobody depends on a retention, so it gives way when space runs out. */
+static inline bool hold_is_retention(const struct catalog_hold *hold)
+{
+    return hold->need == HOLD_NEEDS_HISTORY && hold->window_ms != 0;
+}
 
 /* for (size_t at = 0; catalog_next_hold(c, &at, &hold);) … The catalog may be NULL. */
 bool catalog_next_hold(const struct catalog *c, size_t *at, struct catalog_hold *out);

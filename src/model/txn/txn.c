@@ -4,6 +4,7 @@
 
 #include "base/mutation.h"
 #include "model/kv/move/kv_handover.h"
+#include "model/txn/txn_changed.h"
 #include "model/txn/txn_erase.h"
 #include "model/txn/txn_internal.h"
 #include "model/view/op_overlay.h"
@@ -67,6 +68,7 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
     case TXN_OP_ELEMENTS: return txn_op_elements(run);
     case TXN_OP_TIME: return txn_op_time(run);
     case TXN_OP_VERSIONS: return txn_op_versions(run);
+    case TXN_OP_CHANGED: return txn_op_changed(run);
     case TXN_OP_PREPARE: return txn_op_prepare(run);
     case TXN_OP_COMMIT: return txn_op_commit(run);
     case TXN_OP_RUN: return txn_op_run(run);
@@ -93,7 +95,8 @@ static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
 
 static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
 {
-    if ((op->opcode < TXN_OP_READ || op->opcode >= TXN_OP_END) && !txn_op_erases(op->opcode)) return ST_VERSION;
+    bool is_in_order = op->opcode >= TXN_OP_READ && op->opcode < TXN_OP_END;
+    if (!is_in_order && !txn_op_erases(op->opcode) && op->opcode != TXN_OP_CHANGED) return ST_VERSION;
     struct kv_made made = kv_made_for(op);
     struct txn_run run = {0};
     enum status st;

@@ -10,6 +10,7 @@
 
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
+#include "model/view/version_notes.h"
 
 #define BLOCK_BYTES    (32u << 10)
 #define COMPRESSED_MAX (1u << 20) /* a block with a larger row is stored as it is, as the loop compresses */
@@ -205,6 +206,10 @@ enum status txn_op_run(struct txn_run *run)
     if (!txn_going(run, st)) return st;
     if (run->header.flags & TXN_RUN_RESTORES) txn_note_restore(view);
     write_rows(run, blocks);
+    struct version_writer log = version_notes_begin(view);
+    if (!MUTATION("run_not_archived"))
+        version_writer_note(&log, &(struct version_note){NOTE_LOADED, buf_view(s.first), buf_view(s.last)});
+    version_writer_end(&log);
     run->number = view->ts;
     return ST_OK;
 }

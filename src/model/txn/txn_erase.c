@@ -13,6 +13,7 @@
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_sorted.h"
 #include "model/view/history_blocks.h"
+#include "model/view/version_notes.h"
 
 #define SINGLE_SHARE 32u /* of rows_max: how many rows one op deletes one by one */
 #define RANGE_SHARE  64u /* of rows_max: fewer neighbours are not worth a range tombstone, which every read pays for */
@@ -205,6 +206,9 @@ enum status txn_op_erase(struct txn_run *run)
     st = whole ? erase_partition(run) : erase_stretch(run, &s, rows);
     if (st != ST_OK) return st;
     if (run->number != 0 && !MUTATION("erase_leaves_no_time")) view->counters->last_delete = view->ts;
+    struct version_writer log = version_notes_begin(view);
+    if (run->number != 0) version_writer_note(&log, &(struct version_note){NOTE_ERASED, lo, hi, s.suffix});
+    version_writer_end(&log);
     return put_next_key(run, &s, hi);
 }
 

@@ -69,6 +69,7 @@ enum status txn_op_hold(struct txn_run *run);
 enum status txn_op_versions(struct txn_run *run);
 enum status txn_op_held_time(struct txn_run *run);
 enum status txn_op_export(struct txn_run *run);
+enum status txn_op_changed(struct txn_run *run);
 void txn_note_restore(struct op_view *view); /* before a restore's rows are written */
 enum status txn_op_import(struct txn_run *run);
 void txn_import_reads(struct reader body, struct op_view *view, op_reads_each each, void *ctx);

@@ -11,6 +11,7 @@
 #include "model/kv/multi/kv_merge.h"
 #include "model/txn/txn_internal.h"
 #include "model/view/history_view.h"
+#include "model/view/version_notes.h"
 
 enum {
     TABLE_BYTES = 4, /* with which every row begins */
@@ -448,6 +449,11 @@ enum status txn_op_import(struct txn_run *run)
     if (survey.failed) return txn_malformed(run);
     txn_note_restore(run->kv.view);
     enum status st = ST_OK;
-    while (st == ST_OK && key_record_get(body, &record)) st = import_record(run, &record, options);
+    struct version_writer log = version_notes_begin(run->kv.view);
+    while (st == ST_OK && key_record_get(body, &record)) {
+        st = import_record(run, &record, options);
+        if (record.head.n != 0) version_writer_note(&log, &(struct version_note){NOTE_IMPORTED, record.key});
+    }
+    version_writer_end(&log);
     return st == ST_OK && run->rest.n != 0 ? txn_refuse(run, "a value can't be merged with the one that exists") : st;
 }

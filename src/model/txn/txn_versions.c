@@ -25,11 +25,12 @@ enum status txn_op_hold(struct txn_run *run)
     point_put(view->hi, &run->rest);
     if (epoch < c->hold_epoch) return ST_OK;
     c->hold_epoch = need != HOLD_NEEDS_NOTHING ? epoch : 0;
+    bool from_birth = run->header.flags & HOLD_FLAG_FROM_BIRTH && c->keys == 0 && c->last_delete == 0;
     if (need != HOLD_NEEDS_VERSIONS) c->versions_since = 0;
-    else if (c->versions_since == 0) c->versions_since = view->ts;
+    else if (c->versions_since == 0) c->versions_since = from_birth ? 1 : view->ts;
     if (need != HOLD_NEEDS_NOTHING && c->retention_ms == 0) {
         c->retention_ms = HOLD_RETENTION_MS;
-        c->watermark = view->ts;
+        if (!from_birth) c->watermark = view->ts;
     }
     return ST_OK;
 }

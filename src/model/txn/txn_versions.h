@@ -9,6 +9,7 @@
  *   VERSIONS  the end (a point), a mark, bytes_max, lo lp, hi lp     bytes gone through       more u8, the closed mark, rows
  *
  * HOLD says what the holds of that catalog need of the partition. It changes nothing if a later catalog has said so already.
+ * With HOLD_FLAG_FROM_BIRTH, a partition that has never had a key keeps all its past: that past is empty.
  *
  * VERSIONS reads the rows above the mark that lie from the header's point to the end, or to the partition's end. Each is its mark and
  * its versions (lp) of the keys from lo to hi (empty: no end); with TXN_FLAG_KEYS_ONLY there are none. They come in the order of
@@ -20,8 +21,9 @@
 
 enum hold_need { HOLD_NEEDS_NOTHING, HOLD_NEEDS_HISTORY, HOLD_NEEDS_VERSIONS };
 
-#define HOLD_RETENTION_MS  15000u /* of a held partition whose table has none */
-#define VERSIONS_BYTES_MAX (16u << 20)
+#define HOLD_RETENTION_MS    15000u /* of a held partition whose table has none */
+#define HOLD_FLAG_FROM_BIRTH 1u     /* in the header */
+#define VERSIONS_BYTES_MAX   (16u << 20)
 
 static inline enum hold_need hold_need_met(const struct op_counters *c)
 {

@@ -3,6 +3,7 @@
 #include "model/view/version_log.h"
 
 #include "model/kv/kv_internal.h"
+#include "model/view/version_notes.h"
 
 #define ROW_BYTES (32u << 10) /* a row ends with the version that takes it beyond this */
 
@@ -101,4 +102,38 @@ void version_writer_end(struct version_writer *w)
         if (w->pending[kind].n != 0) write_row(w, kind);
         buf_deinit(&w->pending[kind]);
     }
+}
+
+/* ---- notes ---- */
+
+bool version_note_decode(struct bytes key, struct version_note *out)
+{
+    struct reader in = reader_of(key);
+    uint8_t kind = reader_u8(&in);
+    if (kind >= NOTE_KINDS) return false;
+    out->kind = (enum version_note_kind)kind;
+    out->lo = reader_lp(&in);
+    out->hi = reader_lp(&in);
+    out->suffix = reader_lp(&in);
+    return reader_done(&in);
+}
+
+struct version_writer version_notes_begin(struct op_view *view)
+{
+    return (struct version_writer){.view = version_log_is_on(view) ? view : NULL, .commit_ts = view->ts};
+}
+
+void version_writer_note(struct version_writer *w, const struct version_note *note)
+{
+    struct buf key = {0}, *out = &w->pending[VERSION_INSERT];
+    if (w->view == NULL) return;
+    buf_put_u8(&key, (uint8_t)note->kind);
+    buf_put_lp(&key, note->lo);
+    buf_put_lp(&key, note->hi);
+    buf_put_lp(&key, note->suffix);
+    buf_put_lp(out, buf_view(&key));
+    put_state(BYTES_LIT(""), out);
+    put_state(BYTES_LIT(""), out);
+    buf_deinit(&key);
+    if (out->n >= ROW_BYTES) write_row(w, VERSION_INSERT);
 }

@@ -48,8 +48,9 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
                            "'cairn job list' names the job, and 'cairn job logs' shows why."},
     [ALERT_HOLD_GROWING] =
         {"HoldGrowing", "warning", 0,
-         "The changes that are kept for a reader have reached half of hold-limit, or have been given up.",
-         "The SQL relation cairn.holds names it. Start the reader, or drop its replication slot."},
+         "The changes that are kept for a reader have reached half of hold-limit, or have been given up; or a node's disk is too "
+         "full for the retentions.",
+         "The SQL relation cairn.holds names it. Start the reader or the archiver, drop its replication slot, or free some space."},
 };
 
 /* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */

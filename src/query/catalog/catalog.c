@@ -10,6 +10,7 @@
 #include "data/snapshot.h"
 #include "query/catalog/collations.h"
 #include "query/catalog/database_registry.h"
+#include "query/catalog/dropped_databases.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/schema_log.h"
 #include "query/catalog/txn.h"
@@ -69,6 +70,7 @@ bool catalog_refresh(struct sql_txn *txn, struct sql_error *err)
 bool catalog_begin_statement(struct sql_txn *txn, struct sql_error *err)
 {
     struct sql_database *database = txn->database;
+    if (!dropped_database_refuse(txn, err)) return false;
     if (database->view == NULL || data_guarded_changed(txn->engine->options.data, database->table) > database->read_at)
         return catalog_refresh(txn, err);
     adopt_database_view(txn);

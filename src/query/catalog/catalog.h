@@ -17,21 +17,22 @@
 
 /* Every key of a database's table begins with four bytes, big-endian: one of these, or a storage id. */
 enum key_prefix {
-    PREFIX_VERSION = 1,  /* one key, written by every transaction with DDL: see schema_log.c */
-    PREFIX_OBJECT,       /* + oid: object_encode */
-    PREFIX_NAME,         /* + namespace oid, name: empty; makes two creators of one name conflict */
-    PREFIX_OID_COUNTER,  /* one key */
-    PREFIX_SEQUENCE,     /* + storage id: a counter */
-    PREFIX_STATISTICS,   /* + storage id: see statistics.c */
-    PREFIX_GARBAGE,      /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
-    PREFIX_ADVISORY,     /* + lock number: only locked, never written */
-    PREFIX_DATABASE,     /* + name: its oid; in the table of the default database alone */
-    PREFIX_KEY_CHANGED,  /* + storage id: empty; written by every transaction that changes the key of a row */
-    PREFIX_SCHEMA_LOG,   /* + slot: see schema_log.c */
-    PREFIX_PROGRESS,     /* + a random number: see storage/progress.c */
-    PREFIX_NOTIFICATION, /* see notification_log.c */
-    PREFIX_DEFAULTS,     /* + enum default_kind: see defaults.c */
-    PREFIX_SUBSCRIPTION, /* see subscription.c */
+    PREFIX_VERSION = 1,      /* one key, written by every transaction with DDL: see schema_log.c */
+    PREFIX_OBJECT,           /* + oid: object_encode */
+    PREFIX_NAME,             /* + namespace oid, name: empty; makes two creators of one name conflict */
+    PREFIX_OID_COUNTER,      /* one key */
+    PREFIX_SEQUENCE,         /* + storage id: a counter */
+    PREFIX_STATISTICS,       /* + storage id: see statistics.c */
+    PREFIX_GARBAGE,          /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
+    PREFIX_ADVISORY,         /* + lock number: only locked, never written */
+    PREFIX_DATABASE,         /* + name: its oid; in the table of the default database alone */
+    PREFIX_KEY_CHANGED,      /* + storage id: empty; written by every transaction that changes the key of a row */
+    PREFIX_SCHEMA_LOG,       /* + slot: see schema_log.c */
+    PREFIX_PROGRESS,         /* + a random number: see storage/progress.c */
+    PREFIX_NOTIFICATION,     /* see notification_log.c */
+    PREFIX_DEFAULTS,         /* + enum default_kind: see defaults.c */
+    PREFIX_SUBSCRIPTION,     /* see subscription.c */
+    PREFIX_DROPPED_DATABASE, /* + oid: see dropped_databases.c; in the table of the default database alone */
 };
 
 struct catalog_key {
@@ -81,11 +82,12 @@ bool schema_lookups_hold(const struct schema_lookups *lookups, const struct sche
 struct sql_database {
     struct sql_engine *engine;
     uint32_t oid, table;
-    struct schema_view *view; /* committed; NULL until it is first read */
-    uint64_t version;         /* of the PREFIX_VERSION key that the view goes with */
-    uint64_t log_end;         /* the number of entries of the schema log that it holds */
-    hlc_t read_at;            /* the view was current then */
-    unsigned loading;         /* the sessions that are reading all objects */
+    struct schema_view *view;           /* committed; NULL until it is first read */
+    uint64_t version;                   /* of the PREFIX_VERSION key that the view goes with */
+    uint64_t log_end;                   /* the number of entries of the schema log that it holds */
+    hlc_t read_at;                      /* the view was current then */
+    unsigned loading;                   /* the sessions that are reading all objects */
+    uint64_t named_at_epoch, last_drop; /* what dropped_databases.c saw when it last found that it has its name */
     uint32_t next_oid, oid_end;
     struct map statistics;     /* by storage id */
     uint64_t statistics_epoch; /* rises when an estimate has changed enough to change plans */

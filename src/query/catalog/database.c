@@ -7,14 +7,17 @@
 #include "data/clock.h"
 #include "data/erase.h"
 #include "data/sweeper.h"
+#include "data/transfer.h"
 #include "query/catalog/collations.h"
 #include "query/catalog/database_registry.h"
 #include "query/catalog/database_template.h"
+#include "query/catalog/dropped_databases.h"
 #include "query/catalog/notification_log.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/slots.h"
 #include "query/catalog/subscription.h"
 #include "query/catalog/txn.h"
+#include "session/gate/gate.h"
 
 static const struct database_entry built_in[] = {{OID_DEFAULT_DATABASE, SQL_DEFAULT_DATABASE},
                                                  {OID_POSTGRES_DATABASE, "postgres"}};
@@ -182,24 +185,37 @@ static bool check_no_subscriptions(struct sql_txn *txn, const char *name, uint32
            (count == 0 || sql_fail(err, "55006", "database \"%s\" is used by subscription \"%s\"", name, all[0].name));
 }
 
+/* Its slots go first, so a hold that is left is a retention or the archive's. */
+static enum status remove_database(struct data_session *s, const char *name, uint32_t oid, struct error *err)
+{
+    struct database_table_name own;
+    struct buf key = {0};
+    uint32_t table, registry;
+    bool has_holds = gate_cluster_version(data_gate(data_of(s))) >= CLUSTER_VERSION_3;
+    enum status st = has_holds ? data_catch_up_settings(s, err) : ST_NOT_FOUND;
+    if (st == ST_OK) st = data_internal_table_find(data_of(s), database_table_name(&own, oid), &table);
+    if (st == ST_OK) st = slots_drop_all(s, table, err);
+    if (st == ST_OK && data_is_held_before(data_of(s), table, UINT64_MAX))
+        return dropped_database_add(s, name, oid, err);
+    if (st == ST_OK || st == ST_NOT_FOUND) st = database_registry_open(s, &registry, err);
+    if (st == ST_OK) st = database_drop_tables(s, oid, err);
+    database_registry_key(name, &key);
+    if (st == ST_OK) st = data_delete(s, registry, buf_view(&key), err);
+    buf_deinit(&key);
+    return st;
+}
+
 bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
 {
-    uint32_t oid, registry;
+    uint32_t oid;
     if (!find_oid(txn, name, &oid, err)) return false;
     if (oid == txn->database->oid) return sql_fail(err, "55006", "cannot drop the currently open database");
     if (oid < OID_FIRST_USER)
         return sql_fail(err, "0A000", "dropping the built-in database \"%s\" is not supported", name);
-    if (!check_no_subscriptions(txn, name, oid, err) || !open_table(txn, OID_DEFAULT_DATABASE, &registry, err))
-        return false;
-    struct database_table_name table;
-    const char *placed = arena_printf(&txn->arena, "%s.", database_table_name(&table, oid));
-    enum status st = data_internal_tables_drop(txn->side, placed, &txn->data_error);
-    if (st == ST_OK) st = data_internal_table_drop(txn->side, table.text, &txn->data_error);
-    struct buf key = {0};
-    database_registry_key(name, &key);
-    if (st == ST_OK || st == ST_NOT_FOUND) st = data_delete(txn->side, registry, buf_view(&key), &txn->data_error);
-    buf_deinit(&key);
+    if (!check_no_subscriptions(txn, name, oid, err)) return false;
+    enum status st = remove_database(txn->side, name, oid, &txn->data_error);
     audit_object(data_audited_user(txn->data), st, "drop", "database", name);
+    if (st == ST_NOT_FOUND) return sql_fail(err, "3D000", "database \"%s\" does not exist", name);
     return sql_txn_ok(txn, st, err);
 }
 
@@ -308,6 +324,7 @@ static bool sweep_databases(void *ctx, uint64_t now_ms)
     while (data_next(cursor, &rows, &count, &err) == ST_OK && count != 0)
         for (size_t i = 0; i < count; i++) sweep_database(sweep->session, get_be32(rows[i].value.p));
     data_cursor_close(cursor);
+    dropped_databases_sweep(sweep->session);
     return false;
 }
 

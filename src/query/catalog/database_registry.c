@@ -31,10 +31,11 @@ static struct bytes counter_key(struct catalog_key *key) { return catalog_key(ke
 bool database_registry_has_key(struct bytes key)
 {
     struct catalog_key counter;
-    return (key.n >= 4 && get_be32(key.p) == PREFIX_DATABASE) || bytes_equal(key, counter_key(&counter));
+    uint32_t prefix = key.n >= 4 ? get_be32(key.p) : 0;
+    return prefix == PREFIX_DATABASE || prefix == PREFIX_DROPPED_DATABASE || bytes_equal(key, counter_key(&counter));
 }
 
-static enum status open_registry(struct data_session *s, uint32_t *out, struct error *err)
+enum status database_registry_open(struct data_session *s, uint32_t *out, struct error *err)
 {
     struct database_table_name name;
     return data_internal_table(s, database_table_name(&name, OID_DEFAULT_DATABASE), out, err);
@@ -49,7 +50,7 @@ enum status database_registry_find(struct data_session *s, const char *name, uin
     if (*out_oid != 0) return ST_OK;
     database_registry_key(name, &storage);
     struct bytes key = buf_view(&storage);
-    enum status st = open_registry(s, &registry, err);
+    enum status st = database_registry_open(s, &registry, err);
     if (st == ST_OK) st = data_get(s, registry, &key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, err);
     buf_deinit(&storage);
     if (st != ST_OK) return st;
@@ -64,7 +65,7 @@ enum status database_registry_new_oid(struct data_session *s, uint32_t *out, str
     struct catalog_key counter;
     uint32_t registry;
     int64_t number = 0;
-    enum status st = open_registry(s, &registry, err);
+    enum status st = database_registry_open(s, &registry, err);
     if (st == ST_OK) st = data_sequence(s, registry, counter_key(&counter), 1, &number, err);
     *out = OID_FIRST_USER + (uint32_t)number;
     return st;
@@ -77,7 +78,7 @@ enum status database_registry_name(struct data_session *s, const char *name, uin
     uint8_t value[4];
     put_be32(value, oid);
     database_registry_key(name, &key);
-    enum status st = open_registry(s, &registry, err);
+    enum status st = database_registry_open(s, &registry, err);
     if (st == ST_OK) st = data_insert(s, registry, buf_view(&key), bytes_of(value, sizeof value), err);
     buf_deinit(&key);
     return st;
@@ -90,6 +91,16 @@ enum status database_registry_add(struct data_session *s, const char *name, stru
     if (database_built_in_oid(name) != 0) return error_set(err, ST_EXISTS, "the database is built in");
     enum status st = database_registry_new_oid(s, &oid, err);
     return st == ST_OK ? database_registry_name(s, name, oid, err) : st;
+}
+
+enum status database_drop_tables(struct data_session *s, uint32_t oid, struct error *err)
+{
+    struct database_table_name own;
+    char placed[sizeof own.text + 1];
+    snprintf(placed, sizeof placed, "%s.", database_table_name(&own, oid));
+    enum status st = data_internal_tables_drop(s, placed, err);
+    if (st == ST_OK) st = data_internal_table_drop(s, own.text, err);
+    return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
 enum status database_note_restored(struct data_session *s, uint32_t table, struct error *err)

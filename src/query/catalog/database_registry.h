@@ -16,12 +16,16 @@ struct database_table_name {
 const char *database_table_name(struct database_table_name *name, uint32_t oid);
 uint32_t database_oid_of_table(const char *name); /* from the name of a database's table, as the cluster lists it */
 
+enum status database_registry_open(struct data_session *s, uint32_t *out_table, struct error *err);
 enum status database_registry_find(struct data_session *s, const char *name, uint32_t *out_oid,
                                    struct error *err);                                          /* ST_NOT_FOUND */
 enum status database_registry_add(struct data_session *s, const char *name, struct error *err); /* ST_EXISTS */
 /* The same in two steps, between which the caller can fill the database. The name must not be that of a built-in one. */
 enum status database_registry_new_oid(struct data_session *s, uint32_t *out, struct error *err);
 enum status database_registry_name(struct data_session *s, const char *name, uint32_t oid, struct error *err);
+
+/* Drops the tables of a database, but leaves its name. */
+enum status database_drop_tables(struct data_session *s, uint32_t oid, struct error *err);
 
 /* Of a database that always exists, and has no row; 0 for other names. */
 uint32_t database_built_in_oid(const char *name);

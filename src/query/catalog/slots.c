@@ -111,6 +111,18 @@ void slots_sweep(struct data_session *s, uint32_t table)
     }
 }
 
+enum status slots_drop_all(struct data_session *s, uint32_t table, struct error *err)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; catalog_next_hold(data_holds(data_of(s)), &at, &hold);) {
+        if (hold.table != table || slot_name_of(&hold) == NULL) continue;
+        enum status st = data_hold_drop(s, hold.name, err);
+        if (st != ST_OK && st != ST_NOT_FOUND) return st;
+        at = 0; /* the catalog has changed */
+    }
+    return ST_OK;
+}
+
 /* ---- using one ---- */
 
 static bool slot_init(struct sql_txn *txn, const char *name, struct slot *out, struct sql_error *err)

@@ -134,6 +134,8 @@ bool placement_is_asked(PgQuery__Node *const *options, size_t count);
 bool placement_apply(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count);
 /* The same for a table that has rows. It gets a new Cairn table, and options that are not named keep their values. */
 bool placement_change(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count);
+/* Gives a copy of a dropped table a new Cairn table, laid out like the one that it had, or like that of `beside`. */
+bool placement_renew(struct ddl *ddl, struct relation *table, const struct relation *beside);
 bool placement_check(struct ddl *ddl, const struct relation *table); /* after its columns or indexes changed */
 /* Checks the options of a new index that has its keys, and applies `buckets` and `local`. */
 bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *options,

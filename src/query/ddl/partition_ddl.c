@@ -236,6 +236,14 @@ bool partition_attach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__Parti
     return attach(ddl, parent_oid, table->oid, command->bound);
 }
 
+bool partition_attach_again(struct ddl *ddl, uint32_t oid, const struct partitioning *had)
+{
+    PgQuery__ParseResult *parsed;
+    const char *text = arena_printf(ddl->arena, "CREATE TABLE t PARTITION OF p %s", had->bound.shown);
+    return sql_parse(bytes_str(text), ddl->arena, &parsed, ddl->err) && partition_follow_triggers(ddl, NULL, oid) &&
+           attach(ddl, had->parent_oid, oid, parsed->stmts[0]->stmt->create_stmt->partbound);
+}
+
 static bool remove_from_parent(struct ddl *ddl, const struct relation *table)
 {
     struct relation *parent = ddl_edit(ddl, partition_parent_oid(table));

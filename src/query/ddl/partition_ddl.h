@@ -21,6 +21,8 @@ bool partition_copy_columns(struct ddl *ddl, struct relation *table,
                             const PgQuery__CreateStmt *node); /* for PARTITION OF */
 bool partition_finish_create(struct ddl *ddl, uint32_t oid, const PgQuery__CreateStmt *node);
 bool partition_attach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command);
+/* For a table that stands alone, and was a partition of a parent that exists. */
+bool partition_attach_again(struct ddl *ddl, uint32_t oid, const struct partitioning *had);
 bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command);
 bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent, const PgQuery__RangeVar *of_partition);
 

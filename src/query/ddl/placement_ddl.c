@@ -117,6 +117,14 @@ bool placement_check(struct ddl *ddl, const struct relation *table)
     return true;
 }
 
+static bool join_group(struct ddl *ddl, struct placement *placement, const struct relation *base)
+{
+    placement->group_oid = base->placement.group_oid;
+    placement->partitions = base->placement.partitions;
+    placement->replicas = base->placement.replicas;
+    return catalog_lock(ddl->txn, base, DATA_KEY_SHARE, ddl->err);
+}
+
 static bool colocate(struct ddl *ddl, struct relation *table, const char **texts)
 {
     struct placement *placement = &table->placement;
@@ -136,10 +144,7 @@ static bool colocate(struct ddl *ddl, struct relation *table, const char **texts
     if ((texts[PARTITIONS] != NULL && placement->partitions != theirs->partitions) ||
         (texts[REPLICAS] != NULL && placement->replicas != theirs->replicas))
         return sql_fail(ddl->err, "22023", "a colocated table has the partitions and replicas of \"%s\"", base->name);
-    placement->group_oid = theirs->group_oid;
-    placement->partitions = theirs->partitions;
-    placement->replicas = theirs->replicas;
-    return catalog_lock(ddl->txn, base, DATA_KEY_SHARE, ddl->err);
+    return join_group(ddl, placement, base);
 }
 
 static bool range_borders(struct ddl *ddl, struct relation *table, const char **texts, struct buf *out)
@@ -203,6 +208,18 @@ static bool read_options(struct ddl *ddl, struct relation *table, const char **t
            read_key(ddl, table, texts[KEY]) && (texts[COLOCATE_WITH] == NULL || colocate(ddl, table, texts));
 }
 
+static bool create_home(struct ddl *ddl, struct relation *table, const char **texts)
+{
+    struct buf borders = {0};
+    const struct placement *placement = &table->placement;
+    if (placement->kind == PLACED_BY_HASH && placement->group_oid == placement->home_oid)
+        hash_borders(placement->partitions, &borders);
+    bool ok = (placement->kind == PLACED_BY_HASH || range_borders(ddl, table, texts, &borders)) &&
+              placement_create(ddl->txn, table, buf_view(&borders), ddl->err);
+    buf_deinit(&borders);
+    return ok;
+}
+
 static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
                   uint32_t home_oid)
 {
@@ -218,15 +235,17 @@ static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const 
         texts[option] = option_text(given, ddl->arena);
         if (texts[option] == NULL) return sql_fail(ddl->err, "22023", "parameter \"%s\" needs a value", given->defname);
     }
-    if (!read_options(ddl, table, texts, home_oid)) return false;
-    struct buf borders = {0};
-    const struct placement *placement = &table->placement;
-    if (placement->kind == PLACED_BY_HASH && placement->group_oid == home_oid)
-        hash_borders(placement->partitions, &borders);
-    bool ok = (placement->kind == PLACED_BY_HASH || range_borders(ddl, table, texts, &borders)) &&
-              placement_create(ddl->txn, table, buf_view(&borders), ddl->err);
-    buf_deinit(&borders);
-    return ok;
+    return read_options(ddl, table, texts, home_oid) && create_home(ddl, table, texts);
+}
+
+bool placement_renew(struct ddl *ddl, struct relation *table, const struct relation *beside)
+{
+    struct placement *placement = &table->placement;
+    const char *texts[OPTION_COUNT] = {[SPLIT_AT] = placement->split_at};
+    if (placement->kind == PLACED_IN_DATABASE) return true;
+    if (!catalog_new_oid(ddl->txn, &placement->home_oid, ddl->err)) return false;
+    placement->group_oid = placement->home_oid;
+    return (beside == NULL || join_group(ddl, placement, beside)) && create_home(ddl, table, texts);
 }
 
 bool placement_apply(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count)

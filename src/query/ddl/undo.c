@@ -77,6 +77,8 @@ static bool texts_name(struct ddl *ddl, const struct relation *user, const struc
         for (size_t k = 0; k < user->indexes[i].key_count; k++)
             buf_put(&texts, &user->indexes[i].keys[k].expression_sql, sizeof(char *));
     }
+    for (size_t i = 0; i < partition_expression_count(user); i++)
+        buf_put(&texts, &user->partitioning->expressions[i].sql, sizeof(char *));
     bool ok = true;
     ddl->examined = user;
     for (size_t i = 0; ok && !*out && i < BUF_COUNT(texts, const char *); i++)
@@ -183,37 +185,87 @@ static bool link_to_parents(struct ddl *ddl, struct relation *table)
     return true;
 }
 
-static bool check_foreign_keys(struct ddl *ddl, const struct relation *table)
+/* ---- tables with partitions ---- */
+
+/* Runs a step for a table of the past, and then for its partitions of that time. */
+static bool each_table(struct undo *undo, const struct relation *then,
+                       bool (*step)(struct undo *undo, const struct relation *then))
 {
+    bool ok = step(undo, then);
+    for (size_t i = 0; ok && i < partition_count(then); i++)
+        ok = each_table(undo, partition_at(&undo->past->names, then, i), step);
+    return ok;
+}
+
+static bool copy_rows(struct undo *undo, const struct relation *then)
+{
+    struct ddl *ddl = undo->ddl;
+    return relation_is_partitioned(then) ||
+           past_copy_rows(ddl->txn, undo->past, then, ddl_object(ddl, then->oid), undo->dropped, ddl->err);
+}
+
+static bool check_foreign_keys(struct undo *undo, const struct relation *then)
+{
+    const struct relation *table = ddl_object(undo->ddl, then->oid);
     for (size_t i = 0; i < table->constraint_count; i++)
         if (table->constraints[i].kind == CONSTRAINT_FOREIGN &&
-            !constraint_validate(ddl, table, &table->constraints[i]))
+            !constraint_validate(undo->ddl, table, &table->constraints[i]))
             return false;
     return true;
 }
 
 /* ---- DROP TABLE ---- */
 
-static bool undo_drop(struct undo *undo, const struct relation *then)
+/* A table that it was colocated with, as that is now; NULL if none is left. */
+static const struct relation *colocated_table(struct undo *undo, const struct relation *then)
+{
+    const struct schema_view *view = undo->past->names.view;
+    if (then->placement.kind != PLACED_BY_HASH) return NULL;
+    for (const struct relation *other = schema_view_next(view, 0); other != NULL;
+         other = schema_view_next(view, other->oid)) {
+        const struct relation *now = ddl_object(undo->ddl, other->oid);
+        if (other->placement.group_oid == then->placement.group_oid && now != NULL &&
+            now->placement.kind == PLACED_BY_HASH && now->placement.key_count == then->placement.key_count)
+            return now;
+    }
+    return NULL;
+}
+
+/* The table that was named stands alone at first, even if it was a partition. */
+static bool define_again(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
     if (ddl_object(ddl, then->oid) != NULL)
         return sql_fail(ddl->err, "42P07", "table \"%s\" has been brought back already", then->name);
-    if (then->partitioning != NULL || then->placement.kind != PLACED_IN_DATABASE || then->move.storage_id != 0) {
-        sql_unsupported(ddl->err,
-                        "undoing the drop of a partitioned table, of a partition or of a table with a placement");
-        return sql_hint(ddl->err, "Create it again, and fill it from cairn.past(NULL::table, time).");
-    }
     struct relation *table = copy_of(ddl, then);
     table->cache_id = 0;
     table->followed = false;
-    if (!bring_back_needs(undo, then) || !table_renew_storage(ddl, table) || !link_to_parents(ddl, table) ||
+    object_forget_move(table);
+    if (then->oid == undo->oid && table->partitioning != NULL) {
+        table->partitioning->parent_oid = 0;
+        table->partitioning->bound = (struct partition_bound){0};
+        if (!relation_is_partitioned(table)) table->partitioning = NULL;
+    }
+    if (!bring_back_needs(undo, then) || !table_renew_storage(ddl, table) ||
+        !placement_renew(ddl, table, colocated_table(undo, then)) || !link_to_parents(ddl, table) ||
         !ddl_store(ddl, table))
         return false;
     uint32_t position = 0;
     for (const struct relation *policy; (policy = policy_next(&undo->past->names, then, &position)) != NULL;)
         if (!bring_back(undo, policy)) return false;
-    return past_copy_rows(ddl->txn, undo->past, then, table, true, ddl->err) && check_foreign_keys(ddl, table);
+    return true;
+}
+
+static bool undo_drop(struct undo *undo, const struct relation *then)
+{
+    struct ddl *ddl = undo->ddl;
+    const struct relation *parent = partition_parent(&undo->past->names, then);
+    if (parent != NULL && ddl_object(ddl, parent->oid) == NULL)
+        return sql_fail(ddl->err, "55000", "table \"%s\" was a partition of \"%s\": bring that back first", then->name,
+                        parent->name);
+    return each_table(undo, then, define_again) && each_table(undo, then, copy_rows) &&
+           each_table(undo, then, check_foreign_keys) &&
+           (parent == NULL || partition_attach_again(ddl, then->oid, then->partitioning));
 }
 
 /* ---- TRUNCATE ---- */
@@ -228,9 +280,10 @@ static bool has_same_columns(const struct relation *a, const struct relation *b)
 }
 
 /* After RESTART IDENTITY, a sequence would hand out the numbers of the rows that are back. */
-static bool undo_restarts(struct undo *undo, const struct relation *table)
+static bool undo_restarts(struct undo *undo, const struct relation *truncated)
 {
     struct ddl *ddl = undo->ddl;
+    const struct relation *table = ddl_object(ddl, truncated->oid);
     for (size_t i = 0; i < table->column_count; i++) {
         const struct relation *now = owned_sequence(ddl, table->oid, table->columns[i].number);
         const struct relation *then = now != NULL ? schema_object(&undo->past->names, now->oid) : NULL;
@@ -240,22 +293,42 @@ static bool undo_restarts(struct undo *undo, const struct relation *table)
     return true;
 }
 
-static bool undo_truncation(struct undo *undo, const struct relation *then)
+static bool has_same_partitions(struct undo *undo, const struct relation *now, const struct relation *then)
+{
+    bool same = partition_parent_oid(now) == partition_parent_oid(then) &&
+                partition_count(now) == partition_count(then);
+    for (size_t i = 0; same && i < partition_count(now); i++)
+        same = now->partitioning->partitions[i] == then->partitioning->partitions[i];
+    /* The rows must still belong here. That depends on the bounds above, and for a default on all that lie beside it. */
+    while (same && partition_parent_oid(now) != 0) {
+        bool is_default = now->partitioning->bound.is_default;
+        same = strcmp(now->partitioning->bound.shown, then->partitioning->bound.shown) == 0;
+        now = partition_parent(&undo->ddl->txn->names, now);
+        then = partition_parent(&undo->past->names, then);
+        same = same && partition_parent_oid(now) == partition_parent_oid(then) &&
+               (!is_default || now->version <= undo->at);
+    }
+    return same;
+}
+
+static bool check_unchanged(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
     const struct relation *table = ddl_object(ddl, then->oid);
     if (table == NULL) return sql_fail(ddl->err, "42P01", "table \"%s\" has been dropped since", then->name);
     if (!catalog_lock(ddl->txn, table, DATA_EXCLUSIVE, ddl->err)) return false;
-    bool is_plain = table->partitioning == NULL && then->partitioning == NULL && !table->followed &&
-                    table->cache_id == 0 && table->move.storage_id == 0 && !relation_has_exclusion(table);
-    if (!is_plain || !has_same_columns(table, then)) {
-        if (is_plain) sql_error_set(ddl->err, "55000", "the columns of table \"%s\" have changed since", table->name);
-        else sql_unsupported(ddl->err, "undoing TRUNCATE with partitions, a continuous view, a cache or an exclusion");
-        return sql_hint(ddl->err,
-                        "Add the earlier rows with INSERT ... SELECT ... FROM cairn.past(NULL::table, time).");
-    }
-    return past_copy_rows(ddl->txn, undo->past, then, table, false, ddl->err) && check_foreign_keys(ddl, table) &&
-           undo_restarts(undo, table);
+    if (table->followed || table->cache_id != 0 || table->move.storage_id != 0 || relation_has_exclusion(table))
+        sql_unsupported(ddl->err, "undoing TRUNCATE with a continuous view, a cache or an exclusion");
+    else if (!has_same_columns(table, then) || !has_same_partitions(undo, table, then))
+        sql_error_set(ddl->err, "55000", "the columns or partitions of table \"%s\" have changed since", table->name);
+    else return true;
+    return sql_hint(ddl->err, "Add the earlier rows with INSERT ... SELECT ... FROM cairn.past(NULL::table, time).");
+}
+
+static bool undo_truncation(struct undo *undo, const struct relation *then)
+{
+    return each_table(undo, then, check_unchanged) && each_table(undo, then, copy_rows) &&
+           each_table(undo, then, check_foreign_keys) && each_table(undo, then, undo_restarts);
 }
 
 bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/document/aggregate.h"
 #include "query/document/collation.h"
+#include "query/document/lost_collections.h"
 #include "query/document/spool.h"
 
 static const char *mode_of(struct bson merge, const char *name, const char *usual)
@@ -134,7 +135,10 @@ void output_write(struct collection *target, struct bson stage, struct spool *re
     collection_require_stored(target);
     if (output.merge.type == BSON_MISSING && target->is_capped)
         doc_fail(context, DOC_BAD_VALUE, "$out can't replace a capped collection");
-    if (output.merge.type == BSON_MISSING && target->exists) collection_truncate(target, garbage);
+    if (output.merge.type == BSON_MISSING && target->exists) {
+        lost_collection_note(target, "$out");
+        collection_truncate(target, garbage);
+    }
     collection_create(target);
     if (output.merge.type != BSON_MISSING) output.on = merge_fields(target, bson_get(output.merge, "on"));
     if (change.type == BSON_ARRAY) output.update = update_parse(context, change, BSON_NONE);

@@ -6,6 +6,7 @@
 #include "data/reserve.h"
 #include "query/document/collation.h"
 #include "query/document/collection_internal.h"
+#include "query/document/lost_collections.h"
 #include "query/func/collator.h"
 #include "session/gate/gate.h"
 
@@ -37,7 +38,7 @@ struct data_range stored_range(struct doc_context *context, struct bytes prefix)
     return (struct data_range){prefix, stored_key_join(context, prefix, BYTES_LIT("\xff"))};
 }
 
-static struct data_range index_range(struct doc_context *context, const struct collection_index *index)
+struct data_range index_range(struct doc_context *context, const struct collection_index *index)
 {
     struct bytes prefix = stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""));
     return stored_range(context, bytes_of(prefix.p, prefix.n - 1));
@@ -404,8 +405,9 @@ void collection_drop_index(struct collection *collection, size_t position, struc
     if (position != 0 || !collection->exists) collection_save(collection);
 }
 
-void collection_drop(struct collection *collection, struct doc_list *garbage)
+void collection_drop(struct collection *collection, const char *command, struct doc_list *garbage)
 {
+    lost_collection_note(collection, command);
     while (collection->index_count != 0) collection_drop_index(collection, 0, garbage);
 }
 

@@ -80,7 +80,7 @@ void collection_change_index(struct collection *collection, size_t position,
                              struct bson change); /* expireAfterSeconds, hidden */
 /* These add what is no longer referred to to `garbage`. Give that to collection_purge after the commit. */
 void collection_drop_index(struct collection *collection, size_t position, struct doc_list *garbage);
-void collection_drop(struct collection *collection, struct doc_list *garbage);
+void collection_drop(struct collection *collection, const char *command, struct doc_list *garbage);
 void collection_truncate(struct collection *collection, struct doc_list *garbage);
 void collection_reindex(struct collection *collection, struct doc_list *garbage); /* all indexes but that on _id */
 void collection_purge(struct doc_context *context, uint32_t table, struct doc_list garbage);

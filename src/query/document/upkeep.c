@@ -5,6 +5,7 @@
 #include "base/diag.h"
 #include "data/sweeper.h"
 #include "query/document/collection_internal.h"
+#include "query/document/lost_collections.h"
 #include "query/document/record.h"
 #include "session/gate/gate.h"
 
@@ -136,6 +137,7 @@ static bool erase_indexes(void *ctx, uint64_t now_ms)
     struct task *task = ctx;
     stored_each(&task->context, task->table, (struct data_range){GARBAGE_PREFIX, BYTES_LIT("h")}, DATA_LATEST,
                 erase_index, task);
+    lost_collections_sweep(&task->context, task->table);
     return false;
 }
 

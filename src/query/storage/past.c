@@ -23,11 +23,7 @@ struct catalog_hold past_hold(const struct sql_txn *txn)
     return hold;
 }
 
-bool past_is_retained(struct sql_txn *txn)
-{
-    struct catalog_hold wanted = past_hold(txn), found;
-    return catalog_find_hold(data_holds(data_of(txn->data)), wanted.name, &found);
-}
+bool past_is_retained(struct sql_txn *txn) { return data_has_retention(data_of(txn->data), txn->database->table); }
 
 struct sql_txn *past_open(struct sql_txn *txn, hlc_t time, struct sql_error *err)
 {

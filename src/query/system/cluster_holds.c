@@ -15,7 +15,7 @@ static void add_hold(struct system_scan *scan, const struct catalog_hold *hold)
     int64_t since_us = (int64_t)hlc_ms(hold->position) * 1000, now_us = (int64_t)data_wall_ms(data) * 1000;
     row_begin(scan);
     row_text(scan, "name", hold->name);
-    row_text(scan, "table_name", cluster_table_name(scan, hold->table));
+    if (hold_names_table(hold)) row_text(scan, "table_name", cluster_table_name(scan, hold->table));
     row_text(scan, "state", states[hold->state]);
     row_int(scan, "since", since_us - SQL_EPOCH_UNIX_US);
     row_set(scan, "age", interval_value(arena, (struct interval){.time_us = MAX(now_us - since_us, 0)}));

@@ -12,6 +12,7 @@
 #include "query/system/replication_catalogs.h"
 #include "query/system/routine_catalogs.h"
 #include "query/system/system_internal.h"
+#include "query/system/undo_functions.h"
 
 static bool give_text(struct value *out, const char *text)
 {
@@ -495,6 +496,16 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_relation_is_publishable", relation_is_publishable, TYPE_BOOL, (TYPE_REGCLASS),
                  .flags = FUNCTION_SESSION | FUNCTION_STABLE),
     SQL_FUNCTION("cairn.set_retention", set_retention, TYPE_VOID, (TYPE_INTERVAL),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.set_collection_retention", set_collection_retention, TYPE_VOID, (TYPE_INTERVAL),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_collection", undo_collection, TYPE_VOID, (TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_collection", undo_collection, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_database", undo_database, TYPE_VOID, (TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_database", undo_database, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_SET("cairn.past", past_rows_next, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_TIMESTAMPTZ),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION | FUNCTION_TAKES_NULL),

@@ -1,7 +1,9 @@
-/* past_functions.c - the functions on a database's past: cairn.set_retention, cairn.past and cairn.undoable.
+/* past_functions.c - the functions on a database's past: its retention, and cairn.past.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/system/past_functions.h"
 
+#include "query/catalog/privileges.h"
+#include "query/document/collection.h"
 #include "query/storage/past.h"
 #include "query/value/composite.h"
 #include "query/value/datetime.h"
@@ -9,16 +11,15 @@
 enum { RETENTION_DAYS_MAX = 31 };
 
 /* It is no part of the transaction. */
-bool set_retention(struct call *call, const struct value *args, struct value *out)
+static bool set_window(struct call *call, struct catalog_hold hold, struct value interval, struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
-    if (!past_check_access(txn, err) || !sql_txn_check_writable(txn, "cairn.set_retention()", err)) return false;
-    __int128 span_us = interval_span(interval_of(args[0]));
+    if (!sql_txn_check_writable(txn, "a change of a retention", err)) return false;
+    __int128 span_us = interval_span(interval_of(interval));
     if (span_us != 0 && (span_us < 1000000 || span_us > (__int128)RETENTION_DAYS_MAX * DAY_US))
         return sql_fail(err, "22023", "a retention must be 0, or between 1 second and %d days", RETENTION_DAYS_MAX);
     uint64_t window_ms = (uint64_t)(span_us / 1000);
-    struct catalog_hold hold = past_hold(txn);
     hold.window_ms = window_ms;
     enum status st = window_ms != 0 ? data_hold_ensure(txn->side, &hold, &txn->data_error)
                                     : data_hold_drop(txn->side, hold.name, &txn->data_error);
@@ -26,6 +27,23 @@ bool set_retention(struct call *call, const struct value *args, struct value *ou
         st = data_hold_set_window(txn->side, hold.name, window_ms, &txn->data_error);
     *out = value_string("");
     return (st == ST_NOT_FOUND && window_ms == 0) || sql_txn_ok(txn, st, err);
+}
+
+bool set_retention(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    return past_check_access(txn, call->context->error) && set_window(call, past_hold(txn), args[0], out);
+}
+
+/* All collections share one table, and so one retention. */
+bool set_collection_retention(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error;
+    struct catalog_hold hold = {"retention.collections", "mongo", .need = HOLD_NEEDS_HISTORY};
+    return privileges_check_cluster(txn, MAY_ADMINISTER, err) &&
+           sql_txn_ok(txn, data_internal_table(txn->side, DOCUMENT_TABLE, &hold.table, &txn->data_error), err) &&
+           set_window(call, hold, args[0], out);
 }
 
 /* ---- cairn.past ---- */
@@ -55,45 +73,4 @@ bool past_rows_next(struct call *call, const struct value *args, struct set_stat
     state->done = values == NULL;
     return state->done ||
            (row_type_find(context, call->result_type, &type) && composite_make(context, type, values, row));
-}
-
-/* ---- cairn.undoable ---- */
-
-const struct function_column undoable_columns[] = {
-    {"name", TYPE_TEXT}, {"statement", TYPE_TEXT}, {"intact_at", TYPE_TIMESTAMPTZ}, {0}};
-
-struct listed_loss {
-    struct listed_loss *next;
-    struct value row[3];
-};
-
-struct listing {
-    struct arena *arena;
-    struct listed_loss **end;
-};
-
-static bool list_loss(void *ctx, const struct loss *loss)
-{
-    struct listing *listing = ctx;
-    struct listed_loss *listed = ARENA_ARRAY(listing->arena, struct listed_loss, 1);
-    *listed = (struct listed_loss){
-        .row = {value_string(arena_printf(listing->arena, "%s.%s", loss->schema, loss->table->name)),
-                value_string(loss->dropped ? "DROP" : "TRUNCATE"),
-                value_int((int64_t)hlc_ms(loss->at - 1) * 1000 - SQL_EPOCH_UNIX_US)}};
-    *listing->end = listed;
-    listing->end = &listed->next;
-    return true;
-}
-
-bool undoable_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
-{
-    struct listed_loss *next = state->data;
-    if (state->position++ == 0 && !past_each_loss(call->context->txn, list_loss,
-                                                  &(struct listing){call->state_arena, &next}, call->context->error))
-        return false;
-    state->done = next == NULL;
-    if (state->done) return true;
-    memcpy(row, next->row, sizeof next->row);
-    state->data = next->next;
-    return true;
 }

@@ -17,6 +17,7 @@
  * next one grants nothing before the op is applied or gone for good. From then on the commit is decided, or the record has a lock
  * intent, for which every later locker waits. */
 #include "replica/txn/txn_leader.h"
+#include "model/txn/txn_versions.h"
 
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -593,9 +594,10 @@ bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
 {
     const struct op_counters *c = &r->counters;
     if ((txn_op_uses_locks(opcode) || txn_op_writes(opcode)) && locks_are_in_transit(r)) return true;
-    /* What a transaction wrote before the table keeps history, no snapshot could look behind. */
-    if (c->retention_ms != 0 || !txn_is_op(opcode) || opcode == TXN_OP_HOLD) return false;
+    /* What a transaction wrote before the table keeps history, no snapshot could look behind. And a hold needs every write. */
+    if (c->retention_ms != 0 || opcode == TXN_OP_HOLD) return false;
     bool never_written = c->keys == 0 && c->last_delete == 0;
+    if (!txn_is_op(opcode)) return never_written && r->wanted_hold == HOLD_NEEDS_VERSIONS;
     return never_written && (!r->retention_known || r->wanted_retention_ms != 0);
 }
 

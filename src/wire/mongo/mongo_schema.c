@@ -112,7 +112,7 @@ static void drop_then_purge(struct mongo_command *command, void (*body)(struct m
 static void drop(struct mongo_command *command, void *garbage)
 {
     *(struct doc_list *)garbage = (struct doc_list){0};
-    collection_drop(mongo_open_target(command, true), garbage);
+    collection_drop(mongo_open_target(command, true), "drop", garbage);
 }
 
 void mongo_drop(struct mongo_command *command) { drop_then_purge(command, drop); }
@@ -124,7 +124,8 @@ static void drop_database(struct mongo_command *command, void *garbage)
     *(struct doc_list *)garbage = (struct doc_list){0};
     for (size_t i = 0; i < all.count; i++) {
         const char *name = bson_text(bson_get(all.entries[i].value, "name"));
-        collection_drop(collection_open(&command->context, command->table, database, name, true), garbage);
+        collection_drop(collection_open(&command->context, command->table, database, name, true), "dropDatabase",
+                        garbage);
     }
     if (all.count != 0) change_stream_note_dropped(&command->context, command->table, database);
 }
@@ -175,7 +176,7 @@ static void rename_collection(struct mongo_command *command, void *garbage)
     *(struct doc_list *)garbage = (struct doc_list){0};
     if (!mongo_require_existing(from) || !collection_require_stored(from)) return;
     if (bson_is_true(command_field(command, "dropTarget")) && from->indexes[0].id != to->indexes[0].id)
-        collection_drop(to, garbage);
+        collection_drop(to, "renameCollection", garbage);
     if (require_absent(to)) collection_rename(from, to);
 }
 

@@ -1,0 +1,300 @@
+/* archive.c - the archiver: follows all tables of a cluster, and writes what they have become at each second into a repository.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A *round* asks for the time and the inventory, adds the seconds that have passed, and writes the segment. The hold is advanced only
+ * to what a written segment has. So whatever fails, the archiver begins again from what the repository and the hold say: it
+ * continues the chain if the hold reaches back to its end, and otherwise begins a new chain, for which it makes a backup.
+ *
+ * A table that can't tell its changes gets a gap. Once it can again, it is copied whole, which ends the gap. */
+#include <stdio.h>
+
+#include "backup/archive_internal.h"
+#include "backup/task.h"
+#include "base/buf_array.h"
+
+#define SETTLE_MS       50u /* a round begins so long after a second has */
+#define RETRY_NS        (2 * NS_PER_S)
+#define RETRY_BACKUP_NS (10 * NS_PER_S)
+enum { ROUND_SECONDS_MAX = 10, ADVANCE_EVERY_SECONDS = 3, BLOCK_BYTES_FACTOR = 4 };
+
+struct archiver {
+    struct backup_run *run;
+    uint64_t owner;
+    bool owns_hold;
+    hlc_t position;            /* of the hold */
+    uint64_t now_ms;           /* of the cluster, before run->cluster was listed */
+    struct segment segment;    /* the newest */
+    bool may_grow;             /* this process has written it */
+    struct inventory previous; /* that of the segment */
+    struct archive_round round;
+    struct fiber *main, *backup_maker;
+    bool makes_backup, ending;
+};
+
+/* ---- blocks ---- */
+
+/* A block takes its place in the list before it is written, so that a table's batches stay in order. */
+static enum status end_block(struct archive_round *round, struct error *err)
+{
+    struct segment_block block = {.first_second = second_with(round->since + 1), .last_second = round->last_second};
+    struct buf batches = round->batches, *blocks = &round->segment->blocks;
+    size_t index = BUF_COUNT(*blocks, struct segment_block);
+    if (batches.n == 0) return ST_OK;
+    round->batches = (struct buf){0};
+    buf_put(blocks, &block, sizeof block);
+    enum status st = repository_put_block_in(round->run, &round->home, buf_view(&batches), &block.block, err);
+    BUF_ITEMS(*blocks, struct segment_block)[index] = block;
+    buf_deinit(&batches);
+    return st;
+}
+
+enum status round_add(struct archive_round *round, const struct change_batch *batch, struct error *err)
+{
+    if (batch->changes.n == 0) return ST_OK;
+    change_batch_put(batch, &round->batches);
+    bool full = round->batches.n / BLOCK_BYTES_FACTOR >= round->run->options.limits.block_bytes;
+    enum status st = full ? end_block(round, err) : ST_OK;
+    run_count_bytes(round->run, batch->changes.n);
+    return st;
+}
+
+/* ---- gaps ---- */
+
+static const struct inventory_table *table_with_id(const struct inventory *inventory, uint32_t id)
+{
+    for (size_t i = 0; i < inventory->table_count; i++)
+        if (inventory->tables[i].id == id) return &inventory->tables[i];
+    return NULL;
+}
+
+/* A table that the inventory lacks is no obstacle. */
+static bool has_versions(const struct inventory *inventory, uint32_t id)
+{
+    const struct inventory_table *table = table_with_id(inventory, id);
+    for (size_t i = 0; i < inventory->table_count; i++)
+        if (inventory->tables[i].salted_in == id) return false;
+    return table == NULL ||
+           (!is_dealt(table->definition.by) && definition_replication(&table->definition) != REPLICATION_PRIMARY);
+}
+
+static struct table_gap *open_gap_of(struct archiver *a, uint32_t table)
+{
+    struct table_gap *gaps = BUF_ITEMS(a->segment.gaps, struct table_gap);
+    for (size_t i = 0; i < BUF_COUNT(a->segment.gaps, struct table_gap); i++)
+        if (gaps[i].table == table && gaps[i].until == GAP_OPEN) return &gaps[i];
+    return NULL;
+}
+
+static struct table_gap *open_gap(struct archiver *a, const struct inventory_table *table, enum gap_cause cause)
+{
+    struct table_gap gap = {table->id, cause, a->round.since, GAP_OPEN};
+    snprintf(gap.name, sizeof gap.name, "%s", table->definition.name);
+    if (open_gap_of(a, table->id) == NULL) buf_put(&a->segment.gaps, &gap, sizeof gap);
+    return open_gap_of(a, table->id);
+}
+
+/* The tables of SQL databases are dropped only once the archive has passed their end. Another takes its last changes with it, at
+ * some time before the inventory was listed. */
+static void note_dropped_tables(struct archiver *a)
+{
+    for (size_t i = 0; i < a->previous.table_count; i++) {
+        const struct inventory_table *table = &a->previous.tables[i];
+        bool is_sql = definition_is_internal(&table->definition) && strncmp(table->definition.name + 1, "sql.", 4) == 0;
+        if (table->salted_in != 0 || table_with_id(&a->run->cluster, table->id) != NULL) continue;
+        struct table_gap *gap = is_sql ? open_gap_of(a, table->id) : open_gap(a, table, GAP_DROPPED);
+        if (gap != NULL) gap->until = second_begins(a->now_ms / 1000 + 1);
+    }
+}
+
+static enum status follow_table(void *ctx, size_t index, struct error *err)
+{
+    struct archiver *a = ctx;
+    const struct inventory_table *table = &a->run->cluster.tables[index],
+                                 *before = table_with_id(&a->previous, table->id);
+    if (table->salted_in != 0) return ST_OK;
+    if (!has_versions(&a->run->cluster, table->id)) {
+        if (open_gap_of(a, table->id) == NULL)
+            run_note(a->run, "table '%s' is not archived: " UNFOLLOWED_TEXT, table->definition.name);
+        open_gap(a, table, GAP_UNFOLLOWED);
+        return ST_OK;
+    }
+    enum status st = ST_STALE;
+    if (open_gap_of(a, table->id) == NULL && (before == NULL || before->rows == table->rows))
+        st = archive_changes(&a->round, table, err);
+    if (st != ST_STALE) return st;
+    open_gap(a, table, GAP_LOST);
+    /* Only the inventories on both sides of the round's end tell that no key was salted then. */
+    if (a->round.last_second != a->now_ms / 1000 || !has_versions(&a->previous, table->id)) return ST_OK;
+    st = archive_whole(&a->round, table, err);
+    if (st == ST_OK) open_gap_of(a, table->id)->until = second_begins(a->round.last_second);
+    return st == ST_STALE ? ST_OK : st;
+}
+
+/* ---- rounds ---- */
+
+static enum status ask_cluster(struct archiver *a, hlc_t archived)
+{
+    struct backup_run *run = a->run;
+    struct buf body = {0}, answer = {0};
+    buf_put_varint(&body, a->owner);
+    buf_put_u8(&body, !a->owns_hold);
+    buf_put_varint(&body, archived);
+    enum status st = run_call(run, "archive", &body, &answer, &run->err);
+    struct reader in = reader_of(buf_view(&answer));
+    a->position = reader_varint(&in);
+    a->now_ms = reader_varint(&in);
+    if (st == ST_OK) st = run_take_inventory(run, reader_bytes(&in, reader_left(&in)));
+    if (st == ST_OK || st == ST_STALE) a->owns_hold = st == ST_OK;
+    a->ending = st == ST_DENIED || st == ST_VERSION;
+    buf_deinit(&answer);
+    return st;
+}
+
+static enum status begin_segment(struct archiver *a)
+{
+    struct segment *s = &a->segment;
+    struct table_gap *gaps = BUF_ITEMS(s->gaps, struct table_gap);
+    struct block_home home = segment_home(s->to);
+    size_t kept = 0;
+    for (size_t i = 0; i < BUF_COUNT(s->gaps, struct table_gap); i++)
+        if (gaps[i].until > s->to) gaps[kept++] = gaps[i];
+    s->gaps.n = kept * sizeof *gaps;
+    s->from = s->to;
+    buf_clear(&s->blocks);
+    a->may_grow = true;
+    return repository_put_block_in(a->run, &home, buf_view(&a->run->cluster.encoded), &s->inventory, &a->run->err);
+}
+
+static enum status run_round(struct archiver *a, uint64_t last_second)
+{
+    struct backup_run *run = a->run;
+    struct segment *s = &a->segment;
+    bool differs = !bytes_equal(buf_view(&run->cluster.encoded), buf_view(&a->previous.encoded));
+    bool is_full = hlc_ms(s->to - s->from) / 1000 >= run->options.limits.segment_seconds;
+    enum status st = differs || is_full || !a->may_grow ? begin_segment(a) : ST_OK;
+    if (differs) s->inventory_seen = hlc_from_ms(a->now_ms);
+    a->round = (struct archive_round){run, s, segment_home(s->from), s->to, last_second};
+    note_dropped_tables(a);
+    if (st == ST_OK) st = run_parallel(run, run->cluster.table_count, follow_table, a);
+    if (st == ST_OK) st = end_block(&a->round, &run->err);
+    buf_deinit(&a->round.batches);
+    s->to = second_begins(last_second);
+    if (st == ST_OK) st = segment_write(run, s);
+    if (st != ST_OK) return st;
+    run->progress.archived = s->to;
+    inventory_deinit(&a->previous);
+    inventory_decode(buf_view(&run->cluster.encoded), &a->previous);
+    return ST_OK;
+}
+
+static uint64_t now_ms(const struct archiver *a) { return run_now_ns(a->run) / NS_PER_MS; }
+
+static enum status run_rounds(struct archiver *a)
+{
+    for (;;) {
+        uint64_t done = hlc_ms(a->segment.to) / 1000, asked_ms = now_ms(a);
+        bool advances = a->segment.to >= a->position + second_begins(ADVANCE_EVERY_SECONDS);
+        enum status st = ask_cluster(a, advances ? a->segment.to : 0);
+        uint64_t last_second = MIN(a->now_ms / 1000, done + ROUND_SECONDS_MAX);
+        if (st == ST_OK && last_second > done) st = run_round(a, last_second);
+        if (st != ST_OK) return st;
+        uint64_t due_ms = asked_ms + 1000 + SETTLE_MS - a->now_ms % 1000;
+        if (last_second == a->now_ms / 1000 && due_ms > now_ms(a)) fiber_sleep((due_ms - now_ms(a)) * NS_PER_MS);
+    }
+}
+
+/* ---- the backup at the beginning of a chain ---- */
+
+static bool has_backup_since(struct backup_run *run, hlc_t time)
+{
+    struct backup_manifest newest;
+    bool found = backup_open(run, NULL, &newest) == ST_OK && newest.inventory.moment >= time;
+    backup_manifest_deinit(&newest);
+    return found;
+}
+
+static void make_backup(void *ctx)
+{
+    struct archiver *a = ctx;
+    char name[BACKUP_NAME_BYTES];
+    a->backup_maker = fiber_current();
+    for (bool wanted = true; wanted;) {
+        struct backup_run run = {a->run->options};
+        wanted = !a->ending && !has_backup_since(&run, a->run->progress.chain_began);
+        enum status st = wanted ? backup_create(&run, (struct create_options){0}, name) : ST_OK;
+        if (wanted && st == ST_OK) run_note(&run, "made the backup %s, from which the archive goes on", name);
+        if (st != ST_OK) run_note(&run, "the archive has no backup to begin with yet: %s", run.err.text);
+        backup_run_deinit(&run);
+        if (st != ST_OK && !a->ending) fiber_suspend_for(RETRY_BACKUP_NS);
+    }
+    a->backup_maker = NULL;
+    a->makes_backup = false;
+    if (a->ending) fiber_wake(a->main);
+}
+
+/* ---- beginning ---- */
+
+/* Also checks that the place is this cluster's, and that the key is the place's. */
+static enum status read_newest(struct archiver *a)
+{
+    struct backup_run *run = a->run;
+    struct backup_manifest backup = {0};
+    struct buf names = {0};
+    segment_deinit(&a->segment);
+    inventory_deinit(&a->previous);
+    enum status st = repository_read_previous(run, &backup);
+    backup_manifest_deinit(&backup);
+    if (st == ST_OK) st = segment_list(run, &names);
+    if (st == ST_OK && names.n != 0) {
+        st = segment_read(run, (const char *)names.p + names.n - BACKUP_NAME_BYTES, &a->segment);
+        if (st == ST_OK) st = segment_read_inventory(run, &a->segment, &a->previous);
+        if (st == ST_OK) st = repository_check_owner(run, &a->previous);
+    }
+    buf_deinit(&names);
+    if (st != ST_CORRUPT) return st;
+    run_note(run, "%s", run->err.text);
+    segment_deinit(&a->segment);
+    return ST_OK;
+}
+
+static enum status begin(struct archiver *a)
+{
+    enum status st = run_call_inventory(a->run, "inventory", &(struct buf){0});
+    if (st == ST_OK) st = read_newest(a);
+    if (st == ST_OK) st = ask_cluster(a, 0);
+    if (st != ST_OK) return st;
+    if (a->segment.to < a->position) {
+        if (a->segment.to != 0) run_note(a->run, "the changes since the end of the archive are gone: it begins anew");
+        segment_deinit(&a->segment);
+        inventory_deinit(&a->previous);
+        a->segment.chain_began = a->segment.to = a->position;
+    }
+    a->may_grow = false;
+    a->run->progress.chain_began = a->segment.chain_began;
+    if (!a->makes_backup) fiber_start(a->run->options.fibers, make_backup, a);
+    a->makes_backup = true;
+    return ST_OK;
+}
+
+enum status backup_archive(struct backup_run *run)
+{
+    struct archiver a = {run, env_random_u64(env_loop_env(run->options.loop)), .main = fiber_current()};
+    enum status st = begin(&a);
+    for (a.ending = st != ST_OK; !a.ending; st = a.ending ? st : begin(&a)) {
+        if (st == ST_OK) st = run_rounds(&a);
+        if (a.ending) continue;
+        run_note(run, "archiving is held up: %s", run->err.text);
+        run->failed = false;
+        fiber_sleep(RETRY_NS);
+    }
+    if (a.backup_maker != NULL) fiber_wake(a.backup_maker);
+    while (a.makes_backup) fiber_suspend();
+    segment_deinit(&a.segment);
+    inventory_deinit(&a.previous);
+    return st;
+}
+
+enum status backup_end_archive(struct backup_run *run)
+{
+    return run_call(run, "end-archive", &(struct buf){0}, NULL, &run->err);
+}

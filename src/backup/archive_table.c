@@ -1,0 +1,260 @@
+/* archive_table.c - adds the changes of one table to the archive.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The versions only say which keys have changed in each second. What those have become is then read as of the second's end. So a
+ * key costs the same however often it changes within a second, and the archive has the records of backups, for every type. */
+#include <stdlib.h>
+
+#include "backup/archive_internal.h"
+#include "backup/task.h"
+#include "base/buf_array.h"
+#include "data/transfer_changes.h"
+#include "model/view/version_notes.h"
+
+enum { PAGE_BLOCKS = 4, KEYS_PER_REQUEST = 16384 };
+
+struct listed_key {
+    uint16_t slot;
+    struct changed_key key;
+};
+
+struct follower {
+    struct table_second at;
+    bool is_files;
+    /* Of the second at hand. They point into a page of the list. */
+    struct buf keys;  /* struct listed_key */
+    struct buf loads; /* struct version_note */
+    struct buf blobs; /* struct blob_id */
+    struct buf content, changes;
+};
+
+static struct follower follower_of(struct archive_round *round, const struct inventory_table *table)
+{
+    return (struct follower){{round, table, round->last_second, round->since},
+                             strcmp(table->definition.name, FILES_TABLE) == 0};
+}
+
+static void follower_deinit(struct follower *f)
+{
+    struct buf *buffers[] = {&f->keys, &f->loads, &f->blobs, &f->content, &f->changes};
+    for (size_t i = 0; i < ARRAY_COUNT(buffers); i++) buf_deinit(buffers[i]);
+}
+
+static void put_request(const struct table_second *at, struct bytes resume, struct buf *out)
+{
+    buf_put_varint(out, at->table->id);
+    buf_put_varint(out, at->table->rows);
+    buf_put_varint(out, at->since);
+    buf_put_varint(out, second_begins(at->second));
+    buf_put_varint(out, PAGE_BLOCKS * (uint64_t)at->round->run->options.limits.block_bytes);
+    buf_put_lp(out, resume);
+}
+
+enum status export_changes(const struct table_second *at, struct bytes keys,
+                           enum status (*each)(void *ctx, struct bytes changes, struct error *err), void *ctx,
+                           struct error *err)
+{
+    struct reader left = reader_of(keys);
+    struct buf body = {0}, answer = {0};
+    struct bytes resume = {0};
+    struct changed_key key;
+    enum status st = ST_OK;
+    while (st == ST_OK && reader_left(&left) != 0) {
+        struct reader ahead = left;
+        for (size_t count = 0; count < KEYS_PER_REQUEST && changed_key_get(&ahead, &key);) count++;
+        put_request(at, resume, &body);
+        buf_put(&body, left.p, (size_t)(ahead.p - left.p));
+        if ((st = run_call(at->round->run, "export-changes", &body, &answer, err)) != ST_OK) break;
+        struct reader in = reader_of(buf_view(&answer));
+        for (uint64_t done = reader_varint(&in); done != 0 && changed_key_get(&left, &key);) done--;
+        resume = reader_lp(&in);
+        st = in.failed ? dispatch_cut_short(err) : each(ctx, reader_bytes(&in, reader_left(&in)), err);
+    }
+    buf_deinit(&answer);
+    return st;
+}
+
+static enum status add_changes(void *ctx, struct bytes changes, struct error *err)
+{
+    struct follower *f = ctx;
+    struct key_change change;
+    for (struct reader in = reader_of(changes); key_change_get(&in, &change);)
+        if (change.kind == CHANGE_SALTED) return error_set(err, ST_STALE, "a key is salted");
+    return round_add(f->at.round, &(struct change_batch){f->at.table->id, f->at.second, changes}, err);
+}
+
+static enum status add_erasure(struct follower *f, const struct version_note *note, struct error *err)
+{
+    buf_clear(&f->content);
+    buf_clear(&f->changes);
+    buf_put_lp(&f->content, note->lo);
+    buf_put_lp(&f->content, note->hi);
+    buf_put_lp(&f->content, note->suffix);
+    key_change_put(&(struct key_change){CHANGE_ERASED, buf_view(&f->content)}, &f->changes);
+    return add_changes(f, buf_view(&f->changes), err);
+}
+
+/* ---- stretches of a table ---- */
+
+struct table_reader read_keys_between(const struct table_second *at, struct bytes first, struct bytes last)
+{
+    struct partitioner by = at->table->definition.by;
+    struct table_reader reader = {at->table, second_begins(at->second)};
+    struct point *until = &reader.until;
+    export_position_put_key(by, first, &reader.position);
+    place_of(by, last, until);
+    if (until->n < POINT_UNIT_MAX) {
+        until->unit[until->n++] = 0;
+        return reader;
+    }
+    while (until->n != 0 && ++until->unit[until->n - 1] == 0) until->n--;
+    if (until->n == 0) *until = point_of_slot(SLOT_ORDERED + 1);
+    return reader;
+}
+
+/* Deinits the reader. */
+static enum status add_records(struct follower *f, struct table_reader *reader, struct error *err)
+{
+    enum key_change_kind kind = CHANGE_KEY;
+    enum status st = ST_OK;
+    while (st == ST_OK && reader->position.n != 0) {
+        struct bytes records = {0};
+        struct key_record record;
+        st = table_reader_next(f->at.round->run, reader, &records, err);
+        struct reader in = reader_of(records);
+        buf_clear(&f->changes);
+        for (const uint8_t *start = in.p; key_record_get(&in, &record); start = in.p) {
+            if (f->is_files) note_changed_blob(record.key, &f->blobs);
+            if (!f->is_files || !describes_chunks(record.key))
+                key_change_put(&(struct key_change){kind, bytes_of(start, (size_t)(in.p - start))}, &f->changes);
+            kind = record.head.n != 0 ? CHANGE_KEY : CHANGE_MORE;
+        }
+        if (st == ST_OK) st = in.failed ? dispatch_cut_short(err) : add_changes(f, buf_view(&f->changes), err);
+        if (st == ST_OK && kind == CHANGE_KEY) st = archive_blobs(&f->at, &f->blobs, err);
+    }
+    table_reader_deinit(reader);
+    return st;
+}
+
+enum status archive_whole(struct archive_round *round, const struct inventory_table *table, struct error *err)
+{
+    struct follower f = follower_of(round, table);
+    struct table_second no_time = {round, table, round->last_second, second_begins(round->last_second)};
+    struct table_reader reader = {table, no_time.since};
+    struct export_position first = {0};
+    struct buf body = {0};
+    put_request(&no_time, (struct bytes){0}, &body);
+    enum status st = run_call(round->run, "list-changes", &body, NULL, err);
+    if (st == ST_OK) st = add_erasure(&f, &(struct version_note){NOTE_ERASED}, err);
+    place_all(table->definition.by, &first.at, &reader.until);
+    if (st == ST_OK) export_position_put(&first, &reader.position);
+    if (st == ST_OK) st = add_records(&f, &reader, err);
+    follower_deinit(&f);
+    return st;
+}
+
+/* ---- one second ---- */
+
+static int compare_keys(const void *x, const void *y)
+{
+    const struct listed_key *a = x, *b = y;
+    return a->slot != b->slot ? (a->slot > b->slot) - (a->slot < b->slot) : bytes_compare(a->key.key, b->key.key);
+}
+
+static enum status add_keys(struct follower *f, struct error *err)
+{
+    struct listed_key *keys = BUF_ITEMS(f->keys, struct listed_key);
+    size_t count = BUF_COUNT(f->keys, struct listed_key);
+    if (count == 0) return ST_OK;
+    qsort(keys, count, sizeof *keys, compare_keys);
+    buf_clear(&f->content);
+    for (size_t i = 0; i < count; i++) {
+        if (i + 1 < count && compare_keys(&keys[i], &keys[i + 1]) == 0)
+            keys[i + 1].key.replaced |= keys[i].key.replaced;
+        else changed_key_put(&keys[i].key, &f->content);
+    }
+    buf_clear(&f->keys);
+    return export_changes(&f->at, buf_view(&f->content), add_changes, f, err);
+}
+
+static int compare_loads(const void *a, const void *b)
+{
+    return bytes_compare(((const struct version_note *)a)->lo, ((const struct version_note *)b)->lo);
+}
+
+/* Runs that overlap are read once. */
+static enum status add_loads(struct follower *f, struct error *err)
+{
+    struct version_note *loads = BUF_ITEMS(f->loads, struct version_note);
+    size_t count = BUF_COUNT(f->loads, struct version_note);
+    enum status st = ST_OK;
+    if (count != 0) qsort(loads, count, sizeof *loads, compare_loads);
+    for (size_t i = 0; st == ST_OK && i < count;) {
+        struct version_note all = loads[i];
+        for (i++; i < count && bytes_compare(loads[i].lo, all.hi) <= 0; i++)
+            if (bytes_compare(loads[i].hi, all.hi) > 0) all.hi = loads[i].hi;
+        struct table_reader reader = read_keys_between(&f->at, all.lo, all.hi);
+        st = add_records(f, &reader, err);
+    }
+    buf_clear(&f->loads);
+    return st;
+}
+
+static enum status add_listed(struct follower *f, struct error *err)
+{
+    enum status st = add_keys(f, err);
+    if (st == ST_OK) st = add_loads(f, err);
+    return st == ST_OK ? archive_blobs(&f->at, &f->blobs, err) : st;
+}
+
+static enum status take_listed(struct follower *f, uint8_t kind, struct bytes key, struct error *err)
+{
+    struct version_note note = {NOTE_IMPORTED, key};
+    if (kind == LISTED_NOTE && !version_note_decode(key, &note)) return dispatch_cut_short(err);
+    if (note.kind == NOTE_ERASED) return add_erasure(f, &note, err);
+    if (note.kind == NOTE_LOADED) {
+        buf_put(&f->loads, &note, sizeof note);
+    } else if (!f->is_files || !describes_chunks(note.lo)) {
+        struct listed_key listed = {place_slot(f->at.table->definition.by, note.lo), {note.lo, kind != LISTED_UPDATE}};
+        buf_put(&f->keys, &listed, sizeof listed);
+    } else if (note.lo.p[0] != ROW_CHUNK) { /* those change under a ticket, or only name other nodes */
+        note_changed_blob(note.lo, &f->blobs);
+    }
+    return ST_OK;
+}
+
+static enum status add_page(struct follower *f, struct reader *in, struct error *err)
+{
+    enum status st = ST_OK;
+    while (st == ST_OK && reader_left(in) != 0) {
+        uint64_t second = second_with(reader_varint(in));
+        uint8_t kind = reader_u8(in);
+        struct bytes key = reader_lp(in);
+        if (in->failed) break;
+        if (second != f->at.second) st = add_listed(f, err);
+        f->at.second = second;
+        f->at.since = MAX(f->at.round->since, second_begins(second - 1));
+        if (st == ST_OK) st = take_listed(f, kind, key, err);
+    }
+    if (st != ST_OK) return st;
+    return in->failed ? dispatch_cut_short(err) : add_listed(f, err);
+}
+
+enum status archive_changes(struct archive_round *round, const struct inventory_table *table, struct error *err)
+{
+    struct follower f = follower_of(round, table);
+    struct table_second whole_round = f.at;
+    struct buf body = {0}, page = {0};
+    struct bytes resume = {0};
+    enum status st;
+    do {
+        put_request(&whole_round, resume, &body);
+        if ((st = run_call(round->run, "list-changes", &body, &page, err)) != ST_OK) break;
+        struct reader in = reader_of(buf_view(&page));
+        resume = reader_lp(&in);
+        st = add_page(&f, &in, err);
+    } while (st == ST_OK && resume.n != 0);
+    buf_deinit(&page);
+    follower_deinit(&f);
+    return st;
+}

@@ -1,0 +1,191 @@
+/* segment.c - the archive in a repository.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ *   segment: "CAIRNARC" | format u8 | chain began | from | to | inventory's block | seen | count, gaps | count, blocks | SHA-256
+ *   gap:     table | cause u8 | after | until | name lp
+ *   block:   hash (32) | size | first second | last second
+ * Other numbers are varints. The SHA-256 is of all that precedes it. */
+#include "backup/segment.h"
+
+#include <stdio.h>
+
+#include "base/buf_array.h"
+
+#define MAGIC BYTES_LIT("CAIRNARC")
+enum { FORMAT = 1 };
+
+/* ---- encodings ---- */
+
+void segment_encode(const struct segment *segment, struct buf *out)
+{
+    ASSERT(out->n == 0);
+    buf_put_bytes(out, MAGIC);
+    buf_put_u8(out, FORMAT);
+    buf_put_varint(out, segment->chain_began);
+    buf_put_varint(out, segment->from);
+    buf_put_varint(out, segment->to);
+    block_ref_put(&segment->inventory, out);
+    buf_put_varint(out, segment->inventory_seen);
+    buf_put_varint(out, BUF_COUNT(segment->gaps, struct table_gap));
+    for (size_t i = 0; i < BUF_COUNT(segment->gaps, struct table_gap); i++) {
+        const struct table_gap *gap = &BUF_ITEMS(segment->gaps, struct table_gap)[i];
+        buf_put_varint(out, gap->table);
+        buf_put_u8(out, (uint8_t)gap->cause);
+        buf_put_varint(out, gap->after);
+        buf_put_varint(out, gap->until);
+        buf_put_lp(out, bytes_str(gap->name));
+    }
+    buf_put_varint(out, BUF_COUNT(segment->blocks, struct segment_block));
+    for (size_t i = 0; i < BUF_COUNT(segment->blocks, struct segment_block); i++) {
+        const struct segment_block *block = &BUF_ITEMS(segment->blocks, struct segment_block)[i];
+        block_ref_put(&block->block, out);
+        buf_put_varint(out, block->first_second);
+        buf_put_varint(out, block->last_second);
+    }
+    struct digest_value checksum = digest_of(DIGEST_SHA256, buf_view(out));
+    buf_put_bytes(out, digest_view(&checksum));
+}
+
+static void take_gap(struct reader *in, struct buf *gaps)
+{
+    struct table_gap gap = {(uint32_t)reader_varint(in)};
+    uint8_t cause = reader_u8(in);
+    gap.after = reader_varint(in);
+    gap.until = reader_varint(in);
+    struct bytes name = reader_lp(in);
+    in->failed = in->failed || cause >= GAP_CAUSES || name.n == 0 || name.n > TABLE_NAME_MAX;
+    if (in->failed) return;
+    gap.cause = (enum gap_cause)cause;
+    memcpy(gap.name, name.p, name.n);
+    buf_put(gaps, &gap, sizeof gap);
+}
+
+enum status segment_decode(struct bytes encoded, struct segment *out, struct error *err)
+{
+    struct bytes covered = bytes_of(encoded.p, encoded.n - MIN(encoded.n, (size_t)BLOCK_HASH_BYTES));
+    struct reader in = reader_of(covered);
+    *out = (struct segment){0};
+    if (!bytes_equal(reader_bytes(&in, MAGIC.n), MAGIC) ||
+        memcmp(digest_of(DIGEST_SHA256, covered).bytes, encoded.p + covered.n, BLOCK_HASH_BYTES) != 0)
+        return error_set(err, ST_CORRUPT, "it fails its checksum");
+    if (reader_u8(&in) != FORMAT) return error_set(err, ST_VERSION, "the archive was made by a later version of Cairn");
+    out->chain_began = reader_varint(&in);
+    out->from = reader_varint(&in);
+    out->to = reader_varint(&in);
+    out->inventory = block_ref_get(&in);
+    out->inventory_seen = reader_varint(&in);
+    for (uint64_t left = reader_varint(&in); left != 0 && !in.failed; left--) take_gap(&in, &out->gaps);
+    for (uint64_t left = reader_varint(&in); left != 0 && !in.failed; left--) {
+        struct segment_block block = {block_ref_get(&in)};
+        block.first_second = reader_varint(&in);
+        block.last_second = reader_varint(&in);
+        buf_put(&out->blocks, &block, sizeof block);
+    }
+    if (reader_done(&in) && out->chain_began != 0 && out->chain_began <= out->from && out->from <= out->to)
+        return ST_OK;
+    segment_deinit(out);
+    return error_set(err, ST_CORRUPT, "it can't be decoded");
+}
+
+void segment_deinit(struct segment *segment)
+{
+    buf_deinit(&segment->gaps);
+    buf_deinit(&segment->blocks);
+    *segment = (struct segment){0};
+}
+
+void change_batch_put(const struct change_batch *batch, struct buf *out)
+{
+    buf_put_varint(out, batch->table);
+    buf_put_varint(out, batch->second);
+    buf_put_lp(out, batch->changes);
+}
+
+bool change_batch_get(struct reader *in, struct change_batch *out)
+{
+    if (reader_left(in) == 0) return false;
+    out->table = (uint32_t)reader_varint(in);
+    out->second = reader_varint(in);
+    out->changes = reader_lp(in);
+    return !in->failed;
+}
+
+/* ---- in the repository ---- */
+
+struct block_home segment_home(hlc_t from)
+{
+    struct block_home home = {CHANGES};
+    char name[BACKUP_NAME_BYTES];
+    backup_name(from, name);
+    snprintf(home.prefix, sizeof home.prefix, "%s-", name);
+    return home;
+}
+
+enum status segment_list(struct backup_run *run, struct buf *out_names)
+{
+    return repository_list_times(run, SEGMENTS, out_names);
+}
+
+enum status segment_read(struct backup_run *run, const char *name, struct segment *out)
+{
+    struct buf encoded = {0};
+    char own_name[BACKUP_NAME_BYTES];
+    *out = (struct segment){0};
+    enum status st = repository_get_object(run, (struct storage_name){SEGMENTS, name}, &encoded);
+    if (st == ST_OK) st = segment_decode(buf_view(&encoded), out, &run->err);
+    buf_deinit(&encoded);
+    if (st == ST_OK) backup_name(out->from, own_name);
+    if (st == ST_OK && strcmp(name, own_name) != 0) {
+        segment_deinit(out);
+        st = error_set(&run->err, ST_CORRUPT, "it is that of %s", own_name);
+    }
+    return st == ST_CORRUPT ? error_prefix(&run->err, st, SEGMENTS "/%s is damaged: ", name) : st;
+}
+
+enum status segment_read_inventory(struct backup_run *run, const struct segment *segment, struct inventory *out)
+{
+    struct block_home home = segment_home(segment->from);
+    struct buf encoded = {0};
+    enum status st = repository_read_block_in(run, &home, &segment->inventory,
+                                              buf_extend(&encoded, segment->inventory.size), &run->err);
+    if (st == ST_OK && !inventory_decode(buf_view(&encoded), out))
+        st = error_set(&run->err, ST_CORRUPT, "the archive is damaged: its list of tables can't be decoded");
+    buf_deinit(&encoded);
+    return st;
+}
+
+enum status segment_write(struct backup_run *run, const struct segment *segment)
+{
+    struct buf encoded = {0};
+    char name[BACKUP_NAME_BYTES];
+    backup_name(segment->from, name);
+    segment_encode(segment, &encoded);
+    return repository_publish(run, CHANGES, (struct storage_name){SEGMENTS, name}, &encoded);
+}
+
+/* The names in both folders begin with that of their segment. Other files are not ours, and stay. */
+static enum status remove_before(struct backup_run *run, const char *folder, const char *first_kept)
+{
+    struct storage *storage = run->options.storage;
+    struct buf names = {0};
+    enum status st = storage->ops->list(storage, (struct storage_name){folder, ""}, &names, &run->err);
+    struct bytes left = buf_view(&names);
+    for (const char *name; st == ST_OK && !run->failed && (name = repository_next_name(&left)) != NULL;)
+        if (repository_after_time(name) != NULL && strcmp(name, first_kept) < 0)
+            st = storage->ops->remove(storage, (struct storage_name){folder, name}, &run->err);
+    buf_deinit(&names);
+    return st == ST_OK ? storage->ops->sync(storage, folder, &run->err) : st;
+}
+
+enum status segments_prune(struct backup_run *run, const char *oldest_backup)
+{
+    struct buf names = {0};
+    const char *first_kept = NULL;
+    enum status st = segment_list(run, &names);
+    for (size_t at = 0; at < names.n && strcmp((const char *)names.p + at, oldest_backup) < 0; at += BACKUP_NAME_BYTES)
+        first_kept = (const char *)names.p + at;
+    if (st == ST_OK && first_kept != NULL) st = remove_before(run, SEGMENTS, first_kept);
+    if (st == ST_OK && first_kept != NULL) st = remove_before(run, CHANGES, first_kept);
+    buf_deinit(&names);
+    return st;
+}
