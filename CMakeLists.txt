@@ -110,7 +110,7 @@ target_link_libraries(cairn_blob PRIVATE PkgConfig::LIBCRYPTO)
 target_link_libraries(cairn_wire PRIVATE PkgConfig::EXPAT PkgConfig::LIBCRYPTO)
 target_link_libraries(cairn_query PRIVATE cairn_time_zones PkgConfig::PCRE2 PkgConfig::LIBCRYPTO)
 pkg_check_modules(FILE_FORMATS REQUIRED IMPORTED_TARGET yajl zlib libzstd liblz4)
-target_link_libraries(cairn_query PRIVATE PkgConfig::FILE_FORMATS snappy)
+target_link_libraries(cairn_query PRIVATE PkgConfig::FILE_FORMATS snappy brotlidec)
 target_link_libraries(cairn_query PRIVATE icui18n icuuc stemmer crypt) # collations, text search and pgcrypto
 target_link_libraries(cairn_model PRIVATE lz4)
 target_link_libraries(cairn_query PUBLIC pg_query) # it brings its own protobuf-c; only the header is Debian's

@@ -44,6 +44,7 @@ bool files_resolve(struct sql_txn *txn, struct arena *arena, const char *path, u
 {
     struct error cause;
     if (strncmp(path, "cairn:/", strlen("cairn:/")) == 0) path += strlen("cairn:");
+    else if (strncmp(path, "s3://", strlen("s3://")) == 0) path += strlen("s3:/");
     if (path[0] != '/' || strstr(path, "//") != NULL || strstr(path, "/../") != NULL || strstr(path, "/./") != NULL)
         return sql_fail(err, "22023", "\"%s\" is not a path of the cluster's files, such as /bucket/directory", path);
     char *bucket = arena_strdup(arena, path + 1), *rest = bucket + strcspn(bucket, "/");
@@ -52,6 +53,7 @@ bool files_resolve(struct sql_txn *txn, struct arena *arena, const char *path, u
     if (name_check_bucket(bucket, &cause) != ST_OK || (*rest != 0 && name_check_path(rest, &cause) != ST_OK))
         return sql_fail(err, "22023", "%s", cause.text);
     *out = (struct file_name){bucket, rest};
+    if (privileges == 0) return true;
     enum status st = data_authorize(txn->data, (struct access_object){ON_FILES, bucket}, privileges, &cause);
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", cause.text);
 }
@@ -194,18 +196,19 @@ bool inputs_check_no_table(struct blob_client *client, struct arena *arena, stru
     for (size_t i = 0; i < inputs->table_count; i++) {
         const struct table_folder *table = &inputs->tables[i];
         if (!has_input_below(inputs, table->directory)) continue;
-        sql_error_set(err, "0A000", "/%s/%s is %s table, and reading such tables is not supported", search.bucket,
+        sql_error_set(err, "0A000", "/%s/%s is %s table, whose Parquet files also hold deleted rows", search.bucket,
                       table->directory, table->kind);
-        return sql_hint(err,
-                        "Its Parquet files also hold deleted and replaced rows. Export the table as plain Parquet.");
+        return sql_hint(err, "Use read_delta or read_iceberg. Export any other table as plain Parquet.");
     }
     return true;
 }
 
 /* ---- key=value directories ---- */
 
-static struct bytes unescape(struct arena *arena, const char *text, size_t length)
+struct bytes percent_decode(struct arena *arena, struct bytes encoded)
 {
+    const char *text = (const char *)encoded.p;
+    size_t length = encoded.n;
     char *out = arena_zalloc(arena, length + 1);
     size_t size = 0;
     for (size_t i = 0; i < length; i++) {
@@ -223,8 +226,8 @@ bool input_next_directory(struct arena *arena, const char **path, const char **o
         const char *name = *path, *equals = memchr(name, '=', (size_t)(end - name));
         *path = end + 1;
         if (equals == NULL || equals == name) continue;
-        struct bytes value = unescape(arena, equals + 1, (size_t)(end - equals - 1));
-        *out_key = (const char *)unescape(arena, name, (size_t)(equals - name)).p;
+        struct bytes value = percent_decode(arena, bytes_of(equals + 1, (size_t)(end - equals - 1)));
+        *out_key = (const char *)percent_decode(arena, bytes_of(name, (size_t)(equals - name))).p;
         *out_value = bytes_equal(value, BYTES_LIT(NULL_DIRECTORY)) ? value_null() : value_bytes(value);
         return true;
     }
@@ -256,10 +259,15 @@ bool input_open(struct input_reader *reader, struct blob_client *client, const s
 {
     *reader = (struct input_reader){client, input};
     enum status st = file_get(client, input->name, &reader->file);
-    if (st == ST_NOT_FOUND ||
-        (st == ST_OK && (reader->file.size != input->size || strcmp(reader->file.etag, input->etag) != 0)))
-        return sql_fail(err, "40001", "/%s/%s has changed since the query began", input->name.bucket, input->name.path);
-    return files_ok(client, st, err);
+    bool has_size = st == ST_OK && (input->size == INPUT_ANY_SIZE || reader->file.size == input->size);
+    if (st != ST_OK && st != ST_NOT_FOUND) return files_ok(client, st, err);
+    if (input->etag != NULL)
+        return (has_size && strcmp(reader->file.etag, input->etag) == 0) ||
+               sql_fail(err, "40001", "/%s/%s has changed since the query began", input->name.bucket, input->name.path);
+    if (st == ST_NOT_FOUND)
+        return sql_fail(err, "58P01", "/%s/%s does not exist", input->name.bucket, input->name.path);
+    return has_size || sql_fail(err, "22P04", "/%s/%s has %" PRIu64 " bytes, and its table states %" PRIu64,
+                                input->name.bucket, input->name.path, reader->file.size, input->size);
 }
 
 static enum status append(void *ctx, struct bytes data)

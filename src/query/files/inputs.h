@@ -20,9 +20,11 @@ enum { CSV_HEADER_AT, CSV_DELIMITER_AT, CSV_QUOTE_AT, CSV_ESCAPE_AT, CSV_NULL_AT
 /* One version of a file. */
 struct input {
     struct file_name name;
-    const char *etag;
+    const char *etag; /* NULL for a file of a lake table, which never changes */
     uint64_t size;
 };
+
+#define INPUT_ANY_SIZE UINT64_MAX /* only without an etag */
 
 /* A directory whose log or manifests say which of its files and rows count. */
 struct table_folder {
@@ -41,7 +43,7 @@ struct inputs {
 void files_connect(struct sql_txn *txn, struct blob_client *out);
 /* True for ST_OK. Otherwise turns the status and client->err into a SQL error. */
 bool files_ok(const struct blob_client *client, enum status st, struct sql_error *err);
-/* Splits "/bucket/path", and checks that the session has these privileges on the bucket. */
+/* Splits "/bucket/path" or "s3://bucket/path", and checks that the session has these privileges on the bucket, if any. */
 bool files_resolve(struct sql_txn *txn, struct arena *arena, const char *path, unsigned privileges,
                    struct file_name *out, struct sql_error *err);
 
@@ -53,6 +55,7 @@ bool inputs_find(struct blob_client *client, struct arena *arena, struct file_na
 bool inputs_check_no_table(struct blob_client *client, struct arena *arena, struct inputs *inputs,
                            struct sql_error *err);
 
+struct bytes percent_decode(struct arena *arena, struct bytes encoded); /* a zero follows the result */
 /* Gives the key=value directories of a path in turn, and moves *path behind each. The value is text or NULL. */
 bool input_next_directory(struct arena *arena, const char **path, const char **out_key, struct value *out_value);
 /* Appends "key=value/", escaped as Hive does. */

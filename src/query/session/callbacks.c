@@ -5,6 +5,7 @@
 #include "query/ddl/ddl.h"
 #include "query/distribute/service.h"
 #include "query/files/file_scan.h"
+#include "query/lake/lake.h"
 #include "query/session/session_internal.h"
 #include "query/sql/user_types.h"
 #include "query/system/system.h"
@@ -119,7 +120,8 @@ static bool inner_next(struct inner_query *query, const struct value **out_row, 
 
 static const struct split_source *source_named(struct bytes name)
 {
-    static const struct split_source *const sources[] = {&file_source, &cached_file_source, &stream_source};
+    static const struct split_source *const sources[] = {&file_source, &cached_file_source, &lake_source,
+                                                         &stream_source};
     for (size_t i = 0; i < ARRAY_COUNT(sources); i++)
         if (bytes_equal(name, bytes_str(sources[i]->name))) return sources[i];
     return NULL;

@@ -1,21 +1,32 @@
-/* bind_files.c - read_csv, read_json, read_text and read_parquet in FROM.
+/* bind_files.c - the functions in FROM that read files and lake tables.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/files/file_scan.h"
+#include "query/lake/lake.h"
 #include "query/sql/binder_internal.h"
 
-static const PgQuery__FuncCall *file_call(const PgQuery__RangeFunction *syntax, struct file_scan *out)
+/* Of a lake table, `files` holds only the path and the columns. */
+struct called_scan {
+    bool is_lake;
+    struct file_scan files;
+    struct lake_scan lake;
+};
+
+static const PgQuery__FuncCall *file_call(const PgQuery__RangeFunction *syntax, struct called_scan *out)
 {
     const PgQuery__Node *node = syntax->functions[0]->list->items[0];
     if (!NODE_IS(node, FUNC_CALL)) return NULL;
     const PgQuery__FuncCall *call = node->func_call;
     bool is_ours = call->n_funcname == 1 ||
                    (call->n_funcname == 2 && strcmp(node_string(call->funcname[0]), "cairn") == 0);
-    return is_ours && file_scan_init(out, node_string(call->funcname[call->n_funcname - 1])) ? call : NULL;
+    const char *name = node_string(call->funcname[call->n_funcname - 1]);
+    *out = (struct called_scan){0};
+    out->is_lake = lake_scan_init(&out->lake, name);
+    return is_ours && (out->is_lake || file_scan_init(&out->files, name)) ? call : NULL;
 }
 
 bool bind_reads_files(const PgQuery__RangeFunction *syntax)
 {
-    struct file_scan scan;
+    struct called_scan scan;
     return file_call(syntax, &scan) != NULL;
 }
 
@@ -33,7 +44,7 @@ static const char *constant_text(struct binder *binder, const PgQuery__Node *nod
     return value_describe(&binder->builder->context, expr->type, expr->value);
 }
 
-static bool bind_arguments(struct binder *binder, const PgQuery__FuncCall *call, struct file_scan *scan)
+static bool bind_arguments(struct binder *binder, const PgQuery__FuncCall *call, struct called_scan *scan)
 {
     for (size_t i = 0; i == 0 || i < call->n_args; i++) {
         if (i == call->n_args || NODE_IS(call->args[i], NAMED_ARG_EXPR) != (i > 0))
@@ -42,8 +53,9 @@ static bool bind_arguments(struct binder *binder, const PgQuery__FuncCall *call,
         const PgQuery__NamedArgExpr *option = i > 0 ? call->args[i]->named_arg_expr : NULL;
         const char *text = constant_text(binder, option != NULL ? option->arg : call->args[0], call->location);
         if (text == NULL) return false;
-        if (option == NULL) scan->path = text;
-        else if (!file_scan_set_option(scan, option->name, text, binder->builder->error))
+        if (option == NULL) scan->files.path = scan->lake.path = text;
+        else if (scan->is_lake ? !lake_scan_set_option(&binder->builder->context, &scan->lake, option->name, text)
+                               : !file_scan_set_option(&scan->files, option->name, text, binder->builder->error))
             return bind_failed_at(binder, option->location) != NULL;
     }
     return true;
@@ -77,20 +89,44 @@ static const char *identifier_of(struct binder *binder, const char *name)
     return arena_string(binder->arena, bytes_of(name, length));
 }
 
+static bool describe_files(struct binder *binder, struct file_scan *scan, struct source_scan *out)
+{
+    if (!file_scan_infer(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
+    out->class = scan->cache ? &cached_file_source : &file_source;
+    out->description = file_scan_encode(scan, binder->arena);
+    return true;
+}
+
+static bool describe_lake(struct binder *binder, struct lake_scan *scan, struct file_scan *shown,
+                          struct source_scan *out)
+{
+    if (shown->declared) return sql_unsupported(binder->builder->error, "a list of columns for a lake table");
+    if (!lake_scan_prepare(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
+    out->class = &lake_source;
+    out->description = lake_scan_encode(scan, binder->arena);
+    shown->columns = ARENA_ARRAY(binder->arena, struct file_column, scan->schema.shown_count + 1);
+    for (size_t i = 0; i < scan->schema.shown_count; i++) {
+        const struct parquet_field *field = &scan->schema.fields[i];
+        shown->columns[shown->column_count++] = (struct file_column){field->name, field->type, field->typmod};
+    }
+    if (scan->filename) shown->columns[shown->column_count++] = (struct file_column){"filename", TYPE_TEXT, -1};
+    return true;
+}
+
 struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item)
 {
     struct builder *builder = binder->builder;
-    struct file_scan scan;
-    const PgQuery__FuncCall *call = file_call(syntax, &scan);
+    struct called_scan called;
+    const PgQuery__FuncCall *call = file_call(syntax, &called);
     struct plan model = {.kind = PLAN_SOURCE, .source = ARENA_NEW(binder->arena, struct source_scan)};
     if (syntax->is_rowsfrom || syntax->ordinality)
         return bind_unsupported(binder, call->location, "ROWS FROM or WITH ORDINALITY for files");
-    if (!bind_arguments(binder, call, &scan) || !bind_declared_columns(binder, syntax, &scan)) return NULL;
+    if (!bind_arguments(binder, call, &called) || !bind_declared_columns(binder, syntax, &called.files)) return NULL;
     if (binder->no_files) return bind_unsupported(binder, call->location, "reading files here");
-    if (!file_scan_infer(builder->txn, binder->arena, &scan, &model.source->rows, builder->error))
+    if (called.is_lake ? !describe_lake(binder, &called.lake, &called.files, model.source)
+                       : !describe_files(binder, &called.files, model.source))
         return bind_failed_at(binder, -1);
-    model.source->class = scan.cache ? &cached_file_source : &file_source;
-    model.source->description = file_scan_encode(&scan, binder->arena);
+    struct file_scan scan = called.files;
     model.source->title = scan.path;
     binder->statement->description.reads_files = true;
     item->name = arena_strdup(binder->arena, syntax->alias != NULL ? syntax->alias->aliasname

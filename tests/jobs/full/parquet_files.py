@@ -62,6 +62,7 @@ DELTAS = {"signed": "DELTA_BINARY_PACKED", "big": "DELTA_BINARY_PACKED", "id": "
           "double": "BYTE_STREAM_SPLIT", "single": "BYTE_STREAM_SPLIT", "nothing": "DELTA_BINARY_PACKED"}
 FORMS = {
     "default": {},
+    "brotli": {"compression": "brotli"},
     "plain": {"compression": "none", "use_dictionary": False, "write_page_checksum": True},
     "old": {"compression": "gzip", "use_deprecated_int96_timestamps": True, "dictionary_pagesize_limit": 500},
     "second": {"compression": "zstd", "data_page_version": "2.0", "store_decimal_as_integer": True},

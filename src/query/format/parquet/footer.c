@@ -59,6 +59,7 @@ static void read_element(struct arena *arena, struct reader *in, struct parquet_
     node->name = "";
     node->physical = UINT64_MAX;
     for (struct thrift_field field = {0}; thrift_next(in, &field);) {
+        node->has_id |= field.id == 9;
         if (field.id == 1) node->physical = thrift_size(in, field);
         else if (field.id == 2) node->width = thrift_size(in, field);
         else if (field.id == 3) node->repetition = thrift_size(in, field);
@@ -67,6 +68,7 @@ static void read_element(struct arena *arena, struct reader *in, struct parquet_
         else if (field.id == 6) apply_converted_type(thrift_size(in, field), node);
         else if (field.id == 7) node->scale = (uint64_t)thrift_integer(in, field);
         else if (field.id == 8) node->precision = (uint64_t)thrift_integer(in, field);
+        else if (field.id == 9) node->id = (int64_t)thrift_integer(in, field);
         else if (field.id == 10 && thrift_struct(in, field)) read_logical_type(in, node);
         else thrift_skip(in, field);
     }

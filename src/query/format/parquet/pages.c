@@ -1,5 +1,6 @@
 /* pages.c - fetches and decompresses the pages of one column chunk.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <brotli/decode.h>
 #include <lz4.h>
 #include <snappy-c.h>
 #include <zlib.h>
@@ -106,6 +107,25 @@ static bool inflate_page(struct bytes stored, uint8_t *out, size_t size)
     return result == Z_STREAM_END;
 }
 
+static bool expand_lz4(struct bytes stored, uint8_t *out, size_t size)
+{
+    return LZ4_decompress_safe((const char *)stored.p, (char *)out, (int)stored.n, (int)size) == (int)size;
+}
+
+/* Blocks, each after its plain and its stored size. Early versions of Arrow wrote one bare block under the same number. */
+static bool expand_hadoop_lz4(struct bytes stored, uint8_t *out, size_t size)
+{
+    struct reader in = reader_of(stored);
+    size_t made = 0;
+    while (reader_left(&in) != 0) {
+        size_t plain = reader_be32(&in);
+        struct bytes block = reader_bytes(&in, reader_be32(&in));
+        in.failed = in.failed || plain > size - made || !expand_lz4(block, out + made, plain);
+        made += plain;
+    }
+    return (!in.failed && made == size) || expand_lz4(stored, out, size);
+}
+
 static bool decompress(struct sql_context *context, struct page_reader *pages, size_t size, struct bytes *data)
 {
     uint64_t codec = pages->chunk->codec;
@@ -119,14 +139,13 @@ static bool decompress(struct sql_context *context, struct page_reader *pages, s
         ok = snappy_uncompress((const char *)data->p, data->n, (char *)out, &made) == SNAPPY_OK;
     else if (codec == CODEC_GZIP) ok = inflate_page(*data, out, size);
     else if (codec == CODEC_ZSTD) ok = ZSTD_decompress(out, size, data->p, data->n) == size;
-    else if (codec == CODEC_LZ4)
-        ok = LZ4_decompress_safe((const char *)data->p, (char *)out, (int)data->n, (int)size) == (int)size;
+    else if (codec == CODEC_LZ4) ok = expand_lz4(*data, out, size);
+    else if (codec == CODEC_LZ4_HADOOP) ok = expand_hadoop_lz4(*data, out, size);
+    else if (codec == CODEC_BROTLI)
+        ok = BrotliDecoderDecompress(data->n, data->p, &made, out) == BROTLI_DECODER_RESULT_SUCCESS;
     else
-        return sql_fail(context->error, "0A000",
-                        "Parquet compressed with %s is not supported: use snappy, zstd, gzip or LZ4_RAW",
-                        codec == CODEC_BROTLI ? "brotli"
-                        : codec == CODEC_LZO  ? "LZO"
-                                              : "this codec");
+        return sql_fail(context->error, "0A000", "Parquet compressed with %s is not supported: use snappy or zstd",
+                        codec == CODEC_LZO ? "LZO" : "this codec");
     *data = bytes_of(out, size);
     return (ok && made == size) || parquet_damaged(context, "a page can't be decompressed");
 }

@@ -38,13 +38,38 @@ struct parquet_file {
     const struct parquet_group *groups;
     size_t group_count;
     uint64_t rows;
-    const struct parquet_node *root;
+    struct parquet_node *root;
 };
 
 bool parquet_open(struct sql_context *context, struct parquet_source source, struct parquet_file *out);
 /* The least and the greatest value of a column in a row group. False if the file does not tell. */
 bool parquet_bounds(struct sql_context *context, const struct parquet_file *file, size_t group, size_t column,
                     struct value *out_min, struct value *out_max);
+
+/* A column of a table, or a part of one. Files that were written before a change of the table have other names and fields. */
+struct parquet_field {
+    const char *name;
+    enum { PARQUET_SCALAR, PARQUET_STRUCT, PARQUET_LIST, PARQUET_MAP, PARQUET_ANY } kind;
+    uint32_t type;
+    int32_t typmod;
+    int64_t id;
+    const char **stored_names;
+    size_t stored_name_count;
+    bool folds_case, has_default;
+    struct parquet_field *children; /* the members; the element; the key and the value */
+    size_t child_count;
+};
+
+#define PARQUET_ABSENT SIZE_MAX
+
+/* Whether a file may have the first type where its table has the second. Tables widen types without writing their files
+ * again, and deltalake's UPDATE may store an integer as a bigint. */
+bool parquet_converts(uint32_t from, uint32_t to);
+bool parquet_has_ids(const struct parquet_file *file);
+/* Finds the position of each field in file->columns, by its id or else its stored names. Nested values are then read with the
+ * names and members of the fields, which are borrowed. Call it once, in the arena of the file. */
+bool parquet_match(struct sql_context *context, struct parquet_file *file, const struct parquet_field *fields,
+                   size_t count, bool by_id, size_t *out_positions);
 
 struct parquet_reader;
 

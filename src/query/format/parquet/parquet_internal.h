@@ -81,7 +81,22 @@ struct parquet_node {
     struct parquet_node *children;
     size_t child_count;
     size_t first_leaf, leaf_count;
+    bool has_id;
+    int64_t id;
+
+    /* Set by parquet_match. A child of a matched node is left out unless it has a name to be shown by. */
+    bool is_matched;
+    const char *shown_name;
+    uint32_t shown_type; /* TYPE_NONE unless the table has widened the type */
+    const char **added;  /* members that the file lacks */
+    size_t added_count;
 };
+
+/* How one occurrence of a repeated node is written. */
+enum occurrence { OCCURRENCE_ITSELF, OCCURRENCE_ONLY_CHILD, OCCURRENCE_MAP_ENTRY };
+
+struct parquet_node *parquet_repeated_child(const struct parquet_node *node); /* NULL unless it is a list or a map */
+enum occurrence parquet_occurrence(const struct parquet_node *parent, const struct parquet_node *repeated);
 
 struct parquet_chunk {
     uint64_t codec, offset, length;

@@ -140,8 +140,10 @@ static bool put_scalar(struct parquet_reader *reader, const struct parquet_node 
 {
     struct jsonb_writer *json = &reader->json;
     struct value value;
-    uint32_t type = leaf->type;
-    if (!take(reader, reader->leaves[leaf->first_leaf], &value)) return false;
+    uint32_t type = leaf->shown_type != TYPE_NONE ? leaf->shown_type : leaf->type;
+    if (!take(reader, reader->leaves[leaf->first_leaf], &value) ||
+        (type != leaf->type && !value_cast(reader->context, leaf->type, type, -1, CAST_ASSIGNMENT, value, &value)))
+        return false;
     if (value.null) jsonb_put_constant(json, JSON_KIND_NULL);
     else if (type == TYPE_BOOL) jsonb_put_constant(json, value.i != 0 ? JSON_KIND_TRUE : JSON_KIND_FALSE);
     else if (type == TYPE_INT4 || type == TYPE_INT8 || type == TYPE_NUMERIC) jsonb_put_number(json, value);
@@ -155,9 +157,6 @@ static bool put_scalar(struct parquet_reader *reader, const struct parquet_node 
 
 static bool put_node(struct parquet_reader *reader, const struct parquet_node *node);
 static bool put_present(struct parquet_reader *reader, const struct parquet_node *node);
-
-/* How one occurrence of a repeated node is written. */
-enum occurrence { OCCURRENCE_ITSELF, OCCURRENCE_ONLY_CHILD, OCCURRENCE_MAP_ENTRY };
 
 static bool put_occurrence(struct parquet_reader *reader, const struct parquet_node *node, enum occurrence kind)
 {
@@ -187,7 +186,7 @@ static bool put_repeated(struct parquet_reader *reader, const struct parquet_nod
 }
 
 /* Lists of older writers have two levels, where the repeated node is the element. */
-static enum occurrence occurrence_in(const struct parquet_node *parent, const struct parquet_node *repeated)
+enum occurrence parquet_occurrence(const struct parquet_node *parent, const struct parquet_node *repeated)
 {
     if (parent->logical == LOGICAL_MAP)
         return repeated->child_count == 2 && !is_nested(&repeated->children[0]) ? OCCURRENCE_MAP_ENTRY
@@ -200,15 +199,40 @@ static enum occurrence occurrence_in(const struct parquet_node *parent, const st
     return is_element ? OCCURRENCE_ITSELF : OCCURRENCE_ONLY_CHILD;
 }
 
+struct parquet_node *parquet_repeated_child(const struct parquet_node *node)
+{
+    bool is_collection = (node->logical == LOGICAL_LIST || node->logical == LOGICAL_MAP) && node->child_count == 1;
+    return is_collection && node->children[0].repetition == REPETITION_REPEATED ? &node->children[0] : NULL;
+}
+
+/* Its leaves have to keep step with the others. */
+static bool pass_over(struct parquet_reader *reader, const struct parquet_node *node)
+{
+    struct jsonb_writer kept = reader->json;
+    reader->json = (struct jsonb_writer){0};
+    bool ok = put_node(reader, node);
+    buf_deinit(&reader->json.bytes);
+    buf_deinit(&reader->json.members);
+    reader->json = kept;
+    return ok;
+}
+
 static bool put_present(struct parquet_reader *reader, const struct parquet_node *node)
 {
+    const struct parquet_node *repeated = parquet_repeated_child(node);
     if (node->child_count == 0) return put_scalar(reader, node);
-    if ((node->logical == LOGICAL_LIST || node->logical == LOGICAL_MAP) && node->child_count == 1 &&
-        node->children[0].repetition == REPETITION_REPEATED)
-        return put_repeated(reader, &node->children[0], occurrence_in(node, &node->children[0]));
+    if (repeated != NULL) return put_repeated(reader, repeated, parquet_occurrence(node, repeated));
     struct jsonb_container container = jsonb_open(&reader->json, JSON_KIND_OBJECT);
+    for (size_t i = 0; i < node->added_count; i++) {
+        jsonb_member(&reader->json, bytes_str(node->added[i]));
+        jsonb_put_constant(&reader->json, JSON_KIND_NULL);
+    }
     for (size_t i = 0; i < node->child_count; i++) {
-        struct bytes name = bytes_str(node->children[i].name);
+        if (node->is_matched && node->children[i].shown_name == NULL) {
+            if (!pass_over(reader, &node->children[i])) return false;
+            continue;
+        }
+        struct bytes name = bytes_str(node->is_matched ? node->children[i].shown_name : node->children[i].name);
         if (!sql_check_utf8(name, reader->context->error)) return false;
         jsonb_member(&reader->json, name);
         if (!put_node(reader, &node->children[i])) return false;
