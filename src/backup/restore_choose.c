@@ -12,6 +12,7 @@
 #include "blob/chunk/content.h"
 #include "blob/files/manifest.h"
 #include "blob/files/names.h"
+#include "blob/files/restored.h"
 #include "job/store.h"
 #include "query/catalog/database_registry.h"
 
@@ -146,6 +147,8 @@ enum status restore_name_database(struct restore *r, uint32_t oid)
 
 /* ---- buckets ---- */
 
+static bool holds_manifest(uint8_t kind) { return kind == ROW_FILE || kind == ROW_HISTORY; }
+
 /* If the row belongs to the bucket: what follows the bucket's name in its key. Unfinished multipart uploads are left out. */
 static bool within_bucket(struct bytes key, const char *bucket, struct bytes *out_rest)
 {
@@ -153,7 +156,8 @@ static bool within_bucket(struct bytes key, const char *bucket, struct bytes *ou
     if (key.n < length || !has_prefix(bytes_of(key.p + 1, key.n - 1), bytes_str(bucket))) return false;
     *out_rest = bytes_of(key.p + length, key.n - length);
     if (key.p[0] == ROW_BUCKET) return out_rest->n == 0;
-    return (key.p[0] == ROW_FILE || key.p[0] == ROW_LISTING) && out_rest->n != 0 && out_rest->p[0] == 0;
+    bool of_file = holds_manifest(key.p[0]) || key.p[0] == ROW_LISTING || key.p[0] == ROW_HISTORY_LISTING;
+    return of_file && out_rest->n != 0 && out_rest->p[0] == 0;
 }
 
 static enum status undecodable(struct error *err)
@@ -171,10 +175,10 @@ static enum status survey_bucket(struct restore *r, void *ctx, const struct key_
     struct bucket_survey *survey = ctx;
     struct bytes rest, value;
     struct file file = {0};
-    *stop = record->key.n != 0 && record->key.p[0] > ROW_FILE;
+    *stop = record->key.n != 0 && record->key.p[0] > ROW_HISTORY;
     if (!within_bucket(record->key, r->options->name, &rest)) return ST_OK;
     survey->found = true;
-    if (record->key.p[0] != ROW_FILE || !gather_value(record, &survey->long_value, &value)) return ST_OK;
+    if (!holds_manifest(record->key.p[0]) || !gather_value(record, &survey->long_value, &value)) return ST_OK;
     if (!manifest_decode(value, &file)) return undecodable(&r->run->err);
     for (struct extent extent; extent_next(&file.extents, &extent);)
         if (extent.chunk_bytes != 0) buf_put(&r->blobs, &extent.blob, sizeof extent.blob);
@@ -474,7 +478,7 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
     if (!gather_value(record, &t->long_value, &value)) return ST_OK;
     if (options->scope == RESTORE_BUCKET) buf_printf(&t->key, "%c%s", kind, options->new_name);
     buf_put_bytes(&t->key, rest);
-    if (kind == ROW_FILE) st = change_blobs(t, value, err);
+    if (holds_manifest(kind)) st = change_blobs(t, value, err);
     else buf_put_bytes(&t->value, value);
     if (kind == ROW_BUCKET && value.n >= 2) { /* files/files_internal.h has the format */
         struct layout layout = restored_layout(&t->target->rules, (struct layout){value.p[0], value.p[1]});
@@ -483,6 +487,9 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
                      (int)t->key.n - 1, (const char *)t->key.p + 1, value.p[0], value.p[1]);
         t->value.p[0] = layout.data;
         t->value.p[1] = layout.parity;
+        const char *how = bucket_row_for_restore(&t->value, !bytes_equal(record->key, buf_view(&t->key)));
+        if (how != NULL)
+            run_note(t->run, "bucket '%.*s' comes back %s", (int)t->key.n - 1, (const char *)t->key.p + 1, how);
     }
     if (st != ST_OK) return st;
     if (record->elements.n != 0) return insert_long_row(t, err);

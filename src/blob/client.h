@@ -20,6 +20,10 @@ enum blob_fault {
     BLOB_NO_FILE,       /* ST_NOT_FOUND */
     BLOB_NO_UPLOAD,     /* ST_NOT_FOUND */
     BLOB_NO_PART,       /* ST_NOT_FOUND */
+    BLOB_NO_VERSION,    /* ST_NOT_FOUND */
+    BLOB_DELETED,       /* ST_NOT_FOUND: the version is a delete marker */
+    BLOB_BUCKET_STATE,  /* ST_INVALID: versioning and object lock contradict each other */
+    BLOB_NO_LOCKS,      /* ST_INVALID: the bucket has no object lock */
     BLOB_NOT_EMPTY,     /* ST_EXISTS */
     BLOB_IS_DIRECTORY,  /* ST_EXISTS */
     BLOB_NOT_DIRECTORY, /* ST_EXISTS: a parent is a file */

@@ -36,7 +36,8 @@ void blob_limits_default(struct blob_limits *out)
                                 .free_after_ns = 120 * NS_PER_S,
                                 .upload_expiry_ns = 600 * NS_PER_S,
                                 .pause_ns = 3 * NS_PER_S,
-                                .scrub_pause_ns = 60 * NS_PER_S};
+                                .scrub_pause_ns = 60 * NS_PER_S,
+                                .day_ns = NS_PER_S * 24 * 3600};
 }
 
 struct blob_service *blob_service_new(const struct blob_options *options)

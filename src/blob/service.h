@@ -24,6 +24,7 @@ struct blob_limits {
     uint64_t upload_expiry_ns; /* an upload that has given no sign of life for so long is collected */
     uint64_t pause_ns;         /* the least time between two passes of a background task */
     uint64_t scrub_pause_ns;   /* … and between two scrubs */
+    uint64_t day_ns;           /* of lifecycle rules */
 };
 void blob_limits_default(struct blob_limits *out);
 

@@ -2,6 +2,7 @@
  * those for jobs to node_jobs.c.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/mem.h"
 #include "blob/files/names.h"
@@ -31,11 +32,37 @@ static bool is_for_console(const struct http_head *head)
     return console_is_route(head) && !comes_from_s3_client(head);
 }
 
+/* BUCKET for the host BUCKET.DOMAIN, unless that is a node's own name. */
+static struct bytes bucket_in_host(struct shard *s, struct bytes host)
+{
+    const char *domain = s->node->options.s3_domain;
+    struct http_site site = node_site(s);
+    size_t length = strlen(domain);
+    if (length == 0 || host.n < length + 2 || host.p[host.n - length - 1] != '.' ||
+        strncasecmp((const char *)host.p + host.n - length, domain, length) != 0 || site.knows_host(site.ctx, host))
+        return (struct bytes){0};
+    return bytes_of(host.p, host.n - length - 1);
+}
+
+static struct bytes bucket_of_request(struct shard *s, const struct http_head *head)
+{
+    const char *host = pairs_get(head->headers, "host");
+    return host != NULL ? bucket_in_host(s, http_host_name(bytes_str(host))) : (struct bytes){0};
+}
+
+static bool serves_files_as(void *shard, struct bytes host)
+{
+    struct shard *s = shard;
+    struct http_site site = node_site(s);
+    return site.knows_host(site.ctx, host) || bucket_in_host(s, host).n != 0;
+}
+
 /* A stray request for an unknown name must not create the table of files, and gets the node's own 404 while there is none. */
 bool node_is_file_request(void *ctx, const struct http_head *head)
 {
-    const struct shard *s = ctx;
+    struct shard *s = ctx;
     if (head->path[0] != '/') return false;
+    if (bucket_of_request(s, head).n != 0) return true;
     if (node_is_backup_route(head->path) || is_for_console(head)) return true;
     if (hdfs_is_route(head->path) || node_is_job_route(head->path) || dynamo_is_request(head)) return true;
     struct bytes first = bytes_of(head->path + 1, strcspn(head->path + 1, "/"));
@@ -44,7 +71,7 @@ bool node_is_file_request(void *ctx, const struct http_head *head)
     return first.n != 0 && (blob_service_in_use(s->blobs) || strcmp(head->method, "PUT") == 0);
 }
 
-/* Pages of other sites get what they would get from the node's own routes: nothing. Only following a link is allowed. */
+/* Fails for the request of another site's page. Following a link is not one. */
 static enum status guard(struct shard *s, struct http_transfer *t, struct error *err)
 {
     const struct http_head *head = http_transfer_head(t);
@@ -52,7 +79,7 @@ static enum status guard(struct shard *s, struct http_transfer *t, struct error 
     struct http_request request = http_transfer_request(t);
     if (strcmp(head->method, "GET") == 0 && mode != NULL && strcmp(mode, "navigate") == 0)
         request.fetch_site = (struct http_field){BYTES_LIT("none"), 1};
-    return http_guard_read(&request, node_site(s), err);
+    return http_guard_read(&request, (struct http_site){serves_files_as, s, node_site(s).needs_login}, err);
 }
 
 /* Checks a password or a token. S3 checks its signatures itself. */
@@ -69,6 +96,10 @@ static void serve_hdfs(struct shard *s, struct http_transfer *t, const char *pee
 {
     struct principal principal;
     struct error err = {0};
+    if (guard(s, t, &err) != ST_OK) {
+        hdfs_refuse(t, 403, err.text);
+        return;
+    }
     enum status st = log_in(s, t, peer, &principal, &err);
     if (st == ST_OK) st = access_check(s->access, principal, (struct access_object){ON_CLUSTER}, 0, &err);
     if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
@@ -78,9 +109,11 @@ static void serve_hdfs(struct shard *s, struct http_transfer *t, const char *pee
 
 static void serve_s3(struct shard *s, struct http_transfer *t, const char *peer)
 {
-    struct s3_options options = {.service = s->blobs, .access = s->access, .peer = peer};
+    struct s3_options options = {
+        .service = s->blobs, .access = s->access, .peer = peer, .bucket = bucket_of_request(s, http_transfer_head(t))};
     struct error err = {0};
-    if (log_in(s, t, peer, &options.principal, &err) == ST_OK) s3_handle(&options, t);
+    if (guard(s, t, &err) != ST_OK) options.foreign = err.text;
+    if (options.foreign != NULL || log_in(s, t, peer, &options.principal, &err) == ST_OK) s3_handle(&options, t);
     else s3_refuse(t, err.text);
 }
 
@@ -99,44 +132,35 @@ struct file_request {
     struct http_transfer *transfer;
 };
 
+static void serve_files(struct shard *s, struct http_transfer *t, const char *peer, bool hdfs)
+{
+    uint64_t began_ns = env_now_ns(s->node->env);
+    /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */
+    http_transfer_header(t, "Content-Security-Policy", "sandbox");
+    http_transfer_header(t, "X-Content-Type-Options", "nosniff");
+    (hdfs ? serve_hdfs : serve_s3)(s, t, peer);
+    uint64_t now = env_now_ns(s->node->env);
+    latency_record(hdfs ? PROTOCOL_WEBHDFS : PROTOCOL_S3, http_transfer_head(t)->method, (now - began_ns) / NS_PER_US,
+                   now);
+    http_transfer_end(t);
+}
+
 static void serve(void *ctx)
 {
     stall_label("files");
     struct file_request *request = ctx;
     struct shard *s = request->shard;
     struct http_transfer *t = request->transfer;
+    const struct http_head *head = http_transfer_head(t);
     char peer[64];
     snprintf(peer, sizeof peer, "%s", http_transfer_request(t).peer);
-    struct error err = {0};
-    bool hdfs = hdfs_is_route(http_transfer_head(t)->path);
-    uint64_t began_ns = env_now_ns(s->node->env);
     mem_free(request);
-    if (is_for_console(http_transfer_head(t))) {
-        console_serve(s, t, peer);
-        return;
-    }
-    if (node_is_backup_route(http_transfer_head(t)->path)) {
-        node_serve_backup(s, t, peer);
-        return;
-    }
-    if (node_is_job_route(http_transfer_head(t)->path)) {
-        node_serve_jobs(s, t, peer);
-        return;
-    }
-    if (dynamo_is_request(http_transfer_head(t))) {
-        serve_dynamo(s, t, peer);
-        return;
-    }
-    /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */
-    http_transfer_header(t, "Content-Security-Policy", "sandbox");
-    http_transfer_header(t, "X-Content-Type-Options", "nosniff");
-    if (guard(s, t, &err) == ST_OK) (hdfs ? serve_hdfs : serve_s3)(s, t, peer);
-    else if (hdfs) hdfs_refuse(t, 403, err.text);
-    else s3_refuse(t, err.text);
-    uint64_t now = env_now_ns(s->node->env);
-    latency_record(hdfs ? PROTOCOL_WEBHDFS : PROTOCOL_S3, http_transfer_head(t)->method, (now - began_ns) / NS_PER_US,
-                   now);
-    http_transfer_end(t);
+    bool has_routes = bucket_of_request(s, head).n == 0; /* under a bucket's name, every path is a key */
+    if (has_routes && is_for_console(head)) console_serve(s, t, peer);
+    else if (has_routes && node_is_backup_route(head->path)) node_serve_backup(s, t, peer);
+    else if (has_routes && node_is_job_route(head->path)) node_serve_jobs(s, t, peer);
+    else if (has_routes && dynamo_is_request(head)) serve_dynamo(s, t, peer);
+    else serve_files(s, t, peer, has_routes && hdfs_is_route(head->path));
 }
 
 void node_file_request(void *ctx, struct http_transfer *t)

@@ -1,5 +1,6 @@
 """What the tests of files share: clients with dummy keys, for nodes on loopback."""
 # SPDX-License-Identifier: Apache-2.0
+import base64
 import http.client
 import json
 import os
@@ -20,10 +21,26 @@ os.environ.update(AWS_ACCESS_KEY_ID="test", AWS_SECRET_ACCESS_KEY="test-secret",
                   AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull, AWS_SHARED_CREDENTIALS_FILE=os.devnull)
 
 
-def s3_client(node, **config):
-    options = botocore.config.Config(s3={"addressing_style": "path"}, read_timeout=PATIENCE_SECONDS,
-                                     retries={"max_attempts": 10, "mode": "standard"}, **config)
-    return boto3.client("s3", endpoint_url=f"http://{node.address}", config=options)
+def s3_client(node, key=None, domain=None, **config):
+    """A client with a `domain` puts buckets into its host's name. It is only for signing links, never for sending."""
+    options = botocore.config.Config(s3={"addressing_style": "virtual" if domain else "path"},
+                                     read_timeout=PATIENCE_SECONDS, retries={"max_attempts": 10, "mode": "standard"},
+                                     **config)
+    login = {"aws_access_key_id": key["key"], "aws_secret_access_key": key["secret"]} if key else {}
+    return boto3.client("s3", endpoint_url=domain or f"http://{node.address}", config=options, **login)
+
+
+def create_user(node, name, by=None, **more):
+    """Returns an access key of the new user. `by` is that of an administrator, if there is one yet."""
+    def manage(verb, login, **fields):
+        status, _, body = request(node, "POST", f"/api/users/{verb}", json.dumps({"name": name, **fields}),
+                                  {"Content-Type": "application/json"} | login)
+        assert status == 200, body
+        return json.loads(body)
+
+    manage("create", {"Authorization": f"Bearer {by['key']}.{by['secret']}"} if by else {}, password="a password",
+           **more)
+    return manage("key", {"Authorization": "Basic " + base64.b64encode(f"{name}:a password".encode()).decode()})
 
 
 def content(size, seed=0):

@@ -164,10 +164,8 @@ class S3(Case):
         self.assertNotIn("ContentEncoding", answer)
 
     def test_refusals_name_their_cause(self):
-        self.assertIn("versioning", self.refused("NotImplemented", self.s3.put_bucket_versioning, Bucket=self.bucket,
-                                                 VersioningConfiguration={"Status": "Enabled"}))
-        self.assertIn("policies", self.refused("NotImplemented", self.s3.put_bucket_policy, Bucket=self.bucket,
-                                               Policy="{}"))
+        self.assertIn("websites", self.refused("NotImplemented", self.s3.delete_bucket_website, Bucket=self.bucket))
+        self.assertIn("canned", self.refused("NotImplemented", self.put, "k", GrantRead="id=someone"))
         self.assertIn("encryption", self.refused("NotImplemented", self.put, "k", ServerSideEncryption="AES256"))
         self.refused("InvalidBucketName", self.s3.create_bucket, Bucket="metrics")
         self.refused("NoSuchBucket", self.s3.put_object, Bucket="nowhere", Key="k")

@@ -74,13 +74,20 @@ COMMANDS = {name: users for users, names in [
 ] for name in names.split()}
 
 S3 = {name: users for users, names in [
+    (ANYBODY, "BUCKET:POST:"),  # a form, whose signature is in its body: tests/files/web_test.py
     (LOGIN, "SERVICE:GET:"),
     (READ, """BUCKET:GET:location BUCKET:GET:versioning BUCKET:GET:versions BUCKET:GET:uploads BUCKET:GET:acl
         BUCKET:GET:tagging BUCKET:GET: BUCKET:HEAD: OBJECT:GET:uploadId OBJECT:GET:attributes OBJECT:GET:acl
-        OBJECT:GET:tagging OBJECT:GET: OBJECT:HEAD:"""),
+        OBJECT:GET:tagging OBJECT:GET: OBJECT:HEAD: BUCKET:GET:policy BUCKET:GET:policyStatus BUCKET:GET:cors
+        BUCKET:GET:publicAccessBlock BUCKET:GET:ownershipControls BUCKET:GET:lifecycle BUCKET:GET:object-lock
+        OBJECT:GET:retention OBJECT:GET:legal-hold"""),
     (WRITE, """BUCKET:POST:delete BUCKET:PUT: OBJECT:POST:uploads OBJECT:PUT:uploadId OBJECT:POST:uploadId
-        OBJECT:DELETE:uploadId OBJECT:PUT:acl OBJECT:PUT:tagging OBJECT:DELETE:tagging OBJECT:PUT: OBJECT:DELETE:"""),
-    (OWN, "BUCKET:PUT:acl BUCKET:PUT:tagging BUCKET:DELETE:tagging BUCKET:DELETE:"),
+        OBJECT:DELETE:uploadId OBJECT:PUT:acl OBJECT:PUT:tagging OBJECT:DELETE:tagging OBJECT:PUT: OBJECT:DELETE:
+        OBJECT:PUT:retention OBJECT:PUT:legal-hold"""),
+    (OWN, """BUCKET:PUT:acl BUCKET:PUT:tagging BUCKET:DELETE:tagging BUCKET:DELETE: BUCKET:PUT:versioning
+        BUCKET:PUT:policy BUCKET:DELETE:policy BUCKET:PUT:cors BUCKET:DELETE:cors BUCKET:PUT:publicAccessBlock
+        BUCKET:DELETE:publicAccessBlock BUCKET:PUT:ownershipControls BUCKET:DELETE:ownershipControls
+        BUCKET:PUT:lifecycle BUCKET:DELETE:lifecycle BUCKET:PUT:object-lock"""),
 ] for name in names.split()}
 
 WEBHDFS = {name: users for users, names in [
@@ -204,7 +211,7 @@ def walk_files(clients):
     for bucket in ("bucket", "private"):
         assert clients["root"].http("PUT", f"/{bucket}", headers=amazon)[0] == 200
         assert clients["root"].http("PUT", f"/{bucket}/kept", "x", amazon)[0] == 200
-    routes = rows("src/wire/s3/s3_request.c", r'\{ON_(\w+), "(\w+)", (?:NULL|"(\w+)"),')
+    routes = rows("src/wire/s3/s3_request.c", r'\{ON_(\w+), "(\w+)", (?:NULL|"([\w-]+)"),')
     assert {":".join(route) for route in routes} == set(S3)
     for target, method, subresource in routes:
         path = {"SERVICE": "/", "BUCKET": "/bucket", "OBJECT": "/bucket/key"}[target] + f"?{subresource}"

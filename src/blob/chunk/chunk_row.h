@@ -13,6 +13,8 @@ enum blob_row {
     ROW_BUCKET = 'B',
     ROW_CHUNK = 'C',
     ROW_FILE = 'F',
+    ROW_HISTORY = 'G',         /* from cluster version 3 */
+    ROW_HISTORY_LISTING = 'H', /* from cluster version 3 */
     ROW_LISTING = 'L',
     ROW_MULTIPART = 'M',
     ROW_PART = 'P',

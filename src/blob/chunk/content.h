@@ -31,7 +31,6 @@ bool extent_next(struct bytes *list, struct extent *out);
 
 struct content_writer;
 
-bool content_fits_inline(const struct blob_client *c, uint64_t size); /* then a writer does not use its layout */
 struct content_writer *content_writer_new(struct blob_client *c, struct layout layout);
 /* Before the first write: computes this digest of the content too. MD5 always is. */
 void content_want_digest(struct content_writer *w, enum digest_kind kind);

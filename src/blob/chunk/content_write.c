@@ -134,11 +134,6 @@ struct content_writer {
     struct bytes hashing;
 };
 
-bool content_fits_inline(const struct blob_client *c, uint64_t size)
-{
-    return size <= c->service->options.limits.inline_bytes;
-}
-
 struct content_writer *content_writer_new(struct blob_client *c, struct layout layout)
 {
     struct content_writer *w = mem_zalloc(sizeof *w);

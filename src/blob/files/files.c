@@ -4,7 +4,6 @@
  * Every transaction that adds a file reads its bucket's row, and dropping a bucket reads the range of its files. Both reads
  * are validated at commit, so no file outlives its bucket. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/mem.h"
 #include "blob/files/files_internal.h"
@@ -20,6 +19,14 @@ struct bytes name_key(enum blob_row kind, struct file_name name, const char *suf
     buf_put(out, name.bucket, strlen(name.bucket) + 1);
     buf_put_bytes(out, bytes_str(name.path));
     buf_put_bytes(out, bytes_str(suffix));
+    return buf_view(out);
+}
+
+struct bytes name_id_key(enum blob_row kind, struct file_name name, const char *id, struct buf *out)
+{
+    name_key(kind, name, "", out);
+    buf_put_u8(out, 0);
+    buf_put_bytes(out, bytes_str(id));
     return buf_view(out);
 }
 
@@ -43,8 +50,7 @@ enum status scan_prefix(struct blob_client *c, enum blob_row kind, struct file_n
     return st;
 }
 
-/* Decodes a copy of the value, which the file then owns. */
-static enum status keep_manifest(struct blob_client *c, struct bytes key, struct bytes value, struct file *out)
+enum status manifest_keep(struct blob_client *c, struct bytes key, struct bytes value, struct file *out)
 {
     *out = (struct file){0};
     buf_put_bytes(&out->row, value);
@@ -61,7 +67,7 @@ enum status manifest_get(struct blob_client *c, struct bytes key, enum data_lock
     *out = (struct file){0};
     enum status st = blob_get(c, key, lock, &found);
     *out_found = st == ST_OK && found.found;
-    return *out_found ? keep_manifest(c, key, found.value, out) : st;
+    return *out_found ? manifest_keep(c, key, found.value, out) : st;
 }
 
 enum status manifest_put(struct blob_client *c, struct bytes key, const struct file *file)
@@ -124,7 +130,12 @@ static enum status bucket_decode(struct blob_client *c, struct bytes key, struct
 {
     if (value.n < 2 || !layout_valid((struct layout){value.p[0], value.p[1]})) return blob_corrupt(c, key);
     out->layout = (struct layout){value.p[0], value.p[1]};
-    return keep_manifest(c, key, bytes_of(value.p + 2, value.n - 2), &out->root);
+    return manifest_keep(c, key, bytes_of(value.p + 2, value.n - 2), &out->root);
+}
+
+static enum status no_such_bucket(struct blob_client *c, const char *name)
+{
+    return blob_fail(c, ST_NOT_FOUND, BLOB_NO_BUCKET, "bucket '%.80s' does not exist", name);
 }
 
 static enum status bucket_read_row(struct blob_client *c, const char *name, enum data_lock lock, struct bucket *out)
@@ -135,8 +146,7 @@ static enum status bucket_read_row(struct blob_client *c, const char *name, enum
     *out = (struct bucket){0};
     enum status st = blob_get(c, key, lock, &found);
     if (st != ST_OK) return st;
-    if (!found.found) return blob_fail(c, ST_NOT_FOUND, BLOB_NO_BUCKET, "bucket '%.80s' does not exist", name);
-    return bucket_decode(c, key, found.value, out);
+    return found.found ? bucket_decode(c, key, found.value, out) : no_such_bucket(c, name);
 }
 
 enum status bucket_write_row(struct blob_client *c, const char *name, const struct bucket *bucket)
@@ -186,6 +196,7 @@ enum status bucket_create(struct blob_client *c, const char *name, const struct 
 {
     struct bucket_change change = {.name = name, .bucket = *bucket};
     struct members members;
+    if (bucket_has_versions(bucket) && blob_require_version_3(c, "object lock") != ST_OK) return ST_UNSUPPORTED;
     service_members(c->service, &members);
     size_t nodes = members_active(&members);
     mem_free(members.nodes);
@@ -216,6 +227,46 @@ enum status bucket_edit(struct blob_client *c, const char *name, struct file_edi
 {
     struct bucket_change change = {.name = name, .editor = editor};
     return blob_transact(c, BLOB_LATEST, edit_bucket_body, &change);
+}
+
+enum status file_change_attribute(void *change, struct file *file)
+{
+    struct attribute_change *a = change;
+    buf_clear(&a->attributes);
+    pairs_put_except(&a->attributes, file->attributes, a->name);
+    if (a->value != NULL) pairs_put(&a->attributes, a->name, a->value);
+    file->attributes = buf_view(&a->attributes);
+    return ST_OK;
+}
+
+struct setting {
+    struct blob_client *client;
+    struct attribute_change change;
+};
+
+static enum status replace_setting(void *ctx, struct file *root)
+{
+    struct setting *s = ctx;
+    enum status st = file_change_attribute(&s->change, root);
+    const char *versioning = pairs_get(root->attributes, BUCKET_VERSIONING);
+    if (pairs_get(root->attributes, BUCKET_LOCK) == NULL || (versioning != NULL && strcmp(versioning, "Enabled") == 0))
+        return st;
+    return blob_fail(s->client, ST_INVALID, BLOB_BUCKET_STATE,
+                     "a bucket with object lock must have versioning enabled");
+}
+
+enum status bucket_configure(struct blob_client *c, const char *name, const char *attribute, const char *value)
+{
+    struct setting setting = {c, {attribute, value}};
+    char action[64];
+    ASSERT(attribute[0] == '@');
+    ASSERT(value != NULL || (strcmp(attribute, BUCKET_VERSIONING) != 0 && strcmp(attribute, BUCKET_LOCK) != 0));
+    snprintf(action, sizeof action, "%s %s", value != NULL ? "set" : "remove", attribute + 1);
+    enum status st = value != NULL ? blob_require_version_3(c, action) : ST_OK;
+    if (st == ST_OK) st = bucket_edit(c, name, (struct file_editor){replace_setting, &setting});
+    audit_object(data_audited_user(c->session), st, action, "bucket", name);
+    buf_deinit(&setting.change.attributes);
+    return st;
 }
 
 static enum status keep_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
@@ -263,10 +314,15 @@ static enum status drop_bucket_body(struct blob_client *c, void *ctx)
     struct bucket_key key;
     struct bucket bucket;
     enum status st = bucket_read_row(c, root.bucket, DATA_EXCLUSIVE, &bucket);
+    bool has_versions = bucket_has_versions(&bucket);
     file_deinit(&bucket.root);
     if (st == ST_OK) st = scan_prefix(c, ROW_LISTING, root, "", &files);
     if (st == ST_OK && files.count != 0)
         st = blob_fail(c, ST_EXISTS, BLOB_NOT_EMPTY, "bucket '%s' is not empty", root.bucket);
+    if (st == ST_OK && has_versions) st = scan_prefix(c, ROW_HISTORY_LISTING, root, "", &files);
+    if (st == ST_OK && files.count != 0)
+        st = blob_fail(c, ST_EXISTS, BLOB_NOT_EMPTY, "bucket '%s' still has old versions or delete markers",
+                       root.bucket);
     if (st == ST_OK) st = scan_prefix(c, ROW_MULTIPART, root, "", &uploads);
     return st == ST_OK ? blob_delete(c, bucket_key(root.bucket, &key)) : st;
 }
@@ -281,44 +337,86 @@ enum status bucket_drop(struct blob_client *c, const char *name)
 
 /* ---- files ---- */
 
-static enum status read_existing(struct blob_client *c, struct file_name name, enum data_lock lock, struct file *out)
+enum status file_get(struct blob_client *c, struct file_name name, struct file *out)
 {
     bool found;
-    enum status st = file_read_row(c, name, lock, out, &found);
+    enum status st = file_read_row(c, name, DATA_NO_LOCK, out, &found);
     if (st != ST_OK || found) return st;
     st = bucket_check(c, name.bucket);
     return st == ST_OK ? no_such_file(c, name) : st;
 }
 
-enum status file_get(struct blob_client *c, struct file_name name, struct file *out)
-{
-    return read_existing(c, name, DATA_NO_LOCK, out);
-}
-
-enum status file_replace(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard)
-{
-    struct file old;
-    bool found;
-    enum status st = file_read_row(c, name, DATA_EXCLUSIVE, &old, &found);
-    if (st == ST_OK && guard.check != NULL) st = guard.check(guard.ctx, found ? &old : NULL);
-    if (st == ST_OK) st = content_release(c, old.extents);
-    file_deinit(&old);
-    file->modified_ms = blob_wall_ms(c);
-    return st == ST_OK ? file_write_rows(c, name, file) : st;
-}
-
 struct file_change {
     struct file_name name;
+    const char *version_id;
     struct file *file;
     struct file_guard guard;
     struct file_editor editor;
 };
 
+static enum status read_existing(struct blob_client *c, const struct file_change *change, enum data_lock lock,
+                                 struct file *out)
+{
+    struct file_name name = change->name;
+    bool found;
+    enum status st = history_find(c, name, change->version_id, lock, out, &found);
+    if (st == ST_OK && found && out->version.is_deletion)
+        return blob_fail(c, ST_NOT_FOUND, BLOB_DELETED, "/%s/%s has been deleted: the version is a delete marker",
+                         name.bucket, name.path);
+    if (st != ST_OK || found) return st;
+    st = bucket_check(c, name.bucket);
+    if (st != ST_OK || change->version_id == NULL) return st == ST_OK ? no_such_file(c, name) : st;
+    return blob_fail(c, ST_NOT_FOUND, BLOB_NO_VERSION, "/%s/%s has no version '%s'", name.bucket, name.path,
+                     change->version_id);
+}
+
+static enum status get_version_body(struct blob_client *c, void *ctx)
+{
+    struct file_change *change = ctx;
+    file_deinit(change->file);
+    return read_existing(c, change, DATA_NO_LOCK, change->file);
+}
+
+enum status file_get_version(struct blob_client *c, struct file_name name, const char *version_id, struct file *out,
+                             struct bucket *out_bucket)
+{
+    struct bucket_key storage;
+    struct buf file_key = {0};
+    struct bytes keys[] = {bucket_key(name.bucket, &storage), name_key(ROW_FILE, name, "", &file_key)};
+    struct data_value values[ARRAY_COUNT(keys)] = {0};
+    *out = (struct file){0};
+    *out_bucket = (struct bucket){0};
+    enum status st = blob_get_many(c, keys, ARRAY_COUNT(keys), DATA_NO_LOCK, values);
+    if (st == ST_OK)
+        st = values[0].found ? bucket_decode(c, keys[0], values[0].value, out_bucket) : no_such_bucket(c, name.bucket);
+    if (st == ST_OK && values[1].found) st = manifest_keep(c, keys[1], values[1].value, out);
+    buf_deinit(&file_key);
+    struct version_id current = version_id_of(&out->version);
+    if (st != ST_OK || (values[1].found && (version_id == NULL || strcmp(version_id, current.text) == 0))) return st;
+    if (!values[1].found && !bucket_has_versions(out_bucket)) return no_such_file(c, name);
+    /* A version moves between two rows, so both must be read at one moment. */
+    return blob_transact(c, BLOB_SNAPSHOT, get_version_body, &(struct file_change){name, version_id, out});
+}
+
+enum status file_replace(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard)
+{
+    struct bucket bucket;
+    struct file old = {0};
+    bool found = false;
+    enum status st = bucket_get(c, name.bucket, &bucket);
+    if (st == ST_OK) st = file_read_row(c, name, DATA_EXCLUSIVE, &old, &found);
+    if (st == ST_OK && guard.check != NULL) st = guard.check(guard.ctx, found ? &old : NULL);
+    file->modified_ms = blob_wall_ms(c);
+    if (st == ST_OK) st = history_put(c, &bucket, name, found ? &old : NULL, file);
+    file_deinit(&old);
+    file_deinit(&bucket.root);
+    return st;
+}
+
 static enum status put_file_body(struct blob_client *c, void *ctx)
 {
     struct file_change *change = ctx;
-    enum status st = bucket_check(c, change->name.bucket);
-    if (st == ST_OK) st = content_adopt(c, change->file->extents);
+    enum status st = content_adopt(c, change->file->extents);
     return st == ST_OK ? file_replace(c, change->name, change->file, change->guard) : st;
 }
 
@@ -332,74 +430,15 @@ static enum status edit_file_body(struct blob_client *c, void *ctx)
 {
     struct file_change *change = ctx;
     struct file file;
-    enum status st = read_existing(c, change->name, DATA_UPDATE, &file);
+    enum status st = read_existing(c, change, DATA_UPDATE, &file);
     if (st == ST_OK) st = change->editor.edit(change->editor.ctx, &file);
-    if (st == ST_OK) st = file_write_rows(c, change->name, &file);
+    if (st == ST_OK) st = history_rewrite(c, change->name, &file);
     file_deinit(&file);
     return st;
 }
 
-enum status file_edit(struct blob_client *c, struct file_name name, struct file_editor editor)
+enum status file_edit(struct blob_client *c, struct file_name name, const char *version_id, struct file_editor editor)
 {
-    struct file_change change = {.name = name, .editor = editor};
+    struct file_change change = {.name = name, .version_id = version_id, .editor = editor};
     return blob_transact(c, BLOB_LATEST, edit_file_body, &change);
-}
-
-struct deletion {
-    const char *bucket;
-    const char **paths; /* sorted, so that two deletions lock in the same order; each once */
-    size_t count;
-    struct file_guard guard;
-};
-
-enum { DELETE_BATCH = 64 }; /* manifests read at a time */
-
-static enum status delete_batch(struct blob_client *c, const struct deletion *d, const char **paths, size_t count)
-{
-    struct buf storage[DELETE_BATCH] = {0}, released = {0};
-    struct bytes keys[DELETE_BATCH] = {{0}};
-    struct data_value values[DELETE_BATCH];
-    for (size_t i = 0; i < count; i++)
-        keys[i] = name_key(ROW_FILE, (struct file_name){d->bucket, paths[i]}, "", &storage[i]);
-    enum status st = blob_get_many(c, keys, count, DATA_EXCLUSIVE, values);
-    for (size_t i = 0; st == ST_OK && i < count; i++) {
-        struct file file = {0};
-        if (values[i].found && !manifest_decode(values[i].value, &file)) st = blob_corrupt(c, keys[i]);
-        if (st == ST_OK && d->guard.check != NULL) st = d->guard.check(d->guard.ctx, values[i].found ? &file : NULL);
-        buf_put_bytes(&released, file.extents);
-    }
-    if (st == ST_OK) st = content_release(c, buf_view(&released));
-    for (size_t i = 0; i < count; i++) {
-        if (st == ST_OK && values[i].found) st = file_delete_rows(c, (struct file_name){d->bucket, paths[i]});
-        buf_deinit(&storage[i]);
-    }
-    buf_deinit(&released);
-    return st;
-}
-
-static enum status delete_files_body(struct blob_client *c, void *ctx)
-{
-    struct deletion *d = ctx;
-    enum status st = bucket_check(c, d->bucket);
-    for (size_t at = 0; st == ST_OK && at < d->count; at += DELETE_BATCH)
-        st = delete_batch(c, d, d->paths + at, MIN(d->count - at, (size_t)DELETE_BATCH));
-    return st;
-}
-
-static int compare_paths(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-enum status file_delete(struct blob_client *c, const char *bucket, const char *const *paths, size_t count,
-                        struct file_guard guard)
-{
-    struct deletion d = {.bucket = bucket, .paths = mem_alloc((count + 1) * sizeof *paths), .guard = guard};
-    for (size_t i = 0; i < count; i++) d.paths[i] = paths[i];
-    qsort(d.paths, count, sizeof *d.paths, compare_paths);
-    for (size_t i = 0; i < count; i++)
-        if (d.count == 0 || strcmp(d.paths[i], d.paths[d.count - 1]) != 0) d.paths[d.count++] = d.paths[i];
-    enum status st = blob_transact(c, BLOB_LATEST, delete_files_body, &d);
-    mem_free(d.paths);
-    return st;
 }

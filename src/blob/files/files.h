@@ -14,10 +14,26 @@
 #include "blob/files/manifest.h"
 #include "blob/files/names.h"
 
+/* The attributes of a bucket that bucket_configure sets. They belong to cluster version 3. */
+#define BUCKET_VERSIONING "@versioning" /* "Enabled" or "Suspended" */
+#define BUCKET_LOCK       "@lock"       /* see lock.h */
+#define BUCKET_LIFECYCLE  "@lifecycle"  /* see lifecycle.h */
+#define BUCKET_POLICY     "@policy"     /* S3's JSON, as it was put */
+
 struct bucket {
     struct layout layout;
     struct file root; /* its time of creation, owner and attributes */
 };
+
+/* Has versioning ever been enabled? */
+static inline bool bucket_has_versions(const struct bucket *b)
+{
+    return pairs_get(b->root.attributes, BUCKET_VERSIONING) != NULL;
+}
+static inline bool bucket_has_locks(const struct bucket *b)
+{
+    return pairs_get(b->root.attributes, BUCKET_LOCK) != NULL;
+}
 
 struct file_name {
     const char *bucket, *path;
@@ -35,22 +51,44 @@ struct file_editor {
     void *ctx;
 };
 
+/* An editor that sets an attribute, or removes it if the value is NULL. The caller deinits `attributes`. */
+struct attribute_change {
+    const char *name, *value;
+    struct buf attributes;
+};
+enum status file_change_attribute(void *change, struct file *file);
+
 /* ST_EXISTS; ST_INVALID for the name, or for a code with more slots than the cluster has nodes. */
 enum status bucket_create(struct blob_client *c, const char *name, const struct bucket *bucket);
 enum status bucket_get(struct blob_client *c, const char *name, struct bucket *out); /* file_deinit(&out->root) */
 enum status bucket_edit(struct blob_client *c, const char *name, struct file_editor editor);
+/* Sets an attribute, or removes it if the value is NULL. BLOB_BUCKET_STATE: object lock needs versioning to be enabled. */
+enum status bucket_configure(struct blob_client *c, const char *name, const char *attribute, const char *value);
 enum status bucket_list(struct blob_client *c, void (*each)(void *ctx, const char *name, const struct bucket *b),
                         void *ctx);
-/* BLOB_NOT_EMPTY while it has files. Unfinished multipart uploads are aborted. */
+/* BLOB_NOT_EMPTY while it has files, old versions or delete markers. Unfinished multipart uploads are aborted. */
 enum status bucket_drop(struct blob_client *c, const char *name);
 
 enum status file_get(struct blob_client *c, struct file_name name, struct file *out); /* file_deinit(out) */
-/* Replaces what the name holds, and adopts the file's blobs. Sets file->modified_ms. guard.check may be NULL. */
+/* Reads a version (NULL: the current one) and its bucket. After BLOB_DELETED, *out is the delete marker. The caller deinits
+ * both, whatever the status. */
+enum status file_get_version(struct blob_client *c, struct file_name name, const char *version_id, struct file *out,
+                             struct bucket *out_bucket);
+/* Makes the file the name's current version, and adopts its blobs. Sets file->modified_ms and file->version, whose lock may be
+ * given. guard.check may be NULL. */
 enum status file_put(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard);
-enum status file_edit(struct blob_client *c, struct file_name name, struct file_editor editor);
-/* Deletes all of them in one transaction. A path that holds nothing is no error. */
-enum status file_delete(struct blob_client *c, const char *bucket, const char *const *paths, size_t count,
-                        struct file_guard guard);
+enum status file_edit(struct blob_client *c, struct file_name name, const char *version_id, struct file_editor editor);
+
+struct deletion {
+    const char *path;
+    const char *version_id; /* NULL: the file, for which a bucket with versioning gets a delete marker */
+    bool bypasses_governance;
+    struct file_guard guard;     /* may be shown a delete marker */
+    enum status refusal;         /* result: ST_OK, the guard's error, or ST_DENIED for a locked version */
+    struct file_version version; /* result: the marker that was added, or the version that was removed */
+};
+/* Makes all that are not refused, in one transaction. A path or a version that does not exist is no error. */
+enum status file_delete(struct blob_client *c, const char *bucket, struct deletion *deletions, size_t count);
 
 struct listed {
     const char *path;
@@ -71,5 +109,8 @@ struct listing {
     bool truncated; /* result: there are more than max */
 };
 enum status file_list(struct blob_client *c, struct listing *listing);
+/* Lists all versions by path, newest first. With after_id ("": none), which is an id or a position, also the older versions of
+ * listing->after itself. */
+enum status file_list_versions(struct blob_client *c, struct listing *listing, const char *after_id);
 
 #endif

@@ -4,6 +4,8 @@
  *   ROW_BUCKET     bucket                                 layout (2 bytes), then a manifest
  *   ROW_FILE       bucket 0 path                          the manifest
  *   ROW_LISTING    bucket 0 path                          its front, so that a listing reads no content
+ *   ROW_HISTORY    bucket 0 path 0 version id             the manifest of an old version or of a delete marker
+ *   ROW_HISTORY_LISTING  bucket 0 path 0 position         its front
  *   ROW_MULTIPART  bucket 0 path 0 upload id              a manifest without content
  *   ROW_PART       upload id, part number (4, big-endian) a manifest */
 #ifndef CAIRN_BLOB_FILES_FILES_INTERNAL_H
@@ -15,6 +17,11 @@
 /* Replaces the content of `out` by the key of that kind for the name, with `suffix` behind its path. */
 struct bytes name_key(enum blob_row kind, struct file_name name, const char *suffix, struct buf *out);
 
+/* The same with a zero and an id behind the path. */
+struct bytes name_id_key(enum blob_row kind, struct file_name name, const char *id, struct buf *out);
+
+/* Decodes a copy of the value, which the file then owns. */
+enum status manifest_keep(struct blob_client *c, struct bytes key, struct bytes value, struct file *out);
 /* Reads the manifest of a row. If there is none, *out_found is false and *out is zero. */
 enum status manifest_get(struct blob_client *c, struct bytes key, enum data_lock lock, struct file *out,
                          bool *out_found);
@@ -23,7 +30,7 @@ enum status file_read_row(struct blob_client *c, struct file_name name, enum dat
                           bool *out_found);
 enum status file_write_rows(struct blob_client *c, struct file_name name, const struct file *file);
 enum status file_delete_rows(struct blob_client *c, struct file_name name);
-/* Asks the guard, releases the content that the name held, and writes the file. The caller sees to the new content. */
+/* Reads the bucket, asks the guard, and calls history_put. The caller sees to the new content. */
 enum status file_replace(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard);
 
 enum status bucket_check(struct blob_client *c, const char *name); /* BLOB_NO_BUCKET */
@@ -35,6 +42,22 @@ enum status scan_prefix(struct blob_client *c, enum blob_row kind, struct file_n
                         struct blob_scan *scan);
 /* The path in a row's key, as a string in `out`. */
 const char *path_of_key(struct bytes key, struct buf *out);
+
+/* history.c. Within a transaction that has read the bucket's row, and the path's ROW_FILE, which is `current` (NULL: none). */
+enum status history_put(struct blob_client *c, const struct bucket *bucket, struct file_name name,
+                        const struct file *current, struct file *file);
+enum status history_delete(struct blob_client *c, const struct bucket *bucket, struct file_name name,
+                           const struct file *current, struct file_version *out_marker);
+/* Removes a version for good. ST_DENIED, before any write, if it is locked. */
+enum status history_remove(struct blob_client *c, struct file_name name, const struct file *version,
+                           bool bypasses_governance);
+/* Finds a version (NULL: the current one), which may be a delete marker. `lock` is taken on the path. As manifest_get. */
+enum status history_find(struct blob_client *c, struct file_name name, const char *version_id, enum data_lock lock,
+                         struct file *out, bool *out_found);
+/* Writes a version's rows again. */
+enum status history_rewrite(struct blob_client *c, struct file_name name, const struct file *version);
+/* Scans the fronts of a path's old versions and delete markers, newest first; scan->range is set here. */
+enum status history_scan_fronts(struct blob_client *c, struct file_name name, struct blob_scan *scan);
 
 /* Within a transaction: deletes an upload's row and its parts, and releases their content. */
 enum status multipart_discard(struct blob_client *c, struct bytes upload_key);

@@ -1,4 +1,4 @@
-/* listing.c - lists files and multipart uploads, rolling up common prefixes.
+/* listing.c - lists files, versions and multipart uploads, rolling up common prefixes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/files/files_internal.h"
 
@@ -29,6 +29,9 @@ static struct bytes common_prefix(const struct listing *listing, const char *pat
     return bytes_of(path, delimiter != NULL ? (size_t)(delimiter - path) + strlen(listing->delimiter) : 0);
 }
 
+/* The version at which the page before ended may have been removed since, and an older one be the current file now. */
+static bool resumes_in_versions(const struct walk *w) { return w->kind == ROW_LISTING && w->after_id[0] != 0; }
+
 static enum status on_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
 {
     struct walk *w = ctx;
@@ -38,9 +41,13 @@ static enum status on_row(struct blob_client *c, void *ctx, const struct data_ro
         *stop = w->seek = ++w->skipped > SKIP_MAX;
         return ST_OK;
     }
+    if (!manifest_decode_front(row->value, &file)) return blob_corrupt(c, row->key);
+    if (resumes_in_versions(w) && strcmp(path, w->listing->after) == 0) {
+        struct version_id position = version_position(&file.version);
+        if (strcmp(position.text, w->after_id) <= 0) return ST_OK;
+    }
     *stop = w->listing->truncated = w->count == w->listing->max;
     if (*stop) return ST_OK;
-    if (!manifest_decode_front(row->value, &file)) return blob_corrupt(c, row->key);
     struct bytes prefix = common_prefix(w->listing, path);
     buf_clear(&w->rolled);
     buf_put_bytes(&w->rolled, prefix);
@@ -73,6 +80,7 @@ static void seek_past_marker(struct walk *w, struct buf *from)
         return;
     }
     name_key(w->kind, (struct file_name){listing->bucket, listing->after}, "", from);
+    if (resumes_in_versions(w)) return;
     if (w->after_id[0] != 0) {
         buf_put_u8(from, 0);
         buf_put_bytes(from, bytes_str(w->after_id));
@@ -114,25 +122,38 @@ static enum status walk_body(struct blob_client *c, void *ctx)
     return st;
 }
 
+/* Takes the next entry of a finished walk. False at the end. */
+static bool take_entry(struct walk *w, struct reader *found, struct listed *out)
+{
+    if (reader_left(found) == 0) return false;
+    *out = (struct listed){.is_prefix = reader_u8(found) != 0};
+    out->is_marker = reader_u8(found) != 0;
+    buf_clear(&w->path);
+    buf_put_bytes(&w->path, reader_lp(found));
+    buf_put_u8(&w->path, 0);
+    out->path = (const char *)w->path.p;
+    if (w->kind == ROW_MULTIPART && strlen(out->path) + 1 < w->path.n)
+        out->upload_id = out->path + strlen(out->path) + 1;
+    manifest_decode_front(reader_lp(found), &out->file);
+    return true;
+}
+
+static void walk_deinit(struct walk *w)
+{
+    buf_deinit(&w->found);
+    buf_deinit(&w->path);
+    buf_deinit(&w->rolled);
+}
+
 /* The entries are handed on after the transaction, which may have been repeated. */
 static enum status list(struct blob_client *c, struct listing *listing, enum blob_row kind, const char *after_id)
 {
     struct walk w = {.listing = listing, .kind = kind, .after_id = after_id};
+    struct listed entry;
     enum status st = blob_transact(c, BLOB_SNAPSHOT, walk_body, &w);
-    for (struct reader r = reader_of(buf_view(&w.found)); st == ST_OK && reader_left(&r) > 0; fiber_yield()) {
-        struct listed entry = {.is_prefix = reader_u8(&r) != 0};
-        entry.is_marker = reader_u8(&r) != 0;
-        buf_clear(&w.path);
-        buf_put_bytes(&w.path, reader_lp(&r));
-        buf_put_u8(&w.path, 0);
-        entry.path = (const char *)w.path.p;
-        if (strlen(entry.path) + 1 < w.path.n) entry.upload_id = entry.path + strlen(entry.path) + 1;
-        manifest_decode_front(reader_lp(&r), &entry.file);
+    for (struct reader r = reader_of(buf_view(&w.found)); st == ST_OK && take_entry(&w, &r, &entry); fiber_yield())
         listing->each(listing->ctx, &entry);
-    }
-    buf_deinit(&w.found);
-    buf_deinit(&w.path);
-    buf_deinit(&w.rolled);
+    walk_deinit(&w);
     return st;
 }
 
@@ -141,4 +162,53 @@ enum status file_list(struct blob_client *c, struct listing *listing) { return l
 enum status multipart_list(struct blob_client *c, struct listing *listing, const char *after_id)
 {
     return list(c, listing, ROW_MULTIPART, after_id);
+}
+
+/* ---- versions: a page of current files and a page of history, merged ---- */
+
+struct version_walks {
+    struct walk current, history;
+    const char *after_id;
+    struct version_id after_position;
+};
+
+static enum status walk_versions_body(struct blob_client *c, void *ctx)
+{
+    struct version_walks *walks = ctx;
+    const struct listing *listing = walks->current.listing;
+    enum status st = ST_OK;
+    walks->current.after_id = walks->history.after_id = walks->after_id;
+    if (strcmp(walks->after_id, VERSION_ID_NULL) == 0) {
+        struct file null_version; /* if it is gone, it counts as the oldest */
+        bool found;
+        st = history_find(c, (struct file_name){listing->bucket, listing->after}, VERSION_ID_NULL, DATA_NO_LOCK,
+                          &null_version, &found);
+        walks->after_position = version_position(&null_version.version);
+        walks->current.after_id = walks->history.after_id = walks->after_position.text;
+        file_deinit(&null_version);
+    }
+    if (st == ST_OK) st = walk_body(c, &walks->current);
+    return st == ST_OK ? walk_body(c, &walks->history) : st;
+}
+
+enum status file_list_versions(struct blob_client *c, struct listing *listing, const char *after_id)
+{
+    struct listing of_history = *listing;
+    struct version_walks walks = {{listing, ROW_LISTING}, {&of_history, ROW_HISTORY_LISTING}, after_id};
+    struct listed current, old;
+    enum status st = blob_transact(c, BLOB_SNAPSHOT, walk_versions_body, &walks);
+    struct reader currents = reader_of(buf_view(&walks.current.found)),
+                  olds = reader_of(buf_view(&walks.history.found));
+    bool has_current = take_entry(&walks.current, &currents, &current),
+         has_old = take_entry(&walks.history, &olds, &old);
+    for (size_t count = 0; st == ST_OK && count < listing->max && (has_current || has_old); count++, fiber_yield()) {
+        int order = !has_old ? -1 : !has_current ? 1 : strcmp(current.path, old.path);
+        listing->each(listing->ctx, order <= 0 ? &current : &old);
+        if (order > 0 || (order == 0 && old.is_prefix)) has_old = take_entry(&walks.history, &olds, &old);
+        if (order <= 0) has_current = take_entry(&walks.current, &currents, &current);
+    }
+    listing->truncated = listing->truncated || of_history.truncated || has_current || has_old;
+    walk_deinit(&walks.current);
+    walk_deinit(&walks.history);
+    return st;
 }

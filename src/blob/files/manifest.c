@@ -5,23 +5,81 @@
  *   1   8   bytes of content
  *   9   8   when it was modified, in milliseconds since 1970
  *   17  2   mode
- *   19  …   ETag, owner, group, attributes and extents, each after its length as a varint */
+ *   19  …   ETag, owner and group, each after its length as a varint
+ *       35  in format 2 only: stamp, salt, when it was replaced and the end of its retention (8 bytes each); whether it is a
+ *           delete marker, its retention and its legal hold (a byte each)
+ *       …   attributes and extents, each after its length as a varint
+ *
+ * Format 2 belongs to cluster version 3, and is written only in buckets with versioning. */
 #include "blob/files/manifest.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "base/status.h"
 #include "blob/chunk/content.h"
 
-enum { MANIFEST_FORMAT = 1 };
+enum { FORMAT_PLAIN = 1, FORMAT_VERSIONED = 2 };
+
+struct version_id version_position(const struct file_version *v)
+{
+    struct version_id id;
+    snprintf(id.text, sizeof id.text, "%016" PRIx64 "%016" PRIx64, ~v->stamp, v->salt);
+    return id;
+}
+
+struct version_id version_id_of(const struct file_version *v)
+{
+    return v->salt != 0 ? version_position(v) : (struct version_id){VERSION_ID_NULL};
+}
+
+bool version_id_is_valid(const char *text)
+{
+    return strcmp(text, VERSION_ID_NULL) == 0 ||
+           (strlen(text) == VERSION_ID_BYTES && strspn(text, "0123456789abcdef") == VERSION_ID_BYTES);
+}
+
+static bool is_plain(const struct file_version *v)
+{
+    return v->stamp == 0 && v->salt == 0 && v->replaced_ms == 0 && !v->is_deletion && v->lock.until_ms == 0 &&
+           v->lock.retention == RETENTION_NONE && v->lock.hold == HOLD_NEVER_SET;
+}
+
+static void put_version(const struct file_version *v, struct buf *out)
+{
+    buf_put_u64(out, v->stamp);
+    buf_put_u64(out, v->salt);
+    buf_put_u64(out, v->replaced_ms);
+    buf_put_u64(out, v->lock.until_ms);
+    buf_put_u8(out, v->is_deletion);
+    buf_put_u8(out, (uint8_t)v->lock.retention);
+    buf_put_u8(out, (uint8_t)v->lock.hold);
+}
+
+static bool take_version(struct reader *r, struct file_version *out)
+{
+    out->stamp = reader_u64(r);
+    out->salt = reader_u64(r);
+    out->replaced_ms = reader_u64(r);
+    out->lock.until_ms = reader_u64(r);
+    uint8_t is_deletion = reader_u8(r), retention = reader_u8(r), hold = reader_u8(r);
+    if (r->failed || is_deletion > 1 || retention > RETENTION_COMPLIANCE || hold > HOLD_ON) return false;
+    out->is_deletion = is_deletion;
+    out->lock.retention = (enum retention)retention;
+    out->lock.hold = (enum legal_hold)hold;
+    return !is_plain(out);
+}
 
 void manifest_encode_front(const struct file *f, struct buf *out)
 {
-    buf_put_u8(out, MANIFEST_FORMAT);
+    buf_put_u8(out, is_plain(&f->version) ? FORMAT_PLAIN : FORMAT_VERSIONED);
     buf_put_u64(out, f->size);
     buf_put_u64(out, f->modified_ms);
     buf_put_u16(out, f->mode);
     buf_put_lp(out, bytes_str(f->etag));
     buf_put_lp(out, bytes_str(f->owner));
     buf_put_lp(out, bytes_str(f->group));
+    if (!is_plain(&f->version)) put_version(&f->version, out);
 }
 
 void manifest_encode(const struct file *f, struct buf *out)
@@ -42,13 +100,15 @@ static bool take_text(struct reader *r, char *out, size_t size)
 
 static bool take_front(struct reader *r, struct file *out)
 {
-    if (reader_u8(r) != MANIFEST_FORMAT) return false;
+    uint8_t format = reader_u8(r);
+    if (format != FORMAT_PLAIN && format != FORMAT_VERSIONED) return false;
+    out->version = (struct file_version){0};
     out->size = reader_u64(r);
     out->modified_ms = reader_u64(r);
     out->mode = reader_u16(r);
     out->attributes = out->extents = (struct bytes){0};
     return take_text(r, out->etag, sizeof out->etag) && take_text(r, out->owner, sizeof out->owner) &&
-           take_text(r, out->group, sizeof out->group);
+           take_text(r, out->group, sizeof out->group) && (format == FORMAT_PLAIN || take_version(r, &out->version));
 }
 
 bool manifest_decode_front(struct bytes value, struct file *out)

@@ -3,15 +3,13 @@
  *
  * Adding a part takes a shared lock on the upload's row, and completing or aborting an exclusive one. */
 #include "blob/files/files_internal.h"
+#include "blob/files/lock.h"
 
 enum { PART_KEY_BYTES = 1 + MULTIPART_ID_BYTES + 4 };
 
 static struct bytes upload_key(struct multipart upload, struct buf *out)
 {
-    name_key(ROW_MULTIPART, upload.name, "", out);
-    buf_put_u8(out, 0);
-    buf_put_bytes(out, bytes_str(upload.id));
-    return buf_view(out);
+    return name_id_key(ROW_MULTIPART, upload.name, upload.id, out);
 }
 
 static struct bytes part_key(const char *id, uint32_t number, uint8_t out[PART_KEY_BYTES])
@@ -74,17 +72,20 @@ static enum status start_body(struct blob_client *c, void *ctx)
 {
     struct addition *a = ctx;
     struct buf key = {0};
-    enum status st = bucket_check(c, a->upload.name.bucket);
+    struct bucket bucket;
+    enum status st = bucket_get(c, a->upload.name.bucket, &bucket);
+    if (st == ST_OK) st = lock_check_bucket(c, &bucket, &a->file->version.lock);
+    file_deinit(&bucket.root);
     if (st == ST_OK) st = manifest_put(c, upload_key(a->upload, &key), a->file);
     buf_deinit(&key);
     return st;
 }
 
 enum status multipart_start(struct blob_client *c, struct file_name name, struct bytes attributes,
-                            char out_id[MULTIPART_ID_BYTES + 1])
+                            struct file_lock lock, char out_id[MULTIPART_ID_BYTES + 1])
 {
     uint8_t id[MULTIPART_ID_BYTES / 2];
-    struct file started = {.modified_ms = blob_wall_ms(c), .attributes = attributes};
+    struct file started = {.modified_ms = blob_wall_ms(c), .version.lock = lock, .attributes = attributes};
     struct addition a = {{name, out_id}, 0, &started};
     put_be64(id, started.modified_ms << 16);
     blob_random(c, id + 6, sizeof id - 6);
@@ -203,12 +204,15 @@ static enum status end_body(struct blob_client *c, void *ctx)
 }
 
 enum status multipart_complete(struct blob_client *c, struct multipart upload, const struct chosen_part *parts,
-                               size_t count, const struct file *file, struct file_guard guard)
+                               size_t count, struct file *file, struct file_guard guard)
 {
     struct ending e = {.upload = upload, .parts = parts, .count = count, .file = *file, .guard = guard};
     ASSERT(count > 0);
     enum status st = blob_transact(c, BLOB_LATEST, end_body, &e);
     buf_deinit(&e.extents);
+    file->size = e.file.size;
+    file->modified_ms = e.file.modified_ms;
+    file->version = e.file.version;
     return st;
 }
 

@@ -21,18 +21,18 @@ struct chosen_part {
 };
 
 enum status multipart_start(struct blob_client *c, struct file_name name, struct bytes attributes,
-                            char out_id[MULTIPART_ID_BYTES + 1]);
-/* An empty file with the upload's attributes and time. */
+                            struct file_lock lock, char out_id[MULTIPART_ID_BYTES + 1]);
+/* An empty file with the upload's attributes, lock and time. */
 enum status multipart_get(struct blob_client *c, struct multipart upload, struct file *out);
 /* `part` has exactly one extent. It replaces an earlier part of that number. Sets part->modified_ms. */
 enum status multipart_put_part(struct blob_client *c, struct multipart upload, uint32_t number, struct file *part);
 /* Calls `each` for the parts above `after`, in order, until it returns false. */
 enum status multipart_parts(struct blob_client *c, struct multipart upload, uint32_t after,
                             bool (*each)(void *ctx, uint32_t number, const struct file *part), void *ctx);
-/* Makes a file of the chosen parts, which are in ascending order, with the ETag and attributes of `file`; frees the other parts.
- * BLOB_NO_PART if one is missing or has another ETag. */
+/* Makes a file of the chosen parts, which are in ascending order, with the ETag, attributes and lock of `file`, whose size, time
+ * and version it sets. Frees the other parts. BLOB_NO_PART if one is missing or has another ETag. */
 enum status multipart_complete(struct blob_client *c, struct multipart upload, const struct chosen_part *parts,
-                               size_t count, const struct file *file, struct file_guard guard);
+                               size_t count, struct file *file, struct file_guard guard);
 enum status multipart_abort(struct blob_client *c, struct multipart upload);
 /* Lists uploads by path and id. With after_id ("": none), also those of listing->after itself whose ids are above it. */
 enum status multipart_list(struct blob_client *c, struct listing *listing, const char *after_id);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "blob/files/files_internal.h"
+#include "blob/files/lock.h"
 #include "blob/service_internal.h"
 
 enum { REMOVE_BATCH = 10000 };
@@ -36,6 +37,18 @@ static enum status already_exists(struct blob_client *c, struct file_name name, 
 {
     return blob_fail(c, ST_EXISTS, is_directory ? BLOB_IS_DIRECTORY : BLOB_NO_DETAIL, "/%s/%s already exists as a %s",
                      name.bucket, name.path, is_directory ? "directory" : "file");
+}
+
+/* A blob belongs to one version, so no change may leave it to two: to the old version and to a moved or longer file. */
+static enum status refuse_versions(struct blob_client *c, const char *name, const char *what)
+{
+    struct bucket bucket;
+    enum status st = bucket_get(c, name, &bucket);
+    if (st == ST_OK && bucket_has_versions(&bucket))
+        st = error_set(&c->err, ST_UNSUPPORTED,
+                       "bucket '%s' has versioning, so its files can't be %s; write a copy instead", name, what);
+    file_deinit(&bucket.root);
+    return st;
 }
 
 /* ---- looking up ---- */
@@ -162,7 +175,8 @@ static enum status ensure_markers(struct blob_client *c, struct file_name direct
             return blob_fail(c, ST_EXISTS, BLOB_NOT_DIRECTORY, "/%s/%s is not a directory", directory.bucket,
                              part.text);
         struct file file = new_directory(c, like, with_mode && end == length);
-        if (write) st = file_write_rows(c, joined(directory.bucket, part.text, "/", &marker), &file);
+        if (write)
+            st = file_replace(c, joined(directory.bucket, part.text, "/", &marker), &file, (struct file_guard){0});
     }
     return st;
 }
@@ -247,8 +261,17 @@ enum status tree_add_directory(struct blob_client *c, struct file_name name)
 
 enum status tree_add_file(struct blob_client *c, struct file_name name, struct file *file)
 {
-    file->modified_ms = blob_wall_ms(c);
-    return file_write_rows(c, name, file);
+    return file_replace(c, name, file, (struct file_guard){0});
+}
+
+/* As file_replace for a name that holds nothing, but the file keeps its time. */
+static enum status add_absent(struct blob_client *c, struct file_name name, struct file *file)
+{
+    struct bucket bucket;
+    enum status st = bucket_get(c, name.bucket, &bucket);
+    if (st == ST_OK) st = history_put(c, &bucket, name, NULL, file);
+    file_deinit(&bucket.root);
+    return st;
 }
 
 static enum status edit_body(struct blob_client *c, void *ctx)
@@ -260,10 +283,13 @@ static enum status edit_body(struct blob_client *c, void *ctx)
     enum status st = look_up(c, change->name, &kind, &file);
     if (st == ST_OK && kind == ABSENT) st = no_such_file(c, change->name);
     if (st == ST_OK && kind == IS_DIRECTORY) file = new_directory(c, NULL, false);
+    if (st == ST_OK && lock_protects(&file.version.lock, blob_wall_ms(c), false))
+        st = error_set(&c->err, ST_DENIED, "/%s/%s is protected by object lock", change->name.bucket,
+                       change->name.path);
     if (st == ST_OK) st = change->editor.edit(change->editor.ctx, &file);
-    if (st == ST_OK)
-        st = file_write_rows(c, joined(change->name.bucket, change->name.path, kind == IS_FILE ? "" : "/", &marker),
-                             &file);
+    struct file_name name = joined(change->name.bucket, change->name.path, kind == IS_FILE ? "" : "/", &marker);
+    if (st == ST_OK && kind == IS_DIRECTORY) st = add_absent(c, name, &file);
+    else if (st == ST_OK) st = file_write_rows(c, name, &file);
     file_deinit(&file);
     return st;
 }
@@ -327,6 +353,7 @@ static enum status append_body(struct blob_client *c, void *ctx)
                        a->name.path);
     file_deinit(&now);
     a->after.modified_ms = blob_wall_ms(c);
+    if (st == ST_OK) st = refuse_versions(c, a->name.bucket, "appended to");
     if (st == ST_OK) st = content_adopt(c, a->added);
     if (st == ST_OK) st = content_release(c, a->replaced);
     return st == ST_OK ? file_write_rows(c, a->name, &a->after) : st;
@@ -379,6 +406,7 @@ enum status tree_append_commit(struct blob_client *c, struct file_name name, con
 
 struct removal {
     struct file_name name;
+    struct bucket bucket;
     bool recursive, more, begun;
     struct buf path;
 };
@@ -387,18 +415,23 @@ static enum status remove_row(struct blob_client *c, void *ctx, const struct dat
 {
     struct removal *r = ctx;
     struct file file = {0};
-    enum status st = manifest_decode(row->value, &file) ? content_release(c, file.extents) : blob_corrupt(c, row->key);
-    return st == ST_OK ? file_delete_rows(c, (struct file_name){r->name.bucket, path_of_key(row->key, &r->path)}) : st;
+    struct file_version marker;
+    struct file_name name = {r->name.bucket, path_of_key(row->key, &r->path)};
+    enum status st = manifest_keep(c, row->key, row->value, &file);
+    if (st == ST_OK) st = history_delete(c, &r->bucket, name, &file, &marker);
+    file_deinit(&file);
+    return st;
 }
 
-static enum status remove_file(struct blob_client *c, struct file_name name)
+static enum status remove_file(struct blob_client *c, const struct bucket *bucket, struct file_name name)
 {
     struct file file;
+    struct file_version marker;
     bool found;
     enum status st = file_read_row(c, name, DATA_NO_LOCK, &file, &found);
-    if (st == ST_OK) st = content_release(c, file.extents);
+    if (st == ST_OK && found) st = history_delete(c, bucket, name, &file, &marker);
     file_deinit(&file);
-    return st == ST_OK && found ? file_delete_rows(c, name) : st;
+    return st;
 }
 
 static enum status check_empty(struct blob_client *c, struct file_name directory, enum kind kind)
@@ -419,8 +452,12 @@ static enum status remove_body(struct blob_client *c, void *ctx)
     enum status st = kind_of(c, r->name, &kind);
     if (st != ST_OK || (r->begun && !names_directory(kind))) return st;
     if (kind == ABSENT) return no_such_file(c, r->name);
+    file_deinit(&r->bucket.root);
+    st = bucket_get(c, r->name.bucket, &r->bucket);
+    /* Delete markers would keep the bucket from being dropped, so it is dropped as it is, or left as it is. */
+    if (st != ST_OK || (r->name.path[0] == 0 && bucket_has_versions(&r->bucket))) return st;
     st = ensure_markers(c, parent_of(r->name, &parent), NULL, false, true);
-    if (st != ST_OK || kind == IS_FILE) return st == ST_OK ? remove_file(c, r->name) : st;
+    if (st != ST_OK || kind == IS_FILE) return st == ST_OK ? remove_file(c, &r->bucket, r->name) : st;
     if (!r->recursive) st = check_empty(c, r->name, kind);
     if (st == ST_OK) st = scan_prefix(c, ROW_FILE, r->name, separator(r->name), &scan);
     r->more = scan.count == scan.max;
@@ -435,6 +472,7 @@ enum status tree_remove(struct blob_client *c, struct file_name name, bool recur
         st = blob_transact(c, BLOB_SNAPSHOT, remove_body, &r);
         r.begun = true;
     } while (st == ST_OK && r.more);
+    file_deinit(&r.bucket.root);
     buf_deinit(&r.path);
     return st == ST_OK && name.path[0] == 0 ? bucket_drop(c, name.bucket) : st;
 }
@@ -445,7 +483,7 @@ struct renaming {
     struct file_name from, to; /* as asked */
     enum rename_mode mode;
     struct file_name target;
-    struct layout from_layout, target_layout; /* of their buckets */
+    struct bucket from_bucket, target_bucket;
     struct buf path;
 };
 
@@ -453,10 +491,11 @@ struct renaming {
 static enum status move_file(struct blob_client *c, struct renaming *r, const char *path, const struct file *file)
 {
     struct path moved;
-    enum status st = file_write_rows(c, joined(r->target.bucket, r->target.path, path + strlen(r->from.path), &moved),
-                                     file);
-    if (st == ST_OK && !layout_equal(r->from_layout, r->target_layout))
-        st = content_convert(c, file->extents, r->target_layout);
+    struct file_name target = joined(r->target.bucket, r->target.path, path + strlen(r->from.path), &moved);
+    struct file arriving = *file;
+    enum status st = history_put(c, &r->target_bucket, target, NULL, &arriving);
+    if (st == ST_OK && !layout_equal(r->from_bucket.layout, r->target_bucket.layout))
+        st = content_convert(c, file->extents, r->target_bucket.layout);
     return st == ST_OK ? file_delete_rows(c, (struct file_name){r->from.bucket, path}) : st;
 }
 
@@ -492,23 +531,15 @@ static enum status clear_target(struct blob_client *c, struct renaming *r, bool 
         return already_exists(c, r->target, names_directory(kind));
     if (r->target.path[0] == 0)
         return error_set(&c->err, ST_UNSUPPORTED, "nothing can be renamed to the top, where every entry is a bucket");
-    st = bucket_check(c, parent.bucket);
+    file_deinit(&r->target_bucket.root);
+    st = bucket_get(c, parent.bucket, &r->target_bucket);
     if (st == ST_OK) st = kind_of(c, parent, &parent_kind);
     if (st == ST_OK && parent_kind == ABSENT) return no_such_file(c, parent);
     if (st == ST_OK) st = ensure_markers(c, parent, NULL, false, true);
     if (st != ST_OK || kind == ABSENT) return st;
-    if (kind == IS_FILE) return remove_file(c, r->target);
+    if (kind == IS_FILE) return remove_file(c, &r->target_bucket, r->target);
     st = check_empty(c, r->target, kind);
-    return st == ST_OK ? remove_file(c, joined(r->target.bucket, r->target.path, "/", &path)) : st;
-}
-
-static enum status layout_of(struct blob_client *c, const char *name, struct layout *out)
-{
-    struct bucket bucket;
-    enum status st = bucket_get(c, name, &bucket);
-    *out = bucket.layout;
-    file_deinit(&bucket.root);
-    return st;
+    return st == ST_OK ? remove_file(c, &r->target_bucket, joined(r->target.bucket, r->target.path, "/", &path)) : st;
 }
 
 static enum status rename_found(struct blob_client *c, struct renaming *r, enum kind kind, const struct file *file)
@@ -522,12 +553,11 @@ static enum status rename_found(struct blob_client *c, struct renaming *r, enum 
     if (same_start && r->target.path[length] == '/')
         return blob_fail(c, ST_EXISTS, BLOB_NOT_DIRECTORY, "/%s/%s can't be moved into itself", r->from.bucket,
                          r->from.path);
-    enum status st = clear_target(c, r, names_directory(kind));
+    file_deinit(&r->from_bucket.root);
+    enum status st = bucket_get(c, r->from.bucket, &r->from_bucket);
+    if (st == ST_OK && bucket_has_versions(&r->from_bucket)) st = refuse_versions(c, r->from.bucket, "renamed");
+    if (st == ST_OK) st = clear_target(c, r, names_directory(kind));
     if (st == ST_OK) st = ensure_markers(c, parent_of(r->from, &parent), NULL, false, true);
-    if (st == ST_OK && strcmp(r->from.bucket, r->target.bucket) != 0) {
-        st = layout_of(c, r->from.bucket, &r->from_layout);
-        if (st == ST_OK) st = layout_of(c, r->target.bucket, &r->target_layout);
-    }
     if (st != ST_OK) return st;
     return kind == IS_FILE ? move_file(c, r, r->from.path, file) : move_directory(c, r);
 }
@@ -559,6 +589,8 @@ enum status tree_rename(struct blob_client *c, struct file_name from, struct fil
     struct renaming r = {.from = from, .to = to, .mode = mode};
     if (from.path[0] == 0) return error_set(&c->err, ST_UNSUPPORTED, "a bucket can't be renamed; rename what is in it");
     enum status st = blob_transact(c, BLOB_SNAPSHOT, rename_body, &r);
+    file_deinit(&r.from_bucket.root);
+    file_deinit(&r.target_bucket.root);
     buf_deinit(&r.path);
     return st;
 }

@@ -4,6 +4,7 @@
  * Purpose:    "a/b" is a directory if any key begins with "a/b/", and an empty directory is kept by the *marker* "a/b/".
  *             Where both "a" and "a/b" exist, which S3 allows, "a" is the directory. The path "" is the bucket itself.
  *             Paths here have no empty segments and no slash at either end.
+ *             In a bucket with versioning, replacing and removing keep the old version; appending and renaming are refused.
  * Threading:  a fiber. */
 #ifndef CAIRN_BLOB_FILES_TREE_H
 #define CAIRN_BLOB_FILES_TREE_H

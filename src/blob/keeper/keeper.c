@@ -6,7 +6,6 @@
 #include "blob/chunk/fragment_store.h"
 #include "blob/keeper/keeper_internal.h"
 
-#define SHARES  65536u
 #define HOUR_NS (3600 * NS_PER_S)
 
 enum { REPORT_FORMAT = 1 };
@@ -217,6 +216,7 @@ static const struct {
     [TASK_COMPACT] = {"compact", keeper_compact, 0},
     [TASK_SCRUB] = {"scrub", keeper_scrub, HOUR_NS * 24 * 7},
     [TASK_REPORT] = {"report", exchange_reports, 0},
+    [TASK_EXPIRE] = {"expire", keeper_expire, HOUR_NS},
 };
 
 enum status task_throttle(struct task *task, uint64_t bytes, uint64_t bytes_per_s)

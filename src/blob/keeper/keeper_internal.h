@@ -15,6 +15,7 @@ enum task_kind {
     TASK_COMPACT,
     TASK_SCRUB,
     TASK_REPORT,
+    TASK_EXPIRE,
     TASK_COUNT
 };
 
@@ -45,6 +46,7 @@ struct keeper {
 uint64_t keeper_view(struct blob_service *s);
 
 /* The blobs that this node looks after: those whose ids begin with two bytes from `first` up to but not including `end`. */
+#define SHARES 65536u
 struct share {
     uint32_t first, end;
 };
@@ -75,6 +77,7 @@ enum status keeper_convert(struct task *task);
 enum status keeper_sweep(struct task *task);
 enum status keeper_compact(struct task *task);
 enum status keeper_scrub(struct task *task);
+enum status keeper_expire(struct task *task);
 /* Looks at one chunk now, whichever share it is in. */
 enum status keeper_repair_chunk(struct task *task, struct chunk_id id);
 

@@ -1,4 +1,4 @@
-/* s3.h - the S3 front end: path-style requests on the node's port.
+/* s3.h - the S3 front end: requests on the node's port.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    translates one request into calls of blob/files, and their result into S3's answer.
@@ -14,6 +14,8 @@ struct s3_options {
     struct access *access;      /* while the cluster has no users, any signature is accepted */
     struct principal principal; /* by a certificate, a password or a token; a signature takes its place */
     const char *peer;
+    const char *foreign; /* why the request counts as that of another site's page; NULL: it does not */
+    struct bytes bucket; /* that the host's name begins with; empty: the path begins with it */
 };
 
 /* Is the value of an Authorization header one of AWS's signatures? */

@@ -88,7 +88,7 @@ static enum status put_tags(struct s3_request *r, struct bytes list, struct buf 
             return s3_fail(r, 400, "InvalidTag", "Two tags have the key '%s'.", tags[i].name);
     }
     if (count == 0) return ST_OK;
-    buf_put(attributes, ATTRIBUTE_TAGS, sizeof ATTRIBUTE_TAGS);
+    buf_put(attributes, FILE_ATTRIBUTE_TAGS, sizeof FILE_ATTRIBUTE_TAGS);
     for (size_t i = 0; i < count; i++) {
         if (i > 0) buf_put_u8(attributes, '&');
         http_escape(tags[i].name, false, attributes);
@@ -108,77 +108,91 @@ enum status s3_take_tags(struct s3_request *r, struct buf *attributes)
     return st;
 }
 
-static enum status receive_tags(struct s3_request *r, struct buf *attributes)
+enum status s3_read_tags(struct s3_request *r, const struct s3_element *tagging, struct buf *attributes)
 {
-    struct s3_element *root;
     struct buf list = {0};
-    enum status st = s3_receive_xml(r, "Tagging", false, &root);
-    if (st != ST_OK) return st;
-    const struct s3_element *set = s3_xml_child(root, "TagSet");
+    const struct s3_element *set = s3_xml_child(tagging, "TagSet");
     bool whole = set != NULL;
     for (const struct s3_element *tag = whole ? set->first_child : NULL; tag != NULL && whole; tag = tag->next) {
         const char *key = s3_xml_child_text(tag, "Key"), *value = s3_xml_child_text(tag, "Value");
         whole = key != NULL && value != NULL;
         if (whole) pairs_put(&list, key, value);
     }
-    st = whole ? put_tags(r, buf_view(&list), attributes)
-               : s3_fail(r, 400, "MalformedXML", "Tagging needs a TagSet, and each Tag a Key and a Value.");
+    enum status st = whole ? put_tags(r, buf_view(&list), attributes)
+                           : s3_fail(r, 400, "MalformedXML", "Tagging needs a TagSet, and each Tag a Key and a Value.");
     buf_deinit(&list);
-    s3_xml_free(root);
     return st;
 }
 
-struct retagging {
-    struct buf tags, attributes;
+/* ---- changing what exists ---- */
+
+struct checked_edit {
+    struct s3_request *request;
+    struct file_editor editor;
 };
 
-static enum status replace_tags(void *ctx, struct file *file)
+/* A policy may have permitted the change because of the tags that the object had when the request began. */
+static enum status edit_if_unchanged(void *ctx, struct file *file)
 {
-    struct retagging *change = ctx;
-    buf_clear(&change->attributes);
-    pairs_put_except(&change->attributes, file->attributes, ATTRIBUTE_TAGS);
-    buf_put_bytes(&change->attributes, buf_view(&change->tags));
-    file->attributes = buf_view(&change->attributes);
-    return ST_OK;
+    struct checked_edit *edit = ctx;
+    struct s3_target *t = &edit->request->target;
+    if (t->policy != NULL && !s3_is(s3_or(pairs_get(file->attributes, FILE_ATTRIBUTE_TAGS), ""),
+                                    s3_or(pairs_get(t->object.attributes, FILE_ATTRIBUTE_TAGS), "")))
+        return error_set(&edit->request->client.err, ST_BUSY,
+                         "The object's tags changed during the request; try again.");
+    t->object.version = file->version;
+    return edit->editor.edit(edit->editor.ctx, file);
+}
+
+enum status s3_edit_object(struct s3_request *r, struct file_editor editor)
+{
+    struct checked_edit edit = {r, editor};
+    enum status st = file_edit(&r->client, r->name, r->target.version_id,
+                               (struct file_editor){edit_if_unchanged, &edit});
+    if (st == ST_OK) s3_put_version_header(r, &r->target);
+    return st;
+}
+
+enum status s3_set_attribute(struct s3_request *r, const char *name, const char *value)
+{
+    struct attribute_change change = {name, value};
+    struct file_editor editor = {file_change_attribute, &change};
+    enum status st = r->name.path[0] != 0 ? s3_edit_object(r, editor) : bucket_edit(&r->client, r->name.bucket, editor);
+    buf_deinit(&change.attributes);
+    return st;
 }
 
 enum status s3_put_tagging(struct s3_request *r)
 {
-    struct retagging change = {0};
-    struct file_editor editor = {replace_tags, &change};
+    struct s3_element *root = NULL;
+    struct buf attribute = {0};
     bool puts = s3_is(r->head->method, "PUT"), of_object = r->name.path[0] != 0;
-    enum status st = puts ? receive_tags(r, &change.tags) : ST_OK;
-    if (st == ST_OK)
-        st = of_object ? file_edit(&r->client, r->name, editor) : bucket_edit(&r->client, r->name.bucket, editor);
-    buf_deinit(&change.tags);
-    buf_deinit(&change.attributes);
+    enum status st = puts ? s3_receive_xml(r, "Tagging", false, &root) : ST_OK;
+    if (st == ST_OK && puts) st = s3_read_tags(r, root, &attribute);
+    const char *tags = pairs_get(buf_view(&attribute), FILE_ATTRIBUTE_TAGS);
+    if (st == ST_OK && puts && of_object)
+        st = s3_permit(r, &r->target, (struct s3_ask){S3_PUT_TAGS, .tags = s3_or(tags, "")});
+    if (st == ST_OK) st = s3_set_attribute(r, FILE_ATTRIBUTE_TAGS, tags);
+    s3_xml_free(root);
+    buf_deinit(&attribute);
     return st == ST_OK ? s3_answer_empty(r, puts && of_object ? 200 : 204) : st;
 }
 
 enum status s3_get_tagging(struct s3_request *r)
 {
-    struct bucket holder = {0};
     struct buf list = {0}, xml = {0};
     bool of_object = r->name.path[0] != 0;
-    enum status st = of_object ? file_get(&r->client, r->name, &holder.root)
-                               : bucket_get(&r->client, r->name.bucket, &holder);
-    const char *stored = s3_or(pairs_get(holder.root.attributes, ATTRIBUTE_TAGS), "");
-    if (st == ST_OK) st = http_query_pairs(bytes_str(stored), &list, &r->client.err);
+    const char *stored = s3_or(pairs_get(s3_subject(&r->target)->attributes, FILE_ATTRIBUTE_TAGS), "");
+    enum status st = http_query_pairs(bytes_str(stored), &list, &r->client.err);
     if (st == ST_OK && !of_object && list.n == 0) st = s3_fail(r, 404, "NoSuchTagSet", "The bucket has no tags.");
     if (st == ST_OK) {
-        struct bytes tags = buf_view(&list);
+        if (of_object) s3_put_version_header(r, &r->target);
         s3_xml_begin(&xml, "Tagging");
         s3_xml_open(&xml, "TagSet");
-        for (struct pair tag; pairs_next(&tags, &tag);) {
-            s3_xml_open(&xml, "Tag");
-            s3_xml_text(&xml, "Key", tag.name);
-            s3_xml_text(&xml, "Value", tag.value);
-            s3_xml_close(&xml, "Tag");
-        }
+        s3_xml_tags(&xml, buf_view(&list));
         s3_xml_close(&xml, "TagSet");
         st = s3_answer_xml(r, &xml, "Tagging");
     }
     buf_deinit(&list);
-    file_deinit(&holder.root);
     return st;
 }

@@ -81,7 +81,7 @@ static enum status read_promise(struct s3_request *r, struct promise *p)
     if (signed_chunks && r->verified) p->decoder.signature = &r->signature;
     if (md5 != NULL && !digest_from_base64(DIGEST_MD5, bytes_str(md5), &p->md5))
         return s3_fail(r, 400, "InvalidDigest", "Content-MD5 is not the base64 form of 16 bytes.");
-    p->has_length = p->chunked ? decoded != NULL : r->head->has_length;
+    p->has_length = p->chunked ? decoded != NULL : r->head->has_length && r->body.read == NULL;
     p->length = r->head->length;
     if (p->chunked && decoded != NULL && !s3_parse_count(decoded, &p->length))
         return s3_fail(r, 400, "InvalidArgument", "x-amz-decoded-content-length is not a number.");
@@ -108,8 +108,9 @@ static enum status pump_body(struct s3_request *r, struct promise *p, uint64_t m
     if (p->has_length && p->length > max) return too_large(r, max);
     for (;;) {
         struct bytes input, data;
-        enum status st = http_transfer_read(r->transfer, &input, &r->client.err);
-        if (st != ST_OK) return body_failed(r, st);
+        enum status st = r->body.read != NULL ? r->body.read(r->body.ctx, &input)
+                                              : http_transfer_read(r->transfer, &input, &r->client.err);
+        if (st != ST_OK) return r->body.read != NULL ? st : body_failed(r, st);
         if (input.n == 0) break;
         while (input.n > 0) {
             data = input;
@@ -192,7 +193,7 @@ enum status s3_receive_body(struct s3_request *r, struct layout layout, struct s
     if (!r->head->has_length && !r->head->chunked)
         return s3_fail(r, 411, "MissingContentLength", "The request needs a Content-Length header.");
     if (upload->algorithm == NULL) upload->algorithm = p.algorithm;
-    begin_upload(r, layout, p.has_length ? p.length : UINT64_MAX, upload);
+    begin_upload(r, layout, p.has_length || (r->head->has_length && !p.chunked) ? p.length : UINT64_MAX, upload);
     if (p.algorithm != NULL) content_want_digest(upload->writer, p.algorithm->kind);
     if (p.sha256.size != 0) content_want_digest(upload->writer, DIGEST_SHA256);
     st = pump_body(r, &p, S3_OBJECT_BYTES_MAX, content_sink, upload->writer);
@@ -211,22 +212,18 @@ enum status s3_receive_copy(struct s3_request *r, struct layout layout, const st
     return st == ST_OK ? finish_upload(upload) : st;
 }
 
-/* ---- XML ---- */
+/* ---- text and XML ---- */
 
-struct xml_body {
-    struct buf text;
-    const char *root;
-    uint64_t salt;
-    struct s3_element *parsed;
-    struct s3_request *request;
-    enum status status;
+struct text_body {
+    struct buf *text;
+    struct http_transfer *transfer;
 };
 
 static enum status collect(void *ctx, struct bytes data)
 {
-    struct xml_body *body = ctx;
-    buf_put_bytes(&body->text, data);
-    http_transfer_hold(body->request->transfer, body->text.n);
+    struct text_body *body = ctx;
+    buf_put_bytes(body->text, data);
+    http_transfer_hold(body->transfer, body->text->n);
     return ST_OK;
 }
 
@@ -235,29 +232,47 @@ static struct digest_value digest_of_buffer(const void *text, enum digest_kind k
     return digest_of(kind, buf_view(text));
 }
 
+enum status s3_receive_text(struct s3_request *r, size_t bytes_max, struct buf *out)
+{
+    struct promise p = {0};
+    enum status st = read_promise(r, &p);
+    /* The checksum headers of CompleteMultipartUpload are about the object, not about the XML. */
+    if (st == ST_OK && s3_param(r, "uploadId") == NULL) st = s3_request_algorithm(r, &p.algorithm);
+    if (st == ST_OK) st = pump_body(r, &p, bytes_max, collect, &(struct text_body){out, r->transfer});
+    return st == ST_OK ? check_promise(r, &p, digest_of_buffer, out) : st;
+}
+
+struct xml_body {
+    struct buf text;
+    const char *root;
+    uint64_t salt;
+    struct s3_element *parsed;
+    struct error *err;
+    enum status status;
+};
+
 static void parse_xml(void *arg)
 {
     struct xml_body *body = arg;
-    body->status = s3_xml_parse(buf_view(&body->text), body->root, body->salt, &body->parsed,
-                                &body->request->client.err);
+    body->status = s3_xml_parse(buf_view(&body->text), body->root, body->salt, &body->parsed, body->err);
 }
 
 enum status s3_receive_xml(struct s3_request *r, const char *root, bool optional, struct s3_element **out)
 {
-    struct promise p = {0};
-    struct xml_body body = {.root = root, .request = r};
-    enum status st = read_promise(r, &p);
-    /* The checksum headers of CompleteMultipartUpload are about the object, not about the XML. */
-    if (st == ST_OK && s3_param(r, "uploadId") == NULL) st = s3_request_algorithm(r, &p.algorithm);
-    if (st == ST_OK) st = pump_body(r, &p, XML_BYTES_MAX, collect, &body);
-    if (st == ST_OK) st = check_promise(r, &p, digest_of_buffer, &body.text);
+    struct xml_body body = {.root = root, .err = &r->client.err};
+    enum status st = s3_receive_text(r, XML_BYTES_MAX, &body.text);
     if (st == ST_OK && (body.text.n != 0 || !optional)) {
         blob_random(&r->client, &body.salt, sizeof body.salt);
         blob_compute(&r->client, body.text.n, parse_xml, &body);
-        st = body.status;
-        if (st != ST_OK) r->error_status = 400, r->error_code = "MalformedXML";
+        st = s3_coded(r, body.status, "MalformedXML");
     }
     if (st == ST_OK) *out = body.parsed;
     buf_deinit(&body.text);
     return st;
+}
+
+enum status s3_receive_setting(struct s3_request *r, const char *root, const char *children, struct s3_element **out)
+{
+    enum status st = s3_receive_xml(r, root, false, out);
+    return st == ST_OK ? s3_coded(r, s3_xml_check(*out, children, "", &r->client.err), "MalformedXML") : st;
 }

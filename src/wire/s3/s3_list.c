@@ -14,7 +14,7 @@ struct page {
     bool url_encoded, with_owner;
     struct buf xml, entries, prefixes;
     size_t count;
-    char last[FILE_PATH_MAX + 1], last_upload[MULTIPART_ID_BYTES + 1];
+    char last[FILE_PATH_MAX + 1], last_id[MULTIPART_ID_BYTES + VERSION_ID_BYTES]; /* of an upload or of a version */
 };
 
 /* With encoding-type=url, keys that XML 1.0 can't carry survive. */
@@ -35,30 +35,36 @@ static void add_entry(void *ctx, const struct listed *entry)
         [PAGE_OBJECTS] = "Contents", [PAGE_VERSIONS] = "Version", [PAGE_UPLOADS] = "Upload"};
     struct page *page = ctx;
     struct buf *xml = &page->entries;
+    const struct file_version *version = &entry->file.version;
+    const char *element = version->is_deletion ? "DeleteMarker" : elements[page->kind];
+    /* A position says where to go on even after its version is deleted, which the id "null" does not. */
+    struct version_id id = version_id_of(version), position = version->stamp != 0 ? version_position(version) : id;
     page->count++;
     snprintf(page->last, sizeof page->last, "%s", entry->path);
-    snprintf(page->last_upload, sizeof page->last_upload, "%s", s3_or(entry->upload_id, ""));
+    snprintf(page->last_id, sizeof page->last_id, "%s",
+             page->kind == PAGE_UPLOADS ? s3_or(entry->upload_id, "") : position.text);
     if (entry->is_prefix) {
         s3_xml_open(&page->prefixes, "CommonPrefixes");
         put_key(page, &page->prefixes, "Prefix", entry->path);
         s3_xml_close(&page->prefixes, "CommonPrefixes");
         return;
     }
-    s3_xml_open(xml, elements[page->kind]);
+    s3_xml_open(xml, element);
     put_key(page, xml, "Key", entry->path);
     if (page->kind == PAGE_UPLOADS) {
         s3_xml_text(xml, "UploadId", entry->upload_id);
         s3_xml_time(xml, "Initiated", entry->file.modified_ms);
         s3_put_owner(xml, "Initiator");
     } else {
-        if (page->kind == PAGE_VERSIONS) buf_printf(xml, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
+        if (page->kind == PAGE_VERSIONS) s3_xml_text(xml, "VersionId", id.text);
+        if (page->kind == PAGE_VERSIONS) s3_xml_flag(xml, "IsLatest", version->replaced_ms == 0);
         s3_xml_time(xml, "LastModified", entry->file.modified_ms);
-        s3_xml_etag(xml, entry->file.etag);
-        s3_xml_number(xml, "Size", entry->file.size);
+        if (!version->is_deletion) s3_xml_etag(xml, entry->file.etag);
+        if (!version->is_deletion) s3_xml_number(xml, "Size", entry->file.size);
     }
     if (page->with_owner) s3_put_owner(xml, "Owner");
-    s3_xml_text(xml, "StorageClass", "STANDARD");
-    s3_xml_close(xml, elements[page->kind]);
+    if (!version->is_deletion) s3_xml_text(xml, "StorageClass", "STANDARD");
+    s3_xml_close(xml, element);
 }
 
 /* Runs the listing, and begins the answer with what all listings have in common. */
@@ -79,8 +85,9 @@ static enum status begin_page(struct s3_request *r, struct page *page, const cha
                                      .max = (size_t)max,
                                      .each = add_entry,
                                      .ctx = page};
-    st = uploads ? multipart_list(&r->client, &page->listing, s3_or(s3_param(r, "upload-id-marker"), ""))
-                 : file_list(&r->client, &page->listing);
+    if (uploads) st = multipart_list(&r->client, &page->listing, s3_or(s3_param(r, "upload-id-marker"), ""));
+    else if (page->kind == PAGE_OBJECTS) st = file_list(&r->client, &page->listing);
+    else st = file_list_versions(&r->client, &page->listing, s3_or(s3_param(r, "version-id-marker"), ""));
     if (max == 0) page->listing.truncated = false;
     s3_xml_begin(&page->xml, root);
     s3_xml_text(&page->xml, uploads ? "Bucket" : "Name", r->name.bucket);
@@ -138,12 +145,15 @@ enum status s3_list_objects(struct s3_request *r)
 enum status s3_list_versions(struct s3_request *r)
 {
     struct page page = {.kind = PAGE_VERSIONS, .with_owner = true};
+    const char *after_id = s3_or(s3_param(r, "version-id-marker"), "");
+    if (after_id[0] != 0 && !version_id_is_valid(after_id))
+        return s3_fail(r, 400, "InvalidArgument", "version-id-marker is not one that a listing returned.");
     enum status st = begin_page(r, &page, "ListVersionsResult", s3_param(r, "key-marker"));
     put_key(&page, &page.xml, "KeyMarker", s3_or(s3_param(r, "key-marker"), ""));
-    s3_xml_text(&page.xml, "VersionIdMarker", s3_or(s3_param(r, "version-id-marker"), ""));
+    s3_xml_text(&page.xml, "VersionIdMarker", after_id);
     if (page.listing.truncated) {
         put_key(&page, &page.xml, "NextKeyMarker", page.last);
-        s3_xml_text(&page.xml, "NextVersionIdMarker", "null");
+        s3_xml_text(&page.xml, "NextVersionIdMarker", page.last_id);
     }
     return end_page(r, &page, "ListVersionsResult", st);
 }
@@ -156,7 +166,7 @@ enum status s3_list_uploads(struct s3_request *r)
     s3_xml_text(&page.xml, "UploadIdMarker", s3_or(s3_param(r, "upload-id-marker"), ""));
     if (page.listing.truncated) {
         put_key(&page, &page.xml, "NextKeyMarker", page.last);
-        s3_xml_text(&page.xml, "NextUploadIdMarker", page.last_upload);
+        s3_xml_text(&page.xml, "NextUploadIdMarker", page.last_id);
     }
     return end_page(r, &page, "ListMultipartUploadsResult", st);
 }

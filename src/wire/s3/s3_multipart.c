@@ -53,12 +53,13 @@ enum status s3_start_upload(struct s3_request *r)
 {
     struct buf attributes = {0}, xml = {0};
     char id[MULTIPART_ID_BYTES + 1];
-    enum status st = s3_take_metadata(r, &attributes);
-    if (st == ST_OK) st = s3_take_tags(r, &attributes);
+    struct file started = {.modified_ms = blob_wall_ms(&r->client)};
+    enum status st = s3_describe_new_object(r, &attributes, &started.version.lock);
     if (st == ST_OK) st = choose_checksum(r, &attributes);
-    if (st == ST_OK) st = multipart_start(&r->client, r->name, buf_view(&attributes), id);
+    if (st == ST_OK) st = multipart_start(&r->client, r->name, buf_view(&attributes), started.version.lock, id);
     buf_deinit(&attributes);
     if (st != ST_OK) return st;
+    s3_put_expiry_headers(r, SUBJECT_UPLOAD, &started);
     begin_result(r, &xml, "InitiateMultipartUploadResult");
     s3_xml_text(&xml, "UploadId", id);
     return s3_answer_xml(r, &xml, "InitiateMultipartUploadResult");
@@ -88,15 +89,12 @@ static enum status choose_copy_range(struct s3_request *r, uint64_t size, uint64
 
 static enum status receive_part_copy(struct s3_request *r, struct layout layout, struct s3_upload *upload)
 {
-    struct buf name = {0};
-    struct file_name from;
-    struct file source = {0};
+    struct s3_target source = {0};
     uint64_t offset, length;
-    enum status st = s3_get_copy_source(r, &name, &from, &source);
-    if (st == ST_OK) st = choose_copy_range(r, source.size, &offset, &length);
-    if (st == ST_OK) st = s3_receive_copy(r, layout, &source, offset, length, upload);
-    file_deinit(&source);
-    buf_deinit(&name);
+    enum status st = s3_get_copy_source(r, &source);
+    if (st == ST_OK) st = choose_copy_range(r, source.object.size, &offset, &length);
+    if (st == ST_OK) st = s3_receive_copy(r, layout, &source.object, offset, length, upload);
+    s3_target_deinit(&source);
     return st;
 }
 
@@ -139,12 +137,11 @@ enum status s3_upload_part(struct s3_request *r)
 {
     bool copied = s3_header(r, "x-amz-copy-source") != NULL;
     struct file started;
-    struct layout layout;
+    struct layout layout = r->target.bucket.layout;
     uint64_t number;
     if (!s3_parse_count(s3_or(s3_param(r, "partNumber"), ""), &number) || number < 1 || number > FILE_EXTENTS_MAX)
         return s3_fail(r, 400, "InvalidArgument", "partNumber must be from 1 to %u.", FILE_EXTENTS_MAX);
-    enum status st = s3_bucket_layout(r, &layout);
-    if (st == ST_OK) st = multipart_get(&r->client, upload_of(r), &started);
+    enum status st = multipart_get(&r->client, upload_of(r), &started);
     if (st != ST_OK) return st;
     struct s3_upload upload = {.algorithm = s3_algorithm_named(pairs_get(started.attributes, ATTRIBUTE_ALGORITHM))};
     file_deinit(&started);
@@ -187,6 +184,7 @@ enum status s3_list_parts(struct s3_request *r)
     if (st == ST_OK) st = s3_count_param(r, "part-number-marker", FILE_EXTENTS_MAX, &page.last);
     if (st == ST_OK) st = multipart_get(&r->client, upload_of(r), &started);
     if (st != ST_OK) return st;
+    s3_put_expiry_headers(r, SUBJECT_UPLOAD, &started);
     begin_result(r, &page.xml, "ListPartsResult");
     s3_xml_text(&page.xml, "UploadId", upload_of(r).id);
     s3_put_owner(&page.xml, "Initiator");
@@ -326,6 +324,7 @@ static enum status answer_completed(struct s3_request *r, const struct file *fil
     struct buf xml = {0}, location = {0};
     buf_printf(&location, "%s://%s%s", r->head->scheme, s3_or(s3_header(r, "host"), ""), r->head->raw_path);
     buf_put_u8(&location, 0);
+    s3_put_new_version_headers(r, file);
     begin_result(r, &xml, "CompleteMultipartUploadResult");
     s3_xml_text(&xml, "Location", (const char *)location.p);
     s3_xml_etag(&xml, file->etag);
@@ -345,7 +344,7 @@ static enum status complete(struct s3_request *r, struct completion *c, const st
         if (a.name[0] != FILE_ATTRIBUTE_OF_CONTENT) pairs_put(&attributes, a.name, a.value);
     pairs_put(&attributes, ATTRIBUTE_UPLOAD, upload_of(r).id);
     if (c->algorithm != NULL) st = put_object_checksum(r, c, &attributes);
-    struct file file = {.attributes = buf_view(&attributes)};
+    struct file file = {.version.lock = started->version.lock, .attributes = buf_view(&attributes)};
     struct digest_value etags = digest_result(&c->etags);
     digest_hex(digest_view(&etags), md5);
     snprintf(file.etag, sizeof file.etag, "%s-%zu", md5, c->count);

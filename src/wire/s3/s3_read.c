@@ -34,25 +34,46 @@ static enum verdict judge(const struct s3_request *r, const char *prefix, const 
     return CONDITIONS_MET;
 }
 
-enum status s3_get_copy_source(struct s3_request *r, struct buf *name, struct file_name *out_name, struct file *out)
+static enum status name_copy_source(struct s3_request *r, struct s3_target *out)
 {
+    static const char version_mark[] = "?versionId=";
     const char *source = s3_or(s3_header(r, "x-amz-copy-source"), "");
+    struct buf decoded = {0};
     source += source[0] == '/';
-    const char *version = strstr(source, "?versionId=");
-    if (version != NULL && !s3_is(version, "?versionId=null"))
-        return s3_fail(r, 400, "InvalidArgument", "Cairn does not support versioning: the only version id is 'null'.");
+    const char *version = strstr(source, version_mark);
     enum status st = http_unescape(bytes_of(source, version != NULL ? (size_t)(version - source) : strlen(source)),
-                                   false, name);
-    buf_put_u8(name, 0);
-    char *slash = strchr((char *)name->p, '/');
-    if (st != ST_OK || slash == NULL || name_check_path(slash + 1, NULL) != ST_OK)
-        return s3_fail(r, 400, "InvalidArgument", "x-amz-copy-source must be BUCKET/KEY, URL-encoded.");
+                                   false, &decoded);
+    char *name = arena_string(&r->arena, buf_view(&decoded)), *slash = strchr(name, '/');
+    buf_deinit(&decoded);
+    if (st != ST_OK || slash == NULL || name_check_path(slash + 1, NULL) != ST_OK ||
+        (version != NULL && !version_id_is_valid(version + strlen(version_mark))))
+        return s3_fail(r, 400, "InvalidArgument",
+                       "x-amz-copy-source must be BUCKET/KEY, URL-encoded, and perhaps ?versionId=ID.");
     *slash = 0;
-    *out_name = (struct file_name){(const char *)name->p, slash + 1};
-    st = s3_authorize(r, out_name->bucket, MAY_READ);
-    if (st == ST_OK) st = file_get(&r->client, *out_name, out);
-    if (st != ST_OK || judge(r, "x-amz-copy-source-", out) == CONDITIONS_MET) return st;
+    *out = (struct s3_target){{name, slash + 1}, version != NULL ? version + strlen(version_mark) : NULL};
+    return ST_OK;
+}
+
+enum status s3_get_copy_source(struct s3_request *r, struct s3_target *out)
+{
+    enum status st = name_copy_source(r, out);
+    if (st == ST_OK) st = s3_load(r, out, true);
+    if (st == ST_OK) st = s3_require(r, out, S3_GET);
+    if (st == ST_OK && out->missing == BLOB_DELETED && out->version_id != NULL)
+        return s3_fail(r, 400, "InvalidRequest", "The source is a delete marker.");
+    if (st == ST_OK) st = s3_check_found(r, out);
+    if (st != ST_OK) return st;
+    s3_put_version_header(r, out);
+    if (judge(r, "x-amz-copy-source-", &out->object) == CONDITIONS_MET) return ST_OK;
     return s3_fail(r, 412, "PreconditionFailed", "The source does not meet a condition of the request.");
+}
+
+void s3_put_version_header(struct s3_request *r, const struct s3_target *t)
+{
+    struct version_id id = version_id_of(&t->object.version);
+    if (bucket_has_versions(&t->bucket))
+        http_transfer_header(r->transfer, t == &r->target ? "x-amz-version-id" : "x-amz-copy-source-version-id",
+                             id.text);
 }
 
 /* ---- checksums ---- */
@@ -83,7 +104,7 @@ static void part_checksum(const struct extent *part, char out[DIGEST_BASE64_MAX]
 
 struct download {
     struct s3_request *request;
-    struct file file;
+    struct file file; /* borrowed from the target */
     uint64_t offset, length;
     bool partial;
     uint64_t parts;                        /* if one part of a multipart object is asked for: how many it has */
@@ -135,6 +156,7 @@ static void put_validators(struct s3_request *r, const struct file *file)
     http_date(file->modified_ms, date);
     http_transfer_header(r->transfer, "Last-Modified", date);
     s3_put_etag_header(r, file->etag);
+    s3_put_version_header(r, &r->target);
 }
 
 static void put_stored_headers(struct s3_request *r, struct bytes attributes)
@@ -144,7 +166,7 @@ static void put_stored_headers(struct s3_request *r, struct bytes attributes)
     static const char *const overrides[] = {"response-content-type",        "response-cache-control",
                                             "response-content-disposition", "response-content-encoding",
                                             "response-content-language",    "response-expires"};
-    const char *tags = pairs_get(attributes, ATTRIBUTE_TAGS);
+    const char *tags = pairs_get(attributes, FILE_ATTRIBUTE_TAGS);
     for (size_t i = 0; i < ARRAY_COUNT(standard); i++) {
         const char *stored = pairs_get(attributes, overrides[i] + strlen("response-"));
         const char *value = s3_or(s3_param(r, overrides[i]), s3_or(stored, i == 0 ? "binary/octet-stream" : NULL));
@@ -152,7 +174,7 @@ static void put_stored_headers(struct s3_request *r, struct bytes attributes)
     }
     for (struct pair a; pairs_next(&attributes, &a);)
         if (s3_has_prefix(a.name, "x-amz-meta-")) http_transfer_header(r->transfer, a.name, a.value);
-    if (tags == NULL) return;
+    if (tags == NULL || !s3_may(r, &r->target, (struct s3_ask){S3_GET_TAGS})) return;
     char count[24];
     size_t tag_count = 1;
     for (; *tags != 0; tags++) tag_count += *tags == '&';
@@ -167,6 +189,8 @@ static void begin_download(struct download *d)
     char text[80];
     put_validators(r, &d->file);
     put_stored_headers(r, d->file.attributes);
+    s3_put_lock_headers(r);
+    if (d->file.version.replaced_ms == 0) s3_put_expiry_headers(r, SUBJECT_CURRENT, &d->file);
     http_transfer_header(r->transfer, "Accept-Ranges", "bytes");
     if (d->partial) {
         snprintf(text, sizeof text, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, d->offset, d->offset + d->length - 1,
@@ -199,8 +223,7 @@ static enum status send_piece(void *ctx, struct bytes data)
 static enum status send_object(struct s3_request *r, struct download *d)
 {
     enum verdict verdict = judge(r, "", &d->file);
-    if (verdict == PRECONDITION_FAILED)
-        return s3_fail(r, 412, "PreconditionFailed", "The object does not meet a condition of the request.");
+    if (verdict == PRECONDITION_FAILED) return s3_precondition_failed(r);
     if (verdict == NOT_MODIFIED) {
         put_validators(r, &d->file);
         return s3_answer_empty(r, 304);
@@ -217,11 +240,12 @@ static enum status send_object(struct s3_request *r, struct download *d)
 
 enum status s3_get_object(struct s3_request *r)
 {
-    struct download d = {.request = r};
-    enum status st = file_get(&r->client, r->name, &d.file);
-    if (st == ST_OK) st = send_object(r, &d);
-    file_deinit(&d.file);
-    return st;
+    struct bytes params = buf_view(&r->params);
+    bool is_unsigned = r->signature.kind == S3_ANONYMOUS && !access_is_logged_in(r->access, r->principal);
+    for (struct pair p; is_unsigned && pairs_next(&params, &p);)
+        if (s3_has_prefix(p.name, "response-"))
+            return s3_fail(r, 400, "InvalidRequest", "Only a signed request may choose its answer's headers.");
+    return send_object(r, &(struct download){r, r->target.object});
 }
 
 /* ---- GetObjectAttributes ---- */
@@ -261,13 +285,13 @@ static void put_object_parts(struct buf *xml, const struct file *file, uint64_t 
 
 enum status s3_get_object_attributes(struct s3_request *r)
 {
-    struct file file;
+    const struct file file = r->target.object;
     struct buf xml = {0};
     uint64_t after, max;
     if (!s3_parse_count(s3_or(s3_header(r, "x-amz-part-number-marker"), "0"), &after) ||
         !s3_parse_count(s3_or(s3_header(r, "x-amz-max-parts"), "1000"), &max))
         return s3_fail(r, 400, "InvalidArgument", "x-amz-part-number-marker and x-amz-max-parts must be numbers.");
-    enum status st = file_get(&r->client, r->name, &file);
+    enum status st = s3_permit(r, &r->target, (struct s3_ask){S3_GET_ATTRIBUTES});
     if (st != ST_OK) return st;
     put_validators(r, &file);
     s3_xml_begin(&xml, "GetObjectAttributesResponse");
@@ -281,6 +305,5 @@ enum status s3_get_object_attributes(struct s3_request *r)
         put_object_parts(&xml, &file, after, max);
     if (wants_attribute(r, "StorageClass")) s3_xml_text(&xml, "StorageClass", "STANDARD");
     if (wants_attribute(r, "ObjectSize")) s3_xml_number(&xml, "ObjectSize", file.size);
-    file_deinit(&file);
     return s3_answer_xml(r, &xml, "GetObjectAttributesResponse");
 }

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
-#include "base/mem.h"
 #include "data/data.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_internal.h"
@@ -49,6 +48,10 @@ const char *s3_error_code(const struct s3_request *r, enum status st, int *out_s
         {ST_NOT_FOUND, BLOB_NO_FILE, 404, "NoSuchKey"},
         {ST_NOT_FOUND, BLOB_NO_UPLOAD, 404, "NoSuchUpload"},
         {ST_NOT_FOUND, BLOB_NO_PART, 400, "InvalidPart"},
+        {ST_NOT_FOUND, BLOB_NO_VERSION, 404, "NoSuchVersion"},
+        {ST_NOT_FOUND, BLOB_DELETED, 404, "NoSuchKey"},
+        {ST_INVALID, BLOB_BUCKET_STATE, 409, "InvalidBucketState"},
+        {ST_INVALID, BLOB_NO_LOCKS, 400, "InvalidRequest"},
         {ST_EXISTS, BLOB_NOT_EMPTY, 409, "BucketNotEmpty"},
         {ST_INVALID, BLOB_NO_DETAIL, 400, "InvalidArgument"},
         {ST_TOO_LARGE, BLOB_NO_DETAIL, 400, "EntityTooLarge"},
@@ -86,6 +89,12 @@ static void answer_error(struct http_transfer *t, int status, const char *code, 
 
 void s3_refuse(struct http_transfer *t, const char *why) { answer_error(t, 403, "AccessDenied", why, NULL); }
 
+enum status s3_coded(struct s3_request *r, enum status st, const char *code)
+{
+    if (st != ST_OK) r->error_status = 400, r->error_code = code;
+    return st;
+}
+
 enum status s3_count_param(struct s3_request *r, const char *name, uint64_t most, uint64_t *value)
 {
     const char *text = s3_param(r, name);
@@ -99,48 +108,53 @@ enum status s3_count_param(struct s3_request *r, const char *name, uint64_t most
 
 bool s3_is_signature(const char *authorization) { return authorization != NULL && s3_has_prefix(authorization, "AWS"); }
 
-static enum status verify_signature(struct s3_request *r, const struct s3_options *options)
+/* Version 2 signs the bucket's name before the path, also if it is in the host's. */
+static bool verify_request(struct s3_request *r, const char *secret)
+{
+    struct http_head head = *r->head;
+    if (r->signature.kind == S3_SIGNED_V2 && r->bucket_in_host)
+        head.raw_path = arena_printf(&r->arena, "/%s%s", r->name.bucket, head.raw_path);
+    return s3_signature_verify(&r->signature, &head, buf_view(&r->params), secret);
+}
+
+enum status s3_verify_signature(struct s3_request *r, const char *form_policy)
 {
     struct s3_signature *s = &r->signature;
-    const struct access_key *key = policy_key(access_policy(options->access), bytes_str(s->key));
+    const struct access_key *key = policy_key(access_policy(r->access), bytes_str(s->key));
     bool known = key != NULL;
     r->principal = (struct principal){.role_id = known ? key->role_id : 0};
-    data_set_principal(r->client.session, r->principal);
-    r->verified = known && s3_signature_verify(s, r->head, buf_view(&r->params), key->secret);
-    enum status st = access_login_finish(options->access, &(struct login){"s3", options->peer, bytes_str(s->key)},
-                                         r->principal, r->verified, &r->client.err);
+    r->verified = known && (form_policy != NULL ? s3_signature_verify_form(s, form_policy, key->secret)
+                                                : verify_request(r, key->secret));
+    enum status st = access_login_finish(r->access, &(struct login){"s3", r->peer, bytes_str(s->key)}, r->principal,
+                                         r->verified, &r->client.err);
     if (st != ST_DENIED) return st;
     if (!known) return s3_fail(r, 403, "InvalidAccessKeyId", "No user has this access key.");
     return s3_fail(r, 403, "SignatureDoesNotMatch", "The signature does not match the request and the key's secret.");
 }
 
-static enum status require_login(struct s3_request *r)
-{
-    return access_check(r->access, r->principal, (struct access_object){ON_FILES, ""}, 0, &r->client.err);
-}
-
-static enum status authenticate(struct s3_request *r, const struct s3_options *options)
+static enum status authenticate(struct s3_request *r)
 {
     struct s3_signature *s = &r->signature;
     uint64_t now_s = blob_wall_ms(&r->client) / 1000;
     const char *authorization = s3_header(r, "authorization");
-    r->access = options->access;
-    r->principal = options->principal;
     if (authorization != NULL && !s3_is_signature(authorization) && access_is_locked(r->access))
-        return require_login(r); /* the node has checked this password or token */
+        return ST_OK; /* the node has checked this password or token */
     enum status st = s3_signature_parse(r->head, buf_view(&r->params), s, &r->client.err);
     if (st != ST_OK) return st;
     if (s->presigned && now_s >= s->expires_s) return s3_fail(r, 403, "AccessDenied", "Request has expired.");
-    if (!access_is_locked(r->access) || s->kind == S3_ANONYMOUS) return require_login(r);
+    if (!access_is_locked(r->access) || s->kind == S3_ANONYMOUS) return ST_OK;
     if (s->signed_s > now_s + CLOCK_SKEW_S_MAX || (!s->presigned && s->signed_s + CLOCK_SKEW_S_MAX < now_s))
         return s3_fail(r, 403, "RequestTimeTooSkewed",
                        "The request's time differs from the node's by over 15 minutes.");
-    return verify_signature(r, options);
+    return s3_verify_signature(r, NULL);
 }
 
-enum status s3_authorize(struct s3_request *r, const char *bucket, unsigned privileges)
+/* Gives the session to the user, so that the audit log names the user. For a stranger it stays the node's. */
+static enum status hand_over_session(struct s3_request *r)
 {
-    return data_authorize(r->client.session, (struct access_object){ON_FILES, bucket}, privileges, &r->client.err);
+    if (!access_is_logged_in(r->access, r->principal)) return ST_OK;
+    data_set_principal(r->client.session, r->principal);
+    return data_authorize(r->client.session, (struct access_object){ON_FILES, ""}, 0, &r->client.err);
 }
 
 /* ---- what is refused by name ---- */
@@ -149,19 +163,9 @@ enum status s3_authorize(struct s3_request *r, const char *bucket, unsigned priv
 static const struct {
     const char *subresource, *feature, *absent;
 } unsupported[] = {
-    {"versioning", "versioning", NULL},
-    {"lifecycle", "lifecycle rules", "NoSuchLifecycleConfiguration"},
-    {"policy", "bucket policies", "NoSuchBucketPolicy"},
-    {"policyStatus", "bucket policies", "NoSuchBucketPolicy"},
-    {"object-lock", "object lock", "ObjectLockConfigurationNotFoundError"},
-    {"retention", "object lock", NULL},
-    {"legal-hold", "object lock", NULL},
-    {"cors", "CORS", "NoSuchCORSConfiguration"},
     {"encryption", "server-side encryption", "ServerSideEncryptionConfigurationNotFoundError"},
     {"website", "static websites", "NoSuchWebsiteConfiguration"},
     {"replication", "replication between buckets", "ReplicationConfigurationNotFoundError"},
-    {"publicAccessBlock", "public access blocks", "NoSuchPublicAccessBlockConfiguration"},
-    {"ownershipControls", "ownership controls", "OwnershipControlsNotFoundError"},
     {"notification", "event notifications", NULL},
     {"logging", "access logs", NULL},
     {"requestPayment", "requester pays", NULL},
@@ -181,23 +185,21 @@ static enum status refuse_subresources(struct s3_request *r)
         if (s3_param(r, unsupported[i].subresource) == NULL) continue;
         if (unsupported[i].absent == NULL || !s3_is(r->head->method, "GET"))
             return s3_unsupported(r, unsupported[i].feature);
-        enum status st = s3_check_exists(r);
-        if (st != ST_OK) return st;
+        if (r->target.missing == BLOB_NO_BUCKET) return s3_check_found(r, &r->target);
         return s3_fail(r, 404, unsupported[i].absent, "The bucket has none: Cairn does not support %s.",
                        unsupported[i].feature);
     }
     return ST_OK;
 }
 
-static enum status refuse_headers(struct s3_request *r)
+enum status s3_refuse_headers(struct s3_request *r)
 {
     static const struct {
         const char *prefix, *feature;
     } rows[] = {
         {"x-amz-server-side-encryption", "server-side encryption"},
         {"x-amz-copy-source-server-side-encryption", "server-side encryption"},
-        {"x-amz-object-lock-", "object lock"},
-        {"x-amz-grant-", "access control lists"},
+        {"x-amz-grant-", "access control lists that are not canned"},
         {"x-amz-website-redirect-location", "static websites"},
         {"x-amz-write-offset-bytes", "appending through S3 (WebHDFS appends)"},
     };
@@ -205,16 +207,11 @@ static enum status refuse_headers(struct s3_request *r)
     for (struct pair h; pairs_next(&headers, &h);)
         for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
             if (s3_has_prefix(h.name, rows[i].prefix)) return s3_unsupported(r, rows[i].feature);
-    const char *acl = s3_or(s3_header(r, "x-amz-acl"), "private");
-    if (!s3_is(acl, "private") && !s3_has_prefix(acl, "bucket-owner-"))
-        return s3_unsupported(r, "access control lists other than 'private'");
-    if (bytes_equal_nocase(bytes_str(s3_or(s3_header(r, "x-amz-bucket-object-lock-enabled"), "")), "true"))
-        return s3_unsupported(r, "object lock");
     if (!s3_is(s3_or(s3_header(r, "x-amz-storage-class"), "STANDARD"), "STANDARD"))
         return s3_fail(r, 400, "InvalidStorageClass",
                        "The only storage class is STANDARD; redundancy is set per bucket.");
-    if (!s3_is(s3_or(s3_param(r, "versionId"), "null"), "null"))
-        return s3_fail(r, 400, "InvalidArgument", "Cairn does not support versioning: the only version id is 'null'.");
+    if (!version_id_is_valid(s3_or(r->target.version_id, VERSION_ID_NULL)))
+        return s3_fail(r, 400, "InvalidArgument", "That is no version id.");
     return ST_OK;
 }
 
@@ -238,84 +235,137 @@ static enum status refuse_unknown_params(struct s3_request *r)
 
 enum target { ON_SERVICE, ON_BUCKET, ON_OBJECT };
 
+enum permitting {
+    PERMIT_FIRST,     /* the operation runs only if it is permitted, and its target exists */
+    PERMIT_WITH_BODY, /* the operation calls s3_permit, because a policy may depend on the body */
+    PERMIT_AS_FORM,   /* even the signature is in the body */
+};
+
 struct route {
     enum target target;
     const char *method, *subresource; /* NULL: none */
+    enum s3_action action;
     enum status (*run)(struct s3_request *r);
+    enum permitting permitting;
 };
 
+/* Clients create their bucket unasked before they write, so that needs no more than writing does. */
 static const struct route routes[] = {
-    {ON_SERVICE, "GET", NULL, s3_list_buckets},
-    {ON_BUCKET, "GET", "location", s3_get_location},
-    {ON_BUCKET, "GET", "versioning", s3_get_versioning},
-    {ON_BUCKET, "GET", "versions", s3_list_versions},
-    {ON_BUCKET, "GET", "uploads", s3_list_uploads},
-    {ON_BUCKET, "GET", "acl", s3_get_acl},
-    {ON_BUCKET, "PUT", "acl", s3_put_acl},
-    {ON_BUCKET, "GET", "tagging", s3_get_tagging},
-    {ON_BUCKET, "PUT", "tagging", s3_put_tagging},
-    {ON_BUCKET, "DELETE", "tagging", s3_put_tagging},
-    {ON_BUCKET, "POST", "delete", s3_delete_objects},
-    {ON_BUCKET, "GET", NULL, s3_list_objects},
-    {ON_BUCKET, "HEAD", NULL, s3_head_bucket},
-    {ON_BUCKET, "PUT", NULL, s3_create_bucket},
-    {ON_BUCKET, "DELETE", NULL, s3_delete_bucket},
-    {ON_OBJECT, "POST", "uploads", s3_start_upload},
-    {ON_OBJECT, "PUT", "uploadId", s3_upload_part},
-    {ON_OBJECT, "GET", "uploadId", s3_list_parts},
-    {ON_OBJECT, "POST", "uploadId", s3_complete_upload},
-    {ON_OBJECT, "DELETE", "uploadId", s3_abort_upload},
-    {ON_OBJECT, "GET", "attributes", s3_get_object_attributes},
-    {ON_OBJECT, "GET", "acl", s3_get_acl},
-    {ON_OBJECT, "PUT", "acl", s3_put_acl},
-    {ON_OBJECT, "GET", "tagging", s3_get_tagging},
-    {ON_OBJECT, "PUT", "tagging", s3_put_tagging},
-    {ON_OBJECT, "DELETE", "tagging", s3_put_tagging},
-    {ON_OBJECT, "GET", NULL, s3_get_object},
-    {ON_OBJECT, "HEAD", NULL, s3_get_object},
-    {ON_OBJECT, "PUT", NULL, s3_put_object},
-    {ON_OBJECT, "DELETE", NULL, s3_delete_object},
+    {ON_SERVICE, "GET", NULL, S3_LIST_BUCKETS, s3_list_buckets},
+    {ON_BUCKET, "GET", "location", S3_GET_LOCATION, s3_get_location},
+    {ON_BUCKET, "GET", "versions", S3_LIST_VERSIONS, s3_list_versions},
+    {ON_BUCKET, "GET", "uploads", S3_LIST_UPLOADS, s3_list_uploads},
+    {ON_BUCKET, "GET", "versioning", S3_GET_VERSIONING, s3_get_versioning},
+    {ON_BUCKET, "PUT", "versioning", S3_PUT_VERSIONING, s3_put_versioning},
+    {ON_BUCKET, "GET", "acl", S3_GET_BUCKET_ACL, s3_get_acl},
+    {ON_BUCKET, "PUT", "acl", S3_PUT_BUCKET_ACL, s3_put_acl, PERMIT_WITH_BODY},
+    {ON_BUCKET, "GET", "tagging", S3_GET_BUCKET_TAGS, s3_get_tagging},
+    {ON_BUCKET, "PUT", "tagging", S3_PUT_BUCKET_TAGS, s3_put_tagging},
+    {ON_BUCKET, "DELETE", "tagging", S3_PUT_BUCKET_TAGS, s3_put_tagging},
+    {ON_BUCKET, "GET", "policy", S3_GET_POLICY, s3_get_policy},
+    {ON_BUCKET, "PUT", "policy", S3_PUT_POLICY, s3_put_policy},
+    {ON_BUCKET, "DELETE", "policy", S3_DELETE_POLICY, s3_delete_policy},
+    {ON_BUCKET, "GET", "policyStatus", S3_GET_POLICY_STATUS, s3_get_policy_status},
+    {ON_BUCKET, "GET", "publicAccessBlock", S3_GET_PUBLIC_BLOCK, s3_get_public_block},
+    {ON_BUCKET, "PUT", "publicAccessBlock", S3_PUT_PUBLIC_BLOCK, s3_put_public_block},
+    {ON_BUCKET, "DELETE", "publicAccessBlock", S3_PUT_PUBLIC_BLOCK, s3_delete_public_block},
+    {ON_BUCKET, "GET", "ownershipControls", S3_GET_OWNERSHIP, s3_get_ownership},
+    {ON_BUCKET, "PUT", "ownershipControls", S3_PUT_OWNERSHIP, s3_put_ownership},
+    {ON_BUCKET, "DELETE", "ownershipControls", S3_PUT_OWNERSHIP, s3_delete_ownership},
+    {ON_BUCKET, "GET", "cors", S3_GET_CORS, s3_get_cors},
+    {ON_BUCKET, "PUT", "cors", S3_PUT_CORS, s3_put_cors},
+    {ON_BUCKET, "DELETE", "cors", S3_PUT_CORS, s3_delete_cors},
+    {ON_BUCKET, "GET", "lifecycle", S3_GET_LIFECYCLE, s3_get_lifecycle},
+    {ON_BUCKET, "PUT", "lifecycle", S3_PUT_LIFECYCLE, s3_put_lifecycle},
+    {ON_BUCKET, "DELETE", "lifecycle", S3_PUT_LIFECYCLE, s3_delete_lifecycle},
+    {ON_BUCKET, "GET", "object-lock", S3_GET_LOCK, s3_get_lock},
+    {ON_BUCKET, "PUT", "object-lock", S3_PUT_LOCK, s3_put_lock},
+    {ON_BUCKET, "POST", "delete", S3_DELETE, s3_delete_objects, PERMIT_WITH_BODY},
+    {ON_BUCKET, "GET", NULL, S3_LIST, s3_list_objects},
+    {ON_BUCKET, "HEAD", NULL, S3_LIST, s3_head_bucket},
+    {ON_BUCKET, "PUT", NULL, S3_OTHER_WRITE, s3_create_bucket},
+    {ON_BUCKET, "POST", NULL, S3_PUT, s3_post_object, PERMIT_AS_FORM},
+    {ON_BUCKET, "DELETE", NULL, S3_DELETE_BUCKET, s3_delete_bucket},
+    {ON_OBJECT, "POST", "uploads", S3_PUT, s3_start_upload},
+    {ON_OBJECT, "PUT", "uploadId", S3_PUT, s3_upload_part},
+    {ON_OBJECT, "GET", "uploadId", S3_LIST_PARTS, s3_list_parts},
+    {ON_OBJECT, "POST", "uploadId", S3_PUT, s3_complete_upload},
+    {ON_OBJECT, "DELETE", "uploadId", S3_ABORT_UPLOAD, s3_abort_upload},
+    {ON_OBJECT, "GET", "attributes", S3_GET, s3_get_object_attributes},
+    {ON_OBJECT, "GET", "acl", S3_GET_ACL, s3_get_acl},
+    {ON_OBJECT, "PUT", "acl", S3_PUT_ACL, s3_put_acl, PERMIT_WITH_BODY},
+    {ON_OBJECT, "GET", "tagging", S3_GET_TAGS, s3_get_tagging},
+    {ON_OBJECT, "PUT", "tagging", S3_PUT_TAGS, s3_put_tagging, PERMIT_WITH_BODY},
+    {ON_OBJECT, "DELETE", "tagging", S3_DELETE_TAGS, s3_put_tagging},
+    {ON_OBJECT, "GET", "retention", S3_GET_RETENTION, s3_get_retention},
+    {ON_OBJECT, "PUT", "retention", S3_PUT_RETENTION, s3_put_retention},
+    {ON_OBJECT, "GET", "legal-hold", S3_GET_HOLD, s3_get_hold},
+    {ON_OBJECT, "PUT", "legal-hold", S3_PUT_HOLD, s3_put_hold},
+    {ON_OBJECT, "GET", NULL, S3_GET, s3_get_object},
+    {ON_OBJECT, "HEAD", NULL, S3_GET, s3_get_object},
+    {ON_OBJECT, "PUT", NULL, S3_PUT, s3_put_object},
+    {ON_OBJECT, "DELETE", NULL, S3_DELETE, s3_delete_object},
 };
 
-static const struct route *find_route(const struct s3_request *r, enum target target)
+static enum status refuse_method(struct s3_request *r)
 {
+    return s3_fail(r, 405, "MethodNotAllowed", "The method %s is not allowed on this resource.", r->head->method);
+}
+
+static bool only_reads(const struct s3_request *r) { return s3_is_among(r->head->method, "GET HEAD"); }
+
+static struct route find_route(const struct s3_request *r)
+{
+    enum target target = r->name.path[0] != 0 ? ON_OBJECT : r->name.bucket[0] != 0 ? ON_BUCKET : ON_SERVICE;
     for (const struct route *route = routes; route < routes + ARRAY_COUNT(routes); route++)
         if (route->target == target && s3_is(r->head->method, route->method) &&
             (route->subresource == NULL || s3_param(r, route->subresource) != NULL))
-            return route;
-    return NULL;
+            return *route;
+    enum s3_action action = target == ON_SERVICE ? S3_LIST_BUCKETS : only_reads(r) ? S3_OTHER_READ : S3_OTHER_WRITE;
+    return (struct route){target, .action = action, .run = refuse_method};
 }
 
-/* The list of buckets shows only those that the client may read. Clients create their bucket unasked before they write. */
-static unsigned privileges_of(const struct route *route, enum target target, bool reads)
+enum status s3_check_key(struct s3_request *r)
 {
-    if (target == ON_SERVICE) return 0;
-    if (reads) return MAY_READ;
-    bool writes = target == ON_OBJECT || route == NULL || route->run == s3_delete_objects ||
-                  route->run == s3_create_bucket;
-    return writes ? MAY_WRITE : MAY_ADMINISTER;
+    enum status st = name_check_path(r->name.path, &r->client.err);
+    return s3_coded(r, st, st == ST_TOO_LARGE ? "KeyTooLongError" : "InvalidURI");
 }
 
-static enum status dispatch(struct s3_request *r)
+static enum status load_target(struct s3_request *r, const struct route *route)
 {
-    enum target target = r->name.path[0] != 0 ? ON_OBJECT : r->name.bucket[0] != 0 ? ON_BUCKET : ON_SERVICE;
-    const struct route *route = find_route(r, target);
-    bool plain = route == NULL || route->subresource == NULL;
-    bool reads = s3_is(r->head->method, "GET") || s3_is(r->head->method, "HEAD");
-    enum status st = target == ON_OBJECT ? name_check_path(r->name.path, &r->client.err) : ST_OK;
-    if (st != ST_OK) {
-        r->error_status = 400;
-        r->error_code = st == ST_TOO_LARGE ? "KeyTooLongError" : "InvalidURI";
-        return st;
-    }
-    st = s3_authorize(r, r->name.bucket, privileges_of(route, target, reads));
-    if (st == ST_OK) st = refuse_headers(r);
+    struct s3_target *t = &r->target;
+    *t = (struct s3_target){r->name, s3_param(r, "versionId")};
+    bool with_object = (s3_actions[route->action].flags & ACTION_NEEDS_OBJECT) != 0 &&
+                       name_check_path(r->name.path, NULL) == ST_OK &&
+                       version_id_is_valid(s3_or(t->version_id, VERSION_ID_NULL));
+    return route->target != ON_SERVICE ? s3_load(r, t, with_object) : ST_OK;
+}
+
+static enum status check_target(struct s3_request *r)
+{
+    const struct s3_target *t = &r->target;
+    if (t->missing == BLOB_DELETED || t->missing == BLOB_NO_FILE)
+        http_transfer_header(r->transfer, "x-amz-delete-marker", t->missing == BLOB_DELETED ? "true" : "false");
+    if (t->missing != BLOB_DELETED) return s3_check_found(r, t);
+    s3_put_version_header(r, t);
+    if (t->version_id == NULL) return s3_check_found(r, t);
+    http_transfer_header(r->transfer, "Allow", "DELETE");
+    return s3_fail(r, 405, "MethodNotAllowed", "The version is a delete marker, which can only be deleted.");
+}
+
+static enum status dispatch(struct s3_request *r, const struct route *route)
+{
+    bool plain = route->subresource == NULL, is_form = route->permitting == PERMIT_AS_FORM;
+    bool waits_for_body = route->permitting == PERMIT_WITH_BODY && r->target.missing == BLOB_NO_DETAIL;
+    enum status st = route->target == ON_OBJECT ? s3_check_key(r) : ST_OK;
+    if (st == ST_OK && !is_form)
+        st = waits_for_body ? s3_admit(r, route->action) : s3_require(r, &r->target, route->action);
+    if (st == ST_OK) st = hand_over_session(r);
+    if (st == ST_OK) st = s3_refuse_headers(r);
     if (st == ST_OK && plain) st = refuse_subresources(r);
-    if (st == ST_OK && plain && !reads) st = refuse_unknown_params(r);
-    if (st != ST_OK) return st;
-    if (route != NULL) return route->run(r);
-    if (target == ON_BUCKET && s3_is(r->head->method, "POST")) return s3_unsupported(r, "uploads by HTML forms");
-    return s3_fail(r, 405, "MethodNotAllowed", "The method %s is not allowed on this resource.", r->head->method);
+    if (st == ST_OK && plain && !only_reads(r)) st = refuse_unknown_params(r);
+    if (st == ST_OK && !is_form && s3_actions[route->action].name != NULL) st = check_target(r);
+    return st == ST_OK ? route->run(r) : st;
 }
 
 static void drop_query_headers(struct s3_request *r)
@@ -328,35 +378,69 @@ static void drop_query_headers(struct s3_request *r)
     r->params = kept;
 }
 
+static struct file_name name_of(struct s3_request *r, struct bytes bucket_in_host)
+{
+    const char *path = r->head->path + 1;
+    if (bucket_in_host.n != 0) return (struct file_name){arena_string(&r->arena, bucket_in_host), path};
+    size_t length = strcspn(path, "/");
+    return (struct file_name){arena_string(&r->arena, bytes_of(path, length)), path + length + (path[length] != 0)};
+}
+
+/* A page can read even an error, such as that its link has expired, only with the bucket's CORS headers. */
+static enum status refuse_with_cors(struct s3_request *r, enum status st)
+{
+    struct error cause = r->client.err;
+    r->principal = (struct principal){0};
+    r->target.name = r->name;
+    if (s3_header(r, "origin") != NULL && s3_load(r, &r->target, false) == ST_OK) s3_apply_cors(r);
+    r->client.err = cause;
+    return st;
+}
+
+static enum status serve(struct s3_request *r, struct http_head *head, struct buf *lifted_headers)
+{
+    bool is_preflight = s3_is(head->method, "OPTIONS");
+    enum status st = http_query_pairs(bytes_str(head->query), &r->params, &r->client.err);
+    if (st == ST_OK && !is_preflight) st = authenticate(r);
+    if (st != ST_OK) return refuse_with_cors(r, st);
+    if (r->signature.presigned) {
+        s3_lift_query_headers(head->headers, buf_view(&r->params), lifted_headers);
+        head->headers = buf_view(lifted_headers);
+        drop_query_headers(r);
+    }
+    struct route route = find_route(r);
+    st = load_target(r, &route);
+    if (st != ST_OK || is_preflight) return st == ST_OK ? s3_preflight(r) : st;
+    s3_apply_cors(r);
+    return dispatch(r, &route);
+}
+
 void s3_handle(const struct s3_options *options, struct http_transfer *t)
 {
     struct http_head head = *http_transfer_head(t);
-    struct s3_request r = {.transfer = t, .head = &head};
+    struct s3_request r = {.transfer = t,
+                           .head = &head,
+                           .access = options->access,
+                           .peer = options->peer,
+                           .foreign = options->foreign,
+                           .principal = options->foreign == NULL ? options->principal : (struct principal){0},
+                           .bucket_in_host = options->bucket.n != 0};
     struct buf headers = {0};
-    char *bucket = mem_strdup(head.path + 1), *slash = strchr(bucket, '/');
     uint8_t id[8];
-    if (slash != NULL) *slash = 0;
-    r.name = (struct file_name){bucket, slash != NULL ? slash + 1 : ""};
-    blob_client_open(&r.client, options->service, options->principal);
+    r.name = name_of(&r, options->bucket);
+    blob_client_open(&r.client, options->service, PRINCIPAL_NODE);
     blob_random(&r.client, id, sizeof id);
     digest_hex(bytes_of(id, sizeof id), r.id);
     http_transfer_header(t, "x-amz-request-id", r.id);
-
-    enum status st = http_query_pairs(bytes_str(head.query), &r.params, &r.client.err);
-    if (st == ST_OK) st = authenticate(&r, options);
-    if (st == ST_OK && r.signature.presigned) {
-        s3_lift_query_headers(head.headers, buf_view(&r.params), &headers);
-        head.headers = buf_view(&headers);
-        drop_query_headers(&r);
-    }
-    if (st == ST_OK) st = dispatch(&r);
+    enum status st = serve(&r, &head, &headers);
     if (st != ST_OK && !http_transfer_begun(t)) {
         int status;
         const char *code = s3_error_code(&r, st, &status);
         answer_error(t, status, code, r.client.err.text, r.id);
     }
     blob_client_close(&r.client);
+    s3_target_deinit(&r.target);
+    arena_deinit(&r.arena);
     buf_deinit(&r.params);
     buf_deinit(&headers);
-    mem_free(bucket);
 }

@@ -324,7 +324,9 @@ bool s3_signature_verify_trailer(struct s3_signature *s, struct digest_value sha
 
 /* ---- version 2 ---- */
 
-static bool is_subresource(const char *name)
+/* Clients leave the newer subresources out of the signature. A link must not: otherwise whoever may put an object by it could
+ * also lock the object. */
+static bool is_subresource(const char *name, bool in_link)
 {
     static const char *const names[] = {"accelerate",     "acl",         "analytics",  "cors",        "delete",
                                         "inventory",      "lifecycle",   "location",   "logging",     "metrics",
@@ -334,7 +336,8 @@ static bool is_subresource(const char *name)
                                         "versions",       "website"};
     for (size_t i = 0; i < ARRAY_COUNT(names); i++)
         if (strcmp(name, names[i]) == 0) return true;
-    return s3_has_prefix(name, "response-");
+    return s3_has_prefix(name, "response-") ||
+           (in_link && s3_is_among(name, "legal-hold ownershipControls policyStatus publicAccessBlock retention"));
 }
 
 static bool matches_v2(const struct s3_signature *s, const struct http_head *head, struct bytes params,
@@ -353,7 +356,7 @@ static bool matches_v2(const struct s3_signature *s, const struct http_head *hea
     buf_printf(&text, "%s%s", head->raw_path, after_path);
     pairs = sorted_pairs(params, &count);
     for (size_t i = 0; i < count; i++) {
-        if (!is_subresource(pairs[i].name)) continue;
+        if (!is_subresource(pairs[i].name, s->presigned)) continue;
         buf_printf(&text, "%c%s%s%s", separator, pairs[i].name, pairs[i].value[0] != 0 ? "=" : "", pairs[i].value);
         separator = '&';
     }
@@ -397,4 +400,42 @@ bool s3_signature_verify(struct s3_signature *s, const struct http_head *head, s
 {
     ASSERT(s->kind != S3_ANONYMOUS && strlen(secret) <= S3_SECRET_MAX);
     return s->kind == S3_SIGNED_V4 ? verify_v4(s, head, params, secret) : verify_v2(s, head, params, secret);
+}
+
+/* ---- forms ---- */
+
+enum status s3_signature_parse_form(struct bytes fields, struct s3_signature *out, struct error *err)
+{
+    struct s3_signature s = {0};
+    bool has_policy = pairs_get(fields, "policy") != NULL, whole = !has_policy;
+    if (pairs_get(fields, "x-amz-credential") != NULL || pairs_get(fields, "x-amz-signature") != NULL) {
+        s.kind = S3_SIGNED_V4;
+        whole = has_policy && bytes_equal(param(fields, "x-amz-algorithm"), BYTES_LIT(V4_ALGORITHM)) &&
+                take_credential(param(fields, "x-amz-credential"), &s) &&
+                copy_text(param(fields, "x-amz-signature"), s.value, sizeof s.value);
+    } else if (pairs_get(fields, "awsaccesskeyid") != NULL || pairs_get(fields, "signature") != NULL) {
+        s.kind = S3_SIGNED_V2;
+        whole = has_policy && copy_text(param(fields, "awsaccesskeyid"), s.key, sizeof s.key) &&
+                copy_text(param(fields, "signature"), s.value, sizeof s.value);
+    }
+    if (!whole)
+        return error_set(
+            err, ST_INVALID,
+            "A signed form has a policy, and either x-amz-algorithm, x-amz-credential and x-amz-signature, or AWSAccessKeyId and signature.");
+    *out = s;
+    return ST_OK;
+}
+
+bool s3_signature_verify_form(const struct s3_signature *s, const char *policy, const char *secret)
+{
+    char computed[HEX_BYTES];
+    if (s->kind == S3_SIGNED_V4) {
+        struct digest_value key = signing_key_v4(secret, bytes_str(s->scope));
+        struct digest_value signature = digest_hmac(DIGEST_SHA256, digest_view(&key), bytes_str(policy));
+        digest_hex(digest_view(&signature), computed);
+    } else {
+        struct digest_value signature = digest_hmac(DIGEST_SHA1, bytes_str(secret), bytes_str(policy));
+        digest_base64(&signature, computed);
+    }
+    return same_signature(computed, s->value);
 }

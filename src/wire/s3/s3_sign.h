@@ -35,6 +35,10 @@ bool s3_signature_verify(struct s3_signature *s, const struct http_head *head, s
  * has. The signature of a presigned URL covers all of them. */
 void s3_lift_query_headers(struct bytes headers, struct bytes params, struct buf *out);
 
+/* The same two for a form, which signs its field "policy". `fields` have names in lower case. */
+enum status s3_signature_parse_form(struct bytes fields, struct s3_signature *out, struct error *err);
+bool s3_signature_verify_form(const struct s3_signature *s, const char *policy, const char *secret);
+
 /* Verify the links of the chain that begins with a verified request's signature, and make `claimed` the newest link.
  * `sha256` is that of the chunk's data, or of the trailer's lines. */
 bool s3_signature_verify_chunk(struct s3_signature *s, struct digest_value sha256, const char *claimed);

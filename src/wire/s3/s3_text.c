@@ -21,13 +21,56 @@ bool s3_parse_time(const char *text, uint64_t *out_s)
     return false;
 }
 
-void s3_format_time(uint64_t wall_ms, char out[32])
+/* Takes `count` digits off *text, after the character `before` unless that is 0. Below 0: they are not there. */
+static int take_digits(const char **text, char before, int count)
 {
-    time_t seconds = (time_t)MIN(wall_ms / 1000, 253402300799u); /* the end of the year 9999 */
+    int value = 0;
+    if (before != 0 && **text != before) return -1;
+    for (*text += before != 0; count > 0; count--, (*text)++) {
+        if (**text < '0' || **text > '9') return -1;
+        value = value * 10 + (**text - '0');
+    }
+    return value;
+}
+
+/* "T00:00:00.5+02:00", as milliseconds since the day began in UTC. */
+static bool parse_time_of_day(const char *text, int64_t *out_ms)
+{
+    int hour = take_digits(&text, 'T', 2), minute = take_digits(&text, ':', 2), second = take_digits(&text, ':', 2);
+    if (hour < 0 || hour > 23 || minute < 0 || minute > 59 || second < 0 || second > 59) return false;
+    *out_ms = ((hour * 60 + minute) * 60 + second) * (int64_t)1000;
+    if (*text == '.')
+        for (int64_t unit = 100; *++text >= '0' && *text <= '9'; unit /= 10) *out_ms += unit * (*text - '0');
+    if (*text != '+' && *text != '-') return strcmp(text, "Z") == 0;
+    int64_t sign = *text++ == '+' ? 1 : -1;
+    hour = take_digits(&text, 0, 2);
+    minute = take_digits(&text, ':', 2);
+    *out_ms -= sign * (hour * 60 + minute) * 60000;
+    return hour >= 0 && hour <= 23 && minute >= 0 && minute <= 59 && *text == 0;
+}
+
+bool s3_parse_iso_time(const char *text, uint64_t *out_ms)
+{
+    int year = take_digits(&text, 0, 4), month = take_digits(&text, '-', 2), day = take_digits(&text, '-', 2);
+    struct tm tm = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
+    int64_t ms = 0;
+    if (year < 1970 || (*text != 0 && !parse_time_of_day(text, &ms))) return false;
+    ms += (int64_t)timegm(&tm) * 1000;
+    *out_ms = (uint64_t)ms;
+    return tm.tm_mon == month - 1 && tm.tm_mday == day &&
+           *out_ms <= S3_TIME_MS_MAX; /* timegm moves a day that does not exist */
+}
+
+void s3_format_exact_time(uint64_t wall_ms, char out[32])
+{
+    time_t seconds = (time_t)(MIN(wall_ms, S3_TIME_MS_MAX) / 1000);
     struct tm tm;
     gmtime_r(&seconds, &tm);
-    strftime(out, 32, "%Y-%m-%dT%H:%M:%S.000Z", &tm); /* whole seconds, as in Last-Modified */
+    size_t length = strftime(out, 32, "%Y-%m-%dT%H:%M:%S", &tm);
+    snprintf(out + length, 32 - length, ".%03uZ", (unsigned)(wall_ms % 1000));
 }
+
+void s3_format_time(uint64_t wall_ms, char out[32]) { s3_format_exact_time(wall_ms - wall_ms % 1000, out); }
 
 /* Takes digits off *text. A number that is too large becomes the largest. */
 static bool take_number(const char **text, uint64_t *out)
@@ -72,4 +115,22 @@ bool s3_etag_listed(const char *list, const char *etag)
         if (bytes_equal(item, bytes_str(etag))) return true;
     }
     return false;
+}
+
+bool s3_is_among(const char *text, const char *words)
+{
+    while (*words != 0) {
+        size_t length = strcspn(words, " ");
+        if (strncmp(text, words, length) == 0 && text[length] == 0) return true;
+        words += length + (words[length] != 0);
+    }
+    return false;
+}
+
+const char *s3_terminated(struct bytes text, struct buf *out)
+{
+    buf_clear(out);
+    buf_put_bytes(out, text);
+    buf_put_u8(out, 0);
+    return (const char *)out->p;
 }

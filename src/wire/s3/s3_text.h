@@ -9,7 +9,11 @@
 
 /* Seconds since 1970 from "20130524T000000Z", or from "Fri, 24 May 2013 00:00:00 GMT" (also with "+0000"). */
 bool s3_parse_time(const char *text, uint64_t *out_s);
-void s3_format_time(uint64_t wall_ms, char out[32]); /* "2013-05-24T00:00:00.000Z" */
+/* Milliseconds since 1970 from "2013-05-24", or from "2013-05-24T00:00:00" with an optional fraction and "Z" or "+02:00". */
+bool s3_parse_iso_time(const char *text, uint64_t *out_ms);
+#define S3_TIME_MS_MAX ((uint64_t)253402300799999)         /* the end of the year 9999 */
+void s3_format_exact_time(uint64_t wall_ms, char out[32]); /* "2013-05-24T00:00:00.000Z" */
+void s3_format_time(uint64_t wall_ms, char out[32]);       /* the same in whole seconds, as Last-Modified has */
 
 enum s3_range {
     S3_RANGE_MALFORMED, /* or several ranges: HTTP has such a header ignored */
@@ -24,6 +28,11 @@ bool s3_etag_listed(const char *list, const char *etag);
 
 /* Digits only, and no overflow. */
 bool s3_parse_count(const char *text, uint64_t *out);
+
+/* Is the text one of the words, which have a blank between them? */
+bool s3_is_among(const char *text, const char *words);
+/* Replaces the content of `out` by the text and a zero. */
+const char *s3_terminated(struct bytes text, struct buf *out);
 
 static inline bool s3_has_prefix(const char *text, const char *prefix)
 {

@@ -7,6 +7,7 @@
 #include <limits.h>
 
 #include "base/mem.h"
+#include "base/pairs.h"
 #include "blob/files/names.h"
 #include "wire/s3/s3_text.h"
 
@@ -121,9 +122,18 @@ const char *s3_xml_child_text(const struct s3_element *parent, const char *name)
     return child != NULL ? child->text : NULL;
 }
 
+enum status s3_xml_check(const struct s3_element *parent, const char *single, const char *repeated, struct error *err)
+{
+    for (const struct s3_element *child = parent->first_child; child != NULL; child = child->next)
+        if (!s3_is_among(child->name, repeated) &&
+            (!s3_is_among(child->name, single) || s3_xml_child(parent, child->name) != child))
+            return error_set(err, ST_INVALID, "%.80s is unknown in %.80s, or comes twice.", child->name, parent->name);
+    return ST_OK;
+}
+
 void s3_xml_begin(struct buf *out, const char *root)
 {
-    bool plain = strcmp(root, "Error") == 0; /* clients look for errors without a namespace */
+    bool plain = s3_is_among(root, "Error PostResponse"); /* clients look for these without a namespace */
     buf_printf(out, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<%s%s>", root,
                plain ? "" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"");
 }
@@ -170,3 +180,13 @@ void s3_xml_time(struct buf *out, const char *name, uint64_t wall_ms)
 }
 
 void s3_xml_etag(struct buf *out, const char *etag) { buf_printf(out, "<ETag>&quot;%s&quot;</ETag>", etag); }
+
+void s3_xml_tags(struct buf *out, struct bytes tags)
+{
+    for (struct pair tag; pairs_next(&tags, &tag);) {
+        s3_xml_open(out, "Tag");
+        s3_xml_text(out, "Key", tag.name);
+        s3_xml_text(out, "Value", tag.value);
+        s3_xml_close(out, "Tag");
+    }
+}

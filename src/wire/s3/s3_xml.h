@@ -25,6 +25,8 @@ enum status s3_xml_parse(struct bytes document, const char *root, uint64_t salt,
 void s3_xml_free(struct s3_element *root);
 const struct s3_element *s3_xml_child(const struct s3_element *parent, const char *name); /* NULL: none */
 const char *s3_xml_child_text(const struct s3_element *parent, const char *name);         /* NULL: none */
+/* ST_INVALID with a text unless each child is named in one of the two lists of words, and those of `single` come once. */
+enum status s3_xml_check(const struct s3_element *parent, const char *single, const char *repeated, struct error *err);
 
 void s3_xml_begin(struct buf *out, const char *root); /* the declaration and the root's start tag */
 void s3_xml_open(struct buf *out, const char *name);
@@ -35,5 +37,6 @@ void s3_xml_number(struct buf *out, const char *name, uint64_t number);
 void s3_xml_flag(struct buf *out, const char *name, bool flag);
 void s3_xml_time(struct buf *out, const char *name, uint64_t wall_ms);
 void s3_xml_etag(struct buf *out, const char *etag);
+void s3_xml_tags(struct buf *out, struct bytes tags); /* a Tag element for each pair */
 
 #endif

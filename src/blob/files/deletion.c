@@ -1,0 +1,110 @@
+/* deletion.c - deletes files and versions, many in one transaction.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "blob/files/files_internal.h"
+
+enum { DELETE_BATCH = 64 }; /* manifests read at a time */
+
+struct deleting {
+    const char *name;
+    struct bucket bucket;
+    struct deletion **sorted; /* by path, so that two transactions lock in the same order */
+    size_t count;
+};
+
+static enum status ask_guard(const struct deletion *d, const struct file *file)
+{
+    return d->guard.check != NULL ? d->guard.check(d->guard.ctx, file) : ST_OK;
+}
+
+static enum status remove_version(struct blob_client *c, struct file_name name, struct deletion *d)
+{
+    struct file version;
+    bool found;
+    enum status st = history_find(c, name, d->version_id, DATA_EXCLUSIVE, &version, &found);
+    if (st == ST_OK) d->refusal = ask_guard(d, found ? &version : NULL);
+    if (st == ST_OK && found && d->refusal == ST_OK) st = history_remove(c, name, &version, d->bypasses_governance);
+    if (st == ST_DENIED) d->refusal = st, st = ST_OK;
+    d->version = version.version;
+    file_deinit(&version);
+    return st;
+}
+
+static enum status delete_current(struct blob_client *c, const struct deleting *all, struct deletion *d,
+                                  const struct file *current)
+{
+    struct file_name name = {all->name, d->path};
+    struct file marker = {0};
+    bool has_marker = false;
+    enum status st = ST_OK;
+    if (current == NULL && d->guard.check != NULL && bucket_has_versions(&all->bucket))
+        st = history_find(c, name, NULL, DATA_EXCLUSIVE, &marker, &has_marker);
+    d->version = marker.version;
+    if (st == ST_OK && current == NULL && !has_marker && d->guard.check != NULL) return ST_OK; /* no marker is added */
+    if (st == ST_OK) d->refusal = ask_guard(d, has_marker ? &marker : current);
+    if (st == ST_OK && d->refusal == ST_OK) st = history_delete(c, &all->bucket, name, current, &d->version);
+    file_deinit(&marker);
+    return st;
+}
+
+static enum status delete_batch(struct blob_client *c, const struct deleting *all, struct deletion **batch,
+                                size_t count)
+{
+    struct buf storage[DELETE_BATCH] = {0};
+    struct bytes keys[DELETE_BATCH] = {{0}};
+    struct data_value values[DELETE_BATCH];
+    struct file *files = mem_zalloc(count * sizeof *files);
+    for (size_t i = 0; i < count; i++)
+        keys[i] = name_key(ROW_FILE, (struct file_name){all->name, batch[i]->path}, "", &storage[i]);
+    enum status st = blob_get_many(c, keys, count, DATA_EXCLUSIVE, values);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (values[i].found) st = manifest_keep(c, keys[i], values[i].value, &files[i]);
+    for (size_t i = 0; st == ST_OK && i < count; i++) {
+        batch[i]->refusal = ST_OK;
+        if (batch[i]->version_id != NULL)
+            st = remove_version(c, (struct file_name){all->name, batch[i]->path}, batch[i]);
+        else st = delete_current(c, all, batch[i], values[i].found ? &files[i] : NULL);
+    }
+    for (size_t i = 0; i < count; i++) {
+        file_deinit(&files[i]);
+        buf_deinit(&storage[i]);
+    }
+    mem_free(files);
+    return st;
+}
+
+/* A path that comes again begins a new batch, which reads what the batch before has left of it. */
+static enum status delete_body(struct blob_client *c, void *ctx)
+{
+    struct deleting *all = ctx;
+    enum status st = bucket_get(c, all->name, &all->bucket);
+    for (size_t at = 0, end; st == ST_OK && at < all->count; at = end) {
+        end = at + 1;
+        while (end < MIN(all->count, at + DELETE_BATCH) &&
+               strcmp(all->sorted[end]->path, all->sorted[end - 1]->path) != 0)
+            end++;
+        st = delete_batch(c, all, all->sorted + at, end - at);
+        if (st == ST_OK) st = data_yield(c->session, &c->err);
+    }
+    file_deinit(&all->bucket.root);
+    return st;
+}
+
+static int compare_deletions(const void *a, const void *b)
+{
+    const struct deletion *x = *(struct deletion *const *)a, *y = *(struct deletion *const *)b;
+    int order = strcmp(x->path, y->path);
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+enum status file_delete(struct blob_client *c, const char *bucket, struct deletion *deletions, size_t count)
+{
+    struct deleting all = {.name = bucket, .sorted = mem_alloc((count + 1) * sizeof *all.sorted), .count = count};
+    for (size_t i = 0; i < count; i++) all.sorted[i] = &deletions[i];
+    qsort(all.sorted, count, sizeof *all.sorted, compare_deletions);
+    enum status st = blob_transact(c, BLOB_LATEST, delete_body, &all);
+    mem_free(all.sorted);
+    return st;
+}

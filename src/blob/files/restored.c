@@ -1,0 +1,47 @@
+/* restored.c - the settings of a bucket that a restore must not bring back as they were.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "blob/files/restored.h"
+
+#include "blob/files/lifecycle.h"
+
+enum { LAYOUT_BYTES = 2 }; /* before the manifest */
+
+/* Appends the attribute of the bucket's rules, if it has any, with all disabled. True if one was enabled. */
+static bool put_disabled_rules(const struct bucket *bucket, struct buf *attributes)
+{
+    struct buf stored = {0}, disabled = {0};
+    struct bytes rules = lifecycle_rules_of(bucket, &stored);
+    bool changed = false;
+    for (struct lifecycle_rule rule; lifecycle_next(&rules, &rule);) {
+        changed = changed || (rule.flags & RULE_ENABLED) != 0;
+        rule.flags &= ~(uint64_t)RULE_ENABLED;
+        lifecycle_put(&disabled, &rule);
+    }
+    if (disabled.n != 0) pairs_put(attributes, BUCKET_LIFECYCLE, lifecycle_text(buf_view(&disabled), &stored));
+    buf_deinit(&stored);
+    buf_deinit(&disabled);
+    return changed;
+}
+
+const char *bucket_row_for_restore(struct buf *value, bool is_renamed)
+{
+    struct bucket bucket = {0};
+    struct buf attributes = {0};
+    if (value->n < LAYOUT_BYTES ||
+        !manifest_decode(bytes_of(value->p + LAYOUT_BYTES, value->n - LAYOUT_BYTES), &bucket.root))
+        return NULL;
+    struct bytes old = bucket.root.attributes;
+    bool drops_policy = is_renamed && pairs_get(old, BUCKET_POLICY) != NULL;
+    for (struct pair a; pairs_next(&old, &a);)
+        if (strcmp(a.name, BUCKET_LIFECYCLE) != 0 && !(drops_policy && strcmp(a.name, BUCKET_POLICY) == 0))
+            pairs_put(&attributes, a.name, a.value);
+    bool disables = put_disabled_rules(&bucket, &attributes);
+    bucket.root.attributes = buf_view(&attributes);
+    bucket.root.extents = (struct bytes){0};
+    value->n = LAYOUT_BYTES;
+    manifest_encode(&bucket.root, value);
+    buf_deinit(&attributes);
+    if (drops_policy && disables) return "without its policy, and with its lifecycle rules disabled";
+    if (drops_policy) return "without its policy, which has its former name in it";
+    return disables ? "with its lifecycle rules disabled" : NULL;
+}
