@@ -137,7 +137,11 @@ bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql
     if (data_principal(txn->data).is_lent)
         return sql_fail(err, "42501", "permission denied to set a role in code that runs with its owner's rights");
     if (strcmp(role, "none") == 0 || strcmp(role, session_user(txn)) == 0) return true;
-    if (!may_become(txn, role)) return sql_fail(err, "42501", "permission denied to set role \"%s\"", role);
+    const char *user = sql_settings_get(txn->settings, "session_authorization", NULL);
+    bool is_open_to_user = strcmp(user, session_user(txn)) == 0 || privileges_user_is_member(txn, user, role) ||
+                           privileges_role_administers(txn, user);
+    if (!may_become(txn, role) || !is_open_to_user)
+        return sql_fail(err, "42501", "permission denied to set role \"%s\"", role);
     return role_named(txn, role) != NULL || sql_fail(err, "22023", "role \"%s\" does not exist", role);
 }
 
@@ -446,12 +450,21 @@ static bool check_through_view(struct sql_txn *txn, const struct relation *view,
            deny(relation, err);
 }
 
+/* By this setting pg_dump makes sure that nobody has put a view in place of a table. */
+static bool check_view_allowed(const struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    return relation->kind != OBJECT_VIEW || relation->oid < OID_FIRST_USER ||
+           strcasestr(sql_settings_get(txn->settings, "restrict_nonsystem_relation_kind", NULL), "view") == NULL ||
+           sql_fail(err, "55000", "access to non-system view \"%s\" is restricted", relation->name);
+}
+
 /* The relations of the cluster are not the database's, so they need the user's own grant, also through a view. */
 bool privileges_check_query(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)
 {
     for (size_t i = 0; i < description->access_count; i++) {
         const struct query_access *access = &description->accesses[i];
         const struct query_dependency *used = &description->dependencies[access->dependency];
+        if (!check_view_allowed(txn, used->relation, err)) return false;
         unsigned needed = access->writes ? needed_to_write(description, used) : MAY_READ;
         bool is_own = access->view == NULL || used->relation->oid < OID_FIRST_USER;
         if (privileges_check_grants(txn, used->relation, is_own ? needed : 0, err)) {

@@ -335,6 +335,7 @@ const struct relation *const *schema_objects(struct sql_names *names, size_t *ou
 
 /* The namespaces that search_path names and that exist; with `implicit`, also the temporary one and pg_catalog. */
 size_t schema_search_path(struct sql_names *names, bool implicit, uint32_t *out, size_t out_max);
+bool schema_path_begins_temporary(struct sql_names *names); /* also if that namespace does not exist yet */
 
 int relation_find_column(const struct relation *relation, const char *name);    /* its position, or -1 */
 int relation_column_by_number(const struct relation *relation, int16_t number); /* the same */

@@ -271,6 +271,17 @@ size_t schema_search_path(struct sql_names *names, bool implicit, uint32_t *out,
     return count;
 }
 
+bool schema_path_begins_temporary(struct sql_names *names)
+{
+    char name[NAME_BYTES_MAX + 1];
+    for (const char *list = names->settings->search_path; next_path_name(&list, name);) {
+        if (strcmp(name, "pg_temp") == 0) return true;
+        uint32_t oid = schema_find_namespace(names, strcmp(name, "$user") == 0 ? names->user : name);
+        if (oid != 0 && (oid != OID_NAMESPACE_CAIRN || strcmp(name, "$user") != 0)) break;
+    }
+    return false;
+}
+
 static bool is_system_namespace(uint32_t oid) { return oid < OID_FIRST_USER && oid != OID_NAMESPACE_PUBLIC; }
 
 static const struct relation *find_in(struct sql_names *names, uint32_t namespace_oid, const char *name)

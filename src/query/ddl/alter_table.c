@@ -97,7 +97,8 @@ static bool add_column(struct ddl *ddl, struct relation *table, const PgQuery__A
 static bool check_type_can_change(struct ddl *ddl, const struct relation *table, int position)
 {
     const struct relation *view;
-    if (!view_using_column(ddl, table, position, &view)) return false;
+    if (!views_check_routines(ddl, table, (size_t)position) || !view_using_column(ddl, table, position, &view))
+        return false;
     if (view != NULL && view->routine != NULL)
         return sql_fail(ddl->err, "0A000", "cannot alter type of a column used by function %s", view->name);
     if (view != NULL) {
@@ -169,13 +170,17 @@ static bool retype_identity(struct ddl *ddl, const struct relation *table, const
 }
 
 /* In PostgreSQL every USING of a statement sees the old row; here the changes are made one after the other. */
+static bool fail_retyped(struct ddl *ddl)
+{
+    return sql_unsupported(ddl->err, "USING with a column whose type the same statement changes");
+}
+
 static bool note_retyped(struct ddl *ddl, const struct relation *table, int position,
                          const struct row_expression *conversion)
 {
     for (size_t i = 0; i < BUF_COUNT(ddl->retyped, int16_t); i++) {
         int earlier = relation_column_by_number(table, BUF_ITEMS(ddl->retyped, int16_t)[i]);
-        if (earlier >= 0 && row_expression_describe(conversion)->used_columns[earlier])
-            return sql_unsupported(ddl->err, "USING with a column whose type the same statement changes");
+        if (earlier >= 0 && row_expression_describe(conversion)->used_columns[earlier]) return fail_retyped(ddl);
     }
     buf_put(&ddl->retyped, &table->columns[position].number, sizeof(int16_t));
     return true;
@@ -205,6 +210,8 @@ static bool alter_type(struct ddl *ddl, struct relation *table, int position, co
     if (definition->raw_default != NULL
             ? !row_expression_bind(ddl->txn, definition->raw_default, &options, ddl->arena, &conversion, ddl->err)
             : !row_expression_parse(ddl->txn, itself, &options, ddl->arena, &conversion, ddl->err)) {
+        if (definition->raw_default != NULL && ddl->retyped.n != 0 && strcmp(ddl->err->sqlstate, "42883") == 0)
+            return fail_retyped(ddl);
         if (definition->raw_default != NULL || strcmp(ddl->err->sqlstate, "42804") != 0) return false;
         struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
         sql_error_set(ddl->err, "42804", "column \"%s\" cannot be cast automatically to type %s", column->name,

@@ -137,6 +137,9 @@ static bool read_definition(struct ddl *ddl, PgQuery__Node *const *options, size
         if (strstr(" locale lc_collate lc_ctype provider deterministic version ",
                    arena_printf(ddl->arena, " %s ", option->defname)) == NULL)
             return sql_fail(ddl->err, "42601", "collation attribute \"%s\" not recognized", option->defname);
+        for (size_t k = 0; k < i; k++)
+            if (strcmp(options[k]->def_elem->defname, option->defname) == 0)
+                return sql_fail(ddl->err, "42601", "conflicting or redundant options");
     }
     struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
     const char *locale = find_option(ddl, options, count, "locale");

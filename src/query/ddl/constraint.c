@@ -62,7 +62,7 @@ static bool add_check(struct ddl *ddl, struct relation *table, struct constraint
 static bool is_plain_unique(const struct index *index)
 {
     for (size_t i = 0; i < index->key_count; i++)
-        if (index->keys[i].column < 0) return false;
+        if (index->keys[i].column < 0 || index->keys[i].collation != 0) return false;
     return index->unique && index->valid && index->predicate_sql == NULL;
 }
 

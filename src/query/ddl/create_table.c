@@ -98,6 +98,8 @@ bool column_add(struct ddl *ddl, struct relation *table, const PgQuery__ColumnDe
     int32_t typmod = -1;
     bool serial = type != TYPE_NONE, nullable = false, has_value = serial;
     if (!serial && !query_resolve_type(ddl->txn, definition->type_name, &type, &typmod, ddl->err)) return false;
+    if (type == TYPE_UNKNOWN)
+        return sql_fail(ddl->err, "42P16", "column \"%s\" has a pseudo-type", definition->colname);
     struct column *column = column_append(ddl, table, definition->colname, type, typmod);
     if (column == NULL || (serial && !create_owned_sequence(ddl, table, column, NULL, 0))) return false;
     const PgQuery__CollateClause *collate = definition->coll_clause;
@@ -200,6 +202,8 @@ bool constraints_add(struct ddl *ddl, uint32_t table_oid, PgQuery__Node *const *
 
 static bool copy_columns(struct ddl *ddl, struct relation *table, const struct relation *source, uint32_t options)
 {
+    if (source->kind == OBJECT_SEQUENCE)
+        return sql_fail(ddl->err, "42809", "relation \"%s\" is invalid in LIKE clause", source->name);
     for (size_t i = 0; i < source->column_count; i++) {
         const struct column *from = &source->columns[i];
         struct column *column = column_append(ddl, table, from->name, from->type, from->typmod);
@@ -233,7 +237,7 @@ static int *shifted_columns(const struct relation *table, const int *columns, si
 }
 
 static bool copy_constraint(struct ddl *ddl, struct relation *table, const struct constraint *from,
-                            const struct index *index, int first)
+                            const struct index *index, int first, uint32_t options)
 {
     struct constraint *constraint = OBJECT_APPEND(table, table->constraints, table->constraint_count);
     *constraint = (struct constraint){.name = object_text(table, index != NULL ? index->name : from->name),
@@ -245,18 +249,18 @@ static bool copy_constraint(struct ddl *ddl, struct relation *table, const struc
                                       .deferrable = from->deferrable,
                                       .initially_deferred = from->initially_deferred,
                                       .validated = true};
-    constraint->deferrable = from->deferrable;
-    constraint->initially_deferred = from->initially_deferred;
+    if ((options & LIKE_COMMENTS) != 0 && index == NULL) constraint->comment = object_text(table, from->comment);
     if (from->kind == CONSTRAINT_EXCLUSION) exclusion_copy(table, constraint, from);
     return catalog_new_oid(ddl->txn, &constraint->oid, ddl->err);
 }
 
 static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relation *source, const struct index *from,
-                       int first)
+                       int first, uint32_t options)
 {
     struct relation *table = ddl_edit(ddl, table_oid);
     struct index *index = table != NULL ? index_append(ddl, table) : NULL;
     if (index == NULL) return false;
+    if ((options & LIKE_COMMENTS) != 0) index->comment = object_text(table, from->comment);
     index->primary = from->primary;
     index->unique = from->unique;
     index->method = from->method;
@@ -291,7 +295,8 @@ static bool copy_index(struct ddl *ddl, uint32_t table_oid, const struct relatio
         written.keys[i] = index->keys[exclusion != NULL ? exclusion_key_of(exclusion, i) : i];
     index->name = object_text(table, ddl_choose_name(ddl, table->namespace_oid, table->name,
                                                      primary ? NULL : index_key_names(ddl, table, &written), label));
-    return (constraint == NULL || copy_constraint(ddl, table, constraint, index, first)) && index_finish(ddl, table);
+    return (constraint == NULL || copy_constraint(ddl, table, constraint, index, first, options)) &&
+           index_finish(ddl, table);
 }
 
 static bool copy_constraints(struct ddl *ddl, uint32_t table_oid, const PgQuery__TableLikeClause *like)
@@ -304,11 +309,11 @@ static bool copy_constraints(struct ddl *ddl, uint32_t table_oid, const PgQuery_
     int first = relation_find_column(table, source->columns[0].name);
     for (size_t i = 0; (like->options & LIKE_CONSTRAINTS) != 0 && i < source->constraint_count; i++)
         if (source->constraints[i].kind == CONSTRAINT_CHECK &&
-            !copy_constraint(ddl, table, &source->constraints[i], NULL, first))
+            !copy_constraint(ddl, table, &source->constraints[i], NULL, first, like->options))
             return false;
     if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; (like->options & LIKE_INDEXES) != 0 && i < source->index_count; i++)
-        if (!copy_index(ddl, table_oid, source, &source->indexes[i], first)) return false;
+        if (!copy_index(ddl, table_oid, source, &source->indexes[i], first, like->options)) return false;
     return true;
 }
 
@@ -341,6 +346,20 @@ bool table_check_placement(struct ddl *ddl, const char *tablespace, const char *
            sql_unsupported(ddl->err, "a table access method");
 }
 
+/* For PARTITION OF, whose list adds no columns. */
+static bool check_refined_once(struct ddl *ddl, const struct relation *table, const PgQuery__CreateStmt *node)
+{
+    bool *seen = ARENA_ARRAY(ddl->arena, bool, table->column_count + 1);
+    for (size_t i = 0; i < node->n_table_elts; i++) {
+        const PgQuery__Node *element = node->table_elts[i];
+        int position = NODE_IS(element, COLUMN_DEF) ? relation_find_column(table, element->column_def->colname) : -1;
+        if (position >= 0 && seen[position])
+            return sql_fail(ddl->err, "42701", "column \"%s\" specified more than once", element->column_def->colname);
+        if (position >= 0) seen[position] = true;
+    }
+    return true;
+}
+
 bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
 {
     if (node->n_inh_relations > 0 && node->partbound == NULL) return sql_unsupported(ddl->err, "table inheritance");
@@ -352,7 +371,8 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         return false;
     if (table == NULL) return true;
     if (!tuning_set_options(ddl, table, node->options, node->n_options, false)) return false;
-    if (node->partbound != NULL && !partition_copy_columns(ddl, table, node)) return false;
+    if (node->partbound != NULL && !(partition_copy_columns(ddl, table, node) && check_refined_once(ddl, table, node)))
+        return false;
     for (size_t i = 0; i < node->n_table_elts; i++) {
         const PgQuery__Node *element = node->table_elts[i];
         const struct relation *source;

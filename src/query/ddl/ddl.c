@@ -327,8 +327,11 @@ bool ddl_creation_namespace(struct ddl *ddl, const PgQuery__RangeVar *name, uint
     const char *schema = name->schemaname;
     if (*name->catalogname != 0 && strcmp(name->catalogname, ddl->txn->names.database_name) != 0)
         return sql_unsupported(ddl->err, "a cross-database reference");
-    if (strcmp(schema, "pg_temp") == 0 || (name->relpersistence[0] == 't' && *schema == 0))
-        return temporary_namespace(ddl, out);
+    if (*schema != 0 ? strcmp(schema, "pg_temp") == 0
+                     : name->relpersistence[0] == 't' || schema_path_begins_temporary(&ddl->txn->names))
+        return name->relpersistence[0] != 'u'
+                   ? temporary_namespace(ddl, out)
+                   : sql_fail(ddl->err, "42P16", "only temporary relations may be created in temporary schemas");
     if (name->relpersistence[0] == 't')
         return sql_fail(ddl->err, "42P16", "cannot create temporary relation in non-temporary schema");
     if (*schema != 0) *out = schema_find_namespace(&ddl->txn->names, schema);

@@ -92,6 +92,8 @@ bool texts_rename_column(struct ddl *ddl, struct relation *table, const char *fr
  * The column at `position` is to be called `name`: it is renamed, or added if position is column_count. With a NULL name
  * it is dropped. */
 bool views_follow_column(struct ddl *ddl, const struct relation *table, size_t position, const char *name);
+/* Fails if a view reads the table's rows from a function, and so would not follow a change of this column. */
+bool views_check_routines(struct ddl *ddl, const struct relation *table, size_t position);
 /* Rewrites every stored text that names this object. NULL names: any object of the schema. */
 bool texts_rename_object(struct ddl *ddl, const char *from_schema, const char *from_name, const char *to_schema,
                          const char *to_name);

@@ -206,19 +206,24 @@ bool grants_forget_defaults(struct sql_txn *txn, const char *role, struct sql_er
     return forget_in(txn, DEFAULT_PRIVILEGES, role, err) && forget_in(txn, DEFAULT_DATABASE_GRANTS, role, err);
 }
 
-static bool take_defaults(struct ddl *ddl, struct relation *object)
+static void apply_defaults(struct ddl *ddl, struct relation *object, struct default_list list, bool adds)
 {
-    struct default_list list;
-    if (!defaults_read(ddl->txn, DEFAULT_PRIVILEGES, false, &list, ddl->err)) return false;
-    for (size_t i = 0; i < 2 * list.count; i++) { /* first what is taken away, then what is added */
-        const struct default_entry *entry = &list.entries[i % list.count];
-        bool adds = i >= list.count;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct default_entry *entry = &list.entries[i];
         if (default_is_of_owner(entry) != adds && (entry->scope == 0 || entry->scope == object->namespace_oid) &&
             strcmp(entry->name, sql_txn_user(ddl->txn)) == 0 &&
             entry->object_kind == (char)(object->kind == OBJECT_VIEW ? OBJECT_TABLE : object->kind) &&
             privileges_role_exists(ddl->txn, &entry->grant))
             grants_change(object, entry->grant, adds);
     }
+}
+
+static bool take_defaults(struct ddl *ddl, struct relation *object)
+{
+    struct default_list list;
+    if (!defaults_read(ddl->txn, DEFAULT_PRIVILEGES, false, &list, ddl->err)) return false;
+    apply_defaults(ddl, object, list, false);
+    apply_defaults(ddl, object, list, true);
     return true;
 }
 

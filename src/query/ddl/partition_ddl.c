@@ -297,7 +297,8 @@ bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent,
         return sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist",
                         (above == NULL ? of_parent : of_partition)->relname);
     if (!ddl_check_owner(ddl, parent)) return false;
-    return (partition_parent_oid(table) == parent->oid && partition_index(table, above) != NULL) ||
+    return (partition_parent_oid(table) == parent->oid && partition_index(table, above) != NULL &&
+            partition_index(parent, below) == partition_index(parent, above)) ||
            sql_fail(ddl->err, "42P17", "cannot attach index \"%s\" as a partition of index \"%s\"", below->name,
                     above->name);
 }
@@ -450,6 +451,19 @@ static bool check_not_inherited(struct ddl *ddl, const struct relation *table, c
            sql_fail(ddl->err, "42P16", "\"%s\" of partition \"%s\" is inherited", command->name, table->name);
 }
 
+/* After ONLY ... ADD PRIMARY KEY, which makes the parent's columns NOT NULL. */
+static bool check_partitions_not_null(struct ddl *ddl, const struct relation *parent)
+{
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = partition_of(ddl, parent->oid, i);
+        for (size_t k = 0; k < parent->column_count; k++)
+            if (parent->columns[k].not_null && !partition->columns[k].not_null)
+                return sql_fail(ddl->err, "42P16", "column \"%s\" of partition \"%s\" must be NOT NULL too",
+                                parent->columns[k].name, partition->name);
+    }
+    return true;
+}
+
 bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool recurse,
                       bool is_only_command)
 {
@@ -486,7 +500,8 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
             return sql_fail(ddl->err, "42P16", "constraint must be added to child tables too");
         if (*command->def->constraint->indexname != 0)
             return sql_unsupported(ddl->err, "USING INDEX on a table with PARTITION BY");
-        return alter_table_command(ddl, table, command, false) && partitions_follow(ddl, oid, recurse || !has_index);
+        return alter_table_command(ddl, table, command, false) && partitions_follow(ddl, oid, recurse || !has_index) &&
+               check_partitions_not_null(ddl, ddl_object(ddl, oid));
     }
     case COMMAND(AlterConstraint): return alter_all(ddl, oid, command);
     case COMMAND(SetRelOptions): return sql_unsupported(ddl->err, "this ALTER of a table with PARTITION BY");

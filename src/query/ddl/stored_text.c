@@ -269,7 +269,8 @@ bool view_resolve(struct ddl *ddl, const PgQuery__Node *query, struct resolve_op
     if (!sql_parse(bytes_str(text), ddl->arena, &parsed, ddl->err) ||
         (options.rename.name == NULL && !bind_resolve_query(&builder, parsed->stmts[0]->stmt, &options, &again))) {
         ddl->err->position = 0;
-        return false;
+        if (strcmp(ddl->err->sqlstate, "42702") != 0) return false;
+        return sql_unsupported(ddl->err, "a view with a column of USING whose name another item of FROM has too");
     }
     *out = text;
     return walk(&(struct rewrite){ddl, lock_named}, &parsed->base);
@@ -788,7 +789,7 @@ static bool check_views_of_routine(struct ddl *ddl, const struct relation *routi
         if (search.changed)
             return sql_fail(
                 ddl->err, "0A000",
-                "adding or dropping a column of \"%s\" is not supported while view \"%s\" reads its rows from function %s",
+                "changing the columns of \"%s\" is not supported while view \"%s\" reads its rows from function %s",
                 table->name, users[i]->name, routine->name);
     }
     return true;
@@ -800,16 +801,25 @@ static bool returns_rows_of(const struct relation *object, const struct relation
            (object->routine->result_relation == table->oid || object->routine->result == type_of_rows(table->oid));
 }
 
-bool views_follow_column(struct ddl *ddl, const struct relation *table, size_t position, const char *name)
+bool views_check_routines(struct ddl *ddl, const struct relation *table, size_t position)
 {
-    if (!views_save_resolved(ddl, table->oid)) return false;
     size_t count;
     const struct relation *const *objects = schema_linked(&ddl->txn->names, ddl->arena,
                                                           link_of_id(LINK_USES, table->oid), &count);
-    bool renamed = position != table->column_count && name != NULL;
-    for (size_t i = 0; i < count && !renamed; i++)
+    for (size_t i = 0; i < count; i++)
         if (returns_rows_of(objects[i], table) && !check_views_of_routine(ddl, objects[i], table, position))
             return false;
+    return true;
+}
+
+bool views_follow_column(struct ddl *ddl, const struct relation *table, size_t position, const char *name)
+{
+    bool renamed = position != table->column_count && name != NULL;
+    if (!views_save_resolved(ddl, table->oid) || (!renamed && !views_check_routines(ddl, table, position)))
+        return false;
+    size_t count;
+    const struct relation *const *objects = schema_linked(&ddl->txn->names, ddl->arena,
+                                                          link_of_id(LINK_USES, table->oid), &count);
     /* Routines come first: a body is bound through the views that it names, which can't be bound once they have the new name. */
     for (int routines = 1; routines >= 0; routines--)
         for (size_t i = 0; i < count; i++)

@@ -25,6 +25,8 @@ static bool exact_combine(struct call *call, struct value *state, const struct v
 static bool exact_step(struct call *call, struct value *state, const struct value *args)
 {
     struct value row[] = {value_int(1), args[0], args[0]};
+    if (2 * args[0].scale > NUMERIC_SCALE_MAX) /* its square would be rounded */
+        return sql_unsupported(call->context->error, "the variance of a number with over 8,191 decimal places");
     return numeric_multiply(call->context, args[0], args[0], &row[2]) && exact_combine(call, state, row);
 }
 

@@ -178,9 +178,11 @@ static bool check_result_row(struct routine_frame *frame, struct typed_value val
 bool frame_add_result(struct routine_frame *frame, struct typed_value value)
 {
     struct arena *arena = &frame->result_memory;
-    if (frame->result_type.type == TYPE_VOID) value.value = value_string("");
-    else if (!check_result_row(frame, value) || !frame_convert(frame, value, frame->result_type, &value.value))
+    if (frame->result_type.type == TYPE_VOID) {
+        if (value.type != TYPE_VOID) value.value = value_string("");
+    } else if (!check_result_row(frame, value) || !frame_convert(frame, value, frame->result_type, &value.value)) {
         return false;
+    }
     if (!frame->compiled->routine->returns_set) {
         frame->result = value_copy(arena, value.value);
         return true;
@@ -541,8 +543,7 @@ static bool check_final_statement(struct routine_frame *frame, const uint32_t *t
     bool fits = count == (layout != NULL ? layout->shape.count : 1);
     for (size_t i = 0; fits && types != NULL && i < count; i++) {
         uint32_t wanted = layout != NULL ? layout->shape.types[i] : routine->result;
-        /* A literal in quotes, or NULL, is described as text. */
-        fits = types[i] == wanted || types[i] == TYPE_TEXT || cast_allowed(types[i], wanted, CAST_ASSIGNMENT);
+        fits = types[i] == wanted || cast_allowed(types[i], wanted, CAST_ASSIGNMENT);
     }
     return fits || sql_fail(frame->err, "42P13", "return type mismatch in function declared to return %s",
                             type_format(&frame->context, routine->result, -1));

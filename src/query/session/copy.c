@@ -39,6 +39,7 @@ struct copy {
 
 struct copy_texts {
     const char *format, *delimiter, *null, *quote, *escape, *encoding;
+    bool has_header, has_freeze;
 };
 
 static bool read_option(struct copy *copy, const PgQuery__DefElem *option, struct copy_texts *texts,
@@ -72,6 +73,9 @@ static bool read_option(struct copy *copy, const PgQuery__DefElem *option, struc
     bool header = strcmp(name, "header") == 0, match = header && text != NULL && strcasecmp(text, "match") == 0,
          on = true;
     if (!header && strcmp(name, "freeze") != 0) return sql_fail(err, "42601", "option \"%s\" not recognized", name);
+    bool *seen = header ? &texts->has_header : &texts->has_freeze;
+    if (*seen) return sql_fail(err, "42601", "conflicting or redundant options");
+    *seen = true;
     if (!match && !option_bool(option, arena, &on, err)) return false;
     if (header) copy->header = match ? HEADER_MATCH : on ? HEADER_PRESENT : HEADER_NONE;
     return true;

@@ -6,6 +6,7 @@
 #include "data/access/role_options.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/row_security.h"
+#include "query/catalog/user_types.h"
 #include "query/ddl/ddl.h"
 #include "query/ddl/grants.h"
 #include "query/document/collection.h"
@@ -66,6 +67,8 @@ static bool add_membership(struct role_statement *statement, bool grant, const c
     if (strcmp(group, "pg_read_all_data") == 0) change.privileges = MAY_READ;
     else if (strcmp(group, "pg_write_all_data") == 0) change.privileges = MAY_INSERT | MAY_UPDATE | MAY_DELETE;
     else if (strcmp(group, "pg_monitor") == 0) change.privileges = MAY_MONITOR;
+    else if (strncmp(group, "pg_", 3) == 0 && privileges_role_id(statement->session->txn, group) == 0)
+        return sql_fail(statement->err, "0A000", "the predefined role \"%s\" is not supported", group);
     else change.object = (struct access_object){ON_ROLE, group};
     return add(statement, change);
 }
@@ -703,6 +706,36 @@ static bool grant_on_named(struct role_statement *statement, const PgQuery__Gran
                                                                                       privileges);
 }
 
+/* Nothing is stored for a type or a language, which everybody may use. */
+static bool check_usable_exists(struct role_statement *statement, PgQuery__ObjectType kind, const PgQuery__Node *node)
+{
+    if (kind == OBJECT_TYPE(LANGUAGE)) {
+        const char *name = node->string->sval;
+        if (strcmp(name, "c") == 0 || strcmp(name, "internal") == 0)
+            return sql_fail(statement->err, "42809", "language \"%s\" is not trusted", name);
+        return strcmp(name, "sql") == 0 || strcmp(name, "plpgsql") == 0 ||
+               sql_fail(statement->err, "42704", "language \"%s\" does not exist", name);
+    }
+    size_t count = node->list->n_items;
+    const char *name = node->list->items[count - 1]->string->sval;
+    struct type_use found = schema_find_type(&statement->session->txn->names,
+                                             count > 1 ? node->list->items[count - 2]->string->sval : NULL, name);
+    if (found.type == TYPE_NONE) return sql_fail(statement->err, "42704", "type \"%s\" does not exist", name);
+    if (modifier_is_domain(found.modifier)) return true;
+    if (type_is_array(found.type)) return sql_fail(statement->err, "0LP01", "cannot set privileges of array types");
+    return kind != OBJECT_TYPE(DOMAIN) || sql_fail(statement->err, "42809", "\"%s\" is not a domain", name);
+}
+
+static bool grant_what_all_hold(struct role_statement *statement, const PgQuery__GrantStmt *node)
+{
+    if (!node->is_grant || node->grant_option)
+        return sql_unsupported(statement->err, "REVOKE or a grant option on a type or a language");
+    bool ok = catalog_refresh(statement->session->txn, statement->err);
+    for (size_t i = 0; ok && i < node->n_objects; i++)
+        ok = check_usable_exists(statement, node->objtype, node->objects[i]);
+    return ok;
+}
+
 static bool grant_privileges(struct role_statement *statement, const PgQuery__GrantStmt *node)
 {
     unsigned privileges;
@@ -710,9 +743,7 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
     if (node->grantor != NULL &&
         strcmp(ddl_role_name(statement->session->txn, node->grantor), sql_txn_user(statement->session->txn)) != 0)
         return sql_fail(statement->err, "0A000", "grantor must be current user");
-    if (is_held_by_all(node))
-        return (node->is_grant && !node->grant_option) ||
-               sql_unsupported(statement->err, "REVOKE or a grant option on a type or a language");
+    if (is_held_by_all(node)) return grant_what_all_hold(statement, node);
     bool ok = read_privileges(statement, node, &privileges) && catalog_refresh(statement->session->txn, statement->err);
     for (size_t i = 0; ok && i < node->n_objects; i++)
         ok = grant_on_named(statement, node, node->objects[i], privileges);
@@ -820,6 +851,15 @@ bool roles_handles(const PgQuery__Node *node)
            (node->node_case == PG_QUERY__NODE__NODE_GRANT_STMT && !is_on_routines(node->grant_stmt)); /* that is DDL */
 }
 
+static bool alter_role(struct role_statement *statement, const PgQuery__AlterRoleStmt *node)
+{
+    const char *role = role_name(statement, node->role);
+    statement->tag = "ALTER ROLE";
+    if (!add_options(statement, role, node->options, node->n_options, node->action >= 0)) return false;
+    return statement->changes.n != 0 || privileges_role_id(statement->session->txn, role) != 0 ||
+           is_unlisted_user(statement, role) || sql_fail(statement->err, "42704", "role \"%s\" does not exist", role);
+}
+
 static bool read_statement(struct role_statement *statement, PgQuery__Node *node)
 {
     switch (node->node_case) {
@@ -843,10 +883,7 @@ static bool read_statement(struct role_statement *statement, PgQuery__Node *node
     case PG_QUERY__NODE__NODE_CREATE_ROLE_STMT: return create_role(statement, node->create_role_stmt);
     case PG_QUERY__NODE__NODE_DROP_ROLE_STMT: return drop_roles(statement, node->drop_role_stmt);
     case PG_QUERY__NODE__NODE_GRANT_ROLE_STMT: return grant_roles(statement, node->grant_role_stmt);
-    default:
-        statement->tag = "ALTER ROLE";
-        return add_options(statement, role_name(statement, node->alter_role_stmt->role), node->alter_role_stmt->options,
-                           node->alter_role_stmt->n_options, node->alter_role_stmt->action >= 0);
+    default: return alter_role(statement, node->alter_role_stmt);
     }
 }
 

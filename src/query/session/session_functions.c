@@ -130,6 +130,9 @@ static bool current_schemas(struct call *call, const struct value *arguments, st
         names[i] = text_result(call, schema_namespace_name(&session->txn->names, path[i]));
     if (call->argument_count > 0) return array_make(call->context, TYPE_NAME, names, count, out);
     *out = count > 0 ? names[0] : value_null();
+    if (schema_find_namespace(&session->txn->names, "pg_temp") == 0 &&
+        schema_path_begins_temporary(&session->txn->names))
+        *out = value_string("pg_temp");
     return true;
 }
 

@@ -116,6 +116,7 @@ struct savepoint {
     uint64_t data;
     struct catalog_mark catalog;
     size_t deferred_bytes, deferred_trigger_bytes, timing_bytes, settings_undo, listen_bytes;
+    bool read_only;
 };
 
 enum block_state { BLOCK_NONE, BLOCK_OPEN, BLOCK_FAILED };

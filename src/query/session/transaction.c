@@ -201,7 +201,8 @@ struct savepoint transaction_mark(struct sql_session *session)
                               .listen_bytes = session->listen_requests.n,
                               .deferred_trigger_bytes = session->txn->storage->deferred_triggers.n,
                               .timing_bytes = session->txn->storage->timings.n,
-                              .settings_undo = session->settings.undo_count};
+                              .settings_undo = session->settings.undo_count,
+                              .read_only = session->settings.read_only};
 }
 
 void transaction_roll_back(struct sql_session *session, const struct savepoint *mark)
@@ -307,6 +308,16 @@ static bool add_savepoint(struct sql_session *session, const char *name, struct 
     return true;
 }
 
+/* Unlike other settings, READ ONLY ends with the savepoint under which it was set. */
+static bool allow_writes_again(struct sql_settings *settings, struct sql_error *err)
+{
+    bool started = settings->transaction_started;
+    settings->transaction_started = false;
+    bool ok = sql_settings_set(settings, "transaction_read_only", "off", SETTING_LOCAL, err);
+    settings->transaction_started = started;
+    return ok;
+}
+
 static bool leave_savepoint(struct sql_session *session, const char *name, bool roll_back, struct sql_error *err)
 {
     if (!check_in_block(session, roll_back ? "ROLLBACK TO SAVEPOINT" : "RELEASE SAVEPOINT", err)) return false;
@@ -316,6 +327,8 @@ static bool leave_savepoint(struct sql_session *session, const char *name, bool 
     if (depth == 0) return sql_fail(err, "3B001", "savepoint \"%s\" does not exist", name);
     portals_leave_savepoint(session, depth, roll_back);
     if (roll_back) transaction_roll_back(session, &savepoints[depth - 1]);
+    if (session->settings.read_only && !savepoints[depth - 1].read_only && !allow_writes_again(&session->settings, err))
+        return false;
     session->transaction.savepoints.n = (roll_back ? depth : depth - 1) * sizeof *savepoints;
     session->transaction.block = BLOCK_OPEN;
     return true;

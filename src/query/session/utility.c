@@ -458,6 +458,10 @@ static bool run_vacuum(struct sql_session *session, struct portal *portal, const
             const char *name = node->rels[i]->vacuum_relation->va_cols[k]->string->sval;
             if (relation_find_column(table, name) < 0)
                 return sql_fail(err, "42703", "column \"%s\" of relation \"%s\" does not exist", name, table->name);
+            if (!analyze) return sql_fail(err, "0A000", "ANALYZE option must be specified with a column list");
+            for (size_t earlier = 0; earlier < k; earlier++)
+                if (strcmp(node->rels[i]->vacuum_relation->va_cols[earlier]->string->sval, name) == 0)
+                    return sql_fail(err, "42701", "column \"%s\" appears more than once", name);
         }
         if ((privileges_held(session->txn, table) & MAY_OWN) == 0) {
             if (all == NULL)

@@ -253,6 +253,7 @@ static struct plan *bind_subquery_item(struct binder *binder, const PgQuery__Ran
     if (!ok) return NULL;
     *out = ARENA_NEW(binder->arena, struct from_item);
     (*out)->columns = query.results;
+    (*out)->is_subquery = true;
     return add_item(binder, *out, syntax->alias) ? query.plan : NULL;
 }
 

@@ -100,7 +100,15 @@ static bool select_from_row(struct binder *binder, const PgQuery__MultiAssignRef
                             const PgQuery__Node **out_node, struct expr **out_value)
 {
     size_t count = 0, at = (size_t)ref->colno - 1;
-    if (NODE_IS(ref->source, ROW_EXPR)) {
+    bool expands = false;
+    for (size_t i = 0; NODE_IS(ref->source, ROW_EXPR) && i < ref->source->row_expr->n_args; i++)
+        expands |= ends_in_star(ref->source->row_expr->args[i]);
+    if (expands) {
+        if (at == 0) *subquery = bind_expr(binder, ref->source);
+        if (*subquery == NULL) return false;
+        count = (*subquery)->shape->count;
+        if (at < count) *out_value = bind_field(binder, *subquery, at);
+    } else if (NODE_IS(ref->source, ROW_EXPR)) {
         count = ref->source->row_expr->n_args;
         if (at < count) *out_node = ref->source->row_expr->args[at];
     } else if (NODE_IS(ref->source, SUB_LINK) &&

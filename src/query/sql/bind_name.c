@@ -63,6 +63,17 @@ static const struct from_item *find_item(struct binder *binder, const char *sche
     return NULL;
 }
 
+/* ON CONFLICT adds this name to its scope, where the table may have it too. */
+static bool is_excluded_twice(const struct binder *binder, const char *name)
+{
+    if (strcmp(name, "excluded") != 0) return false;
+    size_t count = 0;
+    for (const struct scope *scope = binder->scope; scope != NULL && count == 0; scope = scope->parent)
+        for (size_t i = 0; i < scope->item_count; i++)
+            count += scope->items[i]->name != NULL && strcmp(scope->items[i]->name, name) == 0;
+    return count > 1;
+}
+
 /* The item that all but the last field of a reference name. */
 static const struct from_item *find_qualifier(struct binder *binder, const PgQuery__ColumnRef *ref)
 {
@@ -71,6 +82,8 @@ static const struct from_item *find_qualifier(struct binder *binder, const PgQue
     const char *name = node_string(ref->fields[ref->n_fields - 2]);
     const struct from_item *found = find_item(
         binder, ref->n_fields > 2 ? node_string(ref->fields[ref->n_fields - 3]) : NULL, name);
+    if (found != NULL && is_excluded_twice(binder, name))
+        return bind_fail(binder, ref->location, "42P09", "table reference \"%s\" is ambiguous", name);
     if (found != NULL) return found;
     for (const struct scope *scope = binder->scope; scope != NULL; scope = scope->parent) {
         for (size_t i = 0; i < scope->item_count; i++) {

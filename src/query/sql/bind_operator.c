@@ -57,6 +57,12 @@ bool bind_check_row_values(struct binder *binder, const struct expr *left, const
     return true;
 }
 
+static bool is_xmin(const struct expr *expr)
+{
+    while (expr->kind == EXPR_CAST) expr = expr->args[0];
+    return expr->kind == EXPR_CALL && strcmp(expr->function->name, "pg_row_version") == 0;
+}
+
 /* `left` is NULL for a prefix operator. */
 static bool resolve_operator(struct binder *binder, const char *name, struct expr **left, struct expr **right,
                              int location, struct resolved_call *out)
@@ -69,6 +75,8 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
         else bind_failed_at(binder, location);
         return false;
     }
+    if (left != NULL && is_xmin(*left) && is_xmin(*right))
+        return bind_false(binder, location, "0A000", "comparing the xmin of two rows is not supported");
     if (left != NULL && !bind_check_row_values(binder, *left, *right, location)) return false;
     enum comparison comparison = out->function->comparison;
     enum key_use use = comparison == COMPARE_EQ || comparison == COMPARE_NE ? KEY_FOR_EQUALITY : KEY_FOR_ORDER;

@@ -321,6 +321,9 @@ static bool check_lockable(struct binder *binder, const PgQuery__SelectStmt *syn
         if (i == scope->item_count)
             return bind_false(binder, name->location, "42P01", "relation \"%s\" in %s clause not found in FROM clause",
                               name->relname, lock_name(clause));
+        if (scope->items[i]->relation == NULL && !scope->items[i]->is_subquery)
+            return bind_false(binder, name->location, "0A000",
+                              "%s cannot be applied to a join, a function or a WITH query", lock_name(clause));
     }
     return true;
 }

@@ -32,7 +32,8 @@ bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *o
     uint32_t type = found.type;
     if (binder->statement != NULL && type_is_enum(type) && found.modifier == -1)
         bind_depend_on(binder, schema_object(names, type));
-    if (type == TYPE_NONE && type_name_is_unsupported(last))
+    if (type == TYPE_NONE &&
+        (type_name_is_unsupported(last) || (schema != NULL && strcmp(schema, "information_schema") == 0)))
         return bind_false(binder, name->location, "0A000", "type %s is not supported", last);
     if (type == TYPE_NONE && schema != NULL && schema_find_namespace(names, schema) == 0)
         return bind_false(binder, name->location, "3F000", "schema \"%s\" does not exist", schema);

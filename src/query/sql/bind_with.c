@@ -129,6 +129,11 @@ static bool bind_recursive(struct binder *binder, struct cte_binding *binding, s
                               "recursive query \"%s\" column %zu has type %s in non-recursive term but type %s overall",
                               cte->name, i + 1, type_format(context, first->type, first->typmod),
                               type_format(context, overall->type, overall->typmod));
+        if (first->collation != 0 && overall->collation != first->collation)
+            return bind_false(
+                binder, binding->syntax->location, "42P21",
+                "recursive query \"%s\" column %zu has another collation in non-recursive term than overall", cte->name,
+                i + 1);
     }
     return true;
 }

@@ -31,8 +31,9 @@ struct named_columns {
 struct from_item {
     const char *name; /* NULL: it can't be used as a qualifier */
     struct named_columns columns;
-    bool columns_hidden;             /* a join above it gives its columns to unqualified names */
-    bool is_scalar;                  /* a function of one column: its name stands for that value, not for a record */
+    bool columns_hidden; /* a join above it gives its columns to unqualified names */
+    bool is_scalar;      /* a function of one column: its name stands for that value, not for a record */
+    bool is_subquery;
     bool nullable;                   /* on the side of an outer join that may be missing */
     struct expr *presence;           /* if nullable, named and no stored table: NULL just where its row is missing */
     const struct relation *relation; /* or NULL */

@@ -111,7 +111,11 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
 {
     struct upkeep upkeep = {txn, index, new_row != NULL, err};
     struct entry_list before, after;
-    return row_entries(txn, table, index, old_row, scratch, &before, err) &&
-           row_entries(txn, table, index, new_row, scratch, &after, err) &&
+    /* A build that failed on a row has left the index behind. That row has no entry, and may go. */
+    if (!row_entries(txn, table, index, old_row, scratch, &before, err)) {
+        if (index->valid || strncmp(err->sqlstate, "22", 2) != 0) return false;
+        before = (struct entry_list){0};
+    }
+    return row_entries(txn, table, index, new_row, scratch, &after, err) &&
            entry_list_change(before, after, (struct entry_writer){remove_pending, add_pending, &upkeep});
 }

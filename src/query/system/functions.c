@@ -100,6 +100,20 @@ static bool get_view(struct call *call, const struct value *args, struct value *
                               : NULL);
 }
 
+/* The only rules are those that stand for views. Each has its view's oid. */
+static bool get_rule(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    const struct relation *view = schema_object(&context->txn->names, oid_of(args[0]));
+    if (view == NULL || view->oid < OID_FIRST_USER || view->view_sql == NULL || view->kind == OBJECT_POLICY)
+        return give(out, value_null());
+    bool pretty = wants_pretty(call, args);
+    return give_text(out, arena_printf(context->arena, "CREATE RULE \"_RETURN\" AS\n    ON SELECT TO %s DO INSTEAD %s",
+                                       pretty ? system_object_name(context, TYPE_REGCLASS, view->oid)
+                                              : qualified_name(context, view->namespace_oid, view->name),
+                                       view_definition(context, view, pretty)));
+}
+
 static bool get_serial_sequence(struct call *call, const struct value *args, struct value *out)
 {
     const struct relation *table;
@@ -329,6 +343,10 @@ static bool relation_size(struct call *call, const struct value *args, struct va
     const struct index *index = schema_index(&txn->names, oid_of(args[0]), &table);
     if (index == NULL) table = schema_object(&txn->names, oid_of(args[0]));
     if (table == NULL) return give(out, value_null());
+    const char *fork = call->argument_count > 1 ? arena_string(call->context->arena, value_view(args[1])) : "main";
+    if (strcmp(fork, "fsm") == 0 || strcmp(fork, "vm") == 0 || strcmp(fork, "init") == 0)
+        return give(out, value_int(0));
+    if (strcmp(fork, "main") != 0) return sql_fail(call->context->error, "22023", "invalid fork name");
     return give(
         out, value_int(estimated_size(txn, table, index != NULL ? SIZE_OF_INDEXES : call->function->variant, index)));
 }
@@ -450,8 +468,9 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
                  .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
-    SQL_FUNCTION("pg_get_ruledef", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_BOOL), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_ruledef", get_rule, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_ruledef", get_rule, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
     SQL_FUNCTION("pg_get_statisticsobjdef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_get_statisticsobjdef_columns", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_tablespace_location", empty_text, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
@@ -461,6 +480,8 @@ const struct function system_functions[] = {
     SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
     SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
                  .variant = false),
+    SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS, TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
     SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
     SQL_FUNCTION("pg_table_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),

@@ -29,7 +29,7 @@ enum subject {
 };
 enum { OF_COLUMNS = OF_TABLE | OF_COLUMN | OF_ANY_COLUMN };
 
-/* Whoever may connect to a database may use its schemas, types and functions. */
+/* Whoever may connect to a database may use its schemas. */
 static const struct {
     const char *word;
     unsigned subjects, privilege;
@@ -170,11 +170,14 @@ static bool holds(const struct question *question, unsigned privilege, bool to_g
         (privilege == MAY_CONNECT ? privileges_user_inherits : privileges_user_is_member)(txn, question->user,
                                                                                           question->role))
         return true;
+    if (question->subject == OF_ROLE && !to_grant && strcmp(question->role, "pg_database_owner") == 0)
+        return (privileges_of_user(txn, question->user, question->target) & MAY_ADMINISTER) != 0;
     if (question->subject == OF_ROLE || (to_grant && question->subject == OF_DATABASE))
         return (privileges_of_user(txn, question->user, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER) != 0;
     if (routine != NULL && (routine->routine->restricted || to_grant))
         return (privileges_of_user(txn, question->user, privileges_object(txn, routine)) &
                 (to_grant ? MAY_OWN | grant_options_for(MAY_EXECUTE) : MAY_EXECUTE)) != 0;
+    if (!to_grant && (question->subject & (OF_FUNCTION | OF_TYPE | OF_LANGUAGE)) != 0) return true; /* PUBLIC's */
     if (to_grant) privilege = MAY_OWN | grant_options_for(privilege == MAY_CONNECT ? MAY_USE_SCHEMA : privilege);
     return ((privileges_of_user(txn, question->user, question->target) | question->granted) & privilege) != 0;
 }

@@ -37,7 +37,8 @@ EMPTY(12278, administrable_role_authorizations, administrable_role_authorization
 
 QUERY(12279, applicable_roles, administrable_role_authorizations_columns,
     "SELECT pg_get_userbyid(member) grantee, pg_get_userbyid(roleid) role_name, 'NO' is_grantable FROM "
-    "pg_auth_members");
+    "(SELECT member, roleid FROM pg_auth_members UNION SELECT datdba, 'pg_database_owner'::regrole::oid FROM "
+    "pg_database WHERE datname = current_database()) m WHERE pg_has_role(member, 'USAGE')");
 
 static struct column attributes_columns[] = {
     C(1, udt_catalog, NAME), C(2, udt_schema, NAME), C(3, udt_name, NAME), C(4, attribute_name, NAME),
@@ -195,7 +196,7 @@ QUERY(12295, element_types, element_types_columns,
 static struct column enabled_roles_columns[] = {
     C(1, role_name, NAME)};
 QUERY(12296, enabled_roles, enabled_roles_columns,
-    "SELECT rolname role_name FROM pg_roles");
+    "SELECT rolname role_name FROM pg_roles WHERE pg_has_role(oid, 'USAGE')");
 
 static struct column foreign_data_wrapper_options_columns[] = {
     C(1, foreign_data_wrapper_catalog, NAME), C(2, foreign_data_wrapper_name, NAME), C(3, option_name, NAME),

@@ -206,6 +206,8 @@ static enum outcome read_word(struct parser *parser, const struct sql_context *c
     if (bytes_equal_nocase(word, "allballs")) return set_time(parser, 0, 0, 0);
     if (bytes_equal_nocase(word, "j") && ascii_is_digit(*parser->at)) return read_julian_day(parser);
     if (bytes_equal_nocase(word, "t")) return ascii_is_digit(*parser->at) ? PARSED : BAD_SYNTAX;
+    if (word.n == 1 && strchr("ymdhsYMDHS", *start) != NULL && ascii_is_digit(*parser->at))
+        return BAD_SYNTAX; /* the label of a field, and no zone with an offset */
     if (bytes_equal_nocase(word, "am")) parser->meridiem = AM;
     else if (bytes_equal_nocase(word, "pm")) parser->meridiem = PM;
     else if (bytes_equal_nocase(word, "bc")) parser->before_christ = true;

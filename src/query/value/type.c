@@ -127,9 +127,10 @@ const char *type_extension(uint32_t type)
 
 bool type_name_is_unsupported(const char *name)
 {
-    static const char *const missing[] = {
-        "money",   "xml",      "point",  "line",        "lseg",          "box",  "path",         "polygon",  "circle",
-        "macaddr", "macaddr8", "pg_lsn", "pg_snapshot", "txid_snapshot", "xid8", "regcollation", "ltxtquery"};
+    static const char *const missing[] = {"money",        "xml",       "point",        "line",          "lseg",
+                                          "box",          "path",      "polygon",      "circle",        "macaddr",
+                                          "macaddr8",     "pg_lsn",    "pg_snapshot",  "txid_snapshot", "xid8",
+                                          "regcollation", "ltxtquery", "event_trigger"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name) == 0) return true;
     return false;
