@@ -146,28 +146,12 @@ static bool should_stop(const void *ctx)
     return data_stopping(data_of(task->served->session)) || run_now_ns(&task->run) - task->began_ns > REQUEST_NS;
 }
 
-struct tls_load {
-    struct tls_context *context;
-    struct error err;
-};
-
-static void load_tls(void *ctx)
-{
-    struct tls_load *load = ctx;
-    (void)tls_context_open(NULL, TLS_CLIENT, &load->context, &load->err);
-}
-
 static enum status open_s3(struct node_task *task)
 {
     struct backup_service *service = task->served->service;
     struct backup_options *options = &task->run.options;
-    if (service->tls == NULL && s3_is_encrypted(&options->place.account)) {
-        struct tls_load load = {0};
-        fiber_offload(service->worker, load_tls, &load);
-        if (load.context == NULL) return error_set(task->served->err, ST_IO, "%s", load.err.text);
-        if (service->tls == NULL) service->tls = load.context;
-        else tls_context_close(load.context); /* another task was quicker */
-    }
+    enum status st = s3_load_tls(&options->place.account, service->worker, &service->tls, task->served->err);
+    if (st != ST_OK) return st;
     struct s3_client client = {options->loop, service->worker, service->tls, task->host.stop};
     return storage_open_s3(&client, options->place.location, &options->place.account, &options->storage,
                            task->served->err);

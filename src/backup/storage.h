@@ -55,5 +55,17 @@ struct s3_client {
 /* `url` is "s3://BUCKET[/PREFIX]". ST_INVALID. */
 enum status storage_open_s3(const struct s3_client *client, const char *url, const struct s3_account *account,
                             struct storage **out, struct error *err);
+/* Loads the system's authorities on the worker, if the endpoint needs TLS and *tls is still NULL. */
+enum status s3_load_tls(const struct s3_account *account, struct env_worker *worker, struct tls_context **tls,
+                        struct error *err);
+
+struct s3_fetch {
+    const char *key;     /* "": the bucket */
+    struct bytes params; /* the pairs of the query */
+    const char *headers; /* none, or whole lines that ask for a range */
+    size_t answer_max;
+};
+/* Any GET, whatever the storage's prefix. It replaces the content of `out`. ST_CONFLICT: a precondition has failed. */
+enum status storage_s3_fetch(struct storage *s, const struct s3_fetch *fetch, struct buf *out, struct error *err);
 
 #endif

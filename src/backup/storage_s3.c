@@ -30,6 +30,7 @@ struct s3_call {
     struct buf params; /* the pairs of the query */
     struct bytes body;
     struct digest_value sha256, md5; /* of the body */
+    const struct s3_fetch *fetch;    /* may be NULL */
 };
 
 static struct s3_storage *s3_of(struct storage *s) { return CONTAINER_OF(s, struct s3_storage, storage); }
@@ -42,7 +43,7 @@ static void put_headers(const struct s3_storage *s3, const struct s3_call *call,
     char when[S3_DATE_BYTES], payload[HEX_BYTES];
     digest_hex(digest_view(&call->sha256), payload);
     s3_format_date(now_s, when);
-    buf_printf(out, "Content-Type: application/octet-stream\r\n");
+    buf_printf(out, "Content-Type: application/octet-stream\r\n%s", call->fetch != NULL ? call->fetch->headers : "");
     if (strcmp(call->method, "PUT") == 0) { /* a bucket with Object Lock refuses an upload without a checksum */
         char md5_text[DIGEST_BASE64_MAX];
         digest_base64(&call->md5, md5_text);
@@ -76,7 +77,9 @@ static enum status refusal(struct s3_storage *s3, int status, struct bytes answe
     (void)s3_xml_parse(answer, "Error", 0, &error, NULL);
     const char *code = error != NULL ? s3_xml_child_text(error, "Code") : NULL;
     const char *message = error != NULL ? s3_xml_child_text(error, "Message") : NULL;
-    enum status st = code != NULL && strcmp(code, "NoSuchKey") == 0 ? ST_NOT_FOUND : ST_IO;
+    enum status st = code != NULL && strcmp(code, "NoSuchKey") == 0 ? ST_NOT_FOUND
+                     : status == 412                                ? ST_CONFLICT
+                                                                    : ST_IO;
     st = error_set(err, st, "%s: HTTP status %d %s: %s", s3->storage.location, status, code != NULL ? code : "",
                    message != NULL ? message : "the answer is not one of S3");
     s3_xml_free(error);
@@ -127,7 +130,7 @@ static enum status send_call(struct s3_storage *s3, struct s3_call *call, struct
                                             (const char *)target.p,
                                             (const char *)headers.p,
                                             call->body,
-                                            STORAGE_OBJECT_MAX,
+                                            call->fetch != NULL ? call->fetch->answer_max : STORAGE_OBJECT_MAX,
                                             TIMEOUT_NS,
                                             true,
                                             s3->tls};
@@ -138,6 +141,8 @@ static enum status send_call(struct s3_storage *s3, struct s3_call *call, struct
     buf_deinit(&call->path);
     buf_deinit(&call->params);
     if (status == 0) return ST_IO;
+    if (status == 200 && call->fetch != NULL && call->fetch->headers[0] != 0)
+        return error_set(err, ST_IO, "%s: the service does not answer with ranges", s3->storage.location);
     return status / 100 == 2 ? ST_OK : refusal(s3, status, buf_view(answer), err);
 }
 
@@ -155,6 +160,15 @@ static enum status call_object(struct storage *s, struct s3_call call, struct st
     if (st == ST_OK && out != NULL) buf_put_bytes(out, buf_view(&answer));
     buf_deinit(&answer);
     return st;
+}
+
+enum status storage_s3_fetch(struct storage *s, const struct s3_fetch *fetch, struct buf *out, struct error *err)
+{
+    struct s3_call call = {"GET", .fetch = fetch};
+    buf_printf(&call.path, "/%s%s", s3_of(s)->bucket, fetch->key[0] != 0 ? "/" : "");
+    http_escape(fetch->key, true, &call.path);
+    buf_put_bytes(&call.params, fetch->params);
+    return send_call(s3_of(s), &call, out, err);
 }
 
 static enum status s3_put(struct storage *s, struct storage_name name, struct bytes data, struct error *err)
@@ -237,6 +251,29 @@ static enum status parse_url(const char *url, struct s3_storage *s3, struct erro
 }
 
 bool s3_is_encrypted(const struct s3_account *account) { return strncmp(account->endpoint, "https://", 8) == 0; }
+
+struct tls_load {
+    struct tls_context *context;
+    struct error err;
+};
+
+static void load_tls(void *ctx)
+{
+    struct tls_load *load = ctx;
+    (void)tls_context_open(NULL, TLS_CLIENT, &load->context, &load->err);
+}
+
+enum status s3_load_tls(const struct s3_account *account, struct env_worker *worker, struct tls_context **tls,
+                        struct error *err)
+{
+    struct tls_load load = {0};
+    if (*tls != NULL || !s3_is_encrypted(account)) return ST_OK;
+    fiber_offload(worker, load_tls, &load);
+    if (load.context == NULL) return error_set(err, ST_IO, "%s", load.err.text);
+    if (*tls == NULL) *tls = load.context;
+    else tls_context_close(load.context); /* another fiber was quicker */
+    return ST_OK;
+}
 
 static enum status parse_endpoint(const char *endpoint, struct s3_storage *s3, struct error *err)
 {

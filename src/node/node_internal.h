@@ -74,6 +74,7 @@ struct shard {
     struct http_door *http;
     struct blob_service *blobs;
     struct backup_service *backups;
+    struct outside_client *outside;
     bool runs_jobs; /* its runner has been started */
     struct salvage *salvage;
     struct host **hosts; /* of stores index, index + shards, …: by store / shards */

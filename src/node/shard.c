@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "backup/bucket_reader.h"
 #include "backup/server.h"
 #include "base/diag.h"
 #include "base/mem.h"
@@ -758,6 +759,7 @@ void shard_open_doors(struct shard *s)
                                      .budget = &n->query_budget,
                                      .data = s->data,
                                      .files = s->blobs,
+                                     .outside = s->outside,
                                      .list_jobs = job_list_rows,
                                      .column_cache_bytes = n->options.column_cache_bytes / n->shard_count,
                                      .shard = s->index,
@@ -854,6 +856,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     struct blob_options blobs = {s->data, s->mesh, index, n->dir, n->options.files, n->options.replace_after_ns};
     blobs.limits.reserve_bytes += n->options.limits.log.reserve_bytes;
     s->blobs = blob_service_new(&blobs);
+    s->outside = bucket_reader_new(s->loop);
     s->backups = backup_service_new(
         &(struct backup_service_options){n->options.backup_places, n->options.backup_storage});
     s->salvage = salvage_new(s);
@@ -921,6 +924,7 @@ void shard_free(struct shard *s)
     data_free(s->data);
     pins_deinit(&s->pins);
     backup_service_free(s->backups);
+    bucket_reader_free(s->outside);
     access_free(s->access);
     gate_free(s->gate);
     for (size_t i = 0; i < s->host_count; i++) host_free(s->hosts[i]);

@@ -9,8 +9,8 @@
 
 #include "query/catalog/schema.h"
 
-/* These numbers are stored. */
-enum default_kind { DEFAULT_PRIVILEGES, DEFAULT_SETTINGS, DEFAULT_DATABASE_GRANTS };
+/* These numbers are stored. The last is no such list: see files/outside.c. */
+enum default_kind { DEFAULT_PRIVILEGES, DEFAULT_SETTINGS, DEFAULT_DATABASE_GRANTS, DEFAULT_OUTSIDE_BUCKETS };
 
 /* PUBLIC may call a new routine by default, so there an entry for all roles says that it may not. */
 struct default_entry {

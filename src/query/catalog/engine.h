@@ -48,6 +48,7 @@ struct sql_engine_options {
     struct env_loop *loop;
     struct data *data;
     struct blob_service *files;
+    struct outside_client *outside;
     job_lister *list_jobs;
     size_t column_cache_bytes;
     struct mesh *mesh;

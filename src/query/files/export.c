@@ -48,7 +48,7 @@ struct exporter {
     enum compression compression;
     struct buf attributes; /* of each file with rows */
     struct layout layout;
-    struct blob_client contents;    /* stores the bytes */
+    struct input_client contents;   /* stores the bytes */
     struct blob_client transaction; /* in the session's transaction */
 
     struct parquet_column *columns; /* those that are in the files */
@@ -107,7 +107,7 @@ static bool add_file(struct exporter *exporter, const char *name, struct file *f
 
 static bool flush(struct exporter *exporter, struct partition *partition, bool last, struct sql_error *err)
 {
-    if (partition->writer == NULL) partition->writer = content_writer_new(&exporter->contents, exporter->layout);
+    if (partition->writer == NULL) partition->writer = content_writer_new(&exporter->contents.files, exporter->layout);
     struct bytes rest = buf_view(&partition->pending);
     size_t piece_max = partition->compressor != NULL ? 2 * COMPRESS_BYTES : 2 * FLUSH_BYTES;
     enum status st;
@@ -123,7 +123,7 @@ static bool flush(struct exporter *exporter, struct partition *partition, bool l
         if (st == ST_OK && rest.n != 0 && !sql_txn_poll(exporter->txn, err)) return false;
     } while (st == ST_OK && rest.n != 0);
     buf_clear_keep(&partition->pending, (size_t)2 * FLUSH_BYTES);
-    return files_ok(&exporter->contents, st, err);
+    return files_ok(&exporter->contents.files, st, err);
 }
 
 static void begin_part(struct exporter *exporter, struct partition *partition)
@@ -156,7 +156,7 @@ static bool end_part(struct exporter *exporter, struct partition *partition, str
     struct extent extent;
     if ((partition->parquet != NULL && !parquet_writer_finish(partition->parquet, &context, &partition->pending)) ||
         !flush(exporter, partition, true, err) ||
-        !files_ok(&exporter->contents, content_finish(partition->writer, &extent), err))
+        !files_ok(&exporter->contents.files, content_finish(partition->writer, &extent), err))
         return false;
     buf_clear(&exporter->text);
     if (extent.size != 0) extent_put(&exporter->text, &extent);
@@ -349,13 +349,15 @@ static void note_csv_layout(struct exporter *exporter)
 static bool prepare_target(struct exporter *exporter, struct sql_error *err)
 {
     struct bucket bucket;
-    if (!files_resolve(exporter->txn, &exporter->arena, exporter->options.path, MAY_WRITE, &exporter->name, err))
+    if (!files_resolve(&exporter->contents, &exporter->arena, exporter->options.path, MAY_WRITE, &exporter->name, err))
         return false;
-    if (!files_ok(&exporter->contents, bucket_get(&exporter->contents, exporter->name.bucket, &bucket), err))
+    if (name_is_outside(exporter->name)) return sql_unsupported(err, "writing to an outside bucket");
+    if (!files_ok(&exporter->contents.files, bucket_get(&exporter->contents.files, exporter->name.bucket, &bucket),
+                  err))
         return sql_hint(err, "COPY writes to the cluster's files. For a file of your own machine, use psql's \\copy.");
     file_deinit(&bucket.root);
-    return files_ok(&exporter->contents, tree_prepare(&exporter->contents, exporter->name, false, &exporter->layout),
-                    err) &&
+    return files_ok(&exporter->contents.files,
+                    tree_prepare(&exporter->contents.files, exporter->name, false, &exporter->layout), err) &&
            (exporter->is_one_file ||
             transaction_ok(exporter, tree_add_directory(&exporter->transaction, exporter->name), err));
 }
@@ -370,7 +372,7 @@ bool export_open(struct sql_txn *txn, const struct export_options *options, stru
                                                               compression_of_path(options->path) != COMPRESSION_NONE);
     note_csv_layout(exporter);
     files_connect(txn, &exporter->contents);
-    blob_client_join(&exporter->transaction, exporter->contents.service, txn->data);
+    blob_client_join(&exporter->transaction, exporter->contents.files.service, txn->data);
     return sql_txn_check_writable(txn, "COPY TO files", err) && choose_columns(exporter, err) &&
            choose_compression(exporter, err) && prepare_target(exporter, err);
 }
@@ -393,7 +395,7 @@ void export_close(struct exporter *exporter)
     for (size_t at = 0; map_each(&exporter->partitions, &at, &hash, &partition);)
         release_part(exporter, partition, false);
     map_deinit(&exporter->partitions);
-    blob_client_close(&exporter->contents);
+    files_disconnect(&exporter->contents);
     buf_deinit(&exporter->text);
     buf_deinit(&exporter->directory);
     buf_deinit(&exporter->compressed);

@@ -34,20 +34,20 @@ static bool list_splits(struct sql_txn *txn, struct bytes description, struct ar
                         size_t *out_count, struct sql_error *err)
 {
     struct sql_context context = sql_txn_local_context(txn, arena, err);
-    struct blob_client client;
+    struct input_client client;
     struct file_scan scan;
     struct file_name pattern;
     struct inputs inputs;
     files_connect(txn, &client);
     bool ok = file_scan_decode(description, arena, &scan, err) &&
-              files_resolve(txn, arena, scan.path, MAY_READ, &pattern, err) &&
+              files_resolve(&client, arena, scan.path, MAY_READ, &pattern, err) &&
               inputs_find(&client, arena, pattern, &inputs, err);
     struct splitter splitter = {&context, &client, scan.split_bytes};
     struct value *path_values = ARENA_ARRAY(arena, struct value, scan.column_count);
     if (ok && scan.format == FILE_PARQUET && inputs.count <= FOOTERS_READ_MAX) splitter.footers_left = inputs.count;
     for (size_t i = 0; ok && i < inputs.count; i++)
         ok = split_file(&splitter, &scan, &inputs.items[i], path_values) && sql_txn_poll(txn, err);
-    blob_client_close(&client);
+    files_disconnect(&client);
     *out = splitter.splits;
     *out_count = splitter.count;
     return ok;

@@ -22,7 +22,7 @@ struct inference {
     struct arena *arena;
     struct sql_error *err;
     struct arena scratch;
-    struct blob_client client;
+    struct input_client client;
     struct column_facts *facts; /* for each column */
     struct number_evidence evidence;
     double sampled_rows, sampled_bytes; /* the bytes are those of the files */
@@ -285,8 +285,9 @@ static bool sample_file(struct inference *inference, const struct input *file, u
     if (ok && records.header_is_guess && !inference->has_noted_header) {
         inference->has_noted_header = true;
         sql_txn_notice(inference->txn, "NOTICE", "00000",
-                       "/%s/%s: the first row is taken as the header, but could be data: give header => true or false",
-                       file->name.bucket, file->name.path);
+                       NAME_FORMAT
+                       ": the first row is taken as the header, but could be data: give header => true or false",
+                       NAME_ARGS(file->name));
     }
     text_records_close(&records);
     file_deinit(&input.file);
@@ -360,7 +361,7 @@ static bool infer(struct inference *inference, double *out_rows)
     struct file_name pattern;
     struct inputs inputs;
     struct arena listing = {0};
-    bool ok = files_resolve(inference->txn, &listing, scan->path, MAY_READ, &pattern, inference->err) &&
+    bool ok = files_resolve(&inference->client, &listing, scan->path, MAY_READ, &pattern, inference->err) &&
               inputs_find(&inference->client, &listing, pattern, &inputs, inference->err) &&
               (scan->format != FILE_PARQUET ||
                inputs_check_no_table(&inference->client, &listing, &inputs, inference->err));
@@ -393,7 +394,7 @@ bool file_scan_infer(struct sql_txn *txn, struct arena *arena, struct file_scan 
     bool ok = infer(&inference, out_rows);
     for (size_t i = 0; i < scan->column_count; i++)
         if (scan->columns[i].type == TYPE_NONE) scan->columns[i].type = TYPE_TEXT;
-    blob_client_close(&inference.client);
+    files_disconnect(&inference.client);
     arena_deinit(&inference.scratch);
     return ok;
 }

@@ -15,9 +15,16 @@
 
 enum { LISTED_MAX = 10 * INPUTS_MAX };
 
-void files_connect(struct sql_txn *txn, struct blob_client *out)
+void files_connect(struct sql_txn *txn, struct input_client *out)
 {
-    blob_client_fork(out, txn->engine->options.files, txn->data);
+    *out = (struct input_client){txn};
+    blob_client_fork(&out->files, txn->engine->options.files, txn->data);
+}
+
+void files_disconnect(struct input_client *client)
+{
+    blob_client_close(&client->files);
+    arena_deinit(&client->arena);
 }
 
 bool files_ok(const struct blob_client *client, enum status st, struct sql_error *err)
@@ -39,12 +46,86 @@ bool files_ok(const struct blob_client *client, enum status st, struct sql_error
     return sql_fail(err, sqlstate, "%s", client->err.text);
 }
 
-bool files_resolve(struct sql_txn *txn, struct arena *arena, const char *path, unsigned privileges,
+/* ---- outside buckets ---- */
+
+/* Leaves *out NULL if none has this name. */
+static bool find_outside(struct input_client *client, const char *name, const struct outside_bucket **out,
+                         struct sql_error *err)
+{
+    if (!client->knows_outside &&
+        !outside_buckets_read(client->txn, &client->arena, &client->outside, &client->outside_count, err))
+        return false;
+    client->knows_outside = true;
+    *out = NULL;
+    for (size_t i = 0; i < client->outside_count; i++)
+        if (strcmp(client->outside[i].name, name) == 0) *out = &client->outside[i];
+    return true;
+}
+
+static bool is_cancelled(const void *ctx)
+{
+    const struct input_client *client = ctx;
+    struct sql_error ignored;
+    return !sql_txn_poll(client->txn, &ignored);
+}
+
+static bool begin_request(struct input_client *client, const char *bucket, struct outside_request *out,
+                          struct sql_error *err)
+{
+    *out = (struct outside_request){NULL, is_cancelled, client, &client->files.err};
+    return find_outside(client, bucket + strlen(OUTSIDE_SCHEME), &out->bucket, err) &&
+           (out->bucket != NULL || sql_fail(err, "58P01", "%s is no longer registered", bucket));
+}
+
+/* A request that was cut short reports why the statement ended. */
+static bool outside_ok(struct input_client *client, enum status st, struct sql_error *err)
+{
+    return sql_txn_poll(client->txn, err) && files_ok(&client->files, st, err);
+}
+
+bool files_list(struct input_client *client, struct listing *listing, struct sql_error *err)
+{
+    struct outside_client *outside = client->txn->engine->options.outside;
+    struct outside_request request;
+    if (!name_is_outside((struct file_name){listing->bucket}))
+        return files_ok(&client->files, file_list(&client->files, listing), err);
+    return begin_request(client, listing->bucket, &request, err) &&
+           outside_ok(client, outside->list(outside, request, listing), err);
+}
+
+struct look_up {
+    const char *path;
+    struct file *file;
+    bool found;
+};
+
+static void note_file(void *ctx, const struct listed *entry)
+{
+    struct look_up *look_up = ctx;
+    look_up->found = strcmp(entry->path, look_up->path) == 0;
+    if (look_up->found) *look_up->file = entry->file;
+}
+
+/* A path is the first of those that begin with it. */
+static bool look_up_outside(struct input_client *client, struct file_name name, struct file *out, bool *out_found,
+                            struct sql_error *err)
+{
+    struct look_up look_up = {name.path, out};
+    bool ok = files_list(client, &(struct listing){name.bucket, name.path, "", "", 1, note_file, &look_up}, err);
+    *out_found = look_up.found;
+    return ok;
+}
+
+/* ---- paths ---- */
+
+bool files_resolve(struct input_client *client, struct arena *arena, const char *path, unsigned privileges,
                    struct file_name *out, struct sql_error *err)
 {
     struct error cause;
+    const struct outside_bucket *outside = NULL;
+    bool may_be_outside = strncmp(path, OUTSIDE_SCHEME, strlen(OUTSIDE_SCHEME)) == 0;
     if (strncmp(path, "cairn:/", strlen("cairn:/")) == 0) path += strlen("cairn:");
-    else if (strncmp(path, "s3://", strlen("s3://")) == 0) path += strlen("s3:/");
+    else if (may_be_outside) path += strlen(OUTSIDE_SCHEME) - 1;
     if (path[0] != '/' || strstr(path, "//") != NULL || strstr(path, "/../") != NULL || strstr(path, "/./") != NULL)
         return sql_fail(err, "22023", "\"%s\" is not a path of the cluster's files, such as /bucket/directory", path);
     char *bucket = arena_strdup(arena, path + 1), *rest = bucket + strcspn(bucket, "/");
@@ -52,9 +133,10 @@ bool files_resolve(struct sql_txn *txn, struct arena *arena, const char *path, u
     if (*rest != 0 && rest[strlen(rest) - 1] == '/') rest[strlen(rest) - 1] = 0;
     if (name_check_bucket(bucket, &cause) != ST_OK || (*rest != 0 && name_check_path(rest, &cause) != ST_OK))
         return sql_fail(err, "22023", "%s", cause.text);
-    *out = (struct file_name){bucket, rest};
+    if (may_be_outside && !find_outside(client, bucket, &outside, err)) return false;
+    *out = (struct file_name){outside != NULL ? arena_printf(arena, OUTSIDE_SCHEME "%s", bucket) : bucket, rest};
     if (privileges == 0) return true;
-    enum status st = data_authorize(txn->data, (struct access_object){ON_FILES, bucket}, privileges, &cause);
+    enum status st = data_authorize(client->txn->data, (struct access_object){ON_FILES, bucket}, privileges, &cause);
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", cause.text);
 }
 
@@ -137,7 +219,7 @@ static void consider(void *ctx, const struct listed *entry)
         add_input(search, entry->path, &entry->file);
 }
 
-bool inputs_find(struct blob_client *client, struct arena *arena, struct file_name pattern, struct inputs *out,
+bool inputs_find(struct input_client *client, struct arena *arena, struct file_name pattern, struct inputs *out,
                  struct sql_error *err)
 {
     struct search search = {arena, pattern.bucket, .found = out};
@@ -145,24 +227,34 @@ bool inputs_find(struct blob_client *client, struct arena *arena, struct file_na
     size_t plain = strcspn(pattern.path, "*?[");
     const char *prefix = arena_printf(arena, "%s%s", pattern.path, pattern.path[0] != 0 ? "/" : "");
     *out = (struct inputs){0};
-    enum status st = tree_get(client, pattern, &entry); /* a name that exists is no pattern */
-    if (st == ST_OK && !entry.is_directory) add_input(&search, pattern.path, &entry.file);
+    bool is_file = false, may_be_pattern = true, ok = true; /* a name that exists is no pattern */
+    enum status st = ST_OK;
+    if (name_is_outside(pattern)) {
+        ok = look_up_outside(client, pattern, &entry.file, &is_file, err);
+        may_be_pattern = !is_file;
+    } else {
+        st = tree_get(&client->files, pattern, &entry);
+        is_file = st == ST_OK && !entry.is_directory;
+        may_be_pattern = st == ST_NOT_FOUND && client->files.fault == BLOB_NO_FILE;
+        ok = st == ST_NOT_FOUND || files_ok(&client->files, st, err);
+    }
+    if (is_file) add_input(&search, pattern.path, &entry.file);
     file_deinit(&entry.file);
-    if (st == ST_NOT_FOUND && client->fault == BLOB_NO_FILE && pattern.path[plain] != 0) {
+    if (!ok) return false;
+    if (may_be_pattern && pattern.path[plain] != 0) {
         search.pattern = pattern.path;
         prefix = arena_string(arena, bytes_of(pattern.path, plain));
         st = ST_OK;
     }
     search.directory_length = strrchr(prefix, '/') != NULL ? (size_t)(strrchr(prefix, '/') + 1 - prefix) : 0;
     struct listing listing = {pattern.bucket, prefix, "", "", LISTED_MAX, consider, &search};
-    if (st == ST_OK && search.matches == 0) {
+    if (st == ST_OK && !is_file) {
         out->directory = arena_string(arena, bytes_of(prefix, search.directory_length));
-        st = file_list(client, &listing);
+        if (!files_list(client, &listing, err)) return false;
     }
-    if (st != ST_NOT_FOUND && !files_ok(client, st, err)) return false;
     if (listing.truncated || search.matches > INPUTS_MAX)
-        return sql_fail(err, "54000", "/%s/%s names more than %d files", pattern.bucket, pattern.path, INPUTS_MAX);
-    return search.matches != 0 || sql_fail(err, "58P01", "no file matches /%s/%s", pattern.bucket, pattern.path);
+        return sql_fail(err, "54000", NAME_FORMAT " names more than %d files", NAME_ARGS(pattern), INPUTS_MAX);
+    return search.matches != 0 || sql_fail(err, "58P01", "no file matches " NAME_FORMAT, NAME_ARGS(pattern));
 }
 
 /* The inputs are sorted by path. */
@@ -178,7 +270,7 @@ static bool has_input_below(const struct inputs *inputs, const char *directory)
 }
 
 /* The path may name only a part of a table, such as a partition, so the directories above it are looked at too. */
-bool inputs_check_no_table(struct blob_client *client, struct arena *arena, struct inputs *inputs,
+bool inputs_check_no_table(struct input_client *client, struct arena *arena, struct inputs *inputs,
                            struct sql_error *err)
 {
     enum { MANIFESTS_LISTED_MAX = 10000 };
@@ -190,14 +282,15 @@ bool inputs_check_no_table(struct blob_client *client, struct arena *arena, stru
             const char *prefix = arena_printf(arena, "%.*s%s", (int)length, directory, table_marks[i].directory);
             size_t max = table_marks[i].file_part[0] != 0 ? MANIFESTS_LISTED_MAX : 1;
             struct listing listing = {search.bucket, prefix, "/", "", max, note_table, &search};
-            if (!files_ok(client, file_list(client, &listing), err)) return false;
+            if (!files_list(client, &listing, err)) return false;
         }
     }
     for (size_t i = 0; i < inputs->table_count; i++) {
         const struct table_folder *table = &inputs->tables[i];
+        struct file_name name = {search.bucket, table->directory};
         if (!has_input_below(inputs, table->directory)) continue;
-        sql_error_set(err, "0A000", "/%s/%s is %s table, whose Parquet files also hold deleted rows", search.bucket,
-                      table->directory, table->kind);
+        sql_error_set(err, "0A000", NAME_FORMAT " is %s table, whose Parquet files also hold deleted rows",
+                      NAME_ARGS(name), table->kind);
         return sql_hint(err, "Use read_delta or read_iceberg. Export any other table as plain Parquet.");
     }
     return true;
@@ -254,20 +347,25 @@ void output_put_directory(const char *key, struct value value, struct buf *out)
 
 /* ---- reading ---- */
 
-bool input_open(struct input_reader *reader, struct blob_client *client, const struct input *input,
+bool input_open(struct input_reader *reader, struct input_client *client, const struct input *input,
                 struct sql_error *err)
 {
     *reader = (struct input_reader){client, input};
-    enum status st = file_get(client, input->name, &reader->file);
-    bool has_size = st == ST_OK && (input->size == INPUT_ANY_SIZE || reader->file.size == input->size);
-    if (st != ST_OK && st != ST_NOT_FOUND) return files_ok(client, st, err);
+    bool found = false;
+    if (name_is_outside(input->name)) {
+        if (!look_up_outside(client, input->name, &reader->file, &found, err)) return false;
+    } else {
+        enum status st = file_get(&client->files, input->name, &reader->file);
+        if (st != ST_NOT_FOUND && !files_ok(&client->files, st, err)) return false;
+        found = st == ST_OK;
+    }
+    bool has_size = found && (input->size == INPUT_ANY_SIZE || reader->file.size == input->size);
     if (input->etag != NULL)
         return (has_size && strcmp(reader->file.etag, input->etag) == 0) ||
-               sql_fail(err, "40001", "/%s/%s has changed since the query began", input->name.bucket, input->name.path);
-    if (st == ST_NOT_FOUND)
-        return sql_fail(err, "58P01", "/%s/%s does not exist", input->name.bucket, input->name.path);
-    return has_size || sql_fail(err, "22P04", "/%s/%s has %" PRIu64 " bytes, and its table states %" PRIu64,
-                                input->name.bucket, input->name.path, reader->file.size, input->size);
+               sql_fail(err, "40001", NAME_FORMAT " has changed since the query began", NAME_ARGS(input->name));
+    if (!found) return sql_fail(err, "58P01", NAME_FORMAT " does not exist", NAME_ARGS(input->name));
+    return has_size || sql_fail(err, "22P04", NAME_FORMAT " has %" PRIu64 " bytes, and its table states %" PRIu64,
+                                NAME_ARGS(input->name), reader->file.size, input->size);
 }
 
 static enum status append(void *ctx, struct bytes data)
@@ -281,8 +379,15 @@ bool input_read(void *reader, uint64_t offset, uint64_t length, struct buf *out,
     struct input_reader *input = reader;
     ASSERT(offset <= input->file.size && length <= input->file.size - offset);
     buf_reserve(out, length);
-    return files_ok(input->client, content_stream(input->client, input->file.extents, offset, length, append, out),
-                    err);
+    struct input_client *client = input->client;
+    struct file_name name = input->input->name;
+    if (!name_is_outside(name))
+        return files_ok(&client->files,
+                        content_stream(&client->files, input->file.extents, offset, length, append, out), err);
+    struct outside_client *outside = client->txn->engine->options.outside;
+    struct outside_request request;
+    return begin_request(client, name.bucket, &request, err) &&
+           outside_ok(client, outside->read(outside, request, name.path, input->file.etag, offset, length, out), err);
 }
 
 bool input_blame(const struct input *input, uint64_t line, struct sql_error *err)
@@ -290,7 +395,7 @@ bool input_blame(const struct input *input, uint64_t line, struct sql_error *err
     struct sql_error cause = *err;
     char place[32] = "";
     if (line != 0) snprintf(place, sizeof place, ", line %" PRIu64, line);
-    sql_error_set(err, cause.sqlstate, "/%s/%s%s: %s", input->name.bucket, input->name.path, place, cause.message);
+    sql_error_set(err, cause.sqlstate, NAME_FORMAT "%s: %s", NAME_ARGS(input->name), place, cause.message);
     memcpy(err->hint, cause.hint, sizeof err->hint);
     return false;
 }

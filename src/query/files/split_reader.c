@@ -19,7 +19,7 @@ struct split_reader {
     struct arena arena, batch_arena;
     struct file_scan scan;
     struct file_split split;
-    struct blob_client client;
+    struct input_client client;
     struct input_reader input;
     struct value **values; /* ROWS_MAX for each column of the scan; NULL where it is not read */
 
@@ -91,7 +91,7 @@ bool file_path_values(struct sql_context *context, const struct file_scan *scan,
         bool found = false;
         out[i] = value_null();
         if (column->origin == FROM_FILE_NAME)
-            out[i] = value_string(arena_printf(context->arena, "/%s/%s", input->name.bucket, path));
+            out[i] = value_string(arena_printf(context->arena, NAME_FORMAT, NAME_ARGS(input->name)));
         if (column->origin != FROM_DIRECTORY) continue;
         while (!found && input_next_directory(context->arena, &path, &key, &out[i]))
             found = names_match(scan, column->name, bytes_str(key));
@@ -320,11 +320,12 @@ static bool read_records(struct split_reader *reader, struct sql_context *contex
                        reader->skipped, reader->skipped == 1 ? "" : "s", reader->first_skipped);
     if (row == 0 && reader->scan.encoding == ENCODING_DETECT && reader->records.text.encoding == ENCODING_WINDOWS_1252)
         sql_txn_notice(reader->txn, "NOTICE", "00000",
-                       "/%s/%s is not UTF-8, and is read as Windows-1252: give encoding to confirm that",
-                       reader->split.input.name.bucket, reader->split.input.name.path);
+                       NAME_FORMAT " is not UTF-8, and is read as Windows-1252: give encoding to confirm that",
+                       NAME_ARGS(reader->split.input.name));
     if (row == 0 && reader->records.last_is_total && reader->records.end == reader->split.input.size)
-        sql_txn_notice(reader->txn, "WARNING", "01000", "/%s/%s: the last row looks like a total, and is read as data",
-                       reader->split.input.name.bucket, reader->split.input.name.path);
+        sql_txn_notice(reader->txn, "WARNING", "01000",
+                       NAME_FORMAT ": the last row looks like a total, and is read as data",
+                       NAME_ARGS(reader->split.input.name));
     *out_count = row;
     return true;
 }
@@ -470,7 +471,7 @@ void split_reader_close(void *state)
     text_records_close(&reader->records);
     buf_deinit(&reader->plain);
     file_deinit(&reader->input.file);
-    blob_client_close(&reader->client);
+    files_disconnect(&reader->client);
     arena_deinit(&reader->batch_arena);
     arena_deinit(&reader->arena);
     mem_free(reader);

@@ -42,7 +42,7 @@ static bool find_splits_with_rows(struct splitter *splitter, struct input_reader
     return ok;
 }
 
-/* `reader` is NULL for a small file, which is not worth opening here. */
+/* `reader` is NULL for a file that is not worth opening here. */
 static bool add_splits(struct splitter *splitter, const struct input *input, struct input_reader *reader,
                        split_encoder *encode, const void *ctx)
 {
@@ -74,11 +74,12 @@ static bool add_splits(struct splitter *splitter, const struct input *input, str
 bool splitter_add(struct splitter *splitter, const struct input *input, split_encoder *encode, const void *ctx)
 {
     struct sql_error *err = splitter->context->error;
-    struct blob_client *client = splitter->client;
-    if (input->size < LOCATED_BYTES_MIN) return add_splits(splitter, input, NULL, encode, ctx);
+    struct blob_client *client = &splitter->client->files;
+    if (input->size < LOCATED_BYTES_MIN || name_is_outside(input->name))
+        return add_splits(splitter, input, NULL, encode, ctx);
     struct input_reader reader;
     splitter->placed_count = splitter->count;
-    bool ok = input_open(&reader, client, input, err) && add_splits(splitter, input, &reader, encode, ctx) &&
+    bool ok = input_open(&reader, splitter->client, input, err) && add_splits(splitter, input, &reader, encode, ctx) &&
               files_ok(client, content_blocks(client, reader.file.extents, 0, input->size, place_splits, splitter),
                        err);
     file_deinit(&reader.file);

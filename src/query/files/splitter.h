@@ -14,7 +14,7 @@ enum { FOOTERS_READ_MAX = 32 };
 
 struct splitter {
     struct sql_context *context;
-    struct blob_client *client;
+    struct input_client *client;
     uint64_t split_bytes;
     size_t footers_left; /* so many Parquet files are looked into, to leave out the splits without rows */
 

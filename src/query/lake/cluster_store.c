@@ -1,4 +1,4 @@
-/* cluster_store.c - resolves, lists and opens paths of the cluster's files.
+/* cluster_store.c - resolves, lists and opens paths.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/lake/cluster_store.h"
 
@@ -14,8 +14,9 @@ static struct cluster_store *cluster_of(struct lake_store *store)
 static bool resolve(struct lake_store *store, struct sql_context *context, const char *path, const char **out)
 {
     struct file_name name;
-    if (!files_resolve(cluster_of(store)->txn, context->arena, path, MAY_READ, &name, context->error)) return false;
-    *out = arena_printf(context->arena, "/%s%s%s", name.bucket, name.path[0] != 0 ? "/" : "", name.path);
+    if (!files_resolve(&cluster_of(store)->client, context->arena, path, MAY_READ, &name, context->error)) return false;
+    *out = arena_printf(context->arena, "%s%s%s%s", name_is_outside(name) ? "" : "/", name.bucket,
+                        name.path[0] != 0 ? "/" : "", name.path);
     return true;
 }
 
@@ -40,11 +41,11 @@ static bool list(struct lake_store *store, struct sql_context *context, const ch
 {
     struct cluster_store *cluster = cluster_of(store);
     struct file_name name;
-    if (!files_resolve(cluster->txn, context->arena, path, 0, &name, context->error)) return false;
+    if (!files_resolve(&cluster->client, context->arena, path, 0, &name, context->error)) return false;
     const char *prefix = arena_printf(context->arena, "%s/", name.path);
     struct directory directory = {context->arena, strlen(prefix)};
     struct listing listing = {name.bucket, prefix, "/", "", LISTED_MAX, add_entry, &directory};
-    if (!files_ok(&cluster->client, file_list(&cluster->client, &listing), context->error)) return false;
+    if (!files_list(&cluster->client, &listing, context->error)) return false;
     *out = directory.entries;
     *out_count = directory.count;
     return !listing.truncated || sql_fail(context->error, "54000", "%s has more than %d files", path, LISTED_MAX);
@@ -58,22 +59,22 @@ static bool open_file(struct lake_store *store, struct sql_context *context, con
     cluster->reader = (struct input_reader){0};
     arena_reset(&cluster->arena);
     cluster->input = (struct input){.size = size >= 0 ? (uint64_t)size : INPUT_ANY_SIZE};
-    if (!files_resolve(cluster->txn, &cluster->arena, path, 0, &cluster->input.name, context->error) ||
+    if (!files_resolve(&cluster->client, &cluster->arena, path, 0, &cluster->input.name, context->error) ||
         !input_open(&cluster->reader, &cluster->client, &cluster->input, context->error))
         return false;
     *out = (struct parquet_source){input_read, &cluster->reader, cluster->reader.file.size};
-    return sql_txn_poll(cluster->txn, context->error);
+    return sql_txn_poll(cluster->client.txn, context->error);
 }
 
 void cluster_store_open(struct cluster_store *store, struct sql_txn *txn)
 {
-    *store = (struct cluster_store){{resolve, list, open_file}, txn};
+    *store = (struct cluster_store){{resolve, list, open_file}};
     files_connect(txn, &store->client);
 }
 
 void cluster_store_close(struct cluster_store *store)
 {
     file_deinit(&store->reader.file);
-    blob_client_close(&store->client);
+    files_disconnect(&store->client);
     arena_deinit(&store->arena);
 }

@@ -1,4 +1,4 @@
-/* cluster_store.h - a lake table's view of the cluster's files.
+/* cluster_store.h - a lake table's view of the cluster's files, and of outside buckets.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: the session's fiber. */
@@ -10,8 +10,7 @@
 
 struct cluster_store {
     struct lake_store store;
-    struct sql_txn *txn;
-    struct blob_client client;
+    struct input_client client;
     struct arena arena; /* of the open file */
     struct input input;
     struct input_reader reader;

@@ -151,7 +151,6 @@ bool lake_scan_prepare(struct sql_txn *txn, struct arena *arena, struct lake_sca
 }
 
 struct lister {
-    struct sql_txn *txn;
     struct splitter splitter;
     struct arena scratch;
 };
@@ -176,7 +175,8 @@ static bool add_file(void *ctx, const struct lake_file *file)
     struct lister *lister = ctx;
     struct input input = {.size = (uint64_t)file->size};
     arena_reset(&lister->scratch);
-    return files_resolve(lister->txn, &lister->scratch, file->path, 0, &input.name, lister->splitter.context->error) &&
+    return files_resolve(lister->splitter.client, &lister->scratch, file->path, 0, &input.name,
+                         lister->splitter.context->error) &&
            splitter_add(&lister->splitter, &input, encode_split, file);
 }
 
@@ -193,7 +193,7 @@ static bool list_splits(struct sql_txn *txn, struct bytes description, struct ar
     cluster_store_open(&store, txn);
     bool ok = decode_scan(&context, description, &scan);
     struct lake_schema bound = scan.schema;
-    struct lister lister = {txn, {&lasting, &store.client, scan.split_bytes, FOOTERS_READ_MAX}};
+    struct lister lister = {{&lasting, &store.client, scan.split_bytes, FOOTERS_READ_MAX}};
     ok = ok && load_table(&(struct lake_load){&context, &store.store, &scan, add_file, &lister}) &&
          ((bytes_equal(bound.definitions, scan.schema.definitions) && bound.matching == scan.schema.matching &&
            bound.shown_count == scan.schema.shown_count) ||
@@ -254,7 +254,7 @@ static bool open_split(struct sql_txn *txn, struct bytes description, struct byt
 static bool read_split(void *ctx, const struct value **columns, size_t *out_count, struct sql_error *err)
 {
     struct split_state *state = ctx;
-    struct sql_context context = sql_txn_local_context(state->store.txn, &state->batch_arena, err);
+    struct sql_context context = sql_txn_local_context(state->store.client.txn, &state->batch_arena, err);
     arena_reset(&state->batch_arena);
     return lake_reader_next(state->reader, &context, columns, out_count);
 }

@@ -8,6 +8,7 @@
 #include "query/sql/print.h"
 #include "query/sql/qualified.h"
 #include "query/storage/table.h"
+#include "query/system/bucket_functions.h"
 #include "query/system/past_functions.h"
 #include "query/system/replication_catalogs.h"
 #include "query/system/routine_catalogs.h"
@@ -530,6 +531,13 @@ const struct function system_functions[] = {
                  .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_SET("cairn.past", past_rows_next, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_TIMESTAMPTZ),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION | FUNCTION_TAKES_NULL),
+    SQL_FUNCTION("cairn.register_bucket", register_bucket, TYPE_VOID,
+                 (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.unregister_bucket", register_bucket, TYPE_VOID, (TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_SET("cairn.registered_buckets", registered_buckets_next, TYPE_RECORD, (TYPE_NONE),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = registered_bucket_columns),
     SQL_SET("cairn.undoable", undoable_next, TYPE_RECORD, (TYPE_NONE), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
             .columns = undoable_columns),
     SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
