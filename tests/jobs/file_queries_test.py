@@ -170,6 +170,40 @@ def copies_to_files(sql: Sql) -> None:
     assert "partial" not in sql.names("/data")
 
 
+def appends_and_overwrites(sql: Sql, other: Sql) -> None:
+    def copy(session: Sql, first: int, options: str) -> None:
+        session.rows(f"COPY (SELECT n, n % 2 AS odd FROM generate_series({first}, {first} + 1) n) TO '/data/log' "
+                     f"(FORMAT parquet, PARTITION_BY (odd), {options})")
+
+    def numbers() -> list[int]:
+        return [n for n, in other.rows("SELECT n FROM read_parquet('/data/log') ORDER BY 1")]
+
+    for first, codec in enumerate(["zstd", "gzip", "none", "snappy"]):
+        copy(sql, 2 * first, f"APPEND, COMPRESSION {codec}")
+    assert numbers() == list(range(8))
+    sql.rows("BEGIN")
+    copy(sql, 10, "OVERWRITE")
+    assert numbers() == list(range(8))
+    copy(other, 8, "APPEND")
+    sql.fails("COMMIT", "40001", "")
+    assert numbers() == list(range(10))
+    sql.rows("COPY (SELECT n + 1 AS n FROM read_parquet('/data/log') WHERE n < 2) TO '/data/log' "
+             "(FORMAT parquet, OVERWRITE)")
+    assert numbers() == [1, 2] and len(sql.names("/data/log")) == 2
+    for number in (1, 2):
+        sql.rows(f"COPY (SELECT {number}) TO '/data/last.csv' (OVERWRITE)")
+        sql.rows(f"COPY (SELECT {number}) TO '/data/packed' (FORMAT csv, APPEND, COMPRESSION gzip)")
+    assert sql.get("/data/last.csv") == b"2\n"
+    assert sql.one("SELECT sum(column1) FROM read_csv('/data/packed/*.gz')") == 3
+    for target, code, message in [
+            ("'/data/last.csv' (APPEND)", "0A000", "needs a directory"), ("'/data' (OVERWRITE)", "22023", "within"),
+            ("'/data/x' (APPEND, OVERWRITE)", "42601", "conflicting"), ("STDOUT (APPEND)", "42601", "files"),
+            ("'/data/x.csv' (COMPRESSION gzip)", "22023", "extension"),
+            ("'/data/x' (COMPRESSION lzo)", "22023", "zstd"),
+            ("'/data/last.csv/below' (OVERWRITE)", "58P02", "not a directory")]:
+        sql.fails(f"COPY (SELECT 1) TO {target}", code, message)
+
+
 def cached_files_are_never_stale(sql: Sql) -> None:
     query = "SELECT count(*), sum(n), max(s) FROM read_csv('/data/cached', cache => true)"
     sql.put("/data/cached/a", "n,s\n1,x\n2,y\n")
@@ -267,6 +301,7 @@ def main() -> None:
             test(sessions[i % 3])
             print(test.__name__, "passed", flush=True)
         cached_tables_are_never_stale(*sessions[:2])
+        appends_and_overwrites(*sessions[:2])
         parquet_splits_have_row_groups(sessions)
 
 

@@ -245,9 +245,9 @@ enum status tree_create(struct blob_client *c, struct file_name name, struct fil
     return blob_transact(c, BLOB_SNAPSHOT, create_body, &change);
 }
 
-enum status tree_add_new_file(struct blob_client *c, struct file_name name, struct file *file)
+enum status tree_add_new_file(struct blob_client *c, struct file_name name, struct file *file, unsigned flags)
 {
-    return create_body(c, &(struct change){.name = name, .file = file});
+    return create_body(c, &(struct change){.name = name, .file = file, .flags = flags});
 }
 
 enum status tree_add_directory(struct blob_client *c, struct file_name name)
@@ -475,6 +475,22 @@ enum status tree_remove(struct blob_client *c, struct file_name name, bool recur
     file_deinit(&r.bucket.root);
     buf_deinit(&r.path);
     return st == ST_OK && name.path[0] == 0 ? bucket_drop(c, name.bucket) : st;
+}
+
+enum status tree_reuse_directory(struct blob_client *c, struct file_name name, bool empties)
+{
+    struct removal r = {.name = name, .recursive = true};
+    enum kind kind = ABSENT;
+    ASSERT(name.path[0] != 0);
+    enum status st = bucket_check(c, name.bucket);
+    if (st == ST_OK && empties) st = kind_of(c, name, &kind);
+    if (st == ST_OK && names_directory(kind)) st = remove_body(c, &r);
+    file_deinit(&r.bucket.root);
+    buf_deinit(&r.path);
+    if (st == ST_OK && r.more)
+        return error_set(&c->err, ST_TOO_LARGE, "/%s/%s has too many entries to be replaced at once: the limit is %d",
+                         name.bucket, name.path, REMOVE_BATCH - 1);
+    return st == ST_OK ? ensure_markers(c, name, NULL, false, true) : st;
 }
 
 /* ---- renaming ---- */

@@ -38,8 +38,11 @@ enum status tree_edit(struct blob_client *c, struct file_name name, struct file_
  * goes into that directory, and takes over blobs that have been adopted already. */
 enum status tree_add_directory(struct blob_client *c, struct file_name name);
 enum status tree_add_file(struct blob_client *c, struct file_name name, struct file *file);
-/* Within a transaction: tree_create of a name that must not exist. */
-enum status tree_add_new_file(struct blob_client *c, struct file_name name, struct file *file);
+/* Within a transaction: makes the directory unless it exists. With `empties`, also removes all that is in it, but fails with
+ * ST_TOO_LARGE from 10,000 entries on. */
+enum status tree_reuse_directory(struct blob_client *c, struct file_name name, bool empties);
+/* Within a transaction: tree_create. */
+enum status tree_add_new_file(struct blob_client *c, struct file_name name, struct file *file, unsigned flags);
 
 /* Appending: tree_append_begin gives a writer; write to it; then tree_append_commit; then content_writer_free. `before` is the
  * file as it was read. ST_BUSY: it has changed since. */

@@ -2,6 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/files/export.h"
 
+#include <inttypes.h>
+#include <strings.h>
+
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/pairs.h"
@@ -46,6 +49,8 @@ struct exporter {
     struct file_name name;
     bool is_one_file;
     enum compression compression;
+    enum parquet_codec codec;
+    const char *tag;       /* in the names of the parts, to set them apart from those of other exports */
     struct buf attributes; /* of each file with rows */
     struct layout layout;
     struct input_client contents;   /* stores the bytes */
@@ -84,15 +89,21 @@ const char *export_format_of_path(const char *path)
 
 static bool transaction_ok(struct exporter *exporter, enum status st, struct sql_error *err)
 {
-    if (st == ST_EXISTS || st == ST_NOT_FOUND) return files_ok(&exporter->transaction, st, err);
+    if (st == ST_EXISTS || st == ST_NOT_FOUND || st == ST_TOO_LARGE) return files_ok(&exporter->transaction, st, err);
     exporter->txn->data_error = exporter->transaction.err;
     return sql_txn_ok(exporter->txn, st, err);
+}
+
+static unsigned create_flags(const struct exporter *exporter)
+{
+    return exporter->options.mode == EXPORT_OVERWRITE ? CREATE_MAY_REPLACE : 0;
 }
 
 static bool add_file(struct exporter *exporter, const char *name, struct file *file, struct sql_error *err)
 {
     struct blob_client *client = &exporter->transaction;
-    if (exporter->is_one_file) return transaction_ok(exporter, tree_add_new_file(client, exporter->name, file), err);
+    if (exporter->is_one_file)
+        return transaction_ok(exporter, tree_add_new_file(client, exporter->name, file, create_flags(exporter)), err);
     const char *path = arena_printf(&exporter->arena, "%s/%s", exporter->name.path, name);
     if (++exporter->file_count > EXPORTED_FILES_MAX) {
         sql_error_set(err, "54000", "COPY would write more than %d files", EXPORTED_FILES_MAX);
@@ -132,7 +143,7 @@ static void begin_part(struct exporter *exporter, struct partition *partition)
     partition->is_open = true;
     if (exporter->compression != COMPRESSION_NONE) partition->compressor = compressor_new(exporter->compression);
     if (options->format == EXPORT_PARQUET)
-        partition->parquet = parquet_writer_new(exporter->columns, exporter->column_count);
+        partition->parquet = parquet_writer_new(exporter->columns, exporter->column_count, exporter->codec);
     for (size_t i = 0; options->header && i < exporter->column_count; i++) {
         copy_put_field(options->fields, bytes_str(exporter->columns[i].name), false, &partition->pending);
         buf_put_u8(&partition->pending, i + 1 < exporter->column_count ? options->fields->delimiter : '\n');
@@ -165,8 +176,8 @@ static bool end_part(struct exporter *exporter, struct partition *partition, str
     struct digest_value md5 = content_digest(partition->writer, DIGEST_MD5);
     digest_hex(digest_view(&md5), file.etag);
     bool ok = add_file(exporter,
-                       arena_printf(&exporter->scratch, "%spart-%05u%s%s", partition->directory, partition->parts,
-                                    extensions[exporter->options.format],
+                       arena_printf(&exporter->scratch, "%spart-%05u%s%s%s", partition->directory, partition->parts,
+                                    exporter->tag, extensions[exporter->options.format],
                                     compression_extensions[exporter->compression]),
                        &file, err);
     release_part(exporter, partition, ok);
@@ -321,14 +332,33 @@ static bool choose_columns(struct exporter *exporter, struct sql_error *err)
 
 static bool choose_compression(struct exporter *exporter, struct sql_error *err)
 {
+    static const struct {
+        const char *name;
+        enum parquet_codec codec;
+        enum compression stream;
+    } codecs[] = {{"snappy", PARQUET_SNAPPY},
+                  {"zstd", PARQUET_ZSTD, COMPRESSION_ZSTD},
+                  {"gzip", PARQUET_GZIP, COMPRESSION_GZIP},
+                  {"none", PARQUET_UNCOMPRESSED, COMPRESSION_NONE}};
     static const char *const unsupported[] = {".bz2", ".xz", ".zip", ".lz4", ".snappy", ".br"};
     const char *path = exporter->options.path;
     for (size_t i = 0; i < ARRAY_COUNT(unsupported); i++)
         if (ends_with(bytes_str(path), unsupported[i]))
             return sql_fail(err, "0A000", "COPY can't write %s files: end the path with .gz or .zst", unsupported[i]);
     exporter->compression = compression_of_path(path);
-    return exporter->compression == COMPRESSION_NONE || exporter->options.format != EXPORT_PARQUET ||
-           sql_fail(err, "0A000", "Parquet compresses its own pages: end the path with .parquet");
+    bool is_parquet = exporter->options.format == EXPORT_PARQUET;
+    if (is_parquet && exporter->compression != COMPRESSION_NONE)
+        return sql_fail(err, "0A000", "Parquet compresses its own pages: end the path with .parquet");
+    if (exporter->options.compression == NULL) return true;
+    size_t i = 0;
+    while (i < ARRAY_COUNT(codecs) && strcasecmp(codecs[i].name, exporter->options.compression) != 0) i++;
+    if (i == ARRAY_COUNT(codecs) || (!is_parquet && codecs[i].codec == PARQUET_SNAPPY))
+        return sql_fail(err, "22023", "COMPRESSION must be zstd, gzip, none or, for Parquet, snappy");
+    exporter->codec = codecs[i].codec;
+    if (is_parquet) return true;
+    bool agrees = !exporter->is_one_file || exporter->compression == codecs[i].stream;
+    exporter->compression = codecs[i].stream;
+    return agrees || sql_fail(err, "22023", "COMPRESSION differs from what the path's extension says");
 }
 
 static void note_csv_layout(struct exporter *exporter)
@@ -356,10 +386,21 @@ static bool prepare_target(struct exporter *exporter, struct sql_error *err)
                   err))
         return sql_hint(err, "COPY writes to the cluster's files. For a file of your own machine, use psql's \\copy.");
     file_deinit(&bucket.root);
-    return files_ok(&exporter->contents.files,
-                    tree_prepare(&exporter->contents.files, exporter->name, false, &exporter->layout), err) &&
-           (exporter->is_one_file ||
-            transaction_ok(exporter, tree_add_directory(&exporter->transaction, exporter->name), err));
+    enum export_mode mode = exporter->options.mode;
+    struct blob_client *files = &exporter->contents.files;
+    if (mode == EXPORT_CREATE || exporter->is_one_file)
+        return (mode != EXPORT_APPEND || sql_fail(err, "0A000", "APPEND needs a directory, and not a file")) &&
+               files_ok(files, tree_prepare(files, exporter->name, create_flags(exporter), &exporter->layout), err) &&
+               (exporter->is_one_file ||
+                transaction_ok(exporter, tree_add_directory(&exporter->transaction, exporter->name), err));
+    if (exporter->name.path[0] == 0)
+        return sql_fail(err, "22023", "APPEND and OVERWRITE need a directory within the bucket");
+    uint64_t random;
+    blob_random(files, &random, sizeof random);
+    exporter->tag = arena_printf(&exporter->arena, "-%016" PRIx64, random);
+    exporter->layout = bucket.layout;
+    return transaction_ok(exporter,
+                          tree_reuse_directory(&exporter->transaction, exporter->name, mode == EXPORT_OVERWRITE), err);
 }
 
 bool export_open(struct sql_txn *txn, const struct export_options *options, struct exporter **out,
@@ -368,6 +409,7 @@ bool export_open(struct sql_txn *txn, const struct export_options *options, stru
     struct exporter *exporter = *out = mem_zalloc(sizeof *exporter);
     exporter->txn = txn;
     exporter->options = *options;
+    exporter->tag = "";
     exporter->is_one_file = options->partition_count == 0 && (export_format_of_path(options->path) != NULL ||
                                                               compression_of_path(options->path) != COMPRESSION_NONE);
     note_csv_layout(exporter);
@@ -385,6 +427,7 @@ bool export_finish(struct exporter *exporter, struct sql_error *err)
         begin_part(exporter, find_partition(exporter));
     for (size_t at = 0; map_each(&exporter->partitions, &at, &hash, &partition);)
         if (((struct partition *)partition)->is_open && !end_part(exporter, partition, err)) return false;
+    if (exporter->options.mode == EXPORT_APPEND) return true; /* so that appends share no key, and never conflict */
     return exporter->is_one_file || add_file(exporter, "_SUCCESS", &(struct file){.etag = FILE_EMPTY_ETAG}, err);
 }
 

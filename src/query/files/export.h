@@ -15,6 +15,8 @@ struct exporter;
 
 enum export_format { EXPORT_TEXT, EXPORT_CSV, EXPORT_JSON, EXPORT_PARQUET };
 
+enum export_mode { EXPORT_CREATE, EXPORT_APPEND, EXPORT_OVERWRITE };
+
 /* All of it is borrowed until export_close. */
 struct export_options {
     const char *path;
@@ -26,6 +28,8 @@ struct export_options {
     size_t column_count;
     const size_t *partition_by; /* these columns become key=value directories */
     size_t partition_count;
+    enum export_mode mode;
+    const char *compression; /* NULL: Snappy for Parquet, and else what the path's extension says */
 };
 
 /* The format that a path's extension stands for, also before .gz or .zst. Or NULL. */

@@ -249,7 +249,7 @@ static bool decode_z85(struct arena *arena, struct bytes text, struct bytes *out
     uint8_t *data = arena_alloc(arena, text.n + 1);
     uint32_t word = 0;
     for (size_t i = 0; i < text.n; i++) {
-        const char *digit = memchr(digits, text.p[i], strlen(digits));
+        const char *digit = memchr(digits, text.p[i], sizeof digits - 1);
         if (digit == NULL) return false;
         word = (i % 5 != 0 ? 85 * word : 0) + (uint32_t)(digit - digits);
         if (i % 5 == 4) put_be32(data + i / 5 * 4, word);

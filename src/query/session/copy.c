@@ -26,6 +26,8 @@ struct copy {
     bool to_files;
     enum export_format export_format;
     const PgQuery__Node *partition_by;
+    const char *compression;
+    enum export_mode export_mode;
 
     const struct relation *table; /* NULL: a query */
     size_t column_count;          /* of the rows that are copied */
@@ -56,6 +58,7 @@ static bool read_option(struct copy *copy, const PgQuery__DefElem *option, struc
                  {"quote", &texts->quote},
                  {"escape", &texts->escape},
                  {"encoding", &texts->encoding},
+                 {"compression", &copy->compression},
                  {"force_quote", NULL, &copy->force_quote},
                  {"force_null", NULL, &copy->force_null},
                  {"force_not_null", NULL, &copy->force_not_null},
@@ -72,12 +75,19 @@ static bool read_option(struct copy *copy, const PgQuery__DefElem *option, struc
     }
     bool header = strcmp(name, "header") == 0, match = header && text != NULL && strcasecmp(text, "match") == 0,
          on = true;
-    if (!header && strcmp(name, "freeze") != 0) return sql_fail(err, "42601", "option \"%s\" not recognized", name);
+    enum export_mode mode = strcmp(name, "append") == 0      ? EXPORT_APPEND
+                            : strcmp(name, "overwrite") == 0 ? EXPORT_OVERWRITE
+                                                             : EXPORT_CREATE;
+    if (!header && mode == EXPORT_CREATE && strcmp(name, "freeze") != 0)
+        return sql_fail(err, "42601", "option \"%s\" not recognized", name);
     bool *seen = header ? &texts->has_header : &texts->has_freeze;
-    if (*seen) return sql_fail(err, "42601", "conflicting or redundant options");
-    *seen = true;
+    if (mode == EXPORT_CREATE && *seen) return sql_fail(err, "42601", "conflicting or redundant options");
+    *seen |= mode == EXPORT_CREATE;
     if (!match && !option_bool(option, arena, &on, err)) return false;
     if (header) copy->header = match ? HEADER_MATCH : on ? HEADER_PRESENT : HEADER_NONE;
+    if (mode == EXPORT_CREATE || !on) return true;
+    if (copy->export_mode != EXPORT_CREATE) return sql_fail(err, "42601", "conflicting or redundant options");
+    copy->export_mode = mode;
     return true;
 }
 
@@ -94,6 +104,8 @@ static bool one_byte(const char *text, const char *what, uint8_t *out, struct sq
 /* JSON and Parquet have no options of their own, so for the checks of the other options they count as text. */
 static bool choose_export_format(struct copy *copy, struct copy_texts *texts, struct sql_error *err)
 {
+    if (!copy->to_files && (copy->compression != NULL || copy->export_mode != EXPORT_CREATE))
+        return sql_fail(err, "42601", "COPY COMPRESSION, APPEND and OVERWRITE are available only for writing files");
     if (!copy->to_files)
         return copy->partition_by == NULL ||
                sql_fail(err, "0A000", "COPY PARTITION_BY is available only with a directory");
@@ -498,7 +510,9 @@ static bool copy_to_files(struct copy *copy, struct portal *query, struct sql_er
                                      copy->header != HEADER_NONE,
                                      named_columns(copy, copy->force_quote, err),
                                      columns,
-                                     copy->column_count};
+                                     copy->column_count,
+                                     .mode = copy->export_mode,
+                                     .compression = copy->compression};
     if (options.force_quote == NULL || !choose_partitions(copy, &options, err)) return false;
     bool ok = export_open(copy->session->txn, &options, &out.exporter, err) &&
               (query != NULL ? write_query(&out, query, err) : write_table(&out, err)) &&

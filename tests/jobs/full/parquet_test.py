@@ -4,6 +4,7 @@
 pyarrow is installed under build/conda, or under CAIRN_CONDA_ROOT. The test is skipped without micromamba.
 """
 # SPDX-License-Identifier: Apache-2.0
+import itertools
 import os
 import shutil
 import subprocess
@@ -31,10 +32,11 @@ def pyarrow(verb: str, directory: Path) -> None:
 with Cluster(sys.argv[1]) as cluster:
     sql = Sql(cluster.nodes[0])
     pyarrow("write", cluster.directory)
-    for path in sorted(cluster.directory.glob("*.parquet")):
+    codecs = itertools.cycle(["snappy", "zstd", "gzip", "none"])
+    for path, codec in zip(sorted(cluster.directory.glob("*.parquet")), codecs):
         source = f"read_parquet('/data/in/{path.name}', split_size => '10KiB')"
         sql.put(f"/data/in/{path.name}", path.read_bytes())
-        sql.rows(f"COPY (SELECT * FROM {source} ORDER BY id) TO '/data/out/{path.name}'")
+        sql.rows(f"COPY (SELECT * FROM {source} ORDER BY id) TO '/data/out/{path.name}' (COMPRESSION {codec})")
         assert sql.one(f"SELECT count(*) FROM {source} WHERE id >= 1699 AND id <= 3400") == 1702
         path.write_bytes(sql.get(f"/data/out/{path.name}"))
     pyarrow("check", cluster.directory)

@@ -83,8 +83,10 @@ void parquet_reader_free(struct parquet_reader *reader); /* NULL is fine */
 
 struct parquet_writer;
 
+enum parquet_codec { PARQUET_SNAPPY, PARQUET_ZSTD, PARQUET_GZIP, PARQUET_UNCOMPRESSED };
+
 /* The columns are borrowed. A type that Parquet lacks is written as text. */
-struct parquet_writer *parquet_writer_new(const struct parquet_column *columns, size_t count);
+struct parquet_writer *parquet_writer_new(const struct parquet_column *columns, size_t count, enum parquet_codec codec);
 /* These two append the next bytes of the file, if there are any, to `out`. */
 bool parquet_write(struct parquet_writer *writer, struct sql_context *context, const struct value *row,
                    struct buf *out);

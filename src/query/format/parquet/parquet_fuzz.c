@@ -27,7 +27,7 @@ static int64_t rewrite(struct sql_context *context, struct bytes data, struct bu
         positions[i] = i;
         columns[i] = values[i];
     }
-    struct parquet_writer *writer = parquet_writer_new(file.columns, count);
+    struct parquet_writer *writer = parquet_writer_new(file.columns, count, data.n % (PARQUET_UNCOMPRESSED + 1));
     int64_t total = 0;
     bool ok = true;
     for (size_t group = 0; ok && group < MIN(file.group_count, (size_t)GROUPS_MAX); group++) {

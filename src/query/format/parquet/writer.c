@@ -1,10 +1,11 @@
-/* writer.c - writes Parquet: optional columns without nesting, in plain pages compressed with Snappy.
+/* writer.c - writes Parquet: optional columns without nesting, in plain pages.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <snappy-c.h>
 
 #include "base/mem.h"
 #include "env/fiber_pages.h"
 #include "query/expr/heavy.h"
+#include "query/format/compress.h"
 #include "query/format/parquet/parquet_internal.h"
 #include "query/value/datetime.h"
 #include "query/value/numeric.h"
@@ -28,6 +29,7 @@ struct parquet_writer {
     const struct parquet_column *given;
     struct written_column *columns;
     size_t column_count;
+    enum codec codec;
     struct arena arena; /* of the current row group */
     size_t group_rows, group_count;
     uint64_t rows, offset;
@@ -59,10 +61,11 @@ static struct parquet_node leaf_for(const struct parquet_column *column)
     return leaf;
 }
 
-struct parquet_writer *parquet_writer_new(const struct parquet_column *columns, size_t count)
+struct parquet_writer *parquet_writer_new(const struct parquet_column *columns, size_t count, enum parquet_codec codec)
 {
+    static const enum codec codecs[] = {CODEC_SNAPPY, CODEC_ZSTD, CODEC_GZIP, CODEC_NONE};
     struct parquet_writer *writer = mem_alloc(sizeof *writer);
-    *writer = (struct parquet_writer){columns, mem_zalloc((count + 1) * sizeof *writer->columns), count};
+    *writer = (struct parquet_writer){columns, mem_zalloc((count + 1) * sizeof *writer->columns), count, codecs[codec]};
     for (size_t i = 0; i < count; i++) {
         struct written_column *column = &writer->columns[i];
         column->leaf = leaf_for(&columns[i]);
@@ -187,7 +190,19 @@ static bool encode_page(struct parquet_writer *writer, struct sql_context *conte
 
 static bool put_compressed(struct sql_context *context, const void *ctx, struct buf *out)
 {
-    const struct buf *page = ctx;
+    const struct parquet_writer *writer = ctx;
+    const struct buf *page = &writer->page;
+    if (writer->codec == CODEC_NONE) {
+        buf_put_bytes(out, buf_view(page));
+        return true;
+    }
+    if (writer->codec != CODEC_SNAPPY) {
+        struct compressor *compressor = compressor_new(writer->codec == CODEC_GZIP ? COMPRESSION_GZIP
+                                                                                   : COMPRESSION_ZSTD);
+        compressor_write(compressor, buf_view(page), true, out);
+        compressor_free(compressor);
+        return true;
+    }
     size_t size = snappy_max_compressed_length(page->n), before = out->n;
     snappy_status status = snappy_compress((const char *)page->p, page->n, (char *)buf_extend(out, size), &size);
     ASSERT(status == SNAPPY_OK);
@@ -200,10 +215,9 @@ static bool put_page(struct parquet_writer *writer, struct sql_context *context,
                      size_t *plain_bytes)
 {
     buf_clear(&writer->packed);
-    /* A page of the usual size is compressed in place. Only one large value can make it much larger. */
-    if (!heavy_put(context, writer->page.n > 2 * PAGE_BYTES ? writer->page.n : 0, put_compressed, &writer->page,
-                   &writer->packed))
-        return false;
+    /* Snappy is quick enough to compress a page of the usual size in place. Only one large value can make it much larger. */
+    bool is_quick = writer->codec <= CODEC_SNAPPY && writer->page.n <= 2 * PAGE_BYTES;
+    if (!heavy_put(context, is_quick ? 0 : writer->page.n, put_compressed, writer, &writer->packed)) return false;
     size_t size = writer->packed.n, before = out->n;
     struct thrift_writer header = {out};
     thrift_put_integer(&header, 1, THRIFT_I32, PAGE_DATA);
@@ -283,7 +297,7 @@ static bool put_chunk(struct parquet_writer *writer, struct sql_context *context
     buf_put_varint(metadata.out, PAGE_RLE << 1);
     thrift_put_list(&metadata, 3, THRIFT_BINARY, 1);
     buf_put_lp(metadata.out, bytes_str(leaf->name));
-    thrift_put_integer(&metadata, 4, THRIFT_I32, CODEC_SNAPPY);
+    thrift_put_integer(&metadata, 4, THRIFT_I32, writer->codec);
     thrift_put_integer(&metadata, 5, THRIFT_I64, writer->group_rows);
     thrift_put_integer(&metadata, 6, THRIFT_I64, plain_bytes);
     thrift_put_integer(&metadata, 7, THRIFT_I64, out->n - start);
