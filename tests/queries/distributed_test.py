@@ -33,6 +33,20 @@ SPILLING = [
     "SELECT count(*) FROM (SELECT DISTINCT note || item FROM visit) notes",
     "SELECT item, note, count(*) FROM visit GROUP BY ROLLUP (item, note) ORDER BY 1, 2, 3",
 ]
+FRAMES = ["ROWS BETWEEN 300 PRECEDING AND 2 FOLLOWING", "RANGE BETWEEN 400 PRECEDING AND 3 PRECEDING",
+          "GROUPS BETWEEN 16 PRECEDING AND 32 FOLLOWING"]
+# The operator that must spill, and run on the workers.
+SPREAD = {
+    **{f"SELECT note, sum(item) OVER (PARTITION BY note < '8' ORDER BY item{', note' * frame.startswith('ROWS')} "
+       f"{frame}) FROM visit ORDER BY 1": "WindowAgg" for frame in FRAMES},
+    "SELECT note, lag(note, 900) OVER w, last_value(note) OVER w, max(note) OVER w, ntile(7) OVER w FROM visit "
+    "WINDOW w AS (PARTITION BY note < '8' ORDER BY item, note) ORDER BY 1": "WindowAgg",
+    "SELECT note, rank() OVER w, cume_dist() OVER w, count(*) OVER (PARTITION BY item % 2) FROM visit "
+    "WINDOW w AS (PARTITION BY note < '8' ORDER BY item / 100) ORDER BY 1": "WindowAgg",
+    "SELECT DISTINCT ON (item) item, note FROM visit ORDER BY item DESC, note": "Unique",
+    **{f"SELECT item::text, '-' FROM visit {operation}{every} SELECT (item + 9)::text, '-' FROM purchase ORDER BY 1":
+       operation.title() for operation in ("INTERSECT", "EXCEPT") for every in ("", " ALL")},
+}
 
 
 def rows(connection, sql):
@@ -75,6 +89,13 @@ def check_spilling(postgres, cairn):
         for sql in SPILLING:
             check_same(postgres, cairn, sql)
             assert distribute == "auto" or any("Bytes Spilled" in step for step in operators(cairn, sql)), sql
+        for sql, name in SPREAD.items():
+            check_same(postgres, cairn, sql)
+            steps = [step for step in operators(cairn, sql) if step["Node Type"].startswith(name)]
+            if distribute == "auto":
+                assert steps[-1]["Actual Loops"] > 1, sql
+            else:
+                assert name == "Unique" or any("Bytes Spilled" in step for step in steps), sql
     rows(cairn, "RESET ALL")
 
 

@@ -77,7 +77,7 @@ def compare_seed(seed, postgres, cairn, distributed, after_loading):
         assert not ask(cairn, settings).sqlstate
         prepares = generator.chance(0.3)
         got = (ask_with_parameters if prepares else ask)(cairn, sql, ordered)
-        if got.sqlstate == "53200" and "64kB" in settings:  # windows, kept subqueries and changed rows do not spill
+        if got.sqlstate == "53200" and "64kB" in settings:  # kept subqueries and changed rows do not spill
             got = ask(cairn, f"RESET cairn.statement_memory; {sql}", ordered)
         if got != expected:
             report(f"-- seed {seed}{', with parameters' * prepares}: {settings}\n{sql}", expected, got)

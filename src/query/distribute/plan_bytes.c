@@ -7,7 +7,7 @@
 #include "query/exec/spill.h"
 #include "query/plan/split_source.h"
 
-enum { PLAN_FORMAT = 4, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 6, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 
@@ -114,6 +114,17 @@ static void transfer_keys(struct transfer *transfer, struct sort_key **keys, siz
     }
 }
 
+static void transfer_frame(struct transfer *transfer, struct frame *frame)
+{
+    NUMBER(frame->unit);
+    NUMBER(frame->start);
+    NUMBER(frame->end);
+    NUMBER(frame->exclusion);
+    transfer_expr(transfer, &frame->start_offset);
+    transfer_expr(transfer, &frame->end_offset);
+    transfer_expr(transfer, &frame->range_key);
+}
+
 static void transfer_call(struct transfer *transfer, const struct plan *plan, struct plan_call *call)
 {
     transfer_exprs(transfer, &call->args);
@@ -124,6 +135,7 @@ static void transfer_call(struct transfer *transfer, const struct plan *plan, st
     NUMBER(call->resolved.result_type);
     transfer_function(transfer, &call->resolved.function, (const uint32_t **)&call->resolved.argument_types,
                       call->argument_count);
+    if (plan->kind == PLAN_WINDOW) transfer_frame(transfer, &call->frame);
     if (plan->phase == AGGREGATE_WHOLE && call->args.count > call->argument_count)
         transfer_keys(transfer, &call->order, call->args.count - call->argument_count);
 }
@@ -202,6 +214,9 @@ static void transfer_options(struct transfer *transfer, struct plan *plan)
     NUMBER(plan->once);
     NUMBER(plan->ordinality);
     NUMBER(plan->all);
+    NUMBER(plan->in_order);
+    NUMBER(plan->adjacent);
+    NUMBER(plan->partition_count);
     NUMBER(plan->shared);
     NUMBER(plan->exchange);
     NUMBER(plan->group_oid);

@@ -3,11 +3,6 @@
 #include "query/exec/segments.h"
 #include "query/exec/spill.h"
 
-struct set_operator {
-    struct exec_operator base;
-    struct row_table *seen;
-};
-
 /* Once the table of seen keys is full, rows with other keys are put aside for a later pass. */
 struct unique_state {
     struct exec_operator base;
@@ -57,6 +52,11 @@ static bool keep_new_rows(struct unique_state *state, const struct batch *in, st
         kept[out->count++] = r;
     }
     batch_gather_picked(op, in->columns, op->plan->width, kept, out->count, out->columns);
+    if (op->plan->adjacent) { /* only the last row's keys can come again */
+        batch_read_row(columns, keys.count, in->count - 1, row);
+        row_table_clear(state->seen);
+        row_table_add(state->seen, row, hashes[in->count - 1]);
+    }
     if (!row_table_check_memory(state->seen)) return false;
     state->full |= row_table_is_full(state->seen);
     return true;
@@ -88,76 +88,119 @@ const struct operator_class unique_operator = {sizeof(struct unique_state), uniq
 
 /* ---- INTERSECT and EXCEPT: the right rows are counted, and the left ones stream past them ---- */
 
-static bool pull_side(struct exec_operator *op, size_t side, size_t wanted, struct batch *out)
+/* Once the table is full, rows that it lacks are put aside, from both sides. So all equal rows are in the same pass. */
+struct comparison_state {
+    struct exec_operator base;
+    struct row_table *seen; /* rows, each with a count */
+    struct spill_parts parts;
+    bool full;
+};
+
+static bool pull_side(struct comparison_state *state, size_t side, size_t wanted, struct batch *out)
 {
-    const struct plan *plan = op->plan;
+    const struct plan *plan = state->base.plan;
     struct batch in;
-    if (!exec_input(op, side, wanted, &in)) return false;
-    for (size_t c = 0; c < plan->width; c++)
-        out->columns[c] = in.columns[plan->exprs.items[side * plan->width + c]->slot];
+    if (!spill_parts_input(&state->base, &state->parts, side, plan->width, wanted, &in)) return false;
+    for (size_t c = 0; c < plan->width && in.count != 0; c++)
+        out->columns[c] =
+            in.columns[state->parts.current.depth == 0 ? (size_t)plan->exprs.items[side * plan->width + c]->slot : c];
     out->count = in.count;
     return true;
 }
 
-static bool compare_sets_start(struct exec_operator *op)
+static bool check_room(struct comparison_state *state)
 {
-    struct set_operator *state = (struct set_operator *)op;
+    if (!row_table_check_memory(state->seen)) return false;
+    state->full |= row_table_is_full(state->seen);
+    return true;
+}
+
+static bool count_right_rows(struct comparison_state *state)
+{
+    struct exec_operator *op = &state->base;
     size_t width = op->plan->width;
-    if (state->seen == NULL) state->seen = row_table_new(op->execution, width + 1, width);
-    for (size_t c = 0; c < width; c++) row_table_set_key(state->seen, c, op->plan->exprs.items[c]->type);
-    row_table_clear(state->seen);
     struct batch in = {ARENA_ARRAY(&op->scratch, const struct value *, width)};
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, width + 1);
+    row_table_clear(state->seen);
+    state->full = false;
     do {
-        if (!pull_side(op, 1, BATCH_ROWS, &in)) return false;
+        if (!pull_side(state, 1, BATCH_ROWS, &in)) return false;
         for (size_t r = 0; r < in.count; r++) {
-            bool added;
             batch_read_row(in.columns, width, r, row);
-            row_table_intern(state->seen, row, &added)[width].i++;
+            uint32_t hash = row_table_hash(state->seen, row), found = row_table_find(state->seen, row, hash);
+            if (found != NO_ROW) state->seen->rows[found][width].i++;
+            else if (!state->full) row_table_add(state->seen, row, hash)[width].i++;
+            else if (!spill_parts_add(op, &state->parts, 1, hash, row, width)) return false;
         }
-        if (!row_table_check_memory(state->seen)) return false;
+        if (!check_room(state)) return false;
     } while (in.count != 0);
     return true;
 }
 
-/* `row` has room for the count. */
-static bool passes(struct set_operator *state, const struct value *row)
+static void compare_sets_close(struct exec_operator *op)
+{
+    spill_parts_clear(op, &((struct comparison_state *)op)->parts);
+}
+
+static bool compare_sets_start(struct exec_operator *op)
+{
+    struct comparison_state *state = (struct comparison_state *)op;
+    size_t width = op->plan->width;
+    if (state->seen == NULL) state->seen = row_table_new(op->execution, width + 1, width);
+    state->seen->memory_kind = MEMORY_SPILLABLE;
+    for (size_t c = 0; c < width; c++) row_table_set_key(state->seen, c, op->plan->exprs.items[c]->type);
+    compare_sets_close(op);
+    return count_right_rows(state);
+}
+
+/* `row` has room for the count, which is 0. */
+static bool judge_row(struct comparison_state *state, const struct value *row, bool *out_passes)
 {
     const struct plan *plan = state->base.plan;
+    uint32_t hash = row_table_hash(state->seen, row), found = row_table_find(state->seen, row, hash);
+    *out_passes = false;
+    if (found == NO_ROW && state->full) return spill_parts_add(&state->base, &state->parts, 0, hash, row, plan->width);
     if (plan->kind == PLAN_EXCEPT && !plan->all) {
-        bool added;
-        row_table_intern(state->seen, row, &added);
-        return added;
+        *out_passes = found == NO_ROW;
+        if (*out_passes) row_table_add(state->seen, row, hash);
+        return true;
     }
-    uint32_t found = row_table_find(state->seen, row, row_table_hash(state->seen, row));
     struct value *count = found != NO_ROW ? &state->seen->rows[found][plan->width] : NULL;
     bool matched = count != NULL && count->i > 0;
     if (matched) count->i = plan->all ? count->i - 1 : 0;
-    return matched == (plan->kind == PLAN_INTERSECT);
+    *out_passes = matched == (plan->kind == PLAN_INTERSECT);
+    return true;
+}
+
+static bool keep_passing_rows(struct comparison_state *state, struct batch *batch)
+{
+    struct arena *scratch = &state->base.scratch;
+    size_t width = state->base.plan->width, count = 0;
+    struct value *row = ARENA_ARRAY(scratch, struct value, width + 1);
+    uint32_t *kept = arena_alloc(scratch, batch->count * sizeof *kept);
+    for (uint32_t r = 0; r < batch->count; r++) {
+        bool passes;
+        batch_read_row(batch->columns, width, r, row);
+        if (!judge_row(state, row, &passes)) return false;
+        if (passes) kept[count++] = r;
+    }
+    batch->count = count;
+    batch_gather(scratch, batch->columns, width, kept, count, batch->columns);
+    return check_room(state);
 }
 
 static bool compare_sets_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
-    struct set_operator *state = (struct set_operator *)op;
-    size_t width = op->plan->width;
-    for (;; wanted = exec_ask_more(op->plan, wanted)) {
-        if (!pull_side(op, 0, wanted, out)) return false;
-        if (out->count == 0) return true;
-        struct value *row = ARENA_ARRAY(&op->scratch, struct value, width + 1);
-        uint32_t *kept = arena_alloc(&op->scratch, out->count * sizeof *kept);
-        size_t count = 0;
-        for (uint32_t r = 0; r < out->count; r++) {
-            batch_read_row(out->columns, width, r, row);
-            if (passes(state, row)) kept[count++] = r;
-        }
-        out->count = count;
-        if (count != 0) {
-            batch_gather(&op->scratch, out->columns, width, kept, count, out->columns);
-            return row_table_check_memory(state->seen);
-        }
+    struct comparison_state *state = (struct comparison_state *)op;
+    for (bool more = true; more && out->count == 0; wanted = exec_ask_more(op->plan, wanted)) {
         arena_reset(&op->scratch);
+        if (!pull_side(state, 0, wanted, out)) return false;
+        if (out->count != 0 ? !keep_passing_rows(state, out)
+                            : !spill_parts_next(op, &state->parts, &more) || (more && !count_right_rows(state)))
+            return false;
     }
+    return true;
 }
 
-const struct operator_class compare_sets_operator = {sizeof(struct set_operator), compare_sets_start,
-                                                     compare_sets_next};
+const struct operator_class compare_sets_operator = {sizeof(struct comparison_state), compare_sets_start,
+                                                     compare_sets_next, compare_sets_close};

@@ -4,11 +4,12 @@
  * If no function looks far ahead, a partition is read in growing steps, so that a LIMIT can stop it early. */
 #include <math.h>
 
-#include "query/exec/operator.h"
+#include "query/exec/paged_rows.h"
 #include "query/expr/heavy.h"
 #include "query/value/numeric.h"
 
-#define BLOCK_ROWS 128
+#define BLOCK_ROWS       128
+#define COPIED_BYTES_MAX ((size_t)1 << 20)
 
 /* An aggregate whose frame only grows takes each row in once. When the frame's start moves, it begins again, and takes
  * in whole blocks of rows from states that are computed once for the partition. */
@@ -17,8 +18,14 @@ struct running_window {
     struct call call;
     struct row_table *memory; /* only for its arena, which holds the state */
     struct value *state;
-    struct value **blocks; /* in the partition's arena; each is NULL until it is needed */
+    struct value **blocks; /* in the arena of `notes`; each is NULL until it is needed */
     size_t from, to;       /* the rows that the state has taken in */
+};
+
+enum { KNOWN_STARTS = 16 };
+
+struct group_start {
+    size_t group, row; /* zero is true of every partition */
 };
 
 struct window_state {
@@ -30,9 +37,10 @@ struct window_state {
     size_t input_row;
     bool input_ended;
 
-    struct row_table *partition; /* the input's columns, then the number of the row's peer group */
-    size_t *group_starts;        /* of each peer group, and then the number of rows */
+    struct paged_rows partition; /* the input's columns, then the number of the row's peer group */
+    struct row_table *notes;     /* only for its arena, which holds the states of blocks */
     size_t group_count;
+    struct group_start known_starts[KNOWN_STARTS]; /* of groups that were asked for, each at its number's remainder */
     bool partition_ended;
     size_t position, ready; /* the rows before `ready` can be computed from those that have been read */
 };
@@ -41,22 +49,56 @@ struct span {
     size_t from, to;
 };
 
-static struct value cell(const struct window_state *state, size_t row, const struct expr *column)
+static struct value cell(struct window_state *state, size_t row, const struct expr *column)
 {
-    return state->partition->rows[row][column->slot];
+    return paged_rows_at(&state->partition, row)[column->slot];
 }
 
-static size_t group_of(const struct window_state *state, size_t row)
+/* For a value that is still used after other rows were read. */
+static struct value kept_cell(struct window_state *state, size_t row, const struct expr *column)
 {
-    return (size_t)state->partition->rows[row][state->partition->width - 1].i;
+    return paged_rows_keep(&state->partition, state->context.arena, cell(state, row, column));
 }
+
+/* Also for a row that could not be read, it is a group that exists. */
+static size_t group_of(struct window_state *state, size_t row)
+{
+    return (size_t)paged_rows_at(&state->partition, row)[state->partition.width - 1].i;
+}
+
+/* The first row of a peer group, which is sought outward from a row near it. After the last group, the number of rows. */
+static size_t group_start(struct window_state *state, size_t group, size_t near)
+{
+    struct group_start *known = &state->known_starts[group % KNOWN_STARTS];
+    if (group >= state->group_count) return state->partition.count;
+    if (known->group == group) return known->row;
+    size_t low = near, high = near, last = state->partition.count - 1;
+    for (size_t step = 1; low > 0 && group_of(state, low - 1) >= group; step *= 2) {
+        high = low - 1;
+        low -= MIN(step, low);
+    }
+    for (size_t step = 1; high < last && group_of(state, high) < group; step *= 2) {
+        low = high + 1;
+        high = MIN(high + step, last);
+    }
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (group_of(state, middle) < group) low = middle + 1;
+        else high = middle;
+    }
+    *known = (struct group_start){group, low};
+    return low;
+}
+
+static void window_close(struct exec_operator *op) { paged_rows_clear(&((struct window_state *)op)->partition); }
 
 static bool window_start(struct exec_operator *op)
 {
     struct window_state *state = (struct window_state *)op;
     const struct plan *plan = op->plan;
-    if (state->partition == NULL) {
-        state->partition = row_table_new(op->execution, plan->inputs[0]->layout.count + 1, 0);
+    if (state->notes == NULL) {
+        paged_rows_init(&state->partition, op, plan->inputs[0]->layout.count + 1);
+        state->notes = row_table_new(op->execution, 0, 0);
         state->order = row_order_of(op->execution->arena, plan->keys);
         state->calls = ARENA_ARRAY(op->execution->arena, struct running_window, plan->call_count);
         for (size_t i = 0; i < plan->call_count; i++) {
@@ -69,7 +111,7 @@ static bool window_start(struct exec_operator *op)
                                                       memory};
         }
     }
-    row_table_clear(state->partition);
+    window_close(op);
     state->input.count = state->input_row = state->position = state->ready = 0;
     state->input_ended = false;
     state->partition_ended = true;
@@ -81,10 +123,13 @@ static bool read_partition(struct window_state *state, size_t wanted)
 {
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
-    struct row_table *rows = state->partition;
+    struct paged_rows *rows = &state->partition;
+    struct arena *notes = &state->notes->arena;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, rows->width);
     if (state->partition_ended) {
-        row_table_clear(rows);
+        paged_rows_clear(rows);
+        arena_reset(notes);
+        memset(state->known_starts, 0, sizeof state->known_starts);
         state->position = state->group_count = 0;
         for (size_t i = 0; i < plan->call_count; i++) state->calls[i].state = NULL;
     }
@@ -93,29 +138,29 @@ static bool read_partition(struct window_state *state, size_t wanted)
     for (; !state->input_ended && rows->count < enough; state->input_row++) {
         if (state->input_row == state->input.count) {
             size_t ask = MIN(2 * rows->count + wanted + 1, BATCH_ROWS);
-            if (!row_table_check_memory(rows) || !exec_input(op, 0, ask, &state->input)) return false;
+            if (!paged_rows_make_room(rows) || !exec_input(op, 0, ask, &state->input)) return false;
             state->input_row = 0;
             state->input_ended = state->input.count == 0;
             if (state->input_ended) break;
         }
         batch_read_row(state->input.columns, rows->width - 1, state->input_row, row);
-        const struct value *previous = rows->count != 0 ? rows->rows[rows->count - 1] : NULL;
+        const struct value *previous = rows->count != 0 ? paged_rows_at(rows, rows->count - 1) : NULL;
+        if (rows->failed) return false;
         if (previous != NULL && row_compare(state->order, plan->partition_count, previous, row) != 0) break;
         if (previous == NULL || row_compare(state->order + plan->partition_count,
                                             plan->keys.count - plan->partition_count, previous, row) != 0)
             state->group_count++;
         row[rows->width - 1] = value_int((int64_t)state->group_count - 1);
-        row_table_add(rows, row, 0);
+        paged_rows_add(rows, row);
     }
-    state->group_starts = ARENA_ARRAY(&rows->arena, size_t, state->group_count + 1);
-    for (size_t r = rows->count; r-- > 0;) state->group_starts[group_of(state, r)] = r;
-    state->group_starts[state->group_count] = rows->count;
     for (size_t i = 0; i < plan->call_count; i++)
-        state->calls[i].blocks = ARENA_ARRAY(&rows->arena, struct value *, rows->count / BLOCK_ROWS);
+        state->calls[i].blocks = ARENA_ARRAY(notes, struct value *, rows->count / BLOCK_ROWS);
     state->partition_ended = rows->count < enough;
     if (state->partition_ended) state->ready = rows->count;
-    else state->ready = reach == REACH_PEERS ? state->group_starts[state->group_count - 1] : rows->count - 1;
-    return row_table_check_memory(rows);
+    else
+        state->ready = reach == REACH_PEERS ? group_start(state, state->group_count - 1, rows->count - 1)
+                                            : rows->count - 1;
+    return !rows->failed && paged_rows_make_room(rows) && row_table_check_memory(state->notes);
 }
 
 /* ---- frames ---- */
@@ -144,8 +189,8 @@ static bool find_range_edge(struct window_state *state, const struct frame *fram
 {
     const struct row_order *sorted = &state->order[state->base.plan->partition_count];
     struct row_order order = {0, type_representation(frame->range_key->type), sorted->descending, sorted->nulls_first};
-    struct value bound = cell(state, row, is_end ? frame->end_offset : frame->start_offset),
-                 own = cell(state, row, frame->range_key);
+    struct value bound = kept_cell(state, row, is_end ? frame->end_offset : frame->start_offset),
+                 own = kept_cell(state, row, frame->range_key);
     if (bound.null && !own.null)
         return sql_fail(state->context.error, "22004", "frame %s offset must not be null",
                         is_end ? "ending" : "starting");
@@ -154,7 +199,7 @@ static bool find_range_edge(struct window_state *state, const struct frame *fram
     int side = row_compare(&order, 1, &bound, &computed) == 0 ? row_compare(&order, 1, &bound, &own) : 0;
     if (!valid || ((is_end ? frame->end : frame->start) == FRAME_PRECEDING ? side > 0 : side < 0))
         return sql_fail(state->context.error, "22013", "invalid preceding or following size in window function");
-    size_t low = 0, high = state->partition->count;
+    size_t low = 0, high = state->partition.count;
     while (low < high) {
         size_t middle = (low + high) / 2;
         struct value key = cell(state, middle, frame->range_key);
@@ -170,7 +215,7 @@ static bool find_edge(struct window_state *state, const struct frame *frame, siz
 {
     enum frame_edge edge = is_end ? frame->end : frame->start;
     if (edge == FRAME_UNBOUNDED) {
-        *out = is_end ? state->partition->count : 0;
+        *out = is_end ? state->partition.count : 0;
         return true;
     }
     if (frame->unit == FRAME_RANGE && edge != FRAME_CURRENT) return find_range_edge(state, frame, row, is_end, out);
@@ -179,8 +224,8 @@ static bool find_edge(struct window_state *state, const struct frame *frame, siz
     if (offset.null || offset.i < 0)
         return sql_fail(state->context.error, offset.null ? "22004" : "22013", "frame %s offset must not be %s",
                         is_end ? "ending" : "starting", offset.null ? "null" : "negative");
-    if (frame->unit == FRAME_ROWS) *out = shifted(row + is_end, edge, offset.i, state->partition->count);
-    else *out = state->group_starts[shifted(group_of(state, row) + is_end, edge, offset.i, state->group_count)];
+    if (frame->unit == FRAME_ROWS) *out = shifted(row + is_end, edge, offset.i, state->partition.count);
+    else *out = group_start(state, shifted(group_of(state, row) + is_end, edge, offset.i, state->group_count), row);
     return true;
 }
 
@@ -191,7 +236,7 @@ static bool find_frame(struct window_state *state, const struct frame *frame, si
     return true;
 }
 
-static bool is_excluded(const struct window_state *state, const struct frame *frame, size_t current, size_t row)
+static bool is_excluded(struct window_state *state, const struct frame *frame, size_t current, size_t row)
 {
     if (frame->exclusion == EXCLUDE_NOTHING || frame->exclusion == EXCLUDE_ROW)
         return frame->exclusion == EXCLUDE_ROW && row == current;
@@ -218,11 +263,11 @@ static bool take_block(struct window_state *state, struct running_window *runnin
     const struct aggregate *aggregate = running->call.function->aggregate;
     if (running->blocks[block] == NULL) {
         struct call call = running->call;
-        call.state_arena = &state->partition->arena;
+        call.state_arena = &state->notes->arena;
         running->blocks[block] = ARENA_ARRAY(call.state_arena, struct value, aggregate->state_count);
         for (size_t row = block * BLOCK_ROWS; row < (block + 1) * BLOCK_ROWS; row++)
             if (!take_row(state, running->plan, &call, running->blocks[block], row)) return false;
-        if (!row_table_check_memory(state->partition)) return false;
+        if (!row_table_check_memory(state->notes)) return false;
     }
     return aggregate->combine(&running->call, running->state, running->blocks[block]);
 }
@@ -271,19 +316,19 @@ static bool value_in_frame(struct window_state *state, const struct plan_call *c
         size_t at = from_end ? frame.to - 1 - i : frame.from + i;
         if (!evaluator_work(exec_evaluator(&state->base), 1)) return false;
         if (is_excluded(state, &call->frame, row, at) || --n != 0) continue;
-        *out = cell(state, at, call->args.items[0]);
+        *out = kept_cell(state, at, call->args.items[0]);
         break;
     }
     return true;
 }
 
-static struct value neighbour(const struct window_state *state, const struct plan_call *call, size_t row, int direction)
+static struct value neighbour(struct window_state *state, const struct plan_call *call, size_t row, int direction)
 {
     struct value offset = call->args.count > 1 ? cell(state, row, call->args.items[1]) : value_int(1);
     if (offset.null) return offset;
     int64_t at = (int64_t)row + direction * offset.i;
-    if (at >= 0 && at < (int64_t)state->partition->count) return cell(state, (size_t)at, call->args.items[0]);
-    return call->args.count > 2 ? cell(state, row, call->args.items[2]) : value_null();
+    if (at >= 0 && at < (int64_t)state->partition.count) return kept_cell(state, (size_t)at, call->args.items[0]);
+    return call->args.count > 2 ? kept_cell(state, row, call->args.items[2]) : value_null();
 }
 
 /* The first buckets have one row more than the others. */
@@ -297,15 +342,17 @@ static bool compute(struct window_state *state, struct running_window *running, 
 {
     const struct plan_call *call = running->plan;
     if (call->resolved.function->kind == FUNCTION_AGGREGATE) return compute_aggregate(state, running, row, out);
-    size_t rows = state->partition->count, group = group_of(state, row), before = state->group_starts[group];
+    size_t rows = state->partition.count, group = group_of(state, row);
     struct value n;
     *out = value_null();
     switch ((enum window_function)call->resolved.function->variant) {
     case WINDOW_ROW_NUMBER: *out = value_int((int64_t)row + 1); break;
-    case WINDOW_RANK: *out = value_int((int64_t)before + 1); break;
+    case WINDOW_RANK: *out = value_int((int64_t)group_start(state, group, row) + 1); break;
     case WINDOW_DENSE_RANK: *out = value_int((int64_t)group + 1); break;
-    case WINDOW_PERCENT_RANK: *out = value_float(rows > 1 ? (double)before / (double)(rows - 1) : 0); break;
-    case WINDOW_CUME_DIST: *out = value_float((double)state->group_starts[group + 1] / (double)rows); break;
+    case WINDOW_PERCENT_RANK:
+        *out = value_float(rows > 1 ? (double)group_start(state, group, row) / (double)(rows - 1) : 0);
+        break;
+    case WINDOW_CUME_DIST: *out = value_float((double)group_start(state, group + 1, row) / (double)rows); break;
     case WINDOW_LAG: *out = neighbour(state, call, row, -1); break;
     case WINDOW_LEAD: *out = neighbour(state, call, row, 1); break;
     case WINDOW_FIRST_VALUE: return value_in_frame(state, call, row, 1, false, out);
@@ -325,23 +372,37 @@ static bool compute(struct window_state *state, struct running_window *running, 
     return true;
 }
 
+/* Rows from the file are copied, so a batch of large ones ends early. */
+static void give_input(struct window_state *state, size_t wanted, struct batch *out)
+{
+    struct arena *arena = &state->base.scratch;
+    size_t width = state->partition.width - 1;
+    struct value *values = batch_allocate(arena, out->columns, width, wanted);
+    size_t bytes_before = arena->bytes;
+    for (out->count = 0; out->count < wanted && (out->count == 0 || arena->bytes < bytes_before + COPIED_BYTES_MAX);
+         out->count++) {
+        const struct value *row = paged_rows_at(&state->partition, state->position++);
+        for (size_t c = 0; c < width; c++)
+            values[c * wanted + out->count] = paged_rows_keep(&state->partition, arena, row[c]);
+    }
+}
+
 static bool window_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct window_state *state = (struct window_state *)op;
-    size_t input_width = state->partition->width - 1;
+    size_t input_width = state->partition.width - 1;
     state->context = exec_context(op, &op->scratch);
     while (state->position == state->ready) {
         if (state->partition_ended && state->input_ended) return true;
         if (!read_partition(state, wanted)) return false;
     }
     size_t first = state->position;
-    row_table_give(state->partition, input_width, &state->position, MIN(wanted, state->ready - first), &op->scratch,
-                   out);
+    give_input(state, MIN(wanted, state->ready - first), out);
     struct value *results = batch_allocate(&op->scratch, out->columns + input_width, op->plan->call_count, out->count);
     for (size_t i = 0; i < op->plan->call_count; i++)
         for (size_t r = 0; r < out->count; r++)
             if (!compute(state, &state->calls[i], first + r, &results[i * out->count + r])) return false;
-    return true;
+    return !state->partition.failed;
 }
 
-const struct operator_class window_operator = {sizeof(struct window_state), window_start, window_next};
+const struct operator_class window_operator = {sizeof(struct window_state), window_start, window_next, window_close};

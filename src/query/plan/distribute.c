@@ -23,8 +23,9 @@ struct subtree {
     struct plan *spread; /* or NULL */
     struct partitioning by;
     double work;
-    bool computes;   /* it does more than read rows and pass them on */
-    bool everywhere; /* each node has all rows that `local` reads */
+    bool computes;                  /* it does more than read rows and pass them on */
+    bool everywhere;                /* each node has all rows that `local` reads */
+    const struct subtree *unsorted; /* if it is a sort that runs on the workers, and gives all rows: its input */
 };
 
 static struct subtree distribute(struct planner *planner, struct plan *plan, bool repeated);
@@ -252,6 +253,42 @@ static bool spread_groups(struct planner *planner, const struct plan *plan, stru
     return true;
 }
 
+/* ---- set operations, and what needs sorted rows ---- */
+
+static bool spread_comparison(struct builder *builder, const struct plan *plan, const struct subtree inputs[2],
+                              struct subtree *result)
+{
+    struct subtree sides[] = {inputs[0], inputs[1]};
+    size_t width = plan->produces.count;
+    if (width == 0) return false;
+    for (size_t side = 0; side < 2; side++) {
+        struct expr_list keys = {0};
+        for (size_t c = 0; c < width; c++) expr_list_add(builder, &keys, plan->exprs.items[side * width + c]);
+        shuffle(builder, &sides[side], keys, 0);
+    }
+    result->spread = with_inputs(builder, plan, sides[0].spread, sides[1].spread);
+    result->by = (struct partitioning){{plan->produces}, 1};
+    return true;
+}
+
+/* Each worker gets whole partitions, and sorts them itself. */
+static struct subtree spread_window(struct builder *builder, struct plan *plan, struct subtree below)
+{
+    struct plan partitions = {.keys = {plan->keys.items, plan->partition_count}};
+    if (!groups_are_whole(builder, &partitions, below.by)) shuffle(builder, &below, key_exprs(builder, &partitions), 0);
+    struct plan *sort = with_inputs(builder, plan->inputs[0], below.spread, NULL);
+    return (struct subtree){plan, with_inputs(builder, plan, sort, NULL), below.by, below.work, .computes = true};
+}
+
+/* The first row of a group is also the first of that group on its worker, so each worker sends only those. */
+static struct subtree spread_first_rows(struct builder *builder, const struct plan *plan, struct subtree below)
+{
+    struct plan *sort = with_inputs(builder, plan->inputs[0], below.spread, NULL);
+    struct plan *gather = exchange(builder, (struct plan){.exchange = EXCHANGE_GATHER, .keys = sort->keys},
+                                   with_inputs(builder, plan, sort, NULL));
+    return (struct subtree){with_inputs(builder, plan, gather, NULL)};
+}
+
 /* ---- the pass ---- */
 
 /* A projection that renames a column keeps the partitioning under both names. */
@@ -293,8 +330,11 @@ static bool spread_operator(struct planner *planner, struct plan *plan, struct s
         result->spread = with_inputs(builder, plan, inputs[0].spread, NULL);
         if (!worth_spreading(planner, *result)) return false;
         *result = (struct subtree){
-            exchange(builder, (struct plan){.exchange = EXCHANGE_GATHER, .keys = plan->keys}, result->spread)};
+            exchange(builder, (struct plan){.exchange = EXCHANGE_GATHER, .keys = plan->keys}, result->spread),
+            .unsorted = plan->exprs.count == 0 ? &inputs[0] : NULL};
         return true;
+    case PLAN_INTERSECT:
+    case PLAN_EXCEPT: return spread_comparison(builder, plan, inputs, result);
     default: return false;
     }
 }
@@ -349,6 +389,11 @@ static struct subtree distribute(struct planner *planner, struct plan *plan, boo
         movable &= inputs[i].spread != NULL;
         result.work += inputs[i].work;
         result.everywhere &= inputs[i].everywhere;
+    }
+    if (inputs[0].unsorted != NULL && !repeated && operator_is_shippable(builder, plan)) {
+        if (plan->kind == PLAN_WINDOW && plan->partition_count != 0 && !plan->in_order)
+            return spread_window(builder, plan, *inputs[0].unsorted);
+        if (plan->adjacent) return spread_first_rows(builder, plan, *inputs[0].unsorted);
     }
     if (movable && operator_is_shippable(builder, plan) && spread_operator(planner, plan, inputs, &result))
         return result;

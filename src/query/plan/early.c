@@ -196,6 +196,14 @@ static double group_count(struct planner *planner, const struct plan *plan)
     return estimate_clamp(groups);
 }
 
+static bool sorts_by_keys_first(struct builder *builder, const struct plan *unique, const struct plan *sort)
+{
+    struct column_set keys = key_columns(builder, unique->keys, unique->keys.count);
+    size_t leading = 0;
+    while (leading < sort->keys.count && column_set_has(keys, sort->keys.items[leading].column->number)) leading++;
+    return column_set_within(keys, key_columns(builder, sort->keys, leading));
+}
+
 static struct plan *group_input(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
                                 struct goal wish)
 {
@@ -204,6 +212,7 @@ static struct plan *group_input(struct planner *planner, const struct plan *logi
                                          key_columns(planner->builder, logical->keys, passing), wish);
     plan->rows = group_count(planner, plan);
     plan->in_order = logical->kind == PLAN_UNIQUE && logical->inputs[0]->kind == PLAN_SORT;
+    plan->adjacent = plan->in_order && sorts_by_keys_first(planner->builder, logical, logical->inputs[0]);
     plan->cost += rows_taken(plan) * COST_KEPT_ROW;
     return plan;
 }

@@ -244,7 +244,8 @@ struct plan {
     double rows, cost;
     double skipped; /* the fraction of its rows that it will not be asked for, which `cost` leaves out */
     size_t ordered; /* how many leading keys it has of the order that its parent asked for */
-    bool in_order;  /* and a sort was left out for that, or it is a DISTINCT ON: it may not spill or be spread */
+    bool in_order;  /* and a sort was left out for that, or it is a DISTINCT ON: its rows must stay in their order */
+    bool adjacent;  /* a DISTINCT whose input has equal keys side by side */
     bool shared;    /* a scan or a source of which each worker reads its share */
     enum exchange_kind exchange;
     uint32_t group_oid; /* a shuffle sends rows to where this colocation group has their hash; 0: evenly */
