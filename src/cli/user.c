@@ -11,7 +11,7 @@
 #define ANSWER_NS (90 * NS_PER_S)
 
 static struct {
-    const char *address, *role, *table, *database, *bucket;
+    const char *address, *role, *table, *database, *bucket, *topic, *group;
     bool password_stdin, no_password, channels, unlock, json;
 } options = {.address = DEFAULT_ADDRESS};
 
@@ -24,6 +24,8 @@ static const struct cli_option option_table[] = {
     {"database", CLI_TEXT, &options.database, "NAME", "the grant is on this SQL database"},
     {"bucket", CLI_TEXT, &options.bucket, "NAME", "the grant is on this bucket"},
     {"channels", CLI_FLAG, &options.channels, NULL, "the grant is on all pub/sub channels"},
+    {"topic", CLI_TEXT, &options.topic, "NAME", "the grant is on this Kafka topic"},
+    {"group", CLI_TEXT, &options.group, "NAME", "the grant is on this Kafka consumer group"},
     {"unlock", CLI_FLAG, &options.unlock, NULL, "allows dropping the last user, which opens the cluster to everybody"},
     {"json", CLI_FLAG, &options.json, NULL, "prints the node's answer as JSON"},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "any node of the cluster [" DEFAULT_ADDRESS "]"},
@@ -93,8 +95,9 @@ struct verb {
     const char *done; /* printed before the name instead */
 };
 
-#define GRANT_OPTIONS "role table database bucket channels"
-#define GRANT_USAGE   "NAME --role ROLE, or NAME read|write|admin and --table, --database, --bucket or --channels"
+#define GRANT_OPTIONS "role table database bucket channels topic group"
+#define GRANT_USAGE \
+    "NAME --role ROLE, or NAME read|write|admin and --table, --database, --bucket, --channels, --topic or --group"
 
 static const struct verb verbs[] = {
     {"list", "/api/users", "", 0, 0, "", print_list},
@@ -175,6 +178,7 @@ static bool fill_body(const struct verb *verb, const char *name, const char *sec
     return set_text(body, "name", name) && set_text(body, is(verb, "drop-key") ? "key" : "level", second) &&
            set_text(body, "role", creates ? NULL : options.role) && set_text(body, "table", options.table) &&
            set_text(body, "database", options.database) && set_text(body, "bucket", options.bucket) &&
+           set_text(body, "topic", options.topic) && set_text(body, "group", options.group) &&
            (!has_password || json_object_set_new(body, "password", read_new_password()) == 0);
 }
 

@@ -149,6 +149,9 @@ enum status access_change(struct access *access, struct principal principal, con
             (changes[i].verb == POLICY_GRANT && is_role_option(changes[i].object)))
             st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3,
                                       "BYPASSRLS, NOINHERIT, CREATEDB and CREATEROLE", err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (changes[i].verb == POLICY_GRANT && changes[i].object.type >= ON_TOPIC)
+            st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "grants on topics and groups", err);
     if (st == ST_OK) st = propose(access, BYTES_LIT(""), &applied, err);
     for (int attempt = 0; st == ST_OK && !applied; attempt++) {
         st = attempt < ATTEMPTS_MAX ? authorize(access, principal, changes, count, err)

@@ -47,8 +47,8 @@ void privileges_describe(unsigned privileges, struct buf *out)
 
 const char *object_type_name(enum object_type type)
 {
-    static const char *const names[OBJECT_TYPE_COUNT] = {"cluster", "table",    "database", "relation",
-                                                         "bucket",  "channels", "role"};
+    static const char *const names[OBJECT_TYPE_COUNT] = {"cluster",  "table", "database", "relation", "bucket",
+                                                         "channels", "role",  "topic",    "group"};
     return names[type];
 }
 
@@ -127,6 +127,11 @@ static bool contains(const uint64_t *ids, size_t count, uint64_t id)
     return false;
 }
 
+static bool is_membership_of(const struct grant *grant, uint64_t role_id)
+{
+    return grant->role_id == role_id && grant->type == ON_ROLE;
+}
+
 /* The role and all that it is a member of. A count above ROLE_REACH_MAX means that there are too many. */
 static size_t reach(const struct policy *policy, uint64_t role_id, bool inheriting, uint64_t out[ROLE_REACH_MAX + 1])
 {
@@ -136,7 +141,8 @@ static size_t reach(const struct policy *policy, uint64_t role_id, bool inheriti
         const struct role *role = inheriting ? policy_role(policy, out[i]) : NULL;
         if (role != NULL && role->inherits_nothing) continue;
         size_t at = grant_place(policy, out[i], (struct access_object){ON_ROLE});
-        for (; at < policy->grant_count && policy->grants[at].role_id == out[i] && count <= ROLE_REACH_MAX; at++)
+        for (; at < policy->grant_count && is_membership_of(&policy->grants[at], out[i]) && count <= ROLE_REACH_MAX;
+             at++)
             if (!contains(out, count, policy->grants[at].object_id)) out[count++] = policy->grants[at].object_id;
     }
     return count;

@@ -36,11 +36,22 @@ enum privilege {
 };
 
 /* These numbers are stored. A grant on the cluster covers everything, and one on a database covers its relations. */
-enum object_type { ON_CLUSTER, ON_TABLE, ON_DATABASE, ON_RELATION, ON_FILES, ON_CHANNELS, ON_ROLE, OBJECT_TYPE_COUNT };
+enum object_type {
+    ON_CLUSTER,
+    ON_TABLE,
+    ON_DATABASE,
+    ON_RELATION,
+    ON_FILES,
+    ON_CHANNELS,
+    ON_ROLE,
+    ON_TOPIC, /* from CLUSTER_VERSION_3, as is the next */
+    ON_CONSUMER_GROUP,
+    OBJECT_TYPE_COUNT
+};
 
 struct access_object {
     enum object_type type;
-    const char *name; /* of the table, database, bucket (ON_FILES) or role; of a relation: that of its database */
+    const char *name; /* the object's, which for ON_FILES is a bucket; of a relation: that of its database */
     uint64_t id;      /* of a relation: its database's oid, then its own. Grants follow it through a rename */
 };
 

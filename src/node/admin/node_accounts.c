@@ -165,15 +165,16 @@ static enum status read_create(struct account_request *request)
 
 static enum status read_grant(struct account_request *request, enum policy_verb verb)
 {
-    static const enum object_type types[] = {ON_TABLE, ON_DATABASE, ON_FILES, ON_CHANNELS};
+    static const enum object_type types[] = {ON_TABLE, ON_DATABASE, ON_FILES, ON_CHANNELS, ON_TOPIC, ON_CONSUMER_GROUP};
     const char *role = NULL, *level = NULL, *names[ARRAY_COUNT(types)] = {0};
     json_error_t error;
     int channels = false;
-    enum status st = unpacked(request,
-                              json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?s, s?s, s?s, s?s, s?s, s?b}",
-                                             "name", &request->name, "role", &role, "level", &level, "table", &names[0],
-                                             "database", &names[1], "bucket", &names[2], "channels", &channels),
-                              &error);
+    enum status st = unpacked(
+        request,
+        json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?s, s?s, s?s, s?s, s?s, s?b, s?s, s?s}", "name",
+                       &request->name, "role", &role, "level", &level, "table", &names[0], "database", &names[1],
+                       "bucket", &names[2], "channels", &channels, "topic", &names[4], "group", &names[5]),
+        &error);
     if (st != ST_OK) return st;
     names[3] = channels ? "" : NULL;
     struct access_object object = {0};
@@ -186,8 +187,8 @@ static enum status read_grant(struct account_request *request, enum policy_verb 
     unsigned privileges = level != NULL ? privileges_named(level) : 0;
     if (named != 1 || (role != NULL ? level != NULL : !(privileges & MAY_READ)))
         return error_set(&request->err, ST_INVALID,
-                         "give either a role, or a level (read, write, admin) and one of table, database, bucket and "
-                         "channels");
+                         "give either a role, or a level (read, write, admin) and one of table, database, bucket, "
+                         "channels, topic and group");
     if (role != NULL) {
         add_role(request, verb, role);
     } else {
