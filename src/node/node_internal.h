@@ -71,6 +71,7 @@ struct shard {
     struct dynamo_server *dynamo;
     struct mongo_server *mongo;
     struct cql_server *cql;
+    struct kafka_server *kafka;
     struct http_door *http;
     struct blob_service *blobs;
     struct backup_service *backups;

@@ -24,6 +24,7 @@
 #include "table/place.h"
 #include "wire/cql/cql_server.h"
 #include "wire/dynamo/dynamo.h"
+#include "wire/kafka/kafka_server.h"
 #include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"
 
@@ -134,6 +135,11 @@ static void on_postgres(void *ctx, struct env_stream *stream, struct bytes first
 static void on_cql(void *ctx, struct env_stream *stream, struct bytes first)
 {
     cql_server_accept(((struct shard *)ctx)->cql, stream, first);
+}
+
+static void on_kafka(void *ctx, struct env_stream *stream, struct bytes first)
+{
+    kafka_server_accept(((struct shard *)ctx)->kafka, stream, first);
 }
 
 static void on_mongo(void *ctx, struct env_stream *stream, struct bytes first)
@@ -772,6 +778,7 @@ void shard_open_doors(struct shard *s)
     s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});
     s->cql = cql_server_new(
         &(struct cql_server_options){s->data, pg_server_engine(s->postgres), s->index == 0, resp.budget, resp_left, s});
+    s->kafka = kafka_server_new(&(struct kafka_server_options){s->data, s->index == 0, resp.budget, resp_left, s});
     s->dynamo = dynamo_server_new(&(struct dynamo_options){s->data, pg_server_engine(s->postgres), s->index == 0});
     s->mongo = mongo_server_new(&(struct mongo_server_options){.data = s->data,
                                                                .shard = s->index,
@@ -883,6 +890,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .postgres = on_postgres,
                                 .mongo = on_mongo,
                                 .cql = on_cql,
+                                .kafka = on_kafka,
                                 .ctx = s};
     enum status st = port_open(&port, &s->port, err);
     if (st != ST_OK) return st;
@@ -901,6 +909,7 @@ void shard_close(struct shard *s)
     s->port = NULL;
     http_door_stop_transfers(s->http);
     if (s->cql != NULL) cql_server_close_all(s->cql);
+    if (s->kafka != NULL) kafka_server_close_all(s->kafka);
     dynamo_server_stop(s->dynamo);
     blob_service_stop(s->blobs);
     if (s->resp != NULL) resp_door_close_all(s->resp);
@@ -918,6 +927,7 @@ void shard_free(struct shard *s)
     http_door_free(s->http);
     blob_service_free(s->blobs);
     cql_server_free(s->cql);
+    kafka_server_free(s->kafka);
     dynamo_server_free(s->dynamo);
     pg_server_free(s->postgres);
     mongo_server_free(s->mongo);

@@ -176,7 +176,7 @@ static void hand_over_postgres(struct port *p, struct env_stream *s, struct byte
     }
 }
 
-/* So do MongoDB and CQL clients. Their drivers show no refusal at this point, so the connection is just closed. */
+/* So do MongoDB, CQL and Kafka clients. Their drivers show no refusal at this point, so the connection is just closed. */
 static void hand_over_driver(struct port *p, struct env_stream *s, struct bytes first,
                              void (*take)(void *ctx, struct env_stream *s, struct bytes first))
 {
@@ -229,6 +229,7 @@ static void decide(struct port *p, struct env_stream *s, struct bytes first, enu
     case DETECT_POSTGRES: hand_over_postgres(p, s, first); break;
     case DETECT_MONGO: hand_over_driver(p, s, first, p->o.mongo); break;
     case DETECT_CQL: hand_over_driver(p, s, first, p->o.cql); break;
+    case DETECT_KAFKA: hand_over_driver(p, s, first, p->o.kafka); break;
     case DETECT_LONG_HTTP:
         refuse(s, HTTP_REFUSAL("414 URI Too Long", "the request line is longer than 8192 bytes"));
         break;
@@ -252,6 +253,7 @@ static bool refuse_insecure(struct port *p, struct env_stream *s, enum port_verd
         buf_put_bytes(&answer, HTTP_REFUSAL("400 Bad Request", "this port needs TLS (https, or --tls)"));
         break;
     case DETECT_CQL:
+    case DETECT_KAFKA:
     case DETECT_MONGO: break;
     case DETECT_POSTGRES: pg_message_put(&answer, 'E', bytes_of(pg_error, sizeof pg_error)); break;
     default: buf_put_bytes(&answer, BYTES_LIT("-ERR this port needs TLS (--tls)\r\n")); break;

@@ -3,7 +3,8 @@
  *
  * Purpose:    MESH_MAGIC → mesh; a first line (at most 8 KiB, within 5 s) that ends in " HTTP/1.x" → http;
  *             'P','R','I',' ' → an HTTP/2 refusal; 0x16 0x03 → a TLS alert and close, with a diag; PostgreSQL's first
- *             message → postgres; a MongoDB header → mongo; a CQL header → cql; anything else → RESP (inline commands at their first line).
+ *             message → postgres; a MongoDB header → mongo; a CQL header → cql; a Kafka header → kafka;
+ *             anything else → RESP (inline commands at their first line).
  * TLS:        with a context, every connection begins with a handshake, directly or after PostgreSQL's SSLRequest, and the
  *             protocol is told from the decrypted bytes. Only a node's certificate admits to the mesh.
  * Silence:    a connection that has not said a byte in time is kept: a pool of clients may have made it for later. It has a
@@ -34,6 +35,7 @@ struct port_options {
     bool (*admits_peer)(void *ctx, struct bytes key);
     void (*mongo)(void *ctx, struct env_stream *s, struct bytes first); /* likewise */
     void (*cql)(void *ctx, struct env_stream *s, struct bytes first);   /* likewise */
+    void (*kafka)(void *ctx, struct env_stream *s, struct bytes first); /* likewise */
     void *ctx;
 };
 enum port_class { PORT_RESP, PORT_HTTP, PORT_MESH, PORT_CLASSES };

@@ -67,6 +67,23 @@ static enum match is_cql(struct bytes b)
     return b.n >= HEADER_BYTES ? YES : SO_FAR;
 }
 
+/* A Kafka header: size, call, version and correlation id; all big-endian. A client may begin with any call. Metadata, which is call
+ * 3, begins like a start-up message of PostgreSQL; but that goes on with a letter, and a correlation id begins low. */
+static enum match is_kafka(struct bytes b)
+{
+    enum { METADATA = 3, SMALLEST_SIZE = 10, CALL_MAX = 127, VERSION_MAX = 31, HEADER_BYTES = 9 };
+    for (size_t i = 0; i < MIN(b.n, (size_t)HEADER_BYTES); i++) {
+        bool fits = i == 0   ? b.p[i] <= 1
+                    : i == 3 ? get_be32(b.p) >= SMALLEST_SIZE
+                    : i == 5 ? b.p[i] <= CALL_MAX
+                    : i == 7 ? b.p[i] <= VERSION_MAX
+                    : i == 8 ? b.p[5] != METADATA || b.p[i] < ' '
+                             : b.p[i] == 0 || i < 3;
+        if (!fits) return NO;
+    }
+    return b.n >= HEADER_BYTES ? YES : SO_FAR;
+}
+
 /* "GET /…": letters, a blank, a slash. */
 static bool looks_like_request(struct bytes b)
 {
@@ -96,6 +113,8 @@ enum port_verdict port_detect(struct bytes first)
     if (cql != NO) return cql == YES ? DETECT_CQL : DETECT_MORE;
     enum match mongo = is_mongo(first);
     if (mongo != NO) return mongo == YES ? DETECT_MONGO : DETECT_MORE;
+    enum match kafka = is_kafka(first);
+    if (kafka != NO) return kafka == YES ? DETECT_KAFKA : DETECT_MORE;
     if (first.p[0] == '*') return DETECT_RESP;
     const struct {
         enum match match;

@@ -21,6 +21,7 @@ enum port_verdict {
     DETECT_POSTGRES,  /* CancelRequest, SSLRequest, GSSENCRequest or a start-up message of protocol 3 */
     DETECT_MONGO,     /* the header of an OP_MSG or OP_QUERY of less than 2560 bytes */
     DETECT_CQL,       /* the header of CQL's OPTIONS or STARTUP, of any version from 3 on */
+    DETECT_KAFKA,     /* the header of any request of Kafka's */
     DETECT_LONG_HTTP, /* a first line above PORT_LINE_MAX that begins like a request */
     DETECT_LONG,      /* another one */
 };

@@ -116,6 +116,19 @@ static void mask_with_signature(const struct scram *exchange, const struct scram
     for (size_t i = 0; i < SCRAM_KEY_BYTES; i++) key[i] ^= signature[i];
 }
 
+/* The first message is "n,,n=USER,r=NONCE", where "=2C" in the name stands for a comma and "=3D" for "=". */
+bool scram_read_user(struct bytes message, char *out, size_t size)
+{
+    size_t at = 5, length = 0;
+    for (; at < message.n && message.p[at] != ',' && message.p[at] != 0 && length + 1 < size; at++) {
+        bool escaped = message.p[at] == '=' && at + 2 < message.n;
+        out[length++] = (char)(escaped && message.p[at + 1] == '2' ? ',' : message.p[at]);
+        if (escaped) at += 2;
+    }
+    out[length] = 0;
+    return at < message.n && message.p[at] == ',';
+}
+
 enum status scram_server_first(struct scram *exchange, const struct scram_verifier *verifier,
                                const uint8_t random[SCRAM_NONCE_BYTES], struct bytes message, struct buf *out)
 {

@@ -39,6 +39,8 @@ struct scram {
 };
 void scram_deinit(struct scram *exchange);
 
+/* The user that a client's first message names. False if there is none, or it does not fit. */
+bool scram_read_user(struct bytes message, char *out, size_t size);
 enum status scram_server_first(struct scram *exchange, const struct scram_verifier *verifier,
                                const uint8_t random[SCRAM_NONCE_BYTES], struct bytes message, struct buf *out);
 enum status scram_server_final(struct scram *exchange, const struct scram_verifier *verifier, struct bytes message,

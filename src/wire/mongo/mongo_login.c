@@ -71,19 +71,6 @@ static void refuse(struct mongo_command *command)
     doc_fail(&command->context, DOC_AUTHENTICATION_FAILED, "Authentication failed.");
 }
 
-/* The first message is "n,,n=USER,r=NONCE", where "=2C" in the name stands for a comma and "=3D" for "=". */
-static bool read_user(struct bytes message, char out[ROLE_NAME_MAX + 1])
-{
-    size_t at = 5, length = 0;
-    for (; at < message.n && message.p[at] != ',' && message.p[at] != 0 && length < ROLE_NAME_MAX; at++) {
-        bool escaped = message.p[at] == '=' && at + 2 < message.n;
-        out[length++] = (char)(escaped && message.p[at + 1] == '2' ? ',' : message.p[at]);
-        if (escaped) at += 2;
-    }
-    out[length] = 0;
-    return at < message.n && message.p[at] == ',';
-}
-
 void mongo_sasl_start(struct mongo_command *command)
 {
     struct mongo_login *login = command->login;
@@ -93,7 +80,7 @@ void mongo_sasl_start(struct mongo_command *command)
         doc_unsupported(&command->context, "authentication mechanism", mechanism);
         return;
     }
-    if (access_of(command) == NULL || !read_user(payload_of(command), login->user)) {
+    if (access_of(command) == NULL || !scram_read_user(payload_of(command), login->user, sizeof login->user)) {
         refuse(command);
         return;
     }

@@ -1,0 +1,63 @@
+/* group.h - the membership of a consumer group, by Kafka's classic protocol.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    decides. A group is one stored value; each call decodes it, lets time pass, takes a step and stores the result if
+ *             that differs. So any node can serve any member, and no timer runs for a group.
+ * Ownership:  a group borrows from its stored value, its arena and the messages of its steps.
+ * Threading:  pure.
+ * Invariants: a generation begins only when every member has joined again or has been removed. It has one assignment.
+ *
+ *   EMPTY ── group_join ──► JOINING ── all have joined, or time is up ──► ASSIGNING ── the leader's group_sync ──► STABLE
+ *                              ▲──────────────── a member comes, goes or changes ─────┴────────────────────────────────┘ */
+#ifndef CAIRN_WIRE_KAFKA_GROUP_H
+#define CAIRN_WIRE_KAFKA_GROUP_H
+
+#include "wire/kafka/kafka_message.h"
+
+enum { GROUP_MEMBERS_MAX = 1000, GROUP_PROTOCOLS_MAX = 16, GROUP_BYTES_MAX = 4 << 20 };
+
+/* These numbers are stored, except the first: such a group has no row. */
+enum group_state { GROUP_ABSENT, GROUP_EMPTY, GROUP_JOINING, GROUP_ASSIGNING, GROUP_STABLE };
+
+struct group_member {
+    struct bytes id, instance_id, client_id, host;
+    struct bytes protocols; /* by preference, each: lp name, lp metadata */
+    struct bytes assignment;
+    uint32_t session_timeout_ms, rebalance_timeout_ms;
+    uint64_t seen_ms; /* it may lag by a third of the session's timeout, so that few heartbeats cause a write */
+    bool has_joined;  /* while JOINING */
+};
+
+struct group {
+    struct arena *arena;
+    uint64_t now_ms;
+    enum group_state state;
+    int32_t generation;
+    uint64_t deadline_ms; /* of JOINING and ASSIGNING */
+    struct bytes protocol_type, protocol, leader_id;
+    struct group_member *members;
+    size_t member_count;
+};
+
+/* An empty value is an absent group. Members whose time is up at now_ms are removed. */
+bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, struct group *out);
+void group_encode(const struct group *group, struct buf *out);
+
+const char *group_state_name(const struct group *group);
+struct group_member *group_find(const struct group *group, struct bytes member_id);
+/* For the protocol of the generation; p is NULL if the member lacks that one. */
+struct bytes group_metadata(const struct group *group, const struct group_member *member);
+/* True also if the members are not consumers, whose subscriptions can't be read. */
+bool group_subscribes_to(const struct group *group, struct bytes topic);
+
+/* `new_id` is for a member that has none. Its answer is due once the generation has reached *out_generation. */
+enum kafka_error group_join(struct group *group, const struct kafka_message *request, struct bytes new_id,
+                            struct bytes host, int32_t *out_generation);
+/* Its answer is due once the state is STABLE; until then, repeat it. */
+enum kafka_error group_sync(struct group *group, const struct kafka_message *request);
+enum kafka_error group_heartbeat(struct group *group, const struct kafka_message *request);
+enum kafka_error group_leave(struct group *group, struct bytes member_id, struct bytes instance_id);
+/* Whether the sender may commit offsets. One without a generation may while the group has no members. */
+enum kafka_error group_commit(struct group *group, const struct kafka_message *request);
+
+#endif

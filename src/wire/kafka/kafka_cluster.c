@@ -1,0 +1,162 @@
+/* kafka_cluster.c - how the cluster presents itself: versions, brokers, leaders and coordinators.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Every node serves every partition and group. A leader or coordinator is named only because clients need one, and nothing
+ * breaks if nodes name different ones. */
+#include "base/hash.h"
+#include "model/catalog/catalog.h"
+#include "session/gate/gate.h"
+#include "wire/kafka/kafka_internal.h"
+
+enum { KEY_OF_GROUP = 0 };
+
+void kafka_api_versions(struct kafka_request *request)
+{
+    int16_t last;
+    for (int call = 0; call < KAFKA_CALL_COUNT; call++)
+        if (kafka_last_version(call, &last))
+            *KAFKA_ADD(kafka_versions, &request->arena,
+                       request->message.versions) = (struct kafka_versions){(int16_t)call, 0, last};
+}
+
+static struct gate *gate_of(const struct kafka_request *request) { return data_gate(request->server->options.data); }
+
+/* Lists the nodes that are up. The one with the lowest id is the controller. */
+void kafka_describe_cluster(struct kafka_request *request)
+{
+    struct kafka_message *message = &request->message;
+    const struct catalog *catalog = gate_catalog(gate_of(request));
+    struct gate_map map;
+    gate_map(gate_of(request), 0, &map);
+    message->node_id = INT32_MAX;
+    for (const struct gate_node *node = map.nodes; node < map.nodes + map.node_count; node++) {
+        struct bytes host = bytes_str(node->host);
+        if (!node->up && !node->self) continue;
+        if (host.n > 2 && host.p[0] == '[') host = bytes_of(host.p + 1, host.n - 2);
+        *KAFKA_ADD(kafka_broker, &request->arena, message->brokers) = (struct kafka_broker){
+            (int32_t)node->node_id, node->port, kafka_copy(request, host)};
+        message->node_id = MIN(message->node_id, (int32_t)node->node_id);
+    }
+    if (catalog == NULL || message->brokers.count == 0) {
+        error_set(&request->err, ST_UNAVAILABLE, "this node does not know the cluster yet");
+        request->reply = REPLY_CLOSE;
+        return;
+    }
+    message->cluster_id = bytes_str(arena_printf(&request->arena, "%016llx%016llx",
+                                                 (unsigned long long)get_be64(catalog->cluster_id),
+                                                 (unsigned long long)get_be64(catalog->cluster_id + 8)));
+}
+
+/* ---- Metadata ---- */
+
+static bool is_listed(const struct kafka_message *message, uint64_t node_id)
+{
+    KAFKA_EACH (kafka_broker, broker, message->brokers)
+        if (broker->id == (int32_t)node_id) return true;
+    return false;
+}
+
+/* The leader is that of the Raft group which takes the appends, as that saves a hop. */
+static void describe_partition(struct kafka_request *request, const struct topic *topic, struct kafka_partition *out)
+{
+    const struct gate_partition *place = topic_log_place(
+        &(struct topic_log){request->session, topic, (uint32_t)out->index});
+    bool has_leader = place != NULL && is_listed(&request->message, place->leader_node);
+    out->leader = (int32_t)(has_leader ? place->leader_node : gate_self(gate_of(request)));
+    for (size_t i = 0; place != NULL && i < place->replica_count; i++) {
+        KAFKA_ADD(kafka_number, &request->arena, out->replicas)->value = (int32_t)place->replica_nodes[i];
+        if (is_listed(&request->message, place->replica_nodes[i]))
+            KAFKA_ADD(kafka_number, &request->arena, out->live_replicas)->value = (int32_t)place->replica_nodes[i];
+    }
+}
+
+static void describe_topic(struct kafka_request *request, const struct topic *topic, struct kafka_topic *out)
+{
+    struct kafka_partition *partitions = ARENA_ARRAY(&request->arena, struct kafka_partition, topic->partition_count);
+    out->partitions = (struct kafka_array){partitions, topic->partition_count};
+    for (uint32_t i = 0; i < topic->partition_count; i++) {
+        partitions[i].index = (int32_t)i;
+        describe_partition(request, topic, &partitions[i]);
+    }
+}
+
+static bool list_topic(void *ctx, const struct topic *topic)
+{
+    struct kafka_request *request = ctx;
+    struct kafka_topic *listed = KAFKA_ADD(kafka_topic, &request->arena, request->message.topics);
+    listed->name = kafka_copy(request, bytes_str(topic->name));
+    describe_topic(request, topic, listed);
+    return kafka_go_on(request);
+}
+
+static enum status find_or_create(struct kafka_request *request, struct bytes name, struct topic *out)
+{
+    struct data_session *s = request->session;
+    enum status st = topic_open(s, name, MAY_READ, out, &request->err);
+    if (st != ST_NOT_FOUND || (request->message.version >= 4 && !request->message.creates_topics)) return st;
+    *out = (struct topic){.partition_count = 1};
+    st = topic_create(s, name, out, &request->err);
+    if (st == ST_EXISTS) return topic_open(s, name, MAY_READ, out, &request->err);
+    return st == ST_DENIED ? ST_NOT_FOUND : st;
+}
+
+void kafka_metadata(struct kafka_request *request)
+{
+    struct kafka_message *message = &request->message;
+    kafka_describe_cluster(request);
+    if (message->topics.is_null || (message->version == 0 && message->topics.count == 0)) {
+        if (topic_each(request->session, list_topic, request, &request->err) != ST_OK) request->reply = REPLY_CLOSE;
+        return;
+    }
+    KAFKA_EACH (kafka_topic, asked, message->topics) {
+        struct topic topic;
+        if (!kafka_go_on(request)) return;
+        asked->error = kafka_topic_error(find_or_create(request, asked->name, &topic), KAFKA_LEADER_NOT_AVAILABLE);
+        if (asked->error == KAFKA_OK) describe_topic(request, &topic, asked);
+    }
+}
+
+/* ---- FindCoordinator ---- */
+
+/* By the highest hash, so that a group keeps its coordinator while that is up. */
+static void find_coordinator(struct kafka_request *request, struct kafka_group *group)
+{
+    uint64_t highest = 0, name_hash = crc32c(0, group->id.p, group->id.n);
+    group->coordinator = group->port = -1;
+    if (request->message.key_type != KEY_OF_GROUP) {
+        group->error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED; /* clients try again after most other codes */
+        group->error_text = BYTES_LIT(KAFKA_NO_TRANSACTIONS);
+        return;
+    }
+    KAFKA_EACH (kafka_broker, broker, request->message.brokers) {
+        uint64_t hash = hash_u64(name_hash << 32 | (uint32_t)broker->id);
+        if (hash < highest) continue;
+        highest = hash;
+        group->coordinator = broker->id;
+        group->host = broker->host;
+        group->port = broker->port;
+    }
+}
+
+bool kafka_coordinates(struct kafka_request *request, struct bytes group_id)
+{
+    struct kafka_group group = {group_id};
+    find_coordinator(request, &group);
+    return group.coordinator == (int32_t)gate_self(gate_of(request));
+}
+
+void kafka_find_coordinator(struct kafka_request *request)
+{
+    struct kafka_message *message = &request->message;
+    struct kafka_group only = {message->group_id};
+    kafka_describe_cluster(request);
+    KAFKA_EACH (kafka_group, group, message->groups)
+        if (kafka_go_on(request)) find_coordinator(request, group);
+    if (message->version >= 4) return;
+    find_coordinator(request, &only);
+    message->error = only.error;
+    message->error_text = only.error_text;
+    message->node_id = only.coordinator;
+    message->host = only.host;
+    message->port = only.port;
+}

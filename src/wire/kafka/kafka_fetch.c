@@ -1,0 +1,215 @@
+/* kafka_fetch.c - Fetch and ListOffsets.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A fetch that has too little waits. An append on the same shard wakes it; others it finds by reading the heads again, at growing
+ * intervals. It keeps what it has read, and goes on from there. */
+#include "query/topic/message_set.h"
+#include "wire/kafka/kafka_internal.h"
+
+#define FIRST_PAUSE_NS (2 * NS_PER_MS)
+#define PAUSE_MAX_NS   (50 * NS_PER_MS)
+
+enum { RESPONSE_BYTES_MAX = 8 << 20, HEADS_AT_ONCE = 1024, BATCHES_SINCE_VERSION = 4 };
+enum { TIME_LATEST = -1, TIME_EARLIEST = -2 };
+
+/* One partition of a fetch. */
+struct source {
+    struct kafka_partition *partition;
+    int64_t next;    /* the first offset that has not been taken */
+    size_t capacity; /* of partition->records */
+    bool is_full;
+};
+
+struct fetch {
+    struct kafka_request *request;
+    size_t count;
+    struct source *sources;
+    struct topic_log *logs;
+    struct topic_head *heads;
+    size_t bytes, bytes_max;
+    bool is_urgent; /* waiting would not help: there is an error, or no more room */
+
+    /* What is being read. */
+    struct source *source;
+    const struct stored_batch *stored;
+    struct buf converted;
+    enum status status;
+};
+
+void kafka_wake_fetches(struct kafka_server *server, const char *topic_name)
+{
+    enum { TOPICS_SEARCHED_MAX = 16 };
+    for (struct link *link = list_first(&server->fetches); link != NULL; link = list_next(&server->fetches, link)) {
+        const struct kafka_request *request = CONTAINER_OF(link, struct kafka_request, in_fetches);
+        if (request->sleeper == NULL || request->message.topics.count > TOPICS_SEARCHED_MAX) continue;
+        KAFKA_EACH (kafka_topic, topic, request->message.topics)
+            if (bytes_equal(topic->name, bytes_str(topic_name))) fiber_wake(request->sleeper);
+    }
+}
+
+static size_t room_left(const struct fetch *fetch)
+{
+    const struct kafka_partition *partition = fetch->source->partition;
+    int64_t room = MIN((int64_t)fetch->bytes_max - (int64_t)fetch->bytes,
+                       (int64_t)partition->max_bytes - (int64_t)partition->records.n);
+    return (size_t)MAX(room, 0);
+}
+
+static void add_records(struct fetch *fetch, struct bytes records)
+{
+    struct source *source = fetch->source;
+    struct bytes *all = &source->partition->records;
+    if (records.n == 0) return;
+    if (all->n + records.n > source->capacity) {
+        source->capacity = MAX(2 * source->capacity, all->n + records.n);
+        uint8_t *larger = arena_alloc(&fetch->request->arena, source->capacity);
+        if (all->n != 0) memcpy(larger, all->p, all->n);
+        all->p = larger;
+    }
+    memcpy((uint8_t *)(uintptr_t)all->p + all->n, records.p, records.n);
+    all->n += records.n;
+    fetch->bytes += records.n;
+}
+
+static void convert_batch(void *ctx)
+{
+    struct fetch *fetch = ctx;
+    int magic = fetch->request->message.version >= 2 ? 1 : 0;
+    fetch->status = message_set_from_batch(&fetch->stored->batch, magic, room_left(fetch), &fetch->source->next,
+                                           &fetch->converted, &fetch->request->err);
+}
+
+/* The first batch of a response is given whatever its size, so that the consumer gets past it. */
+static bool take_batch(void *ctx, const struct stored_batch *stored)
+{
+    struct fetch *fetch = ctx;
+    struct source *source = fetch->source;
+    struct bytes records = stored->encoded;
+    if (fetch->request->message.version < BATCHES_SINCE_VERSION) {
+        fetch->stored = stored;
+        buf_clear(&fetch->converted);
+        enum status st = data_offload(fetch->request->session, convert_batch, fetch, &fetch->request->err);
+        if (st != ST_OK) fetch->status = st;
+        if (fetch->status != ST_OK) return false;
+        records = buf_view(&fetch->converted);
+        source->is_full = source->next <= stored->batch.last_offset;
+    }
+    if (records.n > room_left(fetch) && fetch->bytes != 0) source->is_full = true;
+    else add_records(fetch, records);
+    source->next = stored->end;
+    source->is_full = source->is_full || room_left(fetch) == 0;
+    return !source->is_full && kafka_go_on(fetch->request);
+}
+
+static enum status read_source(struct fetch *fetch, size_t i)
+{
+    struct source *source = fetch->source = &fetch->sources[i];
+    const struct topic_head *head = &fetch->heads[i];
+    if (!head->exists) return ST_NOT_FOUND;
+    source->partition->log_start = head->start;
+    source->partition->log_end = head->end;
+    if (source->next < head->start || source->next > head->end) return ST_TOO_OLD;
+    if (source->is_full || source->next == head->end || (room_left(fetch) == 0 && fetch->bytes != 0)) return ST_OK;
+    fetch->status = ST_OK;
+    enum status st = topic_log_read(&fetch->logs[i], source->next, head->end, take_batch, fetch, &fetch->request->err);
+    return st != ST_OK ? st : fetch->status;
+}
+
+static void read_sources(struct fetch *fetch)
+{
+    enum status heads_status = ST_OK;
+    for (size_t i = 0; i < fetch->count && kafka_go_on(fetch->request); i++) {
+        struct kafka_partition *partition = fetch->sources[i].partition;
+        if (i % HEADS_AT_ONCE == 0 && heads_status == ST_OK)
+            heads_status = topic_log_heads(fetch->logs + i, MIN(fetch->count - i, (size_t)HEADS_AT_ONCE),
+                                           fetch->heads + i, &fetch->request->err);
+        enum status st = heads_status == ST_OK ? read_source(fetch, i) : heads_status;
+        fetch->is_urgent = fetch->is_urgent || st != ST_OK || fetch->sources[i].is_full;
+        if (partition->records.n != 0) continue; /* the next fetch meets the error, if it lasts */
+        partition->error = kafka_topic_error(st, KAFKA_NOT_LEADER);
+        if (st == ST_TOO_OLD) partition->error = KAFKA_OFFSET_OUT_OF_RANGE;
+    }
+}
+
+static void open_sources(struct fetch *fetch)
+{
+    struct kafka_request *request = fetch->request;
+    size_t total = 0;
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) total += asked->partitions.count;
+    fetch->sources = ARENA_ARRAY(&request->arena, struct source, total);
+    fetch->logs = ARENA_ARRAY(&request->arena, struct topic_log, total);
+    fetch->heads = ARENA_ARRAY(&request->arena, struct topic_head, total);
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_NOT_LEADER);
+        fetch->is_urgent = fetch->is_urgent || topic == NULL;
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+            partition->log_start = partition->log_end = -1;
+            if (topic == NULL) continue;
+            fetch->sources[fetch->count] = (struct source){partition, partition->offset};
+            fetch->logs[fetch->count++] = (struct topic_log){request->session, topic, (uint32_t)partition->index};
+        }
+    }
+}
+
+/* No fetch session is ever opened, so clients name all their partitions each time. */
+void kafka_fetch(struct kafka_request *request)
+{
+    struct kafka_message *message = &request->message;
+    struct env *env = request->server->env;
+    struct fetch fetch = {request, .bytes_max = RESPONSE_BYTES_MAX};
+    uint64_t until_ns = env_now_ns(env) + (uint64_t)MAX(message->wait_ms, 0) * NS_PER_MS;
+    if (message->session_id != 0) {
+        message->error = KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+        message->session_id = 0;
+        message->topics.count = 0;
+        return;
+    }
+    if (message->version >= 3) fetch.bytes_max = (size_t)MIN(MAX(message->max_bytes, 0), RESPONSE_BYTES_MAX);
+    open_sources(&fetch);
+    list_push_back(&request->server->fetches, &request->in_fetches);
+    for (uint64_t pause_ns = FIRST_PAUSE_NS;; pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS)) {
+        read_sources(&fetch);
+        uint64_t now_ns = env_now_ns(env);
+        if (fetch.is_urgent || (int64_t)fetch.bytes >= message->min_bytes || now_ns >= until_ns ||
+            !kafka_sleep(request, MIN(pause_ns, until_ns - now_ns)))
+            break;
+    }
+    link_remove(&request->in_fetches);
+    buf_deinit(&fetch.converted);
+}
+
+/* ---- ListOffsets ---- */
+
+static enum status find_offset(struct kafka_request *request, const struct topic *topic,
+                               struct kafka_partition *partition)
+{
+    struct topic_log log = {request->session, topic, (uint32_t)partition->index};
+    struct topic_head head;
+    bool is_old = request->message.version == 0;
+    enum status st = topic_log_head(&log, &head, &request->err);
+    if (st != ST_OK) return st;
+    if (partition->time_ms == TIME_LATEST || partition->time_ms == TIME_EARLIEST) {
+        partition->offset = partition->time_ms == TIME_LATEST ? head.end : head.start;
+        partition->time_ms = -1;
+    } else {
+        st = topic_log_find_time(&log, &partition->time_ms, &partition->offset, &request->err);
+    }
+    /* Version 0 asks where to begin so as to miss nothing from that time on. */
+    if (st == ST_OK && is_old && partition->max_offsets > 0)
+        KAFKA_ADD(kafka_offset, &request->arena, partition->offsets)->value = partition->offset >= 0 ? partition->offset
+                                                                                                     : head.end;
+    return st;
+}
+
+void kafka_list_offsets(struct kafka_request *request)
+{
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_NOT_LEADER);
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+            if (!kafka_go_on(request)) return;
+            if (topic != NULL)
+                partition->error = kafka_topic_error(find_offset(request, topic, partition), KAFKA_NOT_LEADER);
+            if (partition->error != KAFKA_OK) partition->offset = partition->time_ms = -1;
+        }
+    }
+}

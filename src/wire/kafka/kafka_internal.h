@@ -1,0 +1,128 @@
+/* kafka_internal.h - what the files of the Kafka front end share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_WIRE_KAFKA_KAFKA_INTERNAL_H
+#define CAIRN_WIRE_KAFKA_KAFKA_INTERNAL_H
+
+#include "base/bytes_map.h"
+#include "data/access/access.h"
+#include "query/topic/topic_log.h"
+#include "wire/kafka/group.h"
+#include "wire/kafka/kafka_server.h"
+
+#define KAFKA_NO_TRANSACTIONS \
+    "Kafka's transactions are not supported: use an idempotent producer, without transactional.id"
+
+struct kafka_server {
+    struct kafka_server_options options;
+    struct env *env;
+    struct list connections;
+    struct bytes_map appenders; /* by topic and partition: those that have batches to append */
+    struct list fetches;        /* the requests that wait for records */
+};
+
+enum login_step { LOGIN_NONE, LOGIN_PLAIN, LOGIN_SCRAM_FIRST, LOGIN_SCRAM_FINAL };
+
+struct kafka_login {
+    struct principal principal;
+    char peer[64];
+    enum login_step step; /* what the next token is */
+    bool has_bare_tokens; /* after version 0 of the handshake, tokens come in frames without a header */
+    char user[ROLE_NAME_MAX + 1];
+    struct scram scram;
+    struct scram_verifier verifier;
+};
+
+enum kafka_reply { REPLY_SEND, REPLY_NOTHING, REPLY_SEND_AND_CLOSE, REPLY_CLOSE };
+
+struct kafka_request {
+    struct kafka_server *server;
+    struct kafka_login *login;
+    struct data_session *session; /* until the handler returns */
+    struct arena arena;
+    struct kafka_message message; /* the handler turns it into the response */
+    enum kafka_reply reply;
+    struct error err;
+    struct fiber *sleeper;
+    struct link in_fetches;
+};
+
+/* ---- kafka_server.c ---- */
+
+/* Call it for each item of long work. It yields, and counts the request's memory. False: stop, nobody will get the response. */
+bool kafka_go_on(struct kafka_request *request);
+/* Ends early if the sleeper is woken. False: the client has gone. */
+bool kafka_sleep(struct kafka_request *request, uint64_t ns);
+/* The response waits until each hold has been released, while later Produce requests begin. A release may free the request. */
+void kafka_hold(struct kafka_request *request);
+void kafka_release(struct kafka_request *request);
+
+/* ---- kafka_topics.c ---- */
+
+struct bytes kafka_copy(struct kafka_request *request, struct bytes bytes);
+struct bytes kafka_error_text(struct kafka_request *request); /* a copy of the text in request->err */
+/* For a call on a topic. `passing` is the code for an error that may pass, on which this call's clients try again. */
+int16_t kafka_topic_error(enum status st, enum kafka_error passing);
+/* On an error it returns NULL, having set the error of the topic and of all its partitions. */
+const struct topic *kafka_open_topic(struct kafka_request *request, struct kafka_topic *asked, unsigned privileges,
+                                     enum kafka_error passing);
+
+/* ---- kafka_groups.c ---- */
+
+/* One call on a group. The step may run several times, each time on the group as it is stored. */
+struct group_call {
+    struct kafka_request *request;
+    struct bytes id;
+    unsigned privileges;
+    enum kafka_error (*step)(struct group *group, void *ctx);
+    /* May be NULL. Runs after a step that has succeeded, in a transaction that has locked the group. */
+    enum status (*write)(const struct group_call *call, struct error *err);
+    void *ctx;
+    uint32_t table; /* set by kafka_call_group */
+};
+
+/* What the step has kept of the group is in the request's arena. */
+int16_t kafka_call_group(struct group_call *call);
+int16_t kafka_authorize_group(struct kafka_request *request, struct bytes id, unsigned privileges);
+int16_t kafka_group_error(enum status st);
+
+/* ---- kafka_offsets.c ---- */
+
+enum status kafka_delete_offsets_of_group(const struct group_call *call, struct error *err);
+
+/* ---- kafka_cluster.c ---- */
+
+bool kafka_coordinates(struct kafka_request *request, struct bytes group_id); /* after kafka_describe_cluster */
+
+/* ---- kafka_fetch.c ---- */
+
+void kafka_wake_fetches(struct kafka_server *server, const char *topic_name);
+
+/* ---- the handlers ---- */
+
+void kafka_api_versions(struct kafka_request *request);
+void kafka_metadata(struct kafka_request *request);
+void kafka_describe_cluster(struct kafka_request *request);
+void kafka_find_coordinator(struct kafka_request *request);
+void kafka_sasl_handshake(struct kafka_request *request);
+void kafka_sasl_authenticate(struct kafka_request *request);
+void kafka_produce(struct kafka_request *request);
+void kafka_init_producer_id(struct kafka_request *request);
+void kafka_fetch(struct kafka_request *request);
+void kafka_list_offsets(struct kafka_request *request);
+void kafka_create_topics(struct kafka_request *request);
+void kafka_delete_topics(struct kafka_request *request);
+void kafka_delete_records(struct kafka_request *request);
+void kafka_describe_configs(struct kafka_request *request);
+void kafka_alter_topics(struct kafka_request *request); /* their settings, or the number of their partitions */
+void kafka_join_group(struct kafka_request *request);
+void kafka_sync_group(struct kafka_request *request);
+void kafka_heartbeat(struct kafka_request *request);
+void kafka_leave_group(struct kafka_request *request);
+void kafka_describe_groups(struct kafka_request *request);
+void kafka_list_groups(struct kafka_request *request);
+void kafka_delete_groups(struct kafka_request *request);
+void kafka_offset_commit(struct kafka_request *request);
+void kafka_offset_fetch(struct kafka_request *request);
+void kafka_offset_delete(struct kafka_request *request);
+
+#endif

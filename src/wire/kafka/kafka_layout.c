@@ -1,0 +1,221 @@
+/* kafka_layout.c - see kafka_layout.h.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Versions end where topics would be named by ids. Leaders have no epochs, and no client is throttled. */
+#include "wire/kafka/kafka_layout.h"
+
+/* clang-format off */
+#define FIELD(type, member)                                                                                \
+    .kind = _Generic(((struct type *)NULL)->member, bool: FIELD_BOOL, struct bytes: FIELD_BYTES,           \
+                     struct kafka_array: FIELD_ARRAY, default: FIELD_INTEGER),                             \
+    .offset = offsetof(struct type, member), .size = sizeof(((struct type *)NULL)->member)
+#define MESSAGE(member)   FIELD(kafka_message, member)
+#define TOPIC(member)     FIELD(kafka_topic, member)
+#define PARTITION(member) FIELD(kafka_partition, member)
+#define CONFIG(member)    FIELD(kafka_config, member)
+#define GROUP(member)     FIELD(kafka_group, member)
+#define MEMBER(member)    FIELD(kafka_member, member)
+#define BROKER(member)    FIELD(kafka_broker, member)
+
+#define FIELDS(...)          (const struct kafka_field[]){__VA_ARGS__, {FIELD_END}}
+#define OF(type, ...)        .item_bytes = sizeof(struct type), .fields = FIELDS(__VA_ARGS__)
+#define OF_BARE(type, member) .is_bare = true, OF(type, {FIELD(type, member)})
+#define TOPICS(...)          MESSAGE(topics), OF(kafka_topic, {TOPIC(name)}, __VA_ARGS__)
+#define PARTITIONS(...)      TOPIC(partitions), OF(kafka_partition, {PARTITION(index)}, __VA_ARGS__)
+#define PARTITION_NUMBERS    TOPIC(partitions), OF_BARE(kafka_partition, index)
+#define RESOURCES(...)       MESSAGE(topics), OF(kafka_topic, {TOPIC(resource_type)}, {TOPIC(name)}, __VA_ARGS__)
+
+#define NULLABLE .nullable = true
+#define BLOB     .is_blob = true
+#define CONSTANT(bytes, value) .kind = FIELD_CONSTANT, .size = (bytes), .constant = (value)
+#define THROTTLE_TIME   CONSTANT(4, 0)
+#define TIMEOUT         CONSTANT(4, 0)
+#define REPLICA_ID      CONSTANT(4, -1)
+#define LEADER_EPOCH    CONSTANT(4, -1)
+#define ISOLATION_LEVEL CONSTANT(1, 0) /* without transactions, both levels see the same */
+#define FALSE_FLAG      CONSTANT(1, 0)
+#define OPERATIONS      CONSTANT(4, INT32_MIN) /* that the client may do: not told */
+#define NULL_STRING     .kind = FIELD_NULL_STRING, NULLABLE
+#define EMPTY_ARRAY     .kind = FIELD_EMPTY_ARRAY
+
+#define NEVER_COMPACT INT16_MAX
+#define BROKERS(rack_since)                                                                                \
+    MESSAGE(brokers), OF(kafka_broker, {BROKER(id)}, {BROKER(host)}, {BROKER(port)}, {NULL_STRING, .since = (rack_since)})
+#define COMMITTED_OFFSETS                                                                                  \
+    OF(kafka_topic, {TOPIC(name)},                                                                         \
+       {PARTITIONS({PARTITION(offset)}, {LEADER_EPOCH, .since = 5}, {PARTITION(metadata)}, {PARTITION(error)})})
+#define ALTERED_RESOURCES                                                                                  \
+    FIELDS({THROTTLE_TIME}, {MESSAGE(topics),                                                              \
+           OF(kafka_topic, {TOPIC(error)}, {TOPIC(error_text), NULLABLE}, {TOPIC(resource_type)}, {TOPIC(name)})})
+
+const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
+    [KAFKA_PRODUCE] = {11, 9,
+        FIELDS({MESSAGE(transactional_id), NULLABLE, .since = 3}, {MESSAGE(acks)}, {TIMEOUT},
+               {TOPICS({PARTITIONS({PARTITION(records), BLOB})})}),
+        FIELDS({TOPICS({PARTITIONS({PARTITION(error)}, {PARTITION(offset)}, {PARTITION(time_ms), .since = 2},
+                                   {PARTITION(log_start), .since = 5}, {EMPTY_ARRAY, .since = 8},
+                                   {PARTITION(error_text), NULLABLE, .since = 8})})},
+               {THROTTLE_TIME, .since = 1})},
+    [KAFKA_FETCH] = {12, 12,
+        FIELDS({REPLICA_ID}, {MESSAGE(wait_ms)}, {MESSAGE(min_bytes)}, {MESSAGE(max_bytes), .since = 3},
+               {ISOLATION_LEVEL, .since = 4}, {MESSAGE(session_id), .since = 7},
+               {CONSTANT(4, -1), .since = 7}, /* the session's epoch */
+               {TOPICS({PARTITIONS({LEADER_EPOCH, .since = 9}, {PARTITION(offset)}, {LEADER_EPOCH, .since = 12},
+                                   {PARTITION(log_start), .since = 5}, {PARTITION(max_bytes)})})},
+               {MESSAGE(unused), OF(kafka_topic, {TOPIC(name)}, {PARTITION_NUMBERS}), .since = 7},
+               {MESSAGE(host), .since = 11}), /* the client's rack */
+        FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error), .since = 7}, {MESSAGE(session_id), .since = 7},
+               {TOPICS({PARTITIONS({PARTITION(error)}, {PARTITION(log_end)}, {PARTITION(log_end), .since = 4},
+                                   {PARTITION(log_start), .since = 5}, {EMPTY_ARRAY, .since = 4},
+                                   {REPLICA_ID, .since = 11}, {PARTITION(records), BLOB})})})},
+    [KAFKA_LIST_OFFSETS] = {6, 6,
+        FIELDS({REPLICA_ID}, {ISOLATION_LEVEL, .since = 2},
+               {TOPICS({PARTITIONS({LEADER_EPOCH, .since = 4}, {PARTITION(time_ms)},
+                                   {PARTITION(max_offsets), .before = 1})})}),
+        FIELDS({THROTTLE_TIME, .since = 2},
+               {TOPICS({PARTITIONS({PARTITION(error)}, {PARTITION(offsets), OF_BARE(kafka_offset, value), .before = 1},
+                                   {PARTITION(time_ms), .since = 1}, {PARTITION(offset), .since = 1},
+                                   {LEADER_EPOCH, .since = 4})})})},
+    [KAFKA_METADATA] = {9, 9,
+        FIELDS({MESSAGE(topics), OF(kafka_topic, {TOPIC(name)})}, {MESSAGE(creates_topics), .since = 4},
+               {FALSE_FLAG, .since = 8}, {FALSE_FLAG, .since = 8}),
+        FIELDS({THROTTLE_TIME, .since = 3}, {BROKERS(1)}, {MESSAGE(cluster_id), NULLABLE, .since = 2},
+               {MESSAGE(node_id), .since = 1},
+               {MESSAGE(topics), OF(kafka_topic, {TOPIC(error)}, {TOPIC(name)}, {FALSE_FLAG, .since = 1},
+                   {TOPIC(partitions), OF(kafka_partition, {PARTITION(error)}, {PARTITION(index)}, {PARTITION(leader)},
+                       {LEADER_EPOCH, .since = 7}, {PARTITION(replicas), OF_BARE(kafka_number, value)},
+                       {PARTITION(live_replicas), OF_BARE(kafka_number, value)}, {EMPTY_ARRAY, .since = 5})},
+                   {OPERATIONS, .since = 8})},
+               {OPERATIONS, .since = 8})},
+    [KAFKA_OFFSET_COMMIT] = {8, 8,
+        FIELDS({MESSAGE(group_id)}, {MESSAGE(generation), .since = 1}, {MESSAGE(member_id), .since = 1},
+               {MESSAGE(instance_id), NULLABLE, .since = 7},
+               {CONSTANT(8, -1), .since = 2, .before = 5}, /* how long to keep them */
+               {TOPICS({PARTITIONS({PARTITION(offset)}, {LEADER_EPOCH, .since = 6},
+                                   {PARTITION(time_ms), .since = 1, .before = 2}, {PARTITION(metadata)})})}),
+        FIELDS({THROTTLE_TIME, .since = 3}, {TOPICS({PARTITIONS({PARTITION(error)})})})},
+    [KAFKA_OFFSET_FETCH] = {8, 6,
+        FIELDS({MESSAGE(group_id), .before = 8}, {TOPICS({PARTITION_NUMBERS}), .before = 8},
+               {MESSAGE(groups), .since = 8, OF(kafka_group, {GROUP(id)},
+                   {GROUP(topics), OF(kafka_topic, {TOPIC(name)}, {PARTITION_NUMBERS})})},
+               {FALSE_FLAG, .since = 7}),
+        FIELDS({THROTTLE_TIME, .since = 3}, {MESSAGE(topics), COMMITTED_OFFSETS, .before = 8},
+               {MESSAGE(error), .since = 2, .before = 8},
+               {MESSAGE(groups), .since = 8,
+                   OF(kafka_group, {GROUP(id)}, {GROUP(topics), COMMITTED_OFFSETS}, {GROUP(error)})})},
+    [KAFKA_FIND_COORDINATOR] = {4, 3,
+        FIELDS({MESSAGE(group_id), .before = 4}, {MESSAGE(key_type), .since = 1},
+               {MESSAGE(groups), OF_BARE(kafka_group, id), .since = 4}),
+        FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error), .before = 4},
+               {MESSAGE(error_text), NULLABLE, .since = 1, .before = 4}, {MESSAGE(node_id), .before = 4},
+               {MESSAGE(host), .before = 4}, {MESSAGE(port), .before = 4},
+               {MESSAGE(groups), .since = 4, OF(kafka_group, {GROUP(id)}, {GROUP(coordinator)}, {GROUP(host)},
+                                                {GROUP(port)}, {GROUP(error)}, {GROUP(error_text), NULLABLE})})},
+    [KAFKA_JOIN_GROUP] = {9, 6,
+        FIELDS({MESSAGE(group_id)}, {MESSAGE(session_timeout_ms)}, {MESSAGE(rebalance_timeout_ms), .since = 1},
+               {MESSAGE(member_id)}, {MESSAGE(instance_id), NULLABLE, .since = 5}, {MESSAGE(protocol_type)},
+               {MESSAGE(protocols),
+                   OF(kafka_protocol, {FIELD(kafka_protocol, name)}, {FIELD(kafka_protocol, metadata), BLOB})},
+               {NULL_STRING, .since = 8}), /* a reason */
+        FIELDS({THROTTLE_TIME, .since = 2}, {MESSAGE(error)}, {MESSAGE(generation)}, {MESSAGE(protocol_type), .since = 7},
+               {MESSAGE(protocol)}, {MESSAGE(leader_id)}, {FALSE_FLAG, .since = 9}, {MESSAGE(member_id)},
+               {MESSAGE(members),
+                   OF(kafka_member, {MEMBER(id)}, {MEMBER(instance_id), NULLABLE, .since = 5}, {MEMBER(metadata), BLOB})})},
+    [KAFKA_HEARTBEAT] = {4, 4,
+        FIELDS({MESSAGE(group_id)}, {MESSAGE(generation)}, {MESSAGE(member_id)},
+               {MESSAGE(instance_id), NULLABLE, .since = 3}),
+        FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error)})},
+    [KAFKA_LEAVE_GROUP] = {5, 4,
+        FIELDS({MESSAGE(group_id)}, {MESSAGE(member_id), .before = 3},
+               {MESSAGE(members), .since = 3,
+                   OF(kafka_member, {MEMBER(id)}, {MEMBER(instance_id), NULLABLE}, {NULL_STRING, .since = 5})}),
+        FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error)},
+               {MESSAGE(members), .since = 3,
+                   OF(kafka_member, {MEMBER(id)}, {MEMBER(instance_id), NULLABLE}, {MEMBER(error)})})},
+    [KAFKA_SYNC_GROUP] = {5, 4,
+        FIELDS({MESSAGE(group_id)}, {MESSAGE(generation)}, {MESSAGE(member_id)},
+               {MESSAGE(instance_id), NULLABLE, .since = 3}, {MESSAGE(protocol_type), NULLABLE, .since = 5},
+               {MESSAGE(protocol), NULLABLE, .since = 5},
+               {MESSAGE(members), OF(kafka_member, {MEMBER(id)}, {MEMBER(assignment), BLOB})}),
+        FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error)}, {MESSAGE(protocol_type), NULLABLE, .since = 5},
+               {MESSAGE(protocol), NULLABLE, .since = 5}, {MESSAGE(assignment), BLOB})},
+    [KAFKA_DESCRIBE_GROUPS] = {5, 5,
+        FIELDS({MESSAGE(groups), OF_BARE(kafka_group, id)}, {FALSE_FLAG, .since = 3}),
+        FIELDS({THROTTLE_TIME, .since = 1},
+               {MESSAGE(groups), OF(kafka_group, {GROUP(error)}, {GROUP(id)}, {GROUP(state)}, {GROUP(protocol_type)},
+                   {GROUP(protocol)},
+                   {GROUP(members), OF(kafka_member, {MEMBER(id)}, {MEMBER(instance_id), NULLABLE, .since = 4},
+                       {MEMBER(client_id)}, {MEMBER(host)}, {MEMBER(metadata), BLOB}, {MEMBER(assignment), BLOB})},
+                   {OPERATIONS, .since = 3})})},
+    [KAFKA_LIST_GROUPS] = {4, 3,
+        FIELDS({MESSAGE(names), OF_BARE(kafka_name, name), .since = 4}),
+        FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error)},
+               {MESSAGE(groups), OF(kafka_group, {GROUP(id)}, {GROUP(protocol_type)}, {GROUP(state), .since = 4})})},
+    [KAFKA_SASL_HANDSHAKE] = {1, NEVER_COMPACT,
+        FIELDS({MESSAGE(mechanism)}),
+        FIELDS({MESSAGE(error)}, {MESSAGE(names), OF_BARE(kafka_name, name)})},
+    [KAFKA_API_VERSIONS] = {4, 3,
+        FIELDS({NULL_STRING, .since = 3}, {NULL_STRING, .since = 3}), /* the client's software and its version */
+        FIELDS({MESSAGE(error)},
+               {MESSAGE(versions), OF(kafka_versions, {FIELD(kafka_versions, call)}, {FIELD(kafka_versions, first)},
+                                      {FIELD(kafka_versions, last)})},
+               {THROTTLE_TIME, .since = 1})},
+    [KAFKA_CREATE_TOPICS] = {6, 5,
+        FIELDS({TOPICS({TOPIC(partition_count)}, {TOPIC(replica_count)},
+                       {PARTITIONS({PARTITION(replicas), OF_BARE(kafka_number, value)})},
+                       {TOPIC(configs), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE})})},
+               {TIMEOUT}, {MESSAGE(validates_only), .since = 1}),
+        FIELDS({THROTTLE_TIME, .since = 2},
+               {TOPICS({TOPIC(error)}, {TOPIC(error_text), NULLABLE, .since = 1}, {TOPIC(partition_count), .since = 5},
+                       {TOPIC(replica_count), .since = 5},
+                       {TOPIC(configs), .since = 5, OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE},
+                           {CONFIG(is_read_only)}, {CONFIG(source)}, {FALSE_FLAG})})})},
+    [KAFKA_DELETE_TOPICS] = {5, 4,
+        FIELDS({MESSAGE(topics), OF_BARE(kafka_topic, name)}, {TIMEOUT}),
+        FIELDS({THROTTLE_TIME, .since = 1}, {TOPICS({TOPIC(error)}, {TOPIC(error_text), NULLABLE, .since = 5})})},
+    [KAFKA_DELETE_RECORDS] = {2, 2,
+        FIELDS({TOPICS({PARTITIONS({PARTITION(offset)})})}, {TIMEOUT}),
+        FIELDS({THROTTLE_TIME}, {TOPICS({PARTITIONS({PARTITION(log_start)}, {PARTITION(error)})})})},
+    [KAFKA_INIT_PRODUCER_ID] = {4, 2,
+        FIELDS({MESSAGE(transactional_id), NULLABLE}, {TIMEOUT}, {MESSAGE(producer_id), .since = 3},
+               {CONSTANT(2, -1), .since = 3}), /* its epoch */
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(producer_id)}, {CONSTANT(2, 0)})},
+    [KAFKA_DESCRIBE_CONFIGS] = {4, 4,
+        FIELDS({RESOURCES({TOPIC(config_names), OF_BARE(kafka_name, name)})}, {FALSE_FLAG, .since = 1},
+               {FALSE_FLAG, .since = 3}),
+        FIELDS({THROTTLE_TIME},
+               {MESSAGE(topics), OF(kafka_topic, {TOPIC(error)}, {TOPIC(error_text), NULLABLE}, {TOPIC(resource_type)},
+                   {TOPIC(name)},
+                   {TOPIC(configs), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE}, {CONFIG(is_read_only)},
+                       {CONFIG(is_default), .before = 1}, {CONFIG(source), .since = 1}, {FALSE_FLAG},
+                       {EMPTY_ARRAY, .since = 1}, {CONFIG(type), .since = 3}, {NULL_STRING, .since = 3})})})},
+    [KAFKA_ALTER_CONFIGS] = {2, 2,
+        FIELDS({RESOURCES({TOPIC(configs), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE})})},
+               {MESSAGE(validates_only)}),
+        ALTERED_RESOURCES},
+    [KAFKA_SASL_AUTHENTICATE] = {2, 2,
+        FIELDS({MESSAGE(token), BLOB}),
+        FIELDS({MESSAGE(error)}, {MESSAGE(error_text), NULLABLE}, {MESSAGE(token), BLOB},
+               {CONSTANT(8, 0), .since = 1})}, /* a login does not expire */
+    [KAFKA_CREATE_PARTITIONS] = {3, 2,
+        FIELDS({TOPICS({TOPIC(partition_count)},
+                       {TOPIC(partitions), OF(kafka_partition, {PARTITION(replicas), OF_BARE(kafka_number, value)})})},
+               {TIMEOUT}, {MESSAGE(validates_only)}),
+        FIELDS({THROTTLE_TIME}, {TOPICS({TOPIC(error)}, {TOPIC(error_text), NULLABLE})})},
+    [KAFKA_DELETE_GROUPS] = {2, 2,
+        FIELDS({MESSAGE(groups), OF_BARE(kafka_group, id)}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(groups), OF(kafka_group, {GROUP(id)}, {GROUP(error)})})},
+    [KAFKA_INCREMENTAL_ALTER_CONFIGS] = {1, 1,
+        FIELDS({RESOURCES({TOPIC(configs),
+                              OF(kafka_config, {CONFIG(name)}, {CONFIG(operation)}, {CONFIG(value), NULLABLE})})},
+               {MESSAGE(validates_only)}),
+        ALTERED_RESOURCES},
+    [KAFKA_OFFSET_DELETE] = {0, NEVER_COMPACT,
+        FIELDS({MESSAGE(group_id)}, {TOPICS({PARTITION_NUMBERS})}),
+        FIELDS({MESSAGE(error)}, {THROTTLE_TIME}, {TOPICS({PARTITIONS({PARTITION(error)})})})},
+    [KAFKA_DESCRIBE_CLUSTER] = {0, 0,
+        FIELDS({FALSE_FLAG}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(error_text), NULLABLE}, {MESSAGE(cluster_id)},
+               {MESSAGE(node_id)}, {BROKERS(0)}, {OPERATIONS})},
+};
+/* clang-format on */

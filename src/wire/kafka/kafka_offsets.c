@@ -1,0 +1,260 @@
+/* kafka_offsets.c - the offsets that consumer groups commit.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ *   key     'o' | group | 0 | topic | 0 | partition (be32)
+ *   value   format u8 | the topic's id u64 | offset u64 | metadata
+ *
+ * An offset counts only while the topic has that id, so a topic that is created again is read from its start. */
+#include "wire/kafka/kafka_internal.h"
+
+enum { FORMAT = 1, METADATA_BYTES_MAX = 4096 };
+
+/* All of a group's keys begin with this. */
+static void put_group_prefix(struct bytes group_id, uint8_t last, struct buf *out)
+{
+    buf_put_u8(out, TOPIC_ROW_OFFSET);
+    buf_put_bytes(out, group_id);
+    buf_put_u8(out, last);
+}
+
+static struct bytes key_of(struct buf *key, struct bytes group_id, struct bytes topic, int32_t partition)
+{
+    buf_clear(key);
+    put_group_prefix(group_id, 0, key);
+    buf_put_bytes(key, topic);
+    buf_put_u8(key, 0);
+    buf_put_be32(key, (uint32_t)partition);
+    return buf_view(key);
+}
+
+static struct data_cursor *scan_group(struct data_session *s, uint32_t table, struct bytes group_id)
+{
+    struct buf lo = {0}, hi = {0};
+    put_group_prefix(group_id, 0, &lo);
+    put_group_prefix(group_id, 1, &hi);
+    struct data_cursor *cursor = data_scan(s, table, (struct data_range){buf_view(&lo), buf_view(&hi)}, DATA_LATEST, 0);
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+    return cursor;
+}
+
+/* ---- changes ---- */
+
+struct offset_change {
+    struct kafka_request *request;
+    uint64_t *topic_ids; /* in the order of the request */
+    bool *is_subscribed; /* likewise; for OffsetDelete */
+};
+
+static void check_partitions(struct offset_change *change)
+{
+    struct kafka_request *request = change->request;
+    size_t i = 0;
+    change->topic_ids = ARENA_ARRAY(&request->arena, uint64_t, request->message.topics.count);
+    change->is_subscribed = ARENA_ARRAY(&request->arena, bool, request->message.topics.count);
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_COORDINATOR_NOT_AVAILABLE);
+        change->topic_ids[i++] = topic != NULL ? topic->id : 0;
+        if (topic == NULL) continue;
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+            if ((uint32_t)partition->index >= topic->partition_count)
+                partition->error = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+            else if (partition->metadata.n > METADATA_BYTES_MAX) partition->error = KAFKA_OFFSET_METADATA_TOO_LARGE;
+        }
+    }
+}
+
+static enum status write_offsets(const struct group_call *call, struct error *err)
+{
+    const struct offset_change *change = call->ctx;
+    const struct kafka_message *message = &call->request->message;
+    struct data_session *s = call->request->session;
+    struct buf key = {0}, value = {0};
+    enum status st = ST_OK;
+    size_t i = 0;
+    KAFKA_EACH (kafka_topic, asked, message->topics) {
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+            if (st != ST_OK || partition->error != KAFKA_OK || change->is_subscribed[i]) continue;
+            key_of(&key, call->id, asked->name, partition->index);
+            buf_clear(&value);
+            buf_put_u8(&value, FORMAT);
+            buf_put_u64(&value, change->topic_ids[i]);
+            buf_put_u64(&value, (uint64_t)partition->offset);
+            buf_put_bytes(&value, partition->metadata);
+            st = message->call == KAFKA_OFFSET_COMMIT ? data_put(s, call->table, buf_view(&key), buf_view(&value), err)
+                                                      : data_delete(s, call->table, buf_view(&key), err);
+            if (st == ST_OK) st = data_yield(s, err);
+        }
+        i++;
+    }
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return st;
+}
+
+static void change_offsets(struct kafka_request *request, unsigned privileges,
+                           enum kafka_error (*step)(struct group *group, void *ctx))
+{
+    struct kafka_message *message = &request->message;
+    struct offset_change change = {request};
+    struct group_call call = {request, message->group_id, privileges, step, write_offsets, &change};
+    size_t i = 0;
+    check_partitions(&change);
+    if (!kafka_go_on(request)) return;
+    message->error = kafka_call_group(&call);
+    KAFKA_EACH (kafka_topic, asked, message->topics) {
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+            if (message->error != KAFKA_OK) partition->error = message->error;
+            else if (change.is_subscribed[i]) partition->error = KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
+        }
+        i++;
+    }
+}
+
+static enum kafka_error may_commit(struct group *group, void *ctx)
+{
+    return group_commit(group, &((struct offset_change *)ctx)->request->message);
+}
+
+void kafka_offset_commit(struct kafka_request *request) { change_offsets(request, MAY_READ, may_commit); }
+
+static enum kafka_error may_delete(struct group *group, void *ctx)
+{
+    const struct offset_change *change = ctx;
+    size_t i = 0;
+    KAFKA_EACH (kafka_topic, asked, change->request->message.topics) {
+        change->is_subscribed[i++] = asked->error == KAFKA_OK && group_subscribes_to(group, asked->name);
+        fiber_yield();
+    }
+    return group->state == GROUP_ABSENT ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_OK;
+}
+
+void kafka_offset_delete(struct kafka_request *request) { change_offsets(request, MAY_ADMINISTER, may_delete); }
+
+enum status kafka_delete_offsets_of_group(const struct group_call *call, struct error *err)
+{
+    struct data_session *s = call->request->session;
+    struct data_cursor *cursor = scan_group(s, call->table, call->id);
+    const struct data_row *rows;
+    size_t count;
+    enum status st = ST_OK;
+    while (st == ST_OK && (st = data_next(cursor, &rows, &count, err)) == ST_OK && count != 0)
+        for (size_t i = 0; st == ST_OK && i < count; i++) st = data_delete(s, call->table, rows[i].key, err);
+    data_cursor_close(cursor);
+    return st;
+}
+
+/* ---- OffsetFetch ---- */
+
+/* Leaves the offset -1 if it is of an earlier topic of that name. */
+static enum status decode_offset(struct kafka_request *request, struct bytes value, const struct topic *topic,
+                                 struct kafka_partition *out)
+{
+    struct reader in = reader_of(value);
+    uint8_t format = reader_u8(&in);
+    uint64_t topic_id = reader_u64(&in), offset = reader_u64(&in);
+    if (in.failed || format != FORMAT) return error_set(&request->err, ST_CORRUPT, "a committed offset can't be read");
+    if (topic_id != topic->id) return ST_OK;
+    out->offset = (int64_t)offset;
+    out->metadata = kafka_copy(request, reader_bytes(&in, reader_left(&in)));
+    return ST_OK;
+}
+
+/* A topic that does not exist has no offsets, which is no error. */
+static enum status fetch_of_topic(struct kafka_request *request, struct bytes group_id, struct kafka_topic *asked)
+{
+    struct topic topic;
+    struct buf space = {0};
+    enum status st = topic_open(request->session, asked->name, MAY_READ, &topic, &request->err);
+    if (st == ST_DENIED)
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) partition->error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (st == ST_NOT_FOUND || st == ST_INVALID || st == ST_DENIED) return ST_OK;
+    KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+        struct bytes key = key_of(&space, group_id, asked->name, partition->index);
+        struct data_value value;
+        if (st == ST_OK && !kafka_go_on(request)) st = ST_STOPPED;
+        if (st == ST_OK)
+            st = data_get(request->session, topic.table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &value, &request->err);
+        if (st != ST_OK) break;
+        if (value.found) st = decode_offset(request, value.value, &topic, partition);
+    }
+    buf_deinit(&space);
+    return st;
+}
+
+/* The topic of the last row. */
+struct known_topic {
+    struct bytes name;
+    bool is_readable;
+    struct topic topic;
+    struct kafka_topic *listed;
+};
+
+static enum status list_offset(struct kafka_request *request, struct kafka_group *group, const struct data_row *row,
+                               struct known_topic *known)
+{
+    size_t name_at = group->id.n + 2;
+    ASSERT(row->key.n > name_at + 5);
+    struct bytes name = bytes_of(row->key.p + name_at, row->key.n - name_at - 5);
+    struct kafka_partition partition = {.index = (int32_t)get_be32(row->key.p + row->key.n - 4), .offset = -1};
+    enum status st = ST_OK;
+    if (!bytes_equal(name, known->name)) {
+        *known = (struct known_topic){kafka_copy(request, name)};
+        st = topic_open(request->session, name, MAY_READ, &known->topic, &request->err);
+        known->is_readable = st == ST_OK;
+    }
+    if (!known->is_readable) return st == ST_NOT_FOUND || st == ST_DENIED ? ST_OK : st;
+    st = decode_offset(request, row->value, &known->topic, &partition);
+    if (st != ST_OK || partition.metadata.p == NULL) return st;
+    if (known->listed == NULL) known->listed = KAFKA_ADD(kafka_topic, &request->arena, group->topics);
+    known->listed->name = known->name;
+    *KAFKA_ADD(kafka_partition, &request->arena, known->listed->partitions) = partition;
+    return ST_OK;
+}
+
+static enum status fetch_all(struct kafka_request *request, struct kafka_group *group)
+{
+    struct known_topic known = {0};
+    const struct data_row *rows;
+    size_t count;
+    uint32_t table;
+    enum status st = topic_table(request->session, false, &table, &request->err);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
+    struct data_cursor *cursor = scan_group(request->session, table, group->id);
+    while (st == ST_OK && (st = data_next(cursor, &rows, &count, &request->err)) == ST_OK && count != 0)
+        for (size_t i = 0; st == ST_OK && i < count; i++)
+            st = kafka_go_on(request) ? list_offset(request, group, &rows[i], &known) : ST_STOPPED;
+    data_cursor_close(cursor);
+    return st;
+}
+
+static void fetch_of_group(struct kafka_request *request, struct kafka_group *group)
+{
+    group->error = kafka_authorize_group(request, group->id, MAY_READ);
+    if (group->error == KAFKA_OK && group->topics.is_null) {
+        group->error = kafka_group_error(fetch_all(request, group));
+    } else {
+        KAFKA_EACH (kafka_topic, asked, group->topics) {
+            KAFKA_EACH (kafka_partition, partition, asked->partitions) partition->offset = -1;
+            if (group->error == KAFKA_OK && kafka_go_on(request))
+                group->error = kafka_group_error(fetch_of_topic(request, group->id, asked));
+        }
+    }
+    /* Not all clients ask again after the other code. */
+    if (group->error == KAFKA_COORDINATOR_NOT_AVAILABLE) group->error = KAFKA_NOT_COORDINATOR;
+    if (group->error == KAFKA_OK) return;
+    KAFKA_EACH (kafka_topic, asked, group->topics)
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) partition->error = group->error;
+}
+
+void kafka_offset_fetch(struct kafka_request *request)
+{
+    struct kafka_message *message = &request->message;
+    struct kafka_group only = {message->group_id, .topics = message->topics};
+    KAFKA_EACH (kafka_group, group, message->groups)
+        if (kafka_go_on(request)) fetch_of_group(request, group);
+    if (message->version >= 8) return;
+    fetch_of_group(request, &only);
+    message->topics = only.topics;
+    message->error = only.error;
+}

@@ -1,0 +1,187 @@
+/* kafka_produce.c - Produce and InitProducerId.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A request checks its batches and queues each with the appender of its partition. An appender is a fiber that commits all that
+ * has gathered during its last commit, from any connection of the shard. So load makes commits larger, not more frequent. */
+#include "base/mem.h"
+#include "query/topic/message_set.h"
+#include "wire/kafka/kafka_internal.h"
+
+enum { COMMIT_BATCHES_MAX = 512, COMMIT_BYTES_MAX = 2 << 20, ALL_ACKS = -1 };
+
+/* It lives in its request's arena, and holds that request. */
+struct queued_batch {
+    struct link link;
+    struct kafka_request *request;
+    const struct topic *topic;
+    struct kafka_partition *partition;
+    struct topic_append append;
+};
+
+struct appender {
+    struct kafka_server *server;
+    uint64_t key[2]; /* the topic's id and the partition */
+    struct list queue;
+};
+
+/* A producer that gets no responses learns of an error by losing its connection. */
+static void refuse(struct kafka_request *request, struct kafka_partition *partition, int error, const char *why)
+{
+    partition->error = (int16_t)error;
+    partition->error_text = kafka_copy(request, bytes_str(why));
+    if (request->message.acks == 0) request->reply = REPLY_CLOSE;
+}
+
+/* ---- appenders ---- */
+
+static void answer(const struct queued_batch *queued, enum status st, const struct error *err)
+{
+    struct kafka_partition *partition = queued->partition;
+    if (st != ST_OK) {
+        refuse(queued->request, partition, kafka_topic_error(st, KAFKA_NOT_LEADER), err->text);
+    } else if (queued->append.outcome == APPEND_OUT_OF_ORDER) {
+        refuse(queued->request, partition, KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER, "the batch is not the producer's next");
+    } else if (queued->append.outcome == APPEND_OLD_EPOCH) {
+        refuse(queued->request, partition, KAFKA_INVALID_PRODUCER_EPOCH, "the producer has a newer epoch");
+    } else {
+        partition->offset = queued->append.first_offset;
+        partition->time_ms = queued->append.append_time_ms;
+        partition->log_start = queued->append.log_start;
+    }
+    kafka_release(queued->request);
+}
+
+static void commit_some(struct appender *appender, struct data_session *session)
+{
+    struct topic_append *appends[COMMIT_BATCHES_MAX];
+    struct topic_log log = {session, NULL, (uint32_t)appender->key[1]};
+    struct error err;
+    size_t count = 0, bytes = 0;
+    do {
+        struct queued_batch *queued = CONTAINER_OF(list_pop_front(&appender->queue), struct queued_batch, link);
+        appends[count++] = &queued->append;
+        bytes += queued->append.batch.records.n;
+        log.topic = queued->topic;
+    } while (!list_empty(&appender->queue) && count < COMMIT_BATCHES_MAX && bytes < COMMIT_BYTES_MAX);
+    enum status st = topic_log_append(&log, appends, count, &err);
+    if (st == ST_OK) kafka_wake_fetches(appender->server, log.topic->name);
+    for (size_t i = 0; i < count; i++) answer(CONTAINER_OF(appends[i], struct queued_batch, append), st, &err);
+}
+
+/* Each request has checked its own grant. */
+static void run_appender(void *ctx)
+{
+    struct appender *appender = ctx;
+    struct data_session *session = data_session_open(appender->server->options.data, PRINCIPAL_NODE);
+    while (!list_empty(&appender->queue)) commit_some(appender, session);
+    data_session_close(session);
+    bytes_map_remove(&appender->server->appenders, bytes_of(appender->key, sizeof appender->key));
+    mem_free(appender);
+}
+
+static void enqueue(struct queued_batch *queued)
+{
+    struct kafka_server *server = queued->request->server;
+    const uint64_t key[2] = {queued->topic->id, (uint64_t)queued->partition->index};
+    struct appender *appender = bytes_map_get(&server->appenders, bytes_of(key, sizeof key));
+    if (appender == NULL) {
+        appender = mem_copy(&(struct appender){server, {key[0], key[1]}}, sizeof *appender);
+        list_init(&appender->queue);
+        bytes_map_add(&server->appenders, bytes_of(appender->key, sizeof key), appender);
+        data_spawn(server->options.data, run_appender, appender);
+    }
+    kafka_hold(queued->request);
+    list_push_back(&appender->queue, &queued->link);
+}
+
+/* ---- checking batches ---- */
+
+struct batch_check {
+    struct queued_batch *queued;
+    struct buf converted; /* from an old format */
+    enum status status;
+    struct error err;
+};
+
+static void check_records(void *ctx)
+{
+    struct batch_check *check = ctx;
+    struct bytes records = check->queued->partition->records;
+    bool needs_keys = topic_setting_has(&check->queued->topic->settings, TOPIC_CLEANUP_POLICY, "compact");
+    if (message_set_is_one(records)) {
+        check->status = message_set_to_batch(records, &check->converted, &check->err);
+        records = buf_view(&check->converted);
+    }
+    if (check->status == ST_OK)
+        check->status = record_batch_check(records, needs_keys, &check->queued->append.batch, &check->err);
+}
+
+static void check_batch(struct queued_batch *queued)
+{
+    struct kafka_request *request = queued->request;
+    struct record_batch *batch = &queued->append.batch;
+    struct batch_check check = {queued};
+    enum status st = ST_OK;
+    if (record_batch_parse(queued->partition->records, batch) && record_batch_is_light(batch)) check_records(&check);
+    else st = data_offload(request->session, check_records, &check, &check.err);
+    if (st != ST_OK || check.status != ST_OK) {
+        int error = st != ST_OK                    ? KAFKA_NOT_LEADER
+                    : check.status == ST_TOO_LARGE ? KAFKA_MESSAGE_TOO_LARGE
+                    : check.status == ST_INVALID   ? KAFKA_INVALID_RECORD
+                                                   : KAFKA_CORRUPT_MESSAGE;
+        refuse(request, queued->partition, error, check.err.text);
+    } else if (batch->is_transactional) {
+        refuse(request, queued->partition, KAFKA_INVALID_RECORD, KAFKA_NO_TRANSACTIONS);
+    } else if (check.converted.n != 0) {
+        batch->records = kafka_copy(request, batch->records);
+    }
+    buf_deinit(&check.converted);
+}
+
+/* Returns what to append, or NULL. */
+static struct queued_batch *prepare(struct kafka_request *request, const struct topic *topic,
+                                    struct kafka_partition *partition)
+{
+    const struct kafka_message *message = &request->message;
+    if (message->transactional_id.p != NULL) {
+        refuse(request, partition, KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, KAFKA_NO_TRANSACTIONS);
+    } else if (message->acks < ALL_ACKS || message->acks > 1) {
+        refuse(request, partition, KAFKA_INVALID_REQUIRED_ACKS, "acks must be 0, 1 or -1");
+    } else if ((uint32_t)partition->index >= topic->partition_count) {
+        refuse(request, partition, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "the topic has no such partition");
+    } else if ((int64_t)partition->records.n > topic_setting_number(&topic->settings, TOPIC_MAX_MESSAGE_BYTES)) {
+        refuse(request, partition, KAFKA_MESSAGE_TOO_LARGE, "the batch is larger than the topic's max.message.bytes");
+    } else if (message->acks == ALL_ACKS && topic_setting_number(&topic->settings, TOPIC_MIN_INSYNC_REPLICAS) > 1 &&
+               topic_replica_count(request->server->options.data, topic->table) == 1) {
+        refuse(request, partition, KAFKA_NOT_ENOUGH_REPLICAS, "there are fewer replicas than min.insync.replicas");
+    } else {
+        struct queued_batch *queued = ARENA_NEW(&request->arena, struct queued_batch);
+        *queued = (struct queued_batch){.request = request, .topic = topic, .partition = partition};
+        check_batch(queued);
+        if (partition->error == KAFKA_OK) return queued;
+    }
+    return NULL;
+}
+
+void kafka_produce(struct kafka_request *request)
+{
+    if (request->message.acks == 0) request->reply = REPLY_NOTHING;
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        const struct topic *topic = kafka_open_topic(request, asked, MAY_WRITE, KAFKA_NOT_LEADER);
+        KAFKA_EACH (kafka_partition, partition, asked->partitions) {
+            partition->offset = partition->time_ms = partition->log_start = -1;
+            if (topic == NULL) refuse(request, partition, asked->error, request->err.text);
+            struct queued_batch *queued = topic != NULL ? prepare(request, topic, partition) : NULL;
+            if (!kafka_go_on(request)) return;
+            if (queued != NULL) enqueue(queued);
+        }
+    }
+}
+
+void kafka_init_producer_id(struct kafka_request *request)
+{
+    struct kafka_message *message = &request->message;
+    message->producer_id = -1;
+    if (message->transactional_id.p != NULL) message->error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    else message->error = kafka_group_error(topic_new_producer(request->session, &message->producer_id, &request->err));
+}
