@@ -53,7 +53,7 @@ static const struct {
     {BYTES_LIT("\0\0\0\x25\0\x12\0\3\x7f\xff\xff\xf8"), DETECT_KAFKA, 9},
     {BYTES_LIT("\0\0\0\x25\0\3\x27\x0fuser"), DETECT_POSTGRES, 8},
     {BYTES_LIT("\0\0\0\x08\x04\xd2\x16\x31\n"), DETECT_RESP, 9},
-    {BYTES_LIT("\0a\n"), DETECT_RESP, 3},
+    {BYTES_LIT("\0a\nPING\n"), DETECT_RESP, 5},
     {BYTES_LIT("CAIRNMSH"), DETECT_MESH, 8},
     {BYTES_LIT("CAIRNMSH and a hello"), DETECT_MESH, 8},
     {BYTES_LIT("CAIRNMSX\n"), DETECT_RESP, 9},

@@ -50,7 +50,8 @@ def librdkafka_administers(servers):
     assert create("other", 1, 1, config={"flush.ms": "1"}) == "INVALID_CONFIG"
     assert error_of(admin.create_topics([rd_admin.NewTopic("other", 1, 1)], validate_only=True)) is None
     assert (settings()["retention.ms"].value, settings()["retention.ms"].is_default) == ("123456789", False)
-    assert error_of(admin.alter_configs([rd_admin.ConfigResource("topic", "kept", {"retention.bytes": "5000"})])) is None
+    replacement = rd_admin.ConfigResource("topic", "kept", {"retention.bytes": "5000"})
+    assert error_of(admin.alter_configs([replacement])) is None
     assert settings()["retention.bytes"].value == "5000" and settings()["retention.ms"].is_default
     assert error_of(admin.create_partitions([rd_admin.NewPartitions("kept", 5)])) is None
     assert error_of(admin.create_partitions([rd_admin.NewPartitions("kept", 4)])) == "INVALID_PARTITIONS"

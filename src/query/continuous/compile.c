@@ -8,6 +8,7 @@
 #include "query/catalog/partitions.h"
 #include "query/continuous/dataflow_internal.h"
 #include "query/continuous/stream_rows.h"
+#include "query/continuous/topic_rows.h"
 #include "query/func/time_windows.h"
 #include "query/plan/planner.h"
 #include "query/sql/bind.h"
@@ -183,11 +184,13 @@ static struct flow_operator *compile_scan(struct compiler *c, const struct plan 
 
 static struct flow_operator *compile_source(struct compiler *c, const struct plan *plan, struct demand demand)
 {
-    if (plan->source->class != &stream_source)
+    bool is_topic = plan->source->class == &topic_source;
+    if (plan->source->class != &stream_source && !is_topic)
         return refuse(c, "files as a source", "Load them into a table, and let the view read that.");
     note_bytes(c, plan->source->description);
     note_columns(c, plan->produces.ids, plan->produces.count);
-    struct flow_operator *stream = flow_stream(c->flow, plan->source->description, plan->produces);
+    struct flow_operator *stream = (is_topic ? flow_topic : flow_stream)(c->flow, plan->source->description,
+                                                                         plan->produces);
     if (stream == NULL) c->builder->failed = true;
     return satisfy(c, stream, demand);
 }

@@ -133,6 +133,7 @@ bool flow_compile(struct dataflow *flow);
 /* The positions in the table of the columns that are given. */
 struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
                                  struct column_list positions);
+struct flow_operator *flow_topic(struct dataflow *flow, struct bytes description, struct column_list columns);
 struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns);
 struct flow_operator *flow_values(struct dataflow *flow, struct column_list columns, const struct flow_expr *exprs,
                                   size_t row_count);

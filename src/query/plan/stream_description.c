@@ -1,6 +1,15 @@
-/* stream_description.c - the bytes that describe a call of read_stream().
+/* stream_description.c - the bytes that describe a call of read_stream() or read_topic().
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/plan/stream_description.h"
+
+enum topic_part topic_part_named(struct bytes column_name)
+{
+    static const char *const names[TOPIC_PART_MEMBER] = {"_partition", "_offset", "_time",
+                                                         "_key",       "_value",  "_headers"};
+    enum topic_part part = 0;
+    while (part < TOPIC_PART_MEMBER && !bytes_equal(column_name, bytes_str(names[part]))) part++;
+    return part;
+}
 
 struct bytes stream_description_encode(const struct stream_description *description, struct arena *arena)
 {

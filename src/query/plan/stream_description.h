@@ -1,4 +1,4 @@
-/* stream_description.h - what a plan says of a call of read_stream().
+/* stream_description.h - what a plan says of a call of read_stream() or read_topic().
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_QUERY_PLAN_STREAM_DESCRIPTION_H
 #define CAIRN_QUERY_PLAN_STREAM_DESCRIPTION_H
@@ -10,6 +10,20 @@
 #define STREAM_TIME_COLUMN   "_time"
 
 #define STREAM_DEFAULT_TABLE "default"
+
+#define TOPIC_SOURCE_NAME    "Topic"
+
+/* What a column of read_topic takes. */
+enum topic_part {
+    TOPIC_PART_PARTITION,
+    TOPIC_PART_OFFSET,
+    TOPIC_PART_TIME,
+    TOPIC_PART_KEY,
+    TOPIC_PART_VALUE,
+    TOPIC_PART_HEADERS,
+    TOPIC_PART_MEMBER
+};
+enum topic_part topic_part_named(struct bytes column_name);
 
 struct stream_name {
     struct bytes table, key; /* borrowed */

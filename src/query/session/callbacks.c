@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "query/continuous/stream_rows.h"
+#include "query/continuous/topic_rows.h"
 #include "query/ddl/ddl.h"
 #include "query/distribute/service.h"
 #include "query/files/file_scan.h"
@@ -121,7 +122,7 @@ static bool inner_next(struct inner_query *query, const struct value **out_row, 
 static const struct split_source *source_named(struct bytes name)
 {
     static const struct split_source *const sources[] = {&file_source, &cached_file_source, &lake_source,
-                                                         &stream_source};
+                                                         &stream_source, &topic_source};
     for (size_t i = 0; i < ARRAY_COUNT(sources); i++)
         if (bytes_equal(name, bytes_str(sources[i]->name))) return sources[i];
     return NULL;

@@ -58,12 +58,27 @@ static enum status challenge(struct kafka_request *request, struct buf *answer)
     return error_set(&request->err, ST_DENIED, "the first message of SCRAM is malformed");
 }
 
+/* librdkafka before 2.6.1 puts its own part of the nonce once more before the whole, and Kafka accepts that. */
+static void allow_repeated_nonce(struct scram *exchange, struct bytes message)
+{
+    enum { SERVER_PART_BYTES = SCRAM_NONCE_BYTES / 3 * 4 };
+    struct buf repeated = {0};
+    buf_put(&repeated, exchange->nonce.p, exchange->nonce.n - SERVER_PART_BYTES);
+    buf_put_bytes(&repeated, buf_view(&exchange->nonce));
+    if (message.n != 0 && memmem(message.p, message.n, repeated.p, repeated.n) != NULL) {
+        buf_clear(&exchange->nonce);
+        buf_put_bytes(&exchange->nonce, buf_view(&repeated));
+    }
+    buf_deinit(&repeated);
+}
+
 static enum status check_proof(struct kafka_request *request, struct buf *answer)
 {
     struct kafka_login *login = request->login;
     struct scram_verifier newest;
     struct principal claimed;
     access_find_verifier(access_of(request), bytes_str(login->user), &newest, &claimed);
+    allow_repeated_nonce(&login->scram, request->message.token);
     bool proven = scram_server_final(&login->scram, &login->verifier, request->message.token, answer) == ST_OK &&
                   memcmp(login->verifier.stored_key, newest.stored_key, SCRAM_KEY_BYTES) == 0;
     enum status st = access_login_finish(access_of(request),
