@@ -7,10 +7,9 @@ enum { WAITERS = 6 };
 
 static unsigned leader_of_default(struct desk *d)
 {
-    for (unsigned node = 0; node < NODES; node++)
-        if (strstr(console_ask(&d->at[node], "INFO keyspace", 1), "db0:") != NULL) return node;
-    fail_msg("no node leads the keys");
-    return 0;
+    struct catalog_partition p;
+    assert_true(catalog_partition_of(cluster_catalog(d->g.c), desk_table(d, "default")->rows, &(struct point){0}, &p));
+    return leader_of(&d->g, p.id);
 }
 
 static bool serves_in_order(uint64_t seed)

@@ -361,11 +361,11 @@ static void on_catalog_row(void *ctx, struct bytes row, struct bytes value)
     if (s->node->control != NULL) control_row(s->node->control, row, value);
 }
 
-static void on_key_removed(void *ctx, uint32_t rows, struct bytes key, bool evicted)
+static void on_key_removed(void *ctx, uint32_t rows, struct bytes key, enum key_removal why)
 {
     const struct shard *s = ctx;
     if (s->resp != NULL && s->catalog != NULL)
-        resp_door_key_removed(s->resp, catalog_table_of_rows(s->catalog, rows), key, evicted);
+        resp_door_key_removed(s->resp, catalog_table_of_rows(s->catalog, rows), key, why);
 }
 
 static void on_host_failed(void *ctx, enum status st, const char *text)

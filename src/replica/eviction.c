@@ -151,7 +151,7 @@ static void on_evicted(struct replica_request *q, enum status st, bool maybe, st
     const struct host_options *options = &round->replica->host->options;
     struct reader r = reader_of(result);
     for (struct result key; st == ST_OK && options->key_removed != NULL && result_next(&r, &key);)
-        if (key.tag == 'b') options->key_removed(options->ctx, round->replica->table, key.bytes, true);
+        if (key.tag == 'b') options->key_removed(options->ctx, round->replica->table, key.bytes, KEY_EVICTED);
     round_end(round);
 }
 

@@ -28,6 +28,9 @@ enum notify_class {
     NOTIFY_OF_COMMANDS = (NOTIFY_ALL | NOTIFY_NEW) & ~(NOTIFY_EXPIRED | NOTIFY_EVICTED | NOTIFY_MODULE),
 };
 
+/* What a partition removes without a command. */
+enum key_removal { KEY_EXPIRED, KEY_EVICTED, KEY_FIELDS_EXPIRED, KEY_LAST_FIELDS_EXPIRED };
+
 #define NOTIFY_TEXT_MAX 16
 bool notify_parse(const char *letters, uint64_t *out);
 void notify_show(uint64_t classes, char out[NOTIFY_TEXT_MAX]);

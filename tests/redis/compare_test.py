@@ -3,12 +3,11 @@
 # SPDX-License-Identifier: Apache-2.0
 import random
 import shlex
-import socket
-import subprocess
 import sys
 import unittest
 
-from cluster import Cluster, free_port, wait_until
+from cluster import Cluster
+from peer import Connection, redis_server
 
 SCRIPTS = r"""
 return {1, 2.9, 'a', true, false, 'after'}
@@ -125,27 +124,6 @@ PUBLISH __keyevent@0__:end end
 """
 
 
-class Connection:
-    """Returns each reply as its bytes."""
-
-    def __init__(self, port):
-        with socket.create_connection(("127.0.0.1", port), timeout=180) as connected:
-            self.stream = connected.makefile("rwb")  # which keeps it open
-
-    def read(self):
-        reply = self.stream.readline()
-        if reply[:1] in b"$=" and reply[1:2] != b"-":
-            return reply + self.stream.read(int(reply[1:]) + 2)
-        count = int(reply[1:]) * (2 if reply[:1] == b"%" else 1) if reply[:1] in b"*~%>" else 0
-        return reply + b"".join(self.read() for _ in range(count))
-
-    def ask(self, *words):
-        encoded = [str(word).encode() for word in words]
-        self.stream.write(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in encoded))
-        self.stream.flush()
-        return self.read()
-
-
 class Compare(unittest.TestCase):
     def setUp(self):
         self.redis, self.cairn = self.connect()
@@ -255,19 +233,7 @@ class Compare(unittest.TestCase):
         self.assertEqual(*heard)
 
 
-def accepts(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-with Cluster(sys.argv[1]) as cluster:
-    redis_port = free_port()
-    options = ["--bind", "127.0.0.1", "--port", str(redis_port), "--save", "", "--dir", cluster.directory]
-    with subprocess.Popen(["redis-server", *options], stdout=subprocess.DEVNULL) as server:
-        try:
-            wait_until(lambda: accepts(redis_port), "redis-server listens")
-            passed = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
-        finally:
-            server.kill()
+with Cluster(sys.argv[1]) as cluster, redis_server() as redis_port:
+    passed = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
     cluster.nodes[0].stop()
 sys.exit(not passed)

@@ -54,7 +54,7 @@ BODIES = {  # well-formed, and without effect
 # A command that is flagged readonly or write, and not named here, needs that on its table.
 COMMANDS = {name: users for users, names in [
     (ANYBODY, "auth quit reset"),
-    (LOGIN, """ping echo hello select time info wait multi exec discard unwatch readonly readwrite asking at
+    (LOGIN, """ping echo hello select time role info wait multi exec discard unwatch readonly readwrite asking at
         consistency session receipt acl|whoami command command|count command|info command|docs command|list
         command|getkeys command|getkeysandflags client|id client|info client|setname client|getname client|setinfo
         client|reply client|no-evict client|no-touch client|capa client|tracking client|trackinginfo client|getredir

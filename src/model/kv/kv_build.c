@@ -164,6 +164,20 @@ void kv_build_expire(struct buf *body, struct bytes key, uint8_t flags, struct k
     kv_build_when(body, when);
 }
 
+void kv_build_hexpire(struct buf *body, struct bytes key, uint8_t flags, struct kv_when when,
+                      const struct bytes *fields, size_t n)
+{
+    kv_build_expire(body, key, flags, when);
+    kv_build_keys(body, fields, n);
+}
+
+void kv_build_hsetex(struct buf *body, struct bytes key, uint8_t flags, struct kv_when when, const struct bytes *pairs,
+                     size_t n)
+{
+    kv_build_expire(body, key, flags, when);
+    kv_build_pairs(body, pairs, n);
+}
+
 void kv_build_copy(struct buf *body, struct bytes from, struct bytes to, bool replace)
 {
     kv_build_two(body, from, to);
@@ -406,6 +420,8 @@ bool kv_may_share(uint16_t opcode, struct bytes op_body)
     case KV_BITOP:
     case KV_GETDEL:
     case KV_GETEX:
+    case KV_HGETEX:
+    case KV_HGETDEL:
     case KV_SPOP:
     case KV_SSTORE:
     case KV_XREADGROUP:
@@ -453,10 +469,10 @@ uint64_t kv_commands(const struct op *op)
 
 static bool opcode_deletes(uint16_t opcode)
 {
-    static const uint16_t opcodes[] = {KV_DEL,          KV_GETDEL, KV_HDEL,      KV_SREM,         KV_SPOP,
-                                       KV_XDEL,         KV_XTRIM,  KV_FLUSH,     KV_EXPIRE_SWEEP, KV_RETENTION,
-                                       KV_HISTORY_DROP, KV_CLEAN,  KV_UNLOCK,    KV_LPOP,         KV_LREM,
-                                       KV_LTRIM,        KV_ZREM,   KV_ZREMRANGE, KV_ZPOP,         KV_EVICT};
+    static const uint16_t opcodes[] = {
+        KV_DEL,   KV_GETDEL,       KV_HDEL,      KV_SREM,         KV_SPOP,  KV_XDEL,   KV_XTRIM,
+        KV_FLUSH, KV_EXPIRE_SWEEP, KV_RETENTION, KV_HISTORY_DROP, KV_CLEAN, KV_UNLOCK, KV_LPOP,
+        KV_LREM,  KV_LTRIM,        KV_ZREM,      KV_ZREMRANGE,    KV_ZPOP,  KV_EVICT,  KV_HGETDEL};
     for (size_t i = 0; i < ARRAY_COUNT(opcodes); i++)
         if (opcode == opcodes[i]) return true;
     return false;

@@ -70,7 +70,8 @@
  *   SCAN            cursor u64, count u64, type u8, pattern…    array: bulk cursor, array of keys. With OP_PLACED: of that
  *                                                               slot alone, which the cursor is in
  *   KEYS            pattern…                                    array of the partition's keys
- *   DBSIZE          (empty)                                     number of the partition's keys
+ *   DBSIZE          (empty), or from cluster version 3 a byte   number of the partition's keys; with the byte an array: that, and
+ *                                                               the number of its expiry rows, both of now
  *   RANDOMKEY       random u64                                  bulk, nil
  *   FLUSH           cursor u64, rows_max u32, from…             the next cursor, -1 at the partition's end. In an ordered table:
  *                                                               from the key `from` on; where to go on is a bulk

@@ -1,4 +1,4 @@
-/* kv_build_types.h - the opcodes and bodies of the ops on lists, sorted sets and HyperLogLogs. All need cluster version 2.
+/* kv_build_types.h - the opcodes and bodies of the ops that came after the first release. All need cluster version 2.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Bodies:  as in kv_build.h. A score is a u64 as kv_score_encode makes it. `end` is a u8 (enum kv_end).
@@ -36,6 +36,19 @@
  *   PFCOUNT      list of keys                                             number
  *   PFMERGE      list (destination, sources)                              ok
  *
+ *   These need cluster version 3, unless a transaction's coordinator runs them:
+ *   ZRANK_SCORE  as ZRANK                                                 array: number, double; nil array
+ *   HEXPIRE      key lp, flags u8 (enum kv_expire_flags), when, list of fields     array of numbers. `when` may be PERSIST
+ *   HGETEX       as HEXPIRE                                               array of bulk, nil
+ *   HGETDEL      as HGETEX, with a time that has passed                   as HGETEX
+ *   HSETEX       key lp, flags u8 (enum kv_hsetex_flags), when, varint pairs, pairs x (field lp, value lp)     1, 0
+ *   HTTL         key lp, mode u8 (enum kv_ttl_mode), list of fields       array of numbers
+ *   HDEADLINES   key…                                                     array of bulks: deadline u64 BE, field; expired ones too
+ *   HSCAN_FIELDS as HSCAN                                                 array: bulk cursor, array of fields
+ *   STORED_VERSION  key…                                                  the head's version; 0: the key is absent
+ *   XCONSUMER_LOAD  key lp, group lp, consumer lp, seen_ms u64, then to the end (id, delivered_ms u64, deliveries u64)
+ *                                                                         ok, error. Adds the consumer and these pending entries
+ *
  *   range        by u8 (enum kv_zrange_by), reverse u8, two bounds (lower first, but positions as given), offset i64, limit i64
  *   bound        by position: i64; else kind u8 (enum kv_bound), and a score or a member (lp)
  *
@@ -44,12 +57,15 @@
 #define CAIRN_MODEL_KV_BUILD_TYPES_H
 
 #include "model/kv/kv_build.h"
+#include "table/notify.h"
 
 enum kv_type_opcode {
     KV_TYPE_OPCODE_FIRST = OPCODE_KV + 135,
     KV_LENGTH = OPCODE_KV + 135,
     KV_FILLED = OPCODE_KV + 136,
     KV_USAGE = OPCODE_KV + 137,
+    KV_STORED_VERSION = OPCODE_KV + 138,
+    KV_XCONSUMER_LOAD = OPCODE_KV + 139,
     KV_SAMPLE = OPCODE_KV + 140,
     KV_EVICT = OPCODE_KV + 141,
     KV_LPUSH = OPCODE_KV + 145,
@@ -72,11 +88,19 @@ enum kv_type_opcode {
     KV_ZPOP = OPCODE_KV + 167,
     KV_ZRANDMEMBER = OPCODE_KV + 168,
     KV_ZSCAN = OPCODE_KV + 169,
+    KV_ZRANK_SCORE = OPCODE_KV + 170,
     KV_ZCOMBINE = OPCODE_KV + 175,
     KV_ZSTORE = OPCODE_KV + 176,
     KV_PFADD = OPCODE_KV + 180,
     KV_PFCOUNT = OPCODE_KV + 181,
     KV_PFMERGE = OPCODE_KV + 182,
+    KV_HEXPIRE = OPCODE_KV + 185,
+    KV_HGETEX = OPCODE_KV + 186,
+    KV_HGETDEL = OPCODE_KV + 187,
+    KV_HSETEX = OPCODE_KV + 188,
+    KV_HTTL = OPCODE_KV + 189,
+    KV_HDEADLINES = OPCODE_KV + 190,
+    KV_HSCAN_FIELDS = OPCODE_KV + 191,
     KV_TYPE_OPCODE_LAST = OPCODE_KV + 219,
 };
 static inline bool kv_is_type_opcode(uint16_t opcode)
@@ -88,6 +112,9 @@ static inline bool kv_is_type_opcode(uint16_t opcode)
 enum { KV_TYPE_LIST = 7, KV_TYPE_ZSET = 8 };
 /* The type that TYPE names so; UINT8_MAX: there is none. */
 uint8_t kv_type_named(struct bytes name);
+
+/* What has expired of the key with this head row, whose expiry row is due. */
+enum key_removal kv_head_removal(struct bytes head, uint64_t now_ms);
 
 /* Is it one of these ops, or has it one inside? A partition keeps all of such an op's reply until the router has it. */
 bool kv_has_type_op(const struct op *op);
@@ -111,6 +138,19 @@ enum kv_zrange_by { KV_BY_POSITION = 0, KV_BY_SCORE = 1, KV_BY_MEMBER = 2 };
 enum kv_bound { KV_BOUND_CLOSED = 0, KV_BOUND_OPEN = 1, KV_BOUND_LOWEST = 2, KV_BOUND_HIGHEST = 3 };
 enum kv_zanswer { KV_ZANSWER_MEMBERS = 0, KV_ZANSWER_SCORES = 1, KV_ZANSWER_COUNT = 2 };
 enum kv_aggregate { KV_AGGREGATE_SUM = 0, KV_AGGREGATE_MIN = 1, KV_AGGREGATE_MAX = 2 };
+enum kv_hsetex_flags {
+    KV_HSETEX_NX = 1, /* of the key */
+    KV_HSETEX_XX = 2,
+    KV_HSETEX_FNX = 4, /* of all the fields */
+    KV_HSETEX_FXX = 8,
+    KV_HSETEX_EACH = 16, /* each pair is followed by its own deadline, a u64; 0: none */
+};
+
+/* HEXPIRE, HGETEX, HGETDEL */
+void kv_build_hexpire(struct buf *body, struct bytes key, uint8_t flags, struct kv_when when,
+                      const struct bytes *fields, size_t n);
+void kv_build_hsetex(struct buf *body, struct bytes key, uint8_t flags, struct kv_when when, const struct bytes *pairs,
+                     size_t n);
 
 /* A score as a number that has the same order. Negative zero becomes zero. */
 static inline uint64_t kv_score_encode(double score)

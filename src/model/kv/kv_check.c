@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "model/kv/kv_changes.h"
-#include "model/kv/types/kv_type.h"
+#include "model/kv/types/kv_hash.h"
 #include "model/view/version_log.h"
 
 /* What is known of an incarnation. */
@@ -14,6 +14,7 @@ struct owner {
     uint8_t type; /* of the head; KV_NONE: garbage */
     uint64_t count;
     uint64_t elements; /* seen */
+    bool has_deadlines;
 };
 
 struct check {
@@ -48,13 +49,13 @@ static uint64_t owner_key(const struct point *at, uint64_t incarnation)
     return hash64(point_unit(at), at->slot) ^ hash_u64(incarnation);
 }
 
-static bool own(struct check *c, uint64_t incarnation, const struct point *at, uint8_t type, uint64_t count,
+static bool own(struct check *c, uint64_t incarnation, const struct point *at, const struct kv_head *h,
                 struct bytes row)
 {
     uint64_t key = owner_key(at, incarnation);
     if (map_get(&c->owners, key) != NULL) return bad(c, "kv invariant 2: an incarnation with two owners", row);
     struct owner *o = mem_zalloc(sizeof *o);
-    *o = (struct owner){.type = type, .count = count};
+    *o = (struct owner){.type = h->type, .count = h->count, .has_deadlines = h->deadlines.count != 0};
     map_set(&c->owners, key, o);
     return true;
 }
@@ -68,19 +69,21 @@ static bool check_head(struct check *c, const struct row_parts *p, struct bytes 
     struct partitioner by = c->view->by;
     row_head(&expected, p->table, place_in(by, p->at.slot), key);
     bool placed = (by.kind != DEALT || dealt_has(by, p->at.slot)) && bytes_equal(buf_view(&expected), row);
-    if (placed && h.has_expiry) {
+    uint64_t due_ms;
+    bool is_due = kv_head_due(&h, &due_ms);
+    if (placed && is_due) {
         struct buf expiry = {0};
-        row_expiry(&expiry, p->table, &p->at, h.expiry_ms, p->hash48, key);
+        row_expiry(&expiry, p->table, &p->at, due_ms, p->hash48, key);
         buf_put_lp(&c->heads, buf_view(&expiry));
         buf_deinit(&expiry);
     }
-    if (placed && kv_type_of(h.type)->check != NULL) buf_put_lp(&c->checked, key);
+    if (placed && (kv_type_of(h.type)->check != NULL || h.deadlines.count != 0)) buf_put_lp(&c->checked, key);
     buf_deinit(&scratch);
     buf_deinit(&expected);
     if (!placed) return bad(c, "kv invariant 1: a head in the wrong place", row);
     if (h.version > c->view->ts) return bad(c, "kv invariant 1: a version of the future", row);
     c->counted.keys++;
-    c->counted.expires += h.has_expiry;
+    c->counted.expires += is_due;
     if (h.seal != 0 && ++c->sealed > c->view->counters->sealed)
         return bad(c, "kv invariant 16: more sealed keys than counted", row);
     if (kv_type_of(h.type)->never_empty && h.count == 0) return bad(c, "kv invariant 3: an empty hash or set", row);
@@ -93,7 +96,7 @@ static bool check_head(struct check *c, const struct row_parts *p, struct bytes 
         point_put(&p->at, &c->streams);
         buf_put_lp(&c->streams, value);
     }
-    return own(c, h.incarnation, &p->at, h.type, h.count, row);
+    return own(c, h.incarnation, &p->at, &h, row);
 }
 
 static bool check_change(struct check *c, const struct row_parts *p, struct bytes row, struct bytes value)
@@ -115,7 +118,7 @@ static bool pass_owners(void *ctx, struct bytes row, struct bytes value)
     if (!row_parse(row, &p)) return bad(c, "a row that is none of ours", row);
     switch (p.space) {
     case SPACE_HEAD: return check_head(c, &p, row, value);
-    case SPACE_GARBAGE: c->counted.garbage++; return own(c, p.incarnation, &p.at, KV_NONE, 0, row);
+    case SPACE_GARBAGE: c->counted.garbage++; return own(c, p.incarnation, &p.at, &(struct kv_head){0}, row);
     case SPACE_EXPIRY: c->expiry_rows++; return true;
     case SPACE_CHANGE: return check_change(c, &p, row, value);
     default: return true;
@@ -139,6 +142,7 @@ static bool pass_elements(void *ctx, struct bytes row, struct bytes value)
     } else if (o->type == KV_HASH || o->type == KV_TYPE_SET) {
         uint64_t hash48 = reader_be48(&r);
         struct bytes field = reader_bytes(&r, reader_left(&r));
+        if (o->has_deadlines && hash48 == KV_RESERVED_HASH) return true;
         if (r.failed || key_hash48(field) != hash48) return bad(c, "kv invariant 3: a field in the wrong place", row);
     }
     return true;
@@ -153,10 +157,10 @@ static void check_value(struct check *c, struct bytes key)
     view.get_front = view.get; /* a view that is checked needs only get and scan */
     kv_run_init(&run, &(struct op){0}, &view, NULL, NULL);
     enum status st = kv_open_stored(&run, &k, key);
-    if (st == ST_OK) st = kv_type_of(k.head.type)->check(&run, &k, &rows);
+    if (st == ST_OK) st = (k.head.type == KV_HASH ? hash_check : kv_type_of(k.head.type)->check)(&run, &k, &rows);
     const struct owner *o = st == ST_OK ? map_get(&c->owners, owner_key(&k.at, k.head.incarnation)) : NULL;
     if (st == ST_CORRUPT || (o != NULL && o->elements != rows))
-        bad(c, "kv invariant 17: a list or sorted set whose rows do not fit together", k.row);
+        bad(c, "kv invariant 17: a list, sorted set or hash whose rows do not fit together", k.row);
     else c->status = st;
     kv_run_deinit(&run);
 }
@@ -169,7 +173,8 @@ static void check_counts(struct check *c)
     void *value;
     for (size_t i = 0; map_each(&c->owners, &i, &key, &value);) {
         const struct owner *o = value;
-        if (c->status == ST_OK && (o->type == KV_HASH || o->type == KV_TYPE_SET) && o->elements != o->count)
+        if (c->status == ST_OK && (o->type == KV_HASH || o->type == KV_TYPE_SET) && !o->has_deadlines &&
+            o->elements != o->count)
             c->status = error_set(c->err, ST_CORRUPT, "kv invariant 3: a hash or set of %llu elements has %llu",
                                   (unsigned long long)o->count, (unsigned long long)o->elements);
     }

@@ -1,8 +1,8 @@
 /* kv_clean.c - background work, proposed by the leader: elements of dead incarnations, expired keys.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
-#include "model/kv/kv_internal.h"
 #include "model/kv/move/kv_handover.h"
+#include "model/kv/types/kv_hash.h"
 #include "store/rows/history.h"
 
 /* Collects the keys of rows, up to a number. */
@@ -75,6 +75,8 @@ static void expired_range(struct kv_run *run, const struct point *at, struct buf
     buf_put_be64(hi, run->now_ms + 1);
 }
 
+#define SWEPT_FIELDS_MAX 1024u /* of hashes, by one op */
+
 enum status kv_op_expire_sweep(struct kv_run *run)
 {
     struct op_view *v = run->view;
@@ -92,6 +94,7 @@ enum status kv_op_expire_sweep(struct kv_run *run)
         if (st != ST_OK) return st;
     }
     int64_t deleted = 0;
+    uint64_t fields_left = SWEPT_FIELDS_MAX;
     struct reader r = reader_of(buf_view(c.rows));
     while (reader_left(&r) != 0) {
         struct row_parts p;
@@ -100,12 +103,15 @@ enum status kv_op_expire_sweep(struct kv_run *run)
         struct kv_key k;
         enum status st = kv_open_at(run, &k, p.at.slot, p.rest); /* deletes it, and this row */
         if (st != ST_OK) return st;
-        if (k.head.type != KV_NONE) return ST_CORRUPT; /* every expiry row has its head */
-        deleted++;
+        deleted += k.head.type == KV_NONE;
+        if (k.head.type == KV_NONE) continue;
+        if (!hash_has_expired_fields(run, &k)) return ST_CORRUPT; /* every expiry row has its head */
+        st = hash_sweep(run, &k, &fields_left);
+        if (st != ST_OK) return st;
     }
     result_array(run->out, 2);
     result_int(run->out, deleted);
-    return kv_int(run, c.more);
+    return kv_int(run, c.more || fields_left == 0);
 }
 
 /* A walk over one space of each slot: `found_max` slots or rows, or SEEKS_MAX looks, then it says where to go on. */

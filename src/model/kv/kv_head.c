@@ -2,10 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Head row value:
- *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form; 8: sealed; 16: taking; 32, 64: sealed as a set, a stream) |
+ *   type u8 | flags u8 (1: has expiry; 2, 4: enum kv_form; 8: sealed; 16: taking; 32, 64: sealed as a set, a stream; 128: extended) |
  *   version u64 | [expiry_ms u64, or seal u32] |
  *     string: the bytes to the end; lock: its holders (kv_lock.c); long string: incarnation u64, length u64; hash, set, list, sorted set: incarnation u64, elements u64;
  *     stream: incarnation u64, entries u64, last id, first id, highest deleted id (each ms u64, sequence u64), added u64
+ *   if extended, from cluster version 3:
+ *     hash: fields that expire u64, first deadline u64, last deadline u64; stream: version minus watched version, 48 bits BE
  * Garbage row value: nothing, or (when history is kept) died u64: the timestamp of the op that made it garbage.
  * Expiry rows have no value. */
 #include "base/mutation.h"
@@ -17,14 +19,38 @@
 #define HEAD_TAKING     16
 #define HEAD_AS_SET     32
 #define HEAD_AS_STREAM  64
-#define HEAD_FIXED_MAX  90 /* all but a string's bytes */
-#define HEAD_STRING_MAX 18 /* of these, before a string's bytes */
+#define HEAD_EXTENDED   128
+#define WATCHED_AGE_MAX 0xffffffffffffu /* 49 days; then WATCH sees one change that it need not see */
+#define HEAD_FIXED_MAX  96              /* all but a string's bytes */
+#define HEAD_STRING_MAX 18              /* of these, before a string's bytes */
 _Static_assert(HEAD_STRING_MAX <= OP_FRONT_BYTES && HEAD_FIXED_MAX <= OP_WHOLE_BYTES, "kv_open_front needs them");
 
 static uint8_t seal_flags(const struct kv_head *h)
 {
     uint8_t as = h->sealed_as == KV_TYPE_SET ? HEAD_AS_SET : h->sealed_as == KV_STREAM ? HEAD_AS_STREAM : 0;
     return HEAD_SEALED | as | (h->taking ? HEAD_TAKING : 0);
+}
+
+static bool is_extended(const struct kv_head *h) { return h->deadlines.count != 0 || h->stream.watched != 0; }
+
+static void take_extension(struct reader *r, struct kv_head *h)
+{
+    if (h->type == KV_STREAM) h->stream.watched = h->version - reader_be48(r);
+    if (h->type != KV_HASH) return;
+    h->deadlines.count = reader_u64(r);
+    h->deadlines.first_ms = reader_u64(r);
+    h->deadlines.last_ms = reader_u64(r);
+}
+
+static void put_extension(const struct kv_head *h, struct buf *out)
+{
+    if (h->type == KV_STREAM) {
+        buf_put_be48(out, h->version - h->stream.watched);
+        return;
+    }
+    buf_put_u64(out, h->deadlines.count);
+    buf_put_u64(out, h->deadlines.first_ms);
+    buf_put_u64(out, h->deadlines.last_ms);
 }
 
 bool kv_head_decode(struct bytes value, struct kv_head *out)
@@ -55,7 +81,9 @@ bool kv_head_decode(struct bytes value, struct kv_head *out)
         h.incarnation = reader_u64(&r);
         h.count = reader_u64(&r);
     }
-    uint8_t known = HEAD_FORM | (h.seal != 0 ? seal_flags(&h) : HEAD_HAS_EXPIRY);
+    if (flags & HEAD_EXTENDED) take_extension(&r, &h);
+    uint8_t known = HEAD_FORM | (is_extended(&h) ? HEAD_EXTENDED : 0) |
+                    (h.seal != 0 ? seal_flags(&h) : HEAD_HAS_EXPIRY);
     if (!reader_done(&r) || (flags & ~known) != 0) return false;
     *out = h;
     return true;
@@ -75,7 +103,8 @@ static void head_encode(const struct kv_head *h, struct buf *out)
 {
     buf_put_u8(out, h->type);
     uint8_t sealed = h->seal != 0 ? seal_flags(h) : 0;
-    buf_put_u8(out, (uint8_t)((h->has_expiry ? HEAD_HAS_EXPIRY : sealed) | h->form));
+    buf_put_u8(out,
+               (uint8_t)((h->has_expiry ? HEAD_HAS_EXPIRY : sealed) | h->form | (is_extended(h) ? HEAD_EXTENDED : 0)));
     buf_put_u64(out, h->version);
     if (h->has_expiry) buf_put_u64(out, h->expiry_ms);
     else if (h->seal != 0) buf_put_u32(out, h->seal);
@@ -85,11 +114,13 @@ static void head_encode(const struct kv_head *h, struct buf *out)
         buf_put_u64(out, h->incarnation);
         buf_put_u64(out, h->count);
     }
-    if (h->type != KV_STREAM) return;
-    kv_put_id(out, h->stream.last);
-    kv_put_id(out, h->stream.first);
-    kv_put_id(out, h->stream.deleted);
-    buf_put_u64(out, h->stream.added);
+    if (h->type == KV_STREAM) {
+        kv_put_id(out, h->stream.last);
+        kv_put_id(out, h->stream.first);
+        kv_put_id(out, h->stream.deleted);
+        buf_put_u64(out, h->stream.added);
+    }
+    if (is_extended(h)) put_extension(h, out);
 }
 
 void kv_head_put_plain(uint64_t version, struct bytes text, struct buf *out)
@@ -102,7 +133,26 @@ void kv_head_put_plain(uint64_t version, struct bytes text, struct buf *out)
     buf_put_bytes(out, text);
 }
 
-bool kv_head_expired(const struct kv_head *h, uint64_t now_ms) { return h->has_expiry && h->expiry_ms <= now_ms; }
+bool kv_head_expired(const struct kv_head *h, uint64_t now_ms)
+{
+    return (h->has_expiry && h->expiry_ms <= now_ms) ||
+           (h->deadlines.count != 0 && h->deadlines.count == h->count && h->deadlines.last_ms <= now_ms);
+}
+
+bool kv_head_due(const struct kv_head *h, uint64_t *out_ms)
+{
+    *out_ms = MIN(h->has_expiry ? h->expiry_ms : UINT64_MAX,
+                  h->deadlines.count != 0 ? h->deadlines.first_ms : UINT64_MAX);
+    return h->has_expiry || h->deadlines.count != 0;
+}
+
+enum key_removal kv_head_removal(struct bytes head, uint64_t now_ms)
+{
+    struct kv_head h;
+    if (!kv_head_decode(head, &h) || h.deadlines.count == 0 || (h.has_expiry && h.expiry_ms <= now_ms))
+        return KEY_EXPIRED;
+    return kv_head_expired(&h, now_ms) ? KEY_LAST_FIELDS_EXPIRED : KEY_FIELDS_EXPIRED;
+}
 
 uint64_t kv_head_version(struct bytes value, hlc_t ts)
 {
@@ -190,7 +240,7 @@ enum status kv_open_at(struct kv_run *run, struct kv_key *k, uint16_t slot, stru
 
 uint64_t kv_watch_version(const struct kv_key *k)
 {
-    if (k->head.type != KV_NONE) return k->head.version;
+    if (k->head.type != KV_NONE) return k->head.stream.watched != 0 ? k->head.stream.watched : k->head.version;
     if (MUTATION("absent_has_no_version")) return 0;
     return 0 - (k->expired_version != 0 ? k->expired_version : k->last_delete);
 }
@@ -203,18 +253,20 @@ static void supersede(struct kv_run *run, struct kv_key *k, const struct kv_head
     struct op_view *v = run->view;
     const struct kv_head *old = &k->stored;
     bool was = old->type != KV_NONE, is = next->type != KV_NONE;
-    op_count(v, &k->at, is - was, next->has_expiry - old->has_expiry, 0);
+    uint64_t old_ms, next_ms;
+    bool was_due = kv_head_due(old, &old_ms), is_due = kv_head_due(next, &next_ms);
+    op_count(v, &k->at, is - was, is_due - was_due, 0);
     if (was && !is) v->counters->last_delete = v->ts;
 
-    bool same_expiry = old->has_expiry && next->has_expiry && old->expiry_ms == next->expiry_ms;
-    if (old->has_expiry && !same_expiry) {
+    bool same_expiry = was_due && is_due && old_ms == next_ms;
+    if (was_due && !same_expiry) {
         buf_clear(&run->row);
-        row_expiry(&run->row, v->table, &k->at, old->expiry_ms, k->hash48, k->key);
+        row_expiry(&run->row, v->table, &k->at, old_ms, k->hash48, k->key);
         v->del(v->ctx, buf_view(&run->row));
     }
-    if (next->has_expiry && !same_expiry) {
+    if (is_due && !same_expiry) {
         buf_clear(&run->row);
-        row_expiry(&run->row, v->table, &k->at, next->expiry_ms, k->hash48, k->key);
+        row_expiry(&run->row, v->table, &k->at, next_ms, k->hash48, k->key);
         v->put(v->ctx, buf_view(&run->row), BYTES_LIT(""));
     }
     bool lost = has_elements(old) && !(has_elements(next) && next->incarnation == old->incarnation);
@@ -228,12 +280,15 @@ static void supersede(struct kv_run *run, struct kv_key *k, const struct kv_head
     }
 }
 
-void kv_store(struct kv_run *run, struct kv_key *k, const struct kv_head *h)
+static void store(struct kv_run *run, struct kv_key *k, const struct kv_head *h, bool watched)
 {
     ASSERT(run->writing && h->type != KV_NONE);
     ASSERT(!kv_is_inline(h->type) || h->text.n <= KV_INLINE_MAX);
     struct kv_head next = *h;
     next.version = op_write_ts(run->view);
+    /* A version that a transaction's coordinator has made up may be later than the commit: the difference then wraps around. */
+    if (next.stream.watched != 0 && (watched || next.version - next.stream.watched > WATCHED_AGE_MAX))
+        next.stream.watched = next.version;
     if (h->type == KV_TYPE_LOCK) {
         next.has_expiry = true;
         next.expiry_ms = KV_LOCK_EXPIRY_MS;
@@ -250,6 +305,10 @@ void kv_store(struct kv_run *run, struct kv_key *k, const struct kv_head *h)
     next.text = (struct bytes){0};
     k->head = k->stored = next;
 }
+
+void kv_store(struct kv_run *run, struct kv_key *k, const struct kv_head *h) { store(run, k, h, true); }
+
+void kv_store_unwatched(struct kv_run *run, struct kv_key *k, const struct kv_head *h) { store(run, k, h, false); }
 
 static void drop(struct kv_run *run, struct kv_key *k, bool keep_elements)
 {

@@ -108,7 +108,11 @@ struct kv_head {
         struct kv_id first;   /* of the entries there are; 0-0: none */
         struct kv_id deleted; /* the highest that XDEL took */
         uint64_t added;
+        hlc_t watched; /* 0, or what WATCH takes for its version: the last change that was not to its groups alone */
     } stream;
+    struct kv_deadlines { /* KV_HASH: of the fields that expire (kv_hash.h) */
+        uint64_t count, first_ms, last_ms;
+    } deadlines;
 };
 static inline bool kv_is_inline(uint8_t type)
 {
@@ -125,7 +129,10 @@ void kv_head_put_plain(uint64_t version, struct bytes text, struct buf *out);
 bool kv_head_plain(struct bytes value,
                    struct bytes *out_text); /* a shortcut for scans: is it a KV_STRING that never expires? */
 const char *kv_type_name(uint8_t type);     /* as TYPE answers it */
+/* Whether the key is gone: its own time has come, or that of a hash's last field. */
 bool kv_head_expired(const struct kv_head *h, uint64_t now_ms);
+/* The time in its expiry row: when the key or the first of its fields expires. False: it has no such row. */
+bool kv_head_due(const struct kv_head *h, uint64_t *out_ms);
 uint64_t kv_head_version(struct bytes value, hlc_t ts); /* op_model.version */
 
 /* A key that an op works on. Not to be moved: row points into it. */
@@ -161,6 +168,8 @@ bool kv_place(struct kv_run *run, struct kv_key *k, struct bytes key);
 /* Makes `h` the key's head, with this op's version: its row, its expiry row, the counters, and garbage if the incarnation
  * changes. h->text may be borrowed from the view. */
 void kv_store(struct kv_run *run, struct kv_key *k, const struct kv_head *h);
+/* As kv_store, for a change to a stream's groups. WATCH does not see it if h->stream.watched is set. */
+void kv_store_unwatched(struct kv_run *run, struct kv_key *k, const struct kv_head *h);
 bool kv_history_may_go(const struct op_view *v,
                        const struct row_parts *p);    /* a history row at or below the watermark */
 void kv_delete(struct kv_run *run, struct kv_key *k); /* nothing if it is absent */
@@ -231,6 +240,8 @@ static inline enum status kv_int(struct kv_run *run, int64_t v)
 bool kv_take_when(struct kv_run *run, struct kv_when *out);
 /* The expiry as milliseconds since 1970; false: it is not after now. */
 bool kv_when_ms(const struct kv_run *run, struct kv_when when, uint64_t *out_ms);
+/* An expiry as TTL and its kin show it. mode: enum kv_ttl_mode. */
+int64_t kv_ttl_of(const struct kv_run *run, uint8_t mode, uint64_t expiry_ms);
 
 /* Takes a condition off the body and looks whether it is met (kv_if.c). */
 enum status kv_take_if(struct kv_run *run, bool *out_met, bool *out_malformed);
@@ -250,6 +261,7 @@ void kv_run_init(struct kv_run *run, const struct op *op, struct op_view *view, 
 void kv_run_deinit(struct kv_run *run);
 
 /* Elements of hashes and sets (kv_element.c): a row for each field or member. */
+#define KV_RESERVED_HASH 0xffffffffffffu /* the last hash48; behind it lie the deadlines of a hash's fields */
 void kv_element_row(struct kv_run *run, const struct kv_key *k, uint64_t incarnation,
                     struct bytes field); /* run->row */
 enum status kv_element_get(struct kv_run *run, const struct kv_key *k, struct bytes field, struct bytes *out);
@@ -316,6 +328,8 @@ enum status kv_op_hincr(struct kv_run *run);
 enum status kv_op_hrandfield(struct kv_run *run);
 enum status kv_op_hscan(struct kv_run *run);
 enum status kv_op_sadd(struct kv_run *run);
+enum status kv_op_srem(struct kv_run *run);
+enum status kv_op_scard(struct kv_run *run);
 enum status kv_op_sismember(struct kv_run *run);
 enum status kv_op_smismember(struct kv_run *run);
 enum status kv_op_smembers(struct kv_run *run);
@@ -370,6 +384,7 @@ enum status kv_op_xgroup_setid(struct kv_run *run);
 enum status kv_op_xgroup_destroy(struct kv_run *run);
 enum status kv_op_xgroup_add_consumer(struct kv_run *run);
 enum status kv_op_xgroup_del_consumer(struct kv_run *run);
+enum status kv_op_xconsumer_load(struct kv_run *run);
 enum status kv_op_xreadgroup(struct kv_run *run);
 enum status kv_op_xready(struct kv_run *run);
 enum status kv_op_xack(struct kv_run *run);

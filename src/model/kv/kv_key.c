@@ -41,7 +41,16 @@ enum status kv_op_version(struct kv_run *run)
     struct kv_key k;
     enum status st = kv_open_front(run, &k, run->op->body);
     if (st != ST_OK) return st;
-    return kv_int(run, (int64_t)kv_watch_version(&k));
+    bool stored = run->op->opcode == KV_STORED_VERSION;
+    return kv_int(run, (int64_t)(stored ? k.head.version : kv_watch_version(&k)));
+}
+
+int64_t kv_ttl_of(const struct kv_run *run, uint8_t mode, uint64_t expiry_ms)
+{
+    bool at = mode == KV_TTL_AT_S || mode == KV_TTL_AT_MS;
+    uint64_t ms = at ? expiry_ms : expiry_ms - MIN(run->now_ms, expiry_ms);
+    bool seconds = mode == KV_TTL_S || mode == KV_TTL_AT_S;
+    return (int64_t)(seconds ? (ms + 500) / 1000 : ms);
 }
 
 enum status kv_op_ttl(struct kv_run *run)
@@ -53,11 +62,7 @@ enum status kv_op_ttl(struct kv_run *run)
     enum status st = kv_open_front(run, &k, key);
     if (st != ST_OK) return st;
     if (k.head.type == KV_NONE) return kv_int(run, -2);
-    if (!k.head.has_expiry) return kv_int(run, -1);
-    bool at = mode == KV_TTL_AT_S || mode == KV_TTL_AT_MS;
-    uint64_t ms = at ? k.head.expiry_ms : k.head.expiry_ms - MIN(run->now_ms, k.head.expiry_ms);
-    bool seconds = mode == KV_TTL_S || mode == KV_TTL_AT_S;
-    return kv_int(run, (int64_t)(seconds ? (ms + 500) / 1000 : ms));
+    return kv_int(run, k.head.has_expiry ? kv_ttl_of(run, mode, k.head.expiry_ms) : -1);
 }
 
 /* Stores the key's head again with another expiry. */

@@ -200,6 +200,11 @@ static bool count_each(void *ctx, uint64_t position, struct bytes key, const str
 
 enum status kv_op_dbsize(struct kv_run *run)
 {
+    if (run->op->body.n != 0) {
+        result_array(run->out, 2);
+        result_int(run->out, run->view->counters->keys);
+        return kv_int(run, run->view->counters->expires);
+    }
     if (!run->view->as_of) return kv_int(run, run->view->counters->keys);
     int64_t keys = 0; /* the counter is of now */
     struct heads walk = {.run = run, .each = count_each, .ctx = &keys, .position = POSITION_OF(run->view->lo->slot, 0)};

@@ -1,6 +1,7 @@
 /* txn_piece.c - validates the items of a commit, and writes them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
+#include "model/kv/types/kv_hash.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_sorted.h"
 #include "model/view/heads_view.h"
@@ -101,6 +102,22 @@ enum status txn_op_confirm(struct txn_run *run)
     return survey(run, reader_bytes(&run->kv.body, reader_left(&run->kv.body)), &(struct piece_summary){0});
 }
 
+/* A field expires without a new version of its key. If one has expired since the coordinator changed its deadline, readers may have
+ * seen it gone, and the commit must not bring it back. The version in the item's head is the coordinator's time. */
+static enum status validate_deadlines(struct kv_run *kv, const struct kv_key *k, const struct txn_item *item,
+                                      bool *out_conflict)
+{
+    struct reader in = reader_of(item->value);
+    struct kv_head head;
+    struct txn_element element;
+    bool decoded = kv_head_decode(reader_lp(&in), &head);
+    ASSERT(decoded);
+    enum status st = ST_OK;
+    while (st == ST_OK && !*out_conflict && txn_element_get(&in, &element))
+        st = hash_deadline_passed(kv, k, element.name, hlc_ms(head.version), out_conflict);
+    return st;
+}
+
 static enum status validate_key(struct txn_run *run, const struct txn_item *item, bool *out_conflict)
 {
     struct kv_key k;
@@ -110,6 +127,8 @@ static enum status validate_key(struct txn_run *run, const struct txn_item *item
     bool exists = k.head.type != KV_NONE && !kv_head_expired(&k.head, run->kv.now_ms);
     if (item->kind == ITEM_VERSION) *out_conflict = item->number != (exists ? k.head.version : 0);
     if (item->kind == ITEM_EXISTS) *out_conflict = !exists;
+    if (item->kind == ITEM_HEAD && item->number == 0 && hash_has_expired_fields(&run->kv, &k))
+        return validate_deadlines(&run->kv, &k, item, out_conflict);
     if (item->kind == ITEM_INSERT && exists) {
         txn_verdict(run, VERDICT_EXISTS, 0);
         buf_put(&run->rest, item->key.p, MIN(item->key.n, TXN_KEY_SHOWN));
@@ -224,7 +243,7 @@ static void write_head(struct kv_run *kv, struct kv_key *k, const struct txn_ite
         if (element.deleted) view->del(view->ctx, buf_view(&kv->row));
         else view->put(view->ctx, buf_view(&kv->row), element.value);
     }
-    kv_store(kv, k, &head);
+    (item->number == 0 ? kv_store_unwatched : kv_store)(kv, k, &head);
 }
 
 static enum status write_items(struct kv_run *kv, struct bytes items)

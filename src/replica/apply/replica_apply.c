@@ -191,7 +191,19 @@ static void note_deletes(struct replica *r, const struct stage *stage, hlc_t ts)
             recent_deletes_note(&r->host->deletes, stage_key(stage, i), ts);
 }
 
-/* An expiry row that is deleted when its time has come means that its key has expired. */
+/* What the expiry row was for, by the head that the entry found. */
+static enum key_removal removal_of(const struct replica *r, const struct stage *stage, const struct row_parts *expiry,
+                                   hlc_t ts)
+{
+    struct buf row = {0};
+    struct bytes value;
+    row_head(&row, r->table, place_in(r->by, expiry->at.slot), expiry->rest);
+    enum status st = stage->base_get_front(stage->base_ctx, buf_view(&row), &value);
+    buf_deinit(&row);
+    return st == ST_OK ? kv_head_removal(value, hlc_ms(ts)) : KEY_EXPIRED;
+}
+
+/* An expiry row that is deleted when its time has come means that its key has expired, or fields of it. */
 static void tell_expired(const struct replica *r, const struct stage *stage, hlc_t ts)
 {
     const struct host_options *options = &r->host->options;
@@ -199,7 +211,7 @@ static void tell_expired(const struct replica *r, const struct stage *stage, hlc
         struct row_parts p;
         if (stage->list[i].deleted && row_parse(stage_key(stage, i), &p) && p.space == SPACE_EXPIRY &&
             p.expiry_ms <= hlc_ms(ts))
-            options->key_removed(options->ctx, r->table, p.rest, false);
+            options->key_removed(options->ctx, r->table, p.rest, removal_of(r, stage, &p, ts));
     }
 }
 

@@ -24,6 +24,7 @@
 #include "store/engine/engine.h"
 #include "store/log/log.h"
 #include "store/rows/rows.h"
+#include "table/notify.h"
 
 struct host;
 struct catalog;
@@ -103,8 +104,8 @@ struct host_options {
     enum status (*replaceable)(void *ctx, uint16_t store, struct error *err);
     /* A row of the catalog was written here, or (value.p NULL) removed; row.n 0: any may have been. NULL: nobody asks. */
     void (*catalog_row)(void *ctx, struct bytes row, struct bytes value);
-    /* A partition that is led here has removed a key because it expired, or evicted it. rows: of its table. May be NULL. */
-    void (*key_removed)(void *ctx, uint32_t rows, struct bytes key, bool evicted);
+    /* A partition that is led here has removed a key, or fields of it, by itself. rows: of its table. May be NULL. */
+    void (*key_removed)(void *ctx, uint32_t rows, struct bytes key, enum key_removal why);
     void *ctx;
     raft_trace_fn raft_trace; /* raft_options.trace of each replica; NULL, but in tests */
     void *raft_trace_ctx;

@@ -67,22 +67,51 @@ enum status command_expiry(struct command_op *out, struct bytes arg, uint8_t mod
     return ST_OK;
 }
 
+enum status command_expire_flags(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t *flags)
+{
+    static const char *const names[] = {"nx", "xx", "gt", "lt"};
+    for (size_t i = 3; i < argc; i++) {
+        size_t f = 0;
+        while (f < ARRAY_COUNT(names) && !command_word(argv[i], names[f])) f++;
+        if (f == ARRAY_COUNT(names))
+            return command_fail(out, "ERR Unsupported option %.*s", (int)MIN(argv[i].n, 128), (const char *)argv[i].p);
+        *flags |= (uint8_t)(1u << f);
+    }
+    bool nx = *flags & KV_EXPIRE_NX, xx = *flags & KV_EXPIRE_XX, gt = *flags & KV_EXPIRE_GT, lt = *flags & KV_EXPIRE_LT;
+    if (nx && (xx || gt || lt))
+        return command_fail(out, "ERR NX and XX, GT or LT options at the same time are not compatible");
+    if (gt && lt) return command_fail(out, "ERR GT and LT options at the same time are not compatible");
+    return ST_OK;
+}
+
+enum status command_needs_version_3(struct command_op *out, struct bytes feature)
+{
+    if (out->third_version) return ST_OK;
+    return command_fail(out, "ERR not executed: %.*s: not until all nodes are upgraded", (int)MIN(feature.n, 128),
+                        (const char *)feature.p);
+}
+
 enum status command_scan_options(const struct bytes *argv, size_t argc, size_t at, struct command_op *out,
-                                 struct bytes *pattern, uint64_t *count, uint8_t *type)
+                                 struct bytes *pattern, uint64_t *count, uint8_t *type, bool *no_values)
 {
     *pattern = BYTES_LIT("*");
     *count = 10;
-    for (size_t i = at; i < argc; i += 2) {
-        if (i + 1 == argc) return command_fail(out, ERROR_SYNTAX);
-        struct bytes value = argv[i + 1];
-        if (command_word(argv[i], "count")) {
+    for (size_t i = at; i < argc; i++) {
+        struct bytes option = argv[i];
+        if (no_values != NULL && command_word(option, "novalues")) {
+            *no_values = true;
+            continue;
+        }
+        if (++i == argc) return command_fail(out, ERROR_SYNTAX);
+        struct bytes value = argv[i];
+        if (command_word(option, "count")) {
             int64_t n;
             if (command_i64(out, value, &n) != ST_OK) return ST_INVALID;
             if (n < 1) return command_fail(out, ERROR_SYNTAX);
             *count = (uint64_t)n;
-        } else if (command_word(argv[i], "match")) {
+        } else if (command_word(option, "match")) {
             *pattern = value;
-        } else if (type != NULL && command_word(argv[i], "type")) {
+        } else if (type != NULL && command_word(option, "type")) {
             *type = kv_type_named(value);
         } else {
             return command_fail(out, ERROR_SYNTAX);

@@ -65,9 +65,14 @@ enum status command_expiry(struct command_op *out, struct bytes arg, uint8_t mod
 /* The latest relative time that can be added to any timestamp. */
 #define RELATIVE_MS_MAX (INT64_MAX - ((int64_t)1 << 46))
 
-/* [MATCH pattern] [COUNT count] [TYPE type] from argv[at] on. type NULL: the option is not allowed. */
+/* NX, XX, GT and LT (enum kv_expire_flags), from argv[3] on. */
+enum status command_expire_flags(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t *flags);
+/* Fails below cluster version 3. */
+enum status command_needs_version_3(struct command_op *out, struct bytes feature);
+
+/* [MATCH pattern] [COUNT count] [TYPE type] [NOVALUES] from argv[at] on. type or no_values NULL: the option is not allowed. */
 enum status command_scan_options(const struct bytes *argv, size_t argc, size_t at, struct command_op *out,
-                                 struct bytes *pattern, uint64_t *count, uint8_t *type);
+                                 struct bytes *pattern, uint64_t *count, uint8_t *type, bool *no_values);
 enum status command_cursor(struct command_op *out, struct bytes arg, uint64_t *cursor);
 
 /* Do all keys of the op lie in one place? Its body must be all that `built->body` holds. */

@@ -533,8 +533,11 @@ static void test_scripts_cover_all(void **state)
     for (size_t at = 0; command_each(&at, &c);) {
         bool own = false; /* Redis has no such command: cmd_lock_test.c */
         for (const struct command *k = commands_lock; k->name != NULL; k++) own = own || k == c;
-        bool program = command_in(commands_geo, c) || command_in(commands_script, c); /* tests/redis compares these */
-        if (c->build == NULL || own || program || any_of(c->name, elsewhere)) continue;
+        /* tests/redis compares programs, and with Valkey the commands on fields that expire. */
+        bool program = command_in(commands_geo, c) || command_in(commands_script, c) || strcmp(c->name, "dump") == 0 ||
+                       strcmp(c->name, "restore") == 0;
+        bool newer = command_in(commands_hash, c) && c->flags & COMMAND_VERSION_2;
+        if (c->build == NULL || own || program || newer || any_of(c->name, elsewhere)) continue;
         uint8_t wanted = COVERED_SUCCESS;
         if (!any_of(c->name, every_type)) wanted |= COVERED_WRONG_TYPE;
         if (!any_of(c->name, no_options)) wanted |= COVERED_BAD_ARGUMENT;

@@ -54,6 +54,7 @@ static const struct rule rules[] = {
     {"hello", CLUSTER, 0},
     {"echo", CLUSTER, 0},
     {"time", CLUSTER, 0},
+    {"role", CLUSTER, 0},
     {"info", CLUSTER, 0},
     {"wait", CLUSTER, 0},
     {"readonly", CLUSTER, 0},

@@ -9,6 +9,7 @@
 #define CAIRN_WIRE_RESP_RESP_DOOR_H
 
 #include "session/gate/gate.h"
+#include "table/notify.h"
 #include "wire/budget.h"
 #include "wire/resp/resp_parse.h"
 
@@ -92,8 +93,8 @@ void resp_door_tick(struct resp_door *d);
 void resp_door_configure(struct resp_door *d, size_t clients_max, size_t value_max, bool redirects,
                          bool ordered_pipelines);
 void resp_door_deliver(struct resp_door *d, const struct mesh_frame *f); /* MESH_REDIS */
-/* A partition of the table that this shard leads has removed a key because it expired, or evicted it. t may be NULL. */
-void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, bool evicted);
+/* A partition of the table that this shard leads has removed a key, or fields of it, by itself. t may be NULL. */
+void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, enum key_removal why);
 void resp_door_access_changed(struct resp_door *d); /* users or grants have */
 size_t resp_door_clients(const struct resp_door *d);
 size_t resp_door_users(const struct resp_door *d, uint32_t table); /* connections that have chosen it */

@@ -43,12 +43,12 @@ bool resp_command_keys(const struct command *command, const struct bytes *argv, 
 
 static void unknown_command(const struct bytes *argv, size_t argc, struct buf *out)
 {
-    static const char *const left_out[] = {"fcall", "fcall_ro", "dump", "restore", "migrate"};
+    static const char *const left_out[] = {"fcall", "fcall_ro", "migrate"};
     struct buf text = {0};
     for (size_t i = 0; i < ARRAY_COUNT(left_out); i++) {
         if (!bytes_equal_nocase(argv[0], left_out[i])) continue;
         resp_put_errorf(out, "ERR unknown command '%s': Cairn has %s", left_out[i],
-                        i < 2 ? "no functions; use EVAL" : "no DUMP, RESTORE or MIGRATE");
+                        i < 2 ? "no functions; use EVAL" : "no MIGRATE; use DUMP and RESTORE");
         return;
     }
     buf_put_bytes(&text, BYTES_LIT("ERR unknown command '"));

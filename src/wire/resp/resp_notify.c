@@ -51,8 +51,14 @@ void resp_notify(struct resp_program *p, enum notify_class class, const char *ev
     tell(p->door, p, gate_table(p->door->gate, p->table), class, event, key);
 }
 
-void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, bool evicted)
+void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, enum key_removal why)
 {
+    bool evicted = why == KEY_EVICTED;
+    if (why == KEY_FIELDS_EXPIRED || why == KEY_LAST_FIELDS_EXPIRED) {
+        tell(d, NULL, t, NOTIFY_EXPIRED, "hexpired", key);
+        if (why == KEY_LAST_FIELDS_EXPIRED) tell(d, NULL, t, NOTIFY_GENERIC, "del", key);
+        return;
+    }
     *(evicted ? &d->stats.evicted_keys : &d->stats.expired_keys) += 1;
     tell(d, NULL, t, evicted ? NOTIFY_EVICTED : NOTIFY_EXPIRED, evicted ? "evicted" : "expired", key);
 }
@@ -68,7 +74,7 @@ static const struct {
     {"decr", "incrby"},     {"decrby", "incrby"},    {"bitfield", "setbit"}, {"pexpire", "expire"},
     {"expireat", "expire"}, {"pexpireat", "expire"}, {"hmset", "hset"},      {"hsetnx", "hset"},
     {"lpushx", "lpush"},    {"rpushx", "rpush"},     {"zincrby", "zincr"},   {"geoadd", "zadd"},
-    {"pfmerge", "pfadd"},   {"copy", "copy_to"},
+    {"pfmerge", "pfadd"},   {"copy", "copy_to"},     {"hgetdel", "hdel"},
 };
 
 struct key_state {
@@ -141,6 +147,25 @@ static bool may_add_consumer(uint16_t opcode)
     return opcode == KV_XREADGROUP || opcode == KV_XCLAIM || opcode == KV_XAUTOCLAIM;
 }
 
+static bool changes_deadlines(uint16_t opcode)
+{
+    return opcode == KV_HEXPIRE || opcode == KV_HGETEX || opcode == KV_HSETEX;
+}
+
+static void tell_deadlines(struct resp_program *p, const struct command_op *op, struct bytes key)
+{
+    struct reader r = reader_of(buf_view(op->body));
+    reader_lp(&r);
+    reader_u8(&r);
+    uint8_t mode = reader_u8(&r);
+    bool sets = op->opcode == KV_HSETEX, timed = mode == KV_WHEN_RELATIVE || mode == KV_WHEN_ABSOLUTE;
+    bool passed = timed && reader_u64(&r) <= (mode == KV_WHEN_ABSOLUTE ? env_wall_ms(p->door->env) : 0);
+    if (sets) resp_notify(p, NOTIFY_HASH, "hset", key);
+    if (timed && (sets || !passed)) resp_notify(p, NOTIFY_HASH, "hexpire", key);
+    if (passed) resp_notify(p, NOTIFY_HASH, "hexpired", key);
+    if (mode == KV_WHEN_PERSIST) resp_notify(p, NOTIFY_HASH, "hpersist", key);
+}
+
 static void tell_key(struct resp_program *p, const struct write *w, size_t i)
 {
     const struct key_state *k = &w->keys[i];
@@ -151,7 +176,8 @@ static void tell_key(struct resp_program *p, const struct write *w, size_t i)
     if (may_add_consumer(opcode) && k->size_after > k->size_before)
         resp_notify(p, NOTIFY_STREAM, "xgroup-createconsumer", k->name);
     if (!changed || may_add_consumer(opcode) || opcode == KV_XACK) return;
-    if (!gone || !only_deletes(opcode)) resp_notify(p, class_of(w->command), event_of(w, i, name), k->name);
+    if (changes_deadlines(opcode)) tell_deadlines(p, w->op, k->name);
+    else if (!gone || !only_deletes(opcode)) resp_notify(p, class_of(w->command), event_of(w, i, name), k->name);
     if (opcode == KV_XADD && k->size_after <= k->size_before) resp_notify(p, NOTIFY_STREAM, "xtrim", k->name);
     if (gone && !renames) resp_notify(p, NOTIFY_GENERIC, "del", k->name);
     if (!gone && sets_expiry(w->op)) resp_notify(p, NOTIFY_GENERIC, "expire", k->name);
@@ -189,10 +215,10 @@ static enum status read_versions(struct resp_program *p, const struct write *w, 
     for (struct key_state *k = w->keys; k < w->keys + w->key_count; k++) {
         struct reader r;
         struct result version = {0};
-        enum status st = resp_program_op(p, KV_VERSION, OP_READ, k->name, &r);
+        enum status st = resp_program_op(p, KV_STORED_VERSION, OP_READ, k->name, &r);
         if (st != ST_OK) return st;
         result_next(&r, &version);
-        *(after ? &k->after : &k->before) = MAX(version.number, 0);
+        *(after ? &k->after : &k->before) = version.number;
         if (w->op->opcode == KV_XADD || may_add_consumer(w->op->opcode))
             st = read_size(p, w->op, k->name, after ? &k->size_after : &k->size_before);
         if (st != ST_OK) return st;

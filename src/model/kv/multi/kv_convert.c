@@ -86,6 +86,7 @@ enum status kv_to_merged(struct kv_run *run, const struct kv_key *k, struct buf 
     if (k->key.n != 0 && id_to(run, &k->head, &dot, out)) return ST_OK;
     *out_refusal = k->key.n == 0                                  ? "the empty key of a multi table is its own"
                    : k->head.has_expiry                           ? "it expires"
+                   : k->head.deadlines.count != 0                 ? "it has fields that expire"
                    : kv_is_string(k) && kv_length(k) > MERGED_MAX ? TOO_LARGE
                                                                   : NULL;
     if (*out_refusal != NULL) return ST_OK;

@@ -86,14 +86,19 @@ enum kv_trim_mode { KV_TRIM_NONE = 0, KV_TRIM_MAXLEN = 1, KV_TRIM_MINID = 2, KV_
 enum kv_setid_flags { KV_SETID_ADDED = 1, KV_SETID_DELETED = 2 };
 enum kv_read_flags {
     KV_READ_NOACK = 1,
-    KV_READ_ALL = 2, /* XREADGROUP is bounded only by its count and the size of a reply; from cluster version 3 */
+    KV_READ_ALL = 2,       /* XREADGROUP is bounded only by its count and the size of a reply; from cluster version 3 */
+    KV_READ_UNWATCHED = 4, /* from now on WATCH does not see changes to the groups; from cluster version 3 */
 };
 enum kv_read_from {
     KV_FROM_ID = 0,
     KV_FROM_LAST = 1, /* '$' */
     KV_FROM_NEW = 2,  /* '>': what the group has not delivered */
 };
-enum kv_group_flags { KV_GROUP_LAST = 1 /* '$' instead of the id */, KV_GROUP_MKSTREAM = 2 };
+enum kv_group_flags {
+    KV_GROUP_LAST = 1, /* '$' instead of the id */
+    KV_GROUP_MKSTREAM = 2,
+    KV_GROUP_UNWATCHED = 4, /* as KV_READ_UNWATCHED */
+};
 enum kv_claim_flags { KV_CLAIM_FORCE = 1, KV_CLAIM_JUSTID = 2 };
 
 struct kv_trim {

@@ -267,7 +267,7 @@ static void claim_store(struct kv_run *run, struct claim *q)
     if (!q->changed) return;
     if (q->c_read) stream_consumer_put(run, &q->k, &q->g, &q->c);
     stream_group_put(run, &q->k, &q->g);
-    kv_store(run, &q->k, &q->k.head);
+    kv_store_unwatched(run, &q->k, &q->k.head);
 }
 
 enum status kv_op_xclaim(struct kv_run *run)

@@ -10,6 +10,12 @@
 
 _Static_assert(KV_STREAM_NAME_MAX == 4096, "NAME_TOO_LONG says so");
 
+/* From now on WATCH does not see changes to the stream's groups. */
+static void begin_unwatched(struct kv_run *run, struct kv_head *h)
+{
+    if (h->stream.watched == 0) h->stream.watched = h->version != 0 ? h->version : op_write_ts(run->view);
+}
+
 /* The stream and its group, for those that need both. False: *out_st is the op's end. */
 static bool open_group(struct kv_run *run, struct kv_key *k, struct bytes key, struct bytes name,
                        struct stream_group *g, enum status *out_st)
@@ -47,9 +53,10 @@ enum status kv_op_xgroup_create(struct kv_run *run)
         if (st != ST_NOT_FOUND) return st;
     }
     g.number = kv_incarnation(run);
+    if (flags & KV_GROUP_UNWATCHED) begin_unwatched(run, &k.head);
     if (flags & KV_GROUP_LAST) g.last = k.head.stream.last;
     stream_group_put(run, &k, &g);
-    kv_store(run, &k, &k.head);
+    kv_store_unwatched(run, &k, &k.head);
     result_ok(run->out);
     return ST_OK;
 }
@@ -68,7 +75,7 @@ enum status kv_op_xgroup_setid(struct kv_run *run)
     g.last = flags & KV_GROUP_LAST ? k.head.stream.last : id;
     g.read = read;
     stream_group_put(run, &k, &g);
-    kv_store(run, &k, &k.head);
+    kv_store_unwatched(run, &k, &k.head);
     result_ok(run->out);
     return ST_OK;
 }
@@ -160,8 +167,41 @@ enum status kv_op_xgroup_destroy(struct kv_run *run)
     } else {
         stream_group_del(run, &k, name);
     }
-    kv_store(run, &k, &k.head);
+    kv_store_unwatched(run, &k, &k.head);
     return kv_int(run, g.consumers == 0);
+}
+
+enum status kv_op_xconsumer_load(struct kv_run *run)
+{
+    enum { PENDING_BYTES = STREAM_ID_BYTES + 16 };
+    struct kv_key k;
+    enum status st;
+    struct stream_group g;
+    struct stream_consumer c;
+    struct bytes key = reader_lp(&run->body), name = reader_lp(&run->body), consumer = reader_lp(&run->body);
+    uint64_t seen_ms = reader_u64(&run->body);
+    if (run->body.failed || reader_left(&run->body) % PENDING_BYTES != 0) return kv_malformed(run);
+    if (consumer.n > KV_STREAM_NAME_MAX) return kv_error(run, NAME_TOO_LONG);
+    if (!open_group(run, &k, key, name, &g, &st)) return st;
+    st = stream_consumer_get(run, &k, &g, consumer, &c);
+    if (st != ST_OK) return st;
+    while (reader_left(&run->body) != 0) {
+        struct kv_id id = kv_take_id(&run->body);
+        struct stream_pending old, pending = {.delivered_ms = reader_u64(&run->body), .consumer = consumer};
+        pending.deliveries = reader_u64(&run->body);
+        st = stream_pending_get(run, &k, &g, id, &old);
+        if (st == ST_OK) continue; /* it stays with its consumer */
+        if (st != ST_NOT_FOUND) return st;
+        stream_pending_put(run, &k, &g, id, &pending);
+        g.pending++;
+        c.pending++;
+    }
+    c.seen_ms = seen_ms;
+    stream_consumer_put(run, &k, &g, &c);
+    stream_group_put(run, &k, &g);
+    kv_store_unwatched(run, &k, &k.head);
+    result_ok(run->out);
+    return ST_OK;
 }
 
 enum status kv_op_xgroup_add_consumer(struct kv_run *run)
@@ -180,7 +220,7 @@ enum status kv_op_xgroup_add_consumer(struct kv_run *run)
     c.seen_ms = run->now_ms;
     stream_consumer_put(run, &k, &g, &c);
     stream_group_put(run, &k, &g);
-    kv_store(run, &k, &k.head);
+    kv_store_unwatched(run, &k, &k.head);
     return kv_int(run, 1);
 }
 
@@ -202,7 +242,7 @@ enum status kv_op_xgroup_del_consumer(struct kv_run *run)
     st = end_consumer(run, &k, &g, &c, run->nested ? UINT64_MAX : most, &taken);
     if (st != ST_OK) return st;
     stream_group_put(run, &k, &g);
-    kv_store(run, &k, &k.head);
+    kv_store_unwatched(run, &k, &k.head);
     if (c.pending != 0) result_array(run->out, 1);
     return kv_int(run, (int64_t)taken);
 }
@@ -314,7 +354,8 @@ static enum status read_one(struct kv_run *run, const struct kv_read *read, cons
     c.seen_ms = run->now_ms;
     stream_consumer_put(run, &k, &g, &c);
     stream_group_put(run, &k, &g);
-    kv_store(run, &k, &k.head);
+    if (read->flags & KV_READ_UNWATCHED) begin_unwatched(run, &k.head);
+    kv_store_unwatched(run, &k, &k.head);
     result_bulk(out, one->key);
     result_array(out, a.count);
     buf_put_bytes(out, buf_view(a.out));
@@ -440,7 +481,7 @@ enum status kv_op_xack(struct kv_run *run)
     }
     if (acknowledged != 0) {
         stream_group_put(run, &k, &g);
-        kv_store(run, &k, &k.head);
+        kv_store_unwatched(run, &k, &k.head);
     }
     return kv_int(run, acknowledged);
 }

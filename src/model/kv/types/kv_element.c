@@ -3,7 +3,7 @@
  *
  * Element row: incarnation | hash48 of the field | field; its value is the field's. The members of a set are fields without values.
  * HSCAN and SSCAN go by hash48. */
-#include "model/kv/kv_internal.h"
+#include "model/kv/types/kv_hash.h"
 #include "model/view/row_tree.h"
 
 /* A field or member stands behind its hash48. */
@@ -39,8 +39,18 @@ void kv_element_put(struct kv_run *run, const struct kv_key *k, const struct kv_
     run->view->put(run->view->ctx, buf_view(&run->row), value);
 }
 
-/* HDEL, SREM. */
-enum status kv_op_hdel(struct kv_run *run)
+/* [lo, hi) of the rows of fields or members, without those of deadlines. */
+static void elements_range(struct kv_run *run, const struct kv_key *k, struct bytes *out_lo, struct bytes *out_hi)
+{
+    kv_element_range(run, &k->at, k->head.incarnation, out_lo, out_hi);
+    if (k->head.deadlines.count == 0) return;
+    struct buf *hi = kv_temp(run);
+    buf_put_bytes(hi, *out_lo);
+    buf_put_be48(hi, KV_RESERVED_HASH);
+    *out_hi = buf_view(hi);
+}
+
+enum status kv_op_srem(struct kv_run *run)
 {
     struct kv_key k;
     struct bytes key = reader_lp(&run->body);
@@ -70,8 +80,7 @@ enum status kv_op_hdel(struct kv_run *run)
     return kv_int(run, deleted);
 }
 
-/* HLEN, SCARD. */
-enum status kv_op_hlen(struct kv_run *run)
+enum status kv_op_scard(struct kv_run *run)
 {
     struct kv_key k;
     enum status st = kv_open(run, &k, run->op->body);
@@ -128,7 +137,7 @@ enum status kv_elements_scan(struct kv_run *run, const struct kv_key *k,
     struct bytes lo, hi;
     enum status st = kv_through_rows(run, k->head.count);
     if (st != ST_OK) return st;
-    kv_element_range(run, &k->at, k->head.incarnation, &lo, &hi);
+    elements_range(run, k, &lo, &hi);
     return run->view->scan(run->view->ctx, lo, hi, false, each, ctx);
 }
 
@@ -187,7 +196,7 @@ static bool first_each(void *ctx, struct bytes row, struct bytes value)
 static enum status random_element(struct kv_run *run, const struct kv_key *k, struct rng *rng, struct first_row *f)
 {
     struct bytes lo, hi;
-    kv_element_range(run, &k->at, k->head.incarnation, &lo, &hi);
+    elements_range(run, k, &lo, &hi);
     struct buf *at = kv_temp(run);
     buf_put_bytes(at, lo);
     buf_put_be48(at, rng_next(rng) >> 16);
@@ -248,7 +257,7 @@ static enum status draw_member(struct kv_run *run, const struct kv_key *k, struc
 {
     struct op_view *v = run->view;
     struct bytes first, end;
-    kv_element_range(run, &k->at, k->head.incarnation, &first, &end);
+    elements_range(run, k, &first, &end);
     struct buf *lo = kv_temp(run), *hi = kv_temp(run);
     uint64_t width = HASHES / k->head.count * WINDOW_MEMBERS;
     enum status st = ST_OK;
@@ -377,7 +386,7 @@ static enum status answer_drawn(struct kv_run *run, const struct kv_key *k, stru
     struct draw d = {.field = kv_temp(run), .value = kv_temp(run)};
     struct buf *at = kv_temp(run);
     struct bytes lo, hi;
-    kv_element_range(run, &k->at, k->head.incarnation, &lo, &hi);
+    elements_range(run, k, &lo, &hi);
     size_t out_before = run->out->n;
     uint64_t repeats = 0;
     enum status st = kv_through_rows(run, n * DRAW_ROWS);
@@ -417,6 +426,7 @@ enum status kv_op_hrandfield(struct kv_run *run)
     enum status st = kv_open(run, &k, key);
     if (st != ST_OK) return st;
     if (!kv_may_be(&k, type_of(run))) return kv_wrong_type(run);
+    if (hash_has_expired_fields(run, &k)) return hash_read_living(run, key);
     struct rng rng;
     rng_init(&rng, random);
     uint8_t parts = flags & KV_RAND_VALUES ? KV_HASH_FIELDS | KV_HASH_VALUES : KV_HASH_FIELDS;
@@ -476,7 +486,7 @@ static bool hscan_row(void *ctx, struct bytes row, struct bytes value)
     return s->status == ST_OK;
 }
 
-/* HSCAN, SSCAN. */
+/* HSCAN, HSCAN_FIELDS, SSCAN. */
 enum status kv_op_hscan(struct kv_run *run)
 {
     struct kv_key k;
@@ -487,7 +497,8 @@ enum status kv_op_hscan(struct kv_run *run)
     enum status st = kv_open(run, &k, key);
     if (st != ST_OK) return st;
     if (!kv_may_be(&k, type_of(run))) return kv_wrong_type(run);
-    bool pairs = type_of(run) == KV_HASH;
+    if (hash_has_expired_fields(run, &k)) return hash_read_living(run, key);
+    bool pairs = run->op->opcode == KV_HSCAN;
     struct hscan s = {.run = run,
                       .out = kv_temp(run),
                       .parts = pairs ? KV_HASH_FIELDS | KV_HASH_VALUES : KV_HASH_FIELDS,
@@ -498,7 +509,7 @@ enum status kv_op_hscan(struct kv_run *run)
         st = kv_through_rows(run, MIN(s.count_max, k.head.count));
         if (st != ST_OK) return st;
         struct bytes lo, hi;
-        kv_element_range(run, &k.at, k.head.incarnation, &lo, &hi);
+        elements_range(run, &k, &lo, &hi);
         struct buf *at = kv_temp(run);
         buf_put_bytes(at, lo);
         buf_put_be48(at, cursor);

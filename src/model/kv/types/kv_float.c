@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "model/kv/kv_internal.h"
+#include "model/kv/types/kv_hash.h"
 
 bool kv_float_parse(struct bytes text, long double *out)
 {
@@ -114,20 +114,23 @@ static enum status evaluate_hincr(struct kv_run *run, struct buf *out_op, struct
     long double value = 0;
     if (!kv_may_be(&k, KV_HASH))
         return evaluated_error(out_result, "WRONGTYPE Operation against a key holding the wrong kind of value");
-    if (k.head.type == KV_HASH) {
-        struct bytes old;
-        st = kv_element_get(run, &k, field, &old);
-        if (st != ST_OK && st != ST_NOT_FOUND) return st;
-        if (st == ST_OK && !kv_float_parse(old, &value))
-            return evaluated_error(out_result, "ERR hash value is not a float");
-    }
+    if (k.head.deadlines.count != 0 && hash_name_is_reserved(field)) return evaluated_error(out_result, FIELD_RESERVED);
+    struct hash h;
+    struct bytes old;
+    uint64_t deadline_ms;
+    hash_init(&h, run, &k);
+    st = hash_get(&h, field, &old, &deadline_ms);
+    if (st != ST_OK && st != ST_NOT_FOUND) return st;
+    if (st == ST_OK && !kv_float_parse(old, &value))
+        return evaluated_error(out_result, "ERR hash value is not a float");
     char text[KV_FLOAT_TEXT_MAX];
     size_t n;
     if (!add(value, increment, FLOAT_OVERFLOW, text, &n, out_result)) return ST_OK;
     struct buf *body = kv_temp(run);
     struct bytes pair[2] = {field, bytes_of(text, n)};
-    kv_build_hset(body, key, pair, 1);
-    put_effect(out_op, KV_HSET, buf_view(body), pair[1]);
+    if (deadline_ms == HASH_NO_DEADLINE) kv_build_hset(body, key, pair, 1);
+    else kv_build_hsetex(body, key, 0, (struct kv_when){KV_WHEN_ABSOLUTE, (int64_t)deadline_ms}, pair, 1);
+    put_effect(out_op, deadline_ms == HASH_NO_DEADLINE ? KV_HSET : KV_HSETEX, buf_view(body), pair[1]);
     return ST_OK;
 }
 

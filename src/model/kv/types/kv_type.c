@@ -124,9 +124,11 @@ static enum status op_usage(struct kv_run *run)
 }
 
 static const struct kv_row_op any_type_ops[] = {
-    {op_length, true, KEYS_FIRST}, /* KV_LENGTH */
-    {op_length, true, KEYS_FIRST}, /* KV_FILLED */
-    {op_usage, true, KEYS_BODY},   /* KV_USAGE */
+    {op_length, true, KEYS_FIRST},    /* KV_LENGTH */
+    {op_length, true, KEYS_FIRST},    /* KV_FILLED */
+    {op_usage, true, KEYS_BODY},      /* KV_USAGE */
+    {kv_op_version, true, KEYS_BODY}, /* KV_STORED_VERSION */
+    {kv_op_xconsumer_load, false, KEYS_FIRST},
 };
 
 static const struct kv_op_family *const families[] = {
@@ -136,6 +138,7 @@ static const struct kv_op_family *const families[] = {
     &kv_zset_ops,
     &kv_zset_combine_ops,
     &kv_hyperloglog_ops,
+    &kv_hash_expiry_ops,
 };
 
 const struct kv_row_op *kv_type_op(uint16_t opcode)

@@ -53,7 +53,8 @@ struct kv_op_family {
 };
 
 extern const struct kv_value_type kv_list_type, kv_zset_type;
-extern const struct kv_op_family kv_list_ops, kv_zset_ops, kv_zset_combine_ops, kv_hyperloglog_ops, kv_evict_ops;
+extern const struct kv_op_family kv_list_ops, kv_zset_ops, kv_zset_combine_ops, kv_hyperloglog_ops, kv_evict_ops,
+    kv_hash_expiry_ops;
 
 const struct kv_value_type *kv_type_of(uint8_t type); /* NULL: KV_NONE, or no type of this build */
 const struct kv_row_op *kv_type_op(uint16_t opcode);  /* NULL: no family has it */

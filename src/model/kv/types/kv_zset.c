@@ -249,12 +249,17 @@ static enum status op_rank(struct kv_run *run)
     enum status st = zset_open(run, &z, key, &answered);
     if (st != ST_OK || answered) return st;
     st = zset_score(&z.tree, member, &score);
+    bool with_score = run->op->opcode == KV_ZRANK_SCORE;
     if (st == ST_NOT_FOUND) {
-        result_nil(run->out);
+        (with_score ? result_nil_array : result_nil)(run->out);
         return ST_OK;
     }
     if (st == ST_OK) st = rank_tree_position(&z.tree, make_item(kv_temp(run), score, member), &position);
-    return st == ST_OK ? kv_int(run, (int64_t)(reverse ? z.tree.head.count - 1 - position : position)) : st;
+    if (st != ST_OK) return st;
+    if (with_score) result_array(run->out, 2);
+    result_int(run->out, (int64_t)(reverse ? z.tree.head.count - 1 - position : position));
+    if (with_score) answer_score(run, score);
+    return ST_OK;
 }
 
 /* ---- ranges ---- */
@@ -590,5 +595,6 @@ static const struct kv_row_op ops[] = {
     AT(KV_ZPOP) = {op_pop, false, KEYS_LIST},
     AT(KV_ZRANDMEMBER) = {op_random, true, KEYS_FIRST},
     AT(KV_ZSCAN) = {op_scan, true, KEYS_FIRST},
+    AT(KV_ZRANK_SCORE) = {op_rank, true, KEYS_FIRST},
 };
 const struct kv_op_family kv_zset_ops = {KV_ZADD, ARRAY_COUNT(ops), ops};

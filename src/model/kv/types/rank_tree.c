@@ -48,6 +48,13 @@ void rank_tree_init(struct rank_tree *t, struct kv_run *run, struct kv_key *k, u
     if (k->head.type == type) t->head = k->head;
 }
 
+void rank_tree_init_beside_fields(struct rank_tree *t, struct kv_run *run, struct kv_key *k, uint64_t incarnation,
+                                  uint64_t count)
+{
+    *t = (struct rank_tree){
+        .run = run, .key = k, .head = {.type = KV_HASH, .incarnation = incarnation, .count = count}, .sorted = true};
+}
+
 enum status rank_tree_open(struct rank_tree *t, struct kv_run *run, struct kv_key *k, struct bytes key, uint8_t type,
                            bool *out_wrong_type)
 {
@@ -64,6 +71,7 @@ struct buf *rank_tree_row(struct rank_tree *t, uint8_t tag)
     buf_clear(&run->row);
     row_prefix(&run->row, run->view->table, &t->key->at, SPACE_ELEMENT);
     buf_put_be64(&run->row, t->head.incarnation);
+    if (t->head.type == KV_HASH) buf_put_be48(&run->row, KV_RESERVED_HASH);
     buf_put_u8(&run->row, tag);
     return &run->row;
 }
@@ -389,15 +397,22 @@ static void store_below(struct rank_tree *t, struct rank_node *node, struct buf 
         if (node->entries[i].child != NULL) store_below(t, node->entries[i].child, value);
 }
 
+void rank_tree_store_nodes(struct rank_tree *t)
+{
+    t->changed = false;
+    if (t->head.count != 0) store_below(t, t->root, kv_temp(t->run));
+    else delete_node(t, 0);
+}
+
 void rank_tree_store(struct rank_tree *t)
 {
     if (!t->changed) return;
     t->changed = false;
     if (t->head.count != 0) {
-        store_below(t, t->root, kv_temp(t->run));
+        rank_tree_store_nodes(t);
         kv_store(t->run, t->key, &t->head);
     } else if (t->head.incarnation != 0 && t->head.incarnation == t->key->head.incarnation) {
-        delete_node(t, 0);
+        rank_tree_store_nodes(t);
         kv_unlink(t->run, t->key); /* no row is left, so there is no garbage */
     } else {
         kv_delete(t->run, t->key);

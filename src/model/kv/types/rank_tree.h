@@ -40,6 +40,9 @@ enum status rank_tree_open(struct rank_tree *t, struct kv_run *run, struct kv_ke
 void rank_tree_init(struct rank_tree *t, struct kv_run *run, struct kv_key *k, uint8_t type);
 /* An empty tree that replaces whatever the key holds, and its expiry, when it is stored. */
 void rank_tree_init_new(struct rank_tree *t, struct kv_run *run, struct kv_key *k, uint8_t type);
+/* The sorted tree of `count` items that a hash keeps behind KV_RESERVED_HASH. It is stored with rank_tree_store_nodes. */
+void rank_tree_init_beside_fields(struct rank_tree *t, struct kv_run *run, struct kv_key *k, uint64_t incarnation,
+                                  uint64_t count);
 
 /* Inserts a copy of the item at that position; in a sorted tree where it belongs, whatever `position` is. */
 enum status rank_tree_insert(struct rank_tree *t, uint64_t position, struct bytes item);
@@ -55,6 +58,8 @@ enum status rank_tree_walk(struct rank_tree *t, uint64_t first, uint64_t count, 
 
 /* Writes what has changed and the key's head. A key without items is deleted. */
 void rank_tree_store(struct rank_tree *t);
+/* The same without the head. */
+void rank_tree_store_nodes(struct rank_tree *t);
 
 /* A number for a row of the type's own, which no other row of this tree has had. */
 enum status rank_tree_new_id(struct rank_tree *t, uint64_t *out);

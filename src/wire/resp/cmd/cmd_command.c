@@ -30,7 +30,7 @@ static const char *group_of(const struct command *command)
         strncmp(command->name, "read", 4) == 0)
         return "cluster";
     if (strncmp(command->name, "command", 7) == 0 || strncmp(command->name, "config", 6) == 0 ||
-        strcmp(command->name, "info") == 0 || strcmp(command->name, "time") == 0)
+        strcmp(command->name, "info") == 0 || strcmp(command->name, "time") == 0 || strcmp(command->name, "role") == 0)
         return "server";
     return "connection";
 }
@@ -73,6 +73,8 @@ static const struct key_use {
     {"getset", RW | ACCESS | UPDATE, 0, NULL},
     {"hdel", RW | DELETE, 0, NULL},
     {"hexists", RO, 0, NULL},
+    {"hgetdel", RW | ACCESS | DELETE, 0, NULL},
+    {"hgetex", RW | ACCESS | UPDATE, 0, NULL},
     {"hincrby", RW | ACCESS | UPDATE, 0, NULL},
     {"hincrbyfloat", RW | ACCESS | UPDATE, 0, NULL},
     {"hlen", RO, 0, NULL},
@@ -92,6 +94,7 @@ static const struct key_use {
     {"rename", RW | ACCESS | DELETE, OW | UPDATE, NULL},
     {"renamenx", RW | ACCESS | DELETE, OW | INSERT, NULL},
     {"rpoplpush", RW | ACCESS | DELETE, RW | INSERT, NULL},
+    {"restore", OW | UPDATE, 0, NULL},
     {"sadd", RW | INSERT, 0, NULL},
     {"scard", RO, 0, NULL},
     {"sdiffstore", OW | UPDATE, RO | ACCESS, NULL},

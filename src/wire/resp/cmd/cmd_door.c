@@ -156,6 +156,16 @@ void cmd_readwrite(struct resp_conn *c, const struct bytes *argv, size_t argc)
 /* Slots never move half: there is no ASK redirection, so there is nothing to remember. */
 void cmd_asking(struct resp_conn *c, const struct bytes *argv, size_t argc) { resp_put_ok(resp_conn_out(c)); }
 
+/* Every node takes writes, and none has replicas in Redis's sense. */
+void cmd_role(struct resp_conn *c, const struct bytes *argv, size_t argc)
+{
+    struct buf *out = resp_conn_out(c);
+    resp_put_array(out, 3);
+    resp_put_bulk_str(out, "master");
+    resp_put_int(out, 0);
+    resp_put_array(out, 0);
+}
+
 void cmd_time(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     struct buf *out = resp_conn_out(c);

@@ -33,6 +33,7 @@
     X("readwrite", 1, COMMAND_FAST, 0, 0, cmd_readwrite, false)                        \
     X("asking", 1, COMMAND_FAST, 0, 0, cmd_asking, false)                              \
     X("time", 1, COMMAND_FAST, 0, 0, cmd_time, false)                                  \
+    X("role", 1, COMMAND_FAST, 0, 0, cmd_role, false)                                  \
     X("info", -1, COMMAND_APART, 0, 0, cmd_info, true)                                 \
     X("wait", 3, COMMAND_APART, 0, 0, cmd_wait, true)                                  \
     X("multi", 1, COMMAND_FAST, 0, 0, resp_txn_begin, false)                           \
@@ -160,6 +161,7 @@ DOOR_HANDLER(cmd_readonly);
 DOOR_HANDLER(cmd_readwrite);
 DOOR_HANDLER(cmd_asking);
 DOOR_HANDLER(cmd_time);
+DOOR_HANDLER(cmd_role);
 DOOR_HANDLER(cmd_wait);
 DOOR_HANDLER(cmd_help);
 /* resp_access.c */

@@ -1,6 +1,7 @@
 /* cmd_hash.c - the hash commands: their rows, and how their arguments become ops.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "wire/resp/command_build.h"
+#include "model/kv/kv_build_types.h"
+#include "wire/resp/cmd/cmd_hash_expiry.h"
 
 #define FIELD_BUILD(name, op)                           \
     BUILD(name)                                         \
@@ -100,17 +101,20 @@ BUILD(build_hscan)
 {
     uint64_t cursor, count;
     struct bytes pattern;
+    bool no_values = false;
     if (command_cursor(out, argv[2], &cursor) != ST_OK) return ST_INVALID;
-    if (command_scan_options(argv, argc, 3, out, &pattern, &count, NULL) != ST_OK)
+    if (command_scan_options(argv, argc, 3, out, &pattern, &count, NULL, &no_values) != ST_OK)
         return command_refuse(out, &argv[1], 1, KV_HASH, KV_ABSENT_SCAN, "");
+    if (no_values && command_needs_version_3(out, BYTES_LIT("NOVALUES")) != ST_OK) return ST_INVALID;
     kv_build_hscan(out->body, argv[1], cursor, count, pattern);
-    return command_is(out, KV_HSCAN, OP_READ);
+    return command_is(out, no_values ? KV_HSCAN_FIELDS : KV_HSCAN, OP_READ);
 }
 
-#define READ  COMMAND_READONLY
-#define WRITE COMMAND_WRITE
-#define GROWS (COMMAND_WRITE | COMMAND_GROWS)
-#define FAST  COMMAND_FAST
+#define READ   COMMAND_READONLY
+#define WRITE  COMMAND_WRITE
+#define GROWS  (COMMAND_WRITE | COMMAND_GROWS)
+#define FAST   COMMAND_FAST
+#define EXPIRY (COMMAND_FAST | COMMAND_VERSION_2)
 
 const struct command commands_hash[] = {
     {"hdel", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_hdel},
@@ -129,5 +133,17 @@ const struct command commands_hash[] = {
     {"hsetnx", 4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_hsetnx},
     {"hstrlen", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_hstrlen},
     {"hvals", 2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_hvals},
+    {"hexpire", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hexpire},
+    {"hexpireat", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hexpireat},
+    {"hexpiretime", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_hexpiretime},
+    {"hgetdel", -5, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hgetdel},
+    {"hgetex", -5, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hgetex},
+    {"hpersist", -5, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hpersist},
+    {"hpexpire", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hpexpire},
+    {"hpexpireat", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hpexpireat},
+    {"hpexpiretime", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_hpexpiretime},
+    {"hpttl", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_hpttl},
+    {"hsetex", -6, SCOPE_SLOT, MERGE_NONE, GROWS | EXPIRY, 1, 1, 1, command_build_hsetex},
+    {"httl", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_httl},
     {.name = NULL},
 };

@@ -6,6 +6,7 @@
 #include "model/kv/kv_build_types.h"
 #include "table/place.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/dump/dump.h"
 #include "wire/resp/resp_cursor.h"
 
 #define KEY_BUILD(name, op, op_flags)         \
@@ -42,30 +43,14 @@ BUILD(build_pttl) { return build_ttl_as(argv, out, KV_TTL_MS); }
 BUILD(build_expiretime) { return build_ttl_as(argv, out, KV_TTL_AT_S); }
 BUILD(build_pexpiretime) { return build_ttl_as(argv, out, KV_TTL_AT_MS); }
 
-static enum status expire_flags(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t *flags)
-{
-    static const char *const names[] = {"nx", "xx", "gt", "lt"};
-    for (size_t i = 3; i < argc; i++) {
-        size_t f = 0;
-        while (f < ARRAY_COUNT(names) && !command_word(argv[i], names[f])) f++;
-        if (f == ARRAY_COUNT(names))
-            return command_fail(out, "ERR Unsupported option %.*s", (int)MIN(argv[i].n, 128), (const char *)argv[i].p);
-        *flags |= (uint8_t)(1u << f);
-    }
-    bool nx = *flags & KV_EXPIRE_NX, xx = *flags & KV_EXPIRE_XX, gt = *flags & KV_EXPIRE_GT, lt = *flags & KV_EXPIRE_LT;
-    if (nx && (xx || gt || lt))
-        return command_fail(out, "ERR NX and XX, GT or LT options at the same time are not compatible");
-    if (gt && lt) return command_fail(out, "ERR GT and LT options at the same time are not compatible");
-    return ST_OK;
-}
-
 /* Times may be negative or long ago: the key goes at once. */
 static enum status build_expire_as(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t mode,
                                    int64_t unit_ms, const char *name)
 {
     uint8_t flags = 0;
     int64_t v;
-    if (expire_flags(argv, argc, out, &flags) != ST_OK || command_i64(out, argv[2], &v) != ST_OK) return ST_INVALID;
+    if (command_expire_flags(argv, argc, out, &flags) != ST_OK || command_i64(out, argv[2], &v) != ST_OK)
+        return ST_INVALID;
     bool bad = v > INT64_MAX / unit_ms || v < INT64_MIN / unit_ms;
     if (!bad && mode == KV_WHEN_RELATIVE && v * unit_ms > RELATIVE_MS_MAX) bad = true;
     if (bad) return command_fail(out, "ERR invalid expire time in '%s' command", name);
@@ -194,7 +179,7 @@ BUILD(build_scan)
     struct bytes pattern;
     uint8_t type = KV_NONE;
     if (command_cursor(out, argv[1], &cursor) != ST_OK) return ST_INVALID;
-    if (command_scan_options(argv, argc, 2, out, &pattern, &count, &type) != ST_OK) return ST_INVALID;
+    if (command_scan_options(argv, argc, 2, out, &pattern, &count, &type, NULL) != ST_OK) return ST_INVALID;
     kv_build_scan(out->body, cursor_position(cursor), count, type, pattern);
     return command_is(out, KV_SCAN, OP_READ);
 }
@@ -327,6 +312,7 @@ const struct command commands_key[] = {
     {"copy", -3, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 2, 1, build_copy},
     {"dbsize", 1, SCOPE_ALL, MERGE_SUM, READ | FAST | APART, 0, 0, 0, build_dbsize},
     {"del", -2, SCOPE_FANOUT, MERGE_SUM, WRITE, 1, -1, 1, build_del},
+    {"dump", 2, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_VERSION_2, 1, 1, 1, command_build_dump},
     {"exists", -2, SCOPE_FANOUT, MERGE_SUM, READ | FAST, 1, -1, 1, build_exists},
     {"expire", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_expire},
     {"expireat", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_expireat},
@@ -349,6 +335,7 @@ const struct command commands_key[] = {
     {"randomkey", 1, SCOPE_ALL, MERGE_NONE, READ | APART, 0, 0, 0, build_randomkey},
     {"rename", 3, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 2, 1, build_rename},
     {"renamenx", 3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 2, 1, build_renamenx},
+    {"restore", -4, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_VERSION_2, 1, 1, 1, command_build_restore},
     {"scan", -2, SCOPE_ALL, MERGE_NONE, READ | APART, 0, 0, 0, build_scan},
     {"sort", -2, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_sort},
     {"sort_ro", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_sort_ro},

@@ -3,9 +3,11 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "base/mem.h"
 #include "table/notify.h"
 #include "wire/resp/cmd/cmd_door.h"
+#include "wire/resp/resp_keyspace.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_stats.h"
 
@@ -108,7 +110,7 @@ static bool names_section(struct bytes names, const char *name)
 }
 
 /* names: the sections that were asked for, lp each. */
-static void reply_info(struct resp_conn *c, struct bytes names, struct bytes stats, struct buf *out)
+static struct buf info_text(const struct resp_conn *c, struct bytes names, struct bytes stats)
 {
     struct buf text = {0}, lines = {0};
     bool all = names_section(names, "all") || names_section(names, "everything");
@@ -141,17 +143,75 @@ static void reply_info(struct resp_conn *c, struct bytes names, struct bytes sta
         buf_printf(&text, "%s# Errorstats\r\n", text.n != 0 ? "\r\n" : "");
         resp_stats_info(stats, "errorstats", &text);
     }
-    resp_put_verbatim(out, c->proto, buf_view(&text));
-    buf_deinit(&text);
     buf_deinit(&lines);
+    return text;
+}
+
+#define KEYSPACE_HEAD "# Keyspace\r\n"
+
+static const uint8_t *find_keyspace(struct bytes text)
+{
+    return text.n != 0 ? memmem(text.p, text.n, KEYSPACE_HEAD, strlen(KEYSPACE_HEAD)) : NULL;
+}
+
+/* Takes the first line off `rest` if it is that database's. */
+static struct bytes take_database_line(struct reader *rest, unsigned database)
+{
+    char front[16];
+    size_t n = (size_t)snprintf(front, sizeof front, "db%u:", database), left = reader_left(rest);
+    const uint8_t *end = left > n && memcmp(rest->p, front, n) == 0 ? memchr(rest->p, '\n', left) : NULL;
+    return reader_bytes(rest, end != NULL ? (size_t)(end + 1 - rest->p) : 0);
+}
+
+/* The text has this node's own figures, which give way to the counts. */
+static void reply_counted(const struct keyspace *counts, struct bytes text, struct buf *out, int proto)
+{
+    struct buf counted = {0};
+    struct reader rest = reader_of(text);
+    buf_put_bytes(&counted, reader_bytes(&rest, (size_t)(find_keyspace(text) - text.p) + strlen(KEYSPACE_HEAD)));
+    for (unsigned i = 0; i < TABLE_DATABASES; i++) {
+        struct bytes own = take_database_line(&rest, i);
+        if (!counts->databases[i].asked) buf_put_bytes(&counted, own);
+        else if (counts->databases[i].keys != 0)
+            buf_printf(&counted, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", i,
+                       (unsigned long long)counts->databases[i].keys, (unsigned long long)counts->databases[i].expires);
+    }
+    buf_put_bytes(&counted, reader_bytes(&rest, reader_left(&rest)));
+    resp_put_verbatim(out, proto, buf_view(&counted));
+    buf_deinit(&counted);
+}
+
+struct info {
+    struct resp_cmd *cmd;
+    struct buf names;
+};
+
+static void on_stats(void *ctx, struct bytes stats)
+{
+    struct info *info = ctx;
+    struct resp_cmd *cmd = info->cmd;
+    const struct resp_door *d = cmd->door;
+    struct buf text = cmd->conn != NULL ? info_text(cmd->conn, buf_view(&info->names), stats) : (struct buf){0};
+    buf_deinit(&info->names);
+    mem_free(info);
+    if (find_keyspace(buf_view(&text)) != NULL && d->config.count_keys != NULL &&
+        gate_cluster_version(d->gate) >= CLUSTER_VERSION_3) {
+        resp_keyspace_count(cmd, buf_view(&text), reply_counted);
+    } else {
+        resp_put_verbatim(&cmd->reply, cmd->proto, buf_view(&text));
+        resp_cmd_done(cmd);
+    }
+    buf_deinit(&text);
 }
 
 void cmd_info(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
-    struct buf names = {0};
-    for (size_t i = 1; i < MIN(argc, INFO_SECTIONS_MAX); i++) buf_put_lp(&names, argv[i]);
-    resp_peers_command(c, PEERS_STATS, buf_view(&names), reply_info);
-    buf_deinit(&names);
+    struct resp_cmd *cmd = resp_conn_barrier(c, c->last_command, false);
+    if (cmd == NULL) return;
+    struct info *info = mem_alloc(sizeof *info);
+    *info = (struct info){.cmd = cmd};
+    for (size_t i = 1; i < MIN(argc, INFO_SECTIONS_MAX); i++) buf_put_lp(&info->names, argv[i]);
+    resp_peers_ask(c->door, PEERS_STATS, buf_view(&info->names), on_stats, info);
 }
 
 /* ---- CONFIG ---- */

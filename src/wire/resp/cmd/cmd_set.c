@@ -63,7 +63,7 @@ BUILD(build_sscan)
     uint64_t cursor, count;
     struct bytes pattern;
     if (command_cursor(out, argv[2], &cursor) != ST_OK) return ST_INVALID;
-    if (command_scan_options(argv, argc, 3, out, &pattern, &count, NULL) != ST_OK)
+    if (command_scan_options(argv, argc, 3, out, &pattern, &count, NULL, NULL) != ST_OK)
         return command_refuse(out, &argv[1], 1, KV_TYPE_SET, KV_ABSENT_SCAN, "");
     kv_build_hscan(out->body, argv[1], cursor, count, pattern);
     return command_is(out, KV_SSCAN, OP_READ);

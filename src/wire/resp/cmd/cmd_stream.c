@@ -366,6 +366,7 @@ static enum status build_read(const struct bytes *argv, size_t argc, struct comm
     }
     if (st == ST_OK && groups && out->third_version && !is_dealt(out->by) && needs_pages(&read, keys, out->wait.asked))
         read.flags |= KV_READ_ALL;
+    if (groups && out->third_version && !is_dealt(out->by)) read.flags |= KV_READ_UNWATCHED;
     if (st == ST_OK && out->wait.asked) set_wait(out, &read, keys, groups);
     if (st == ST_OK)
         kv_build_xread(out->body, read.flags, read.count > 0 ? (uint64_t)read.count : 0,
@@ -418,6 +419,7 @@ static enum status build_group(const struct bytes *argv, size_t argc, struct com
                      : create              ? take_id(out, argv[4], &id)
                                            : take_any_id(out, argv[4], 0, &id);
     if (st != ST_OK) return st;
+    if (create && out->third_version && !is_dealt(out->by)) flags |= KV_GROUP_UNWATCHED;
     kv_build_xgroup(out->body, argv[2], argv[3], flags, id, entries_read);
     return command_is(out, create ? KV_XGROUP_CREATE : KV_XGROUP_SETID, 0);
 }

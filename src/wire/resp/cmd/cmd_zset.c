@@ -69,15 +69,18 @@ static enum status scores(const struct bytes *argv, size_t argc, struct command_
 BUILD(build_zscore) { return scores(argv, argc, out, false); }
 BUILD(build_zmscore) { return scores(argv, argc, out, true); }
 
-static enum status rank(const struct bytes *argv, struct command_op *out, bool reverse)
+static enum status rank(const struct bytes *argv, size_t argc, struct command_op *out, bool reverse)
 {
+    if (argc > 4) return command_fail_arity(out, reverse ? "zrevrank" : "zrank");
+    if (argc == 4 && !command_word(argv[3], "withscore")) return command_fail(out, ERROR_SYNTAX);
+    if (argc == 4 && command_needs_version_3(out, argv[3]) != ST_OK) return ST_INVALID;
     kv_build_key_u8(out->body, argv[1], reverse);
     buf_put_bytes(out->body, argv[2]);
-    return command_is(out, KV_ZRANK, OP_READ);
+    return command_is(out, argc == 4 ? KV_ZRANK_SCORE : KV_ZRANK, OP_READ);
 }
 
-BUILD(build_zrank) { return rank(argv, out, false); }
-BUILD(build_zrevrank) { return rank(argv, out, true); }
+BUILD(build_zrank) { return rank(argv, argc, out, false); }
+BUILD(build_zrevrank) { return rank(argv, argc, out, true); }
 
 BUILD(build_zrandmember)
 {
@@ -96,7 +99,7 @@ BUILD(build_zscan)
     uint64_t cursor, count;
     struct bytes pattern;
     if (command_cursor(out, argv[2], &cursor) != ST_OK) return ST_INVALID;
-    if (command_scan_options(argv, argc, 3, out, &pattern, &count, NULL) != ST_OK)
+    if (command_scan_options(argv, argc, 3, out, &pattern, &count, NULL, NULL) != ST_OK)
         return command_refuse(out, &argv[1], 1, KV_TYPE_ZSET, KV_ABSENT_SCAN, "");
     kv_build_hscan(out->body, argv[1], cursor, count, pattern);
     return command_is(out, KV_ZSCAN, OP_READ);
@@ -368,7 +371,7 @@ const struct command commands_zset[] = {
     {"zrangebylex", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrangebylex},
     {"zrangebyscore", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrangebyscore},
     {"zrangestore", -5, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 2, 1, build_zrangestore},
-    {"zrank", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zrank},
+    {"zrank", -3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zrank},
     {"zrem", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_zrem},
     {"zremrangebylex", 4, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 1, 1, build_zremrangebylex},
     {"zremrangebyrank", 4, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 1, 1, build_zremrangebyrank},
@@ -376,7 +379,7 @@ const struct command commands_zset[] = {
     {"zrevrange", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrevrange},
     {"zrevrangebylex", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrevrangebylex},
     {"zrevrangebyscore", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrevrangebyscore},
-    {"zrevrank", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zrevrank},
+    {"zrevrank", -3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zrevrank},
     {"zscan", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zscan},
     {"zscore", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zscore},
     {"zunion", -3, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_KEY_COUNT, 0, 0, 0, build_zunion},

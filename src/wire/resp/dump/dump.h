@@ -1,0 +1,16 @@
+/* dump.h - DUMP and RESTORE, as programs that read and write a key with ordinary ops.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the front end's shard. Large payloads are parsed and written on a worker. */
+#ifndef CAIRN_WIRE_RESP_DUMP_DUMP_H
+#define CAIRN_WIRE_RESP_DUMP_DUMP_H
+
+#include "wire/resp/command.h"
+
+/* Bytes of a payload that take about as long as one item of resp_program_compute. */
+#define DUMP_ITEM_BYTES 16u
+
+enum status command_build_dump(const struct bytes *argv, size_t argc, struct command_op *out);
+enum status command_build_restore(const struct bytes *argv, size_t argc, struct command_op *out);
+
+#endif

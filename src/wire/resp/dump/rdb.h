@@ -1,0 +1,83 @@
+/* rdb.h - the payload of DUMP and RESTORE: one value in the format of Redis's RDB files.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   reads what Redis 6 to 8 and Valkey write for the types that Cairn has. Writes the oldest form that holds the value,
+ *            so that Redis 7.0 reads all but a hash whose fields expire, which needs Redis 7.4.
+ * Payload:   type u8 | the value | RDB version u16 | CRC-64 (Jones) of all before, u64
+ * Ownership: a value owns its buffers.
+ * Threading: pure. */
+#ifndef CAIRN_WIRE_RESP_DUMP_RDB_H
+#define CAIRN_WIRE_RESP_DUMP_RDB_H
+
+#include "model/kv/kv_build_types.h"
+
+/* Items, by type:
+ *   KV_STRING                   the bytes; count is 1
+ *   KV_TYPE_LIST, KV_TYPE_SET   lp
+ *   KV_TYPE_ZSET                score u64 (kv_score_encode), member lp
+ *   KV_HASH                     field lp, value lp, deadline_ms u64 (0: none)
+ *   KV_STREAM                   id, varint pairs, pairs x (field lp, value lp); the ids ascend */
+struct rdb_value {
+    uint8_t type; /* enum kv_type */
+    uint64_t count;
+    struct buf items;
+    bool has_deadlines;
+    struct kv_id last, deleted; /* of a stream */
+    uint64_t added, group_count;
+    /* Each group: name lp, last delivered id, entries read i64, varint consumers, consumers x (name lp, seen_ms u64, lp of
+     * its pending entries). */
+    struct buf groups;
+};
+void rdb_value_deinit(struct rdb_value *value);
+
+enum { RDB_PENDING_BYTES = 32 }; /* id, delivered_ms u64, deliveries u64 */
+int rdb_compare_pending(const void *left, const void *right);
+
+enum rdb_type {
+    RDB_STRING = 0,
+    RDB_LIST = 1,
+    RDB_SET = 2,
+    RDB_ZSET_TEXT = 3,
+    RDB_HASH = 4,
+    RDB_ZSET = 5,
+    RDB_LIST_ZIPLIST = 10,
+    RDB_SET_INTSET = 11,
+    RDB_ZSET_ZIPLIST = 12,
+    RDB_HASH_ZIPLIST = 13,
+    RDB_LIST_ZIPLISTS = 14,
+    RDB_STREAM = 15,
+    RDB_HASH_LISTPACK = 16,
+    RDB_ZSET_LISTPACK = 17,
+    RDB_LIST_LISTPACKS = 18,
+    RDB_STREAM_COUNTED = 19, /* with the numbers of entries added and read */
+    RDB_SET_LISTPACK = 20,
+    RDB_STREAM_ACTIVE = 21, /* and with the time that a consumer last got an entry */
+    RDB_HASH_DEADLINES_VALKEY = 22,
+    RDB_HASH_DEADLINES = 24,
+    RDB_HASH_DEADLINES_LISTPACK = 25,
+    RDB_STREAM_PRODUCERS = 26, /* and with idempotent producers */
+    RDB_STREAM_RETURNED = 27,  /* and with entries that consumers have given back */
+};
+enum { RDB_FOOTER_BYTES = 10, RDB_ENTRY_DELETED = 1, RDB_ENTRY_SAME_FIELDS = 2 };
+
+enum rdb_outcome {
+    RDB_OK,
+    RDB_BAD_FOOTER, /* the version is unknown, or the checksum wrong */
+    RDB_BAD_DATA,
+    RDB_TOO_LARGE,
+    RDB_UNSUPPORTED,
+};
+struct rdb_limits {
+    uint64_t value_bytes_max; /* of one string in it */
+    uint64_t bytes_max;       /* of all that is unpacked; each string counts RDB_STRING_COST more */
+};
+enum { RDB_STRING_COST = 32 };
+
+/* Whatever the outcome, the caller deinits the value. */
+enum rdb_outcome rdb_read(struct bytes payload, struct rdb_limits limits, struct rdb_value *out);
+void rdb_write(const struct rdb_value *value, struct buf *out);
+uint64_t rdb_checksum(struct bytes data);
+/* An element of a listpack ends with its size, in so many bytes. */
+unsigned rdb_back_length_bytes(size_t size);
+
+#endif
