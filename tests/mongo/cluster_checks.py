@@ -33,7 +33,7 @@ def check_repeated_writes(clients: list[Any]) -> None:
         replies = [client.once.command(name, "c", txnNumber=Int64(number), session=session, **fields)
                    for client, session in zip(clients, sessions)]
         for reply in replies:
-            del reply["operationTime"]
+            del reply["operationTime"], reply["$clusterTime"]
             same(reply, replies[0])
         return replies[0]
 

@@ -34,7 +34,9 @@ def check_collations(db: Any) -> None:
     same(len(list(db.c.aggregate([{"$group": {"_id": "$name"}}], collation=CASELESS))), 5)
     same(db.c.delete_many({"name": "B"}, collation=CASELESS).deleted_count, 1)
     fails(11000, db.c.create_index, "name", unique=True, collation=CASELESS, name="unique")
-    fails(2, db.c.find_one, {}, collation={"locale": "xx"})
+    for refused in {"locale": "xx"}, {"locale": "da", "strength": 2}, {"locale": "fr_CA", "strength": 1}:
+        fails(2, db.c.find_one, {}, collation=refused)
+    db.c.find_one({}, collation={"locale": "da", "strength": 2, "caseFirst": "off"})
 
     users = db.create_collection("users", collation=CASELESS)
     users.create_index("mail", unique=True)
@@ -238,5 +240,32 @@ def check_stages(db: Any) -> None:
     same(list(db.sums.find(sort=[("_id", 1)])), [{"_id": 0, "n": 24}, {"_id": 1, "n": 18, "boss": 1}])
 
 
-CHECKS = [check_collations, check_text_search, check_places, check_hashed_and_wildcard_indexes, check_validators,
+def check_bounds(db: Any) -> None:
+    def within(**bounds: Any) -> list[Any]:
+        return ids(db.c.find(hint="a_1_b_-1", **{side: dict(zip("ab", key)) for side, key in bounds.items()}))
+
+    db.c.insert_many([{"_id": 10 * a + b, "a": a, "b": b} for a in range(1, 4) for b in range(1, 4)] + [{"_id": 0}])
+    db.c.create_index([("a", 1), ("b", -1)])
+    same(within(min=(1, 2), max=(3, 2)), [12, 11, 23, 22, 21, 33])
+    same(within(max=(1, 2)), [0, 13])
+    db.c.insert_one({"_id": 1, "a": [0, 9], "b": 1})
+    same(within(min=(3, 1), max=(9, 1)), [31])
+    same(sorted(within(min=(3, 1))), [1, 31])
+
+
+def check_clustered_collections(db: Any) -> None:
+    index: dict[str, Any] = {"v": 2, "key": {"_id": 1}, "name": "by id", "unique": True}
+    db.create_collection("c", clusteredIndex={"key": {"_id": 1}, "unique": True, "name": "by id"})
+    same(db.c.options(), {"clusteredIndex": index})
+    same([dict(listed) for listed in db.c.list_indexes()], [{**index, "clustered": True}])
+
+
+def check_stable_api(db: Any) -> None:
+    db.command("find", "c", apiVersion="1", apiStrict=True)
+    fails(323, db.command, "distinct", "c", key="a", apiVersion="1", apiStrict=True)
+    fails(322, db.command, "ping", apiVersion="2")
+
+
+CHECKS = [check_bounds, check_clustered_collections, check_stable_api,
+          check_collations, check_text_search, check_places, check_hashed_and_wildcard_indexes, check_validators,
           check_views, check_capped_collections, check_expressions, check_stages]

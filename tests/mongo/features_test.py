@@ -3,11 +3,13 @@
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
+from bson import Timestamp
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
 from features import CHECKS
 from language import fails, ids, same
 from mongod import connect
 from pymongo import CursorType
+from pymongo.errors import OperationFailure
 
 
 def check_concurrent_tail(clients):
@@ -56,6 +58,40 @@ def check_score_of_another_id(db):
         same(len(list(db.c.aggregate([match, score, stage, {"$sort": {"textScore": 1}}]))), 2)
 
 
+def check_snapshot_reads(connections):
+    def read(db, command, concern, **options):
+        return db.command(command, "c", readConcern={"level": "snapshot", **concern}, **options)
+
+    mine, theirs = connections[0].snapshots, connections[1].snapshots
+    mine.c.insert_many([{"_id": i} for i in range(3)])
+    with connections[0].start_session() as session:
+        first = read(mine, "find", {}, batchSize=1, session=session)["cursor"]
+        theirs.c.delete_one({"_id": 2})
+        same(ids(mine.command("getMore", first["id"], collection="c", session=session)["cursor"]["nextBatch"]), [1, 2])
+    try:
+        same(read(theirs, "distinct", {"atClusterTime": first["atClusterTime"]}, key="_id")["values"], [0, 1, 2])
+    except OperationFailure as error:  # this cluster keeps five seconds of history
+        same(error.code, 239)
+    same(read(theirs, "distinct", {}, key="_id")["values"], [0, 1])
+    fails(239, read, mine, "find", {"atClusterTime": Timestamp(1000, 0)})
+    fails(72, read, mine, "find", {"atClusterTime": Timestamp(2**32 - 1, 0)})
+    fails(72, read, mine, "insert", {}, documents=[{}])
+
+
+def check_sessions(connection):
+    db = connection.sessions
+    with connection.start_session() as session:
+        with session.start_transaction():
+            db.c.create_index("a", unique=True, session=session)
+            db.c.insert_one({"a": 1}, session=session)
+        assert session.cluster_time["clusterTime"] >= session.operation_time
+        assert session.session_id["id"][:] in [s["_id"]["id"].bytes for s in db.aggregate([{"$listLocalSessions": {}}])]
+        fails(11000, db.c.insert_one, {"a": 1})
+        with session.start_transaction():
+            fails(263, db.c.create_index, "b", session=session)
+            session.abort_transaction()
+
+
 with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     connections = [connect(node.port) for node in cluster.nodes]
     for turn, check in enumerate(CHECKS):
@@ -65,4 +101,6 @@ with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as clus
             assert db.validate_collection(name)["valid"], name
     check_concurrent_tail(connections)
     check_changed_options(connections)
+    check_snapshot_reads(connections)
+    check_sessions(connections[2])
     check_score_of_another_id(connections[0].scores)

@@ -64,6 +64,36 @@ def check_scopes(first, second):
     same(brief(take(of_cluster, 4)), [("insert", "x", 1), ("insert", "y", 2), *dropped])
 
 
+def check_expanded_events(first, second):
+    def watch(**options):
+        pipeline = [{"$changeStream": {"startAtOperationTime": start, **options}}]
+        cursor = second.wide.command("aggregate", 1, pipeline=pipeline, cursor={})["cursor"]
+        events = cursor["firstBatch"]
+        while not events or events[-1]["operationType"] != "rename":
+            events += second.wide.command("getMore", cursor["id"], collection="$cmd.aggregate")["cursor"]["nextBatch"]
+        return events
+
+    db = first.wide
+    start = first.other.command("insert", "c", documents=[{}])["operationTime"]
+    db.create_collection("c", changeStreamPreAndPostImages={"enabled": True})
+    db.c.insert_one({"_id": 1})
+    db.c.create_index("a")
+    db.c.update_one({}, {"$set": {"a": 1}})
+    db.command("collMod", "c", changeStreamPreAndPostImages={"enabled": False})
+    db.c.update_one({}, {"$set": {"a": 2}})
+    db.c.drop_index("a_1")
+    db.create_collection("old")
+    db.c.rename("old", dropTarget=True)
+    events = watch(showExpandedEvents=True, fullDocumentBeforeChange="whenAvailable")
+    same([event["operationType"] for event in events],
+         "create insert createIndexes update modify update dropIndexes create rename".split())
+    same([events[i]["fullDocumentBeforeChange"] for i in (3, 5)], [{"_id": 1}, None])
+    same(events[2]["operationDescription"], {"indexes": [{"v": 2, "key": {"a": 1}, "name": "a_1"}]})
+    same(events[8]["operationDescription"]["dropTarget"], events[7]["collectionUUID"])
+    same(len(watch()), 4)
+    fails(47, watch, fullDocument="required")
+
+
 def check_a_death(cluster, clients):
     client = MongoClient([node.address for node in cluster.nodes])
     stream = client.shop.log.watch(max_await_time_ms=100, batch_size=7)
@@ -80,4 +110,5 @@ with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as nodes:
     direct = [MongoClient(node.address, directConnection=True) for node in nodes.nodes]
     check_events(direct[0], direct[1])
     check_scopes(direct[1], direct[2])
+    check_expanded_events(direct[2], direct[0])
     check_a_death(nodes, direct)

@@ -92,6 +92,7 @@ def run_mongo(node: Node, database: str, command: str) -> Outcome:
             size, = struct.unpack("<i", stream.read(4))
             reply = bson.decode(stream.read(size - 4)[17:])
     reply.pop("operationTime", None)
+    reply.pop("$clusterTime", None)
     error = reply.get("writeErrors", [reply])[0]
     if "code" in error:
         return Outcome(f"error {error['code']}", True, error["errmsg"])

@@ -23,6 +23,12 @@
 enum { VERSIONS_PER_CALL = 1024, OWNERS_MAX = 100000, TOKEN_DIGITS = 16 + 8 + 1 };
 enum { DESCRIPTOR = 'c', DROPPED_DATABASE = 'd', INDEX = 'i' }; /* what keys begin with */
 enum ending { GOING, INVALIDATION_DUE, INVALIDATED };
+enum image { IMAGE_OFF, IMAGE_LOOKED_UP, IMAGE_IF_AVAILABLE, IMAGE_REQUIRED };
+
+struct owner {
+    bool hides_images; /* changeStreamPreAndPostImages has been disabled */
+    char name[];       /* "DATABASE.COLLECTION" if the index holds documents that the stream shows; else empty */
+};
 
 struct place {
     hlc_t ts;
@@ -34,11 +40,11 @@ struct change_stream {
     struct data_session *session;
     uint32_t table;
     char *database, *collection;
-    bool gives_updated, gives_before;
+    enum image updated, before; /* of an update's new document, and of any old one */
+    bool expands;               /* showExpandedEvents */
     struct version_reader *reader;
     struct place place, start;
-    /* An index's id → "DATABASE.COLLECTION" if it holds documents that the stream shows; else an empty text. */
-    struct map owners;
+    struct map owners; /* struct owner, by the id of an index */
 };
 
 /* ---- tokens ---- */
@@ -105,8 +111,8 @@ static void each_descriptor(struct doc_context *context, struct change_stream *s
 static void forget_owners(struct change_stream *stream)
 {
     uint64_t id;
-    void *name;
-    for (size_t at = 0; map_each(&stream->owners, &at, &id, &name);) mem_free(name);
+    void *owner;
+    for (size_t at = 0; map_each(&stream->owners, &at, &id, &owner);) mem_free(owner);
     map_deinit(&stream->owners);
 }
 
@@ -114,17 +120,19 @@ static bool note_owner(void *ctx, const struct data_row *row)
 {
     struct change_stream *stream = ctx;
     struct bson descriptor = {BSON_DOCUMENT, row->value};
+    struct bson images = doc_path_get(descriptor, "options.changeStreamPreAndPostImages.enabled");
     bool holds_documents = shows(stream, descriptor);
     for (struct bson_field index = bson_fields(bson_get(descriptor, "indexes")); bson_next(&index);) {
-        char *name = mem_zalloc(holds_documents ? row->key.n : 1);
-        if (holds_documents) memcpy(name, row->key.p + 1, row->key.n - 1);
-        mem_free(map_set(&stream->owners, index_id(index.value), name));
+        struct owner *owner = mem_zalloc(sizeof *owner + (holds_documents ? row->key.n : 1));
+        if (holds_documents) memcpy(owner->name, row->key.p + 1, row->key.n - 1);
+        owner->hides_images = images.type != BSON_MISSING && !bson_is_true(images);
+        mem_free(map_set(&stream->owners, index_id(index.value), owner));
         holds_documents = false;
     }
     return true;
 }
 
-static const char *owner_of(struct doc_context *context, struct change_stream *stream, uint64_t id, hlc_t ts)
+static const struct owner *owner_of(struct doc_context *context, struct change_stream *stream, uint64_t id, hlc_t ts)
 {
     if (map_get(&stream->owners, id) != NULL) return map_get(&stream->owners, id);
     if (stream->owners.count >= OWNERS_MAX) forget_owners(stream);
@@ -132,7 +140,7 @@ static const char *owner_of(struct doc_context *context, struct change_stream *s
                              ? arena_printf(&context->arena, "%s.%s", stream->database, stream->collection)
                              : "";
     each_descriptor(context, stream, ts, prefix, note_owner, stream);
-    if (map_get(&stream->owners, id) == NULL) map_set(&stream->owners, id, mem_strdup(""));
+    if (map_get(&stream->owners, id) == NULL) map_set(&stream->owners, id, mem_zalloc(sizeof(struct owner) + 1));
     return map_get(&stream->owners, id);
 }
 
@@ -233,25 +241,142 @@ static struct bson describe_update(struct doc_context *context, struct bson befo
     return doc_end(&description);
 }
 
+static struct bson image_of(struct doc_context *context, const struct owner *owner, enum image wanted,
+                            struct bson document)
+{
+    if (wanted == IMAGE_OFF || document.type == BSON_MISSING) return BSON_NONE;
+    if (wanted == IMAGE_LOOKED_UP || !owner->hides_images) return document;
+    if (wanted == IMAGE_REQUIRED)
+        doc_fail(context, DOC_NO_MATCH, "the stream requires full documents, which are disabled for %s", owner->name);
+    return bson_or_null(BSON_NONE);
+}
+
+/* A collection is known by the id of the index that holds its documents. */
+static void put_uuid(struct doc_builder *event, const char *name, const struct change_stream *stream, uint64_t id)
+{
+    enum { SUBTYPE_UUID = 4 };
+    uint8_t uuid[5 + 16] = {16, [4] = SUBTYPE_UUID}; /* behind the length and the subtype */
+    put_be64(uuid + 13, id);
+    if (stream->expands) doc_put(event, name, (struct bson){BSON_BINARY, {uuid, sizeof uuid}});
+}
+
 static struct bson document_event(struct doc_context *context, struct change_stream *stream,
                                   const struct data_version *v, struct bson before, struct bson after)
 {
     if (v->key.n < STORED_PREFIX_BYTES || v->key.p[STORED_PREFIX_BYTES - 1] != INDEX_ENTRIES ||
         bytes_equal(v->before, v->after))
         return BSON_NONE;
-    const char *owner = owner_of(context, stream, get_be64(v->key.p + 1), v->ts), *dot = strchr(owner, '.');
+    const struct owner *owner = owner_of(context, stream, get_be64(v->key.p + 1), v->ts);
+    const char *dot = strchr(owner->name, '.');
     if (dot == NULL) return BSON_NONE;
     bool updates = v->existed && v->exists && differs_by_fields(before, after);
     const char *type = !v->existed ? "insert" : !v->exists ? "delete" : updates ? "update" : "replace";
     struct doc_builder event = begin_event(context, stream, type);
-    if (!updates || stream->gives_updated) doc_put(&event, "fullDocument", after);
+    put_uuid(&event, "collectionUUID", stream, get_be64(v->key.p + 1));
+    doc_put(&event, "fullDocument", updates ? image_of(context, owner, stream->updated, after) : after);
     doc_put(&event, "ns",
-            namespace_of(context, doc_string(context, bytes_of(owner, (size_t)(dot - owner))),
+            namespace_of(context, doc_string(context, bytes_of(owner->name, (size_t)(dot - owner->name))),
                          doc_string(context, bytes_str(dot + 1))));
     doc_put(&event, "documentKey", doc_of(context, "_id", bson_get(v->exists ? after : before, "_id")));
     if (updates) doc_put(&event, "updateDescription", describe_update(context, before, after));
-    if (stream->gives_before) doc_put(&event, "fullDocumentBeforeChange", before);
+    doc_put(&event, "fullDocumentBeforeChange", image_of(context, owner, stream->before, before));
     return doc_end(&event);
+}
+
+static bool is_view(struct bson descriptor) { return doc_path_get(descriptor, "options.viewOn").type != BSON_MISSING; }
+
+static struct bson name_of(struct doc_context *context, struct bson descriptor)
+{
+    return namespace_of(context, bson_get(descriptor, "database"), bson_get(descriptor, "name"));
+}
+
+static struct bson index_named(struct bson descriptor, struct bson name)
+{
+    for (struct bson_field index = bson_fields(bson_get(descriptor, "indexes")); bson_next(&index);)
+        if (bson_compare(doc_path_get(index.value, "definition.name"), name) == 0)
+            return bson_get(index.value, "definition");
+    return BSON_NONE;
+}
+
+/* The definitions of the indexes that only the first descriptor has; with `changed`, of those that differ in the other. */
+static struct bson indexes_apart(struct doc_context *context, struct bson descriptor, struct bson other, bool changed)
+{
+    struct doc_builder apart = doc_begin(context, BSON_ARRAY);
+    for (struct bson_field index = bson_fields(bson_get(descriptor, "indexes")); bson_next(&index);) {
+        struct bson definition = bson_get(index.value, "definition"), name = bson_get(definition, "name");
+        struct bson there = index_named(other, name);
+        if (strcmp(bson_text(name), "_id_") != 0 && changed == (there.type != BSON_MISSING) &&
+            !bytes_equal(there.data, definition.data))
+            doc_put(&apart, "", definition);
+    }
+    return doc_end(&apart);
+}
+
+/* What a change to a descriptor has done, if it has kept the documents. Gives the event's type, or NULL. */
+static const char *describe_schema_change(struct doc_context *context, struct bson before, struct bson after,
+                                          struct doc_builder *out)
+{
+    struct bson options = bson_get(after, "options"), added = indexes_apart(context, after, before, false);
+    struct bson dropped = indexes_apart(context, before, after, false);
+    if (before.type == BSON_MISSING) {
+        doc_put_all(out, options);
+        if (!is_view(after)) doc_put(out, "idIndex", doc_path_get(after, "indexes.0.definition"));
+        if (bson_count(added) != 0) doc_put(out, "indexes", added);
+        return "create";
+    }
+    if (bson_count(added) + bson_count(dropped) != 0) {
+        doc_put(out, "indexes", bson_count(added) != 0 ? added : dropped);
+        return bson_count(added) != 0 ? "createIndexes" : "dropIndexes";
+    }
+    bool has_new_options = !bytes_equal(options.data, bson_get(before, "options").data);
+    if (has_new_options) doc_put_all(out, options);
+    doc_put(out, "index", bson_first(indexes_apart(context, after, before, true)).value);
+    return has_new_options || out->count != 0 ? "modify" : NULL;
+}
+
+/* The events that only showExpandedEvents shows. */
+static struct bson schema_event(struct doc_context *context, struct change_stream *stream, hlc_t ts, struct bson before,
+                                struct bson after)
+{
+    struct bson descriptor = after.type != BSON_MISSING ? after : before;
+    struct doc_builder description = doc_begin(context, BSON_DOCUMENT);
+    if (!stream->expands || !shows(stream, descriptor) ||
+        (before.type == BSON_MISSING && same_collection_at(context, stream, after, ts - 1).type != BSON_MISSING))
+        return BSON_NONE; /* the last case is a rename */
+    const char *type = after.type == BSON_MISSING ? "drop"
+                                                  : describe_schema_change(context, before, after, &description);
+    if (type == NULL) return BSON_NONE;
+    struct doc_builder event = begin_event(context, stream, type);
+    if (!is_view(descriptor)) put_uuid(&event, "collectionUUID", stream, documents_id(descriptor));
+    doc_put(&event, "ns", name_of(context, descriptor));
+    if (after.type != BSON_MISSING) doc_put(&event, "operationDescription", doc_end(&description));
+    return doc_end(&event);
+}
+
+struct replaced {
+    struct bson name;
+    uint64_t id; /* of its documents; 0: there was no such collection */
+};
+
+static bool note_replaced(void *ctx, const struct data_row *row)
+{
+    struct replaced *replaced = ctx;
+    struct bson descriptor = {BSON_DOCUMENT, row->value};
+    if (bson_compare(bson_get(descriptor, "name"), replaced->name) == 0) replaced->id = documents_id(descriptor);
+    return false; /* the name itself comes before those that continue it */
+}
+
+static struct bson describe_rename(struct doc_context *context, struct change_stream *stream, hlc_t ts, struct bson to)
+{
+    struct doc_builder description = doc_begin(context, BSON_DOCUMENT);
+    struct replaced replaced = {bson_get(to, "name")};
+    each_descriptor(
+        context, stream, ts - 1,
+        arena_printf(&context->arena, "%s.%s", bson_text(bson_get(to, "database")), bson_text(replaced.name)),
+        note_replaced, &replaced);
+    doc_put(&description, "to", name_of(context, to));
+    if (replaced.id != 0) put_uuid(&description, "dropTarget", stream, replaced.id);
+    return doc_end(&description);
 }
 
 /* A collection has lost its documents by a drop, a rename, or a $out that has replaced them. */
@@ -259,18 +384,20 @@ static struct bson collection_event(struct doc_context *context, struct change_s
                                     struct bson before, struct bson after)
 {
     forget_owners(stream);
-    if (before.type == BSON_MISSING || bson_get(bson_get(before, "options"), "viewOn").type != BSON_MISSING ||
+    if (before.type == BSON_MISSING || is_view(before) ||
         (after.type != BSON_MISSING && documents_id(before) == documents_id(after)))
-        return BSON_NONE;
+        return schema_event(context, stream, ts, before, after);
     struct bson renamed = after.type == BSON_MISSING ? same_collection_at(context, stream, before, ts) : BSON_NONE;
     if (!shows(stream, before) && !shows(stream, renamed)) return BSON_NONE;
     if (after.type != BSON_MISSING && same_collection_at(context, stream, after, ts - 1).type != BSON_MISSING)
         return BSON_NONE; /* the rename of the other collection has told it */
     if (*stream->collection != 0) stream->place.ending = INVALIDATION_DUE;
     struct doc_builder event = begin_event(context, stream, renamed.type != BSON_MISSING ? "rename" : "drop");
-    doc_put(&event, "ns", namespace_of(context, bson_get(before, "database"), bson_get(before, "name")));
-    if (renamed.type != BSON_MISSING)
-        doc_put(&event, "to", namespace_of(context, bson_get(renamed, "database"), bson_get(renamed, "name")));
+    put_uuid(&event, "collectionUUID", stream, documents_id(before));
+    doc_put(&event, "ns", name_of(context, before));
+    if (renamed.type != BSON_MISSING) doc_put(&event, "to", name_of(context, renamed));
+    if (renamed.type != BSON_MISSING && stream->expands)
+        doc_put(&event, "operationDescription", describe_rename(context, stream, ts, renamed));
     return doc_end(&event);
 }
 
@@ -354,12 +481,15 @@ struct bson change_stream_next(struct doc_context *context, struct change_stream
 
 bool change_stream_has_ended(const struct change_stream *stream) { return stream->place.ending == INVALIDATED; }
 
-static bool read_choice(struct doc_context *context, struct bson options, const char *name, const char *off,
-                        const char *on)
+static enum image read_image(struct doc_context *context, struct bson options, const char *name, const char *off,
+                             const char *on)
 {
     struct bson value = bson_get(options, name);
-    if (bson_is_nullish(value) || strcmp(bson_text(value), off) == 0) return false;
-    return doc_name_in(bson_text(value), on) || doc_fail(context, DOC_BAD_VALUE, "invalid value of %s", name);
+    if (bson_is_nullish(value) || strcmp(bson_text(value), off) == 0) return IMAGE_OFF;
+    if (!doc_name_in(bson_text(value), on)) doc_fail(context, DOC_BAD_VALUE, "invalid value of %s", name);
+    return doc_name_in(bson_text(value), "required")        ? IMAGE_REQUIRED
+           : doc_name_in(bson_text(value), "whenAvailable") ? IMAGE_IF_AVAILABLE
+                                                            : IMAGE_LOOKED_UP;
 }
 
 /* Its time is 0 if the options name none. */
@@ -397,10 +527,9 @@ struct change_stream *change_stream_open(struct doc_context *context, uint32_t t
     struct error err;
     doc_check_fields(context, options, "$changeStream",
                      "fullDocument fullDocumentBeforeChange resumeAfter startAfter startAtOperationTime "
-                     "allChangesForCluster");
-    bool gives_updated = read_choice(context, options, "fullDocument", "default",
-                                     "updateLookup whenAvailable required");
-    bool gives_before = read_choice(context, options, "fullDocumentBeforeChange", "off", "whenAvailable required");
+                     "allChangesForCluster showExpandedEvents");
+    enum image updated = read_image(context, options, "fullDocument", "default", "updateLookup whenAvailable required");
+    enum image before = read_image(context, options, "fullDocumentBeforeChange", "off", "whenAvailable required");
     struct place start = read_start(context, options);
     if (doc_ok(context)) doc_check_status(context, data_hold_ensure(context->session, &hold, &err), &err);
     if (doc_ok(context) && start.ts == 0) start = present(context, table, hold.position);
@@ -410,8 +539,9 @@ struct change_stream *change_stream_open(struct doc_context *context, uint32_t t
                                      .table = table,
                                      .database = mem_strdup(database),
                                      .collection = mem_strdup(collection),
-                                     .gives_updated = gives_updated,
-                                     .gives_before = gives_before,
+                                     .updated = updated,
+                                     .before = before,
+                                     .expands = bson_is_true(bson_get(options, "showExpandedEvents")),
                                      .start = start};
     stream->reader = versions_open(stream->session, &table, 1, (struct data_range){0},
                                    start.read == ALL_READ ? start.ts : start.ts - 1);

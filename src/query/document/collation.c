@@ -91,6 +91,17 @@ static UCollator *open_locale(struct doc_context *context, const char *locale, c
     return collator;
 }
 
+/* An option that can't matter at the strength is refused, as in MongoDB, also if it is the locale's default. */
+static void check_strength(struct doc_context *context, struct bson complete)
+{
+    long double strength = bson_number(bson_get(complete, "strength"));
+    if (strength == 1 && bson_is_true(bson_get(complete, "backwards")))
+        doc_fail(context, DOC_BAD_VALUE, "the collation's option backwards needs a strength above 1");
+    if (strength <= 2 && !bson_is_true(bson_get(complete, "caseLevel")) &&
+        strcmp(bson_text(bson_get(complete, "caseFirst")), "off") != 0)
+        doc_fail(context, DOC_BAD_VALUE, "the collation's option caseFirst needs caseLevel, or a strength above 2");
+}
+
 static struct bson parse(struct doc_context *context, struct bson given, struct doc_collation *out)
 {
     const char *locale = bson_text(bson_get(given, "locale"));
@@ -126,6 +137,7 @@ static struct bson parse(struct doc_context *context, struct bson given, struct 
     }
     ucol_close(collator);
     doc_put_text(&complete, "version", SPECIFICATION_VERSION);
+    check_strength(context, doc_end(&complete));
     if (!collator_exists(made.locale)) doc_unsupported(context, "so many options for the locale", locale);
     if (doc_ok(context)) *out = made;
     return doc_end(&complete);

@@ -11,9 +11,11 @@
 #include "query/document/language.h"
 #include "query/storage/findings.h"
 
-#define DOCUMENT_TABLE     "documents"
+#define DOCUMENT_TABLE "documents"
 
-#define COLLECTION_OPTIONS "capped size max validator validationLevel validationAction collation viewOn pipeline"
+#define COLLECTION_OPTIONS                                                                                 \
+    "capped size max validator validationLevel validationAction collation viewOn pipeline clusteredIndex " \
+    "changeStreamPreAndPostImages"
 
 enum { COLLECTION_INDEXES_MAX = 64, VIEW_DEPTH_MAX = 20 };
 
@@ -51,6 +53,7 @@ struct collection {
     const struct filter *validator;      /* NULL: none is enforced */
     int natural_order;                   /* 1 or -1: a hint asks for a scan of all documents, in this direction */
     const struct collection_index *hint; /* the only index that plans may use; NULL: any */
+    struct bson min, max;                /* of the hinted index's keys; without fields: no bound */
     struct collection_index indexes[COLLECTION_INDEXES_MAX]; /* the first is on _id, and holds the documents */
     size_t index_count;
     uint64_t keys_examined, documents_examined; /* by its scans so far */
@@ -119,6 +122,8 @@ struct collection_size collection_measure(struct collection *collection, size_t 
 
 void collection_hint(struct collection *collection,
                      struct bson hint); /* an index's name or pattern, or $natural; may be missing */
+/* Keeps scans to the documents that have a key in [min, max) of the hinted index. Returns whether there is a bound. */
+bool collection_bound(struct collection *collection, struct bson min, struct bson max);
 /* Checks a sort order. One by $natural becomes a hint, and gives a missing order. */
 struct bson collection_order(struct collection *collection, struct bson order);
 

@@ -118,6 +118,7 @@ struct index_plan {
 };
 
 struct index_plan plan_choose(struct collection *collection, const struct filter *filter, struct bson order);
+bool plan_is_within_bounds(struct collection *collection, struct bson document); /* those of collection_bound */
 /* An $or that the filter requires and whose every branch has an index, or NULL. */
 const struct filter *plan_union(struct collection *collection, const struct filter *filter);
 

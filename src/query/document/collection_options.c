@@ -97,11 +97,30 @@ static void check_options(struct collection *collection, struct bson options)
         doc_fail(context, DOC_INVALID_OPTIONS, "the 'size' field is required when 'capped' is true");
 }
 
+/* Every collection is stored in the order of _id. The option only names that index. */
+static struct bson clustered_index(struct doc_context *context, struct bson given)
+{
+    struct doc_builder index = doc_begin(context, BSON_DOCUMENT);
+    struct bson key = doc_of(context, "_id", doc_integer(context, 1)), name = bson_get(given, "name");
+    if (doc_check_fields(context, given, "clusteredIndex", "v key name unique") &&
+        (bson_compare(bson_get(given, "key"), key) != 0 || !bson_is_true(bson_get(given, "unique"))))
+        doc_fail(context, DOC_BAD_VALUE, "clusteredIndex must have the key {_id: 1}, and be unique");
+    doc_put_integer(&index, "v", 2);
+    doc_put(&index, "key", key);
+    doc_put_text(&index, "name", *bson_text(name) != 0 ? bson_text(name) : "_id_");
+    doc_put(&index, "unique", bson_bool(true));
+    return doc_end(&index);
+}
+
 static struct bson normalized(struct doc_context *context, struct bson_field option, bool is_capped)
 {
     if (doc_option_is_neutral(option) || bson_is_nullish(option.value)) return BSON_NONE;
     if (strcmp(option.name, "collation") == 0) return collation_complete(context, option.value);
     if (strcmp(option.name, "capped") == 0) return bson_bool(true);
+    if (strcmp(option.name, "clusteredIndex") == 0) return clustered_index(context, option.value);
+    if (strcmp(option.name, "changeStreamPreAndPostImages") == 0 &&
+        doc_check_fields(context, option.value, option.name, "enabled"))
+        doc_expect(context, bson_get(option.value, "enabled"), BSON_BOOL, "enabled");
     if (!doc_name_in(option.name, "size max")) return option.value;
     long double number = bson_truncated(option.value);
     if (!is_capped) doc_fail(context, DOC_INVALID_OPTIONS, "'%s' is only for a capped collection", option.name);

@@ -322,6 +322,69 @@ void collection_hint(struct collection *collection, struct bson hint)
     collection_confirm_failure(collection);
 }
 
+/* ---- min and max ---- */
+
+static bool fits_pattern(struct bson bound, struct bson pattern)
+{
+    struct bson_field given = bson_fields(bound);
+    for (struct bson_field field = bson_fields(pattern); bson_next(&field);)
+        if (!bson_next(&given) || strcmp(given.name, field.name) != 0) return false;
+    return !bson_next(&given);
+}
+
+bool collection_bound(struct collection *collection, struct bson min, struct bson max)
+{
+    struct doc_context *context = collection->context;
+    const struct collection_index *index = collection->hint;
+    if (min.type != BSON_MISSING) doc_expect(context, min, BSON_DOCUMENT, "min");
+    if (max.type != BSON_MISSING) doc_expect(context, max, BSON_DOCUMENT, "max");
+    if (bson_count(min) + bson_count(max) == 0 || !collection->exists) return false;
+    if (index == NULL || (bson_count(min) != 0 && !fits_pattern(min, index->pattern)) ||
+        (bson_count(max) != 0 && !fits_pattern(max, index->pattern)))
+        doc_fail(context, DOC_BAD_VALUE, "min and max need a hint of an index that has exactly their fields");
+    else if (index->type != INDEX_ORDINARY || index->collation != NULL || !collation_is_simple(&context->collation))
+        doc_unsupported(context, "with a collation or a special index, the option",
+                        bson_count(min) != 0 ? "min" : "max");
+    collection_confirm_failure(collection);
+    collection->min = min;
+    collection->max = max;
+    return doc_ok(context);
+}
+
+/* Which bounds the fields so far of some key of the document are equal to. The others it has passed on the inner side. */
+enum { AT_MIN = 1, AT_MAX = 2, TIES = 4 };
+
+/* `ties` has a bit for each combination of AT_MIN and AT_MAX. Gives those that remain after a field with this value. */
+static unsigned ties_after(unsigned ties, int to_min, int to_max)
+{
+    unsigned after = 0;
+    for (unsigned at = 0; at < TIES; at++)
+        if (ties >> at & 1 && !(at & AT_MIN && to_min < 0) && !(at & AT_MAX && to_max > 0))
+            after |= 1u << (at & ((to_min == 0 ? AT_MIN : 0) | (to_max == 0 ? AT_MAX : 0)));
+    return after;
+}
+
+bool plan_is_within_bounds(struct collection *collection, struct bson document)
+{
+    struct doc_context *context = collection->context;
+    struct bson_field min = bson_fields(collection->min), max = bson_fields(collection->max);
+    unsigned bounds = (bson_count(collection->min) != 0 ? AT_MIN : 0) | (bson_count(collection->max) != 0 ? AT_MAX : 0);
+    unsigned ties = 1u << bounds;
+    struct arena_mark mark = arena_mark(&context->arena);
+    for (struct bson_field field = bson_fields(collection->hint->pattern); ties > 1 && bson_next(&field);) {
+        struct doc_list values = doc_path_elements(context, document, field.name);
+        int direction = bson_number(field.value) < 0 ? -1 : 1;
+        bool has_min = bson_next(&min), has_max = bson_next(&max);
+        unsigned after = 0;
+        for (size_t i = 0; i < values.count && doc_poll_at(context, i); i++)
+            after |= ties_after(ties, has_min ? direction * bson_compare(values.entries[i].value, min.value) : 1,
+                                has_max ? direction * bson_compare(values.entries[i].value, max.value) : -1);
+        ties = after;
+    }
+    arena_release(&context->arena, mark);
+    return (ties & (1u << 0 | 1u << AT_MIN)) != 0;
+}
+
 struct bson collection_order(struct collection *collection, struct bson order)
 {
     if (bson_get(order, "$natural").type == BSON_MISSING)

@@ -62,7 +62,9 @@ static bool offer_document(void *ctx, const struct data_row *row)
     struct bson document = {BSON_DOCUMENT, row->value};
     scan->collection->documents_examined++;
     const struct collection_index *hint = scan->collection->hint;
-    if (hint != NULL && !index_holds(scan->collection->context, hint, document)) return true;
+    if (hint != NULL &&
+        (!index_holds(scan->collection->context, hint, document) || !plan_is_within_bounds(scan->collection, document)))
+        return true;
     return !filter_match(scan->collection->context, scan->filter, document, NULL) || scan->visit(scan->ctx, document);
 }
 

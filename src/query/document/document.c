@@ -127,6 +127,10 @@ const char *doc_code_name(enum doc_code code)
     case DOC_VIEW_TOO_DEEP: return "ViewDepthLimitExceeded";
     case DOC_IS_A_VIEW: return "CommandNotSupportedOnView";
     case DOC_OPTION_ON_VIEW: return "OptionNotSupportedOnView";
+    case DOC_NO_MATCH: return "NoMatchingDocument";
+    case DOC_SNAPSHOT_TOO_OLD: return "SnapshotTooOld";
+    case DOC_API_VERSION: return "APIVersionError";
+    case DOC_API_STRICT: return "APIStrictError";
     case DOC_NO_PLAN: return "NoQueryExecutionPlans";
     case DOC_NO_MERGE_MATCH: return "MergeStageNoMatchingDocument";
     case DOC_BAD_GEO_KEY: return "Location16755";

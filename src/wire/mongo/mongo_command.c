@@ -47,7 +47,7 @@ static const struct command_kind {
     const char *fields;  /* beside the common ones; NULL: any, since drivers probe with them */
 } kinds[] = {
     {"find", mongo_find, READ, MAY_READ,
-     "filter sort projection skip limit batchSize singleBatch allowDiskUse hint noCursorTimeout allowPartialResults collation let tailable awaitData"},
+     "filter sort projection skip limit batchSize singleBatch allowDiskUse hint noCursorTimeout allowPartialResults collation let tailable awaitData min max"},
     {"insert", mongo_insert, WRITE, MAY_INSERT, "documents ordered bypassDocumentValidation"},
     {"update", mongo_update, WRITE, MAY_READ | MAY_UPDATE, "updates ordered bypassDocumentValidation let"},
     {"delete", mongo_delete, WRITE, MAY_READ | MAY_DELETE, "deletes ordered let"},
@@ -62,11 +62,11 @@ static const struct command_kind {
     {"commitTransaction abortTransaction", acknowledge, DATA, 0, ""},
     {"create", mongo_create, DATA | AUDITED, MAY_ADMINISTER, "idIndex " COLLECTION_OPTIONS},
     {"collMod", mongo_modify_collection, STORED | AUDITED, MAY_ADMINISTER,
-     "index validator validationLevel validationAction viewOn pipeline cappedSize cappedMax"},
+     "index validator validationLevel validationAction viewOn pipeline cappedSize cappedMax changeStreamPreAndPostImages"},
     {"drop", mongo_drop, STORED | AUDITED, MAY_ADMINISTER, ""},
     {"dropDatabase", mongo_drop_database, STORED | AUDITED, MAY_ADMINISTER, ""},
     {"renameCollection", mongo_rename_collection, STORED | AUDITED, 0, "to dropTarget"},
-    {"createIndexes", mongo_create_indexes, STORED | AUDITED, MAY_ADMINISTER,
+    {"createIndexes", mongo_create_indexes, DATA | AUDITED, MAY_ADMINISTER,
      "indexes ignoreUnknownIndexOptions commitQuorum"},
     {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED | AUDITED, MAY_ADMINISTER, "index"},
     {"reIndex", mongo_reindex, STORED, MAY_ADMINISTER, ""},
@@ -136,6 +136,25 @@ uint16_t mongo_command_shard(const struct mongo_command *command)
     return bson_whole(first.value, &cursor_id) ? (uint64_t)cursor_id % options->shard_count : options->shard;
 }
 
+static void check_read_concern(struct mongo_command *command, const struct command_kind *kind)
+{
+    struct doc_context *context = &command->context;
+    struct bson concern = command_field(command, "readConcern");
+    const char *level = bson_text(bson_get(concern, "level"));
+    if (concern.type == BSON_MISSING) return;
+    bool at_snapshot = mongo_reads_snapshot(command);
+    doc_check_fields(context, concern, "readConcern",
+                     at_snapshot ? "level afterClusterTime atClusterTime" : "level afterClusterTime");
+    if (bson_get(concern, "level").type == BSON_MISSING) return;
+    if (!doc_name_in(level, "local available majority linearizable snapshot"))
+        doc_unsupported(context, "read concern", level);
+    bool can_snapshot = doc_name_in(command->name, "find aggregate distinct") && kind != &aggregate_into &&
+                        !bson_is_true(command_field(command, "tailable"));
+    if ((at_snapshot && !can_snapshot) || (kind == &watch && strcmp(level, "majority") != 0) ||
+        (kind == &aggregate_into && strcmp(level, "linearizable") == 0))
+        doc_fail(context, DOC_INVALID_OPTIONS, "this %s does not support the read concern '%s'", command->name, level);
+}
+
 static void check_options(struct mongo_command *command, const struct command_kind *kind)
 {
     struct doc_context *context = &command->context;
@@ -149,17 +168,12 @@ static void check_options(struct mongo_command *command, const struct command_ki
     if (sequence != NULL && (kind->fields == NULL || !doc_name_in(sequence, kind->fields) ||
                              !doc_name_in(sequence, "documents updates deletes")))
         doc_unsupported(context, "document sequence", sequence);
-    struct bson concern = command_field(command, "readConcern");
-    if (concern.type != BSON_MISSING) doc_check_fields(context, concern, "readConcern", "level afterClusterTime");
-    struct bson level = bson_get(concern, "level");
-    if (level.type != BSON_MISSING && !doc_name_in(bson_text(level), "local available majority linearizable snapshot"))
-        doc_unsupported(context, "read concern", bson_text(level));
+    mongo_check_api_version(command);
+    check_read_concern(command, kind);
     mongo_check_write_concern(command);
     if (!names_transaction(command)) {
         if (command_field(command, "txnNumber").type != BSON_MISSING && kind->traits != WRITE)
             doc_fail(context, DOC_INVALID_OPTIONS, "%s is not a retryable write", command->name);
-        if (strcmp(bson_text(level), "snapshot") == 0)
-            doc_unsupported(context, "outside a transaction, read concern", "snapshot");
         if (doc_name_in(command->name, "commitTransaction abortTransaction"))
             doc_fail(context, DOC_INVALID_OPTIONS, "%s must be run within a transaction", command->name);
     } else if ((kind->traits & TRANSACTIONAL) == 0) {
@@ -228,7 +242,7 @@ void mongo_command_run(struct mongo_command *command)
         context->cache = (kind->traits & CACHES) != 0 ? &command->server->cache : NULL;
         context->reads_nearby = (kind->traits & ONLY_READS) != 0 && mongo_read_nearby(command);
         run_with_session(command, kind);
-        mongo_put_operation_time(command, data_token(context->session));
+        command->operation_time = data_token(context->session);
         data_session_close(context->session);
     } else {
         kind->run(command);
@@ -254,7 +268,10 @@ void mongo_put_error(struct doc_builder *into, const struct doc_context *context
 struct bson mongo_command_reply(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
-    if (doc_ok(context)) doc_put(&command->reply, "ok", doc_double(context, 1));
+    if (doc_ok(context)) {
+        doc_put(&command->reply, "ok", doc_double(context, 1));
+        mongo_put_times(command, &command->reply);
+    }
     if (doc_ok(context)) return doc_end(&command->reply);
     struct doc_builder reply = doc_begin(context, BSON_DOCUMENT), labels = doc_begin(context, BSON_ARRAY);
     doc_put(&reply, "ok", doc_double(context, 0));
@@ -273,6 +290,7 @@ struct bson mongo_command_reply(struct mongo_command *command)
     if (may_pass && !command->in_transaction && command->name != NULL && strcmp(command->name, "getMore") == 0)
         doc_put_text(&labels, "", "ResumableChangeStreamError");
     if (labels.count != 0) doc_put(&reply, "errorLabels", doc_end(&labels));
+    mongo_put_times(command, &reply);
     return doc_end(&reply);
 }
 
@@ -305,6 +323,7 @@ bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_c
         body(command, ctx);
         return doc_ok(context);
     }
+    if (mongo_reads_snapshot(command)) return mongo_at_snapshot(command, body, ctx);
     enum txn_isolation isolation = context->reads_nearby ? TXN_READ_COMMITTED : TXN_REPEATABLE_READ;
     enum status st = txn_run(context->session, isolation, run_attempt, &attempt, &err);
     while (st == ST_STALE && context->cache != NULL) {

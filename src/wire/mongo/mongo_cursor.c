@@ -117,6 +117,7 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
     doc_put_text(&reply, "ns", arena_printf(&context->arena, "%s.%s", cursor->database, cursor->collection));
     doc_put(&reply, strcmp(command->name, "getMore") == 0 ? "nextBatch" : "firstBatch", doc_end(&batch->documents));
     if (cursor->stream != NULL) doc_put(&reply, "postBatchResumeToken", change_stream_token(context, cursor->stream));
+    mongo_put_snapshot_time(command, &reply);
     doc_put(&command->reply, "cursor", doc_end(&reply));
     if (!has_more || !doc_ok(context)) {
         cursor_free(cursor);
@@ -307,9 +308,12 @@ static bool reply_page(struct mongo_command *command, struct cursor *cursor)
 struct selection mongo_selection_of(struct collection *collection, struct bson find)
 {
     struct doc_context *context = collection->context;
-    return (struct selection){
-        filter_parse(context, bson_get(find, "filter")), collection_order(collection, bson_get(find, "sort")),
-        doc_size(context, bson_get(find, "skip"), "skip"), doc_size(context, bson_get(find, "limit"), "limit")};
+    struct bson order = collection_order(collection, bson_get(find, "sort"));
+    if (collection_bound(collection, bson_get(find, "min"), bson_get(find, "max")) && bson_count(order) == 0)
+        order = collection_order(collection, collection->hint->pattern);
+    return (struct selection){filter_parse(context, bson_get(find, "filter")), order,
+                              doc_size(context, bson_get(find, "skip"), "skip"),
+                              doc_size(context, bson_get(find, "limit"), "limit")};
 }
 
 struct projecting {
@@ -352,7 +356,9 @@ void mongo_find(struct mongo_command *command)
         doc_fail(context, DOC_FAILED_TO_PARSE, "Cannot set 'awaitData' without also setting 'tailable'");
     if (is_tailable && command->in_transaction)
         doc_fail(context, DOC_NOT_IN_TRANSACTION, "a transaction can't have a tailable cursor");
-    if (is_tailable || (!sorts && (limit == 0 || limit > FIRST_BATCH_COUNT))) {
+    bool is_bounded = bson_count(command_field(command, "min")) + bson_count(command_field(command, "max")) != 0;
+    if (is_tailable ||
+        (!sorts && !is_bounded && !mongo_reads_snapshot(command) && (limit == 0 || limit > FIRST_BATCH_COUNT))) {
         struct cursor *cursor = cursor_new(command);
         cursor->remaining = limit != 0 ? limit : SIZE_MAX;
         cursor->is_tailable = is_tailable;
@@ -409,4 +415,6 @@ void mongo_kill_cursors(struct mongo_command *command)
     }
     doc_put(&command->reply, "cursorsKilled", doc_end(&killed));
     doc_put(&command->reply, "cursorsNotFound", doc_end(&not_found));
+    doc_put(&command->reply, "cursorsAlive", doc_array_of(&command->context, (struct doc_list){0}));
+    doc_put(&command->reply, "cursorsUnknown", doc_array_of(&command->context, (struct doc_list){0}));
 }

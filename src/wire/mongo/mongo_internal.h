@@ -38,8 +38,9 @@ struct mongo_server {
 struct mongo_login {
     struct principal principal;
     char peer[64];
-    bool under_way; /* between saslStart and the proof */
-    bool proven;    /* the client has yet to send an empty last message */
+    uint64_t connection_id; /* unique in the node */
+    bool under_way;         /* between saslStart and the proof */
+    bool proven;            /* the client has yet to send an empty last message */
     bool skips_last_message;
     char user[ROLE_NAME_MAX + 1];
     struct scram scram;
@@ -57,6 +58,8 @@ struct mongo_command {
     bool in_transaction; /* one of the client's */
     bool has_written;    /* an earlier statement of its batch has succeeded */
     struct doc_builder reply;
+    hlc_t operation_time; /* of what it has read or written; 0: nothing */
+    hlc_t snapshot_time;  /* of a read with the concern `snapshot`, outside a transaction, once it has read */
     char peer[64];
     struct link link; /* among the running ones */
     uint32_t operation_id;
@@ -96,6 +99,21 @@ void mongo_bypass_validation(struct mongo_command *command,
 void mongo_check_write_concern(struct mongo_command *command); /* before the command runs */
 void mongo_await_write_concern(struct mongo_command *command); /* after it has committed; may add writeConcernError */
 
+/* ---- mongo_time.c ---- */
+
+/* Adds operationTime and $clusterTime, which every reply has. */
+void mongo_put_times(const struct mongo_command *command, struct doc_builder *reply);
+/* Whether it has the read concern `snapshot` and is not part of a transaction. */
+bool mongo_reads_snapshot(const struct mongo_command *command);
+/* As mongo_atomically, for such a command. */
+bool mongo_at_snapshot(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx),
+                       void *ctx);
+void mongo_put_snapshot_time(const struct mongo_command *command, struct doc_builder *into); /* if it has one */
+
+/* ---- mongo_stable_api.c ---- */
+
+void mongo_check_api_version(struct mongo_command *command);
+
 /* ---- mongo_topology.c ---- */
 
 void mongo_hello(struct mongo_command *command);
@@ -103,7 +121,6 @@ void mongo_replica_set_status(struct mongo_command *command); /* or its configur
 const char *mongo_address_of(struct doc_context *context, const struct gate_node *node);
 /* Sets the session's level if the read preference lets replicas answer, and returns whether it does. */
 bool mongo_read_nearby(struct mongo_command *command);
-void mongo_put_operation_time(struct mongo_command *command, hlc_t time);
 bool mongo_is_first(struct data *data); /* whether this node has the lowest id of those that are up */
 
 /* ---- mongo_transaction.c ---- */
@@ -121,6 +138,8 @@ void mongo_transaction_leave(struct mongo_command *command, struct mongo_transac
 void mongo_transactions_expire(struct mongo_server *server, uint64_t now_ns);
 /* Aborts this shard's transactions: all, or those of the command's user in the sessions of the array. An empty one names them all. */
 void mongo_transactions_abort(struct mongo_command *command, struct bson sessions, bool of_all_users);
+/* The sessions of the user that have had a transaction on this node lately, and the command's own. */
+struct doc_list mongo_local_sessions(struct mongo_command *command);
 
 /* ---- mongo_cursor.c ---- */
 

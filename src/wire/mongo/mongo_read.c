@@ -30,7 +30,7 @@ void mongo_count(struct mongo_command *command)
 
 /* ---- aggregate ---- */
 
-#define SERVER_SOURCES "$collStats $indexStats $currentOp"
+#define SERVER_SOURCES "$collStats $indexStats $currentOp $listLocalSessions"
 
 /* A command's pipeline, in its three parts. */
 struct pipeline_parts {
@@ -69,9 +69,9 @@ static void check_pipeline(struct doc_context *context, struct bson body)
     struct pipeline_parts parts = split_pipeline(context, body);
     const char *first = bson_first(bson_first(bson_get(body, "pipeline")).value).name;
     (*parts.source.name != 0 ? pipeline_check : pipeline_check_whole)(context, parts.stages);
-    if (bson_is_number(bson_first(body).value) != doc_name_in(first, "$documents $currentOp"))
+    if (bson_is_number(bson_first(body).value) != doc_name_in(first, "$documents $currentOp $listLocalSessions"))
         doc_fail(context, DOC_INVALID_NAMESPACE,
-                 "{aggregate: 1} is for a pipeline that begins with $documents or $currentOp");
+                 "{aggregate: 1} is for a pipeline that begins with $documents, $currentOp or $listLocalSessions");
 }
 
 static struct bson collection_statistics(struct mongo_command *command, struct collection *collection,
@@ -101,6 +101,8 @@ static struct doc_list server_documents(struct mongo_command *command, struct co
                          "allUsers idleConnections idleSessions idleCursors localOps truncateOps");
         return mongo_operations(command, bson_is_true(bson_get(source.value, "allUsers")));
     }
+    if (strcmp(source.name, "$listLocalSessions") == 0)
+        return doc_check_fields(context, source.value, source.name, "") ? mongo_local_sessions(command) : documents;
     if (strcmp(source.name, "$collStats") == 0) {
         doc_list_add(context, &documents, collection_statistics(command, collection, source.value));
         return documents;
@@ -220,6 +222,7 @@ void mongo_distinct(struct mongo_command *command)
     struct doc_list values = {0};
     if (mongo_atomically(command, read_distinct, &values))
         doc_put(&command->reply, "values", doc_array_of(&command->context, values));
+    mongo_put_snapshot_time(command, &command->reply);
 }
 
 /* ---- explain ---- */
@@ -297,6 +300,10 @@ static void read_plan(struct mongo_command *command, void *ctx)
         doc_put_text(&scan, "stage", "IXSCAN");
         doc_put(&scan, "keyPattern", bson_get(scans.entries[i].value, "key"));
         doc_put(&scan, "indexName", bson_get(scans.entries[i].value, "name"));
+        doc_put(&scan, "isUnique", bson_bool(bson_is_true(bson_get(scans.entries[i].value, "unique"))));
+        doc_put(&scan, "isSparse", bson_bool(bson_is_true(bson_get(scans.entries[i].value, "sparse"))));
+        doc_put(&scan, "isPartial",
+                bson_bool(bson_get(scans.entries[i].value, "partialFilterExpression").type != BSON_MISSING));
         scans.entries[i].value = doc_end(&scan);
     }
     if (scans.count == 0) *plan = plan_stage(context, "COLLSCAN", BSON_NONE);

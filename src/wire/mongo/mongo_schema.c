@@ -51,6 +51,11 @@ static void create_indexes(struct mongo_command *command, void *ctx)
 {
     size_t *counts = ctx;
     struct collection *collection = mongo_open_target(command, true);
+    if (command->in_transaction &&
+        collection_find(collection, (struct selection){filter_parse(&command->context, BSON_NONE), .limit = 1}).count !=
+            0)
+        doc_fail(&command->context, DOC_NOT_IN_TRANSACTION,
+                 "a transaction can create indexes only on an empty collection");
     collection_create(collection);
     counts[0] = collection->index_count - collection_id_index(collection);
     bool is_lenient = bson_is_true(command_field(command, "ignoreUnknownIndexOptions"));
@@ -92,7 +97,8 @@ static void modify_collection(struct mongo_command *command, void *ctx)
     if (!mongo_require_existing(collection)) return;
     if (command_field(command, "index").type != BSON_MISSING) modify_index(collection, command_field(command, "index"));
     for (struct bson_field field = bson_first(command->message.body); bson_next(&field);)
-        if (doc_name_in(field.name, "validator validationLevel validationAction viewOn pipeline"))
+        if (doc_name_in(field.name,
+                        "validator validationLevel validationAction viewOn pipeline changeStreamPreAndPostImages"))
             doc_put(&changes, field.name, field.value);
     doc_put(&changes, "size", command_field(command, "cappedSize"));
     doc_put(&changes, "max", command_field(command, "cappedMax"));
@@ -194,6 +200,9 @@ static void reply_list(struct mongo_command *command, void (*body)(struct mongo_
 struct bson mongo_index_definition(const struct collection *collection, size_t position)
 {
     struct bson definition = collection->indexes[position].definition;
+    struct bson clustered = bson_get(collection->options, "clusteredIndex");
+    if (position == collection_id_index(collection) && clustered.type != BSON_MISSING)
+        return doc_path_set(collection->context, clustered, "clustered", bson_bool(true));
     return position == collection_id_index(collection)
                ? doc_path_set(collection->context, definition, "unique", BSON_NONE)
                : definition;
@@ -226,7 +235,7 @@ static void list_collections(struct mongo_command *command, void *list)
         struct bson brief = doc_copy(context, doc_end(&entry));
         doc_put(&entry, "options", options.type != BSON_MISSING ? options : BSON_EMPTY);
         doc_put(&entry, "info", doc_of(context, "readOnly", bson_bool(is_view)));
-        if (!is_view)
+        if (!is_view && bson_get(options, "clusteredIndex").type == BSON_MISSING)
             doc_put(&entry, "idIndex",
                     doc_path_set(context, doc_path_get(descriptor, "indexes.0.definition"), "collation",
                                  bson_get(options, "collation")));

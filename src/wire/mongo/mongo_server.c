@@ -275,6 +275,8 @@ void mongo_server_accept(struct mongo_server *server, struct env_stream *stream,
     snprintf(connection->login.peer, sizeof connection->login.peer, "%s", env_stream_peer(stream));
     list_push_back(&server->connections, &connection->link);
     server->connections_accepted++;
+    connection->login.connection_id = server->connections_accepted * server->options.shard_count +
+                                      server->options.shard;
     server->connection_count++;
     env_stream_set_events(stream, &events, connection);
     on_data(stream, connection, first);

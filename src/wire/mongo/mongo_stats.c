@@ -162,6 +162,8 @@ static void read_findings(struct mongo_command *command, void *out)
 
 void mongo_validate(struct mongo_command *command)
 {
+    if (bson_is_true(command_field(command, "full")) && bson_is_true(command_field(command, "background")))
+        doc_fail(&command->context, DOC_INVALID_OPTIONS, "validate takes only one of full and background");
     put_namespace(command);
     reply_fields(command, read_findings);
 }

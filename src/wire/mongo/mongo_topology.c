@@ -71,6 +71,7 @@ void mongo_hello(struct mongo_command *command)
     doc_put_integer(reply, "maxWriteBatchSize", MONGO_BATCH_MAX);
     doc_put(reply, "localTime", doc_wide(context, BSON_DATE, (int64_t)context->now_ms));
     doc_put_integer(reply, "logicalSessionTimeoutMinutes", RECORD_MINUTES);
+    doc_put_integer(reply, "connectionId", (int64_t)command->login->connection_id);
     doc_put_integer(reply, "minWireVersion", 0);
     doc_put_integer(reply, "maxWireVersion", WIRE_VERSION);
     doc_put(reply, "readOnly", bson_bool(false));
@@ -118,14 +119,6 @@ void mongo_replica_set_status(struct mongo_command *command)
 
 /* ---- consistency ---- */
 
-/* A BSON timestamp has seconds in its upper half. The lower half takes the milliseconds and the logical counter. */
-void mongo_put_operation_time(struct mongo_command *command, hlc_t time)
-{
-    uint64_t stamp = doc_stamp_of_time(time);
-    if (time != 0)
-        doc_put(&command->reply, "operationTime", doc_wide(&command->context, BSON_TIMESTAMP, (int64_t)stamp));
-}
-
 /* Where a hint cannot be followed, the read stays linearizable, which satisfies every hint. */
 bool mongo_read_nearby(struct mongo_command *command)
 {
@@ -133,7 +126,7 @@ bool mongo_read_nearby(struct mongo_command *command)
     struct bson preference = command_field(command, "$readPreference");
     if (!doc_name_in(bson_text(bson_get(preference, "mode")), "secondary secondaryPreferred nearest")) return false;
     struct bson concern = command_field(command, "readConcern"), after = bson_get(concern, "afterClusterTime");
-    if (strcmp(bson_text(bson_get(concern, "level")), "linearizable") == 0) return false;
+    if (doc_name_in(bson_text(bson_get(concern, "level")), "linearizable snapshot")) return false;
     if (after.type == BSON_TIMESTAMP) {
         hlc_t time = doc_time_of_stamp(get_u64(after.data.p));
         if (hlc_ms(time) > context->now_ms || gate_clock(data_gate(data_of(context->session)))->fenced) return false;

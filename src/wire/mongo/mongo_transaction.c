@@ -118,7 +118,7 @@ static void settle_commit(struct mongo_command *command, int64_t number)
     doc_check_status(context, data_internal_table(context->session, DOCUMENT_TABLE, &command->table, &err), &err);
     bool known = mongo_atomically(command, write_unless_recorded, &single);
     command->in_transaction = true;
-    mongo_put_operation_time(command, data_token(context->session));
+    command->operation_time = data_token(context->session);
     data_session_close(context->session);
     context->session = NULL;
     doc_clear_error(context);
@@ -183,7 +183,7 @@ static enum outcome commit(struct mongo_command *command, const struct mongo_tra
     if (doc_ok(context) && !bson_is_true(single.result))
         doc_fail(context, DOC_NO_SUCH_TRANSACTION, "Transaction %lld has been aborted", (long long)single.number);
     if (doc_ok(context)) doc_check_status(context, txn_commit(transaction->session, &err), &err);
-    mongo_put_operation_time(command, data_token(transaction->session));
+    command->operation_time = data_token(transaction->session);
     return doc_ok(context) ? COMMITTED : context->status == ST_OUTCOME_UNKNOWN ? UNKNOWN : ABORTED;
 }
 
@@ -226,6 +226,32 @@ size_t mongo_server_drain(struct mongo_server *server)
     for (size_t at = 0; map_each(&server->transactions, &at, &hash, &value);)
         open += ((const struct mongo_transaction *)value)->outcome == OPEN;
     return open;
+}
+
+static struct bson give_sessions(struct mongo_command *errand)
+{
+    struct doc_builder ids = doc_begin(&errand->context, BSON_ARRAY);
+    uint64_t hash;
+    void *value;
+    for (size_t at = 0; map_each(&errand->server->transactions, &at, &hash, &value);) {
+        struct reader owner = reader_of(buf_view(&((const struct mongo_transaction *)value)->owner));
+        if (reader_u64(&owner) == errand->principal.role_id)
+            doc_put(&ids, "", (struct bson){BSON_DOCUMENT, reader_bytes(&owner, reader_left(&owner))});
+    }
+    return doc_end(&ids);
+}
+
+struct doc_list mongo_local_sessions(struct mongo_command *command)
+{
+    struct doc_context *context = &command->context;
+    struct doc_list shards = mongo_ask_shards(command, give_sessions, BSON_EMPTY), sessions = {0};
+    struct bson own = command_field(command, "lsid");
+    if (own.type == BSON_DOCUMENT) doc_list_add(context, &sessions, doc_of(context, "_id", own));
+    for (size_t i = 0; i < shards.count; i++)
+        for (struct bson_field id = bson_fields(shards.entries[i].value); bson_next(&id) && doc_poll(context);)
+            if (!bytes_equal(id.value.data, own.data))
+                doc_list_add(context, &sessions, doc_of(context, "_id", id.value));
+    return sessions;
 }
 
 /* A command that is interrupted fails, which aborts its transaction. */
