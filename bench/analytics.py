@@ -1,23 +1,30 @@
 #!/usr/bin/python3
 """Queries that read many rows: TPC-H beside PostgreSQL, a scan beside RocksDB's iterator, and a sort that spills.
 
-    bench/analytics.py build/cairn [--tpch DIR [--larger DIR]] [--only tpch scan sort]
+    bench/analytics.py build/cairn [--tpch DIR [--larger DIR] [--duckdb PYTHON] [--plain]] [--only tpch scan sort]
 
-DIR holds what the public TPC-H kit makes: dss.ddl, the .tbl files, and qgen's queries as 1.sql to 22.sql. Both systems
-get the primary keys, and PostgreSQL also indexes on foreign keys. Each query runs twice, and the second run counts;
-the answers must be equal. The data of --larger is for Cairn alone. `scan` needs scan_bench beside the binary.
+DIR holds what the public TPC-H kit makes: dss.ddl, the .tbl files, and qgen's queries as 1.sql to 22.sql. Both servers
+get the primary keys, and PostgreSQL also indexes on foreign keys. All queries run three times while about 500 rows a
+second change, and the last pass counts. Then both get the same changes, and their answers must be equal.
+PYTHON is an interpreter that has DuckDB, whose tables do not change. With --plain, Cairn's tables have no options.
+The data of --larger is for Cairn alone. `scan` needs scan_bench beside the binary.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
+import itertools
+import random
 import re
 import subprocess
 import sys
+import tempfile
+import threading
 import time
 from pathlib import Path
 from typing import Any
 
 sys.path[:0] = [str(Path(__file__).resolve().parent.parent / "tests" / folder) for folder in ("lib", "queries")]
 from cluster import PATIENT, Cluster, Node  # noqa: E402
+from jobs import Peer  # noqa: E402
 from oracle import ask, connect  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
@@ -44,11 +51,15 @@ def run(connection: Any, sql: str) -> tuple[float, list[tuple[str | None, ...]]]
     return time.monotonic() - began, answer.rows
 
 
-def load(connection: Any, directory: Path, is_cairn: bool) -> None:
-    definitions = dict(re.findall(r"create table (\w+) +\((.*?)\);", (directory / "dss.ddl").read_text().lower(), re.S))
+def definitions_of(directory: Path) -> dict[str, str]:
+    return dict(re.findall(r"create table (\w+) +\((.*?)\);", (directory / "dss.ddl").read_text().lower(), re.S))
+
+
+def load(connection: Any, directory: Path, is_cairn: bool, is_placed: bool) -> None:
+    definitions = definitions_of(directory)
     for table, (key, placement) in TABLES.items():
         run(connection, f"CREATE TABLE {table} ({definitions[table]}, PRIMARY KEY ({key}))"
-                        + (f" WITH ({placement})" if is_cairn else ""))
+                        + (f" WITH ({placement})" if is_placed else ""))
         with (directory / f"{table}.tbl").open() as rows:
             connection.cursor().copy_expert(f"COPY {table} FROM STDIN (DELIMITER '|')", rows, 1 << 18)
     for index in [] if is_cairn else INDEXES:
@@ -63,34 +74,98 @@ def query_text(directory: Path, number: int) -> str:
     return text.replace("day (3)", "day").replace("limit -1", "").replace(";", "")
 
 
-def time_queries(connection: Any, directory: Path, repeats: int) -> list[tuple[float, Any]]:
-    return [[run(connection, query_text(directory, number)) for _ in range(repeats)][-1] for number in range(1, 23)]
+class Changes:
+    """One series of transactions, each on an order and its four items on average. Their order does not matter."""
+    RATE = 100
+    WRITERS = 8
+
+    def __init__(self, port: int, directory: Path) -> None:
+        with (directory / "orders.tbl").open() as orders:
+            self.keys = [int(line.partition("|")[0]) for line in orders]
+        random.Random(1).shuffle(self.keys)
+        self.port, self.count, self.rows = port, 0, 0
+        self.lock, self.stopping = threading.Lock(), threading.Event()
+
+    def apply_next(self, connection: Any) -> None:
+        with self.lock:
+            key = self.keys[self.count % len(self.keys)]
+            self.count += 1
+        answer = ask(connection, f"UPDATE orders SET o_totalprice = o_totalprice + 1 WHERE o_orderkey = {key}; "
+                                 f"UPDATE lineitem SET l_quantity = l_quantity % 50 + 1 WHERE l_orderkey = {key}")
+        assert answer.tag is not None, answer
+        with self.lock:
+            self.rows += 1 + int(answer.tag.split()[1])
+
+    def write(self, began: float) -> None:
+        connection = connect(self.port)
+        for step in itertools.count():
+            if self.stopping.wait(began + step * self.WRITERS / self.RATE - time.monotonic()):
+                return
+            self.apply_next(connection)
+
+    def beside(self, name: str, connection: Any, directory: Path) -> list[float]:
+        """Runs three passes of the queries meanwhile, and returns the times of the last."""
+        writers = [threading.Thread(target=self.write, args=(time.monotonic() + i / self.RATE,), daemon=True)
+                   for i in range(self.WRITERS)]
+        for writer in writers:
+            writer.start()
+        for number in range(1, 4):
+            rows, times = self.rows, [seconds for seconds, _ in run_queries(connection, directory)]
+            rate = (self.rows - rows) / sum(times)
+            print(f"{name}, pass {number}: {sum(times):.2f} s, while {rate:.0f} rows a second changed", flush=True)
+        self.stopping.set()
+        for writer in writers:
+            writer.join()
+        return times
 
 
-def cairn_tpch(binary: Path, directory: Path, repeats: int) -> list[tuple[float, Any]]:
-    with Cluster(binary, 3, ("--shards", "1", "--memory", "3GiB", *PATIENT)) as cluster:
-        connection = connect(cluster.port)
-        load(connection, directory, True)
-        return time_queries(connection, directory, repeats)
+def run_queries(connection: Any, directory: Path) -> list[tuple[float, Any]]:
+    return [run(connection, query_text(directory, number)) for number in range(1, 23)]
+
+
+def duckdb_times(python: Path, directory: Path) -> list[float]:
+    with tempfile.TemporaryDirectory() as scratch:
+        peer = Peer("duckdb", python.absolute(), Path(scratch))
+        for table, definition in definitions_of(directory).items():
+            peer.run(f"CREATE TABLE {table} ({definition})")
+            peer.run(f"COPY {table} FROM '{directory.resolve() / table}.tbl' (DELIMITER '|')")
+        times = [[peer.run(query_text(directory, number))[0] for number in range(1, 23)] for _ in range(3)][-1]
+        peer.process.communicate()
+        return times
+
+
+def three_nodes(options: argparse.Namespace) -> Cluster:
+    return Cluster(options.cairn, 3, ("--shards", "1", "--memory", "3GiB", *PATIENT))
 
 
 def tpch(options: argparse.Namespace) -> None:
-    ours = cairn_tpch(options.cairn, options.tpch, 2)
-    with Postgres(("shared_buffers=1GB", "work_mem=64MB", "fsync=off")) as postgres:
-        connection = connect(postgres.port)
-        load(connection, options.tpch, False)
-        theirs = time_queries(connection, options.tpch, 2)
-    for number, ((seconds, rows), (their_seconds, their_rows)) in enumerate(zip(ours, theirs), 1):
-        verdict = "" if rows == their_rows else "WRONG"
-        print(f"query {number}: {seconds:.2f} s, PostgreSQL {their_seconds:.2f} s", verdict)
-    total, their_total = (sum(seconds for seconds, _ in results) for results in (ours, theirs))
-    print(f"TPC-H: {total:.1f} s, PostgreSQL {their_total:.1f} s, ratio {their_total / total:.2f}", flush=True)
-    if [rows for _, rows in ours] != [rows for _, rows in theirs]:
+    times, servers = {}, []
+    with three_nodes(options) as cluster, Postgres(("shared_buffers=1GB", "work_mem=64MB", "fsync=off")) as postgres:
+        for name, port in (("Cairn", cluster.port), ("PostgreSQL", postgres.port)):
+            connection, changes = connect(port), Changes(port, options.tpch)
+            load(connection, options.tpch, name == "Cairn", name == "Cairn" and not options.plain)
+            times[name] = changes.beside(name, connection, options.tpch)
+            servers.append((connection, changes))
+        for connection, changes in servers:
+            while changes.count < max(other.count for _, other in servers):
+                changes.apply_next(connection)
+        ours, theirs = ([rows for _, rows in run_queries(connection, options.tpch)] for connection, _ in servers)
+    if options.duckdb is not None:
+        times["DuckDB"] = duckdb_times(options.duckdb, options.tpch)
+    for i in range(22):
+        print(f"query {i + 1}:", ", ".join(f"{name} {seconds[i]:.3f} s" for name, seconds in times.items()),
+              "" if ours[i] == theirs[i] else "WRONG")
+    total = sum(times.pop("Cairn"))
+    print(f"TPC-H: {total:.2f} s", *(f"{name} {sum(seconds):.2f} s, ratio {sum(seconds) / total:.2f}"
+                                     for name, seconds in times.items()), sep="; ", flush=True)
+    if ours != theirs:
         sys.exit("the answers differ")
     if options.larger is not None:
-        times = [seconds for seconds, _ in cairn_tpch(options.cairn, options.larger, 1)]
-        print(*(f"{seconds:.1f}" for seconds in times))
-        print(f"TPC-H, larger: {sum(times):.1f} s, {sum(times) / total:.1f} times as long", flush=True)
+        with three_nodes(options) as cluster:
+            connection = connect(cluster.port)
+            load(connection, options.larger, True, not options.plain)
+            larger = sum(Changes(cluster.port, options.larger).beside("Larger", connection, options.larger))
+        print(f"TPC-H, larger: {larger:.1f} s, {larger / total:.1f} times as long", flush=True)
 
 
 def scan(options: argparse.Namespace) -> None:
@@ -98,6 +173,7 @@ def scan(options: argparse.Namespace) -> None:
     count = 200_000
     with Cluster(options.cairn, 1, ("--shards", "1", "--split-load", "0")) as cluster:
         connection = connect(cluster.port)
+        run(connection, "SET cairn.cache_tables = never")
         run(connection, "CREATE TABLE sale (id bigint PRIMARY KEY, kind int, amount int, note text)")
         run(connection, f"INSERT INTO sale SELECT g, g % 10, g % 997, repeat(md5(g::text), 3) "
                         f"FROM generate_series(1, {count}) g")
@@ -132,6 +208,8 @@ def main() -> None:
     parser.add_argument("cairn", type=Path)
     parser.add_argument("--tpch", type=Path)
     parser.add_argument("--larger", type=Path)
+    parser.add_argument("--duckdb", type=Path)
+    parser.add_argument("--plain", action="store_true")
     parser.add_argument("--only", nargs="+", choices=parts, default=list(parts))
     options = parser.parse_args()
     for name in options.only:

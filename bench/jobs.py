@@ -207,4 +207,5 @@ def main() -> None:
             peer.process.communicate()
 
 
-main()
+if __name__ == "__main__":
+    main()

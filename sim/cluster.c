@@ -174,6 +174,7 @@ static void node_main(void *ctx, struct env *env, struct env_loop **loops, unsig
     o.raft_trace_ctx = s->cluster;
     o.ctx = s;
     o.stores = s->cluster->options.shards;
+    o.column_cache_bytes = s->cluster->options.column_cache_bytes;
     if (s->cluster->zones != 0) snprintf(o.site.zone, sizeof o.site.zone, "z%u", s->index % s->cluster->zones);
     if (s->cluster->zones != 0 && s->cluster->options.regions)
         snprintf(o.site.region, sizeof o.site.region, "r%d", s->index % s->cluster->zones != 0);

@@ -78,6 +78,7 @@ struct sim_cluster_options {
     bool few_intents;                                  /* node_options.txn_few_intents */
     uint64_t compare_ns;                               /* node_options.compare_ns; 0: as usual */
     uint16_t newest_cluster_version;                   /* of node_options; likewise */
+    uint64_t column_cache_bytes;                       /* of node_options; likewise */
     uint32_t elections_max;                            /* of host_limits; likewise */
 };
 

@@ -12,6 +12,7 @@
 #include "replica/host/host_internal.h"
 #include "replica/repair/in_sync.h"
 #include "replica/repair/loss.h"
+#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
@@ -229,6 +230,7 @@ struct replica *replica_new(struct host *h, const struct replica_spec *spec)
 void replica_free(struct replica *r)
 {
     txn_leader_end(r);
+    recent_writes_end(r);
     replica_long_abandon(r);
     split_lost_leadership(r);
     near_free(r);

@@ -8,11 +8,12 @@
 #include "model/kv/move/kv_seal.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
-#include "model/txn/txn_op.h"
+#include "model/txn/txn_written.h"
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
 #include "replica/txn/node_time.h"
+#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 
 #define EVALUATE_TRIES_MAX 64
@@ -664,6 +665,7 @@ void replica_lost_leadership(struct replica *r)
     while ((k = list_pop_front(&qs->waits)) != NULL)
         finish(CONTAINER_OF(k, struct replica_request, link), ST_NOT_LEADER, false, (struct bytes){0});
     txn_leader_end(r);
+    recent_writes_end(r);
     await_end_all(r);
     hold_forget_all(r, false);
     snapshot_abort_all(r);
@@ -743,7 +745,9 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
     if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     follow_session(r, c);
+    size_t result_at = out->n;
     if (!read_leased(r, op, c->after, out, &began, &ended)) return false;
+    if (op->opcode == TXN_OP_WRITTEN) recent_writes_answer(r, op, out, result_at);
     strong_receipt(r, c);
     count_read(r, op, ended, ended - began);
     return true;
@@ -891,6 +895,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, u
             st = replica_run_read(&op, &view, q->read_ts, r->last_ts, &result);
         }
         q->seen_hi = *view.hi;
+        if (st == ST_OK && op.opcode == TXN_OP_WRITTEN && !q->near) recent_writes_answer(r, &op, &result, 0);
         if (st == ST_STALE) st = ST_MOVED;
         if (st == ST_LOCKED && waits_for_intent(r, q)) return false;
         if (st == ST_NOT_READY) done = fetch_for_read(r, q, ts, fetches);

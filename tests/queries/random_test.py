@@ -2,7 +2,8 @@
 """Random schemas, queries and changes get PostgreSQL's answers, with each join and scan method forced in turn.
 
 Usage: random_test.py CAIRN [FIRST_SEED [SEEDS]]. Half of the seeds run on three nodes and many partitions. There the
-tables are hashed, ranged, colocated or on all nodes, queries are distributed, and some get the least memory.
+tables are hashed, ranged, colocated or on all nodes, queries are distributed, and some get the least memory. Most
+scans go through column segments, which the changes make stale; on the three nodes the cache holds only a part of them.
 """
 # SPDX-License-Identifier: Apache-2.0
 import re
@@ -31,6 +32,7 @@ def placement(generator, sql, hashed):
 
 def random_settings(generator, distributed):
     settings = {method: not generator.chance(0.25) for method in METHODS}
+    settings["cairn.cache_tables"] = generator.pick("always", "always", "auto")
     if distributed:
         settings["cairn.distribute"] = generator.pick("always", "always", "always", "auto")
         settings["cairn.distributed_joins"] = generator.pick("auto", "broadcast", "shuffle")
@@ -108,7 +110,8 @@ def main():
     first, count = (int(argument) for argument in (sys.argv[2:] + ["1", "4"][len(sys.argv) - 2:]))
     middle = first + count - max(1, count // 2)
     differences = compare_seeds(sys.argv[1], range(first, middle), 1, [])
-    differences += compare_seeds(sys.argv[1], range(middle, first + count), 3, ["--split-keys", "100"])
+    differences += compare_seeds(sys.argv[1], range(middle, first + count), 3,
+                                 ["--split-keys", "100", "--column-cache", "64KiB"])
     sys.exit(differences != 0)
 
 

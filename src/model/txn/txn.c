@@ -7,6 +7,7 @@
 #include "model/txn/txn_changed.h"
 #include "model/txn/txn_erase.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_written.h"
 #include "model/view/op_overlay.h"
 
 enum status txn_refuse(struct txn_run *run, const char *why)
@@ -65,6 +66,7 @@ static enum status dispatch(struct txn_run *run, uint16_t opcode)
     case TXN_OP_ERASE: return txn_op_erase(run);
     case TXN_OP_ERASE_HISTORY: return txn_op_erase_history(run);
     case TXN_OP_SCAN: return txn_op_scan(run);
+    case TXN_OP_WRITTEN: return txn_op_written(run);
     case TXN_OP_ELEMENTS: return txn_op_elements(run);
     case TXN_OP_TIME: return txn_op_time(run);
     case TXN_OP_VERSIONS: return txn_op_versions(run);
@@ -96,7 +98,8 @@ static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
 static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
 {
     bool is_in_order = op->opcode >= TXN_OP_READ && op->opcode < TXN_OP_END;
-    if (!is_in_order && !txn_op_erases(op->opcode) && op->opcode != TXN_OP_CHANGED) return ST_VERSION;
+    if (!is_in_order && !txn_op_erases(op->opcode) && op->opcode != TXN_OP_CHANGED && op->opcode != TXN_OP_WRITTEN)
+        return ST_VERSION;
     struct kv_made made = kv_made_for(op);
     struct txn_run run = {0};
     enum status st;

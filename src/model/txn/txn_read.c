@@ -6,6 +6,7 @@
 #include "base/buf_array.h"
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_written.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_blocks.h"
 #include "model/view/history_view.h"
@@ -701,4 +702,39 @@ enum status txn_op_scan(struct txn_run *run)
     if (!txn_going(run, st)) return st;
     run->number = s.ts;
     return scan_range(s, rows, lo, hi);
+}
+
+/* ---- written keys ---- */
+
+void txn_written_put(const struct txn_written *ask, struct buf *out)
+{
+    buf_put_varint(out, ask->read_ts);
+    buf_put_varint(out, ask->since);
+    buf_put_lp(out, ask->lo);
+    buf_put_lp(out, ask->hi);
+    buf_put_lp(out, ask->watched_lo);
+    buf_put_lp(out, ask->watched_hi);
+}
+
+bool txn_written_get(struct reader *in, struct txn_written *out)
+{
+    out->read_ts = reader_varint(in);
+    out->since = reader_varint(in);
+    out->lo = reader_lp(in);
+    out->hi = reader_lp(in);
+    out->watched_lo = reader_lp(in);
+    out->watched_hi = reader_lp(in);
+    return reader_done(in) && out->read_ts != 0 && bytes_compare(out->watched_lo, out->lo) <= 0 &&
+           (out->hi.n == 0 || bytes_compare(out->lo, out->hi) < 0) &&
+           (out->watched_hi.n == 0 || (out->hi.n != 0 && bytes_compare(out->hi, out->watched_hi) <= 0));
+}
+
+enum status txn_op_written(struct txn_run *run)
+{
+    struct txn_written ask;
+    if (!txn_written_get(&run->kv.body, &ask) || !place_ordered(run->kv.view->by)) return txn_malformed(run);
+    if (!MUTATION("written_keys_not_awaited")) intents_add(&run->intents, txn_range_rows(run, ask.lo, ask.hi));
+    enum status st = wait_for(run, ask.read_ts);
+    if (txn_going(run, st)) run->number = ask.read_ts;
+    return st;
 }

@@ -53,6 +53,7 @@ static const struct definition definitions[] = {
     {"cairn.as_of", KIND_TEXT, ""},
     {"cairn.bulk_threshold", KIND_MEMORY, "4MB", .min = -1, .max = 65536},
     {"cairn.consistency", KIND_LEVEL, "strong"},
+    {"cairn.cache_tables", KIND_CHOICE, "auto", "auto|always|never"},
     {"cairn.distribute", KIND_CHOICE, "auto", "auto|always|never"},
     {"cairn.distributed_joins", KIND_CHOICE, "auto", "auto|broadcast|shuffle"},
     {"cairn.login", KIND_FIXED, ""},
@@ -320,7 +321,11 @@ static void derive(struct sql_settings *settings)
     query->distributed_joins = has_value(settings, "cairn.distributed_joins", "broadcast") ? JOINS_BROADCAST
                                : has_value(settings, "cairn.distributed_joins", "shuffle") ? JOINS_SHUFFLE
                                                                                            : JOINS_AUTO;
+    query->cache_tables = has_value(settings, "cairn.cache_tables", "always")  ? CACHE_ALWAYS
+                          : has_value(settings, "cairn.cache_tables", "never") ? CACHE_NEVER
+                                                                               : CACHE_AUTO;
     uint8_t switches[] = {(uint8_t)query->distribute,
+                          (uint8_t)query->cache_tables,
                           (uint8_t)query->distributed_joins,
                           query->hash_join_disabled,
                           query->nested_loop_disabled,

@@ -11,12 +11,14 @@
 #include "table/level.h"
 
 enum distribution_setting { DISTRIBUTE_AUTO, DISTRIBUTE_ALWAYS, DISTRIBUTE_NEVER };
+enum cache_setting { CACHE_AUTO, CACHE_ALWAYS, CACHE_NEVER };
 enum join_setting { JOINS_AUTO, JOINS_BROADCAST, JOINS_SHUFFLE };
 
 struct query_settings {
     size_t memory_bytes_max; /* for the operators of one statement */
     enum distribution_setting distribute;
     enum join_setting distributed_joins;
+    enum cache_setting cache_tables;
     /* The planner avoids a method that is disabled where there is another: enable_hashjoin, enable_nestloop,
      * enable_seqscan and enable_indexscan. */
     bool hash_join_disabled, nested_loop_disabled, table_scan_disabled, index_scan_disabled;

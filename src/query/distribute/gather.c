@@ -233,6 +233,7 @@ bool gather_report(struct gather *gather)
             counts->time_ns += reader_varint(&in);
             counts->spilled_bytes += reader_varint(&in);
             counts->sent_bytes += reader_varint(&in);
+            counts->segment_rows += reader_varint(&in);
         }
     }
     return true;

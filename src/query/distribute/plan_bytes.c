@@ -7,7 +7,7 @@
 #include "query/exec/spill.h"
 #include "query/plan/split_source.h"
 
-enum { PLAN_FORMAT = 6, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 7, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 
@@ -180,6 +180,7 @@ static void transfer_scan(struct transfer *transfer, struct plan *plan)
     NUMBER(scan->low_inclusive);
     NUMBER(scan->high_inclusive);
     NUMBER(scan->backward);
+    NUMBER(scan->caching);
     ARRAY(scan->column_tests, scan->column_test_count, struct column_test);
     for (size_t i = 0; i < scan->column_test_count; i++) {
         struct column_test *test = &scan->column_tests[i];

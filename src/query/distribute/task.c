@@ -102,6 +102,7 @@ static void report(struct task *task, const struct message *request)
         buf_put_varint(&body, task->counts[i].time_ns);
         buf_put_varint(&body, task->counts[i].spilled_bytes);
         buf_put_varint(&body, task->counts[i].sent_bytes);
+        buf_put_varint(&body, task->counts[i].segment_rows);
     }
     service_answer(task->service, request, MESSAGE_DONE, buf_view(&body));
     buf_deinit(&body);

@@ -1,13 +1,13 @@
 /* scan.c - reads a table or an index through storage, and turns its rows into batches.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/mem.h"
 #include "data/data.h"
 #include "query/catalog/txn.h"
 #include "query/exec/distribution.h"
 #include "query/exec/inverted.h"
 #include "query/exec/lookahead.h"
-#include "query/storage/cached_table.h"
+#include "query/exec/segment_rows.h"
 #include "query/storage/pruning.h"
+#include "query/storage/segment_scan.h"
 #include "query/value/array.h"
 
 #define FIRST_ROWS_MAX   1000.0
@@ -22,8 +22,8 @@ struct scan_state {
     size_t row_count;
     const struct value **join_keys;
     size_t join_key_rows;
-    void *cached;                 /* a reader of the column cache, in place of `scan` */
-    const struct value **columns; /* its rows that are not yet given */
+    struct segment_scan *cached; /* in place of `scan` */
+    struct segment_rows segment;
 };
 
 void scan_set_join_keys(struct execution *execution, const struct plan *scan, const struct value **keys, size_t count)
@@ -39,11 +39,10 @@ static void end_run(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;
     table_scan_close(state->scan);
-    if (state->cached != NULL) column_cache_close(state->cached);
-    mem_free((void *)state->columns);
+    segment_rows_clear(&state->segment);
+    segment_scan_close(state->cached);
     state->scan = NULL;
     state->cached = NULL;
-    state->columns = NULL;
 }
 
 static void scan_close(struct exec_operator *op)
@@ -161,7 +160,7 @@ static uint64_t first_rows(const struct scan *scan, size_t wanted)
     return scan->rows_expected > 2 * (double)wanted ? (uint64_t)MIN(scan->rows_expected * 1.1, FIRST_ROWS_MAX) : wanted;
 }
 
-/* Gives NULL if no row can match, or if it has opened the column cache instead. */
+/* Gives NULL if no row can match, or if it has opened a scan of segments instead. */
 static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan **out)
 {
     struct scan_state *state = (struct scan_state *)op;
@@ -186,11 +185,10 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
     }
     *out = NULL;
     if (scan->term_count != 0 && !scan_search(op, &options.search)) return false;
-    if (scan_is_cached(scan) && options.rows_hint == 0) {
-        state->columns = (const struct value **)mem_zalloc(op->plan->width * sizeof(struct value *));
-        return cached_table_open(exec_evaluator(op)->txn, &options, &state->cached, exec_error(op));
-    }
-    if (scan->column_test_count != 0 && !compute_limits(op, &options)) return false; /* the cache needs all rows */
+    if (scan->column_test_count != 0 && !compute_limits(op, &options)) return false;
+    if (scan_is_cached(scan))
+        return segment_scan_open(exec_evaluator(op)->txn, &options, scan->caching == CACHED_AT_ONCE, &state->cached,
+                                 exec_error(op));
     if (scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null) {
         size_t count;
         if ((scan->low != NULL && !expr_eval_once(exec_evaluator(op), scan->low, &op->scratch, &low)) ||
@@ -233,27 +231,27 @@ static void take_rows(struct scan_state *state, size_t count, struct batch *out)
     state->row_count -= count;
 }
 
-static void take_cached_rows(struct scan_state *state, size_t count, struct batch *out)
-{
-    for (size_t c = 0; c < state->base.plan->width; c++) {
-        out->columns[c] = state->base.plan->scan->wanted[c] ? state->columns[c] : NULL;
-        if (out->columns[c] != NULL) state->columns[c] += count;
-    }
-    out->count = count;
-    state->row_count -= count;
-}
-
-static bool read_rows(struct scan_state *state)
+/* *out_ended is set if there are no more rows. A segment may have none that pass. */
+static bool read_rows(struct scan_state *state, bool *out_ended)
 {
     struct exec_operator *op = &state->base;
-    if (state->cached != NULL)
-        return column_cache_next(state->cached, state->columns, &state->row_count, exec_error(op));
     struct data_session *data = sql_txn_data(exec_evaluator(op)->txn);
     uint64_t before = data_remote_bytes(data);
-    bool ok = table_scan_next(state->scan, &state->rows, &state->row_count, exec_error(op));
-    if (op->execution->task != NULL && op->execution->counts != NULL)
-        op->execution->counts[op->plan->number].sent_bytes += data_remote_bytes(data) - before;
-    return ok;
+    struct scan_stretch stretch = {0};
+    size_t segment_rows = 0;
+    bool ok = state->cached != NULL ? segment_scan_next(state->cached, &stretch, exec_error(op))
+                                    : table_scan_next(state->scan, &stretch.rows, &stretch.row_count, exec_error(op));
+    if (!ok || (stretch.view.segment != NULL && !segment_rows_begin(op, &state->segment, stretch.view, &segment_rows)))
+        return false;
+    state->rows = stretch.rows;
+    state->row_count = stretch.row_count;
+    *out_ended = stretch.view.segment == NULL && stretch.row_count == 0;
+    if (op->execution->counts == NULL) return true;
+    struct operator_counts *counts = &op->execution->counts[op->plan->number];
+    if (op->execution->task != NULL) counts->sent_bytes += data_remote_bytes(data) - before;
+    counts->rows_read += stretch.row_count + segment_rows;
+    counts->segment_rows += segment_rows;
+    return true;
 }
 
 static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out)
@@ -262,17 +260,18 @@ static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out
     if (!state->opened && !lookahead_open(op, &state->ahead, open_scan, wanted, &state->scan)) return false;
     state->opened = true;
     for (; state->scan != NULL || state->cached != NULL; wanted = exec_ask_more(op->plan, wanted)) {
-        if (state->row_count == 0) {
-            if (!read_rows(state)) return false;
-            if (op->execution->counts != NULL) op->execution->counts[op->plan->number].rows_read += state->row_count;
-        }
-        if (state->row_count == 0) {
+        bool ended = false;
+        if (state->row_count == 0 && state->segment.count == 0 && !read_rows(state, &ended)) return false;
+        if (ended) {
             end_run(op);
             break;
         }
-        (state->cached != NULL ? take_cached_rows : take_rows)(state, MIN(MIN(wanted, BATCH_ROWS), state->row_count),
-                                                               out);
-        if (!batch_filter(op, op->plan->filter, out, op->plan->width)) return false;
+        if (state->row_count != 0) {
+            take_rows(state, MIN(MIN(wanted, BATCH_ROWS), state->row_count), out);
+            if (!batch_filter(op, op->plan->filter, out, op->plan->width)) return false;
+        } else if (!segment_rows_next(op, &state->segment, MIN(wanted, BATCH_ROWS), out)) {
+            return false;
+        }
         if (out->count != 0) break;
         arena_reset(&op->scratch);
         if (!evaluator_work(exec_evaluator(op), wanted)) return false;

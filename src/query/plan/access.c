@@ -4,6 +4,7 @@
  * The scan's filter keeps all conditions, also those that its keys stand for, so a key only has to be no narrower. */
 #include <math.h>
 
+#include "data/written.h"
 #include "query/catalog/partition_order.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/system_keys.h"
@@ -12,10 +13,12 @@
 #include "query/plan/planner_internal.h"
 #include "query/value/array.h"
 
-#define COST_INDEXED_ROW      3.0   /* an entry of a secondary index, and then its row */
-#define COST_COVERED_ROW      1.2   /* such an entry alone */
-#define COST_RANGE_LOOKUP     30.0  /* a scan for one row of a join, which opens an iterator of its own */
-#define COST_NAME_SEARCH      100.0 /* a pass over the names of all objects */
+#define COST_INDEXED_ROW      3.0    /* an entry of a secondary index, and then its row */
+#define COST_COVERED_ROW      1.2    /* such an entry alone */
+#define COST_RANGE_LOOKUP     30.0   /* a scan for one row of a join, which opens an iterator of its own */
+#define COST_NAME_SEARCH      100.0  /* a pass over the names of all objects */
+#define COST_CACHED_SCAN      5000.0 /* asking for the changes, and the risk that segments must be made first */
+#define ROWS_WORTH_CACHING    10000.0
 #define RANGES_OF_LISTS_MAX   256.0 /* for the combinations of several IN lists */
 #define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */
 /* Statistics know nothing of terms, and an index is made for searches that find little. */
@@ -402,6 +405,30 @@ static double rows_for_goal(const struct request *request, const struct path *pa
     return goal.rows + ties;
 }
 
+/* The scan will read so many rows. */
+static enum scan_caching choose_caching(const struct planner *planner, const struct scan *scan, double rows)
+{
+    const struct relation *relation = scan->relation;
+    enum cache_setting setting = planner->settings->cache_tables;
+    bool in_stored_order = scan->index == NULL || (scan->index->primary && !relation_is_partitioned(relation));
+    if (relation->kind != OBJECT_TABLE || setting == CACHE_NEVER || !in_stored_order || scan->term_count != 0 ||
+        scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null || scan->backward)
+        return NOT_CACHED;
+    if (setting == CACHE_ALWAYS || relation->cache_id != 0) return CACHED_AT_ONCE;
+    return rows >= ROWS_WORTH_CACHING ? CACHED_WHEN_REPEATED : NOT_CACHED;
+}
+
+/* Whether a plan may count on segments. A statement that changes or locks rows needs their keys, which segments don't give. */
+static bool will_be_cached(const struct planner *planner, const struct relation *relation, double rows)
+{
+    const struct sql_engine_options *engine = &planner->builder->txn->engine->options;
+    double row_bytes = 32 + 8 * (double)relation->column_count;
+    double cluster_bytes = (double)engine->column_cache_bytes * engine->shard_count *
+                           (double)sql_txn_node_count(planner->builder->txn);
+    return planner->statement != NULL && !planner->statement->is_volatile && data_lists_written(engine->data) &&
+           2 * rows * row_bytes <= cluster_bytes;
+}
+
 static void estimate_path(const struct request *request, struct path *path, double result_rows)
 {
     struct planner *planner = request->planner;
@@ -430,6 +457,10 @@ static void estimate_path(const struct request *request, struct path *path, doub
     double taken = fmin(result_rows, rows_for_goal(request, path, result_rows));
     path->skipped = 1 - taken / result_rows;
     path->cost -= path->rows_read * row_cost * path->skipped;
+    double read = path->rows_read * (1 - path->skipped);
+    path->scan.caching = choose_caching(planner, &path->scan, read);
+    if (path->scan.caching != NOT_CACHED && will_be_cached(planner, path->scan.relation, table_rows))
+        path->cost -= fmax(0, read * (1 - COST_CACHED_ROW) - COST_CACHED_SCAN);
     if (path->ordered == request->goal.order.count) return;
     path->cost += taken * COST_KEPT_ROW * 2;
     if (path->skipped == 0) path->ordered = 0;

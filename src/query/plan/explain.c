@@ -284,6 +284,7 @@ static void print_traffic(struct printer *printer, const struct plan *plan)
     if (plan->kind == PLAN_EXCHANGE || counts->sent_bytes != 0)
         print_number(printer, "Bytes Between Nodes", counts->sent_bytes);
     if (counts->rows_read > counts->rows) print_number(printer, "Rows Read", counts->rows_read);
+    if (counts->segment_rows != 0) print_number(printer, "Rows From Cache", counts->segment_rows);
     if (counts->spilled_bytes != 0) print_number(printer, "Bytes Spilled", counts->spilled_bytes);
 }
 

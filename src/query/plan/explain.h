@@ -13,9 +13,10 @@ struct explain_options {
 struct operator_counts {
     uint64_t rows, runs, time_ns;
     uint64_t spilled_bytes;
-    uint64_t sent_bytes; /* of an exchange: between different nodes */
-    uint64_t workers;    /* of a gather */
-    uint64_t rows_read;  /* of a scan in the client's session: what storage gave it, before its filter */
+    uint64_t sent_bytes;   /* of an exchange: between different nodes */
+    uint64_t workers;      /* of a gather */
+    uint64_t rows_read;    /* of a scan in the client's session: what storage gave it, before its filter */
+    uint64_t segment_rows; /* of any scan: how many rows it read from column segments */
 };
 
 /* Appends lines of text, or one JSON document. With `analyze` there are counts for each plan.number. */

@@ -83,7 +83,8 @@ static double subquery_rows(struct planner *planner, const struct plan *plan)
         if ((all.items[i]->flags & EXPR_HAS_SUBQUERY) != 0) expr_list_add(planner->builder, &last, all.items[i]);
     if (plan->once) return 1;
     double rows = goal_before(planner, (struct goal){.rows = rows_taken(plan)}, last, plan->outputs).rows;
-    return MIN(rows, plan->cost / (plan->kind == PLAN_SCAN ? 1 : COST_OPERATOR));
+    double row_cost = plan->kind != PLAN_SCAN ? COST_OPERATOR : plan->scan->caching != NOT_CACHED ? COST_CACHED_ROW : 1;
+    return MIN(rows, plan->cost / row_cost);
 }
 
 static void prepare_expr(void *context, struct expr **place)

@@ -134,6 +134,9 @@ struct column_test {
     struct expr *value;
 };
 
+/* Whether a scan of a whole table reads column segments, and when it makes those that are missing. */
+enum scan_caching { NOT_CACHED, CACHED_WHEN_REPEATED, CACHED_AT_ONCE };
+
 struct scan {
     const struct relation *relation;
     const char *alias;
@@ -146,6 +149,7 @@ struct scan {
     bool low_inclusive, high_inclusive;
     bool not_null; /* without those bounds: that key's NULLs are left out */
     bool backward;
+    enum scan_caching caching;
     double rows_expected;        /* below a LIMIT: how many it will have to read; else 0 */
     bool point;                  /* it reads one whole primary key */
     bool exact;                  /* the filter says no more than the keys do */
@@ -170,9 +174,7 @@ static inline bool scan_bounds_row_key(const struct scan *scan)
 /* Whether a finished scan goes through the column cache, which has all rows in their stored order, and no keys. */
 static inline bool scan_is_cached(const struct scan *scan)
 {
-    return scan->relation->cache_id != 0 && scan->term_count == 0 && (scan->index == NULL || scan->index->primary) &&
-           scan->key_count == 0 && scan->low == NULL && scan->high == NULL && !scan->backward &&
-           !scan->wanted[scan->relation->column_count];
+    return scan->caching != NOT_CACHED && !scan->will_lock && !scan->wanted[scan->relation->column_count];
 }
 
 /* See exec/split_source.h. */

@@ -14,6 +14,7 @@
 #include "replica/apply/ingest.h"
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
+#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
@@ -224,6 +225,7 @@ static void commit_ops(struct applying *a, const struct entry *e)
     if (a->counters.last_delete != r->counters.last_delete) note_deletes(r, a->stage, a->counters.last_delete);
     if (a->counters.last_delete != r->counters.last_delete && a->stage->ranges.n != 0) host_flush_erased(r->host);
     if (r->counters.expires > 0 && replica_leads(r)) tell_expired(r, a->stage, a->last_ts);
+    if (r->is_watched) recent_writes_note(r, a->stage, a->last_ts);
     stage_commit(a->stage);
     bool handed_over = r->counters.handover.state != a->counters.handover.state;
     r->counters = a->counters;
@@ -347,7 +349,10 @@ static void long_end(struct long_run *o)
     struct entry *e = entry_ref(o->e);
     enum status st = o->status;
     bool past = o->stage.past;
-    if (st == ST_OK && ingest_commit(&o->ingest, r->host->rows)) queues(r)->ingested_index = e->index;
+    if (st == ST_OK && ingest_commit(&o->ingest, r->host->rows)) {
+        queues(r)->ingested_index = e->index;
+        recent_writes_lose(r, buf_view(&o->ingest.lo), buf_view(&o->ingest.hi));
+    }
     if (st == ST_OK) commit_ops(&o->a, e);
     else undo(&o->a);
     long_free(o);

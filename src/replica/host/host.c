@@ -596,6 +596,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
     h->mesh = options->mesh;
     h->self = store_addr(options->node_id, options->store);
     list_init(&h->busy);
+    list_init(&h->watches);
     list_init(&h->after);
     admit_init(h);
     list_init(&h->loaded);
@@ -702,6 +703,7 @@ void host_free(struct host *h)
     liveness_deinit(&h->liveness);
     stage_deinit(&h->stage);
     recent_deletes_deinit(&h->deletes);
+    map_deinit(&h->watched);
     hot_deinit(&h->hot);
     buf_deinit(&h->scratch);
     buf_deinit(&h->results);

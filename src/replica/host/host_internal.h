@@ -235,6 +235,7 @@ struct replica {
     bool finding_middle : 1;
     bool retention_known : 1; /* wanted_retention_ms was heard */
     bool copies_held : 1;     /* replica_hold_copies */
+    bool is_watched : 1;      /* it is in host.watched */
     bool dropped : 1;
     bool unflushed : 1;         /* it is in host.unflushed */
     struct point lo, hi;        /* replicated state, once anything is applied */
@@ -456,6 +457,9 @@ struct host {
     struct buf scratch, results, message;
     struct hot hot;
     struct recent_deletes deletes;
+    struct list watches; /* of recent_writes.c, the least recently asked first */
+    size_t watch_bytes;
+    struct map watched;      /* the address of a replica → its watches */
     struct host_stats stats; /* its leaders, keys, expires and damaged are kept up to date by host_share */
 };
 

@@ -1,0 +1,218 @@
+/* recent_writes.c - lists the keys that a leader applies in the ranges that readers watch.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Keys are listed under the timestamp of the op that applied them, which is never below that of their commit. So the keys that
+ * are listed above a time include all that were committed above it. */
+#include "replica/txn/recent_writes.h"
+
+#include "base/buf_array.h"
+#include "base/mem.h"
+#include "model/txn/txn_written.h"
+#include "replica/host/host_internal.h"
+
+#define STORE_BYTES_MAX  (64u << 20)  /* of all watches of a store; less if its row cache is small */
+#define ANSWER_BYTES_MAX (256u << 10) /* more changes are not worth listing */
+
+struct listed_key {
+    hlc_t ts;
+    size_t end; /* in watch.text; it begins where the one before ends */
+};
+
+struct watch {
+    struct link by_use; /* in host.watches */
+    struct replica *replica;
+    struct buf lo, hi;
+    hlc_t floor;
+    hlc_t asked_ts;        /* no copy of a reader is newer than this */
+    struct buf keys, text; /* struct listed_key, in the order of applying; their bytes */
+    size_t bytes;          /* as counted in host.watch_bytes */
+};
+typedef struct watch *watch_pointer;
+
+struct recent_writes {
+    uint64_t term, gained; /* of the replica. With others, it has rows that it did not apply as this leader */
+    struct buf watches;    /* watch_pointer, by their ranges, which do not overlap */
+};
+
+static struct recent_writes *writes_of(const struct replica *r) { return map_get(&r->host->watched, (uintptr_t)r); }
+static watch_pointer *watches_of(const struct recent_writes *all) { return BUF_ITEMS(all->watches, watch_pointer); }
+static size_t watch_count(const struct recent_writes *all) { return BUF_COUNT(all->watches, watch_pointer); }
+static bool is_below(struct bytes key, struct bytes hi) { return hi.n == 0 || bytes_compare(key, hi) < 0; }
+
+/* The position of the first watch that ends above the key. */
+static size_t find_watch(const struct recent_writes *all, struct bytes key)
+{
+    size_t low = 0, high = watch_count(all);
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (is_below(key, buf_view(&watches_of(all)[middle]->hi))) high = middle;
+        else low = middle + 1;
+    }
+    return low;
+}
+
+static void end_watch(struct watch *w)
+{
+    struct replica *r = w->replica;
+    struct recent_writes *all = writes_of(r);
+    size_t at = find_watch(all, buf_view(&w->lo));
+    ASSERT(at < watch_count(all) && watches_of(all)[at] == w);
+    all->watches.n -= sizeof(watch_pointer);
+    for (; at < watch_count(all); at++) watches_of(all)[at] = watches_of(all)[at + 1];
+    r->host->watch_bytes -= w->bytes;
+    link_remove(&w->by_use);
+    buf_deinit(&w->lo);
+    buf_deinit(&w->hi);
+    buf_deinit(&w->keys);
+    buf_deinit(&w->text);
+    mem_free(w);
+}
+
+void recent_writes_end(struct replica *r)
+{
+    if (!r->is_watched) return;
+    struct recent_writes *all = writes_of(r);
+    while (watch_count(all) != 0) end_watch(watches_of(all)[watch_count(all) - 1]);
+    buf_deinit(&all->watches);
+    mem_free(map_remove(&r->host->watched, (uintptr_t)r));
+    r->is_watched = false;
+}
+
+/* ---- memory ---- */
+
+static size_t store_bytes_max(const struct host *h) { return MIN(h->limits.rows_bytes_max / 8, STORE_BYTES_MAX); }
+
+static void forget_older_half(struct watch *w)
+{
+    struct listed_key *keys = BUF_ITEMS(w->keys, struct listed_key);
+    size_t count = BUF_COUNT(w->keys, struct listed_key), gone = (count + 1) / 2, gone_bytes = keys[gone - 1].end;
+    w->floor = keys[gone - 1].ts;
+    for (size_t i = gone; i < count; i++) keys[i - gone] = (struct listed_key){keys[i].ts, keys[i].end - gone_bytes};
+    w->keys.n -= gone * sizeof *keys;
+    w->text.n -= gone_bytes;
+    if (w->text.n != 0) memmove(w->text.p, w->text.p + gone_bytes, w->text.n);
+}
+
+/* It may end any watch, also this one. */
+static void keep_within_limits(struct watch *w)
+{
+    struct host *h = w->replica->host;
+    bool is_full = w->keys.n + w->text.n > store_bytes_max(h) / 8;
+    if (is_full) forget_older_half(w);
+    h->watch_bytes -= w->bytes;
+    w->bytes = sizeof *w + w->lo.cap + w->hi.cap + w->keys.cap + w->text.cap;
+    h->watch_bytes += w->bytes;
+    if (is_full && w->floor > w->asked_ts) end_watch(w);
+    while (h->watch_bytes > store_bytes_max(h)) end_watch(CONTAINER_OF(list_first(&h->watches), struct watch, by_use));
+}
+
+/* ---- writes ---- */
+
+void recent_writes_lose(struct replica *r, struct bytes lo_row, struct bytes hi_row)
+{
+    struct buf first = {0}, end = {0};
+    const struct recent_writes *all = writes_of(r);
+    for (size_t i = all != NULL ? watch_count(all) : 0; i-- > 0;) {
+        struct watch *w = watches_of(all)[i];
+        buf_clear(&first);
+        buf_clear(&end);
+        if (w->hi.n == 0) row_range_of_space(&first, &end, r->table, &r->lo, &r->hi, SPACE_HEAD);
+        else row_head(&end, r->table, r->by, buf_view(&w->hi));
+        buf_clear(&first);
+        row_head(&first, r->table, r->by, buf_view(&w->lo));
+        if (bytes_compare(lo_row, buf_view(&end)) < 0 && bytes_compare(buf_view(&first), hi_row) <= 0) end_watch(w);
+    }
+    buf_deinit(&first);
+    buf_deinit(&end);
+}
+
+static void note_key(const struct recent_writes *all, struct bytes key, hlc_t ts)
+{
+    size_t at = find_watch(all, key);
+    if (at == watch_count(all) || bytes_compare(key, buf_view(&watches_of(all)[at]->lo)) < 0) return;
+    struct watch *w = watches_of(all)[at];
+    buf_put_bytes(&w->text, key);
+    buf_put(&w->keys, &(struct listed_key){ts, w->text.n}, sizeof(struct listed_key));
+    keep_within_limits(w);
+}
+
+void recent_writes_note(struct replica *r, const struct stage *stage, hlc_t ts)
+{
+    const struct recent_writes *all = writes_of(r);
+    struct buf scratch = {0};
+    struct row_parts parts;
+    for (struct reader in = reader_of(buf_view(&stage->ranges)); reader_left(&in) != 0;) {
+        struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
+        recent_writes_lose(r, lo, hi);
+    }
+    for (size_t i = 0; i < stage->count; i++)
+        if (row_parse(stage_key(stage, i), &parts) && parts.space == SPACE_HEAD)
+            note_key(all, row_key_of(&parts, &scratch), ts);
+    buf_deinit(&scratch);
+    if (watch_count(all) == 0) recent_writes_end(r);
+}
+
+/* ---- questions ---- */
+
+static struct watch *watch_range(struct replica *r, struct bytes lo, struct bytes hi)
+{
+    struct recent_writes *all = writes_of(r);
+    if (all == NULL || all->gained != r->gained || all->term != r->applied_term) {
+        recent_writes_end(r);
+        all = mem_copy(&(struct recent_writes){r->applied_term, r->gained}, sizeof *all);
+        map_set(&r->host->watched, (uintptr_t)r, all);
+        r->is_watched = true;
+    }
+    size_t at = find_watch(all, lo);
+    while (at < watch_count(all) && is_below(buf_view(&watches_of(all)[at]->lo), hi)) {
+        struct watch *w = watches_of(all)[at];
+        if (bytes_equal(buf_view(&w->lo), lo) && bytes_equal(buf_view(&w->hi), hi)) return w;
+        end_watch(w);
+    }
+    struct watch *w = mem_alloc(sizeof *w);
+    *w = (struct watch){.replica = r, .floor = MAX(r->applied_ts, r->last_ts)};
+    buf_put_bytes(&w->lo, lo);
+    buf_put_bytes(&w->hi, hi);
+    buf_extend(&all->watches, sizeof(watch_pointer));
+    for (size_t i = watch_count(all) - 1; i > at; i--) watches_of(all)[i] = watches_of(all)[i - 1];
+    watches_of(all)[at] = w;
+    list_push_back(&r->host->watches, &w->by_use);
+    return w;
+}
+
+/* False if there are too many. */
+static bool put_keys(const struct watch *w, const struct txn_written *ask, struct buf *out)
+{
+    const struct listed_key *keys = BUF_ITEMS(w->keys, struct listed_key);
+    for (size_t i = BUF_COUNT(w->keys, struct listed_key); i-- > 0 && keys[i].ts > ask->since;) {
+        size_t begin = i != 0 ? keys[i - 1].end : 0;
+        struct bytes key = bytes_of(w->text.p + begin, keys[i].end - begin);
+        if (bytes_compare(key, ask->lo) >= 0 && is_below(key, ask->hi)) buf_put_lp(out, key);
+        if (out->n > ANSWER_BYTES_MAX) return false;
+    }
+    return true;
+}
+
+void recent_writes_answer(struct replica *r, const struct op *op, struct buf *result, size_t result_at)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    struct txn_written ask;
+    struct txn_answer answer;
+    if (!replica_leads(r) || ahead_active(r) ||
+        !txn_answer_get(bytes_of(result->p + result_at, result->n - result_at), &answer) ||
+        answer.verdict != VERDICT_OK || !txn_header_get(&body, &header) || !txn_written_get(&body, &ask))
+        return;
+    struct watch *w = watch_range(r, ask.watched_lo, ask.watched_hi);
+    struct buf rest = {0};
+    w->asked_ts = MAX(w->asked_ts, ask.read_ts);
+    link_remove(&w->by_use);
+    list_push_back(&r->host->watches, &w->by_use);
+    buf_put_varint(&rest, w->floor);
+    if (ask.since < w->floor || put_keys(w, &ask, &rest)) {
+        result->n = result_at;
+        txn_answer_put(VERDICT_OK, answer.number, buf_view(&rest), result);
+    }
+    buf_deinit(&rest);
+    keep_within_limits(w);
+}

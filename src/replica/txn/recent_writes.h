@@ -1,0 +1,25 @@
+/* recent_writes.h - which keys of some ranges a leader has written lately.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    lets a reader keep a copy of a range exact without a hold (model/txn/txn_written.h). The first question about a
+ *             range starts a *watch*, which lists the keys that are applied from then on. It is not replicated state, and may be
+ *             lost at any time: the reader is then told that the list does not reach back far enough.
+ * Cost:       a partition without a watch pays one test of a bit for each entry. A watch that nobody asks ends when it is full.
+ * Invariants: a watch lists every key of its range and partition that an op with a timestamp above its `floor` has changed.
+ * Threading:  the store's shard. */
+#ifndef CAIRN_REPLICA_RECENT_WRITES_H
+#define CAIRN_REPLICA_RECENT_WRITES_H
+
+#include "replica/apply/stage.h"
+
+struct replica;
+
+/* For each entry of a replica that is_watched, before its stage is committed. `ts` is that of its last op. */
+void recent_writes_note(struct replica *r, const struct stage *stage, hlc_t ts);
+/* The rows from lo up to and including hi have changed past the stage. */
+void recent_writes_lose(struct replica *r, struct bytes lo_row, struct bytes hi_row);
+/* Completes the result of a TXN_OP_WRITTEN that has just run on the leader's applied rows. It begins at result_at. */
+void recent_writes_answer(struct replica *r, const struct op *op, struct buf *result, size_t result_at);
+void recent_writes_end(struct replica *r); /* the replica stops leading, or goes */
+
+#endif

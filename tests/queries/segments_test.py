@@ -1,0 +1,128 @@
+#!/usr/bin/python3
+"""Scans through column segments give PostgreSQL's answers while the tables change: fresh, stale, folded and evicted."""
+# SPDX-License-Identifier: Apache-2.0
+import random
+import re
+import sys
+
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from oracle import ask, connect
+from postgres import Postgres
+
+COLUMNS = "id int PRIMARY KEY, kind int, big bigint, price numeric, day date, ratio float8, flag char(2), note text, " \
+          "tags int[], pause interval"
+ROWS = "SELECT g, nullif(g % 7, 3), (abs(g) * 7919 % 1009 - 500) * 18000000000000000, " \
+       "CASE g % 50 WHEN 0 THEN 1e30 WHEN 1 THEN 'NaN' WHEN 2 THEN NULL ELSE round(g * 1.37, g % 3) END, " \
+       "date '2020-01-01' + g % 40, (g - 9) / 8.0, (ARRAY['a', 'b ', ''])[g % 4], " \
+       "CASE WHEN g % 9 > 0 THEN repeat(g::text, g % 4) END, ARRAY[g % 3, NULL], g % 5 * interval '1 hour' " \
+       "FROM generate_series({}, {}) g"
+QUERIES = ["SELECT * FROM {} ORDER BY id + 0",
+           "SELECT count(*) FROM {}",
+           "SELECT kind, count(*), sum(big), max(note) FROM {} WHERE day < timestamp '2020-01-20' GROUP BY 1 ORDER BY 1",
+           "SELECT id FROM {} WHERE kind <> 0 AND 12 / kind > 3 AND flag IN ('a', 'b') ORDER BY id + 0",
+           "SELECT id, price FROM {} WHERE 100 < id + 0 AND big >= 0 AND big < 4e18::bigint ORDER BY id + 0",
+           "SELECT id FROM {} WHERE (kind IS NULL OR note LIKE '1%') AND tags[1] = 1 ORDER BY id + 0",
+           "SELECT count(*), sum(a.kind) FROM {0} a JOIN {0} b ON a.id = b.kind * 9 + 1 WHERE b.ratio < 3"]
+
+
+class Pair:
+    """The same session on both servers."""
+
+    def __init__(self, postgres, port):
+        self.postgres, self.cairn = connect(postgres.port), connect(port)
+
+    def both(self, sql, suffix=""):
+        expected, got = ask(self.postgres, sql), ask(self.cairn, sql + suffix)
+        assert expected.sqlstate is None and got == expected, f"{sql}\n{str(expected)[:600]}\n{str(got)[:600]}"
+
+    def own(self, sql):
+        answer = ask(self.cairn, sql)
+        assert answer.sqlstate is None, f"{sql}: {answer}"
+        return answer.rows
+
+    def compare(self, table):
+        for query in QUERIES:
+            self.both(query.format(table))
+
+    def rows_from_cache(self, table):
+        plan = str(self.own(f"EXPLAIN ANALYZE SELECT max(kind) FROM {table}"))
+        return sum(map(int, re.findall(r"Rows From Cache: (\d+)", plan)))
+
+
+def random_change(rng, table):
+    first = rng.randrange(-20, 700)
+    last = first + rng.choice([0, 0, 3, 30])
+    where = f"WHERE id BETWEEN {first} AND {last}"
+    return rng.choice([f"DELETE FROM {table} {where}",
+                       f"UPDATE {table} SET kind = {rng.randrange(12)}, note = '', price = 0.10, big = NULL {where}",
+                       f"INSERT INTO {table} {ROWS.format(first, last)} ON CONFLICT DO NOTHING"])
+
+
+def changing_tables(reader, old, writer):
+    """`old` keeps each snapshot while `reader` brings the segments to later ones."""
+    rng = random.Random(1)
+    writer.both(f"CREATE TABLE plain ({COLUMNS})")
+    writer.both(f"CREATE TABLE hashed ({COLUMNS})", " WITH (partitions = 3)")
+    writer.both(f"CREATE TABLE parent ({COLUMNS}) PARTITION BY RANGE (id); "
+                "CREATE TABLE low PARTITION OF parent FOR VALUES FROM (0) TO (300); "
+                "CREATE TABLE rest PARTITION OF parent DEFAULT")
+    for table in ["plain", "hashed", "parent"]:
+        writer.both(f"INSERT INTO {table} {ROWS.format(1, 600)}")
+        wait_until(lambda: reader.rows_from_cache(table) > 0, "a scan reads segments")
+        for step in range(12):
+            if step % 4 == 0:
+                old.both("ROLLBACK; BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM plain")
+            reader.own(f"SET cairn.distribute = {rng.choice(['always', 'never'])}")
+            writer.both(random_change(rng, table))
+            reader.compare(table)
+            old.both(QUERIES[0].format(table))
+        old.both("ROLLBACK")
+        reader.both(f"BEGIN; UPDATE {table} SET kind = 77 WHERE id BETWEEN 200 AND 260")
+        reader.compare(table)
+        old.compare(table)
+        reader.both("ROLLBACK")
+        for change in ["ALTER TABLE {} ADD more int DEFAULT 4", "ALTER TABLE {} DROP pause", "TRUNCATE {}"]:
+            writer.both(change.format(table))
+            reader.both(QUERIES[0].format(table))
+
+
+def no_setting_is_needed(pair):
+    pair.both("CREATE TABLE large (id int PRIMARY KEY, kind int, page text); "
+              "INSERT INTO large SELECT g, g % 5, repeat(md5(g::text), 4) FROM generate_series(1, 12000) g")
+    pair.own("RESET cairn.cache_tables; ANALYZE large")
+    assert "Cached Scan" in str(pair.own("EXPLAIN SELECT max(kind) FROM large"))
+    assert "Cached Scan" not in str(pair.own("EXPLAIN SELECT * FROM large WHERE id < 50"))
+    assert pair.rows_from_cache("large") == 0
+    wait_until(lambda: pair.rows_from_cache("large") == 12000, "a repeated scan reads only segments")
+    assert pair.own("SELECT count(*) FROM cairn.column_cache WHERE source = 'large' AND column_number = 3") == [("0",)]
+    pair.both("UPDATE large SET kind = 9, page = 'new' WHERE id = 77")
+    pair.both("SELECT max(kind), max(page), min(page) FROM large")
+    pair.own("SET cairn.cache_tables = never")
+    assert pair.rows_from_cache("large") == 0
+
+
+def serializable_scans_conflict(first, second):
+    first.own("CREATE TABLE duty (id int PRIMARY KEY, on_call bool); INSERT INTO duty VALUES (1, true), (2, true)")
+    wait_until(lambda: "Rows From Cache" in str(first.own("EXPLAIN ANALYZE TABLE duty")), "the table is cached")
+    for pair, doctor in [(first, 1), (second, 2)]:
+        pair.own("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM duty WHERE on_call; "
+                 f"UPDATE duty SET on_call = false WHERE id = {doctor}")
+    assert [ask(pair.cairn, "COMMIT").sqlstate for pair in (first, second)] == [None, "40001"]
+
+
+def main():
+    for budget in [64 << 20, 64 << 10]:
+        options = [*DEFAULT_OPTIONS, *PATIENT, "--shards", "1", "--column-cache", str(budget)]
+        with Postgres(["fsync=off"]) as postgres, Cluster(sys.argv[1], 1, options) as cluster:
+            reader, old, writer = (Pair(postgres, cluster.port) for _ in range(3))
+            for pair in (reader, old):
+                pair.own("SET cairn.cache_tables = always")
+            changing_tables(reader, old, writer)
+            assert int(reader.own("SELECT sum(bytes) FROM cairn.column_cache")[0][0]) <= budget
+            if budget > 1 << 20:
+                serializable_scans_conflict(reader, old)
+                no_setting_is_needed(reader)
+
+
+if __name__ == "__main__":
+    main()
