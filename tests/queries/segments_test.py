@@ -18,11 +18,17 @@ ROWS = "SELECT g, nullif(g % 7, 3), (abs(g) * 7919 % 1009 - 500) * 1800000000000
        "FROM generate_series({}, {}) g"
 QUERIES = ["SELECT * FROM {} ORDER BY id + 0",
            "SELECT count(*) FROM {}",
-           "SELECT kind, count(*), sum(big), max(note) FROM {} WHERE day < timestamp '2020-01-20' GROUP BY 1 ORDER BY 1",
+           "SELECT kind, count(*), sum(big), max(note) FROM {} WHERE day < timestamp '2020-01-20' "
+           "GROUP BY 1 ORDER BY 1",
            "SELECT id FROM {} WHERE kind <> 0 AND 12 / kind > 3 AND flag IN ('a', 'b') ORDER BY id + 0",
            "SELECT id, price FROM {} WHERE 100 < id + 0 AND big >= 0 AND big < 4e18::bigint ORDER BY id + 0",
            "SELECT id FROM {} WHERE (kind IS NULL OR note LIKE '1%') AND tags[1] = 1 ORDER BY id + 0",
-           "SELECT count(*), sum(a.kind) FROM {0} a JOIN {0} b ON a.id = b.kind * 9 + 1 WHERE b.ratio < 3"]
+           "SELECT count(*), sum(a.kind) FROM {0} a JOIN {0} b ON a.id = b.kind * 9 + 1 WHERE b.ratio < 3",
+           "SELECT id FROM {0} a WHERE id % 90 = 1 AND ratio > 0 AND price > 0 AND "
+           "NOT EXISTS (SELECT FROM {0} b WHERE b.kind = a.id AND b.id <> a.id + 7) ORDER BY id + 0",
+           "SELECT count(*), count(a.id) FROM {0} a RIGHT JOIN {0} b ON a.big = b.big AND a.day = b.day WHERE b.id < 9",
+           "SELECT flag, sum(price * 3 - id + 0.125), sum(big * 1.5 + price) FROM {} WHERE price <> 'NaN' "
+           "GROUP BY 1 ORDER BY 1"]
 
 
 class Pair:
@@ -86,6 +92,23 @@ def changing_tables(reader, old, writer):
             reader.both(QUERIES[0].format(table))
 
 
+def narrowed_subqueries(pair):
+    """The subquery groups only the rows of the outer rows that pass, and a join's keys spare the scan most rows."""
+    pair.both("CREATE TABLE kinds AS SELECT g AS kind, g % 3 AS class FROM generate_series(0, 8) g")
+    pair.own("ANALYZE kinds")
+    query = "SELECT kind FROM kinds k WHERE class = 1 AND kind * 1500 > (SELECT {} FROM large WHERE kind = k.kind)"
+    for result, is_narrowed in [("0.5 * avg(id)", True), ("9000 / (count(*) - 1)", False)]:
+        pair.both(query.format(result) + " ORDER BY 1")
+        assert ("Semi Join" in str(pair.own("EXPLAIN " + query.format(result)))) == is_narrowed
+    pair.own("SET enable_nestloop = off")
+
+    def rows_scanned():
+        plan = str(pair.own("EXPLAIN ANALYZE SELECT count(*) FROM large JOIN kinds k ON id = k.kind"))
+        return int(re.search(r"Scan on large .*?actual time=\S+ rows=(\d+)", plan)[1])
+
+    wait_until(lambda: rows_scanned() < 2000, "the scan gives few rows")
+
+
 def no_setting_is_needed(pair):
     pair.both("CREATE TABLE large (id int PRIMARY KEY, kind int, page text); "
               "INSERT INTO large SELECT g, g % 5, repeat(md5(g::text), 4) FROM generate_series(1, 12000) g")
@@ -97,6 +120,7 @@ def no_setting_is_needed(pair):
     assert pair.own("SELECT count(*) FROM cairn.column_cache WHERE source = 'large' AND column_number = 3") == [("0",)]
     pair.both("UPDATE large SET kind = 9, page = 'new' WHERE id = 77")
     pair.both("SELECT max(kind), max(page), min(page) FROM large")
+    narrowed_subqueries(pair)
     pair.own("SET cairn.cache_tables = never")
     assert pair.rows_from_cache("large") == 0
 

@@ -225,6 +225,8 @@ static void transfer_options(struct transfer *transfer, struct plan *plan)
     NUMBER(plan->number);
     NUMBER(plan->width);
     NUMBER(plan->produces.count);
+    uint64_t rows = transfer_number(transfer, plan->rows < 1e18 ? (uint64_t)plan->rows : (uint64_t)1e18);
+    if (transfer->out == NULL) plan->rows = (double)rows;
 }
 
 static void transfer_plan(struct transfer *transfer, struct plan **place, size_t operator_count)

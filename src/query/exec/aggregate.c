@@ -248,6 +248,7 @@ static bool find_groups(struct aggregate_state *state, size_t set, const struct 
     struct arena_mark mark = arena_mark(&op->scratch); /* there may be thousands of sets */
     const struct value **keys = key_columns(state, set, in);
     const uint32_t *hashes = row_table_find_all(state->groups, keys, in->count, &op->scratch, groups);
+    bool is_integer = state->groups->index.key_count == 1 && state->groups->index.representations[0] == REPR_INTEGER;
     for (size_t r = 0, count = in->count; r < count; r++) {
         if (sets != NULL && (size_t)sets[r].i != set) {
             groups[r] = NO_ROW;
@@ -258,6 +259,11 @@ static bool find_groups(struct aggregate_state *state, size_t set, const struct 
             batch_read_row(in->columns, width, r, aside);
             aside[width] = value_int((int64_t)set);
             if (!spill_parts_add(op, &state->parts, 0, hashes[r], aside, width + 1)) return false;
+            continue;
+        }
+        if (is_integer && r != 0 && groups[r - 1] != NO_ROW && !keys[0][r].null && !keys[0][r - 1].null &&
+            keys[0][r].i == keys[0][r - 1].i) { /* rows often come in the order of their key */
+            groups[r] = groups[r - 1];
             continue;
         }
         batch_read_row(keys, state->groups->index.key_count, r, row);

@@ -4,11 +4,23 @@
  * Left rows are matched against a table of right rows. The methods differ only in how often that table is filled: a
  * hash join fills it once, a lookup join for each left batch, and a lateral join for each left row.
  *
- * If a hash join's table becomes full, both inputs are divided by their keys, and the parts are joined one by one. */
+ * If a hash join's table becomes full, both inputs are divided by their keys, and the parts are joined one by one.
+ *
+ * A hash join gives the keys of its table to the scan on its left (key_filter.h). If the left side is much the smaller, as it may
+ * be in a semi or anti join, the join reads it ahead and gives its keys to the scan on its right. */
 #include "query/exec/join_table.h"
+#include "query/exec/key_filter.h"
 #include "query/exec/spill.h"
 
 #define DIVISIONS_MAX 5 /* a part that is still too large has too many rows of one key */
+
+/* Left rows that were read before the table was filled. */
+struct rows_ahead {
+    struct row_table *table; /* NULL: none were */
+    size_t given;
+    struct batch last; /* the input's own, which did not fit */
+    struct arena arena;
+};
 
 struct join_state {
     struct exec_operator base;
@@ -16,6 +28,8 @@ struct join_state {
     struct join_table right;
     size_t *right_slots; /* for each column of that table, its place in the right input */
     bool filled;
+    bool has_filtered; /* one of its inputs, or has tried to */
+    struct rows_ahead ahead;
     struct arena left_arena; /* for the left batch */
     struct batch left;
     const struct value **left_keys;
@@ -77,6 +91,8 @@ static bool join_start(struct exec_operator *op)
     state->left.count = state->left_row = state->unmatched_position = state->ask = 0;
     state->outer_rows.row = state->outer_rows.count = 0;
     state->left_ended = false;
+    if (state->ahead.table != NULL) row_table_clear(state->ahead.table);
+    state->ahead.table = NULL;
     return true;
 }
 
@@ -91,8 +107,83 @@ static bool eval_keys(struct join_state *state, size_t side, const struct batch 
 
 static bool pull_left(struct join_state *state, size_t wanted, struct batch *out)
 {
-    return spill_parts_input(&state->base, &state->parts, 0, state->left_width, wanted, out);
+    struct rows_ahead *ahead = &state->ahead;
+    if (ahead->table != NULL && ahead->given < ahead->table->count) {
+        arena_reset(&ahead->arena);
+        out->columns = ARENA_ARRAY(&ahead->arena, const struct value *, state->left_width);
+        row_table_give(ahead->table, state->left_width, &ahead->given, wanted, &ahead->arena, out);
+        return true;
+    }
+    if (ahead->table == NULL) return spill_parts_input(&state->base, &state->parts, 0, state->left_width, wanted, out);
+    row_table_clear(ahead->table);
+    ahead->table = NULL;
+    *out = ahead->last;
+    return true;
 }
+
+/* ---- filters for the scans below ---- */
+
+static size_t batch_bytes(const struct batch *batch, size_t width)
+{
+    size_t bytes = batch->count * width * sizeof(struct value);
+    for (size_t c = 0; c < width; c++)
+        for (size_t r = 0; r < batch->count; r++) bytes += batch->columns[c][r].n;
+    return bytes;
+}
+
+/* Stops early, with rows in ahead.last, if they are more than was expected or than fit. */
+static bool read_left_ahead(struct join_state *state)
+{
+    struct exec_operator *op = &state->base;
+    struct rows_ahead *ahead = &state->ahead;
+    struct row_table *table = ahead->table = row_table_new(op->execution, state->left_width, 0);
+    table->memory_kind = MEMORY_SPILLABLE;
+    for (;;) {
+        if (!exec_input(op, 0, BATCH_ROWS, &ahead->last)) return false;
+        size_t bytes = table->arena.bytes + batch_bytes(&ahead->last, state->left_width);
+        if (ahead->last.count == 0 || (double)table->count > op->plan->inputs[1]->rows / 2 ||
+            bytes > op->execution->memory.bytes_max / 8 || row_table_is_full(table))
+            return true;
+        if (!row_table_add_batch(table, &ahead->last, NULL)) return false;
+    }
+}
+
+static bool filter_right_scan(struct join_state *state)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan *plan = op->plan;
+    if (state->has_filtered || state->filled || keeps_right(plan) || plan->inputs[0]->rows * 4 > plan->inputs[1]->rows)
+        return true;
+    for (size_t k = 0; k < state->key_count; k++) {
+        const struct expr *own = expr_strip_casts(plan->exprs.items[2 * k]);
+        struct key_filter filter;
+        if (own->kind != EXPR_INPUT || !key_filter_find(op, 1, k, &filter)) continue;
+        if (!state->has_filtered && !read_left_ahead(state)) return false;
+        state->has_filtered = true;
+        const struct row_table *table = state->ahead.table;
+        struct filter_keys keys = {NULL, table->rows, (size_t)own->slot, table->count};
+        if (state->ahead.last.count == 0 && !key_filter_push(op, filter, keys)) return false;
+    }
+    return true;
+}
+
+/* The table has all right rows. */
+static bool filter_left_scan(struct join_state *state)
+{
+    const struct plan *plan = state->base.plan;
+    if (state->has_filtered || (plan->join != JOIN_INNER && plan->join != JOIN_SEMI && plan->join != JOIN_RIGHT))
+        return true;
+    state->has_filtered = true;
+    for (size_t k = 0; k < state->key_count; k++) {
+        struct key_filter filter;
+        size_t count = state->right.count;
+        struct filter_keys keys = {count != 0 ? state->right.keys + k : NULL, NULL, state->key_count, count};
+        if (key_filter_find(&state->base, 0, k, &filter) && !key_filter_push(&state->base, filter, keys)) return false;
+    }
+    return true;
+}
+
+/* ---- the right side ---- */
 
 /* Right rows as the table and the parts on disk have them: their keys, and then the columns that are kept. */
 static bool pull_right(struct join_state *state, struct batch *out)
@@ -169,7 +260,7 @@ static bool fill_right(struct join_state *state)
         if (divisible && join_table_is_full(&state->right)) return divide(state);
     }
     state->filled = join_table_index(&state->right);
-    return state->filled;
+    return state->filled && (state->parts.current.depth != 0 || filter_left_scan(state));
 }
 
 static bool next_part(struct join_state *state, bool *out_found)
@@ -182,6 +273,8 @@ static bool next_part(struct join_state *state, bool *out_found)
     state->filled = state->left_ended = false;
     return true;
 }
+
+/* ---- the left side ---- */
 
 /* Takes the left rows by the batch, so that the right side's scans can look ahead. */
 static bool next_lateral_batch(struct join_state *state)
@@ -244,6 +337,7 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
 {
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
+    if (state->ask == 0 && wanted >= BATCH_ROWS && !filter_right_scan(state)) return false;
     state->ask = state->ask == 0 ? wanted : MAX(wanted, exec_ask_more(plan, state->ask));
     if (!(plan->method == JOIN_LATERAL ? next_lateral_row(state) : pull_left(state, state->ask, &state->left)))
         return false;
@@ -262,6 +356,8 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     state->left_ended |= gives_nothing(state);
     return true;
 }
+
+/* ---- pairs ---- */
 
 /* Pairs left rows with the right rows that have their keys, until there are `limit`. */
 static void find_candidates(struct join_state *state, size_t limit, struct pairs *pairs)
@@ -441,6 +537,7 @@ static void join_close(struct exec_operator *op)
     struct join_state *state = (struct join_state *)op;
     if (state->right.execution != NULL) join_table_clear(&state->right);
     arena_deinit(&state->left_arena);
+    arena_deinit(&state->ahead.arena);
     spill_parts_clear(op, &state->parts);
 }
 

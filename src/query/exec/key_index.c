@@ -17,19 +17,41 @@ enum {
 
 /* ---- keys ---- */
 
-static inline uint64_t hash_key(enum representation representation, struct value key, uint64_t seed)
+enum { SHORT_KEY_BYTES = 7 };
+
+static inline struct bytes text_of(enum representation representation, struct value key)
 {
-    if (representation == REPR_INTEGER && !key.null) return hash_u64((uint64_t)key.i ^ seed);
-    if (representation == REPR_BYTES && !key.null) return hash64(value_view(key), seed);
-    return value_hash_as(representation, key, seed);
+    while (representation == REPR_PADDED && key.n != 0 && key.p[key.n - 1] == ' ') key.n--;
+    return value_view(key);
 }
 
-static inline bool same_key(enum representation representation, struct value a, struct value b)
+/* A text of up to SHORT_KEY_BYTES, with its length. */
+static inline uint64_t word_of(struct bytes text)
+{
+    uint64_t word = text.n;
+    for (size_t i = 0; i < text.n; i++) word = word << 8 | text.p[i];
+    return word;
+}
+
+__attribute__((always_inline)) static inline uint64_t hash_key(enum representation representation, struct value key,
+                                                               uint64_t seed)
+{
+    if (representation == REPR_INTEGER && !key.null) return hash_u64((uint64_t)key.i ^ seed);
+    if ((representation != REPR_BYTES && representation != REPR_PADDED) || key.null)
+        return value_hash_as(representation, key, seed);
+    struct bytes text = text_of(representation, key);
+    return text.n <= SHORT_KEY_BYTES ? hash_u64(word_of(text) ^ seed) : hash64(text, seed);
+}
+
+__attribute__((always_inline)) static inline bool same_key(enum representation representation, struct value a,
+                                                           struct value b)
 {
     if (a.null || b.null) return a.null == b.null;
     if (representation == REPR_INTEGER) return a.i == b.i;
-    if (representation == REPR_BYTES) return bytes_equal(bytes_of(a.p, a.n), bytes_of(b.p, b.n));
-    return value_compare_as(representation, a, b) == 0;
+    if (representation != REPR_BYTES && representation != REPR_PADDED)
+        return value_compare_as(representation, a, b) == 0;
+    struct bytes x = text_of(representation, a), y = text_of(representation, b);
+    return x.n == y.n && (x.n <= SHORT_KEY_BYTES ? word_of(x) == word_of(y) : memcmp(x.p, y.p, x.n) == 0);
 }
 
 static bool same_keys(const struct key_index *index, const struct value *a, const struct value *b)
@@ -61,8 +83,9 @@ uint32_t key_index_hash(const struct key_index *index, const struct value *keys)
     return hash;
 }
 
-static inline void hash_column(enum representation representation, const struct value *column, size_t count,
-                               uint64_t seed, uint32_t *hashes)
+__attribute__((always_inline)) static inline void hash_column(enum representation representation,
+                                                              const struct value *column, size_t count, uint64_t seed,
+                                                              uint32_t *hashes)
 {
     for (size_t r = 0; r < count; r++)
         hashes[r] = (uint32_t)hash_key(representation, column[r], seed + ((uint64_t)hashes[r] << 32));
@@ -185,7 +208,8 @@ static void search_again(const struct batch_search *search, size_t r)
     search->rows[r] = slot_of(search->index, search->stored, search->one_row, search->hashes[r])->row;
 }
 
-static inline void check_column(enum representation representation, const struct batch_search *search, size_t key)
+__attribute__((always_inline)) static inline void check_column(enum representation representation,
+                                                               const struct batch_search *search, size_t key)
 {
     const struct value *column = search->keys[key], **found = search->found;
     for (size_t r = 0, count = search->count; r < count; r++)

@@ -12,7 +12,7 @@
 
 enum { PADDING_BYTES = 8, ROWS_AT_ONCE = 1024 };
 
-struct packed_column {
+struct packed_field {
     int64_t low, high; /* low > high while it has had only NULLs */
     int16_t scale;
     size_t offset; /* in a row */
@@ -20,7 +20,7 @@ struct packed_column {
 };
 
 /* Takes in every `stride`th value. False if the column can't be packed. */
-static bool widen_range(struct packed_column *column, const struct value *values, size_t stride, size_t count)
+static bool widen_range(struct packed_field *column, const struct value *values, size_t stride, size_t count)
 {
     int64_t low = column->low, high = column->high;
     for (size_t r = 0; r < count; r++) {
@@ -38,7 +38,7 @@ static bool widen_range(struct packed_column *column, const struct value *values
 
 static void lay_out(struct packed_rows *packed, size_t width)
 {
-    for (struct packed_column *column = packed->columns; column < packed->columns + width; column++) {
+    for (struct packed_field *column = packed->columns; column < packed->columns + width; column++) {
         uint64_t code_max = column->low <= column->high ? (uint64_t)column->high - (uint64_t)column->low + 1 : 0;
         column->offset = packed->row_bytes;
         for (; column->mask < code_max; packed->row_bytes++) column->mask = column->mask << 8 | 0xff;
@@ -48,7 +48,7 @@ static void lay_out(struct packed_rows *packed, size_t width)
 static void put_rows(const struct packed_rows *packed, const struct value *values, size_t width, size_t count,
                      uint8_t *out)
 {
-    const struct packed_column *columns = packed->columns;
+    const struct packed_field *columns = packed->columns;
     for (size_t r = 0, row_bytes = packed->row_bytes; r < count; r++, out += row_bytes)
         for (size_t c = 0; c < width; c++, values++)
             put_u64(out + columns[c].offset, values->null ? 0 : (uint64_t)values->i - (uint64_t)columns[c].low + 1);
@@ -59,7 +59,7 @@ bool packed_rows_fill(struct packed_rows *packed, struct evaluator *evaluator, c
 {
     ASSERT(packed->columns == NULL);
     packed->columns = mem_alloc(width * sizeof *packed->columns);
-    for (size_t c = 0; c < width; c++) packed->columns[c] = (struct packed_column){INT64_MAX, INT64_MIN};
+    for (size_t c = 0; c < width; c++) packed->columns[c] = (struct packed_field){INT64_MAX, INT64_MIN};
     for (size_t first = 0; first < row_count; first += ROWS_AT_ONCE) {
         size_t count = MIN(ROWS_AT_ONCE, row_count - first);
         for (size_t c = 0; c < width; c++)
@@ -79,7 +79,7 @@ bool packed_rows_fill(struct packed_rows *packed, struct evaluator *evaluator, c
 void packed_rows_gather(const struct packed_rows *packed, size_t column, const uint32_t *rows, size_t count,
                         struct value *out)
 {
-    struct packed_column layout = packed->columns[column];
+    struct packed_field layout = packed->columns[column];
     const uint8_t *bytes = packed->bytes + layout.offset;
     size_t row_bytes = packed->row_bytes;
     for (size_t i = 0; i < count; i++) {

@@ -13,7 +13,7 @@
 struct packed_rows {
     uint8_t *bytes; /* NULL if no rows are packed */
     size_t row_bytes;
-    struct packed_column *columns;
+    struct packed_field *columns;
 };
 
 /* `values` has the rows one after another. They stay unpacked, which is no error, if a value points at bytes, or if the

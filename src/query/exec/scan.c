@@ -35,6 +35,11 @@ void scan_set_join_keys(struct execution *execution, const struct plan *scan, co
     exec_rewind(execution, scan);
 }
 
+void scan_add_key_filter(struct execution *execution, struct key_filter *filter)
+{
+    segment_rows_add_filter(&((struct scan_state *)exec_operator_of(execution, filter->scan))->segment, filter);
+}
+
 static void end_run(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;

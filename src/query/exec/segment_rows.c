@@ -145,6 +145,31 @@ static bool apply_if_possible(struct exec_operator *op, struct segment_rows *sta
     return false;
 }
 
+static void apply_key_filter(struct segment_rows *state, const struct key_filter *filter)
+{
+    if (state->count == 0) return;
+    const struct packed_column *column = column_of(state, filter->column);
+    const struct value *others = others_of(state, filter->column);
+    size_t own_count = column->dictionary_count, count = own_count + state->view.changes.count;
+    if (column->dictionary == NULL) {
+        state->count = packed_column_keep_integers(column, others, &filter->keys, state->rows, state->count);
+        return;
+    }
+    bool *passes = arena_alloc(&state->arena, count);
+    for (size_t i = 0; i < count; i++) {
+        struct value value = i < own_count ? column->dictionary[i] : others[i - own_count];
+        passes[i] = !value.null && integer_set_has(&filter->keys, value.i);
+    }
+    state->count = packed_column_keep_codes(column, passes, state->rows, state->count);
+}
+
+void segment_rows_add_filter(struct segment_rows *state, struct key_filter *filter)
+{
+    filter->next = state->key_filters;
+    state->key_filters = filter;
+    apply_key_filter(state, filter);
+}
+
 bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, struct segment_view view,
                         size_t *out_read)
 {
@@ -154,6 +179,8 @@ bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, st
     state->others = ARENA_ARRAY(&state->arena, const struct value *, op->plan->width);
     state->rows = arena_alloc(&state->arena, (segment_view_rows_max(&view) + 1) * sizeof *state->rows);
     *out_read = state->count = segment_view_list(&view, state->rows);
+    for (const struct key_filter *filter = state->key_filters; filter != NULL; filter = filter->next)
+        apply_key_filter(state, filter);
     for (size_t i = 0; i < state->condition_count; i++) {
         state->conditions[i].is_done = false;
         if (!apply_if_possible(op, state, &state->conditions[i])) return false;

@@ -8,19 +8,12 @@
 #define CAIRN_QUERY_EXEC_SEGMENT_ROWS_H
 
 #include "query/column/segment.h"
-#include "query/exec/operator.h"
-
-/* A join above the scan has no use for a row whose value in this column is not in the set. */
-struct key_filter {
-    struct key_filter *next;
-    size_t column;
-    const struct integer_set *keys; /* NULL: not at present */
-};
+#include "query/exec/key_filter.h"
 
 struct segment_rows {
     struct scan_condition *conditions; /* the parts of the filter; NULL until the first segment */
     size_t condition_count;
-    struct key_filter *key_filters; /* the joins' own */
+    struct key_filter *key_filters; /* of the joins above */
     struct segment_view view;
     struct arena arena;          /* for this view */
     const struct value **others; /* by column: segment_view_others, once it was needed */
@@ -33,6 +26,7 @@ bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, st
                         size_t *out_read);
 /* Takes up to `wanted` of state->count rows. The batch may be empty. */
 bool segment_rows_next(struct exec_operator *op, struct segment_rows *state, size_t wanted, struct batch *out);
+void segment_rows_add_filter(struct segment_rows *state, struct key_filter *filter);
 void segment_rows_clear(struct segment_rows *state);
 
 #endif

@@ -248,7 +248,9 @@ static size_t compare_columns(const struct expr *expr, const struct value *const
             continue;
         }
         if ((bytes += a.n) > HEAVY_INPUT_BYTES) return i;
-        int order = representation == REPR_INTEGER ? (a.i > b.i) - (a.i < b.i) : value_compare_as(representation, a, b);
+        bool are_integers = representation == REPR_INTEGER ||
+                            (representation == REPR_NUMERIC && (a.n | b.n) == 0 && a.scale == b.scale && a.scale >= 0);
+        int order = are_integers ? (a.i > b.i) - (a.i < b.i) : value_compare_as(representation, a, b);
         out[i] = value_bool((mask >> (1 + (order > 0) - (order < 0)) & 1) != 0);
     }
     return count;

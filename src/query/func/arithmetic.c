@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <math.h>
 
+#include "base/status.h"
 #include "query/func/func_internal.h"
 #include "query/value/numeric.h"
 
@@ -109,14 +110,49 @@ static bool numeric_binary(struct call *call, const struct value *args, struct v
     }
 }
 
-static bool numeric_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+/* Without a call, for finite numbers while 64 bits are enough. */
+__attribute__((always_inline)) static inline bool short_operation(int symbol, struct value a, struct value b,
+                                                                  struct value *out)
 {
+    static const int64_t powers[] = {1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000};
+    int64_t result;
+    if ((a.n | b.n) != 0 || a.null || b.null || (size_t)(a.scale | b.scale) >= 2 * ARRAY_COUNT(powers)) return false;
+    if (symbol == '*') {
+        if (__builtin_mul_overflow(a.i, b.i, &result)) return false;
+        *out = numeric_short(result, a.scale + b.scale);
+        return true;
+    }
+    int scale = MAX(a.scale, b.scale), shift = scale - MIN(a.scale, b.scale);
+    if ((size_t)shift >= ARRAY_COUNT(powers) ||
+        __builtin_mul_overflow(a.i, a.scale < scale ? powers[shift] : 1, &a.i) ||
+        __builtin_mul_overflow(b.i, b.scale < scale ? powers[shift] : 1, &b.i) ||
+        (symbol == '+' ? __builtin_add_overflow(a.i, b.i, &result) : __builtin_sub_overflow(a.i, b.i, &result)))
+        return false;
+    *out = numeric_short(result, scale);
+    return true;
+}
+
+/* `symbol` is a constant, or 0 for an operator that always needs a call. */
+__attribute__((always_inline)) static inline bool
+numeric_rows(struct call *call, int symbol, const struct value *const *columns, size_t count, struct value *out)
+{
+    const struct value *left = columns[0], *right = columns[1];
     for (size_t i = 0; i < count; i++) {
-        struct value args[] = {columns[0][i], columns[1][i]};
-        if (args[0].null || args[1].null) out[i] = value_null();
-        else if (!numeric_binary(call, args, &out[i])) return false;
+        if (symbol != 0 && short_operation(symbol, left[i], right[i], &out[i])) continue;
+        if (left[i].null || right[i].null) out[i] = value_null();
+        else if (!numeric_binary(call, (struct value[]){left[i], right[i]}, &out[i])) return false;
     }
     return true;
+}
+
+static bool numeric_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+{
+    switch (call->function->variant) {
+    case '+': return numeric_rows(call, '+', columns, count, out);
+    case '-': return numeric_rows(call, '-', columns, count, out);
+    case '*': return numeric_rows(call, '*', columns, count, out);
+    default: return numeric_rows(call, 0, columns, count, out);
+    }
 }
 
 static bool unchanged(struct call *call, const struct value *args, struct value *out) { return give(out, args[0]); }

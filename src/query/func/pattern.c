@@ -42,6 +42,10 @@ static bool like(struct call *call, const struct value *args, struct value *out)
         if (retry_next == 0) break;
         at = retry_at += binary ? 1 : utf8_width(text.p[retry_at]);
         next = retry_next;
+        uint8_t first = pattern.p[next];
+        if (fold || first == '%' || first == '_' || first == '\\' || at >= text.n) continue;
+        const uint8_t *found = memchr(text.p + at, first, text.n - at); /* it is the first byte of a character */
+        at = retry_at = found != NULL ? (size_t)(found - text.p) : text.n;
     }
     while (next < pattern.n && pattern.p[next] == '%') next++;
     return give(out, value_bool((at == text.n && next == pattern.n) != ((call->function->variant & NEGATED) != 0)));

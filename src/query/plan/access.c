@@ -17,7 +17,7 @@
 #define COST_COVERED_ROW      1.2    /* such an entry alone */
 #define COST_RANGE_LOOKUP     30.0   /* a scan for one row of a join, which opens an iterator of its own */
 #define COST_NAME_SEARCH      100.0  /* a pass over the names of all objects */
-#define COST_CACHED_SCAN      5000.0 /* asking for the changes, and the risk that segments must be made first */
+#define COST_CACHED_SCAN      8000.0 /* asking for the changes, and the risk that segments must be made first */
 #define ROWS_WORTH_CACHING    10000.0
 #define RANGES_OF_LISTS_MAX   256.0 /* for the combinations of several IN lists */
 #define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */

@@ -294,11 +294,21 @@ static bool are_bounds(struct builder *builder, const struct expr *lower, const 
     return bounded[0]->columns.count != 0 && expr_equal(builder, bounded[0], bounded[1]);
 }
 
+/* As `shipped < received`, which is no narrow range. */
+static bool compares_within_row(struct planner *planner, const struct expr *condition)
+{
+    if (expr_comparison(condition) == COMPARE_NONE) return false;
+    const struct column_info *a = stored_column(planner, condition->args[0]),
+                             *b = stored_column(planner, condition->args[1]);
+    return a != NULL && b != NULL && a->relation == b->relation && a->table == b->table;
+}
+
 /* For a condition that the statistics can't place: whether another such bounds the same expression from above. */
 static bool begins_unknown_range(struct planner *planner, struct expr *const *conditions, size_t count, size_t lower,
                                  struct column_set own)
 {
     struct value_range known;
+    if (compares_within_row(planner, conditions[lower])) return false;
     for (size_t i = 0; i < count && count <= PAIRED_CONDITIONS_MAX; i++)
         if (i != lower && are_bounds(planner->builder, conditions[lower], conditions[i]) &&
             !as_value_range(planner, conditions[i], own, &known))

@@ -185,8 +185,11 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
         choice.method = JOIN_LATERAL;
         choice.cost = left_rows * right->physical->cost;
     } else {
+        /* A scan of segments is told the keys of a smaller side, and drops the other rows at little cost. */
+        bool is_filtered = choice.keys.count != 0 && left_rows < right_rows && right->physical->kind == PLAN_SCAN &&
+                           right->physical->scan->caching != NOT_CACHED;
         choice.cost = right->physical->cost + fmin(left_rows, right_rows) * COST_KEPT_ROW +
-                      fmax(left_rows, right_rows) * COST_OPERATOR;
+                      fmax(left_rows, right_rows) * (is_filtered ? COST_CACHED_ROW : COST_OPERATOR);
         if (choice.keys.count != 0 && planner->settings->hash_join_disabled) choice.cost += COST_DISABLED;
         if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, left_rows, right, &choice);
     }

@@ -6,7 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "query/plan/planner_internal.h"
+#include "query/plan/narrowing.h"
 
 #define SEARCH_BUDGET       2000 /* about how many joins are estimated, beyond those of the first order */
 #define EARLY_FIRSTS_MAX    4    /* tables that are tried as the first below a LIMIT without an order */
@@ -219,6 +219,64 @@ static void distribute_conditions(struct region *region)
     }
 }
 
+/* Adds the conditions that can be checked a second time, on these columns alone. */
+static void add_repeatable(struct builder *builder, struct expr_list conditions, struct column_set columns,
+                           struct expr_list *out)
+{
+    for (size_t i = 0; i < conditions.count; i++)
+        if ((conditions.items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0 &&
+            column_set_within(conditions.items[i]->columns, columns))
+            expr_list_add(builder, out, conditions.items[i]);
+}
+
+/* The rows of a member that pass its conditions, joined with those of its neighbours that have conditions too. */
+static struct plan *rows_that_ask(struct region *region, size_t member)
+{
+    struct builder *builder = region->planner->builder;
+    const struct member *own = &region->members[member];
+    struct plan *plan = (struct plan *)own->side.logical;
+    struct expr_list conditions = {0};
+    add_repeatable(builder, own->side.conditions, plan->outputs, &conditions);
+    for (size_t i = 0; i < own->links.count; i++) {
+        struct link *link = &region->links[own->links.ids[i]];
+        const struct join_side *other =
+            &region->members[link->members.ids[(size_t)link->members.ids[0] == member]].side;
+        struct plan *rows = other->logical->kind == PLAN_UNIQUE ? other->logical->inputs[0]
+                                                                : (struct plan *)other->logical;
+        if (link->members.count != 2 || expr_comparison(link->condition) != COMPARE_EQ ||
+            (link->condition->flags & EXPR_HAS_SUBQUERY) != 0 || !can_read_again(rows) ||
+            (rows->kind == PLAN_SCAN && other->conditions.count == 0))
+            continue;
+        if (!column_set_overlaps(plan->outputs, rows->outputs)) {
+            plan = plan_join(builder, JOIN_INNER, plan, rows, NULL);
+            add_repeatable(builder, other->conditions, rows->outputs, &conditions);
+        }
+        add_repeatable(builder, (struct expr_list){&link->condition, 1}, plan->outputs, &conditions);
+    }
+    return conditions.count != 0 ? plan_filter(builder, plan, join_conditions(builder, conditions)) : NULL;
+}
+
+static void narrow_condition(struct region *region, struct expr **condition)
+{
+    const struct subquery *subquery = narrowable_subquery(*condition);
+    if (subquery == NULL || region->planner->statement == NULL || region->planner->statement->is_volatile) return;
+    for (size_t m = 0; m < region->member_count; m++) {
+        const struct plan *logical = region->members[m].side.logical;
+        if (!column_set_within(subquery->outer, logical->outputs) || !can_read_again(logical)) continue;
+        struct plan *asking = rows_that_ask(region, m);
+        if (asking != NULL) *condition = narrow_subquery(region->planner, *condition, asking);
+        return;
+    }
+}
+
+static void narrow_subqueries(struct region *region)
+{
+    for (size_t i = 0; i < region->link_count; i++) narrow_condition(region, &region->links[i].condition);
+    for (size_t m = 0; m < region->member_count; m++)
+        for (size_t i = 0; i < region->members[m].side.conditions.count; i++)
+            narrow_condition(region, &region->members[m].side.conditions.items[i]);
+}
+
 /* ---- the order ---- */
 
 static bool all_joined(const struct region *region, struct column_list members, size_t but)
@@ -415,6 +473,7 @@ static struct plan *plan_region(struct planner *planner, const struct plan *logi
     struct region region = {planner, .conditions = {conditions.items, conditions.count}, .flipped = flipped};
     gather(&region, logical, true);
     distribute_conditions(&region);
+    narrow_subqueries(&region);
     *out_flexible_count = region.flexible_count;
     if (planner->builder->failed) return plan_one_row(planner->builder);
     struct plan *joined = join_members(&region, goal), *plan = apply_existences(&region, joined);

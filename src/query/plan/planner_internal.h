@@ -11,7 +11,7 @@
 /* Costs count rows read in order from storage. */
 #define COST_ROUND_TRIP    20.0
 #define COST_KEY_FETCH     3.0  /* one of many whole keys that are fetched together */
-#define COST_CACHED_ROW    0.05 /* a row of a column segment */
+#define COST_CACHED_ROW    0.02 /* a row of a column segment */
 #define COST_OPERATOR      0.1  /* a row that passes an operator */
 #define COST_KEPT_ROW      0.3  /* a row that is hashed or sorted */
 #define COST_RUN           20.0 /* one run of a correlated plan, besides what its operators cost */

@@ -1,0 +1,35 @@
+/* key_filter.h - a hash join tells the scan below one side which keys the other side has.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    a scan of column segments then drops most rows without a partner before it unpacks them. It may keep any row.
+ * Ownership:  a filter lives as long as the execution, so the other side must give the same keys in each run.
+ * Errors:     false, with the evaluator's error filled. */
+#ifndef CAIRN_QUERY_EXEC_KEY_FILTER_H
+#define CAIRN_QUERY_EXEC_KEY_FILTER_H
+
+#include "query/column/packed_column.h"
+#include "query/exec/operator.h"
+
+struct key_filter {
+    struct key_filter *next; /* of the same scan */
+    const struct plan *scan;
+    size_t column;
+    struct integer_set keys;
+};
+
+/* Finds the scan whose column becomes key `key` of input `side` of a join, and without whose row the join would get no other
+ * rows with other keys. False if there is none that a filter can serve. */
+bool key_filter_find(struct exec_operator *join, size_t side, size_t key, struct key_filter *out);
+
+/* The values of one key: that of row n is at values[n * stride], or if `rows` is not NULL at rows[n][stride]. */
+struct filter_keys {
+    const struct value *values;
+    struct value *const *rows;
+    size_t stride, count;
+};
+/* Completes a copy of the filter, and gives it to its scan. */
+bool key_filter_push(struct exec_operator *join, struct key_filter filter, struct filter_keys keys);
+
+void scan_add_key_filter(struct execution *execution, struct key_filter *filter); /* scan.c */
+
+#endif
