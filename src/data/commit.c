@@ -712,7 +712,8 @@ static void finish(struct commit *c, enum status st)
         const struct range_check *range = &BUF_ITEMS(c->txn->ranges, struct range_check)[i];
         if (range->kind == ITEM_GUARDED) data_note_guarded(d, range->table, c->commit_ts);
     }
-    if (c->txn->resolves_first || d->stopping || (c->large && !may_be_written_later(c))) resolution_run(&r);
+    if (c->txn->resolves_first || d->stopping || (c->large && !may_be_written_later(c)))
+        c->txn->unresolved = !resolution_run(&r);
     else if (c->large) resolution_start_large(&r);
     else if (r.participants.n != 0) resolution_start(&r);
     forget_sites_of_participants(c, st == ST_OK);
@@ -724,6 +725,14 @@ static void commit_deinit(struct commit *c)
     buf_deinit(&c->participants);
     buf_deinit(&c->pieces);
     buf_deinit(&c->locked_key);
+}
+
+static void await_participants(const struct commit *c)
+{
+    for (size_t i = 0; i < participant_count(c); i++) {
+        const struct participant *p = participant(c, i);
+        if (p->writes) all_replicas_add(c->txn, &p->table, &p->lo, &p->hi);
+    }
 }
 
 enum status commit_logged(struct data_session *s, struct error *err)
@@ -739,6 +748,7 @@ enum status commit_logged(struct data_session *s, struct error *err)
         st = prepare_to_retry(&c, attempts, err);
     }
     finish(&c, st);
+    if (st == ST_OK && t->awaited.n != 0) await_participants(&c);
     commit_deinit(&c);
     return st;
 }

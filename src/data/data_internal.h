@@ -120,6 +120,9 @@ struct txn {
     struct remote_views *views; /* data_run's; NULL: it was not used */
     struct list cursors;
 
+    struct buf awaited; /* all_replicas.c: the spans whose replicas the commit waits for; empty: it does not */
+    bool unresolved;    /* its commit has waited for the participants, and one did not answer */
+
     bool holds_locks;       /* that its commit must have confirmed */
     struct buf range_locks; /* struct range_check: one for each partition that has granted a range */
     struct buf lenders;     /* struct data_session *: see txn_rely_on_locks */
@@ -350,6 +353,11 @@ void submitted_begin(struct data_session *s, const struct request *r); /* sets t
 void submitted_end(const struct data_session *s, struct request *r, enum status st, const struct error *err,
                    struct bytes result);
 void mset_submit(struct data *d, struct request *r);
+
+/* ---- all_replicas.c ---- */
+
+void all_replicas_add(struct txn *t, const struct table_ref *table, const struct point *lo, const struct point *hi);
+enum status all_replicas_await(struct data_session *s, struct error *err); /* after the commit */
 
 /* ---- commit.c ---- */
 

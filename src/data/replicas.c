@@ -4,7 +4,10 @@
 
 #include "base/mem.h"
 #include "data/data_internal.h"
+#include "data/transfer.h"
+#include "model/catalog/catalog.h"
 #include "model/result.h"
+#include "session/admin/table_change.h"
 
 #define ROUND_NS NS_PER_S /* of one request; between two, a cancel or a stop is noticed */
 
@@ -50,4 +53,19 @@ enum status data_await_replicas(struct data_session *s, uint32_t table, unsigned
         if (count > all[i].replica_count / 2u + 1) st = await_partition(s, table, all[i].lo, count, deadline_ns, err);
     mem_free(all);
     return st;
+}
+
+enum status data_want_replicas(struct data_session *s, uint32_t table, unsigned count, unsigned former_count,
+                               struct error *err)
+{
+    const struct catalog_table *found = gate_table(s->data->gate, table);
+    ASSERT(count <= TABLE_REPLICAS_MAX);
+    if (found == NULL) return table_unknown(s->data, table, err);
+    unsigned has = found->is.replicas, usual = gate_table(s->data->gate, TABLE_DEFAULT)->is.replicas;
+    unsigned wanted = MAX(count, has == former_count ? MIN(has, usual) : has);
+    if (wanted == has) return ST_OK;
+    struct table_change change = {
+        .verb = TABLE_ALTER, .definition = found->is, .given = 1u << TABLE_OPTION_REPLICAS, .if_epoch = found->epoch};
+    change.definition.replicas = (uint8_t)wanted;
+    return data_change_table(s, &change, err);
 }

@@ -366,6 +366,7 @@ void txn_end(struct data_session *s)
     }
     buf_deinit(&t->range_locks);
     buf_deinit(&t->lenders);
+    buf_deinit(&t->awaited);
     drop_guards_after(t, 0);
     remote_views_free(t->views);
     buf_deinit(&t->tables);
@@ -485,6 +486,7 @@ enum status txn_commit(struct data_session *s, struct error *err)
     if (s->txn->wrote) snapshot_share_time(s);
     enum status st = commit(s, err);
     if (st == ST_OK && s->txn->wrote) snapshot_share_time(s);
+    if (st == ST_OK && s->txn->awaited.n != 0) st = all_replicas_await(s, err);
     uint32_t announced = st == ST_OK ? s->txn->announces : 0;
     if (st == ST_OUTCOME_UNKNOWN) s->data->stats.unknown++;
     else if (st != ST_OK) s->data->stats.aborts[cause_of(st)]++;

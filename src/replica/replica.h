@@ -31,6 +31,8 @@ enum replica_request_kind {
     REPLICA_AWAIT,    /* a read that is answered once it is not nil, or after wait_ms (await.c) */
     REPLICA_WITHDRAW, /* in frames only: nobody wants the answer to that await any more. It is not answered */
 };
+/* A wait_count, from cluster version 3: once all voters have the log, the answer is an array of their nodes. */
+#define WAIT_FOR_VOTERS UINT32_MAX
 /* A read as of a time (read_ts): the partition's table keeps history. done's status: ST_STALE: read_ts is below the watermark,
  * so not all that was there then is kept; ST_UNSUPPORTED: the partition keeps none; ST_NOT_READY: read_ts is not over yet. */
 

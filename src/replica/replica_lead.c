@@ -936,6 +936,26 @@ void replica_run_reads(struct replica *r)
 
 /* ---- waits ---- */
 
+/* Appends the nodes of the voters, if all of them have the log up to an entry on their disks. */
+static bool put_voters(const struct replica *r, uint64_t index, struct buf *out)
+{
+    struct raft_view view;
+    uint64_t nodes[2 * RAFT_VOTERS_MAX];
+    size_t count = 0;
+    raft_view(r->raft, &view);
+    for (const struct raft_member *m = view.config->members; m < view.config->members + view.config->count; m++) {
+        struct raft_progress p = {.match = view.durable};
+        if ((m->roles & (RAFT_VOTER | RAFT_VOTER_OUT)) == 0) continue;
+        if ((m->replica_id != r->replica_id && !raft_peer_progress(r->raft, m->replica_id, &p)) || p.match < index)
+            return false;
+        ASSERT(count < ARRAY_COUNT(nodes));
+        nodes[count++] = store_addr_node(m->store);
+    }
+    result_array(out, count);
+    for (size_t i = 0; i < count; i++) result_int(out, (int64_t)nodes[i]);
+    return true;
+}
+
 void replica_run_waits(struct replica *r)
 {
     struct queues *qs = r->queues;
@@ -947,10 +967,11 @@ void replica_run_waits(struct replica *r)
         struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
         next = list_next(&qs->waits, k);
         unsigned n = holders(r, q->index);
-        if (n < q->wait_count && now < q->deadline_ns) continue;
         struct buf result = {0};
+        bool named = q->wait_count == WAIT_FOR_VOTERS && put_voters(r, q->index, &result);
+        if (!named && n < q->wait_count && now < q->deadline_ns) continue;
         link_remove(&q->link);
-        result_int(&result, n);
+        if (!named) result_int(&result, n);
         finish(q, ST_OK, false, buf_view(&result));
         buf_deinit(&result);
     }

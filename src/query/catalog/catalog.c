@@ -53,7 +53,7 @@ static void adopt_database_view(struct sql_txn *txn)
     struct schema_view *view = catalog->past != NULL ? catalog->past : txn->database->view;
     catalog->version = txn->database->version;
     catalog->read_at = txn->database->read_at;
-    if (catalog->base == view) return;
+    if (catalog->base == view || view == NULL) return;
     schema_view_unref(catalog->base);
     catalog->base = schema_view_ref(view);
     rebuild_view(txn);
@@ -61,7 +61,7 @@ static void adopt_database_view(struct sql_txn *txn)
 
 bool catalog_refresh(struct sql_txn *txn, struct sql_error *err)
 {
-    if (!schema_log_follow(txn, err)) return false;
+    if (!(txn->catalog.detached ? schema_view_detach(txn, err) : schema_log_follow(txn, err))) return false;
     adopt_database_view(txn);
     txn->run->fresh = txn->schema_checked = true;
     return true;
@@ -71,7 +71,8 @@ bool catalog_begin_statement(struct sql_txn *txn, struct sql_error *err)
 {
     struct sql_database *database = txn->database;
     if (!dropped_database_refuse(txn, err)) return false;
-    if (database->view == NULL || data_guarded_changed(txn->engine->options.data, database->table) > database->read_at)
+    if (database->view == NULL || txn->catalog.detached ||
+        data_guarded_changed(txn->engine->options.data, database->table) > database->read_at)
         return catalog_refresh(txn, err);
     adopt_database_view(txn);
     return true;

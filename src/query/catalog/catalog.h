@@ -88,6 +88,8 @@ struct sql_database {
     hlc_t read_at;                      /* the view was current then */
     unsigned loading;                   /* the sessions that are reading all objects */
     uint64_t named_at_epoch, last_drop; /* what dropped_databases.c saw when it last found that it has its name */
+    struct schema_view *detached_view;  /* the last that a detached session has read, if `view` was behind; or NULL */
+    uint64_t detached_version;
     uint32_t next_oid, oid_end;
     struct map statistics;     /* by storage id */
     uint64_t statistics_epoch; /* rises when an estimate has changed enough to change plans */
@@ -128,6 +130,7 @@ struct catalog_session {
     uint64_t version;         /* of `base` */
     hlc_t read_at;            /* of `base` */
     struct schema_view *past; /* not NULL: it takes the place of the shard's view, and nothing is guarded */
+    bool detached;            /* it only reads, and gets `past` from a replica that may have no leader */
     struct buf changes;       /* of struct catalog_change: the transaction's DDL, in order */
     struct buf guarded;       /* of uint32_t: the objects that the transaction has guarded */
     struct buf retired;       /* of view pointers: replaced during this statement, which may still point into them */

@@ -69,6 +69,7 @@ void database_free(struct sql_database *database)
 {
     database->engine->callbacks->free_statistics(database);
     schema_view_unref(database->view);
+    schema_view_unref(database->detached_view);
     mem_free(database);
 }
 

@@ -321,3 +321,37 @@ bool schema_log_follow(struct sql_txn *txn, struct sql_error *err)
     if (current.version == database->version) database->read_at = MAX(database->read_at, MAX(current.read_at, heard));
     return true;
 }
+
+static bool load_detached(struct sql_txn *txn, struct sql_error *err)
+{
+    struct sql_database *database = txn->database;
+    struct update update = update_begin(txn, err);
+    set_original_public(update.view);
+    if (!update_resolve(&update, scan_objects(&update, txn->side))) {
+        schema_view_unref(update.view);
+        return false;
+    }
+    schema_view_unref(database->detached_view);
+    database->detached_view = update.view;
+    database->detached_version = update.version;
+    return true;
+}
+
+/* A replica without a leader may lag, and has no snapshots. So what it gives must not become the shard's view, which guards rely on. */
+bool schema_view_detach(struct sql_txn *txn, struct sql_error *err)
+{
+    struct sql_database *database = txn->database;
+    struct catalog_key key;
+    struct bytes version_key = catalog_key(&key, PREFIX_VERSION, 0);
+    struct data_value current;
+    enum status st = data_get(txn->side, database->table, &version_key, 1, DATA_NO_LOCK, DATA_LATEST, &current,
+                              &txn->data_error);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    bool behind = is_behind(database, current.version);
+    if (behind && (database->detached_view == NULL || database->detached_version < current.version) &&
+        !load_detached(txn, err))
+        return false;
+    schema_view_unref(txn->catalog.past);
+    txn->catalog.past = schema_view_ref(behind ? database->detached_view : database->view);
+    return true;
+}

@@ -28,7 +28,14 @@ void embedded_pool_deinit(struct embedded_pool *pool)
     while (pool->idle_count > 0) sql_session_free(pool->idle[--pool->idle_count]);
 }
 
-bool embedded_take(struct embedded_pool *pool, struct principal principal, struct sql_txn **out, struct sql_error *err)
+static void set_detached(struct sql_txn *txn, bool detached)
+{
+    txn->catalog.detached = detached;
+    data_set_level(txn->side, (struct level){.kind = detached ? LEVEL_AVAILABLE : LEVEL_STRONG});
+}
+
+static bool take(struct embedded_pool *pool, struct principal principal, bool detached, struct sql_txn **out,
+                 struct sql_error *err)
 {
     bool reused = pool->idle_count > 0;
     struct sql_session *session = reused ? pool->idle[--pool->idle_count]
@@ -38,6 +45,7 @@ bool embedded_take(struct embedded_pool *pool, struct principal principal, struc
         session->key.process_id = session->txn->process_id = 0;
     }
     sql_txn_set_principal(session->txn, principal);
+    set_detached(session->txn, detached);
     if (reused ? privileges_connect(session->txn, err)
                : sql_session_start(session, "cairn", SQL_DEFAULT_DATABASE, err)) {
         *out = session->txn;
@@ -47,11 +55,30 @@ bool embedded_take(struct embedded_pool *pool, struct principal principal, struc
     return false;
 }
 
+bool embedded_take(struct embedded_pool *pool, struct principal principal, struct sql_txn **out, struct sql_error *err)
+{
+    return take(pool, principal, false, out, err);
+}
+
+bool embedded_database_is_down(const struct embedded_pool *pool)
+{
+    struct data *data = pool->engine->options.data;
+    uint32_t table;
+    return database_find_default(data, &table) && data_table_is_down(data, table);
+}
+
+bool embedded_take_detached(struct embedded_pool *pool, struct principal principal, struct sql_txn **out,
+                            struct sql_error *err)
+{
+    return take(pool, principal, true, out, err);
+}
+
 void embedded_give(struct embedded_pool *pool, struct sql_txn *txn)
 {
     if (txn == NULL) return;
     struct sql_session *session = session_of_txn(txn);
     sql_session_ready(session);
+    if (txn->catalog.detached) catalog_end_transaction(txn);
     if (pool->idle_count < EMBEDDED_IDLE_MAX) pool->idle[pool->idle_count++] = session;
     else sql_session_free(session);
 }
@@ -62,8 +89,10 @@ void embedded_set_reads(struct sql_txn *txn, enum embedded_reads reads)
 {
     struct sql_session *session = session_of_txn(txn);
     session->txn->run->read_latest = reads != EMBEDDED_SNAPSHOT;
-    data_set_level(session->txn->data,
-                   (struct level){.kind = reads == EMBEDDED_EVENTUAL ? LEVEL_EVENTUAL : LEVEL_STRONG});
+    enum level_kind kind = reads == EMBEDDED_EVENTUAL    ? LEVEL_EVENTUAL
+                           : reads == EMBEDDED_AVAILABLE ? LEVEL_AVAILABLE
+                                                         : LEVEL_STRONG;
+    data_set_level(session->txn->data, (struct level){.kind = (uint8_t)kind});
 }
 
 /* Any error may come of a view that is out of date, unless a read has passed the guards. */

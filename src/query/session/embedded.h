@@ -23,6 +23,11 @@ struct embedded_pool {
 void embedded_pool_deinit(struct embedded_pool *pool);
 /* The principal must be allowed to connect to the database. */
 bool embedded_take(struct embedded_pool *pool, struct principal principal, struct sql_txn **out, struct sql_error *err);
+/* Whether some partition of the database is known to have no majority. Does not block. */
+bool embedded_database_is_down(const struct embedded_pool *pool);
+/* A session for that case, whose bodies must not write. It needs no leader to read definitions, and does not guard them. */
+bool embedded_take_detached(struct embedded_pool *pool, struct principal principal, struct sql_txn **out,
+                            struct sql_error *err);
 void embedded_give(struct embedded_pool *pool, struct sql_txn *txn); /* NULL is fine */
 
 /* Runs the body at READ COMMITTED and commits. After a conflict, or if a definition has changed, the body's effects are
@@ -31,9 +36,10 @@ bool embedded_run(struct sql_txn *txn, bool (*body)(void *ctx, struct sql_error 
                   struct sql_error *err);
 
 enum embedded_reads {
-    EMBEDDED_SNAPSHOT, /* one moment for all reads; each attempt of a body begins with this */
-    EMBEDDED_LATEST,   /* the newest committed state of each key, which saves taking a snapshot */
-    EMBEDDED_EVENTUAL, /* some committed state, from any replica */
+    EMBEDDED_SNAPSHOT,  /* one moment for all reads; each attempt of a body begins with this */
+    EMBEDDED_LATEST,    /* the newest committed state of each key, which saves taking a snapshot */
+    EMBEDDED_AVAILABLE, /* the same, but while no leader can be reached, the next */
+    EMBEDDED_EVENTUAL,  /* some committed state, from any replica */
 };
 /* For the scans that a body opens from now on. */
 void embedded_set_reads(struct sql_txn *txn, enum embedded_reads reads);

@@ -597,7 +597,8 @@ void near_on_question(struct host *h, const struct mesh_frame *f);
 void near_on_answer(struct host *h, const struct mesh_frame *f);
 void near_turn(struct host *h); /* sends the questions of this turn */
 void near_tick(struct host *h, uint64_t now);
-void near_free(struct replica *r); /* forgets what was proved, too */
+void near_note_loaded(struct replica *r, const struct entry *e); /* from its log, while it is opened */
+void near_free(struct replica *r);                               /* forgets what was proved, too */
 /* prefetch.c */
 void prefetch_entry(struct replica *r, struct entry *e); /* it is appended, in place of any at its index or above */
 bool prefetch_ready(struct replica *r, const struct entry *e); /* false: wait; the replica is woken */

@@ -374,6 +374,7 @@ static enum status load_read(struct host *h, struct replica *r, const struct log
                 "partition %llu: entry %llu has a configuration that this build can't read: use the newer cairn",
                 (unsigned long long)r->partition_id, (unsigned long long)e->index);
         loss_loaded(r, e);
+        near_note_loaded(r, e);
     }
     return ST_OK;
 }

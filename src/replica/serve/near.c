@@ -25,7 +25,7 @@
 
 enum { ASK_BYTES = 9, ANSWER_BYTES = 32 };
 
-/* Of replicas that were asked for such reads. */
+/* Of replicas that were asked for such reads, or had a log to replay. */
 struct near {
     struct replica *replica;
     struct link link;   /* in host.nears: a question is to be sent (sent_ns is 0), or is under way */
@@ -35,6 +35,7 @@ struct near {
         uint64_t sent_ns, index;
         hlc_t ts; /* what comes after `index` is stamped above it */
     } proved, next;
+    uint64_t loaded_index, loaded_term; /* of the last entry that its log had when it was opened; 0: none */
 };
 
 static struct near *near_of(struct replica *r)
@@ -43,6 +44,13 @@ static struct near *near_of(struct replica *r)
     r->near = mem_zalloc(sizeof *r->near);
     r->near->replica = r;
     return r->near;
+}
+
+void near_note_loaded(struct replica *r, const struct entry *e)
+{
+    if (e->index <= r->applied) return;
+    near_of(r)->loaded_index = e->index;
+    r->near->loaded_term = e->term;
 }
 
 void near_free(struct replica *r)
@@ -243,6 +251,14 @@ static hlc_t read_at(struct replica *r, const struct consistency *c, hlc_t compl
     return MAX(ahead_ts(r), c->after);
 }
 
+/* Whether it may have applied more before it was restarted. An entry of a later term follows all that was committed by then. */
+static bool is_replaying(const struct replica *r)
+{
+    const struct near *n = r->near;
+    return n != NULL && r->applied < n->loaded_index && r->applied_term <= n->loaded_term &&
+           !MUTATION("restarted_replica_answers_early");
+}
+
 /* May the rows answer this as they are? If so, what the receipt says is filled in. */
 bool near_allows(struct replica *r, struct consistency *c, uint64_t now)
 {
@@ -250,6 +266,7 @@ bool near_allows(struct replica *r, struct consistency *c, uint64_t now)
     hlc_t complete = complete_to(r);
     if (r->installing || r->applied == 0 || r->applied_config.n == 0) return false;
     if (ahead_active(r)) return false; /* a leader without a lease: what it has run ahead may be lost by now */
+    if (c->level.kind == LEVEL_EVENTUAL && is_replaying(r)) return false;
     if (c->inherited && r->counters.handover.run == 0) return false;
     if (complete < c->after && !MUTATION("session_ignored")) {
         ask(r, false); /* a quiet partition has nothing newer, and the leader can say so */

@@ -366,6 +366,7 @@ void gate_cancel(struct gate *g, struct request *r)
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
 {
     if (g->catalog == NULL || g->catalog->epoch < r->epoch || g->stopped || is_agreed_on(g, r)) return false;
+    if (r->near_node != 0 && r->near_node != g->node_id) return false;
     if ((!g->in_touch && r->consistency.level.kind != LEVEL_STRONG) || aim(g, r) != FITS) return false;
     uint64_t id, unused;
     if (!catalog_route(g->catalog, r->rows, &r->at, &id, &unused)) return false;

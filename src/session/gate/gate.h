@@ -55,8 +55,9 @@ struct request {
     uint64_t since_ns;   /* REQUEST_AWAIT: when its client began to wait, which is its place in the line */
     uint32_t of_rows; /* not the table's partitions, but those with these rows (catalog_table.rows); 0: the table's */
     struct consistency
-        consistency; /* asked for; with ST_OK: what it got. Of a REQUEST_AWAIT and REQUEST_WAIT: not looked at */
-    uint64_t epoch;  /* it waits until this node has a catalog of that epoch, or a later one; 0: any */
+        consistency;    /* asked for; with ST_OK: what it got. Of a REQUEST_AWAIT and REQUEST_WAIT: not looked at */
+    uint64_t epoch;     /* it waits until this node has a catalog of that epoch, or a later one; 0: any */
+    uint64_t near_node; /* of a read below strong: its replica is asked in place of the nearest; 0: none */
     struct demands demands;
     void (*done)(struct request *r);
 

@@ -74,7 +74,7 @@ void gate_learn_leader(struct gate *g, struct place *p, store_addr_t leader);
 /* Who to ask: the leader as last heard; else the members in turn. 0: none. */
 store_addr_t gate_choose(struct gate *g, struct place *p, const struct request *r);
 /* Who may answer instead of the leader: a copy on this node, else the nearest, in turn if there are several. 0: none is known. */
-store_addr_t gate_choose_near(struct gate *g, struct place *place);
+store_addr_t gate_choose_near(struct gate *g, struct place *place, const struct request *r);
 
 /* ---- gate_map.c ---- */
 

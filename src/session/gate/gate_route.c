@@ -57,7 +57,7 @@ uint64_t gate_distance(const struct gate *g, uint64_t node_id)
     return (zone ? 0u : region ? 1u : 2u) * 64u + steps;
 }
 
-store_addr_t gate_choose_near(struct gate *g, struct place *place)
+store_addr_t gate_choose_near(struct gate *g, struct place *place, const struct request *r)
 {
     struct catalog_partition p;
     store_addr_t nearest[RAFT_MEMBERS_MAX];
@@ -65,8 +65,8 @@ store_addr_t gate_choose_near(struct gate *g, struct place *place)
     size_t n = 0;
     if (!catalog_partition(g->catalog, place->partition_id, &p)) return 0;
     for (size_t i = 0; i < p.count; i++) {
-        if (p.replicas[i].roles == 0) continue;
         uint64_t node = store_addr_node(p.replicas[i].store);
+        if (r->near_node != 0 ? node != r->near_node : p.replicas[i].roles == 0) continue;
         if (node == g->node_id) return p.replicas[i].store;
         uint64_t far = gate_distance(g, node);
         if (far < least) n = 0;

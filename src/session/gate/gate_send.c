@@ -195,7 +195,7 @@ void flight_dispatch(struct flight *f)
     if (r->attempts++ != 0) look_again(f);
     f->near = g->in_touch && (f->near || flight_wants_any_copy(f));
     f->asked = f->place->partition_id;
-    f->target = f->near ? gate_choose_near(g, f->place) : 0;
+    f->target = f->near ? gate_choose_near(g, f->place, r) : 0;
     f->near = f->target != 0;
     if (!f->near) f->target = gate_choose(g, f->place, r);
     if (f->target == 0) {

@@ -136,14 +136,14 @@ static void compare_with_announced(struct cql_server *server, struct schema_view
     server->announced_nodes = nodes;
 }
 
-static bool refresh(void *txn, struct sql_error *err) { return catalog_refresh(txn, err); }
+bool cql_refresh(void *txn, struct sql_error *err) { return catalog_refresh(txn, err); }
 
 static void watch(void *ctx)
 {
     struct cql_server *server = ctx;
     struct sql_txn *txn = NULL;
     struct sql_error err; /* the next round tries again */
-    if (embedded_take(&server->sessions, the_node, &txn, &err) && embedded_run(txn, refresh, txn, &err))
+    if (embedded_take(&server->sessions, the_node, &txn, &err) && embedded_run(txn, cql_refresh, txn, &err))
         compare_with_announced(server, embedded_view(txn));
     embedded_give(&server->sessions, txn);
     server->watching = is_running(server) && cql_send_event(server, EVENT_SCHEMA | EVENT_TOPOLOGY, CQL_NULL);
@@ -177,4 +177,5 @@ void cql_background_start(struct cql_server *server)
     if (!server->options.removes_expired) return;
     row_expiry_start(server->options.data, &server->expiry, EXPIRY_PERIOD_NS);
     row_expiry_start(server->options.data, &server->purge, EXPIRY_PERIOD_NS);
+    cql_watch_factors(server);
 }

@@ -166,8 +166,7 @@ bool cql_bind_select(struct binder *binder, struct cql_statement *statement)
     struct cql_selection *selection = ARENA_NEW(binder->context.arena, struct cql_selection);
     selection->used = ARENA_ARRAY(binder->context.arena, bool, binder->table->column_count);
     statement->table = binder->table;
-    /* With one or two replicas, a write at QUORUM reaches all of Cassandra's, so applications count on reading it at ONE. */
-    selection->may_lag = binder->keyspace != NULL && cql_replication_factor(binder->keyspace) > 2;
+    selection->may_lag = binder->keyspace != NULL && cql_replication_factor(binder->keyspace) > CQL_FACTOR_OF_QUORUM;
     statement->selection = binder->selection = selection;
     bool ok = bind_selectors(binder, statement);
     binder->selection = NULL;

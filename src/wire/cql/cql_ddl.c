@@ -208,23 +208,12 @@ static bool check_name(struct definer *definer, const char *name)
 
 /* ---- keyspaces ---- */
 
-/* All keyspaces lie in one table of the cluster, so its replicas are what they get. */
-static void warn_of_replicas(struct definer *definer, int64_t wanted)
-{
-    struct data *data = definer->request->server->options.data;
-    uint32_t table;
-    int replicas = database_find_default(data, &table) ? cql_replica_count(data, definer->arena, table) : 0;
-    if (replicas == 0 || wanted <= replicas) return;
-    cql_warn(definer->request, arena_printf(definer->arena,
-                                            "The replication factor is %" PRId64
-                                            ", but keyspaces have the cluster's number of replicas, which is now %d",
-                                            wanted, replicas));
-}
-
 static bool define_keyspace(struct definer *definer)
 {
     const struct cql_statement *statement = definer->statement;
     const char *schema = quoted(definer, definer->keyspace_name, "");
+    definer->request->changes_factors = true;
+    definer->request->former_factor = definer->keyspace != NULL ? cql_replication_factor(definer->keyspace) : 0;
     if (statement->kind == STATEMENT_DROP)
         return RUN_SQL(definer, "DROP SCHEMA %s CASCADE", schema) && changed(definer, NULL);
     bool creates = statement->kind == STATEMENT_CREATE;
@@ -238,7 +227,7 @@ static bool define_keyspace(struct definer *definer)
     if (creates && !RUN_SQL(definer, "CREATE SCHEMA %s; CREATE TABLE %s ()", schema,
                             qualified(definer, CQL_KEYSPACE_RELATION, "")))
         return false;
-    warn_of_replicas(definer, replicas);
+    cql_warn_of_factor(definer->request, replicas);
     return store_keyspace(definer, &keyspace) && changed(definer, NULL);
 }
 

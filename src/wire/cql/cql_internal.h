@@ -49,7 +49,10 @@ struct cql_request {
     struct sql_txn *txn;
     struct sql_context context; /* has `arena` */
     enum cql_write write;
-    struct buf plans; /* the prepared plans that it holds */
+    bool needs_majority;
+    bool changes_factors;  /* it creates, alters or drops a keyspace */
+    int64_t former_factor; /* of that; 0: none */
+    struct buf plans;      /* the prepared plans that it holds */
 };
 
 /* A bound statement with its values. */
@@ -179,6 +182,17 @@ bool cql_record_deletion(struct cql_request *request, struct table_writer *write
 bool cql_store_partition(struct cql_request *request, struct table_writer *writer,
                          const struct cql_partition *partition); /* after its last deletion */
 
+/* ---- cql_replication.c; only cql_follow_factors blocks ---- */
+
+bool cql_is_at_one(const struct cql_message *message);
+bool cql_needs_majority(const struct cql_message *message, const struct cql_statement *statement);
+bool cql_needs_all_replicas(struct cql_request *request, const struct cql_table *table); /* to write to the table */
+bool cql_reach_all_replicas(struct cql_request *request);                                /* once the rows are locked */
+void cql_warn_of_factor(struct cql_request *request, int64_t factor);                    /* if it can't be reached */
+/* Gives the keyspaces their replicas. They are lowered only if a keyspace has just given up the factor that raised them. */
+void cql_follow_factors(struct cql_server *server, int64_t former_factor);
+void cql_watch_factors(struct cql_server *server); /* does so from time to time */
+
 /* ---- cql_system.c; none blocks but cql_system_rows ---- */
 
 bool cql_is_system_keyspace(const char *name);
@@ -187,8 +201,9 @@ const struct cql_table *cql_system_table(struct cql_server *server, const char *
 bool cql_system_rows(struct cql_request *request, const struct cql_table *table, struct cql_cell **out,
                      size_t *out_count);
 
-/* ---- cql_background.c; none blocks ---- */
+/* ---- cql_background.c; only the first blocks ---- */
 
+bool cql_refresh(void *txn, struct sql_error *err); /* a body for embedded_run that only refreshes the view */
 void cql_background_start(struct cql_server *server);
 void cql_watch_for_events(struct cql_server *server); /* a connection has registered */
 

@@ -693,6 +693,14 @@ static bool evaluate_all(struct writing *writing, const struct cql_call *calls)
     return !conditional || check_one_partition(writing);
 }
 
+static bool apply_level(const struct writing *writing)
+{
+    for (size_t i = 0; i < writing->mutation_count; i++)
+        if (cql_needs_all_replicas(writing->request, writing->mutations[i].statement->table))
+            return cql_reach_all_replicas(writing->request);
+    return true;
+}
+
 bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_t count, bool batch)
 {
     struct writing writing = {request,
@@ -702,7 +710,7 @@ bool cql_modify(struct cql_request *request, const struct cql_call *calls, size_
                               .batch = batch,
                               .without_stamps = gate_cluster_version(data_gate(request->server->options.data)) <
                                                 CLUSTER_VERSION_3};
-    if (!evaluate_all(&writing, calls) || !lock_all(&writing)) return false;
+    if (!evaluate_all(&writing, calls) || !lock_all(&writing) || !apply_level(&writing)) return false;
     count_ttls_from_leaders(&writing);
     bool conditional = request->write == WRITES_CONDITIONALLY, applied = true;
     for (size_t i = 0; conditional && i < count; i++)

@@ -138,12 +138,3 @@ struct cql_node *cql_list_nodes(struct data *data, struct list *names, struct ar
     while (awaits_first_lookup(data, names)) fiber_sleep(LOOKUP_POLL_NS);
     return list_nodes(data, names, arena, out_count);
 }
-
-int cql_replica_count(struct data *data, struct arena *arena, uint32_t table_id)
-{
-    struct catalog_partition *partition = ARENA_NEW(arena, struct catalog_partition);
-    const struct catalog_table *table = gate_table(data_gate(data), table_id);
-    bool known = table != NULL &&
-                 catalog_each_of(gate_catalog(data_gate(data)), table->rows, &(struct catalog_at){0}, partition);
-    return known ? (int)partition->count : 0;
-}

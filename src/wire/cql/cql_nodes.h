@@ -28,6 +28,5 @@ struct cql_node {
 struct cql_node *cql_list_nodes(struct data *data, struct list *names, struct arena *arena, size_t *out_count);
 void cql_names_close(struct list *names); /* ends the lookups under way */
 void cql_names_deinit(struct list *names);
-int cql_replica_count(struct data *data, struct arena *arena, uint32_t table_id); /* 0: not known */
 
 #endif

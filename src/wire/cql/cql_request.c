@@ -407,9 +407,12 @@ static bool use_keyspace(struct cql_request *request, const char *name)
 static bool run_plan(struct cql_request *request, const struct plan *plan, struct cql_call call)
 {
     const struct cql_statement *statement = call.statement;
+    request->needs_majority = cql_needs_majority(&request->message, statement);
+    if (request->needs_majority && request->txn->catalog.detached)
+        return sql_fail(request->context.error, "57P03", "The request needs a majority of the replicas");
     if (statement->kind == STATEMENT_SELECT) return cql_select(request, call);
-    if (statement->kind < STATEMENT_BATCH) return cql_modify(request, &call, 1, false);
     if (statement->kind == STATEMENT_USE) return use_keyspace(request, statement->name.keyspace);
+    if (statement->kind < STATEMENT_BATCH) return cql_modify(request, &call, 1, false);
     if (statement->kind != STATEMENT_BATCH) return cql_define(request, statement, keyspace_of(plan, statement));
     struct cql_call *calls = ARENA_ARRAY(&request->arena, struct cql_call, statement->child_count);
     for (size_t i = 0; i < statement->child_count; i++)
@@ -472,13 +475,14 @@ struct scope cql_scope(struct cql_request *request, const struct bytes *argument
     return (struct scope){.context = request->context, .now = now_us / SECOND_US, .arguments = arguments};
 }
 
-bool cql_run_request(struct cql_request *request, struct sql_error *err)
+static bool run_in_session(struct cql_request *request, bool detached, struct sql_error *err)
 {
     static const struct sql_hooks hooks = {
         .keep_going = hook_keep_going, .random = hook_random, .clock_us = hook_clock_us};
     struct cql_server *server = request->server;
     request->context = (struct sql_context){.arena = &request->arena, .error = err, .hooks = &hooks, .owner = server};
-    if (!embedded_take(&server->sessions, request->principal, &request->txn, err)) return false;
+    if (!(detached ? embedded_take_detached : embedded_take)(&server->sessions, request->principal, &request->txn, err))
+        return false;
     request->context.txn = request->txn;
     request->context.heavy = sql_txn_context(request->txn)->heavy;
     heavy_charge(&request->context, &request->arena);
@@ -489,4 +493,25 @@ bool cql_run_request(struct cql_request *request, struct sql_error *err)
     embedded_give(&server->sessions, request->txn);
     request->context.txn = request->txn = NULL;
     return ok;
+}
+
+/* While some partition has no majority, a request first runs detached. If it needs more, its own partitions may still have one. */
+bool cql_run_request(struct cql_request *request, struct sql_error *err)
+{
+    const struct cql_message *message = &request->message;
+    struct embedded_pool *sessions = &request->server->sessions;
+    bool is_lenient = message->opcode == OPCODE_PREPARE || cql_is_at_one(message);
+    bool may_detach = message->opcode != OPCODE_BATCH;
+    if (may_detach && embedded_database_is_down(sessions)) {
+        if (run_in_session(request, true, err)) return true;
+        if (is_lenient && !request->needs_majority) return false;
+        may_detach = false;
+    }
+    if (run_in_session(request, false, err)) {
+        if (request->changes_factors) cql_follow_factors(request->server, request->former_factor);
+        return true;
+    }
+    /* The majority may have been lost while it waited. */
+    return may_detach && is_lenient && request->write == WRITES_NOTHING && strncmp(err->sqlstate, "57", 2) == 0 &&
+           embedded_database_is_down(sessions) && run_in_session(request, true, err);
 }

@@ -221,18 +221,15 @@ static void choose_index(struct reading *reading)
 static bool read_table(struct reading *reading, struct scope *scope)
 {
     struct cql_request *request = reading->request;
-    unsigned consistency = request->message.consistency;
     struct cql_spans spans;
-    if (consistency == CONSISTENCY_ANY)
+    if (request->message.consistency == CONSISTENCY_ANY)
         return cql_invalid(request->context.error, "The consistency level ANY is only supported for writes");
     choose_index(reading);
     if (!cql_spans_of(scope, reading->statement, reading->operands,
                       reading->table->has_static && reading->index == NULL, true, &spans))
         return false;
     bool one_row = spans.count == 1 && spans.at[0].single && reading->index == NULL;
-    if ((consistency == CONSISTENCY_ONE || consistency == CONSISTENCY_LOCAL_ONE) &&
-        reading->statement->selection->may_lag)
-        embedded_set_reads(request->txn, EMBEDDED_EVENTUAL);
+    if (!request->needs_majority) embedded_set_reads(request->txn, EMBEDDED_AVAILABLE);
     else if (one_row) embedded_set_reads(request->txn, EMBEDDED_LATEST);
     reading->resumed = cql_copy(&request->arena, buf_view(&reading->page.position));
     bool by_static = reading->index != NULL && reading->table->columns[reading->index->column].is_static;

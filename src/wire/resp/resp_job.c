@@ -810,7 +810,7 @@ static void wait_ask(struct wait *w, struct request *r, uint32_t table, struct p
     r->kind = REQUEST_WAIT;
     r->table = table;
     r->at = at;
-    r->wait_count = (unsigned)MIN(w->replicas, UINT32_MAX);
+    r->wait_count = (unsigned)MIN(w->replicas, INT32_MAX);
     r->timeout_ns = MAX(w->timeout_ms * NS_PER_MS, 1);
 }
 
