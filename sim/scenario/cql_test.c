@@ -1,5 +1,5 @@
 /* cql_test.c - CQL under faults: a read at ONE sees every write at ALL, also on the last node that lives, and writes that race
- * end as their timestamps say. With CAIRN_MUTATIONS, each planted bug must be found.
+ * end as their timestamps say, also in a materialized view. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdarg.h>
 
@@ -228,9 +228,12 @@ static void race_in_partition(int p)
     prepare(2, QUORUM, "DELETE FROM k.cells USING TIMESTAMP 20 WHERE p = %d AND c > 1", p);
     prepare(3, QUORUM, "%s 15 SET v = -15 WHERE p = %d AND c IN (1, 4)", update, p);
     if (!complete(run.clients, CLIENTS, NODES)) return;
-    struct client *reader = prepare(0, QUORUM, "SELECT v FROM k.cells WHERE p = %d", p);
-    if (complete(reader, 1, NODES) && (reader->rows != 1 || reader->first != -15))
-        FIND("partition %d has %d rows, the first with %d", p, reader->rows, reader->first);
+    static const char *const tables[] = {"cells", "ordered"};
+    for (size_t i = 0; i < ARRAY_COUNT(tables); i++) {
+        struct client *reader = prepare(0, QUORUM, "SELECT v FROM k.%s WHERE p = %d", tables[i], p);
+        if (complete(reader, 1, NODES) && (reader->rows != 1 || reader->first != -15))
+            FIND("partition %d of %s has %d rows, the first with %d", p, tables[i], reader->rows, reader->first);
+    }
     run.checks++;
 }
 
@@ -243,7 +246,9 @@ static void define_schema(void)
     static const char *const schema[] = {
         "CREATE KEYSPACE IF NOT EXISTS k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
         "CREATE TABLE IF NOT EXISTS k.cells (p int, c int, v int, PRIMARY KEY (p, c))",
-        "CREATE INDEX IF NOT EXISTS by_v ON k.cells (v)"};
+        "CREATE INDEX IF NOT EXISTS by_v ON k.cells (v)",
+        "CREATE MATERIALIZED VIEW IF NOT EXISTS k.ordered AS SELECT * FROM k.cells "
+        "WHERE v IS NOT NULL AND c IS NOT NULL PRIMARY KEY (p, v, c)"};
     for (size_t i = 0; i < ARRAY_COUNT(schema); i++) complete(prepare(0, QUORUM, "%s", schema[i]), 1, 0);
 }
 
@@ -310,9 +315,9 @@ static void test_levels_and_timestamps_hold(void **state)
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[] = {"all_replicas_only_on_disk", "all_replicas_before_resolution",
-                                       "restarted_replica_answers_early", "cql_last_arrival_wins",
-                                       "cql_writer_passes_range_deletion"};
+    static const char *const bugs[] = {"all_replicas_only_on_disk",        "all_replicas_before_resolution",
+                                       "restarted_replica_answers_early",  "cql_last_arrival_wins",
+                                       "cql_writer_passes_range_deletion", "cql_view_keeps_former_row"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         bool found = false;
         printf("planted: %s\n", bugs[i]);

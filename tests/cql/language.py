@@ -228,7 +228,7 @@ def check_schema_changes(session: Any) -> None:
     session.execute("TRUNCATE moving")
     same(rows(session, "SELECT count(*) FROM moving"), [(0,)])
     for kind, words, text in (
-            (InvalidRequest, "materialized view", "CREATE MATERIALIZED VIEW v AS SELECT * FROM moving"),
+            (InvalidRequest, "trigger", "CREATE TRIGGER t ON moving USING 't'"),
             (SyntaxException, "line 2:6", "SELECT *\nFROM  WHERE"),
             (SyntaxException, "64 levels", "SELECT " + "(" * 100000),
             (ConfigurationException, "one data center",

@@ -42,10 +42,20 @@ def check(node, certificates):
     sql.cursor().execute("GRANT SELECT ON shop.items TO clerk")
     root.execute("ALTER TABLE shop.items DROP v")  # the grant stays
     root.prepare("SELECT * FROM shop.wages")
+    root.execute("CREATE TABLE shop.notes (k int PRIMARY KEY, v int)")
+    for table in ("notes", "wages"):
+        root.execute(f"CREATE MATERIALIZED VIEW shop.{table}_by_v AS SELECT * FROM {table} WHERE v IS NOT NULL "
+                     "PRIMARY KEY (v, k)")
+        root.execute(f"CREATE INDEX ON shop.{table} (v) USING 'sai'")
+    sql.cursor().execute("GRANT SELECT, INSERT, UPDATE ON shop.notes TO clerk")
 
     clerk = log_in("clerk")
     same(list(clerk.execute("SELECT * FROM shop.items")), [(1,)])
     fails(Unauthorized, "wages", clerk.execute, clerk.prepare("SELECT * FROM shop.wages"))
+    clerk.execute("INSERT INTO shop.notes (k, v) VALUES (1, 2)")
+    for source in ("{}_by_v", "{} WHERE v > 0"):  # a materialized view has the grants of its table
+        same(list(clerk.execute(f"SELECT k, v FROM shop.{source.format('notes')}")), [(1, 2)])
+        fails(Unauthorized, "wages", clerk.execute, f"SELECT k, v FROM shop.{source.format('wages')}")
     for text in ("INSERT INTO shop.items (k) VALUES (2)", "BEGIN BATCH DELETE FROM shop.items WHERE k = 1 APPLY BATCH",
                  "TRUNCATE shop.items", "DROP KEYSPACE shop", KEYSPACE.format("mine")):
         fails(Unauthorized, "permission denied", clerk.execute, text)

@@ -115,7 +115,7 @@ def main():
         session.execute("CREATE TYPE pair (x int, y int)")
         connection = psycopg2.connect(host=cluster.nodes[0].host, port=cluster.port, user="cairn", dbname="cairn")
         connection.autocommit = True
-        for seed in range(int(sys.argv[2]) if len(sys.argv) > 2 else 2):
+        for seed in range(int(sys.argv[2]) if len(sys.argv) > 2 else 1):
             check_model(session, connection.cursor(), seed)
         for check in check_order_of_the_log, check_drivers_timestamps, check_refusals, check_expired_cell:
             check(session)

@@ -2,9 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * cql_value(cell, type, NULL::t) gives the cell's value as SQL's type t, or NULL once it has expired.
- * cql_index_keys(cell, type, target) gives the keys that a secondary index has for it.
+ * cql_index_keys(cell, type, code) gives the keys that a secondary index has for it; cql_analyzer.h has the code.
  * `type` is the protocol's description of the CQL type. */
-#include "query/cql/cql_value.h"
+#include "query/cql/cql_analyzer.h"
 #include "query/func/support.h"
 #include "query/value/array.h"
 #include "query/value/datetime.h"
@@ -72,17 +72,22 @@ static bool index_keys(struct call *call, const struct value *arguments, struct 
     const struct cql_type *type;
     struct bytes value;
     if (!read_cell(context, arguments, 0, &type, &value)) return false;
-    int64_t target = arguments[2].i;
-    if (target < CQL_INDEX_WHOLE || target > CQL_INDEX_ENTRIES ||
-        (target != CQL_INDEX_WHOLE && !cql_is_collection(type)))
+    int64_t code = arguments[2].i;
+    enum cql_index_target target = cql_target_of_code(code);
+    struct cql_analyzer analyzer = cql_analyzer_of_code(code);
+    if (code != cql_index_code(target, analyzer) || (target != CQL_INDEX_WHOLE && !cql_is_collection(type)) ||
+        (cql_analyzes(analyzer) && (target == CQL_INDEX_ENTRIES || !cql_is_string(cql_indexed_type(type, target)))))
         return cql_invalid(context->error, "the third argument is not a target for this type");
-    size_t stride = target == CQL_INDEX_WHOLE ? 1 : cql_stride(type);
-    struct cql_items items = target == CQL_INDEX_WHOLE ? (struct cql_items){&value, value.p != NULL}
-                                                       : cql_split(context->arena, type, value);
+    size_t stride = target == CQL_INDEX_WHOLE || cql_analyzes(analyzer) ? 1 : cql_stride(type);
+    struct cql_items items = {0};
+    if (!cql_analyzes(analyzer))
+        items = target == CQL_INDEX_WHOLE ? (struct cql_items){&value, value.p != NULL}
+                                          : cql_split(context->arena, type, value);
+    else if (!cql_analyze_column(context, analyzer, type, target, value, &items)) return false;
     struct value *keys = ARENA_ARRAY(context->arena, struct value, items.count / stride);
     for (size_t i = 0; i < items.count; i += stride)
         keys[i / stride] = value_bytes(
-            cql_index_key(context->arena, type, (enum cql_index_target)target, items.at[i], items.at[i + stride - 1]));
+            cql_index_key(context->arena, type, target, items.at[i], items.at[i + stride - 1]));
     return array_make(context, TYPE_BYTEA, keys, items.count / stride, out);
 }
 

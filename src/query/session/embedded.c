@@ -4,6 +4,7 @@
 
 #include "data/transfer.h"
 #include "query/session/session_internal.h"
+#include "session/gate/gate.h"
 
 enum { ATTEMPTS_MAX = 30 };
 
@@ -155,6 +156,16 @@ bool embedded_query(struct sql_txn *txn, struct bytes text, struct sql_error *er
 /* ---- background work ---- */
 
 static void note_leader(void *ctx, struct data_range span, uint64_t leader_node) { *(uint64_t *)ctx = leader_node; }
+
+bool embedded_database_lacks_leader(const struct embedded_pool *pool)
+{
+    struct data *data = pool->engine->options.data;
+    struct catalog_key key;
+    struct point at;
+    uint32_t table;
+    place_of((struct partitioner){.kind = ORDERED}, catalog_key(&key, PREFIX_VERSION, 0), &at);
+    return database_find_default(data, &table) && !gate_knows_leader(data_gate(data), table, &at);
+}
 
 bool embedded_leads_database(const struct embedded_pool *pool)
 {

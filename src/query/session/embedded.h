@@ -25,7 +25,9 @@ void embedded_pool_deinit(struct embedded_pool *pool);
 bool embedded_take(struct embedded_pool *pool, struct principal principal, struct sql_txn **out, struct sql_error *err);
 /* Whether some partition of the database is known to have no majority. Does not block. */
 bool embedded_database_is_down(const struct embedded_pool *pool);
-/* A session for that case, whose bodies must not write. It needs no leader to read definitions, and does not guard them. */
+/* Whether this node knows no leader for the definitions, which it notices sooner. Does not block. */
+bool embedded_database_lacks_leader(const struct embedded_pool *pool);
+/* A session for those cases, whose bodies must not write. It needs no leader to read definitions, and does not guard them. */
 bool embedded_take_detached(struct embedded_pool *pool, struct principal principal, struct sql_txn **out,
                             struct sql_error *err);
 void embedded_give(struct embedded_pool *pool, struct sql_txn *txn); /* NULL is fine */

@@ -62,6 +62,7 @@ bool flight_wants_any_copy(const struct flight *f)
     if (r->kind != REQUEST_READ || r->consistency.level.kind != LEVEL_AVAILABLE || f->near_refused) return false;
     struct replica *here = g->options.local(g->options.ctx, f->place->partition_id);
     if (here != NULL) return replica_leader_store(here) == 0;
+    if (f->place->own && f->place->leader == 0) return true; /* the replica on another shard has said the same */
     return r->attempts > LEADER_ATTEMPTS && (f->place->leader == 0 || f->place->doubted);
 }
 

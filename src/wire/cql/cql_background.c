@@ -30,7 +30,8 @@ static bool tombstones_of(struct sql_context *context, const struct relation *re
 {
     struct cql_row_change change = {cql_table_of(context->txn, relation), row, .covered = CQL_NO_TIMESTAMP,
                                     .deleted = CQL_NO_TIMESTAMP, .now = now_s};
-    return cql_change_row(context, &change, out);
+    *out = NULL;
+    return change.table->base != NULL || cql_change_row(context, &change, out);
 }
 
 static int64_t tombstone_delay_s(struct sql_txn *txn, const struct relation *relation)

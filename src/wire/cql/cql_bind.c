@@ -291,6 +291,7 @@ static bool bind_conditions(struct binder *binder, struct cql_statement *stateme
     struct sql_error *err = binder->context.error;
     for (size_t i = 0; i < statement->condition_count; i++) {
         struct predicate *condition = &statement->conditions[i];
+        if (condition->op == OP_LIKE) return cql_invalid(err, "LIKE cannot be used in a condition");
         if (!cql_bind_predicate(binder, condition)) return false;
         const struct cql_column *column = &binder->table->columns[cql_first_column(condition)];
         if (cql_first_column(condition) < binder->table->key_count)
@@ -342,6 +343,7 @@ bool cql_bind_modification(struct binder *binder, struct cql_statement *statemen
     bool *changed = ARENA_ARRAY(binder->context.arena, bool, 2 * table->column_count);
     if (table->relation == NULL)
         return sql_fail(binder->context.error, "42501", "The keyspace %s is not user-modifiable", table->keyspace);
+    if (table->base != NULL) return cql_invalid(binder->context.error, "Cannot directly modify a materialized view");
     if (table->has_counters && statement->ttl != NULL)
         return cql_invalid(binder->context.error, "Cannot provide custom TTL for counter updates");
     if (statement->json_row != NULL && !expand_json_row(binder, statement)) return false;

@@ -79,6 +79,41 @@ void cql_put_keyspace_text(const struct cql_keyspace *keyspace, struct buf *out)
     }
 }
 
+void cql_put_where_text(const struct cql_table *base, const struct cql_view *view, struct buf *out)
+{
+    for (size_t i = 0; i < view->where_count; i++) {
+        const struct predicate *predicate = &view->where[i];
+        const struct term *left = &predicate->left;
+        if (i > 0) buf_put_text(out, " AND ");
+        if (left->kind == TERM_COLUMN) put_name("", base->columns[left->position].name, out);
+        for (size_t k = 0; k < left->part_count; k++)
+            put_name(k == 0 ? "(" : ", ", base->columns[left->parts[k].position].name, out);
+        buf_printf(out, "%s %s", left->part_count > 0 ? ")" : "", cql_operator_names[predicate->op]);
+        if (predicate->op != OP_IS_NOT_NULL)
+            buf_printf(out, " %.*s", (int)predicate->right.source.n, (const char *)predicate->right.source.p);
+    }
+}
+
+/* The base table has this statement for each of its views. The view's own table has it only with the two names. */
+static void put_view(const struct cql_table *base, const struct cql_view *view, struct buf *out)
+{
+    put_name(";\nCREATE MATERIALIZED VIEW ", view->name, out);
+    buf_put_text(out, view->selected_count > 0 ? " AS SELECT" : " AS SELECT *");
+    for (size_t i = 0; i < view->selected_count; i++)
+        put_name(i == 0 ? " " : ", ", base->columns[view->selected[i]].name, out);
+    put_name(" FROM ", base->name, out);
+    if (view->where_count > 0) buf_put_text(out, " WHERE ");
+    cql_put_where_text(base, view, out);
+}
+
+static void put_index_class(const struct cql_index *index, struct buf *out)
+{
+    struct cql_option options = index->options;
+    buf_put_text(out, " USING ");
+    put_quoted(index->class_name, '\'', out);
+    put_options((struct cql_options){&options, 1}, " WITH ", out);
+}
+
 void cql_put_table_text(const struct cql_table *table, struct buf *out)
 {
     static const char *const openings[] = {" (full(", " (values(", " (keys(", " (entries("};
@@ -107,7 +142,10 @@ void cql_put_table_text(const struct cql_table *table, struct buf *out)
         put_name(" ON ", table->name, out);
         put_name(collection ? openings[table->indexes[i].target] : " (", column->name, out);
         buf_put_text(out, collection ? "))" : ")");
+        if (table->indexes[i].kind != INDEX_PLAIN) put_index_class(&table->indexes[i], out);
     }
+    for (size_t i = 0; i < table->view_count; i++) put_view(table, &table->views[i], out);
+    if (table->base != NULL) put_view(&(struct cql_table){.name = table->base}, &(struct cql_view){table->name}, out);
 }
 
 /* ---- reading. An administrator can change the relations through SQL; what no longer fits is not CQL's. ---- */
@@ -122,9 +160,11 @@ static bool read_script(struct sql_context *context, const char *text, enum sche
                         enum schema_target rest, struct cql_statement *out)
 {
     if (text == NULL || !cql_parse_script(context->arena, bytes_str(text), out, context->error)) return false;
-    for (size_t i = 0; i < out->child_count; i++)
-        if (out->children[i].kind != STATEMENT_CREATE || out->children[i].definition.target != (i == 0 ? first : rest))
-            return false;
+    for (size_t i = 0; i < out->child_count; i++) {
+        enum schema_target target = out->children[i].definition.target;
+        if (i > 0 && target == TARGET_VIEW) target = TARGET_INDEX; /* both follow a table */
+        if (out->children[i].kind != STATEMENT_CREATE || target != (i == 0 ? first : rest)) return false;
+    }
     return true;
 }
 
@@ -192,6 +232,16 @@ static bool read_index(struct sql_context *context, struct cql_table *table, con
     return true;
 }
 
+static bool read_view(struct sql_context *context, const struct cql_keyspace *keyspace, struct cql_table *table,
+                      struct cql_statement *statement)
+{
+    struct cql_view view;
+    if (strcmp(statement->name.name, table->name) == 0) table->base = statement->definition.base.name;
+    else if (!cql_define_view(context, keyspace, table, statement, &view)) return false;
+    else *CQL_APPEND(context->arena, table->views, table->view_count) = view;
+    return true;
+}
+
 /* The table gets its own copy of the user types, since its object may outlive the keyspace's. ALTER TYPE stores every
  * table that uses the type again, so the copy is never out of date. */
 static const struct cql_table *read_table(struct sql_txn *txn, const struct relation *relation)
@@ -210,7 +260,10 @@ static const struct cql_table *read_table(struct sql_txn *txn, const struct rela
         return NULL;
     table->relation = relation;
     for (size_t i = 1; i < script.child_count; i++)
-        if (!read_index(&context, table, &script.children[i])) return NULL;
+        if (!(script.children[i].definition.target == TARGET_VIEW
+                  ? read_view(&context, keyspace, table, &script.children[i])
+                  : read_index(&context, table, &script.children[i])))
+            return NULL;
     return table;
 }
 
@@ -228,6 +281,12 @@ const struct cql_table *cql_find_table(struct sql_txn *txn, const char *keyspace
     if (strlen(name) > CQL_OBJECT_NAME_MAX) return NULL;
     snprintf(stored_name, sizeof stored_name, "%s" CQL_ROWS_SUFFIX, name);
     return cql_table_of(txn, schema_find_relation(&txn->names, keyspace, stored_name));
+}
+
+const struct cql_table *cql_find_view(struct sql_txn *txn, const struct cql_table *base, const struct cql_view *view)
+{
+    const struct cql_table *table = cql_find_table(txn, base->keyspace, view->name);
+    return table != NULL && table->base != NULL && strcmp(table->base, base->name) == 0 ? table : NULL;
 }
 
 const struct cql_table *cql_next_table(struct sql_txn *txn, const char *keyspace, size_t *at)

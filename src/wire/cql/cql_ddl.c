@@ -6,6 +6,8 @@
 #include "query/value/scalar.h"
 #include "wire/cql/cql_internal.h"
 
+enum { VIEW_TEXT_MAX = 64 << 10 };
+
 typedef const char *name_pointer;
 
 struct definer {
@@ -156,7 +158,7 @@ static bool build_index(struct definer *definer, const struct cql_table *table, 
     return RUN_SQL(definer, "CREATE INDEX %s ON %s (cql_index_keys(%s, %d) " INDEX_OF_ELEMENTS ", \"position\")",
                    quoted(definer, index->name, CQL_INDEX_SUFFIX), qualified(definer, table->name, CQL_ROWS_SUFFIX),
                    cell_arguments(definer, table, index->column, cell_name(definer, table, index->column)),
-                   (int)index->target);
+                   cql_index_code(index->target, index->analyzer));
 }
 
 /* ---- results ---- */
@@ -169,7 +171,7 @@ static bool unchanged(struct definer *definer)
 
 static bool changed(struct definer *definer, const char *name)
 {
-    static const char *const targets[] = {"KEYSPACE", "TABLE", "TYPE", "TABLE"};
+    static const char *const targets[] = {"KEYSPACE", "TABLE", "TYPE", "TABLE", "TABLE"};
     const struct cql_statement *statement = definer->statement;
     enum schema_target target = statement->definition.target;
     bool updated = statement->kind == STATEMENT_ALTER || target == TARGET_INDEX;
@@ -233,26 +235,37 @@ static bool define_keyspace(struct definer *definer)
 
 /* ---- tables ---- */
 
-static bool create_table(struct definer *definer)
+static bool create_relations(struct definer *definer, const struct cql_table *table)
 {
-    const char *name = definer->statement->name.name;
-    struct cql_table table;
+    const char *name = table->name, *rows = qualified(definer, name, CQL_ROWS_SUFFIX);
     const struct cql_table *stored;
-    if (!check_name(definer, name) ||
-        !cql_define_table(definer->context, definer->keyspace, definer->statement, &table))
-        return false;
-    if (cql_find_table(definer->request->txn, table.keyspace, name) != NULL) return already_exists(definer, name);
-    if (schema_find_relation(&definer->request->txn->names, table.keyspace, name) != NULL)
-        return cql_invalid(definer->err, "A SQL relation has the name %s.%s", table.keyspace, name);
-    const char *rows = qualified(definer, name, CQL_ROWS_SUFFIX);
+    if (schema_find_relation(&definer->request->txn->names, table->keyspace, name) != NULL)
+        return cql_invalid(definer->err, "A SQL relation has the name %s.%s", table->keyspace, name);
     struct buf cells = {0};
-    for (size_t i = 0; i < table.column_count; i++) buf_printf(&cells, ", c%zu bytea", STORED_CELLS + i + 1);
+    for (size_t i = 0; i < table->column_count; i++) buf_printf(&cells, ", c%zu bytea", STORED_CELLS + i + 1);
     return RUN_SQL(definer,
                    "CREATE TABLE %s (\"position\" bytea PRIMARY KEY, marker bigint, expiry bigint%s);"
                    "CREATE INDEX %s ON %s (expiry) WHERE expiry IS NOT NULL",
                    rows, arena_string(definer->arena, cql_take(definer->arena, &cells)),
                    quoted(definer, name, "$expiry"), rows) &&
-           store_table(definer, &table, &stored) && define_view(definer, stored) && changed(definer, name);
+           store_table(definer, table, &stored) && define_view(definer, stored);
+}
+
+static bool drop_relations(struct definer *definer, const char *name)
+{
+    return RUN_SQL(definer, "DROP VIEW IF EXISTS %s; DROP TABLE %s", qualified(definer, name, ""),
+                   qualified(definer, name, CQL_ROWS_SUFFIX));
+}
+
+static bool create_table(struct definer *definer)
+{
+    const char *name = definer->statement->name.name;
+    struct cql_table table;
+    if (!check_name(definer, name) ||
+        !cql_define_table(definer->context, definer->keyspace, definer->statement, &table))
+        return false;
+    if (cql_find_table(definer->request->txn, table.keyspace, name) != NULL) return already_exists(definer, name);
+    return create_relations(definer, &table) && changed(definer, name);
 }
 
 /* A copy whose arrays can be changed and appended to. */
@@ -268,6 +281,11 @@ static struct cql_table edit_table(struct arena *arena, const struct cql_table *
     for (copy.index_count = 0; copy.index_count < table->index_count;) {
         struct cql_index index = table->indexes[copy.index_count];
         *CQL_APPEND(arena, copy.indexes, copy.index_count) = index;
+    }
+    copy.views = NULL;
+    for (copy.view_count = 0; copy.view_count < table->view_count;) {
+        struct cql_view view = table->views[copy.view_count];
+        *CQL_APPEND(arena, copy.views, copy.view_count) = view;
     }
     return copy;
 }
@@ -294,11 +312,15 @@ static bool change_column(struct definer *definer, struct cql_table *table, cons
         return true;
     }
     if (column < table->key_count) return cql_invalid(definer->err, "Cannot drop PRIMARY KEY column %s", syntax->name);
+    if (table->view_count > 0)
+        return cql_invalid(definer->err, "Cannot drop column %s on base table %s with materialized views", syntax->name,
+                           table->name);
     OBJECT_REMOVE(table->columns, table->column_count, column);
     for (size_t i = 0; i < table->index_count; i++) table->indexes[i].column -= table->indexes[i].column > column;
     return RUN_SQL(definer, "ALTER TABLE %s DROP COLUMN %s", rows, cell_name(definer, table, column));
 }
 
+/* Also for a materialized view that follows its base table; it then takes no static column. */
 static bool alter_table(struct definer *definer, const struct cql_table *old)
 {
     const struct definition_syntax *syntax = &definer->statement->definition;
@@ -306,10 +328,33 @@ static bool alter_table(struct definer *definer, const struct cql_table *old)
     const struct cql_table *stored;
     if (syntax->alteration >= ALTER_DROP && !empty_view(definer, old)) return false;
     for (size_t i = 0; i < syntax->column_count; i++)
-        if (!change_column(definer, &table, &syntax->columns[i])) return false;
+        if (!(old->base != NULL && syntax->columns[i].is_static) &&
+            !change_column(definer, &table, &syntax->columns[i]))
+            return false;
     table.options = cql_merge_options(definer->arena, table.options, syntax->options);
     return cql_check_table_options(definer->context, &table) && store_table(definer, &table, &stored) &&
-           define_view(definer, stored) && changed(definer, table.name);
+           define_view(definer, stored);
+}
+
+static bool truncate_table(struct definer *definer, const struct cql_table *table)
+{
+    return RUN_SQL(definer, "TRUNCATE %s", qualified(definer, table->name, CQL_ROWS_SUFFIX));
+}
+
+/* Does to a table's materialized views what the statement has done to the table. */
+static bool update_views(struct definer *definer, const struct cql_table *base)
+{
+    const struct cql_statement *statement = definer->statement;
+    enum alteration alteration = statement->definition.alteration;
+    for (size_t i = 0; i < base->view_count; i++) {
+        const struct cql_table *table = cql_find_view(definer->request->txn, base, &base->views[i]);
+        bool is_altered = alteration == ALTER_RENAME || (alteration == ALTER_ADD && base->views[i].selected_count == 0);
+        if (table == NULL) continue;
+        if (statement->kind == STATEMENT_TRUNCATE ? !truncate_table(definer, table)
+                                                  : is_altered && !alter_table(definer, table))
+            return false;
+    }
+    return true;
 }
 
 static bool define_table(struct definer *definer)
@@ -319,10 +364,72 @@ static bool define_table(struct definer *definer)
     if (statement->kind == STATEMENT_CREATE) return create_table(definer);
     const struct cql_table *table = cql_find_table(definer->request->txn, definer->keyspace_name, name);
     if (table == NULL) return is_missing(definer, "Table");
-    const char *rows = qualified(definer, name, CQL_ROWS_SUFFIX);
-    if (statement->kind == STATEMENT_TRUNCATE) return RUN_SQL(definer, "TRUNCATE %s", rows) && unchanged(definer);
-    if (statement->kind == STATEMENT_ALTER) return alter_table(definer, table);
-    return RUN_SQL(definer, "DROP VIEW IF EXISTS %s; DROP TABLE %s", qualified(definer, name, ""), rows) &&
+    if (table->base != NULL)
+        return cql_invalid(definer->err, "Cannot use TRUNCATE, ALTER TABLE or DROP TABLE on the materialized view %s",
+                           name);
+    if (statement->kind == STATEMENT_TRUNCATE)
+        return truncate_table(definer, table) && update_views(definer, table) && unchanged(definer);
+    if (statement->kind == STATEMENT_ALTER)
+        return alter_table(definer, table) && update_views(definer, table) && changed(definer, name);
+    for (size_t i = 0; i < table->view_count; i++)
+        if (cql_find_view(definer->request->txn, table, &table->views[i]) != NULL)
+            return cql_invalid(definer->err, "Cannot drop a table when materialized views still depend on it (%s)",
+                               table->views[i].name);
+    return drop_relations(definer, name) && changed(definer, name);
+}
+
+/* ---- materialized views ---- */
+
+static struct cql_table without_view(struct definer *definer, const struct cql_table *base, const char *name)
+{
+    struct cql_table copy = edit_table(definer->arena, base);
+    for (size_t i = copy.view_count; i-- > 0;)
+        if (strcmp(copy.views[i].name, name) == 0) OBJECT_REMOVE(copy.views, copy.view_count, i);
+    return copy;
+}
+
+/* The lock on the base table keeps writers out until the view is filled. Then its new definition fails their guards. */
+static bool create_materialized_view(struct definer *definer)
+{
+    struct cql_request *request = definer->request;
+    const char *name = definer->statement->name.name;
+    struct cql_name base_name = definer->statement->definition.base;
+    struct bytes source = definer->statement->definition.source;
+    struct cql_statement statement; /* a tree is bound once, and the request's may be prepared */
+    const struct cql_table *old;
+    struct cql_table table;
+    struct cql_view view;
+    if (base_name.keyspace != NULL && strcmp(base_name.keyspace, definer->keyspace_name) != 0)
+        return cql_invalid(definer->err, "Cannot create a materialized view on a table in a different keyspace");
+    if (source.n > VIEW_TEXT_MAX)
+        return cql_invalid(definer->err, "The definition of a view can have %d bytes", VIEW_TEXT_MAX);
+    if (!cql_require_version_3(request, "a materialized view") || !check_name(definer, name) ||
+        !cql_require_table(request, definer->keyspace_name, base_name.name, &old) ||
+        !cql_parse(definer->arena, source, &statement, definer->err) ||
+        !cql_define_view(definer->context, definer->keyspace, old, &statement, &view) ||
+        !cql_define_view_table(definer->context, old, &view, &statement, &table))
+        return false;
+    if (cql_find_table(request->txn, table.keyspace, name) != NULL) return already_exists(definer, name);
+    struct cql_table base = without_view(definer, old, name);
+    if (base.view_count >= CQL_VIEWS_MAX)
+        return cql_invalid(definer->err, "A table can have %d materialized views", CQL_VIEWS_MAX);
+    *CQL_APPEND(definer->arena, base.views, base.view_count) = view;
+    return catalog_lock(request->txn, old->relation, DATA_EXCLUSIVE, definer->err) &&
+           create_relations(definer, &table) && store_table(definer, &base, &old) &&
+           cql_fill_view(request, old, &view) && changed(definer, name);
+}
+
+static bool define_materialized_view(struct definer *definer)
+{
+    struct sql_txn *txn = definer->request->txn;
+    const char *name = definer->statement->name.name;
+    if (definer->statement->kind == STATEMENT_CREATE) return create_materialized_view(definer);
+    const struct cql_table *table = cql_find_table(txn, definer->keyspace_name, name);
+    if (table == NULL || table->base == NULL) return is_missing(definer, "Materialized view");
+    if (definer->statement->kind == STATEMENT_ALTER) return alter_table(definer, table) && changed(definer, name);
+    const struct cql_table *old = cql_find_table(txn, definer->keyspace_name, table->base);
+    struct cql_table base = old != NULL ? without_view(definer, old, name) : (struct cql_table){0};
+    return (old == NULL || store_table(definer, &base, &old)) && drop_relations(definer, name) &&
            changed(definer, name);
 }
 
@@ -359,13 +466,15 @@ static bool create_index(struct definer *definer)
     if (!cql_require_table(definer->request, definer->keyspace_name, definer->statement->name.name, &old) ||
         !cql_define_index(definer->context, old, definer->statement, &index))
         return false;
+    if (index.kind != INDEX_PLAIN && !cql_require_version_3(definer->request, "an SAI or SASI index")) return false;
     if (index.name == NULL) index.name = choose_index_name(definer, old, old->columns[index.column].name);
     else if (!check_name(definer, index.name)) return false;
     if (table_of_index(definer, index.name, &ignored) != NULL)
         return definer->statement->if_not_exists ? unchanged(definer)
                                                  : cql_invalid(definer->err, "Index %s already exists", index.name);
     for (size_t i = 0; i < old->index_count; i++)
-        if (old->indexes[i].column == index.column && old->indexes[i].target == index.target)
+        if (old->indexes[i].column == index.column && old->indexes[i].target == index.target &&
+            old->indexes[i].kind == index.kind)
             return definer->statement->if_not_exists
                        ? unchanged(definer)
                        : cql_invalid(definer->err, "Index %s is a duplicate of existing index %s", index.name,
@@ -521,6 +630,7 @@ bool cql_define(struct cql_request *request, const struct cql_statement *stateme
     switch (target) {
     case TARGET_KEYSPACE: return define_keyspace(&definer);
     case TARGET_TABLE: return define_table(&definer);
+    case TARGET_VIEW: return define_materialized_view(&definer);
     case TARGET_TYPE: return define_type(&definer);
     default: return statement->kind == STATEMENT_CREATE ? create_index(&definer) : drop_index(&definer);
     }

@@ -10,7 +10,11 @@ static const char schema[] =
     "CREATE TYPE u (a int, b frozen<list<text>>);"
     "CREATE TABLE t (p int, q text, c varint, d timeuuid, s int STATIC, l list<decimal>, m map<date, duration>, "
     "e set<frozen<tuple<inet, time>>>, u u, f float, g double, h timestamp, i blob, j boolean, k uuid, n tinyint, "
-    "o ascii, PRIMARY KEY ((p, q), c, d)) WITH CLUSTERING ORDER BY (c DESC)";
+    "o ascii, PRIMARY KEY ((p, q), c, d)) WITH CLUSTERING ORDER BY (c DESC);"
+    "CREATE INDEX ON t (f) USING 'sai';"
+    "CREATE INDEX ON t (q) USING 'sai' WITH OPTIONS = {'case_sensitive': 'false', 'normalize': 'true', 'ascii': 'true'};"
+    "CREATE INDEX ON t (o) USING 'org.apache.cassandra.index.sasi.SASIIndex' WITH OPTIONS = {'mode': 'CONTAINS', "
+    "'analyzer_class': 'org.apache.cassandra.index.sasi.analyzer.DelimiterAnalyzer'}";
 
 static void no_randomness(struct sql_context *context, void *out, size_t size) { memset(out, 0, size); }
 static int64_t no_time(struct sql_context *context) { return 0; }
@@ -76,6 +80,29 @@ static void evaluate(struct sql_context *context, const struct cql_statement *st
         cql_spans_of(&scope, statement, operands, true, true, &spans);
 }
 
+static void define_view_or_index(struct binder binder, struct cql_statement *statement)
+{
+    struct sql_context *context = &binder.context;
+    struct cql_table base = *binder.table, table;
+    struct cql_view view;
+    struct cql_index index;
+    struct buf text = {0};
+    if (statement->definition.target == TARGET_INDEX) {
+        if (!cql_define_index(context, &base, statement, &index)) return;
+        index.name = "i";
+        base.indexes = &index;
+    } else {
+        if (!cql_define_view(context, binder.keyspace, &base, statement, &view) ||
+            !cql_define_view_table(context, &base, &view, statement, &table))
+            return;
+        base.views = &view;
+    }
+    base.index_count = base.indexes == &index;
+    base.view_count = base.views == &view;
+    cql_put_table_text(&base, &text);
+    cql_parse_script(context->arena, cql_take(context->arena, &text), statement, context->error);
+}
+
 static void run_text(struct binder binder, struct bytes text)
 {
     struct cql_statement statement;
@@ -90,6 +117,7 @@ static void run_text(struct binder binder, struct bytes text)
     if (statement.kind != STATEMENT_CREATE) return;
     if (statement.definition.target == TARGET_TABLE)
         cql_define_table(&binder.context, binder.keyspace, &statement, &table);
+    else if (statement.definition.target >= TARGET_INDEX) define_view_or_index(binder, &statement);
     else cql_check_keyspace_options(&binder.context, "k", &statement.definition.options, &replicas);
 }
 
@@ -109,6 +137,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
            cql_define_type(&context, &keyspace, NULL, script.children, &type));
     keyspace.type_count = 1;
     ASSERT(cql_define_table(&context, &keyspace, &script.children[1], &table));
+    table.indexes = ARENA_ARRAY(&arena, struct cql_index, script.child_count);
+    for (size_t i = 2; i < script.child_count; i++)
+        ASSERT(cql_define_index(&context, &table, &script.children[i], &table.indexes[table.index_count++]));
 
     if (size >= CQL_HEADER_BYTES) cql_message_parse(&arena, input, &message, &err);
     run_text((struct binder){context, &keyspace, &table}, input);

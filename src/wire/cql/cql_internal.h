@@ -115,6 +115,23 @@ bool cql_lock_positions(struct cql_request *request, const struct cql_table *tab
 bool cql_replace_row(struct table_writer *writer, const struct table_row *old, struct value *values,
                      struct sql_error *err);
 
+/* ---- cql_search.c ---- */
+
+/* Replaces the one span of a statement that searches an index by those of the rows that may match, unless they are too many. */
+bool cql_search_index(struct cql_request *request, const struct cql_statement *statement,
+                      const struct operand *operands, struct cql_spans *spans);
+
+/* ---- cql_view_rows.c: the materialized views of one table. NULL stands for none. ---- */
+
+struct cql_views;
+bool cql_views_open(struct cql_request *request, const struct cql_table *base, struct cql_views **out);
+/* For each locked row of the base that is replaced; either may be NULL. Flush before a row is noted again, and at the end. */
+bool cql_views_note(struct cql_views *views, const struct value *old_values, const struct value *new_values);
+bool cql_views_flush(struct cql_views *views);
+void cql_views_close(struct cql_views *views); /* also if opening has failed */
+/* Of a view that the transaction has created, with the base table locked. */
+bool cql_fill_view(struct cql_request *request, const struct cql_table *base, const struct cql_view *view);
+
 /* ---- cql_change.c; pure ---- */
 
 /* The timestamp of a statement. Unless the application has chosen it, it is raised above that of what it replaces. */

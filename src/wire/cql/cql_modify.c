@@ -48,7 +48,8 @@ struct writing {
     size_t row_count;
     struct cql_partition *partitions; /* likewise; none of tables without clustering columns */
     size_t partition_count;
-    struct arena scratch; /* for one row, or one batch of a scan */
+    struct arena scratch;    /* for one row, or one batch of a scan */
+    struct cql_views *views; /* of the table that is being written */
     bool batch;
     bool without_stamps; /* the cluster is at version 2 */
     bool overwrites;     /* see note_overwrites */
@@ -502,6 +503,28 @@ static void add_effect(struct writing *writing, const struct mutation *mutation,
     note_overwrites(writing, mutation, named, is_static);
 }
 
+static bool replace_row(struct writing *writing, struct table_writer *writer, const struct table_row *old,
+                        struct value *values)
+{
+    return cql_views_note(writing->views, old->values, values) && cql_replace_row(writer, old, values, writing->err);
+}
+
+static bool open_table(struct writing *writing, const struct cql_table *table, struct table_writer **out)
+{
+    return cql_views_open(writing->request, table, &writing->views) &&
+           table_writer_open(writing->request->txn, table->relation, out, writing->err);
+}
+
+/* Finishes the writing first, if all is well so far. */
+static bool close_table(struct writing *writing, struct table_writer *writer, bool ok)
+{
+    ok = ok && table_writer_finish(writer, writing->err) && cql_views_flush(writing->views);
+    table_writer_close(writer);
+    cql_views_close(writing->views);
+    writing->views = NULL;
+    return ok;
+}
+
 static bool write_row(struct writing *writing, struct table_writer *writer, const struct table_row *old,
                       struct cql_row_change change)
 {
@@ -510,13 +533,13 @@ static bool write_row(struct writing *writing, struct table_writer *writer, cons
     context.arena = &writing->scratch;
     change.stored = old->values;
     change.without_stamps = writing->without_stamps;
-    return cql_change_row(&context, &change, &values) && cql_replace_row(writer, old, values, writing->err);
+    return cql_change_row(&context, &change, &values) && replace_row(writing, writer, old, values);
 }
 
 static bool store_rows(struct writing *writing, const struct named_row *named, size_t count)
 {
     struct table_writer *writer = NULL;
-    bool ok = table_writer_open(writing->request->txn, named->table->relation, &writer, writing->err);
+    bool ok = open_table(writing, named->table, &writer);
     for (const struct named_row *end = named + count; ok && named < end; named++) {
         if (named->effect_count == 0 && named->deleted == CQL_NO_TIMESTAMP) continue;
         arena_reset(&writing->scratch);
@@ -526,9 +549,7 @@ static bool store_rows(struct writing *writing, const struct named_row *named, s
                                                writing->mutations[0].scope.now});
         if (count > 1) fiber_yield();
     }
-    ok = ok && table_writer_finish(writer, writing->err);
-    table_writer_close(writer);
-    return ok;
+    return close_table(writing, writer, ok);
 }
 
 /* ---- ranges ---- */
@@ -572,7 +593,7 @@ static bool delete_batch(struct writing *writing, struct range_deletion *deletio
         struct arena_mark mark = arena_mark(&writing->scratch);
         note_timestamps(writing, deletion, doomed[i].values);
         if (!(deletion->time.chosen ? write_row(writing, deletion->writer, &doomed[i], change)
-                                    : cql_replace_row(deletion->writer, &doomed[i], NULL, writing->err)))
+                                    : replace_row(writing, deletion->writer, &doomed[i], NULL)))
             return false;
         arena_release(&writing->scratch, mark);
     }
@@ -587,7 +608,7 @@ static bool delete_scanned(struct writing *writing, struct range_deletion *delet
     deletion->overtaken = false;
     txn_statement(sql_txn_data(request->txn));
     embedded_set_reads(request->txn, EMBEDDED_SNAPSHOT);
-    bool ok = storage_finish_statement(request->txn, writing->err) &&
+    bool ok = cql_views_flush(writing->views) && storage_finish_statement(request->txn, writing->err) &&
               cql_open_scan(request, deletion->table, (struct cql_spans){&deletion->span, 1},
                             (struct table_scan_options){0}, CQL_NULL, &scan);
     for (size_t count = 1; ok && count > 0; arena_reset(&writing->scratch)) {
@@ -629,13 +650,11 @@ static bool delete_range(struct writing *writing, struct mutation *mutation, str
     if (!statement->access->has_clustering) span.low = cql_partition_of(span.low); /* with the static row */
     struct cql_spans exact = cql_exact_spans(&mutation->scope, statement, mutation->where, span);
     struct table_writer *writer = NULL;
-    bool ok = table_writer_open(writing->request->txn, statement->table->relation, &writer, writing->err);
+    bool ok = open_table(writing, statement->table, &writer);
     for (size_t i = 0; ok && i < exact.count; i++)
         ok = delete_span(writing, &(struct range_deletion){statement->table, exact.at[i], mutation->effect.time, writer,
                                                            CQL_NO_TIMESTAMP});
-    ok = ok && table_writer_finish(writer, writing->err);
-    table_writer_close(writer);
-    return ok;
+    return close_table(writing, writer, ok);
 }
 
 static bool store_partition(struct writing *writing, const struct cql_partition *partition)

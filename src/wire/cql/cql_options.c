@@ -150,6 +150,10 @@ bool cql_check_table_options(struct sql_context *context, struct cql_table *tabl
     }
     if (table->default_ttl > CQL_TTL_MAX)
         return misconfigured(context, "default_time_to_live must be less than or equal to %d", CQL_TTL_MAX);
+    if (table->default_ttl != 0 && table->base != NULL)
+        return cql_invalid(
+            context->error,
+            "Cannot set default_time_to_live for a materialized view: its rows expire with those of its base table");
     return table->default_ttl == 0 || !table->has_counters ||
            cql_invalid(context->error, "Cannot set default_time_to_live on a table with counters");
 }

@@ -4,7 +4,8 @@
 #include "query/value/scalar.h"
 #include "wire/cql/cql_parser_internal.h"
 
-const char *const cql_operator_names[] = {"=", "<", "<=", ">", ">=", "!=", "IN", "CONTAINS", "CONTAINS KEY"};
+const char *const cql_operator_names[] = {
+    "=", "<", "<=", ">", ">=", "!=", "IN", "CONTAINS", "CONTAINS KEY", "LIKE", "IS NOT NULL"};
 
 enum columns { NO_COLUMNS, WITH_COLUMNS }; /* may the term name columns? */
 
@@ -208,7 +209,7 @@ static enum cql_operator parse_operator(struct parser *parser)
         if (parser_takes(parser, cql_operator_names[op])) return op;
     if (parser_takes(parser, "in")) return OP_IN;
     if (parser_takes(parser, "contains")) return parser_takes(parser, "key") ? OP_CONTAINS_KEY : OP_CONTAINS;
-    if (parser_sees(parser, "like")) parser_refuse(parser, "LIKE");
+    if (parser_takes(parser, "like")) return OP_LIKE;
     parser_unexpected(parser, "an operator");
     return OP_EQ;
 }
@@ -243,8 +244,12 @@ static void parse_predicate(struct parser *parser, bool in_where, struct predica
         out->left = parse_target(parser);
     }
     if (!parser->failed) out->left.source = bytes_of(start, (size_t)(parser->previous_end - start));
-    if (parser_sees(parser, "is"))
-        parser_refuse(parser, arena_printf(parser->arena, "%.*s IS NOT NULL", SHOWN(out->left.source)));
+    if (parser_takes(parser, "is")) {
+        parser_expect(parser, "not");
+        parser_expect(parser, "null");
+        *out = (struct predicate){out->left, {.kind = TERM_NULL}, OP_IS_NOT_NULL};
+        return;
+    }
     if (out->left.kind > TERM_COLUMN && parser_sees(parser, "contains")) parser_unexpected(parser, "a comparison");
     out->op = parse_operator(parser);
     if ((out->op == OP_IN || out->left.kind == TERM_TUPLE) && !parser_sees(parser, "(") && !parser_sees(parser, "?") &&
@@ -252,14 +257,14 @@ static void parse_predicate(struct parser *parser, bool in_where, struct predica
         parser_unexpected(parser, "'(' or a marker");
     struct parser after = looking_ahead(parser);
     if (out->op == OP_IN && parser_sees(&after, ")") && parser_takes(parser, "(")) {
-        out->right.kind = TERM_TUPLE;
+        out->right = (struct term){.kind = TERM_TUPLE, .source = BYTES_LIT("()")};
         parser_advance(parser);
         return;
     }
     out->right = *parse_value(parser);
 }
 
-static void parse_where(struct parser *parser, struct cql_statement *statement)
+void parse_where(struct parser *parser, struct cql_statement *statement)
 {
     do parse_predicate(parser, true, CQL_APPEND(parser->arena, statement->where, statement->where_count));
     while (parser_takes(parser, "and"));
@@ -310,16 +315,21 @@ static bool takes_modifier(struct parser *parser, const char *word)
     return !(parser_sees(&ahead, "as") && parser_sees_name(&further)) && parser_takes(parser, word);
 }
 
-static void parse_select(struct parser *parser, struct cql_statement *statement)
+void parse_selectors(struct parser *parser, struct cql_statement *statement)
 {
-    statement->json = takes_modifier(parser, "json");
-    statement->distinct = takes_modifier(parser, "distinct");
     for (bool more = !parser_takes(parser, "*"); more; more = parser_takes(parser, ",")) {
         struct selector *selector = CQL_APPEND(parser->arena, statement->selectors, statement->selector_count);
         selector->term = parse_term(parser, WITH_COLUMNS);
         refuse_arithmetic(parser);
         if (parser_takes(parser, "as")) selector->name = parse_name(parser);
     }
+}
+
+static void parse_select(struct parser *parser, struct cql_statement *statement)
+{
+    statement->json = takes_modifier(parser, "json");
+    statement->distinct = takes_modifier(parser, "distinct");
+    parse_selectors(parser, statement);
     parser_expect(parser, "from");
     statement->name = parse_qualified_name(parser);
     if (parser_takes(parser, "where")) parse_where(parser, statement);

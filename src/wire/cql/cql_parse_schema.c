@@ -1,4 +1,4 @@
-/* cql_parse_schema.c - parses types, and the statements about keyspaces, tables, types and indexes.
+/* cql_parse_schema.c - parses types, and the statements about keyspaces, tables, types, indexes and views.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
 #include "query/value/scalar.h"
@@ -145,7 +145,28 @@ static void parse_index(struct parser *parser, struct cql_statement *statement)
     if (definition->index_part != NULL) parser_expect(parser, ")");
     if (parser_sees(parser, ",")) parser_refuse(parser, "An index of several columns");
     parser_expect(parser, ")");
-    if (parser_sees(parser, "using")) parser_refuse(parser, "A custom index");
+    if (parser_takes(parser, "using")) {
+        if (parser->kind != TOKEN_STRING) parser_unexpected(parser, "the class of the index");
+        definition->index_class = arena_string(parser->arena, parse_constant(parser));
+    }
+    if (parser_takes(parser, "with")) parse_options(parser, statement);
+}
+
+/* The stored form has no key: that is in the definition of the view's table. */
+static void parse_view(struct parser *parser, struct cql_statement *statement)
+{
+    parser_expect(parser, "as");
+    parser_expect(parser, "select");
+    parse_selectors(parser, statement);
+    parser_expect(parser, "from");
+    statement->definition.base = parse_qualified_name(parser);
+    statement->definition.source = parser->text;
+    if (parser_takes(parser, "where")) parse_where(parser, statement);
+    if (parser_takes(parser, "primary")) {
+        parser_expect(parser, "key");
+        parse_key(parser, &statement->definition);
+    }
+    if (parser_takes(parser, "with")) parse_options(parser, statement);
 }
 
 static void parse_alteration(struct parser *parser, struct cql_statement *statement)
@@ -153,7 +174,7 @@ static void parse_alteration(struct parser *parser, struct cql_statement *statem
     struct definition_syntax *definition = &statement->definition;
     if (definition->target != TARGET_TYPE && parser_takes(parser, "with")) {
         parse_options(parser, statement);
-    } else if (definition->target == TARGET_KEYSPACE) {
+    } else if (definition->target == TARGET_KEYSPACE || definition->target == TARGET_VIEW) {
         parser_unexpected(parser, "'with'");
     } else if (parser_takes(parser, "rename")) {
         definition->alteration = ALTER_RENAME;
@@ -184,12 +205,10 @@ static void parse_alteration(struct parser *parser, struct cql_statement *statem
 static void refuse_known(struct parser *parser)
 {
     static const char *const features[][2] = {
-        {"materialized", "A materialized view"},
         {"function", "A user function"},
         {"or", "A user function"},
         {"aggregate", "A user aggregate"},
         {"trigger", "A trigger"},
-        {"custom", "A custom index"},
         {"describe", "DESCRIBE"},
         {"desc", "DESCRIBE"},
         {"role", "Managing roles through CQL"},
@@ -212,14 +231,19 @@ static enum schema_target parse_schema_target(struct parser *parser, enum statem
     if (parser_takes(parser, "keyspace") || parser_takes(parser, "schema")) return TARGET_KEYSPACE;
     if (parser_takes(parser, "type")) return TARGET_TYPE;
     if (kind != STATEMENT_ALTER && parser_takes(parser, "index")) return TARGET_INDEX;
+    if (parser_takes(parser, "materialized")) {
+        parser_expect(parser, "view");
+        return TARGET_VIEW;
+    }
     refuse_known(parser);
-    if (!takes_table(parser)) parser_unexpected(parser, "KEYSPACE, TABLE, TYPE or INDEX");
+    if (!takes_table(parser)) parser_unexpected(parser, "KEYSPACE, TABLE, TYPE, INDEX or MATERIALIZED VIEW");
     return TARGET_TABLE;
 }
 
 static void parse_definition(struct parser *parser, struct cql_statement *statement)
 {
-    bool creates = statement->kind == STATEMENT_CREATE;
+    bool creates = statement->kind == STATEMENT_CREATE, custom = creates && parser_takes(parser, "custom");
+    if (custom && !parser_sees(parser, "index")) parser_unexpected(parser, "'index'");
     enum schema_target target = statement->definition.target = parse_schema_target(parser, statement->kind);
     if (parser_takes(parser, "if")) {
         if (creates) parser_expect(parser, "not");
@@ -229,13 +253,16 @@ static void parse_definition(struct parser *parser, struct cql_statement *statem
     }
     if (creates && target == TARGET_INDEX) {
         parse_index(parser, statement);
+        if (custom && statement->definition.index_class == NULL)
+            parser_fail(parser, "22023", "CUSTOM index requires specifying the index class");
         return;
     }
     if (target == TARGET_KEYSPACE) statement->name.keyspace = parse_name(parser);
     else statement->name = parse_qualified_name(parser);
     if (statement->kind == STATEMENT_ALTER) parse_alteration(parser, statement);
     if (!creates) return;
-    if (target != TARGET_KEYSPACE) parse_members(parser, &statement->definition);
+    if (target == TARGET_VIEW) parse_view(parser, statement);
+    else if (target != TARGET_KEYSPACE) parse_members(parser, &statement->definition);
     if (target == TARGET_KEYSPACE) parser_expect(parser, "with");
     if (target == TARGET_KEYSPACE || (target == TARGET_TABLE && parser_takes(parser, "with")))
         parse_options(parser, statement);

@@ -36,6 +36,8 @@ bool parser_descend(struct parser *parser); /* if true, the caller takes one fro
 
 /* ---- cql_parse.c, cql_parse_schema.c ---- */
 
+void parse_selectors(struct parser *parser, struct cql_statement *statement);
+void parse_where(struct parser *parser, struct cql_statement *statement);
 void parse_orderings(struct parser *parser, struct ordering **out, size_t *out_count);
 struct type_syntax parse_type(struct parser *parser);
 void parse_schema_statement(struct parser *parser, struct cql_statement *statement);

@@ -40,6 +40,7 @@ struct cql_access {
     bool has_clustering, has_regular; /* some predicate is on such a column */
     const struct cql_index *index;    /* or NULL */
     size_t index_predicate;
+    bool searches; /* that predicate needs a range of the index's keys, not one key */
 };
 
 struct cql_selection {
@@ -63,6 +64,10 @@ bool cql_bind_where(struct binder *binder, struct cql_statement *statement);
 /* The columns of the key that a bound predicate is on; a token is on the partition key. */
 size_t cql_first_column(const struct predicate *predicate);
 size_t cql_column_span(const struct predicate *predicate);
+static inline bool cql_is_bound(const struct predicate *predicate)
+{
+    return predicate->op >= OP_LT && predicate->op <= OP_GE;
+}
 /* The predicate that fixes a column to one value or several; or NULL. */
 struct predicate *cql_fixing(const struct cql_statement *statement, size_t column);
 /* These set statement->table, too. */
@@ -99,7 +104,8 @@ bool cql_aggregate_finish(struct scope *scope, const struct term *term, const st
 /* The right side of a predicate for one request: one value, or those of IN, sorted and without repeats. */
 struct operand {
     struct cql_items values;
-    struct bytes key; /* of m[key] */
+    struct bytes key;                                                           /* of m[key] */
+    enum cql_match { MATCH_WHOLE, MATCH_START, MATCH_END, MATCH_INSIDE } match; /* of LIKE */
 };
 bool cql_evaluate_operands(struct scope *scope, const struct predicate *predicates, size_t count, struct operand **out);
 /* Whether it is `token(…) < least` or `<= least`, where the least token stands for the end of the ring and bounds nothing. */
@@ -108,6 +114,11 @@ bool cql_is_among(const struct cql_type *type, struct bytes value, struct cql_it
 /* In WHERE, null matches nothing. In IF, it equals null. */
 bool cql_predicate_holds(struct scope *scope, const struct predicate *predicate, const struct operand *operand,
                          bool in_where, bool *out);
+
+/* For LIKE, and a predicate whose index has an analyzer (cql_match.c). The first turns the operand's value into terms. */
+bool cql_find_terms(struct scope *scope, const struct predicate *predicate, struct operand *operand);
+bool cql_terms_match(struct scope *scope, const struct predicate *predicate, const struct operand *operand,
+                     struct bytes value, bool *out);
 
 /* ---- positions: the keys of rows (cql_position.c) ---- */
 
@@ -123,6 +134,9 @@ struct cql_spans {
 };
 
 bool cql_partition_key(struct sql_context *context, const struct bytes *values, size_t count, struct bytes *out);
+bool cql_position_of(struct sql_context *context, const struct cql_table *table, const struct bytes *key,
+                     struct bytes *out);
+int cql_compare_spans(const void *a, const void *b);  /* by their starts */
 struct bytes cql_partition_of(struct bytes position); /* also the position of its static row */
 static inline bool cql_is_static_row(const struct cql_table *table, struct bytes position)
 {

@@ -46,6 +46,27 @@ struct bytes cql_partition_of(struct bytes position)
 
 static void put_token(uint8_t *out, int64_t token) { put_be64(out, (uint64_t)token ^ UINT64_C(1) << 63); }
 
+static struct bytes partition_position(struct arena *arena, struct bytes key)
+{
+    uint8_t header[HEADER_BYTES];
+    put_token(header, cql_token(key));
+    put_be16(header + 8, (uint16_t)key.n);
+    return cql_concat(arena, bytes_of(header, sizeof header), key);
+}
+
+bool cql_position_of(struct sql_context *context, const struct cql_table *table, const struct bytes *key,
+                     struct bytes *out)
+{
+    struct bytes partition;
+    struct buf position = {0};
+    if (!cql_partition_key(context, key, table->partition_count, &partition)) return false;
+    buf_put_bytes(&position, partition_position(context->arena, partition));
+    for (size_t i = table->partition_count; i < table->key_count; i++)
+        cql_put_key(table->columns[i].type, key[i], table->columns[i].descending, &position);
+    *out = cql_take(context->arena, &position);
+    return true;
+}
+
 struct planner {
     struct sql_context *context;
     const struct cql_statement *statement;
@@ -104,14 +125,12 @@ static bool find_partitions(const struct planner *planner, struct cql_spans *out
     if (!combine(planner, 0, planner->table->partition_count, out)) return false;
     for (size_t i = 0; i < out->count; i++) {
         struct bytes key;
-        uint8_t header[HEADER_BYTES];
         if (!cql_partition_key(planner->context, out->at[i].key, planner->table->partition_count, &key) ||
             !arena_check(planner->context->arena, key.n, planner->context->error))
             return false;
-        if (key.n == 0) return cql_invalid(planner->context->error, "Key may not be empty");
-        put_token(header, cql_token(key));
-        put_be16(header + 8, (uint16_t)key.n);
-        out->at[i].low = cql_concat(planner->context->arena, bytes_of(header, sizeof header), key);
+        if (key.n == 0 && planner->table->base == NULL)
+            return cql_invalid(planner->context->error, "Key may not be empty");
+        out->at[i].low = partition_position(planner->context->arena, key);
         out->at[i].single = true;
     }
     return true;
@@ -141,15 +160,14 @@ static bool apply_bound(const struct planner *planner, size_t which, struct byte
     return true;
 }
 
-static int compare_spans(const void *a, const void *b)
+int cql_compare_spans(const void *a, const void *b)
 {
     return bytes_compare(((const struct cql_span *)a)->low, ((const struct cql_span *)b)->low);
 }
 
 static bool is_bound_on(const struct predicate *predicate, size_t column)
 {
-    return predicate->op >= OP_LT && predicate->op <= OP_GE && predicate->left.kind <= TERM_COLUMN &&
-           cql_first_column(predicate) == column;
+    return cql_is_bound(predicate) && predicate->left.kind <= TERM_COLUMN && cql_first_column(predicate) == column;
 }
 
 /* The spans are relative to the partition. */
@@ -174,7 +192,7 @@ static bool find_slices(const struct planner *planner, struct cql_spans *out)
             if (is_bound_on(&planner->statement->where[i], fixed) && !apply_bound(planner, i, prefix, span))
                 return false;
     }
-    if (out->count > 1) qsort(out->at, out->count, sizeof *out->at, compare_spans);
+    if (out->count > 1) qsort(out->at, out->count, sizeof *out->at, cql_compare_spans);
     return true;
 }
 

@@ -51,6 +51,15 @@ bool cql_bind_predicate(struct binder *binder, struct predicate *predicate)
     const char *receiver = receiver_of(arena, left);
     if (!cql_bind_term(binder, left, NULL, receiver)) return false;
     const struct cql_type *type = left->type;
+    if (predicate->op == OP_IS_NOT_NULL)
+        return cql_invalid(binder->context.error,
+                           "Unsupported restriction: %.*s IS NOT NULL is only for materialized views",
+                           SHOWN(utf8_clip(left->source, 100)));
+    if (predicate->op == OP_LIKE)
+        return left->kind == TERM_COLUMN && cql_is_string(type)
+                   ? cql_bind_term(binder, right, type, receiver)
+                   : cql_invalid(binder->context.error, "LIKE is only supported on a column of text, not on %s",
+                                 receiver);
     if (predicate->op >= OP_CONTAINS) {
         bool keys = predicate->op == OP_CONTAINS_KEY;
         if (keys ? type->kind != CQL_MAP : !cql_is_collection(type))
@@ -59,7 +68,7 @@ bool cql_bind_predicate(struct binder *binder, struct predicate *predicate)
         return cql_bind_term(binder, right, type->parts[keys ? 0 : type->part_count - 1],
                              arena_printf(arena, "%s(%s)", keys ? "key" : "value", receiver));
     }
-    if (predicate->op >= OP_LT && predicate->op <= OP_GE && cql_type_has_kind(type, CQL_DURATION))
+    if (cql_is_bound(predicate) && cql_type_has_kind(type, CQL_DURATION))
         return cql_invalid(binder->context.error, "Slice restrictions are not supported on the durations of %s",
                            receiver);
     if (predicate->op != OP_IN) return bind_operand(binder, left, right, receiver);
@@ -121,6 +130,11 @@ static bool evaluate_choices(struct scope *scope, const struct predicate *predic
     return true;
 }
 
+static bool compares_terms(const struct predicate *predicate)
+{
+    return predicate->index != NULL && (predicate->op == OP_LIKE || cql_analyzes(predicate->index->analyzer));
+}
+
 bool cql_evaluate_operands(struct scope *scope, const struct predicate *predicates, size_t count, struct operand **out)
 {
     struct operand *operands = *out = ARENA_ARRAY(scope->context.arena, struct operand, count);
@@ -133,6 +147,7 @@ bool cql_evaluate_operands(struct scope *scope, const struct predicate *predicat
         if (predicate->op == OP_IN ? !evaluate_choices(scope, predicate, &operands[i].values)
                                    : !evaluate_set(scope, predicate, &predicate->right, operands[i].values.at))
             return false;
+        if (compares_terms(predicate) && !cql_find_terms(scope, predicate, &operands[i])) return false;
     }
     return true;
 }
@@ -177,6 +192,7 @@ bool cql_predicate_holds(struct scope *scope, const struct predicate *predicate,
     if (*out) return true;
     if (!cql_evaluate(scope, &predicate->left, &left)) return false;
     if (in_where && left.p == NULL) return true;
+    if (compares_terms(predicate)) return cql_terms_match(scope, predicate, operand, left, out);
     if (op == OP_IN) {
         *out = cql_is_among(type, left, operand->values);
         return true;

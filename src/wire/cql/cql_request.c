@@ -63,11 +63,12 @@ bool cql_require_table(struct cql_request *request, const char *keyspace, const 
     return *out != NULL || cql_invalid(request->context.error, "Table %s.%s does not exist", keyspace, name);
 }
 
-/* Grants are on the view, which has the table's name. */
+/* Grants are on the view, which has the table's name. A materialized view has those of its base table. */
 bool cql_check_privileges(struct cql_request *request, const struct cql_table *table, unsigned privileges)
 {
     if (table->relation == NULL || !access_is_locked(data_access(request->server->options.data))) return true;
-    const struct relation *view = schema_find_relation(&request->txn->names, table->keyspace, table->name);
+    const struct relation *view = schema_find_relation(&request->txn->names, table->keyspace,
+                                                       table->base != NULL ? table->base : table->name);
     return privileges_check_relation(request->txn, view != NULL ? view : table->relation, privileges,
                                      request->context.error);
 }
@@ -495,17 +496,18 @@ static bool run_in_session(struct cql_request *request, bool detached, struct sq
     return ok;
 }
 
-/* While some partition has no majority, a request first runs detached. If it needs more, its own partitions may still have one. */
+/* While leaders are missing, a request first runs detached. If it needs more, its own partitions may still have a majority. */
 bool cql_run_request(struct cql_request *request, struct sql_error *err)
 {
     const struct cql_message *message = &request->message;
     struct embedded_pool *sessions = &request->server->sessions;
     bool is_lenient = message->opcode == OPCODE_PREPARE || cql_is_at_one(message);
     bool may_detach = message->opcode != OPCODE_BATCH;
-    if (may_detach && embedded_database_is_down(sessions)) {
+    bool is_down = embedded_database_is_down(sessions);
+    if (may_detach && (is_down || embedded_database_lacks_leader(sessions))) {
         if (run_in_session(request, true, err)) return true;
-        if (is_lenient && !request->needs_majority) return false;
-        may_detach = false;
+        if (is_down && is_lenient && !request->needs_majority) return false;
+        may_detach = !request->needs_majority;
     }
     if (run_in_session(request, false, err)) {
         if (request->changes_factors) cql_follow_factors(request->server, request->former_factor);
@@ -513,5 +515,6 @@ bool cql_run_request(struct cql_request *request, struct sql_error *err)
     }
     /* The majority may have been lost while it waited. */
     return may_detach && is_lenient && request->write == WRITES_NOTHING && strncmp(err->sqlstate, "57", 2) == 0 &&
-           embedded_database_is_down(sessions) && run_in_session(request, true, err);
+           (embedded_database_is_down(sessions) || embedded_database_lacks_leader(sessions)) &&
+           run_in_session(request, true, err);
 }

@@ -32,7 +32,7 @@ bool cql_check_clock(struct cql_request *request, const struct cql_table *table,
 
 bool cql_row_is_live(const struct cql_table *table, const struct cql_row *row)
 {
-    for (size_t i = table->key_count; !row->marked && i < table->column_count; i++)
+    for (size_t i = table->key_count; !row->marked && table->base == NULL && i < table->column_count; i++)
         if (row->cells[i].value.p != NULL) return true;
     return row->marked;
 }
@@ -91,6 +91,7 @@ bool cql_open_scan(struct cql_request *request, const struct cql_table *table, s
         else ranges[i] = (struct table_range){&key, options.index != NULL, bounds, bounds + 1, true, span->single};
     }
     options.relation = table->relation;
+    options.authorized = table->base != NULL; /* by the grants on that */
     if (options.index == NULL) options.index = relation_primary(table->relation);
     options.ranges = ranges;
     options.range_count = spans.count;

@@ -139,7 +139,7 @@ bool cql_require_column(const struct cql_table *table, const char *name, size_t 
            cql_invalid(err, "Undefined column name %s in table %s.%s", name, table->keyspace, table->name);
 }
 
-static bool check_key_column(struct sql_context *context, const struct cql_column *column)
+bool cql_check_key_column(struct sql_context *context, const struct cql_column *column)
 {
     const struct cql_type *type = column->type;
     if (column->is_static)
@@ -178,10 +178,24 @@ bool cql_add_column(struct sql_context *context, const struct cql_keyspace *keys
     if (cql_find_column(table, column.name) >= 0)
         return cql_invalid(context->error, "Duplicate column %s: it conflicts with an existing column", column.name);
     if (!resolve(context, keyspace, &syntax->type, false, &column.type)) return false;
-    if (table->column_count < table->key_count ? !check_key_column(context, &column)
+    if (table->column_count < table->key_count ? !cql_check_key_column(context, &column)
                                                : !check_other_column(context, table, &column))
         return false;
     *CQL_APPEND(context->arena, table->columns, table->column_count) = column;
+    return true;
+}
+
+bool cql_set_clustering_order(struct sql_context *context, const struct cql_statement *statement,
+                              struct cql_table *table)
+{
+    for (size_t i = 0, column = table->partition_count; i < statement->order_count; i++, column++) {
+        if (column == table->key_count || strcmp(table->columns[column].name, statement->order[i].column) != 0)
+            return cql_invalid(context->error,
+                               "CLUSTERING ORDER must name the clustering key columns in their order, "
+                               "and has %s out of place",
+                               statement->order[i].column);
+        table->columns[column].descending = statement->order[i].descending;
+    }
     return true;
 }
 
@@ -206,15 +220,7 @@ bool cql_define_table(struct sql_context *context, const struct cql_keyspace *ke
     }
     for (size_t i = 0; i < syntax->column_count; i++)
         if (!in_key[i] && !cql_add_column(context, keyspace, out, &syntax->columns[i])) return false;
-    for (size_t i = 0, column = out->partition_count; i < statement->order_count; i++, column++) {
-        if (column == out->key_count || strcmp(out->columns[column].name, statement->order[i].column) != 0)
-            return cql_invalid(context->error,
-                               "CLUSTERING ORDER must name the clustering key columns in their order, "
-                               "and has %s out of place",
-                               statement->order[i].column);
-        out->columns[column].descending = statement->order[i].descending;
-    }
-    return cql_check_table_options(context, out);
+    return cql_set_clustering_order(context, statement, out) && cql_check_table_options(context, out);
 }
 
 struct ranked_column {
@@ -289,5 +295,8 @@ bool cql_define_index(struct sql_context *context, const struct cql_table *table
     if (out->column == 0 && table->partition_count == 1)
         return cql_invalid(context->error, "Cannot create secondary index on the only partition key column %s",
                            column->name);
-    return check_index_target(column, part, out->target, context->error);
+    if (table->base != NULL)
+        return cql_invalid(context->error, "Secondary indexes are not supported on materialized views");
+    return check_index_target(column, part, out->target, context->error) &&
+           cql_define_custom_index(context, column, &statement->definition, out);
 }

@@ -10,9 +10,10 @@
 
 #include "query/catalog/cql_names.h"
 #include "query/catalog/schema.h"
+#include "query/cql/cql_analyzer.h"
 #include "wire/cql/cql_syntax.h"
 
-enum { CQL_OBJECT_NAME_MAX = 48, CQL_COLUMNS_MAX = 1500, CQL_TTL_MAX = 630720000 };
+enum { CQL_OBJECT_NAME_MAX = 48, CQL_COLUMNS_MAX = 1500, CQL_VIEWS_MAX = 100, CQL_TTL_MAX = 630720000 };
 /* Up to this replication factor a write at QUORUM reaches all of Cassandra's replicas, so applications count on reading it at ONE. */
 enum { CQL_FACTOR_OF_QUORUM = 2 };
 enum { STORED_POSITION, STORED_MARKER, STORED_EXPIRY, STORED_CELLS }; /* the columns of "t$rows" */
@@ -36,6 +37,20 @@ struct cql_index {
     size_t column;
     enum cql_index_target target;
     const struct index *stored;
+    enum { INDEX_PLAIN, INDEX_SAI, INDEX_SASI } kind; /* the rest is for the last two */
+    const char *class_name;
+    struct cql_option options;
+    struct cql_analyzer analyzer;
+    bool finds_substrings; /* SASI's mode CONTAINS */
+};
+
+/* A materialized view, as its base table has it. Its rows are in a table of the same name. */
+struct cql_view {
+    const char *name;
+    size_t *selected; /* columns of the base; none: all, also those that are added */
+    size_t selected_count;
+    const struct predicate *where; /* bound */
+    size_t where_count;
 };
 
 struct system_rows;
@@ -47,6 +62,9 @@ struct cql_table {
     size_t partition_count, key_count; /* the second includes the first */
     struct cql_index *indexes;
     size_t index_count;
+    struct cql_view *views;
+    size_t view_count;
+    const char *base; /* if it is a materialized view, the name of its base table; else NULL */
     struct cql_options options;
     int64_t default_ttl, grace_s; /* the options default_time_to_live and gc_grace_seconds */
     bool has_static, has_counters;
@@ -69,11 +87,25 @@ bool cql_add_column(struct sql_context *context, const struct cql_keyspace *keys
 bool cql_define_index(struct sql_context *context, const struct cql_table *table, const struct cql_statement *statement,
                       struct cql_index *out);
 
+bool cql_check_key_column(struct sql_context *context, const struct cql_column *column);
+bool cql_set_clustering_order(struct sql_context *context, const struct cql_statement *statement,
+                              struct cql_table *table);
+
 int cql_find_column(const struct cql_table *table, const char *name); /* its position, or -1 */
 bool cql_require_column(const struct cql_table *table, const char *name, size_t *out, struct sql_error *err);
 /* The columns as SELECT * gives them: the key, the static ones by name, the others by name. */
 size_t *cql_column_order(struct arena *arena, const struct cql_table *table);
 const char *cql_index_target_text(struct arena *arena, const struct cql_table *table, const struct cql_index *index);
+
+/* ---- cql_custom_index.c, cql_view.c; pure ---- */
+
+/* Completes an index that has its column and target. */
+bool cql_define_custom_index(struct sql_context *context, const struct cql_column *column,
+                             const struct definition_syntax *syntax, struct cql_index *index);
+bool cql_define_view(struct sql_context *context, const struct cql_keyspace *keyspace, const struct cql_table *base,
+                     struct cql_statement *statement, struct cql_view *out); /* binds the statement */
+bool cql_define_view_table(struct sql_context *context, const struct cql_table *base, const struct cql_view *view,
+                           const struct cql_statement *statement, struct cql_table *out);
 
 /* ---- options (cql_options.c); pure ---- */
 
@@ -91,12 +123,14 @@ bool cql_check_table_options(struct sql_context *context, struct cql_table *tabl
 
 void cql_put_keyspace_text(const struct cql_keyspace *keyspace, struct buf *out);
 void cql_put_table_text(const struct cql_table *table, struct buf *out);
+void cql_put_where_text(const struct cql_table *base, const struct cql_view *view, struct buf *out);
 
 /* These give NULL if there is none, or the relation is not one of CQL's. */
 const struct cql_keyspace *cql_keyspace_of(const struct relation *relation);
 const struct cql_keyspace *cql_find_keyspace(struct sql_txn *txn, const char *name);
 const struct cql_table *cql_table_of(struct sql_txn *txn, const struct relation *relation);
 const struct cql_table *cql_find_table(struct sql_txn *txn, const char *keyspace, const char *name);
+const struct cql_table *cql_find_view(struct sql_txn *txn, const struct cql_table *base, const struct cql_view *view);
 /* Walks over the tables of a keyspace, or of all if it is NULL. `at` starts at 0. */
 const struct cql_table *cql_next_table(struct sql_txn *txn, const char *keyspace, size_t *at);
 

@@ -12,6 +12,7 @@ struct reading {
     struct cql_page page;
     const struct cql_index *index; /* or NULL */
     struct bytes index_key;
+    bool is_sparse;       /* the spans are single rows that a search of an index has found */
     struct bytes resumed; /* the position that the page goes on from; or null */
 
     struct arena partition_arena;
@@ -85,7 +86,8 @@ static bool visit(struct reading *reading, const struct value *stored, bool thro
         arena_reset(&reading->partition_arena);
         reading->partition = cql_copy(&reading->partition_arena, partition);
         reading->has_rows = bytes_equal(partition, cql_partition_of(reading->resumed));
-        if (!is_static && (through_index || reading->has_rows) && !fetch_static_row(reading)) return false;
+        if (!is_static && (through_index || reading->is_sparse || reading->has_rows) && !fetch_static_row(reading))
+            return false;
     }
     if (is_static && table->has_static) keep_static_row(reading, stored);
     if (is_static || reading->page.full) return true;
@@ -117,7 +119,11 @@ static void clip(struct reading *reading, struct cql_spans *spans)
     if (position.n == 0) return;
     bool finished = position.n == partition.n || cql_page_has_enough_of(&reading->page, partition);
     if (!reading->statement->access->partitions_given) {
-        clip_span(arena, spans->at, finished ? cql_end_of_partition(arena, partition) : position, false);
+        if (finished) position = cql_end_of_partition(arena, partition);
+        while (spans->count > 0 && (spans->at->single ? !clip_span(arena, spans->at, position, false)
+                                                      : bytes_compare(spans->at->high, position) <= 0))
+            *spans = (struct cql_spans){spans->at + 1, spans->count - 1};
+        if (spans->count > 0) clip_span(arena, spans->at, position, false);
         return;
     }
     size_t first = 0, end;
@@ -206,7 +212,9 @@ static void choose_index(struct reading *reading)
 {
     const struct cql_access *access = reading->statement->access;
     const struct cql_index *index = access->index;
-    if (index == NULL || (access->partitions_given && reading->table->columns[index->column].is_static)) return;
+    if (index == NULL || access->searches ||
+        (access->partitions_given && reading->table->columns[index->column].is_static))
+        return;
     const struct operand *operand = &reading->operands[access->index_predicate];
     const struct predicate *predicate = &reading->statement->where[access->index_predicate];
     struct bytes value = operand->values.at[0];
@@ -232,6 +240,10 @@ static bool read_table(struct reading *reading, struct scope *scope)
     if (!request->needs_majority) embedded_set_reads(request->txn, EMBEDDED_AVAILABLE);
     else if (one_row) embedded_set_reads(request->txn, EMBEDDED_LATEST);
     reading->resumed = cql_copy(&request->arena, buf_view(&reading->page.position));
+    if (reading->statement->access->searches) {
+        if (!cql_search_index(request, reading->statement, reading->operands, &spans)) return false;
+        reading->is_sparse = spans.count > 0 && spans.at[0].single;
+    }
     bool by_static = reading->index != NULL && reading->table->columns[reading->index->column].is_static;
     return (by_static ? read_by_static_index(reading, spans) : read_spans(reading, spans)) && leave_partition(reading);
 }

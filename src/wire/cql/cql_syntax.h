@@ -77,14 +77,27 @@ struct term {
     const struct cql_function *function;
 };
 
-enum cql_operator { OP_EQ, OP_LT, OP_LE, OP_GT, OP_GE, OP_NE, OP_IN, OP_CONTAINS, OP_CONTAINS_KEY };
+enum cql_operator {
+    OP_EQ,
+    OP_LT,
+    OP_LE,
+    OP_GT,
+    OP_GE,
+    OP_NE,
+    OP_IN,
+    OP_CONTAINS,
+    OP_CONTAINS_KEY,
+    OP_LIKE,
+    OP_IS_NOT_NULL
+};
 extern const char *const cql_operator_names[];
 
 /* A part of WHERE or of IF. */
 struct predicate {
     struct term left, right;
     enum cql_operator op;
-    bool enforced; /* bound: every row of the ranges that are read fulfils it */
+    bool enforced;                 /* bound: every row of the ranges that are read fulfils it */
+    const struct cql_index *index; /* bound: the SAI or SASI index that serves it, whose analyzer applies; or NULL */
 };
 
 enum change_kind { CHANGE_SET, CHANGE_ADD, CHANGE_SUBTRACT, CHANGE_PREPEND, CHANGE_DELETE };
@@ -132,7 +145,7 @@ enum statement_kind {
     STATEMENT_ALTER,
     STATEMENT_DROP,
 };
-enum schema_target { TARGET_KEYSPACE, TARGET_TABLE, TARGET_TYPE, TARGET_INDEX };
+enum schema_target { TARGET_KEYSPACE, TARGET_TABLE, TARGET_TYPE, TARGET_INDEX, TARGET_VIEW };
 enum alteration { ALTER_OPTIONS, ALTER_ADD, ALTER_DROP, ALTER_RENAME };
 enum batch_kind { BATCH_LOGGED, BATCH_UNLOGGED, BATCH_COUNTER }; /* the protocol's numbers */
 
@@ -145,7 +158,10 @@ struct definition_syntax {
     size_t key_count, partition_count;
     struct cql_options options;
     const char *index_name;
-    const char *index_part; /* "keys", "values", "entries", "full" or NULL */
+    const char *index_part;  /* "keys", "values", "entries", "full" or NULL */
+    const char *index_class; /* or NULL */
+    struct cql_name base;    /* of a materialized view */
+    struct bytes source;     /* of a materialized view: the whole text that was parsed */
 };
 
 struct cql_statement {

@@ -191,6 +191,12 @@ static void add_types(struct system_rows *rows, const struct cql_keyspace *keysp
     }
 }
 
+static void set_id(struct system_rows *rows, const char *name, const struct cql_table *table)
+{
+    uint64_t id[2] = {table->relation != NULL ? table->relation->oid : 0, hash64(bytes_str(table->name), 0)};
+    set_value(rows, name, bytes_of(id, sizeof id));
+}
+
 static void begin_table_row(struct system_rows *rows, const struct cql_table *table)
 {
     begin_row(rows);
@@ -198,7 +204,7 @@ static void begin_table_row(struct system_rows *rows, const struct cql_table *ta
     set_text(rows, "table_name", table->name);
 }
 
-static void add_table(struct system_rows *rows, const struct cql_table *table)
+static void add_table_or_view(struct system_rows *rows, const struct cql_table *table)
 {
     static const char *const defaults[][2] = {
         {"bloom_filter_fp_chance", "0.01"}, {"comment", ""},
@@ -208,7 +214,6 @@ static void add_table(struct system_rows *rows, const struct cql_table *table)
         {"min_index_interval", "128"},      {"read_repair_chance", "0"},
         {"speculative_retry", "NONE"},
     };
-    uint64_t id[2] = {table->relation != NULL ? table->relation->oid : 0, hash64(bytes_str(table->name), 0)};
     begin_table_row(rows, table);
     for (size_t i = 0; i < ARRAY_COUNT(defaults); i++) set_text(rows, defaults[i][0], defaults[i][1]);
     set_texts(rows, "caching", (const char *const[]){"keys", "ALL", "rows_per_partition", "NONE"}, 4);
@@ -216,9 +221,40 @@ static void add_table(struct system_rows *rows, const struct cql_table *table)
               (const char *const[]){"class", "org.apache.cassandra.db.compaction.LeveledCompactionStrategy"}, 2);
     set_texts(rows, "compression", (const char *const[]){"enabled", "false"}, 2);
     set_texts(rows, "extensions", NULL, 0);
-    set_texts(rows, "flags", (const char *const[]){"compound", "counter"}, table->has_counters ? 2 : 1);
-    set_value(rows, "id", bytes_of(id, sizeof id));
+    set_id(rows, "id", table);
     set_options(rows, table->options);
+}
+
+static void add_table(struct system_rows *rows, const struct cql_table *table)
+{
+    if (table->base != NULL) return;
+    add_table_or_view(rows, table);
+    set_texts(rows, "flags", (const char *const[]){"compound", "counter"}, table->has_counters ? 2 : 1);
+}
+
+static void add_views(struct system_rows *rows, const struct cql_table *base)
+{
+    for (size_t i = 0; i < base->view_count; i++) {
+        const struct cql_view *view = &base->views[i];
+        const struct cql_table *table = cql_find_view(rows->request->txn, base, view);
+        struct buf where = {0};
+        if (table == NULL) continue;
+        add_table_or_view(rows, table);
+        set_text(rows, "view_name", view->name);
+        set_id(rows, "base_table_id", base);
+        set_text(rows, "base_table_name", base->name);
+        set_text(rows, "include_all_columns", view->selected_count == 0 ? "true" : "false");
+        cql_put_where_text(base, view, &where);
+        set_value(rows, "where_clause", cql_take(rows->context->arena, &where));
+    }
+}
+
+static void add_built_view(struct system_rows *rows, const struct cql_table *table)
+{
+    if (table->base == NULL) return;
+    begin_table_row(rows, table);
+    set_text(rows, "view_name", table->name);
+    set_text(rows, "status_replicated", "true");
 }
 
 static void add_columns(struct system_rows *rows, const struct cql_table *table)
@@ -242,13 +278,18 @@ static void add_columns(struct system_rows *rows, const struct cql_table *table)
 
 static void add_indexes(struct system_rows *rows, const struct cql_table *table)
 {
+    struct arena *arena = rows->context->arena;
     for (size_t i = 0; i < table->index_count; i++) {
+        const struct cql_index *index = &table->indexes[i];
+        struct cql_option own[] = {{"target", cql_index_target_text(arena, table, index)},
+                                   {"class_name", index->class_name}};
+        struct cql_options all = cql_merge_options(
+            arena, (struct cql_options){index->options.entries, index->options.entry_count},
+            (struct cql_options){own, index->kind != INDEX_PLAIN ? 2 : 1});
         begin_table_row(rows, table);
-        set_text(rows, "index_name", table->indexes[i].name);
-        set_text(rows, "kind", "COMPOSITES");
-        set_texts(
-            rows, "options",
-            (const char *const[]){"target", cql_index_target_text(rows->context->arena, table, &table->indexes[i])}, 2);
+        set_text(rows, "index_name", index->name);
+        set_text(rows, "kind", index->kind != INDEX_PLAIN ? "CUSTOM" : "COMPOSITES");
+        set_options(rows, (struct cql_options){&(struct cql_option){"options", NULL, all.at, all.count}, 1});
     }
 }
 
@@ -273,6 +314,8 @@ static void type_rows(struct system_rows *rows) { each_keyspace(rows, add_types)
 static void table_rows(struct system_rows *rows) { each_table(rows, add_table); }
 static void column_rows(struct system_rows *rows) { each_table(rows, add_columns); }
 static void index_rows(struct system_rows *rows) { each_table(rows, add_indexes); }
+static void view_rows(struct system_rows *rows) { each_table(rows, add_views); }
+static void built_view_rows(struct system_rows *rows) { each_table(rows, add_built_view); }
 static void built_index_rows(struct system_rows *rows) { each_table(rows, add_built_indexes); }
 
 /* ---- the tables ---- */
@@ -281,6 +324,12 @@ static void built_index_rows(struct system_rows *rows) { each_table(rows, add_bu
     "data_center text, host_id uuid, rack text, release_version text, schema_version uuid, tokens set<text>"
 #define TEXT_MAP  "frozen<map<text, text>>"
 #define TEXT_LIST "frozen<list<text>>"
+#define OPTION_COLUMNS                                                                            \
+    "bloom_filter_fp_chance double, caching " TEXT_MAP ", comment text, compaction " TEXT_MAP     \
+    ", compression " TEXT_MAP                                                                     \
+    ", crc_check_chance double, dclocal_read_repair_chance double, default_time_to_live int, "    \
+    "extensions frozen<map<text, blob>>, gc_grace_seconds int, id uuid, max_index_interval int, " \
+    "memtable_flush_period_in_ms int, min_index_interval int, read_repair_chance double, speculative_retry text"
 
 static const struct {
     const char *definition;
@@ -295,15 +344,14 @@ static const struct {
      "preferred_port int, " NODE_COLUMNS ", PRIMARY KEY (peer, peer_port))",
      peer_rows},
     {"system.\"IndexInfo\" (table_name text, index_name text, PRIMARY KEY (table_name, index_name))", built_index_rows},
+    {"system.built_views (keyspace_name text, view_name text, status_replicated boolean, PRIMARY KEY (keyspace_name, view_name))",
+     built_view_rows},
     {"system.size_estimates (keyspace_name text, table_name text, range_start text, range_end text, "
      "mean_partition_size bigint, partitions_count bigint, PRIMARY KEY (keyspace_name, table_name, range_start, range_end))"},
     {"system_schema.keyspaces (keyspace_name text PRIMARY KEY, durable_writes boolean, replication " TEXT_MAP ")",
      keyspace_rows},
-    {"system_schema.tables (keyspace_name text, table_name text, bloom_filter_fp_chance double, caching " TEXT_MAP
-     ", comment text, compaction " TEXT_MAP ", compression " TEXT_MAP ", crc_check_chance double, "
-     "dclocal_read_repair_chance double, default_time_to_live int, extensions frozen<map<text, blob>>, "
-     "flags frozen<set<text>>, gc_grace_seconds int, id uuid, max_index_interval int, memtable_flush_period_in_ms int, "
-     "min_index_interval int, read_repair_chance double, speculative_retry text, PRIMARY KEY (keyspace_name, table_name))",
+    {"system_schema.tables (keyspace_name text, table_name text, flags frozen<set<text>>, " OPTION_COLUMNS
+     ", PRIMARY KEY (keyspace_name, table_name))",
      table_rows},
     {"system_schema.columns (keyspace_name text, table_name text, column_name text, clustering_order text, "
      "column_name_bytes blob, kind text, position int, type text, PRIMARY KEY (keyspace_name, table_name, column_name))",
@@ -317,7 +365,8 @@ static const struct {
     {"system_schema.triggers (keyspace_name text, table_name text, trigger_name text, options " TEXT_MAP
      ", PRIMARY KEY (keyspace_name, table_name, trigger_name))"},
     {"system_schema.views (keyspace_name text, view_name text, base_table_id uuid, base_table_name text, "
-     "include_all_columns boolean, where_clause text, PRIMARY KEY (keyspace_name, view_name))"},
+     "include_all_columns boolean, where_clause text, " OPTION_COLUMNS ", PRIMARY KEY (keyspace_name, view_name))",
+     view_rows},
     {"system_schema.functions (keyspace_name text, function_name text, argument_types " TEXT_LIST
      ", argument_names " TEXT_LIST ", body text, called_on_null_input boolean, language text, return_type text, "
      "PRIMARY KEY (keyspace_name, function_name, argument_types))"},

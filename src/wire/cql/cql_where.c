@@ -170,37 +170,76 @@ static bool index_serves(const struct cql_index *index, const struct predicate *
 {
     enum term_kind kind = predicate->left.kind;
     if (kind == TERM_TUPLE)
-        return index->target == CQL_INDEX_WHOLE && predicate->op == OP_EQ &&
+        return index->target == CQL_INDEX_WHOLE && predicate->op == OP_EQ && !cql_analyzes(index->analyzer) &&
                index->column - cql_first_column(predicate) < cql_column_span(predicate);
     if (kind < TERM_COLUMN || cql_first_column(predicate) != index->column) return false;
+    if (predicate->op == OP_LIKE) return index->kind == INDEX_SASI;
+    if (cql_is_bound(predicate))
+        return kind == TERM_COLUMN && index->kind != INDEX_PLAIN && cql_is_native(predicate->left.type) &&
+               !cql_is_string(predicate->left.type);
     switch (index->target) {
-    case CQL_INDEX_WHOLE: return kind == TERM_COLUMN && predicate->op == OP_EQ;
+    case CQL_INDEX_WHOLE: return kind == TERM_COLUMN && predicate->op == OP_EQ && index->analyzer.delimiter == 0;
     case CQL_INDEX_VALUES: return kind == TERM_COLUMN && predicate->op == OP_CONTAINS;
     case CQL_INDEX_KEYS: return kind == TERM_COLUMN && predicate->op == OP_CONTAINS_KEY;
     default: return kind == TERM_ELEMENT && predicate->op == OP_EQ;
     }
 }
 
-static void choose_index(struct analysis *analysis)
+/* SAI and SASI come before a plain index. */
+static const struct cql_index *index_for(const struct cql_table *table, const struct predicate *predicate)
 {
-    struct cql_access *access = analysis->access;
-    for (size_t i = 0; access->index == NULL && i < analysis->statement->where_count; i++) {
-        const struct predicate *predicate = &analysis->statement->where[i];
-        for (size_t k = 0; !predicate->enforced && k < analysis->table->index_count; k++) {
-            if (!index_serves(&analysis->table->indexes[k], predicate)) continue;
-            access->index = &analysis->table->indexes[k];
-            access->index_predicate = i;
-        }
-    }
+    const struct cql_index *found = NULL;
+    for (size_t i = 0; !predicate->enforced && i < table->index_count; i++)
+        if (index_serves(&table->indexes[i], predicate) && (found == NULL || table->indexes[i].kind >= found->kind))
+            found = &table->indexes[i];
+    return found;
 }
 
-/* Without ALLOW FILTERING, at most one predicate may be left that the key does not serve, and an index must serve it. */
+/* One key of an index is better than a range of them, and so are given partitions. */
+static bool choose_index(struct analysis *analysis)
+{
+    struct cql_access *access = analysis->access;
+    for (size_t i = 0; i < analysis->statement->where_count; i++) {
+        struct predicate *predicate = &analysis->statement->where[i];
+        const struct cql_index *index = index_for(analysis->table, predicate);
+        bool searches = predicate->op == OP_LIKE || cql_is_bound(predicate);
+        if (index == NULL && predicate->op == OP_LIKE)
+            return cql_invalid(analysis->err,
+                               "LIKE restriction is only supported on properly indexed columns: %s has no SASI index",
+                               predicate->left.name);
+        if (index == NULL) continue;
+        if (index->kind != INDEX_PLAIN && predicate->left.kind != TERM_TUPLE) predicate->index = index;
+        if (searches ? access->index != NULL || access->partitions_given : access->index != NULL && !access->searches)
+            continue;
+        access->index = index;
+        access->index_predicate = i;
+        access->searches = searches;
+    }
+    return true;
+}
+
+/* Whether SAI or SASI indexes serve all the predicates that the key does not. */
+static bool custom_indexes_serve(const struct analysis *analysis)
+{
+    const struct cql_access *access = analysis->access;
+    for (size_t i = 0; i < analysis->statement->where_count; i++) {
+        const struct predicate *predicate = &analysis->statement->where[i];
+        bool is_slice = access->partitions_given && cql_is_bound(predicate) && predicate->left.kind <= TERM_COLUMN &&
+                        access->fixed_count < analysis->table->key_count &&
+                        cql_first_column(predicate) == access->fixed_count;
+        if (predicate->index == NULL && !predicate->enforced && !is_token(predicate) && !is_slice) return false;
+    }
+    return true;
+}
+
+/* Without ALLOW FILTERING, at most one predicate may be left that the key does not serve, and an index must serve it. With SAI
+ * or SASI there may be several. */
 static bool check_reading(struct analysis *analysis)
 {
     const struct cql_table *table = analysis->table;
     const struct cql_access *access = analysis->access;
-    choose_index(analysis);
-    if (analysis->statement->allow_filtering || table->relation == NULL) return true;
+    if (!choose_index(analysis)) return false;
+    if (analysis->statement->allow_filtering || table->relation == NULL || custom_indexes_serve(analysis)) return true;
     size_t filtered = first_filtered(analysis);
     size_t left = count_restricted(analysis, table->key_count, table->column_count);
     if (!access->partitions_given) left += count_restricted(analysis, 0, table->key_count);
@@ -235,7 +274,7 @@ static bool check_writing(struct binder *binder, const struct analysis *analysis
     const char *verb = statement->kind == STATEMENT_DELETE ? "DELETE" : "UPDATE";
     if (analysis->restricted[table->column_count] != 0)
         return cql_invalid(analysis->err, "The token function cannot be used in WHERE clauses for %s statements", verb);
-    if (analysis->element_tests > 0) return cql_invalid(analysis->err, "Cannot use %s with CONTAINS", verb);
+    if (analysis->element_tests > 0) return cql_invalid(analysis->err, "Cannot use %s with CONTAINS or LIKE", verb);
     if (!refuse_missing(binder, analysis, 0, table->partition_count, "partition key parts")) return false;
     if (!analysis->access->partitions_given)
         return cql_invalid(

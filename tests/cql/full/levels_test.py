@@ -2,12 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 import subprocess
 import sys
+from pathlib import Path
 
 from cassandra import ConsistencyLevel, Unavailable
 from cassandra.cluster import NoHostAvailable
 from cassandra.query import SimpleStatement
 from cluster import PATIENT, Cluster, wait_until
-from cql_client import KEYSPACE, connect, fails, same
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from cql_client import KEYSPACE, connect, fails, same  # noqa: E402
 
 ALL, ONE, THREE = ConsistencyLevel.ALL, ConsistencyLevel.ONE, ConsistencyLevel.THREE
 REPLICATION = "KEYSPACE {} WITH replication = {{'class': 'NetworkTopologyStrategy', 'datacenter1': {}}}"
@@ -21,16 +24,21 @@ def host_of(session, node):
     return next(host for host in session.cluster.metadata.all_hosts() if host.endpoint.port == node.port)
 
 
-def replicas(node):
-    """How many the partitions of the database, which is the newest table, should have, and how many vote."""
+def database_partitions(node):
+    """The database is the newest table."""
     partitions = node.status()["partitions"]
-    table = max(partitions, key=lambda partition: partition["id"])["table"]
-    return {(each["voters_wanted"], each["voters"]) for each in partitions if each["table"] == table}
+    newest = max(partition["table"] for partition in partitions if partition["id"] != 1)
+    return [partition for partition in partitions if partition["table"] == newest]
+
+
+def down_count(node):
+    return sum(other["state"] == "down" for other in node.status()["nodes"])
 
 
 def check_factors(cluster, session):
     def wait_for(count):
-        wait_until(lambda: replicas(cluster.nodes[0]) == {(count, count)}, f"the database has {count} replicas")
+        wait_until(lambda: all(each["voters_wanted"] == each["voters"] == count
+                               for each in database_partitions(cluster.nodes[0])), f"the database has {count} replicas")
 
     session.execute("CREATE " + REPLICATION.format("few", 1))
     wait_for(2)
@@ -54,10 +62,6 @@ def check_fresh_reads(session):
             same(list(pending.result()), [(value,)])
 
 
-def wait_until_down(node, count):
-    wait_until(lambda: sum(other["state"] == "down" for other in node.status()["nodes"]) == count, "the dead are noticed")
-
-
 def check_dead_nodes(cluster, session):
     """The survivor has served nothing from the table, and may not have read its definition."""
     writer, other, survivor = cluster.nodes
@@ -66,13 +70,14 @@ def check_dead_nodes(cluster, session):
     session.execute("CREATE INDEX ON shop.last (v)", host=host)
     session.execute(at(ALL, "UPDATE shop.last SET v = 7 WHERE p = 1 AND c IN (1, 2)"), host=host)
     other.kill()
-    wait_until_down(writer, 1)
+    wait_until(lambda: down_count(writer) == 1, "the death is noticed")
     for level in ALL, THREE:
         fails(Unavailable, "is down", session.execute, at(level, "DELETE FROM shop.last WHERE p = 1"), host=host)
     session.execute(at(ONE, "UPDATE shop.latest SET v = 0 WHERE k = 1"), host=host)
     session.cluster.shutdown()
     writer.kill()
-    wait_until_down(survivor, 2)
+    wait_until(lambda: down_count(survivor) == 2 or not database_partitions(survivor)[0]["leader_node"],
+               "the loss of the majority is noticed")
 
     session = connect(survivor)
     assert "last" in session.cluster.metadata.keyspaces["shop"].tables
