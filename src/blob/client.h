@@ -45,7 +45,7 @@ void blob_client_open(struct blob_client *c, struct blob_service *service, struc
 void blob_client_fork(struct blob_client *c, struct blob_service *service, const struct data_session *session);
 void blob_client_close(struct blob_client *c);
 
-uint64_t blob_wall_ms(const struct blob_client *c);
+uint64_t blob_wall_ms(const struct blob_client *c); /* by data/clock.h, because locks and expiry depend on it */
 void blob_random(const struct blob_client *c, void *out, size_t size);
 
 /* Runs work(arg), which handles so many bytes: on a worker if they are many. */

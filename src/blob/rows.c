@@ -5,6 +5,7 @@
 #include "base/cluster_version.h"
 #include "blob/digest.h"
 #include "blob/service_internal.h"
+#include "data/clock.h"
 #include "model/catalog/catalog.h"
 #include "session/admin/table_change.h"
 
@@ -26,7 +27,7 @@ void blob_client_join(struct blob_client *c, struct blob_service *service, struc
 
 void blob_client_close(struct blob_client *c) { data_session_close(c->session); }
 
-uint64_t blob_wall_ms(const struct blob_client *c) { return env_wall_ms(c->service->env); }
+uint64_t blob_wall_ms(const struct blob_client *c) { return data_wall_ms(c->service->options.data); }
 void blob_random(const struct blob_client *c, void *out, size_t size) { env_random(c->service->env, out, size); }
 
 void blob_compute(struct blob_client *c, size_t bytes, void (*work)(void *arg), void *arg)

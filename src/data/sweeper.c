@@ -37,7 +37,7 @@ static struct leadership find_leadership(struct data *d, uint32_t table, struct 
 }
 
 /* A restore brings rows before their index entries, so deleting a row then would leave entries without one. */
-static bool may_sweep(struct data *d)
+bool sweeper_may_run(struct data *d)
 {
     const struct clock_guard *clock = gate_clock(data_gate(d));
     return !data_stopping(d) && !clock->starting && !clock->fenced && !data_is_being_restored(d);
@@ -48,7 +48,7 @@ bool sweep_range(struct sweep *sweep, struct bytes first_key, bool (*batch)(void
     struct data *d = data_of(sweep->session);
     ASSERT(!txn_active(sweep->session));
     for (int i = 0; i < BATCHES_PER_PASS; i++) {
-        if (!may_sweep(d) || !find_leadership(d, sweep->table, first_key).leads_first) return false;
+        if (!sweeper_may_run(d) || !find_leadership(d, sweep->table, first_key).leads_first) return false;
         if (!batch(ctx, data_wall_ms(d))) return false;
     }
     sweep->is_behind = true;
@@ -64,7 +64,7 @@ static void run(void *ctx)
     struct error err;
     while (data_sleep(sweep.session, sweep.is_behind ? NS_PER_MS : source->period_ns, &err) == ST_OK) {
         sweep.is_behind = false;
-        if (may_sweep(d) && source->find_table(d, &sweep.table) &&
+        if (sweeper_may_run(d) && source->find_table(d, &sweep.table) &&
             find_leadership(d, sweep.table, BYTES_LIT("")).leads_any)
             source->pass(&sweep, source->ctx);
     }

@@ -27,6 +27,7 @@ struct sweep_source {
     void *ctx;
 };
 
+bool sweeper_may_run(struct data *d); /* by the invariants above; also for what expires data without a source */
 void sweeper_start(struct data *d, struct sweep_source source);
 /* If the range is this node's task, calls `batch` until it returns false, which means that nothing is left or that it has
  * failed. After some batches the range has to wait for the next pass, and true is returned. */

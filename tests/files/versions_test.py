@@ -59,6 +59,7 @@ class Versions(unittest.TestCase):
         self.refused("MethodNotAllowed", reader.get_object, Key="k", VersionId=marker)
         self.refused("NoSuchVersion", reader.get_object, Key="k", VersionId="0" * 32)
         self.refused("InvalidArgument", reader.get_object, Key="k", VersionId="x")
+        self.assertEqual(request(node, "PUT", f"/{self.bucket}/k?versionId={second}", b"")[0], 400)
         self.refused("BucketNotEmpty", s3.delete_bucket)
         self.assertEqual(self.get("k", VersionId="null"), content(70001))
         s3.delete_object(Bucket=self.bucket, Key="k", VersionId=marker)

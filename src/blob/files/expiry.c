@@ -11,6 +11,7 @@
 #include "blob/files/files_internal.h"
 #include "blob/files/lock.h"
 #include "blob/service_internal.h"
+#include "data/sweeper.h"
 
 enum { PAGE_ENTRIES = 256, CANDIDATES_PER_COMMIT = 32 };
 
@@ -33,6 +34,9 @@ uint64_t expiry_day_ms(const struct blob_client *c) { return MAX(c->service->opt
 
 static enum status read_rules(struct pass *p)
 {
+    if (!sweeper_may_run(p->client->service->options.data))
+        return error_set(&p->client->err, ST_UNAVAILABLE,
+                         "lifecycle rules wait until the node's clock is confirmed and no restore runs");
     file_deinit(&p->bucket.root);
     enum status st = bucket_get(p->client, p->name, &p->bucket);
     lifecycle_rules_of(&p->bucket, &p->rules);

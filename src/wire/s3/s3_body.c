@@ -169,7 +169,7 @@ static void begin_upload(struct s3_request *r, struct layout layout, uint64_t by
 {
     upload->writer = content_writer_new(&r->client, layout);
     if (upload->algorithm != NULL) content_want_digest(upload->writer, upload->algorithm->kind);
-    http_transfer_hold(r->transfer, (size_t)MIN(bytes, CONTENT_WRITER_BYTES));
+    s3_hold(r, (size_t)MIN(bytes, CONTENT_WRITER_BYTES));
 }
 
 static enum status finish_upload(struct s3_upload *upload)
@@ -216,14 +216,14 @@ enum status s3_receive_copy(struct s3_request *r, struct layout layout, const st
 
 struct text_body {
     struct buf *text;
-    struct http_transfer *transfer;
+    struct s3_request *request;
 };
 
 static enum status collect(void *ctx, struct bytes data)
 {
     struct text_body *body = ctx;
     buf_put_bytes(body->text, data);
-    http_transfer_hold(body->transfer, body->text->n);
+    s3_hold(body->request, body->text->n);
     return ST_OK;
 }
 
@@ -238,7 +238,7 @@ enum status s3_receive_text(struct s3_request *r, size_t bytes_max, struct buf *
     enum status st = read_promise(r, &p);
     /* The checksum headers of CompleteMultipartUpload are about the object, not about the XML. */
     if (st == ST_OK && s3_param(r, "uploadId") == NULL) st = s3_request_algorithm(r, &p.algorithm);
-    if (st == ST_OK) st = pump_body(r, &p, bytes_max, collect, &(struct text_body){out, r->transfer});
+    if (st == ST_OK) st = pump_body(r, &p, bytes_max, collect, &(struct text_body){out, r});
     return st == ST_OK ? check_promise(r, &p, digest_of_buffer, out) : st;
 }
 

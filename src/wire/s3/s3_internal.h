@@ -97,6 +97,7 @@ static inline const struct file *s3_subject(const struct s3_target *t)
 enum status s3_coded(struct s3_request *r, enum status st, const char *code); /* makes an error a 400 with that code */
 /* Makes the signature's user the request's. `form_policy` is what a form has signed; NULL: the request is no form. */
 enum status s3_verify_signature(struct s3_request *r, const char *form_policy);
+void s3_hold(struct s3_request *r, size_t bytes); /* http_transfer_hold of these, the target and its policy */
 enum status s3_check_key(struct s3_request *r);
 enum status s3_refuse_headers(struct s3_request *r); /* those that ask for what is not supported */
 enum status s3_answer_empty(struct s3_request *r, int status);

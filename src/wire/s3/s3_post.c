@@ -24,7 +24,7 @@ static enum status feed(struct post *p)
     enum status st = http_transfer_read(r->transfer, &input, &r->client.err);
     if (st != ST_OK) return s3_coded(r, st, st == ST_TIMEOUT ? "RequestTimeout" : "IncompleteBody");
     if (input.n == 0) return s3_fail(r, 400, "MalformedPOSTRequest", "The form ends without a whole field 'file'.");
-    if (p->form.state < FORM_IN_FILE) http_transfer_hold(r->transfer, p->form.head_bytes + p->form.pending.n + input.n);
+    if (p->form.state < FORM_IN_FILE) s3_hold(r, p->form.head_bytes + p->form.pending.n + input.n);
     return s3_coded(r, s3_form_feed(&p->form, input, &r->client.err), "MalformedPOSTRequest");
 }
 

@@ -234,7 +234,7 @@ static enum status send_object(struct s3_request *r, struct download *d)
         begin_download(d);
         return ST_OK;
     }
-    http_transfer_hold(r->transfer, (size_t)MIN(d->length, 2 * CONTENT_WINDOW_BYTES));
+    s3_hold(r, (size_t)MIN(d->length, 2 * CONTENT_WINDOW_BYTES));
     return content_stream(&r->client, d->file.extents, d->offset, d->length, send_piece, d);
 }
 

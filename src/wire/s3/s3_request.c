@@ -104,6 +104,11 @@ enum status s3_count_param(struct s3_request *r, const char *name, uint64_t most
     return ST_OK;
 }
 
+void s3_hold(struct s3_request *r, size_t bytes)
+{
+    http_transfer_hold(r->transfer, bytes + r->target.bucket.root.row.n + r->target.object.row.n + r->arena.bytes);
+}
+
 /* ---- who asks ---- */
 
 bool s3_is_signature(const char *authorization) { return authorization != NULL && s3_has_prefix(authorization, "AWS"); }
@@ -356,12 +361,15 @@ static enum status check_target(struct s3_request *r)
 static enum status dispatch(struct s3_request *r, const struct route *route)
 {
     bool plain = route->subresource == NULL, is_form = route->permitting == PERMIT_AS_FORM;
+    bool takes_version = route->run == s3_delete_object || (s3_actions[route->action].flags & ACTION_NEEDS_OBJECT) != 0;
     bool waits_for_body = route->permitting == PERMIT_WITH_BODY && r->target.missing == BLOB_NO_DETAIL;
     enum status st = route->target == ON_OBJECT ? s3_check_key(r) : ST_OK;
     if (st == ST_OK && !is_form)
         st = waits_for_body ? s3_admit(r, route->action) : s3_require(r, &r->target, route->action);
     if (st == ST_OK) st = hand_over_session(r);
     if (st == ST_OK) st = s3_refuse_headers(r);
+    if (st == ST_OK && !takes_version && !s3_is(s3_or(r->target.version_id, VERSION_ID_NULL), VERSION_ID_NULL))
+        st = s3_fail(r, 400, "InvalidArgument", "This operation takes no version id.");
     if (st == ST_OK && plain) st = refuse_subresources(r);
     if (st == ST_OK && plain && !only_reads(r)) st = refuse_unknown_params(r);
     if (st == ST_OK && !is_form && s3_actions[route->action].name != NULL) st = check_target(r);
@@ -411,6 +419,7 @@ static enum status serve(struct s3_request *r, struct http_head *head, struct bu
     struct route route = find_route(r);
     st = load_target(r, &route);
     if (st != ST_OK || is_preflight) return st == ST_OK ? s3_preflight(r) : st;
+    s3_hold(r, 0);
     s3_apply_cors(r);
     return dispatch(r, &route);
 }
