@@ -51,12 +51,61 @@ class Generator:
         source = f"{left} x {kind} {right} y " + (f"WHERE {on}" if kind == "," else f"ON {on}{self.where('x', 'y')}")
         return f"SELECT coalesce(x.k, y.k) AS k, y.v, x.n, {self.pick('xy')}.t, {self.pick('xy')}.f FROM {source}"
 
+    def order(self) -> str:
+        """Rows that tie in it are identical."""
+        keys = ["k", "v", "n::text", "t", "f"]
+        self.rng.shuffle(keys)
+        return ", ".join(key + self.pick(["", " DESC", " NULLS FIRST"]) for key in keys)
+
+    def ordered(self, source: str, _: str) -> str:
+        partition, order = self.pick(["", "PARTITION BY k", "PARTITION BY t, k % 2"]), self.order()
+        ties = self.pick(["v", "t DESC", "k, f"])
+        exact = [f"{call} OVER ({partition} ORDER BY {order} {frame})" for call, frame in [
+            ("row_number()", ""), ("lag(v)", ""), ("lag(v, 3, -1)", ""), ("lead(k, 2)", ""),
+            ("sum(v)", "ROWS UNBOUNDED PRECEDING"), ("max(v)", "ROWS BETWEEN 2 PRECEDING AND 1 FOLLOWING")]]
+        tied = [f"{call} OVER ({partition} ORDER BY {ties})" for call in [
+            "rank()", "dense_rank()", "sum(v)", "count(*) FILTER (WHERE f > 0)"]] + [f"min(v) OVER ({partition})"]
+        calls = self.pick([exact, tied])
+        limit = self.pick(["<= 3", "= 1", "< 6", "= 2"])
+        return self.pick([
+            f"SELECT k, ({self.pick(calls)} % 1000)::int AS v, {self.pick(calls)}::numeric AS n, t, f FROM {source} x",
+            f"SELECT k, v, {self.pick(['n', 'other::numeric'])} AS n, t, f FROM (SELECT *, {calls[0]} AS place, "
+            f"{self.pick(calls)} AS other FROM {source} x) ranked WHERE place {limit}",
+            f"WITH w AS (SELECT *, {calls[0]} AS place FROM {source} x) "
+            f"SELECT k, v, n, t, f FROM w WHERE place {limit}",
+            f"SELECT DISTINCT ON (k) k, v, n, t, f FROM {source} x ORDER BY k, {order}",
+            f"SELECT k, v, n, t, f FROM {source} x ORDER BY {order} LIMIT {self.pick(['5', '20 OFFSET 3'])}",
+            f"SELECT k, v, n, t, f FROM {source} x ORDER BY {ties} FETCH FIRST 4 ROWS WITH TIES"])
+
+    def subquery(self, outer: str, inner: str) -> str:
+        rows = f"FROM {inner} y WHERE {self.pick(['y.k = x.k', 'x.v = y.v + 1 AND y.k = x.k', 'y.k > 2'])}"
+        rows += self.pick(["", f" AND {self.condition('y')}"])
+        test = self.pick([f"EXISTS (SELECT {rows})", f"NOT EXISTS (SELECT {rows})", f"x.v IN (SELECT y.v {rows})",
+                          f"x.v NOT IN (SELECT y.v {rows})", f"x.v > (SELECT avg(y.v) {rows})"])
+        value = self.pick([f"(SELECT count(*)::int + 1 {rows})", f"(SELECT max(y.v) {rows})", f"({test})::int",
+                           f"(SELECT y.v {rows} ORDER BY y.v DESC LIMIT 1)"])
+        return self.pick([f"SELECT k, v, n, t, f FROM {outer} x WHERE {test}",
+                          f"SELECT k, {value} AS v, n, t, f FROM {outer} x{self.where('x')}"])
+
+    def listing(self, left: str, right: str) -> str:
+        text = self.pick([f"string_agg(v::text, ',' ORDER BY {self.order()})", "array_agg(DISTINCT v)::text",
+                          "array_agg(k ORDER BY t DESC, k)::text",
+                          "(jsonb_agg(v ORDER BY v) FILTER (WHERE f > 0))::text"])
+        operation = self.pick(["EXCEPT", "INTERSECT"]) + self.pick(["", " ALL"])
+        return self.pick([
+            f"SELECT k, percentile_disc(0.5) WITHIN GROUP (ORDER BY v) AS v, 1.0 AS n, md5({text}) AS t, max(f) AS f "
+            f"FROM {left} x GROUP BY k",
+            f"SELECT k, v % 5 AS v, 1.0 AS n, 'a' AS t, 0::float8 AS f FROM {left} x {operation} "
+            f"SELECT k, v % 4, 1.0, 'a', 0 FROM {right} y"])
+
     def query(self, depth: int, joins: int = 1) -> str:
         def source(joins: int = joins) -> str:
             nests = depth > 0 and self.rng.random() < 0.7
             return f"({self.query(depth - 1, joins)})" if nests else self.pick("abss")
 
-        kind = self.rng.randrange(10)
+        kind = self.rng.randrange(18)
+        if kind >= 10:
+            return self.pick([self.ordered, self.ordered, self.subquery, self.listing])(source(), source(0))
         if kind < 3 and joins > 0:
             return self.join(source(joins - 1), source(0))
         if kind < 6:

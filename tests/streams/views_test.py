@@ -155,18 +155,52 @@ def test_a_row_with_a_match_is_never_given_alone(client: Client) -> None:
     client.expect("TABLE shares", [(30,), (20,)])
 
 
+def test_errors_of_rows_that_exist_only_in_passing(client: Client) -> None:
+    client.sql("CREATE TABLE item (id int PRIMARY KEY, units int); CREATE TABLE sale (item int, total int); "
+               "INSERT INTO item VALUES (1, 0)")
+    queries = ["SELECT total / units FROM sale JOIN item ON item = id",
+               "SELECT sum(total / units) FROM sale JOIN item ON item = id",
+               "SELECT total / 2 FROM sale LEFT JOIN item ON item = id AND total / units > 0",
+               "SELECT g FROM sale JOIN item ON item = id, generate_series(5, 5, units) g"]
+    for number, query in enumerate(queries):
+        client.sql(f"CREATE MATERIALIZED VIEW passing{number} WITH ({FAST}) AS {query}")
+    client.sql("UPDATE item SET units = 2; INSERT INTO sale VALUES (1, 10)")
+    for number in range(len(queries)):
+        client.expect(f"TABLE passing{number}", [(5,)])
+    client.sql("UPDATE item SET units = 0")
+    job = client.job_of("passing0")
+    wait_until(lambda: "division by zero" in client.job(job)["error"], "an error that stays stops the view")
+    assert client.sql("TABLE passing0") == [(5,)]
+    client.sql("DROP TABLE item, sale CASCADE")
+
+
+def test_rows_come_and_go_with_the_clock(client: Client) -> None:
+    client.sql("CREATE TABLE seen (name text, at timestamptz)")
+    for name, condition in [("recent", "at > now() - interval '1 hour'"), ("due", "now() - interval '1 hour' >= at")]:
+        client.sql(f"CREATE MATERIALIZED VIEW {name} WITH ({FAST}) AS SELECT name FROM seen WHERE {condition}")
+    client.sql("INSERT INTO seen VALUES ('new', now()), ('old', '2001-01-01'), ('never', NULL), ('gone', now()), "
+               "('turning', now() - interval '59:59' minute to second)")
+    client.sql("DELETE FROM seen WHERE name = 'gone'")
+    client.expect("TABLE recent", [("new",)])
+    client.expect("TABLE due ORDER BY 1", [("old",), ("turning",)])
+    client.sql("DELETE FROM seen WHERE name IN ('turning', 'new')")
+    client.expect("TABLE recent UNION ALL TABLE due", [("old",)])
+    client.sql("DROP TABLE seen CASCADE")
+
+
 def test_refusals(client: Client) -> None:
     client.sql("CREATE TABLE t (a int, b text, at timestamp); INSERT INTO t VALUES (0, 'b', now())")
     client.redis.set("text", "no stream")
-    for query, reason in [("SELECT a FROM t ORDER BY a", "ORDER BY"), ("SELECT a FROM t LIMIT 1", "LIMIT"),
-                          ("SELECT rank() OVER (ORDER BY a) FROM t", "window function"),
+    for query, reason in [("SELECT a FROM t ORDER BY a", "ORDER BY"),
+                          ("SELECT ntile(2) OVER (ORDER BY a) FROM t", "ntile() over this window"),
+                          ("SELECT sum(a) OVER (ORDER BY a RANGE 1 PRECEDING) FROM t", "sum() over this window"),
+                          ("SELECT a FROM t WHERE at > now() OR a = 1", "now()"),
                           ("SELECT now() FROM t", "now()"), ("SELECT a FROM t WHERE random() < 1", "random()"),
-                          ("SELECT string_agg(b, ',') FROM t", "string_agg()"),
-                          ("SELECT a FROM t WHERE a IN (SELECT a FROM t)", "subquery"),
-                          ("SELECT DISTINCT ON (a) b FROM t", "DISTINCT ON"),
+                          ("SELECT array_agg(b) FROM (TABLE t ORDER BY a LIMIT 2) x", "without ORDER BY"),
+                          ("SELECT a FROM t WHERE EXISTS (SELECT FROM t u WHERE u.a < t.a)", "by an equality"),
+                          ("SELECT (SELECT a FROM t UNION ALL SELECT 1) FROM t", "more than one row"),
                           ("SELECT x.a FROM t x JOIN t y ON x.a < y.a", "without an equality"),
                           ("SELECT a FROM t GROUP BY ROLLUP (a)", "ROLLUP"),
-                          ("SELECT a FROM t EXCEPT SELECT 1", "EXCEPT"),
                           ("SELECT relname FROM pg_class", "no stored rows"),
                           ("SELECT 1 / a FROM t", "division by zero"),
                           ("WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n FROM r) SELECT * FROM r", "recursive"),

@@ -129,6 +129,8 @@ bool accumulator_merge(struct accumulator *accumulator, struct partial *total, c
 {
     struct call *call = &accumulator->call;
     const struct aggregate *aggregate = call->function->aggregate;
+    *out_stale = change->count != 0;
+    if (accumulator->kind == ACCUMULATE_LIST) return true;
     total->count += change->count;
     for (const struct sum_class *class = change->classes; class != NULL; class = class->next)
         if (!add_to_class(call->context, total, *class)) return false;
@@ -144,9 +146,21 @@ bool accumulator_merge(struct accumulator *accumulator, struct partial *total, c
     return true;
 }
 
+bool accumulator_seal(struct accumulator *accumulator, struct partial *total)
+{
+    if (accumulator->kind != ACCUMULATE_LIST) return true;
+    bool ok = accumulator_result(accumulator, total, &total->result);
+    total->count = 1;
+    return ok;
+}
+
 bool accumulator_result(struct accumulator *accumulator, struct partial *total, struct value *out)
 {
     struct call *call = &accumulator->call;
+    if (accumulator->kind == ACCUMULATE_LIST && total->count != 0) {
+        *out = total->result;
+        return true;
+    }
     *out = value_int(total->count);
     if (accumulator->kind == ACCUMULATE_COUNT) return true;
     if (!(accumulator->kind == ACCUMULATE_SUM
@@ -159,7 +173,7 @@ bool accumulator_result(struct accumulator *accumulator, struct partial *total, 
 
 /* ---- the stored form ----
  *
- * A count is a varint. A sum is its classes, each as count, scale and sum, and then a 0. A fold is the values of its state.
+ * A count is a varint, and a list its count and its result. A sum is its classes, each as count, scale and sum, and then a 0. A fold is the values of its state.
  * Those have no type, so each is its length times two plus one if it is NULL, its scale, and its bytes or its number. */
 
 static void put_untyped(struct value value, struct buf *out)
@@ -183,6 +197,9 @@ void accumulator_encode(const struct accumulator *accumulator, const struct part
 {
     if (accumulator->kind == ACCUMULATE_COUNT) {
         buf_put_varint(out, (uint64_t)total->count);
+    } else if (accumulator->kind == ACCUMULATE_LIST) {
+        buf_put_varint(out, (uint64_t)total->count);
+        put_untyped(total->result, out);
     } else if (accumulator->kind == ACCUMULATE_SUM) {
         for (const struct sum_class *class = total->classes; class != NULL; class = class->next) {
             if (class->count == 0) continue;
@@ -203,6 +220,9 @@ void accumulator_decode(const struct accumulator *accumulator, struct reader *in
     *out = (struct partial){0};
     if (accumulator->kind == ACCUMULATE_COUNT) {
         out->count = (int64_t)reader_varint(in);
+    } else if (accumulator->kind == ACCUMULATE_LIST) {
+        out->count = (int64_t)reader_varint(in);
+        out->result = take_untyped(in, arena);
     } else if (accumulator->kind == ACCUMULATE_SUM) {
         for (uint64_t count; (count = reader_varint(in)) != 0;) {
             struct sum_class *class = ARENA_NEW(arena, struct sum_class);

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   counts and sums are kept exactly, so that a row can be subtracted. Any other aggregate is folded by its own
- *            function, and must be computed again from its remaining values when one that matters has gone.
+ *            function, and must be computed again from its remaining values when one that matters has gone. A list is
+ *            computed again after any change, which its partial's count marks, and only its result is stored.
  * Ownership: a partial lies in the arena of the accumulator's context.
  * Threading: pure. */
 #ifndef CAIRN_QUERY_CONTINUOUS_ACCUMULATOR_H
@@ -10,7 +11,14 @@
 
 #include "query/func/func.h"
 
-enum accumulator_kind { ACCUMULATE_COUNT, ACCUMULATE_SUM, ACCUMULATE_MIN, ACCUMULATE_MAX, ACCUMULATE_FOLD };
+enum accumulator_kind {
+    ACCUMULATE_COUNT,
+    ACCUMULATE_SUM,
+    ACCUMULATE_MIN,
+    ACCUMULATE_MAX,
+    ACCUMULATE_FOLD,
+    ACCUMULATE_LIST
+};
 
 struct accumulator {
     enum accumulator_kind kind;
@@ -24,6 +32,7 @@ struct partial {
     int64_t count;
     struct sum_class *classes;
     struct value *state;   /* of the aggregate's function */
+    struct value result;   /* of a list, if its count is 1 */
     struct value *removed; /* the same, over the values that went */
 };
 
@@ -36,6 +45,7 @@ bool accumulator_add(struct accumulator *accumulator, struct partial *partial, c
 /* *out_stale: `total` is now wrong, and must be made anew from the group's values. */
 bool accumulator_merge(struct accumulator *accumulator, struct partial *total, const struct partial *change,
                        bool *out_stale);
+bool accumulator_seal(struct accumulator *accumulator, struct partial *total); /* after it was made anew */
 bool accumulator_result(struct accumulator *accumulator, struct partial *total, struct value *out); /* a copy */
 
 void accumulator_encode(const struct accumulator *accumulator, const struct partial *total, struct buf *out);

@@ -6,7 +6,7 @@
  *
  * A group is stored under its keys: its number of rows, its keys once more, and its aggregates. An aggregate that has
  * DISTINCT, or that can't subtract, also keeps each of its values with a count, under the group's key, its own number
- * (2 bytes) and the value. If a key is a window with a watermark it comes first, so closed windows are one range, which is
+ * (2 bytes), its sort keys if any, and the value. If a key is a window with a watermark it comes first, so closed windows are one range, which is
  * deleted. The position has the key from which that goes on, and 1 once there is one. */
 #include "query/continuous/accumulator.h"
 #include "query/continuous/dataflow_internal.h"
@@ -76,13 +76,19 @@ static void put_values_prefix(struct buf *key, const struct group_change *group,
 }
 
 /* DISTINCT needs equal values to meet, and min and max need them in order. All but DISTINCT tell 1.5 from 1.50. */
-static void note_value(struct aggregate_operator *aggregate, struct group_change *group, size_t number,
+static bool note_value(struct aggregate_operator *aggregate, struct group_change *group, size_t number,
                        const struct value *arguments, int64_t weight)
 {
     const struct running_call *call = &aggregate->calls[number];
     const uint32_t *types = call->plan->resolved.argument_types;
     bool added;
     put_values_prefix(&aggregate->key, group, number);
+    for (size_t k = 0, at = call->plan->argument_count; k < call->plan->order_count; k++, at++)
+        value_encode_key(call->plan->args[at].expr->type, arguments[at], flow_key_flags(&call->plan->order[k]),
+                         &aggregate->key);
+    for (size_t a = 0; call->plan->lists && call->plan->distinct && a < call->plan->argument_count; a++)
+        value_encode_key(types[a], arguments[a], 0, &aggregate->key); /* DISTINCT sorts too */
+    if (!flow_check_order_key(aggregate->base.flow, aggregate->key.n)) return false;
     size_t start = aggregate->key.n;
     buf_clear(&aggregate->value);
     for (size_t a = 0; a < call->plan->argument_count; a++) {
@@ -95,10 +101,11 @@ static void note_value(struct aggregate_operator *aggregate, struct group_change
     struct value_change *change = memo_find(&aggregate->values, &aggregate->arena, buf_view(&aggregate->key),
                                             sizeof *change, &added);
     change->weight += weight;
-    if (!added) return;
+    if (!added) return true;
     change->group = group;
     change->call = number;
     change->arguments = bytes_in_arena(&aggregate->arena, buf_view(&aggregate->value));
+    return true;
 }
 
 /* Arguments are computed only for the rows that pass the call's FILTER. */
@@ -106,11 +113,9 @@ static bool apply_filter(struct flow_operator *op, const struct flow_call *call,
                          uint32_t **out_picks)
 {
     const struct value **all = rows->columns;
-    op->flow->evaluator.sites = call->filter->sites;
-    if (!expr_select(&op->flow->evaluator, call->filter->expr, rows, &op->scratch, out_picks, &rows->count))
-        return false;
+    if (!flow_select(op, call->filter, rows, out_picks, &rows->count)) return false;
     rows->columns = flow_columns(op, NULL);
-    for (size_t a = 0; a < call->argument_count; a++) {
+    for (size_t a = 0; a < call->argument_count + call->order_count; a++) {
         struct column_set used = call->args[a].columns;
         for (size_t c = 0; c < used.count; c++) {
             struct value *values = arena_alloc(&op->scratch, rows->count * sizeof *values);
@@ -121,28 +126,41 @@ static bool apply_filter(struct flow_operator *op, const struct flow_call *call,
     return true;
 }
 
-static bool collect_call(struct aggregate_operator *aggregate, size_t number, const struct delta *delta,
-                         struct group_change *const *groups)
+/* The arguments and sort keys of a call, for the rows of a delta that pass its filter. */
+struct call_input {
+    const struct value **columns;
+    uint32_t *picks; /* NULL: all rows */
+    size_t count;
+};
+
+static bool evaluate_call(struct flow_operator *op, const struct flow_call *call, struct batch rows,
+                          struct call_input *out)
 {
-    struct flow_operator *op = &aggregate->base;
+    size_t width = call->argument_count + call->order_count;
+    out->columns = ARENA_ARRAY(&op->scratch, const struct value *, width);
+    if (call->filter != NULL && !apply_filter(op, call, &rows, &out->picks)) return false;
+    out->count = rows.count;
+    return rows.count == 0 || flow_eval(op, call->args, width, &rows, out->columns);
+}
+
+static bool collect_call(struct aggregate_operator *aggregate, size_t number, struct call_input input,
+                         const int64_t *weights, struct group_change *const *groups)
+{
     struct running_call *call = &aggregate->calls[number];
-    size_t argument_count = call->plan->argument_count;
-    const struct value **columns = ARENA_ARRAY(&op->scratch, const struct value *, argument_count);
-    struct value *arguments = ARENA_ARRAY(&op->scratch, struct value, argument_count);
-    struct batch rows = delta->rows;
-    uint32_t *picks = NULL;
-    if (call->plan->filter != NULL && !apply_filter(op, call->plan, &rows, &picks)) return false;
-    if (rows.count != 0 && !flow_eval(op, call->plan->args, argument_count, &rows, columns)) return false;
-    for (size_t r = 0; r < rows.count; r++) {
-        size_t row = picks != NULL ? picks[r] : r;
+    size_t argument_count = call->plan->argument_count, width = argument_count + call->plan->order_count;
+    struct value *arguments = ARENA_ARRAY(&aggregate->base.scratch, struct value, width);
+    bool takes_null = (call->plan->resolved.function->flags & FUNCTION_TAKES_NULL) != 0;
+    for (size_t r = 0; r < input.count; r++) {
+        size_t row = input.picks != NULL ? input.picks[r] : r;
         bool has_null = false;
-        for (size_t a = 0; a < argument_count; a++) {
-            arguments[a] = columns[a][r];
-            has_null = has_null || arguments[a].null;
+        for (size_t a = 0; a < width; a++) {
+            arguments[a] = input.columns[a][r];
+            has_null = has_null || (a < argument_count && arguments[a].null);
         }
-        if (has_null) continue;
-        if (call->keeps_values) note_value(aggregate, groups[row], number, arguments, delta->weights[row]);
-        else if (!accumulator_add(&call->accumulator, &groups[row]->partials[number], arguments, delta->weights[row]))
+        if (has_null && !takes_null) continue;
+        if (call->keeps_values
+                ? !note_value(aggregate, groups[row], number, arguments, weights[row])
+                : !accumulator_add(&call->accumulator, &groups[row]->partials[number], arguments, weights[row]))
             return false;
     }
     return true;
@@ -171,7 +189,8 @@ static bool merge_value(struct aggregate_operator *aggregate, const struct value
     buf_clear(&aggregate->value);
     buf_put_varint(&aggregate->value, (uint64_t)after);
     buf_put(&aggregate->value, in.p, reader_left(&in));
-    int64_t told = call->counts_once ? (after != 0) - (before != 0) : change->weight;
+    change->group->partials[change->call].count += call->plan->lists; /* marks the list as changed */
+    int64_t told = call->plan->lists ? 0 : call->counts_once ? (after != 0) - (before != 0) : change->weight;
     return (after != 0 ? state_put(state, change->memo.key, buf_view(&aggregate->value))
                        : state_delete(state, change->memo.key)) &&
            (told == 0 || add_encoded(aggregate, call, &change->group->partials[change->call], &in, told));
@@ -195,6 +214,7 @@ static bool recount_page(struct state_scan *scan, const struct data_row *rows, s
         if (!add_encoded(recount->aggregate, recount->call, recount->total, &in,
                          recount->call->counts_once ? 1 : weight))
             return false;
+        if (!evaluator_work(&recount->aggregate->base.flow->evaluator, 1)) return false;
         if (!recount->call->is_extreme) continue;
         if (recount->first_key.n == 0) recount->first_key = bytes_in_arena(&recount->aggregate->arena, rows[i].key);
         scan->done = rows[i].key.n <= ordered_bytes || memcmp(rows[i].key.p, recount->first_key.p, ordered_bytes) != 0;
@@ -216,7 +236,7 @@ static bool merge_call(struct aggregate_operator *aggregate, const struct group_
                               .expected_rows = call->is_extreme,
                               .page = recount_page,
                               .ctx = &(struct recount){aggregate, call, total}};
-    return state_scan(&aggregate->base.flow->state, &scan);
+    return state_scan(&aggregate->base.flow->state, &scan) && accumulator_seal(&call->accumulator, total);
 }
 
 /* Groups whose first key is at most this have a closed window. */
@@ -250,11 +270,8 @@ static bool compute_results(struct aggregate_operator *aggregate, struct partial
 
 static bool same_results(const struct aggregate_operator *aggregate, const struct value *old, const struct value *new)
 {
-    for (size_t c = aggregate->keys.count; c < aggregate->base.row_columns.count; c++) {
-        struct value a = old[c], b = new[c];
-        if (a.null != b.null || a.scale != b.scale || a.n != b.n) return false;
-        if (!a.null && (a.n != 0 ? memcmp(a.p, b.p, a.n) != 0 : a.i != b.i)) return false;
-    }
+    for (size_t c = aggregate->keys.count; c < aggregate->base.row_columns.count; c++)
+        if (!flow_values_identical(old[c], new[c])) return false;
     return true;
 }
 
@@ -351,13 +368,16 @@ static bool push_aggregate(struct flow_operator *op, size_t side, const struct d
     struct aggregate_operator *aggregate = (struct aggregate_operator *)op;
     struct group_change **groups = arena_alloc(&op->scratch, delta->rows.count * sizeof(void *));
     struct value *keys = ARENA_ARRAY(&op->scratch, struct value, aggregate->keys.count);
+    struct call_input *inputs = ARENA_ARRAY(&op->scratch, struct call_input, aggregate->call_count);
+    for (size_t i = 0; i < aggregate->call_count; i++)
+        if (!evaluate_call(op, aggregate->calls[i].plan, delta->rows, &inputs[i])) return false;
     for (size_t r = 0; r < delta->rows.count; r++) {
         flow_read_row(delta, aggregate->keys, r, keys);
         groups[r] = find_group(aggregate, keys);
         groups[r]->rows += delta->weights[r];
     }
     for (size_t i = 0; i < aggregate->call_count; i++)
-        if (!collect_call(aggregate, i, delta, groups)) return false;
+        if (!collect_call(aggregate, i, inputs[i], delta->weights, groups)) return false;
     return aggregate->arena.bytes < CHANGES_BYTES_MAX || merge_changes(aggregate);
 }
 
@@ -414,10 +434,11 @@ struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_
         call->plan = &calls[i];
         accumulator_init(&call->accumulator, &calls[i].resolved, calls[i].argument_count, !input->append_only,
                          &aggregate->context);
+        if (calls[i].lists) call->accumulator.kind = ACCUMULATE_LIST;
         enum accumulator_kind kind = call->accumulator.kind;
         call->is_extreme = kind == ACCUMULATE_MIN || kind == ACCUMULATE_MAX;
         call->counts_once = calls[i].distinct || call->is_extreme;
-        call->keeps_values = (calls[i].distinct && !call->is_extreme) ||
+        call->keeps_values = calls[i].lists || (calls[i].distinct && !call->is_extreme) ||
                              (!input->append_only && kind != ACCUMULATE_COUNT && kind != ACCUMULATE_SUM);
     }
     return op;

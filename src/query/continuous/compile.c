@@ -7,17 +7,22 @@
 #include "base/hash.h"
 #include "query/catalog/partitions.h"
 #include "query/continuous/dataflow_internal.h"
+#include "query/continuous/rewrite.h"
 #include "query/continuous/stream_rows.h"
 #include "query/continuous/topic_rows.h"
 #include "query/func/time_windows.h"
 #include "query/plan/planner.h"
 #include "query/sql/bind.h"
+#include "session/gate/gate.h"
+
+enum { FRAME_ROWS_MAX = 10000 };
 
 struct compiler {
     struct dataflow *flow;
     struct builder *builder;
     struct arena *arena;
-    bool has_window;
+    bool has_window, drops_order;
+    bool needs_version_3; /* earlier releases refuse the query */
     int *ordinals; /* by column id: in which order the fingerprint met it. Ids shift when a table gets a new column */
     int ordinal_count;
 };
@@ -34,11 +39,7 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
 
 static void *refuse(struct compiler *c, const char *what, const char *hint)
 {
-    if (c->builder->failed) return NULL;
-    c->builder->failed = true;
-    sql_error_set(c->builder->error, "0A000", "a continuous view can't have %s", what);
-    if (hint != NULL) sql_error_hint(c->builder->error, "%s", hint);
-    return NULL;
+    return flow_refuse(c->builder, what, hint);
 }
 
 /* ---- the fingerprint ---- */
@@ -77,7 +78,7 @@ static bool check_function(struct compiler *c, const struct function *function)
 static bool check_expr(struct compiler *c, const struct expr *expr)
 {
     if (!builder_step(c->builder)) return false;
-    if (expr->kind == EXPR_SUBQUERY) refuse(c, "a subquery outside FROM", "Write it as a join.");
+    if (expr->kind == EXPR_SUBQUERY) refuse(c, "a subquery in this place", "Write it as a join.");
     if (c->builder->failed || (expr->function != NULL && !check_function(c, expr->function))) return false;
     note_number(c, (uint64_t)expr->kind << 32 | expr->type);
     if (expr->kind == EXPR_CONSTANT) note_number(c, value_hash(expr->type, expr->value, 0));
@@ -146,14 +147,82 @@ static struct expr_list take_conditions(struct compiler *c, struct expr_list *co
     return taken;
 }
 
-/* Applies the conditions that are left. */
+static bool is_time(uint32_t type) { return type == TYPE_DATE || type == TYPE_TIMESTAMP || type == TYPE_TIMESTAMPTZ; }
+
+/* Whether it is now(), or is made from that in a way that keeps its order. */
+static bool follows_clock(struct compiler *c, const struct expr *expr)
+{
+    const char *name = expr->kind == EXPR_CALL ? expr->function->name : "";
+    if (!is_time(expr->type) || expr->columns.count != 0 || !builder_step(c->builder)) return false;
+    if (expr->kind == EXPR_CAST) return follows_clock(c, expr->args[0]);
+    if (expr->arg_count == 0) return strcmp(name, "now") == 0 || strcmp(name, "transaction_timestamp") == 0;
+    bool adds = strcmp(name, "+") == 0;
+    return expr->arg_count == 2 && (((adds || strcmp(name, "-") == 0) && follows_clock(c, expr->args[0])) ||
+                                    ((adds || strcmp(name, "date_trunc") == 0 || strcmp(name, "timezone") == 0) &&
+                                     follows_clock(c, expr->args[1])));
+}
+
+/* Checks what is added to the clock, as any expression. */
+static void check_clock(struct compiler *c, const struct expr *expr)
+{
+    note_number(c, (uint64_t)expr->kind << 32 | expr->type);
+    if (expr->function != NULL) note_bytes(c, bytes_str(expr->function->name));
+    for (size_t i = 0; i < expr->arg_count; i++) {
+        if (follows_clock(c, expr->args[i])) check_clock(c, expr->args[i]);
+        else check_expr(c, expr->args[i]);
+    }
+}
+
+/* Which operand of a comparison follows the clock, or -1. */
+static int clock_side(struct compiler *c, const struct expr *condition)
+{
+    if (expr_comparison(condition) < COMPARE_LT) return -1;
+    return follows_clock(c, condition->args[1]) ? 1 : follows_clock(c, condition->args[0]) ? 0 : -1;
+}
+
+static struct flow_operator *compile_clock(struct compiler *c, struct flow_operator *input, struct expr *condition,
+                                           struct column_set kept)
+{
+    static const enum comparison mirrored[] = {
+        [COMPARE_LT] = COMPARE_GT, [COMPARE_LE] = COMPARE_GE, [COMPARE_GT] = COMPARE_LT, [COMPARE_GE] = COMPARE_LE};
+    int side = clock_side(c, condition);
+    enum comparison comparison = side == 1 ? expr_comparison(condition) : mirrored[expr_comparison(condition)];
+    struct evaluator now = c->flow->evaluator;
+    const struct value *bound;
+    check_clock(c, condition->args[side]);
+    note_number(c, comparison);
+    c->needs_version_3 = true;
+    struct flow_expr *time = compile_exprs(c, &condition->args[1 - side], 1);
+    if (c->builder->failed) return NULL;
+    int64_t created_us = c->builder->context.transaction_time_us;
+    c->builder->context.transaction_time_us = now.context.transaction_time_us = c->flow->now_us;
+    const struct expr *finished = plan_finish_expr(c->builder, condition->args[side]);
+    c->builder->context.transaction_time_us = created_us;
+    if (c->builder->failed) return NULL;
+    now.sites = ARENA_ARRAY(c->arena, void *, finished->size);
+    c->builder->failed = !expr_eval(&now, finished, &(struct batch){NULL, 1}, c->arena, &bound);
+    if (c->builder->failed || bound->null) return refuse(c, "a comparison with a time that is NULL", NULL);
+    return flow_clock(input, *time, comparison, bound->i, list_of(c, kept));
+}
+
+/* Applies the conditions that are left. Those on the clock come last, as they keep the rows that they get. */
 static struct flow_operator *satisfy(struct compiler *c, struct flow_operator *op, struct demand demand)
 {
     if (op == NULL || c->builder->failed) return NULL;
-    if (demand.conditions.count == 0) return op;
-    struct expr *all = expr_combine(c->builder, EXPR_AND, demand.conditions);
-    struct flow_expr *condition = compile_exprs(c, &all, 1);
-    return c->builder->failed ? NULL : flow_filter(op, *condition, demand.columns);
+    struct expr_list plain = {0}, timed = {0};
+    for (size_t i = 0; i < demand.conditions.count; i++)
+        expr_list_add(c->builder, clock_side(c, demand.conditions.items[i]) >= 0 ? &timed : &plain,
+                      demand.conditions.items[i]);
+    if (plain.count != 0) {
+        struct expr *all = expr_combine(c->builder, EXPR_AND, plain);
+        struct flow_expr *condition = compile_exprs(c, &all, 1);
+        op = c->builder->failed ? NULL : flow_filter(op, *condition, with_columns_of(c, demand.columns, timed));
+    }
+    while (op != NULL && timed.count != 0) {
+        struct expr *condition = timed.items[--timed.count];
+        op = compile_clock(c, op, condition, with_columns_of(c, demand.columns, timed));
+    }
+    return op;
 }
 
 static struct column_set columns_for(struct compiler *c, struct demand demand)
@@ -282,13 +351,22 @@ static struct flow_operator *compile_expand(struct compiler *c, const struct pla
 }
 
 /* The aggregates that take NULL are those that list their rows. */
-static bool check_aggregate(struct compiler *c, const struct plan_call *call)
+static bool lists_rows(const struct function *function)
 {
-    const struct function *function = call->resolved.function;
-    if (function->aggregate->combine != NULL && (function->flags & FUNCTION_TAKES_NULL) == 0) return true;
-    refuse(c, arena_printf(c->arena, "%s() here: it needs all its rows in order", function->name),
-           "Call it in the query that reads the view.");
-    return false;
+    return function->aggregate->combine == NULL || (function->flags & FUNCTION_TAKES_NULL) != 0;
+}
+
+static void add_order(struct compiler *c, const struct plan_call *plan, struct flow_call *call)
+{
+    c->needs_version_3 = call->lists = true;
+    call->order = plan->order;
+    call->order_count = plan->args.count - plan->argument_count;
+    call->args = compile_exprs(c, plan->args.items, plan->args.count);
+    for (size_t k = 0; k < call->order_count; k++) note_number(c, flow_key_flags(&call->order[k]));
+    if (call->order_count == 0 && c->drops_order)
+        refuse(c,
+               arena_printf(c->arena, "%s() without ORDER BY beside a sorted subquery", call->resolved.function->name),
+               "Give the aggregate its own ORDER BY.");
 }
 
 /* Also for DISTINCT, which is a grouping without aggregates. */
@@ -306,8 +384,9 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     for (size_t i = 0; i < plan->call_count; i++) {
         int result = plan->produces.ids[plan->keys.count + i];
         if (!column_set_has(wanted, result)) continue;
-        if (!check_aggregate(c, &plan->calls[i])) return NULL;
         calls[results.count] = compile_call(c, &plan->calls[i], &read);
+        if (c->builder->failed) return NULL;
+        if (lists_rows(plan->calls[i].resolved.function)) add_order(c, &plan->calls[i], &calls[results.count]);
         column_list_add(c->arena, &results, result);
     }
     note_columns(c, keys.ids, keys.count);
@@ -316,7 +395,180 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     return input != NULL ? satisfy(c, flow_aggregate(input, keys, calls, results), demand) : NULL;
 }
 
+/* ---- window functions ---- */
+
+/* The value of a column that a projection below has made from a constant, if it is a number of rows. */
+static bool constant_rows(struct compiler *c, const struct plan *plan, const struct expr *column, int64_t *out)
+{
+    for (; plan->input_count != 0; plan = plan->inputs[0]) {
+        int at = plan->kind == PLAN_MAP ? column_list_find(plan->produces, column->number) : -1;
+        const struct expr *value = at >= 0 ? expr_simplify(c->builder, plan->exprs.items[at]) : NULL;
+        if (value == NULL) continue;
+        *out = value->value.i;
+        note_number(c, (uint64_t)*out);
+        return value->kind == EXPR_CONSTANT && !value->value.null && *out >= 0 && *out <= FRAME_ROWS_MAX;
+    }
+    return false;
+}
+
+static bool read_frame(struct compiler *c, const struct plan *plan, const struct frame *frame, struct over_call *out)
+{
+    note_number(c, (uint64_t)frame->unit << 8 | frame->start << 4 | frame->end);
+    if (frame->exclusion != EXCLUDE_NOTHING) return false;
+    if (frame->start == FRAME_UNBOUNDED) {
+        out->preceding = -1;
+        out->end = frame->end == FRAME_UNBOUNDED ? OVER_PARTITION : frame->unit == FRAME_ROWS ? OVER_ROWS : OVER_PEERS;
+        return frame->end == FRAME_UNBOUNDED || frame->end == FRAME_CURRENT;
+    }
+    return frame->unit == FRAME_ROWS &&
+           (frame->start == FRAME_CURRENT ||
+            (frame->start == FRAME_PRECEDING && constant_rows(c, plan, frame->start_offset, &out->preceding))) &&
+           (frame->end == FRAME_CURRENT ||
+            (frame->end == FRAME_FOLLOWING && constant_rows(c, plan, frame->end_offset, &out->following)));
+}
+
+static bool can_maintain(struct compiler *c, const struct plan *plan, const struct plan_call *call,
+                         struct over_call *out)
+{
+    const struct function *function = call->resolved.function;
+    if (function->kind == FUNCTION_AGGREGATE) return !lists_rows(function) && read_frame(c, plan, &call->frame, out);
+    if (function->variant != WINDOW_LAG && function->variant != WINDOW_LEAD)
+        return function->variant <= WINDOW_DENSE_RANK;
+    int64_t *offset = function->variant == WINDOW_LAG ? &out->preceding : &out->following;
+    *offset = 1;
+    return call->args.count < 2 || constant_rows(c, plan, call->args.items[1], offset);
+}
+
+static int kept_position(struct compiler *c, struct flow_over *over, const struct expr *column)
+{
+    if (column_list_find(over->columns, column->number) < 0) column_list_add(c->arena, &over->columns, column->number);
+    note_columns(c, &column->number, 1);
+    return column_list_find(over->columns, column->number);
+}
+
+static void add_over_call(struct compiler *c, const struct plan *plan, const struct plan_call *call,
+                          struct flow_over *over)
+{
+    struct over_call *out = &over->calls[over->call_count++];
+    *out = (struct over_call){call->resolved,
+                              .filter = call->filter != NULL ? kept_position(c, over, call->filter) : -1};
+    for (size_t a = 0; a < call->args.count; a++)
+        column_list_add(c->arena, &out->arguments, kept_position(c, over, call->args.items[a]));
+    if (call->resolved.function->kind == FUNCTION_AGGREGATE) check_function(c, call->resolved.function);
+    else note_bytes(c, bytes_str(call->resolved.function->name));
+    if (!c->builder->failed && !can_maintain(c, plan, call, out))
+        refuse(c, arena_printf(c->arena, "%s() over this window", call->resolved.function->name),
+               "Call it in the query that reads the view.");
+    over->rows_behind = MAX(over->rows_behind, out->preceding);
+    over->rows_ahead = MAX(over->rows_ahead, out->following);
+    over->needs_peers |= out->end == OVER_PEERS || is_window_function(call, WINDOW_RANK);
+    over->needs_partition |= out->end == OVER_PARTITION;
+}
+
+/* Takes a condition such as `row_number <= 10` off the list, and returns the position of its call, or -1. */
+static int take_limit(struct compiler *c, const struct plan *plan, struct expr_list *conditions, int64_t *out_limit)
+{
+    for (size_t i = 0; i < plan->call_count; i++)
+        if (plan->calls[i].resolved.function->kind == FUNCTION_AGGREGATE && plan->calls[i].frame.end == FRAME_UNBOUNDED)
+            return -1;
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *condition = conditions->items[i];
+        enum comparison comparison = expr_comparison(condition);
+        if (comparison != COMPARE_EQ && comparison != COMPARE_LT && comparison != COMPARE_LE) continue;
+        const struct expr *number = condition->args[0], *bound = expr_simplify(c->builder, condition->args[1]);
+        int at = number->kind == EXPR_COLUMN ? column_list_find(plan->produces, number->number) : -1;
+        if (at < 0 || bound == NULL || bound->kind != EXPR_CONSTANT || bound->value.null ||
+            type_representation(bound->type) != REPR_INTEGER || bound->value.i < 1 || bound->value.i > INT32_MAX ||
+            !(is_window_function(&plan->calls[at], WINDOW_ROW_NUMBER) ||
+              is_window_function(&plan->calls[at], WINDOW_RANK)))
+            continue;
+        *out_limit = bound->value.i - (comparison == COMPARE_LT);
+        if (comparison == COMPARE_EQ && *out_limit != 1) return at;
+        struct expr_list rest = {0};
+        for (size_t k = 0; k < conditions->count; k++)
+            if (k != i) expr_list_add(c->builder, &rest, conditions->items[k]);
+        *conditions = rest;
+        return at;
+    }
+    return -1;
+}
+
+/* A number that only serves as a limit is not given, so that a row which moves within the limit is no change. */
+static struct flow_operator *compile_window(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct flow_over over = {plan->keys, plan->partition_count, .limit = -1};
+    struct column_list results = {0}, keys = {0};
+    int limited = take_limit(c, plan, &demand.conditions, &over.limit);
+    struct column_set wanted = columns_for(c, demand);
+    over.columns = list_of(c, only_those_in(c, wanted, plan->inputs[0]->outputs));
+    over.calls = ARENA_ARRAY(c->arena, struct over_call, plan->call_count);
+    for (int is_shown = 1; is_shown >= 0; is_shown--) {
+        for (size_t i = 0; i < plan->call_count; i++) {
+            if (column_set_has(wanted, plan->produces.ids[i]) != is_shown || (!is_shown && (int)i != limited)) continue;
+            if ((int)i == limited) over.limited_call = over.call_count;
+            if (is_shown) column_list_add(c->arena, &results, plan->produces.ids[i]);
+            add_over_call(c, plan, &plan->calls[i], &over);
+        }
+    }
+    over.shown_count = results.count;
+    for (size_t k = 0; k < plan->keys.count; k++) {
+        column_list_add(c->arena, &keys, plan->keys.items[k].column->number);
+        note_number(c, flow_key_flags(&plan->keys.items[k]) << 1 | (k < plan->partition_count));
+    }
+    note_columns(c, keys.ids, keys.count);
+    note_columns(c, results.ids, results.count);
+    note_number(c, (uint64_t)over.limit);
+    c->needs_version_3 = true;
+    column_list_add_all(c->arena, &keys, over.columns.ids, over.columns.count);
+    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){column_set_of(c->arena, keys)});
+    return input != NULL ? satisfy(c, flow_over(input, &over, results), demand) : NULL;
+}
+
 /* ---- operators of several inputs ---- */
+
+static struct flow_operator *compile_sets(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct flow_operator *inputs[2];
+    struct column_list renamed[2] = {0};
+    size_t width = plan->produces.count;
+    c->needs_version_3 = true;
+    note_number(c, (uint64_t)plan->kind << 1 | plan->all);
+    note_columns(c, plan->produces.ids, width);
+    for (size_t side = 0; side < 2; side++) {
+        for (size_t k = 0; k < width; k++)
+            column_list_add(c->arena, &renamed[side], plan->exprs.items[side * width + k]->number);
+        note_columns(c, renamed[side].ids, width);
+        inputs[side] = compile(c, plan->inputs[side], (struct demand){column_set_of(c->arena, renamed[side])});
+        if (inputs[side] == NULL) return NULL;
+    }
+    return satisfy(c, flow_sets(inputs, renamed, plan->produces, plan->kind == PLAN_EXCEPT, plan->all), demand);
+}
+
+struct cte_use {
+    struct builder *builder;
+    const struct plan *scan;
+};
+
+static struct expr *name_in_cte(void *context, struct expr *expr)
+{
+    const struct cte_use *use = context;
+    int at = expr->kind == EXPR_COLUMN ? column_list_find(use->scan->produces, expr->number) : -1;
+    return at >= 0 ? expr_column(use->builder, use->scan->cte->results.ids[at]) : NULL;
+}
+
+/* A window is cheaper if it knows of a limit on its rows. */
+static struct expr_list push_into_cte(struct compiler *c, const struct plan *scan, struct expr_list *conditions)
+{
+    const struct plan *top = scan->cte->plan;
+    struct expr_list pushed = {0};
+    while (top->kind == PLAN_MAP) top = top->inputs[0];
+    if (top->kind != PLAN_WINDOW) return pushed;
+    for (size_t i = 0; i < conditions->count; i++)
+        expr_list_add(c->builder, &pushed,
+                      expr_rewrite(c->builder, conditions->items[i], name_in_cte, &(struct cte_use){c->builder, scan}));
+    *conditions = (struct expr_list){0};
+    return pushed;
+}
 
 /* UNION ALL, or the use of a WITH query, which is computed anew for each use. */
 static struct flow_operator *compile_union(struct compiler *c, const struct plan *plan, struct demand demand)
@@ -325,6 +577,7 @@ static struct flow_operator *compile_union(struct compiler *c, const struct plan
     size_t count = is_cte ? 1 : plan->input_count, width = plan->produces.count;
     struct flow_operator **inputs = ARENA_ARRAY(c->arena, struct flow_operator *, count);
     struct column_list *renamed = ARENA_ARRAY(c->arena, struct column_list, count);
+    struct expr_list pushed = is_cte ? push_into_cte(c, plan, &demand.conditions) : (struct expr_list){0};
     struct column_list produced = list_of(c, columns_for(c, demand));
     for (size_t i = 0; i < count; i++) {
         for (size_t k = 0; k < produced.count; k++) {
@@ -334,7 +587,7 @@ static struct flow_operator *compile_union(struct compiler *c, const struct plan
         }
         note_columns(c, renamed[i].ids, renamed[i].count);
         inputs[i] = compile(c, is_cte ? plan->cte->plan : plan->inputs[i],
-                            (struct demand){column_set_of(c->arena, renamed[i])});
+                            (struct demand){column_set_of(c->arena, renamed[i]), pushed});
         if (inputs[i] == NULL) return NULL;
     }
     return satisfy(c, flow_union(inputs, count, renamed, produced), demand);
@@ -443,11 +696,10 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
     case PLAN_UNIQUE: return compile_groups(c, plan, demand);
     case PLAN_APPEND:
     case PLAN_CTE_SCAN: return compile_union(c, plan, demand);
-    case PLAN_SORT: return refuse(c, "ORDER BY or DISTINCT ON", "Sort in the query that reads the view.");
-    case PLAN_LIMIT: return refuse(c, "LIMIT or OFFSET", "Use them in the query that reads the view.");
-    case PLAN_WINDOW: return refuse(c, "a window function (OVER)", "For windows of time, use tumble or hop.");
+    case PLAN_SORT: return refuse(c, "ORDER BY without LIMIT", "Sort in the query that reads the view.");
+    case PLAN_WINDOW: return compile_window(c, plan, demand);
     case PLAN_INTERSECT:
-    case PLAN_EXCEPT: return refuse(c, "INTERSECT or EXCEPT", "Write it as a join.");
+    case PLAN_EXCEPT: return compile_sets(c, plan, demand);
     case PLAN_RECURSE: return refuse(c, "a recursive query", NULL);
     default: return refuse(c, "a query that changes or locks rows", NULL);
     }
@@ -469,12 +721,19 @@ bool flow_compile(struct dataflow *flow)
     for (size_t i = 0; fits && i < view->column_count; i++)
         fits = flow_type(flow, statement.results.ids[i]) == view->columns[i].type;
     if (!fits) return sql_fail(flow->state.err, "42P16", "the query of \"%s\" now has other columns", view->name);
+    struct rewriting rewriting = {c.builder};
+    statement.plan = flow_rewrite(&rewriting, statement.plan);
+    if (statement.plan == NULL) return false;
+    c.needs_version_3 = rewriting.changed;
+    c.drops_order = rewriting.drops_order;
     c.ordinals = ARENA_ARRAY(c.arena, int, c.builder->column_count);
     note_columns(&c, statement.results.ids, statement.results.count);
     struct flow_operator *root = compile(&c, statement.plan,
                                          (struct demand){column_set_of(c.arena, statement.results)});
     flow->state.err->position = 0;
     if (root == NULL || c.builder->failed) return false;
+    if (c.needs_version_3 && gate_cluster_version(data_gate(flow->state.txn->engine->options.data)) < CLUSTER_VERSION_3)
+        return sql_fail(flow->state.err, "0A000", "this query in a continuous view: not until all nodes are upgraded");
     flow_output(root, statement.results);
     return c.has_window || view->continuous.watermark_us < 0 ||
            sql_fail(flow->state.err, "22023", "a watermark needs windows: call tumble or hop in the query");

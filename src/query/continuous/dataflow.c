@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/continuous/dataflow_internal.h"
 
-enum { HELD_BYTES_MAX = 4 << 20 };
+enum { HELD_BYTES_MAX = 4 << 20, MESSAGES_MAX = 1000, ORDER_BYTES_MAX = 8192 };
 
 void *flow_add_operator(struct dataflow *flow, const struct flow_class *class, size_t size,
                         struct flow_operator *const *inputs, size_t input_count)
@@ -48,9 +48,78 @@ bool flow_eval(struct flow_operator *op, const struct flow_expr *exprs, size_t c
     struct evaluator *evaluator = &op->flow->evaluator;
     for (size_t i = 0; i < count; i++) {
         evaluator->sites = exprs[i].sites;
-        if (!expr_eval(evaluator, exprs[i].expr, rows, &op->scratch, &out[i])) return false;
+        if (expr_eval(evaluator, exprs[i].expr, rows, &op->scratch, &out[i])) continue;
+        op->flow->failed_on_rows = op;
+        return false;
     }
     return true;
+}
+
+bool flow_select(struct flow_operator *op, const struct flow_expr *condition, const struct batch *rows,
+                 uint32_t **out_rows, size_t *out_count)
+{
+    op->flow->evaluator.sites = condition->sites;
+    if (expr_select(&op->flow->evaluator, condition->expr, rows, &op->scratch, out_rows, out_count)) return true;
+    op->flow->failed_on_rows = op;
+    return false;
+}
+
+struct deferred_error {
+    struct memo_entry memo; /* its message; empty for all that come after MESSAGES_MAX others */
+    struct sql_error error;
+    int64_t weight;
+};
+
+/* Class 2 has the errors of data, cardinality and constraints. */
+static bool is_error_of_row(const struct sql_error *error) { return error->sqlstate[0] == '2'; }
+
+/* A committed epoch has no such row, so each that goes has come in this one, and no weight is negative at the end. */
+bool flow_defer_error(struct dataflow *flow, int64_t weight)
+{
+    const struct sql_error *error = flow->state.err;
+    struct bytes key = bytes_str(error->message);
+    if (!is_error_of_row(error)) return false;
+    if (memo_count(&flow->errors) >= MESSAGES_MAX && bytes_map_get(&flow->errors.by_key, key) == NULL) key.n = 0;
+    struct deferred_error *deferred = memo_find(&flow->errors, &flow->arena, key, sizeof *deferred, NULL);
+    deferred->error = *error;
+    deferred->weight += weight;
+    return true;
+}
+
+bool flow_check_errors(struct dataflow *flow)
+{
+    for (size_t i = 0; i < memo_count(&flow->errors); i++) {
+        const struct deferred_error *deferred = memo_at(&flow->errors, i);
+        if (deferred->weight == 0) continue;
+        *flow->state.err = deferred->error;
+        return false;
+    }
+    return true;
+}
+
+bool flow_check_order_key(const struct dataflow *flow, size_t bytes)
+{
+    return bytes <= ORDER_BYTES_MAX ||
+           sql_fail(flow->state.err, "54000", "a view can't sort by values of more than %d bytes", ORDER_BYTES_MAX);
+}
+
+bool flow_values_identical(struct value a, struct value b)
+{
+    if (a.null || b.null) return a.null == b.null;
+    return a.scale == b.scale && a.n == b.n && (a.n != 0 ? memcmp(a.p, b.p, a.n) == 0 : a.i == b.i);
+}
+
+static bool push_halves(struct flow_operator *from, const struct delta *delta)
+{
+    struct arena arena = {0};
+    size_t column_count = from->flow->builder.column_count, half = delta->rows.count / 2;
+    const struct value **later = ARENA_ARRAY(&arena, const struct value *, column_count);
+    for (size_t c = 0; c < column_count; c++)
+        later[c] = delta->rows.columns[c] != NULL ? delta->rows.columns[c] + half : NULL;
+    bool ok = flow_push(from, &(struct delta){{delta->rows.columns, half}, delta->weights}) &&
+              flow_push(from, &(struct delta){{later, delta->rows.count - half}, delta->weights + half});
+    arena_deinit(&arena);
+    return ok;
 }
 
 bool flow_push(struct flow_operator *from, const struct delta *delta)
@@ -58,6 +127,10 @@ bool flow_push(struct flow_operator *from, const struct delta *delta)
     if (delta->rows.count == 0) return true;
     bool ok = from->parent->class->push(from->parent, from->side, delta);
     arena_reset(&from->parent->scratch);
+    bool may_retry = !ok && from->flow->failed_on_rows == from->parent && is_error_of_row(from->flow->state.err);
+    from->flow->failed_on_rows = NULL;
+    if (may_retry)
+        return delta->rows.count > 1 ? push_halves(from, delta) : flow_defer_error(from->flow, delta->weights[0]);
     return ok && evaluator_work(&from->flow->evaluator, delta->rows.count);
 }
 

@@ -12,6 +12,7 @@
 #include "query/catalog/txn.h"
 #include "query/continuous/checkpoint.h"
 #include "query/expr/eval.h"
+#include "query/plan/plan.h"
 
 enum { DELTA_ROWS = 1024 };
 
@@ -33,6 +34,10 @@ struct flow_call {
     struct flow_expr *args, *filter;
     size_t argument_count, result_count;
     bool distinct;
+    /* An aggregate that lists its rows, or needs them in order. Its sort keys follow the arguments in `args`. */
+    bool lists;
+    const struct sort_key *order;
+    size_t order_count;
 };
 
 /* The watermark of a call of tumble or hop. */
@@ -90,17 +95,26 @@ struct dataflow {
     uint64_t hash_seed;
 
     struct checkpoint checkpoint;
-    bool is_first;       /* no epoch has been committed */
-    bool has_backlog;    /* a stream has not been read to its end */
-    uint64_t reading_ns; /* for how long each stream may be read; 0: to its end */
+    bool is_first;          /* no epoch has been committed */
+    bool has_backlog;       /* a stream has not been read to its end */
+    uint64_t reading_ns;    /* for how long each stream may be read; 0: to its end */
+    bool has_clock_changes; /* rows have come or gone as time has passed */
     uint64_t missed_entries;
     int64_t now_us;
+
+    const struct flow_operator *failed_on_rows; /* in its expressions, before it has done anything with its delta */
+    struct memo errors;                         /* see flow_defer_error */
 };
 
 static inline uint32_t flow_type(const struct dataflow *flow, int column) { return flow->builder.columns[column].type; }
 static inline struct position *flow_position(const struct flow_operator *op)
 {
     return &op->flow->checkpoint.positions[op->number];
+}
+
+static inline unsigned flow_key_flags(const struct sort_key *key)
+{
+    return (key->descending ? KEY_DESCENDING : 0u) | (key->nulls_first ? KEY_NULLS_FIRST : 0u);
 }
 
 /* ---- dataflow.c ---- */
@@ -112,8 +126,18 @@ void flow_inherit(struct flow_operator *op, const struct flow_operator *input); 
 struct sql_context flow_context(const struct dataflow *flow, struct arena *arena);
 const struct value **flow_columns(struct flow_operator *op,
                                   const struct delta *copied); /* in scratch; may be of NULL */
+/* These two are for a push that has done nothing else with its delta yet. If they fail, it gets the rows again in smaller parts. */
 bool flow_eval(struct flow_operator *op, const struct flow_expr *exprs, size_t count, const struct batch *rows,
                const struct value **out); /* in scratch */
+bool flow_select(struct flow_operator *op, const struct flow_expr *condition, const struct batch *rows,
+                 uint32_t **out_rows, size_t *out_count);
+/* A row that causes an error may exist only in passing, as when it has met the old version of its partner. So the caller leaves
+ * it out, and the error gets the row's weight. False if the error is not one of a row. */
+bool flow_defer_error(struct dataflow *flow, int64_t weight);
+bool flow_check_errors(
+    struct dataflow *flow); /* at the end of an epoch: fails with one whose rows have not gone again */
+bool flow_check_order_key(const struct dataflow *flow, size_t bytes); /* such a key can't be shortened */
+bool flow_values_identical(struct value a, struct value b);
 bool flow_push(struct flow_operator *from, const struct delta *delta);
 /* Copies a row with the columns of op->row_columns, and pushes once enough are collected. */
 bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight);
@@ -168,5 +192,35 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
 struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_list keys,
                                      const struct flow_call *calls, struct column_list results);
 void flow_output(struct flow_operator *input, struct column_list results);
+
+/* ---- over.c, clock.c, sets.c ---- */
+
+struct over_call {
+    struct resolved_call resolved;
+    struct column_list arguments; /* positions in flow_over.columns, as is the filter if it is not -1 */
+    int filter;
+    /* How far a frame, lag or lead reaches. A frame from the partition's start has -1 rows preceding, and none following. */
+    int64_t preceding, following;
+    enum { OVER_ROWS, OVER_PEERS, OVER_PARTITION } end;
+};
+
+struct flow_over {
+    struct sort_keys keys;
+    size_t partition_count;
+    struct column_list columns; /* of the input that it keeps and gives */
+    struct over_call *calls;
+    size_t call_count, shown_count; /* the results of the first calls are given */
+    int64_t limit; /* unless it is -1, only rows are given for which a row_number or rank is at most this */
+    size_t limited_call;
+    int64_t rows_behind, rows_ahead; /* the most that any call looks at */
+    bool needs_peers, needs_partition;
+};
+
+struct flow_operator *flow_over(struct flow_operator *input, const struct flow_over *over, struct column_list results);
+/* Passes the rows for which `time comparison bound` holds. Both are dates or timestamps. */
+struct flow_operator *flow_clock(struct flow_operator *input, struct flow_expr time, enum comparison comparison,
+                                 int64_t bound, struct column_list kept);
+struct flow_operator *flow_sets(struct flow_operator *const inputs[2], const struct column_list renamed[2],
+                                struct column_list produced, bool is_except, bool all);
 
 #endif

@@ -108,7 +108,7 @@ static bool emit_alone(struct join_operator *join, size_t side, int64_t weight)
     return flow_emit(&join->base, join->pair, weight);
 }
 
-static bool pair_matches(struct join_operator *join, bool *out)
+static bool pair_matches(struct join_operator *join, int64_t weight, bool *out)
 {
     struct evaluator *evaluator = &join->base.flow->evaluator;
     const struct value *result;
@@ -116,8 +116,9 @@ static bool pair_matches(struct join_operator *join, bool *out)
     if (join->condition == NULL) return true;
     struct arena_mark mark = arena_mark(&join->row_arena);
     evaluator->sites = join->condition->sites;
-    if (!expr_eval(evaluator, join->condition->expr, &join->pair_as_batch, &join->row_arena, &result)) return false;
-    *out = value_is_true(*result);
+    bool ok = expr_eval(evaluator, join->condition->expr, &join->pair_as_batch, &join->row_arena, &result);
+    if (!ok && !flow_defer_error(join->base.flow, weight)) return false;
+    *out = ok && value_is_true(*result);
     arena_release(&join->row_arena, mark);
     return evaluator_work(evaluator, 1);
 }
@@ -136,12 +137,12 @@ static bool meet(struct join_operator *join, struct join_entry *other)
         bool matches;
         if (change->entry.weight == 0) continue;
         set_side(join, join->side, change->values);
-        if (!pair_matches(join, &matches)) return false;
+        if (__builtin_mul_overflow(change->entry.weight, other->weight, &weight))
+            return sql_fail(flow->state.err, "54000", "a join has too many rows");
+        if (!pair_matches(join, weight, &matches)) return false;
         if (!matches) continue;
         if (join->sides[join->side].preserved) change->entry.matches += other->weight;
         gained += change->entry.weight;
-        if (__builtin_mul_overflow(change->entry.weight, other->weight, &weight))
-            return sql_fail(flow->state.err, "54000", "a join has too many rows");
         if (!flow_emit(&join->base, join->pair, weight)) return false;
     }
     if (!join->sides[other_side].preserved || gained == 0) return true;

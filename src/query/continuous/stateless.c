@@ -15,9 +15,7 @@ static bool push_filter(struct flow_operator *op, size_t side, const struct delt
     const struct filter_operator *filter = (struct filter_operator *)op;
     uint32_t *rows;
     size_t count;
-    op->flow->evaluator.sites = filter->condition.sites;
-    if (!expr_select(&op->flow->evaluator, filter->condition.expr, &delta->rows, &op->scratch, &rows, &count))
-        return false;
+    if (!flow_select(op, &filter->condition, &delta->rows, &rows, &count)) return false;
     if (count == delta->rows.count) return flow_push(op, delta);
     const struct value **columns = flow_columns(op, NULL);
     int64_t *weights = arena_alloc(&op->scratch, count * sizeof *weights);
@@ -135,7 +133,7 @@ static bool expand_row(struct expand_operator *expand, struct value *row, int64_
         bool has_row = expand->set_count == 0 && ordinal == 1;
         for (struct running_set *set = expand->sets; set < expand->sets + expand->set_count; set++) {
             if (!set->state.done && !set->call.function->next(&set->call, set->arguments, &set->state, results))
-                return false;
+                return flow_defer_error(expand->base.flow, weight);
             has_row = has_row || !set->state.done;
             for (size_t c = 0; set->state.done && c < set->plan->result_count; c++) results[c] = value_null();
             results += set->plan->result_count;

@@ -24,6 +24,7 @@ static bool open_flow(struct dataflow *flow, struct sql_txn *txn, const struct r
                               .time_zone.offset_s = options->zone_offset_s,
                               .hash_seed = env_random_u64(txn->engine->env),
                               .now_us = sql_txn_clock_us(txn)};
+    flow->errors.seed = flow->hash_seed;
     flow->state = continuous_view_state(txn, view, flow->prefix, err);
     if (options->zone_name != NULL && !time_zone_find(bytes_str(options->zone_name), &flow->time_zone))
         return sql_fail(err, "22023", "time zone \"%s\" not recognized", options->zone_name);
@@ -45,6 +46,7 @@ static void close_flow(struct dataflow *flow)
         arena_deinit(&op->scratch);
         arena_deinit(&op->held_arena);
     }
+    memo_clear(&flow->errors);
     arena_deinit(&flow->arena);
 }
 
@@ -80,7 +82,9 @@ static bool run_operators(struct dataflow *flow, bool *out_worth_committing)
         struct flow_operator *op = flow->operators[i];
         if (op->class->finish != NULL && !op->class->finish(op)) return false;
     }
-    *out_worth_committing = flow->is_first || checkpoint->input_rows + checkpoint->skipped_rows != entries_before ||
+    if (!flow_check_errors(flow)) return false;
+    *out_worth_committing = flow->is_first || flow->has_clock_changes ||
+                            checkpoint->input_rows + checkpoint->skipped_rows != entries_before ||
                             began_ms - checkpoint->written_ms >= IDLE_CHECKPOINT_MS;
     if (!*out_worth_committing) return true;
     checkpoint->number++;
