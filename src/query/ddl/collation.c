@@ -151,6 +151,9 @@ static bool read_definition(struct ddl *ddl, PgQuery__Node *const *options, size
         return false;
     *out = (struct collation_definition){.icu_locale = icu ? locale : NULL, .nondeterministic = deterministic.i == 0};
     if (icu) return locale != NULL || sql_fail(ddl->err, "42P17", "parameter \"locale\" must be specified");
+    if (locale != NULL &&
+        either(find_option(ddl, options, count, "lc_collate"), find_option(ddl, options, count, "lc_ctype")) != NULL)
+        return sql_fail(ddl->err, "42601", "conflicting or redundant options");
     out->collate = either(find_option(ddl, options, count, "lc_collate"), locale);
     out->ctype = either(find_option(ddl, options, count, "lc_ctype"), locale);
     if (out->collate == NULL || out->ctype == NULL)

@@ -297,8 +297,10 @@ bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent,
         return sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist",
                         (above == NULL ? of_parent : of_partition)->relname);
     if (!ddl_check_owner(ddl, parent)) return false;
+    struct index wanted = *below;
+    wanted.primary = above->primary; /* a primary key also serves as a unique index */
     return (partition_parent_oid(table) == parent->oid && partition_index(table, above) != NULL &&
-            partition_index(parent, below) == partition_index(parent, above)) ||
+            partition_index(parent, &wanted) == partition_index(parent, above)) ||
            sql_fail(ddl->err, "42P17", "cannot attach index \"%s\" as a partition of index \"%s\"", below->name,
                     above->name);
 }

@@ -161,8 +161,7 @@ bool function_is_unsupported(const char *name)
                                              "float8_",
                                              "int4_sum",
                                              "int4_avg_accum",
-                                             "array_larger",
-                                             "array_smaller",
+
                                              "booland_statefunc",
                                              "boolor_statefunc",
                                              "inet_",

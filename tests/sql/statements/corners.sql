@@ -43,6 +43,7 @@ CREATE UNIQUE INDEX by_posix ON alike (b COLLATE "POSIX");
 ALTER TABLE alike ADD UNIQUE USING INDEX by_posix;
 CREATE INDEX ON alike (a int4_ops (size = 1));
 CREATE COLLATION twice (locale = 'C', locale = 'POSIX');
+CREATE COLLATION twice (locale = 'C', lc_ctype = 'POSIX');
 COPY t TO STDOUT (header, header false);
 ANALYZE t (a, a);
 VACUUM t (a);
