@@ -34,6 +34,8 @@ def an_owner_runs_its_migrations(root, app, guest):
           "CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM items", "ANALYZE items", "TRUNCATE parts",
           "CREATE FUNCTION whose() RETURNS text SECURITY DEFINER LANGUAGE sql AS 'SELECT current_user FROM app.items'",
           "GRANT SELECT (name) ON items TO guest WITH GRANT OPTION", "COPY items TO STDOUT")
+    denied(guest, "SELECT name FROM app.items", "SELECT app.whose()")
+    works(app, "GRANT USAGE ON SCHEMA app TO guest")
     works(root, "REFRESH MATERIALIZED VIEW app.counted")
     assert works(guest, "COPY app.items (name) TO STDOUT", "SELECT app.whose()") == "a\napp\n"
     denied(guest, "COPY app.items TO STDOUT", "SELECT ctid FROM app.items", "DROP TABLE app.parts",

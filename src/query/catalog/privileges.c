@@ -486,6 +486,37 @@ bool privileges_show_values(struct sql_txn *txn, const struct relation *table)
     return false;
 }
 
+/* Earlier versions stored no USAGE, and a grant on a relation was enough. So such a grant in the policy includes it. */
+static bool has_listed_relation_in(struct sql_txn *txn, uint64_t role_id, uint32_t namespace_oid)
+{
+    const struct policy *policy = access_policy(access_of(txn));
+    for (size_t i = 0; i < policy->grant_count; i++) {
+        const struct grant *grant = &policy->grants[i];
+        if (grant->type != ON_RELATION || grant->object_id >> 32 != txn->database->oid) continue;
+        const struct relation *relation = schema_view_object(txn->names.view, (uint32_t)grant->object_id);
+        if (relation != NULL && relation->namespace_oid == namespace_oid &&
+            is_member(txn, role_id, grant->role_id, true))
+            return true;
+    }
+    return false;
+}
+
+bool privileges_use_schema(struct sql_txn *txn, const char *user, uint32_t namespace_oid)
+{
+    const struct relation *schema = schema_object(&txn->names, namespace_oid);
+    if (schema == NULL || schema->temporary || access_of(txn) == NULL) return true;
+    unsigned held = privileges_of_user(txn, user, privileges_object(txn, schema));
+    return (held & (MAY_USE_SCHEMA | MAY_WRITE)) != 0 ||
+           (namespace_oid == OID_NAMESPACE_PUBLIC && (held & USAGE_REVOKED) == 0) ||
+           has_listed_relation_in(txn, privileges_role_id(txn, user), namespace_oid);
+}
+
+bool privileges_check_schema_of(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
+{
+    return !privileges_are_enforced(txn) || privileges_use_schema(txn, txn->names.user, object->namespace_oid) ||
+           deny(schema_object(&txn->names, object->namespace_oid), err);
+}
+
 bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err)
 {
     return !routine->routine->restricted || !privileges_are_enforced(txn) ||

@@ -24,8 +24,9 @@ enum {
     MAY_TRIGGER = 1 << 10,
     MAY_CREATE = 1 << 11,           /* in a schema: objects. In a database: schemas and extensions */
     MAY_CREATE_TEMPORARY = 1 << 12, /* in a database */
-    MAY_USE_SCHEMA = 1 << 13,       /* only shown: whoever may connect may use all schemas */
+    MAY_USE_SCHEMA = 1 << 13,       /* name its relations and routines */
     TEMPORARY_REVOKED = 1 << 14,    /* from PUBLIC, which otherwise has it in a cluster without users */
+    USAGE_REVOKED = 1 << 15,        /* from PUBLIC, which otherwise may use the schema `public` */
     GRANT_OPTION_SHIFT = 16,
 };
 static inline unsigned grant_options_for(unsigned privileges) { return privileges << GRANT_OPTION_SHIFT; }
@@ -75,6 +76,9 @@ bool privileges_check_grants(struct sql_txn *txn, const struct relation *relatio
 bool privileges_check_relation(struct sql_txn *txn, const struct relation *relation, unsigned privileges,
                                struct sql_error *err);
 bool privileges_check_query(struct sql_txn *txn, const struct query_description *description, struct sql_error *err);
+bool privileges_use_schema(struct sql_txn *txn, const char *user, uint32_t namespace_oid);
+/* For an object that the current user names. What stored SQL names was checked when it was stored. */
+bool privileges_check_schema_of(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
 bool privileges_check_execute(struct sql_txn *txn, const struct relation *routine, struct sql_error *err);
 /* Requires USAGE, or else the other privilege. */
 bool privileges_check_sequence(struct sql_txn *txn, const struct relation *sequence, unsigned or_else,

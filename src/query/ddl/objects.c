@@ -124,7 +124,9 @@ bool view_set_dependencies(struct ddl *ddl, struct relation *view, const struct 
         if (used->oid == view->oid)
             return sql_fail(ddl->err, "42P17", "infinite recursion detected in rules for relation \"%s\"", view->name);
         if (!description->dependencies[i].direct || used->cache == NULL) continue;
-        if (!catalog_lock(ddl->txn, used, DATA_SHARE, ddl->err)) return false;
+        if (!privileges_check_schema_of(ddl->txn, used, ddl->err) ||
+            !catalog_lock(ddl->txn, used, DATA_SHARE, ddl->err))
+            return false;
         uint32_t *added = OBJECT_APPEND(view, view->depends_on, view->depends_on_count);
         *added = used->oid;
     }

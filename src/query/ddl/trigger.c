@@ -203,7 +203,8 @@ static bool set_function(struct ddl *ddl, struct relation *table, struct trigger
     if (function->routine->result != TYPE_TRIGGER)
         return sql_fail(ddl->err, "42P17", "function %s must return type trigger", name.relname);
     trigger->routine_oid = function->oid;
-    return privileges_check_execute(ddl->txn, function, ddl->err) &&
+    return privileges_check_schema_of(ddl->txn, function, ddl->err) &&
+           privileges_check_execute(ddl->txn, function, ddl->err) &&
            catalog_lock(ddl->txn, function, DATA_SHARE, ddl->err);
 }
 

@@ -575,7 +575,8 @@ static bool check_privileges(const struct copy *copy, struct sql_error *err)
     for (size_t i = 0; i < copy->column_count; i++) named[copy->positions[i]] = true;
     bool covered = !relation_holds_cql_rows(txn, copy->table) &&
                    privileges_cover_columns(txn, copy->table, privilege, named);
-    return privileges_check_relation(txn, copy->table, covered ? 0 : privilege, err);
+    return privileges_check_schema_of(txn, copy->table, err) &&
+           privileges_check_relation(txn, copy->table, covered ? 0 : privilege, err);
 }
 
 static bool copy_table(struct copy *copy, const struct portal *portal, struct sql_error *err)

@@ -340,10 +340,6 @@ static bool grant_to(struct role_statement *statement, const PgQuery__GrantStmt 
                          (in_policy(statement, role, listed.object) & listed.privileges) != 0;
         if (is_listed && !administers)
             return sql_unsupported(statement->err, "revoking what an administrator of the cluster has granted");
-        if ((change.privileges & MAY_USE_SCHEMA) != 0 && !change.option)
-            sql_txn_notice(txn, "WARNING", "01006",
-                           "not all privileges could be revoked from \"%s\": whoever may connect may use all schemas",
-                           role);
         return grants_change_stored(txn, oid, role, change, statement->err) && (!is_listed || add(statement, listed));
     }
     if (administers && change.column == 0 && listed.privileges != 0 && privileges_owner_grant(object) == NULL) {
@@ -359,6 +355,16 @@ static bool grant_to(struct role_statement *statement, const PgQuery__GrantStmt 
     return true;
 }
 
+static bool grant_to_public(struct role_statement *statement, uint32_t oid, struct grant_change change)
+{
+    struct sql_txn *txn = statement->session->txn;
+    struct grant_change mark = {.add = !change.add, .privileges = USAGE_REVOKED};
+    bool marks = oid == OID_NAMESPACE_PUBLIC && (change.privileges & MAY_USE_SCHEMA) != 0 && change.grantor == NULL &&
+                 !change.option;
+    return grants_change_stored(txn, oid, "", change, statement->err) &&
+           (!marks || grants_change_stored(txn, oid, "", mark, statement->err));
+}
+
 static bool grant_to_all(struct role_statement *statement, const PgQuery__GrantStmt *node, uint32_t oid,
                          unsigned privileges, int16_t column)
 {
@@ -370,7 +376,7 @@ static bool grant_to_all(struct role_statement *statement, const PgQuery__GrantS
     for (size_t i = 0; ok && i < node->n_grantees; i++) {
         const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
         if (!is_public(grantee)) ok = grant_to(statement, node, oid, role_name(statement, grantee), change);
-        else if (!of_schema || can_store(statement)) ok = grants_change_stored(txn, oid, "", change, statement->err);
+        else if (!of_schema || can_store(statement)) ok = grant_to_public(statement, oid, change);
     }
     return ok;
 }

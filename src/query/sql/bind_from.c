@@ -1,6 +1,7 @@
 /* bind_from.c - the FROM clause: tables, views, subqueries, functions and joins.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/partitions.h"
+#include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/func/row_functions.h"
 #include "query/sql/bind_collation.h"
@@ -12,6 +13,15 @@
 #define FROM_ITEMS_MAX 1000
 
 static struct plan *bind_item(struct binder *binder, const PgQuery__Node *node, struct from_item **out);
+
+bool bind_check_schema_of(struct binder *binder, const struct relation *object, int location)
+{
+    if (binder->view_depth > 0 || binder->is_stored ||
+        privileges_check_schema_of(binder->builder->txn, object, binder->builder->error))
+        return true;
+    bind_failed_at(binder, location);
+    return false;
+}
 
 const struct relation *bind_find_relation(struct binder *binder, const PgQuery__RangeVar *name)
 {
@@ -25,7 +35,7 @@ const struct relation *bind_find_relation(struct binder *binder, const PgQuery__
                          schema != NULL ? "." : "", name->relname);
     if (relation->kind == OBJECT_COMPOSITE)
         return bind_fail(binder, name->location, "42809", "\"%s\" is a composite type", name->relname);
-    return relation;
+    return !binder->enforces_policies || bind_check_schema_of(binder, relation, name->location) ? relation : NULL;
 }
 
 struct from_item *bind_relation_item(struct binder *binder, const struct relation *relation, const char *alias)

@@ -272,7 +272,8 @@ bool bind_routine_call(struct binder *binder, const PgQuery__FuncCall *syntax, b
     if (note != NULL) note->routine = match.object;
     if (txn->names.called != NULL && binder->view_depth == 0)
         buf_put(txn->names.called, &match.object->oid, sizeof(uint32_t));
-    return arrange_arguments(binder, &match, written, out) && describe_routine(binder, &match, out);
+    return bind_check_schema_of(binder, match.object, syntax->location) &&
+           arrange_arguments(binder, &match, written, out) && describe_routine(binder, &match, out);
 }
 
 struct expr *bind_routine_result(struct binder *binder, const struct plan_call *call)

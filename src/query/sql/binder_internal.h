@@ -332,6 +332,7 @@ struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syn
 
 /* ---- bind_from.c, bind_with.c, bind_select.c, bind_modify.c ---- */
 
+bool bind_check_schema_of(struct binder *binder, const struct relation *object, int location); /* for USAGE */
 const struct relation *bind_find_relation(struct binder *binder, const PgQuery__RangeVar *name);
 struct from_item *bind_relation_item(struct binder *binder, const struct relation *relation, const char *alias);
 struct plan *bind_scan(struct binder *binder, struct from_item *item);

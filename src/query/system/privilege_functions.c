@@ -29,7 +29,6 @@ enum subject {
 };
 enum { OF_COLUMNS = OF_TABLE | OF_COLUMN | OF_ANY_COLUMN };
 
-/* Whoever may connect to a database may use its schemas. */
 static const struct {
     const char *word;
     unsigned subjects, privilege;
@@ -55,6 +54,7 @@ struct question {
     const char *user;
     struct value object;
     bool by_oid, unknown;
+    bool may_use; /* of OF_SCHEMA */
     struct access_object target;
     unsigned granted;               /* beside the grants on the target */
     const char *role;               /* of OF_ROLE */
@@ -140,7 +140,7 @@ static bool find_object(struct question *question)
     case OF_DATABASE: return find_database(question);
     case OF_SCHEMA:
         if (!question->by_oid) oid = schema_find_namespace(names, name);
-        question->granted = privileges_of_user(context->txn, question->user, question->target) & MAY_CONNECT;
+        question->may_use = privileges_use_schema(context->txn, question->user, oid);
         if (schema_object(names, oid) != NULL)
             question->target = privileges_object(context->txn, schema_object(names, oid));
         return schema_namespace_name(names, oid) != NULL || fail_unknown(question, "3F000", "schema");
@@ -178,6 +178,7 @@ static bool holds(const struct question *question, unsigned privilege, bool to_g
         return (privileges_of_user(txn, question->user, privileges_object(txn, routine)) &
                 (to_grant ? MAY_OWN | grant_options_for(MAY_EXECUTE) : MAY_EXECUTE)) != 0;
     if (!to_grant && (question->subject & (OF_FUNCTION | OF_TYPE | OF_LANGUAGE)) != 0) return true; /* PUBLIC's */
+    if (!to_grant && question->subject == OF_SCHEMA && privilege == MAY_CONNECT) return question->may_use;
     if (to_grant) privilege = MAY_OWN | grant_options_for(privilege == MAY_CONNECT ? MAY_USE_SCHEMA : privilege);
     return ((privileges_of_user(txn, question->user, question->target) | question->granted) & privilege) != 0;
 }

@@ -296,7 +296,8 @@ static void row_grants(struct system_scan *scan, const char *column, const struc
     struct acl acl = {0};
     if (object->routine != NULL && !restricted) acl_add(arena, &acl, "", MAY_EXECUTE, owner);
     if (number == 0) acl_add(arena, &acl, owner, of_owner != NULL ? of_owner->privileges : all, owner);
-    if (object->oid == OID_NAMESPACE_PUBLIC) acl_add(arena, &acl, "", MAY_USE_SCHEMA, owner);
+    if (object->oid == OID_NAMESPACE_PUBLIC && privileges_use_schema(scan->txn, "public", object->oid))
+        acl_add(arena, &acl, "", MAY_USE_SCHEMA, owner);
     for (; of_policy != NULL; of_policy = of_policy->next)
         acl_add(arena, &acl, of_policy->role, of_policy->privileges, owner);
     for (size_t i = 0; i < object->grant_count && sql_keep_going(&scan->context); i++) {

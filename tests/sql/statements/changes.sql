@@ -121,5 +121,4 @@ DROP DATABASE second;
 -- refused
 CREATE EXTENSION postgis;
 ALTER TABLE l ALTER name TYPE int USING name + 1, ALTER title TYPE text USING name::text;
-CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p;
 COPY copied FROM 'rows.csv';

@@ -1,5 +1,5 @@
 -- one session
--- What a role may do with sequences, and with its own objects after it has changed its defaults.
+-- What a role may do with sequences and schemas, and with its own objects after it has changed its defaults.
 CREATE ROLE frugal;
 GRANT ALL ON SCHEMA own_privileges TO frugal;
 CREATE SEQUENCE tickets;
@@ -21,6 +21,42 @@ RESET ROLE;
 GRANT SELECT ON tickets TO frugal;
 SET ROLE frugal;
 SELECT currval('tickets'), lastval();
+RESET ROLE;
+-- A schema's USAGE is needed to name what lies in it.
+CREATE SCHEMA closed;
+CREATE TABLE closed.t AS SELECT 1 n;
+GRANT SELECT ON closed.t TO PUBLIC;
+CREATE FUNCTION closed.f() RETURNS int SECURITY DEFINER RETURN 2;
+CREATE FUNCTION closed.step(int, int) RETURNS int RETURN 1;
+CREATE FUNCTION opened() RETURNS int RETURN closed.f() + (SELECT n FROM closed.t);
+CREATE VIEW shown AS SELECT n, closed.f() FROM closed.t;
+CREATE TABLE guarded (n int DEFAULT closed.f());
+ALTER TABLE guarded ENABLE ROW LEVEL SECURITY;
+CREATE POLICY some_rows ON guarded USING (n = closed.f() AND EXISTS (TABLE closed.t));
+GRANT ALL ON shown, guarded TO PUBLIC;
+REVOKE USAGE ON SCHEMA public FROM PUBLIC;
+SELECT has_schema_privilege('frugal', 'closed', 'USAGE'), has_schema_privilege('frugal', 'public', 'USAGE');
+GRANT USAGE ON SCHEMA public TO PUBLIC;
+SET ROLE frugal;
+SELECT has_schema_privilege('public', 'USAGE');
+TABLE closed.t;
+COPY closed.t TO STDOUT;
+SELECT closed.f();
+DO $$ DECLARE n int := closed.f(); BEGIN END $$;
+CREATE VIEW around AS TABLE closed.t;
+CREATE AGGREGATE around(int) (sfunc = closed.step, stype = int);
+CREATE TABLE around (n int DEFAULT closed.f());
+SELECT *, opened() FROM shown;
+INSERT INTO guarded DEFAULT VALUES RETURNING n;
+RESET ROLE;
+GRANT USAGE ON SCHEMA closed TO frugal;
+SET ROLE frugal;
+PREPARE again AS SELECT closed.f() FROM closed.t;
+EXECUTE again;
+RESET ROLE;
+REVOKE USAGE ON SCHEMA closed FROM frugal;
+SET ROLE frugal;
+EXECUTE again;
 RESET ROLE;
 DROP OWNED BY frugal;
 DROP ROLE frugal;
