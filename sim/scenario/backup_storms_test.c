@@ -6,20 +6,27 @@
  * Clients move money between strings and the fields of hashes, in all partitions, and overwrite files that describe themselves.
  * A backup may fail under faults, but one that succeeds must have a total of zero, and every transfer that was acknowledged before
  * it began, and each of the keys that never change exactly once. Nodes run the tasks, except in every third backup and in the restore
- * of every third seed. `backup_storms_test FIRST LAST [BUG]` runs those seeds instead. */
+ * of every third seed.
+ *
+ * Seeds from 1001 on archive instead, while archivers replace each other. What the archive gives for a second must equal the
+ * snapshot of that second, key for key. `backup_storms_test FIRST LAST [BUG]` runs the given seeds. */
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "backup/backup_internal.h"
 #include "backup/block_list.h"
 #include "backup/http_wait.h"
+#include "backup/replay.h"
+#include "base/buf_array.h"
+#include "base/hash.h"
 #include "base/mutation.h"
 #include "sim/scenario/rig_test_util.h"
 
 #define STORAGE_NS (2 * NS_PER_MS)
 #define PLACE      "/shared"
 #define F(name)    (1u << FAULT_##name)
-enum { ACCOUNTS = 12, TELLERS = 4, FILES = 4, BACKUPS = 8, ATTEMPTS_MAX = 30, OBJECTS_MAX = 2048, SEEDS = 6 };
+enum { ACCOUNTS = 12, TELLERS = 4, FILES = 4, BACKUPS = 8, ATTEMPTS_MAX = 30, OBJECTS_MAX = 16384, SEEDS = 6 };
+enum { FIRST_ARCHIVE_SEED = 1001, CHECKED_SECONDS = 16, TABLES_MAX = 8 };
 enum {
     QUICK_BACKUPS = 24
 }; /* before the others: they read at once, while transactions of their moment are still prepared */
@@ -44,6 +51,8 @@ static struct scenario {
     unsigned tellers;
     int64_t acknowledged; /* transfers */
     int64_t in_last_backup;
+    uint64_t second; /* of the archive, that is restored; 0: the last backup is */
+    const struct backup_run *archiver;
     unsigned failed_attempts;
     uint64_t repeated_tasks;
     char finding[500];
@@ -54,33 +63,44 @@ static struct scenario {
 /* ---- a storage that outlives worlds, in the harness's memory ---- */
 
 static struct object {
-    char folder[16], name[80];
+    char folder[16], name[BLOCK_NAME_BYTES];
+    bool is_scratch;
     void *data; /* NULL: unused */
     size_t size;
-} objects[OBJECTS_MAX];
+} objects[OBJECTS_MAX], *objects_end = objects;
 
-static struct object *find_object(struct storage_name name)
+/* The first two are the same objects, as nodes and as archivers reach them: some calls fail, so that tasks move and rounds are
+ * repeated. */
+static struct storage shaky_memory, archive_memory, scratch;
+static bool fails(const struct storage *s, struct storage_name name)
 {
-    struct object *unused = NULL;
-    for (struct object *o = objects; o < objects + OBJECTS_MAX; o++) {
-        if (o->data == NULL && unused == NULL) unused = o;
-        if (o->data != NULL && strcmp(o->name, name.name) == 0 && strcmp(o->folder, name.folder) == 0) return o;
-    }
-    ASSERT(unused != NULL);
-    return unused;
+    if (s == &archive_memory) return strcmp(name.folder, SEGMENTS) == 0 && rng_chance(&now.rng, 15);
+    return s == &shaky_memory && rng_chance(&now.rng, 40);
 }
 
-/* The same objects as nodes reach them: some calls fail, so that tasks often move. */
-static struct storage shaky_memory;
-static bool fails(const struct storage *s) { return s == &shaky_memory && rng_chance(&now.rng, 40); }
+static bool lies_in(const struct object *o, const struct storage *s, const char *folder)
+{
+    return o->data != NULL && o->is_scratch == (s == &scratch) && strcmp(o->folder, folder) == 0;
+}
+
+static struct object *find_object(const struct storage *s, struct storage_name name)
+{
+    struct object *unused = NULL;
+    for (struct object *o = objects; o < objects_end; o++) {
+        if (o->data == NULL && unused == NULL) unused = o;
+        if (strcmp(o->name, name.name) == 0 && lies_in(o, s, name.folder)) return o;
+    }
+    ASSERT(unused != NULL || objects_end < objects + OBJECTS_MAX);
+    return unused != NULL ? unused : objects_end++;
+}
 
 static enum status memory_put(struct storage *s, struct storage_name name, struct bytes data, struct error *err)
 {
     fiber_sleep(STORAGE_NS);
-    if (fails(s)) return error_set(err, ST_IO, "the storage fails");
-    struct object *o = find_object(name);
+    if (fails(s, name)) return error_set(err, ST_IO, "the storage fails");
+    struct object *o = find_object(s, name);
     free(o->data);
-    *o = (struct object){.data = malloc(data.n), .size = data.n};
+    *o = (struct object){.is_scratch = s == &scratch, .data = malloc(data.n), .size = data.n};
     ASSERT(o->data != NULL);
     memcpy(o->data, data.p, data.n);
     snprintf(o->folder, sizeof o->folder, "%s", name.folder);
@@ -91,8 +111,8 @@ static enum status memory_put(struct storage *s, struct storage_name name, struc
 static enum status memory_get(struct storage *s, struct storage_name name, struct buf *out, struct error *err)
 {
     fiber_sleep(STORAGE_NS);
-    if (fails(s)) return error_set(err, ST_IO, "the storage fails");
-    const struct object *o = find_object(name);
+    if (s != &archive_memory && fails(s, name)) return error_set(err, ST_IO, "the storage fails");
+    const struct object *o = find_object(s, name);
     if (o->data == NULL) return error_set(err, ST_NOT_FOUND, "no such object");
     buf_put(out, o->data, o->size);
     return ST_OK;
@@ -100,7 +120,7 @@ static enum status memory_get(struct storage *s, struct storage_name name, struc
 
 static enum status memory_remove(struct storage *s, struct storage_name name, struct error *err)
 {
-    struct object *o = find_object(name);
+    struct object *o = find_object(s, name);
     free(o->data);
     o->data = NULL;
     return ST_OK;
@@ -109,14 +129,13 @@ static enum status memory_remove(struct storage *s, struct storage_name name, st
 static bool memory_has(struct storage *s, struct storage_name name)
 {
     while (now.splitting) fiber_sleep(50 * NS_PER_MS);
-    return !fails(s) && find_object(name)->data != NULL;
+    return !fails(s, name) && find_object(s, name)->data != NULL;
 }
 
 static enum status memory_list(struct storage *s, struct storage_name prefix, struct buf *out, struct error *err)
 {
-    for (const struct object *o = objects; o < objects + OBJECTS_MAX; o++)
-        if (o->data != NULL && strcmp(o->folder, prefix.folder) == 0 &&
-            strncmp(o->name, prefix.name, strlen(prefix.name)) == 0)
+    for (const struct object *o = objects; o < objects_end; o++)
+        if (lies_in(o, s, prefix.folder) && strncmp(o->name, prefix.name, strlen(prefix.name)) == 0)
             buf_put(out, o->name, strlen(o->name) + 1);
     return ST_OK;
 }
@@ -127,7 +146,8 @@ static void memory_close(struct storage *s) {}
 
 static const struct storage_ops memory_ops = {memory_put,  memory_get,  memory_remove, memory_has,
                                               memory_list, memory_sync, memory_close};
-static struct storage memory = {&memory_ops, "memory"}, shaky_memory = {&memory_ops, "memory"};
+static struct storage memory = {&memory_ops, "memory"}, shaky_memory = {&memory_ops, "memory"},
+                      archive_memory = {&memory_ops, "memory"}, scratch = {&memory_ops, "scratch"};
 
 /* ---- clients ---- */
 
@@ -274,7 +294,7 @@ static void check_backup(struct backup_run *run, const char *name, int64_t ackno
 
 static void check_note(const char *text)
 {
-    if (strstr(text, "was freed") != NULL) FIND("%s", text);
+    if (strstr(text, "was freed") != NULL || strstr(text, "has a gap") != NULL) FIND("%s", text);
 }
 
 /* Faults seldom split a partition between a backup's moment and the copy of its range. This does, while the storage waits. */
@@ -320,14 +340,19 @@ static void make_quick(struct backup_options *options)
     options->bytes_per_s = 0;
 }
 
-static void make_backups(void)
+static void start_clients(void)
 {
-    char name[BACKUP_NAME_BYTES];
     write_constants();
     for (unsigned i = 0; i < FILES + SMALL_FILES; i++)
         while (!write_file(i)) fiber_sleep(100 * NS_PER_MS);
     for (unsigned i = 0; i < TELLERS; i++) fiber_start(now.options.fibers, transfer_forever, NULL);
     fiber_start(now.options.fibers, overwrite_forever, NULL);
+}
+
+static void make_backups(void)
+{
+    char name[BACKUP_NAME_BYTES];
+    start_clients();
     fiber_start(now.options.fibers, split_under_backups, NULL);
     fiber_sleep(NS_PER_S);
     for (unsigned made = 0; made < QUICK_BACKUPS + BACKUPS && now.finding[0] == 0; fiber_sleep(200 * NS_PER_MS)) {
@@ -353,6 +378,151 @@ static void make_backups(void)
     }
 }
 
+/* ---- the first cluster, with an archive ---- */
+
+/* Collections that are archived as patches, and one that is often deleted and made again. */
+static void queue_forever(void *unused)
+{
+    for (int64_t reply, n = 0;; n++, fiber_sleep(rng_below(&now.rng, 60 * NS_PER_MS))) {
+        struct buf command = {0};
+        buf_printf(
+            &command,
+            "EVAL \"if redis.call('RPUSH', KEYS[1], ARGV[1]) > 30 then redis.call('LPOP', KEYS[1], 9) end "
+            "if redis.call('ZADD', KEYS[2], ARGV[1], ARGV[2]) == 0 then redis.call('ZREM', KEYS[2], ARGV[2]) end "
+            "if redis.call('SADD', KEYS[3], ARGV[2]) == 0 then redis.call('DEL', KEYS[3]) end return 1\" "
+            "3 {q}list {q}sorted {q}set %" PRId64 " %u",
+            n, (unsigned)rng_below(&now.rng, 200));
+        ask(&command, &reply);
+    }
+}
+
+/* It ends when the next one takes over. */
+static void archive(void *unused)
+{
+    struct backup_run run = {now.options};
+    run.options.address = any_address();
+    run.options.storage = &archive_memory;
+    run.options.note = check_note;
+    run.options.via = VIA_CLIENT;
+    run.options.limits.block_bytes = 256;
+    now.archiver = &run;
+    (void)backup_archive(&run);
+    if (now.archiver == &run) now.archiver = NULL;
+    backup_run_deinit(&run);
+}
+
+/* What a cluster holds, whatever the order of its keys and however they are cut into records. */
+struct snapshot {
+    uint64_t second;
+    uint64_t digests[TABLES_MAX]; /* by the tables' ids */
+    int64_t transfers;
+};
+
+static void add_records(struct snapshot *snapshot, const struct inventory_table *table, struct bytes records)
+{
+    struct key_record record;
+    struct txn_element element;
+    struct bytes value;
+    ASSERT(table->id < TABLES_MAX);
+    for (struct reader in = reader_of(records); key_record_get(&in, &record);) {
+        uint64_t of_key = hash64(record.key, 0), *digest = &snapshot->digests[table->id];
+        if (strcmp(table->definition.name, FILES_TABLE) == 0 && describes_chunks(record.key)) continue;
+        if (record.head.n != 0) *digest += hash64(record.head, of_key);
+        for (struct reader elements = reader_of(record.elements); txn_element_get(&elements, &element);)
+            *digest += hash64(element.value, hash64(element.name, of_key));
+        if (table->id == TABLE_DEFAULT && record.key.p[0] == 'c' && key_record_string(&record, &value))
+            snapshot->transfers += number_of(value);
+    }
+}
+
+/* False: faults have held it up for longer than history is kept. */
+static bool read_snapshot(struct snapshot *snapshot)
+{
+    struct backup_run run = {now.options};
+    run.options.address = any_address();
+    make_quick(&run.options);
+    enum status st = run_call_inventory(&run, "inventory", &(struct buf){0});
+    for (size_t i = 0; st == ST_OK && i < run.cluster.table_count; i++) {
+        struct table_reader reader = {&run.cluster.tables[i], second_begins(snapshot->second)};
+        struct export_position first = {0};
+        place_all(reader.table->definition.by, &first.at, &reader.until);
+        export_position_put(&first, &reader.position);
+        for (struct bytes records; st == ST_OK && reader.position.n != 0;)
+            if ((st = table_reader_next(&run, &reader, &records, &run.err)) == ST_OK)
+                add_records(snapshot, reader.table, records);
+        table_reader_deinit(&reader);
+    }
+    backup_run_deinit(&run);
+    return st == ST_OK;
+}
+
+static void check_replay(const struct snapshot *expected)
+{
+    struct backup_run run = {now.options};
+    struct snapshot found = {expected->second};
+    struct replay replay;
+    struct buf records = {0};
+    bool all[TABLES_MAX];
+    memset(all, true, sizeof all);
+    run.options.via = VIA_CLIENT;
+    enum status st = replay_open(&run, &(struct restore_time){expected->second, .scratch = &scratch}, &replay);
+    if (st == ST_OK) st = replay_tables(&replay, all);
+    if (st == ST_OK) st = backup_verify(&run, &replay.manifest);
+    for (size_t i = 0; st == ST_OK && i < replay.manifest.range_count; i++) {
+        buf_clear(&records);
+        read_range(&run, &replay.manifest.ranges[i], &records);
+        add_records(&found, &replay.manifest.inventory.tables[replay.manifest.ranges[i].table], buf_view(&records));
+    }
+    if (st != ST_OK) FIND("second %" PRIu64 ": %s", expected->second, run.err.text);
+    if (memcmp(found.digests, expected->digests, sizeof found.digests) != 0)
+        FIND("the archive's second %" PRIu64 " differs from the snapshot", expected->second);
+    buf_deinit(&records);
+    replay_close(&replay);
+    backup_run_deinit(&run);
+}
+
+static struct archived_span archived_span(void)
+{
+    struct backup_run run = {now.options};
+    struct buf spans = {0};
+    struct archived_span span = {0};
+    if (backup_archived_spans(&run, &spans) != ST_OK) FIND("%s", run.err.text);
+    if (BUF_COUNT(spans, struct archived_span) > 1) FIND("the archive has begun anew");
+    if (spans.n != 0) span = BUF_ITEMS(spans, struct archived_span)[0];
+    buf_deinit(&spans);
+    backup_run_deinit(&run);
+    return span;
+}
+
+/* A later second then begins from this backup, whose moment lies within a second of the archive. */
+static void back_up_once(void *unused)
+{
+    struct backup_run run = {now.options};
+    run.options.address = any_address();
+    (void)backup_create(&run, (struct create_options){0}, (char[BACKUP_NAME_BYTES]){0});
+    backup_run_deinit(&run);
+}
+
+static void make_archive(void)
+{
+    struct snapshot snapshots[CHECKED_SECONDS];
+    size_t count = 0;
+    start_clients();
+    fiber_start(now.options.fibers, queue_forever, NULL);
+    for (; count < CHECKED_SECONDS && now.finding[0] == 0; fiber_sleep(rng_below(&now.rng, 2 * NS_PER_S))) {
+        if (now.archiver == NULL || rng_chance(&now.rng, 8)) fiber_start(now.options.fibers, archive, NULL);
+        struct archived_span span = archived_span();
+        struct snapshot next = {span.last_second - rng_below(&now.rng, 3)};
+        bool is_new = span.last_second != 0 && next.second >= span.first_second && next.second > now.second;
+        if (!is_new || !read_snapshot(&next)) continue;
+        snapshots[count++] = next;
+        now.second = next.second;
+        now.in_last_backup = next.transfers;
+        if (count == CHECKED_SECONDS / 2) fiber_start(now.options.fibers, back_up_once, NULL);
+    }
+    for (size_t i = 0; i < count; i++) check_replay(&snapshots[i]);
+}
+
 /* ---- the second ---- */
 
 static void restore(void)
@@ -366,7 +536,9 @@ static void restore(void)
         run.options.via = now.seed % 3 == 0 ? VIA_CLIENT : VIA_NODES;
         run.options.patience_ns = 2 * NS_PER_S * (1 + attempt); /* so that some attempts give up half way */
         ASSERT(backup_open(&run, NULL, &manifest) == ST_OK);
-        enum status st = backup_restore(&run, &manifest, &options);
+        struct restore_time time = {now.second, .scratch = &scratch};
+        enum status st = now.second != 0 ? backup_restore_at(&run, &time, &options)
+                                         : backup_restore(&run, &manifest, &options);
         backup_manifest_deinit(&manifest);
         backup_run_deinit(&run);
         /* The last request of an earlier attempt may have succeeded without its answer. */
@@ -424,16 +596,20 @@ static void act_and_finish(void *unused)
 
 static void start_client(void *unused, struct env *env, struct env_loop **loops, unsigned loop_count)
 {
-    now.options = (struct backup_options){
-        loops[0],
-        fiber_pool_new(loops[0]),
-        env_worker_new(env, "backup", 1),
-        &memory,
-        .authorization = "",
-        .parallel = 1,
-        .patience_ns = 30 * NS_PER_S,
-        .limits = {.block_bytes = 64, .task_bytes = 200, .index_entries = 2, .batch_chunks = 3, .prune_blocks = 40},
-        .place = {PLACE}};
+    now.options = (struct backup_options){loops[0],
+                                          fiber_pool_new(loops[0]),
+                                          env_worker_new(env, "backup", 1),
+                                          &memory,
+                                          .authorization = "",
+                                          .parallel = 1,
+                                          .patience_ns = 30 * NS_PER_S,
+                                          .limits = {.block_bytes = 64,
+                                                     .task_bytes = 200,
+                                                     .index_entries = 2,
+                                                     .batch_chunks = 3,
+                                                     .prune_blocks = 40,
+                                                     .segment_seconds = 5},
+                                          .place = {PLACE}};
     fiber_start(now.options.fibers, act_and_finish, NULL);
 }
 
@@ -475,7 +651,7 @@ static bool run_seed(uint64_t seed)
     now = (struct scenario){.seed = seed};
     rng_init(&now.rng, seed);
     begin_world(seed, 3 + seed % 2);
-    run_client("backup", make_backups);
+    run_client("backup", seed >= FIRST_ARCHIVE_SEED ? make_archive : make_backups);
     world_free(now.world);
     if (now.finding[0] == 0) {
         begin_world(seed + 1000, seed % 2 != 0 ? 3 : 5);
@@ -491,6 +667,7 @@ static bool run_seed(uint64_t seed)
     fflush(stdout);
     for (struct object *o = objects; o < objects + OBJECTS_MAX; o++) free(o->data);
     memset(objects, 0, sizeof objects);
+    objects_end = objects;
     return now.finding[0] == 0;
 }
 
@@ -499,16 +676,23 @@ static void backups_show_one_moment(void **state)
     for (uint64_t seed = 1; seed <= SEEDS; seed++) assert_true(run_seed(seed));
 }
 
+static void the_archive_gives_each_second(void **state)
+{
+    for (uint64_t i = 0; i < SEEDS; i++) assert_true(run_seed(FIRST_ARCHIVE_SEED + i));
+}
+
 static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
-    static const char *const bugs[] = {"backup_reads_newest",        "backup_reads_newest_elements",
-                                       "backup_lets_chunks_go",      "backup_ignores_intents",
-                                       "backup_ends_range_at_split", "backup_skips_moved_task"};
+    static const char *const bugs[] = {
+        "backup_reads_newest",    "backup_reads_newest_elements", "backup_lets_chunks_go",
+        "backup_ignores_intents", "backup_ends_range_at_split",   "backup_skips_moved_task",
+        "archive_reads_newest",   "archive_does_not_wait",        "archive_keeps_deleted_elements",
+        "archive_lets_chunks_go"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
-        uint64_t seed = 1;
-        while (seed <= 2 * SEEDS && !caught(bugs[i], run_seed, seed)) seed++;
-        if (seed > 2 * SEEDS) fail_msg("%s was not caught", bugs[i]);
+        uint64_t seed = bugs[i][0] == 'a' ? FIRST_ARCHIVE_SEED : 1, end = seed + 2 * SEEDS;
+        while (seed < end && !caught(bugs[i], run_seed, seed)) seed++;
+        if (seed == end) fail_msg("%s was not caught", bugs[i]);
         print_message("%s: caught with seed %" PRIu64 "\n", bugs[i], seed);
     }
 #else
@@ -519,6 +703,7 @@ static void planted_bugs_are_caught(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(backups_show_one_moment),
+                                       cmocka_unit_test(the_archive_gives_each_second),
                                        cmocka_unit_test(planted_bugs_are_caught)};
     if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);
     bool good = true;

@@ -106,6 +106,27 @@ static void note_dropped_tables(struct archiver *a)
     }
 }
 
+static enum status call_hold(struct archiver *a, hlc_t archived, struct buf *answer, struct error *err)
+{
+    struct buf body = {0};
+    buf_put_varint(&body, a->owner);
+    buf_put_u8(&body, !a->owns_hold);
+    buf_put_varint(&body, archived);
+    return run_call(a->run, "archive", &body, answer, err);
+}
+
+/* Changes also go once another archiver has taken over and stored them. This one must then write nothing more: a restore might
+ * take the round from its segment, and not find the gap in the other's. Returns ST_STALE if the loss is real. */
+static enum status confirm_loss(struct archiver *a, const struct inventory_table *table, struct error *err)
+{
+    struct error why = *err;
+    enum status st = call_hold(a, 0, NULL, err);
+    if (st != ST_OK) return st == ST_STALE ? ST_UNAVAILABLE : st;
+    run_note(a->run, "table '%s' has a gap in the archive, and will be copied whole: %s", table->definition.name,
+             why.text);
+    return ST_STALE;
+}
+
 static enum status follow_table(void *ctx, size_t index, struct error *err)
 {
     struct archiver *a = ctx;
@@ -119,8 +140,10 @@ static enum status follow_table(void *ctx, size_t index, struct error *err)
         return ST_OK;
     }
     enum status st = ST_STALE;
-    if (open_gap_of(a, table->id) == NULL && (before == NULL || before->rows == table->rows))
+    if (open_gap_of(a, table->id) == NULL && (before == NULL || before->rows == table->rows)) {
         st = archive_changes(&a->round, table, err);
+        if (st == ST_STALE) st = confirm_loss(a, table, err);
+    }
     if (st != ST_STALE) return st;
     open_gap(a, table, GAP_LOST);
     /* Only the inventories on both sides of the round's end tell that no key was salted then. */
@@ -135,11 +158,8 @@ static enum status follow_table(void *ctx, size_t index, struct error *err)
 static enum status ask_cluster(struct archiver *a, hlc_t archived)
 {
     struct backup_run *run = a->run;
-    struct buf body = {0}, answer = {0};
-    buf_put_varint(&body, a->owner);
-    buf_put_u8(&body, !a->owns_hold);
-    buf_put_varint(&body, archived);
-    enum status st = run_call(run, "archive", &body, &answer, &run->err);
+    struct buf answer = {0};
+    enum status st = call_hold(a, archived, &answer, &run->err);
     struct reader in = reader_of(buf_view(&answer));
     a->position = reader_varint(&in);
     a->now_ms = reader_varint(&in);
@@ -262,6 +282,8 @@ static enum status begin(struct archiver *a)
     enum status st = run_call_inventory(a->run, "inventory", &(struct buf){0});
     if (st == ST_OK) st = read_newest(a);
     if (st == ST_OK) st = ask_cluster(a, 0);
+    if (st == ST_OK && a->segment.to < a->position)
+        st = read_newest(a); /* the last archiver may have gone on meanwhile */
     if (st != ST_OK) return st;
     if (a->segment.to < a->position) {
         if (a->segment.to != 0) run_note(a->run, "the changes since the end of the archive are gone: it begins anew");

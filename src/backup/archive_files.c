@@ -80,7 +80,8 @@ static enum status store_chunks(const struct table_second *files, const struct b
     uint8_t first[CHUNK_KEY_BYTES], last[CHUNK_KEY_BYTES];
     chunk_key((struct chunk_id){blob->id, 0}, first);
     chunk_key((struct chunk_id){blob->id, UINT32_MAX}, last);
-    struct table_reader reader = read_keys_between(files, bytes_of(first, sizeof first), bytes_of(last, sizeof last));
+    struct table_reader reader = table_reader_between(files->table, second_begins(files->second),
+                                                      bytes_of(first, sizeof first), bytes_of(last, sizeof last));
     enum status st = ST_OK;
     while (st == ST_OK && reader.position.n != 0) {
         struct bytes records = {0};

@@ -40,8 +40,6 @@ struct table_second {
 enum status export_changes(const struct table_second *at, struct bytes keys,
                            enum status (*each)(void *ctx, struct bytes changes, struct error *err), void *ctx,
                            struct error *err);
-/* Reads an ordered table from one key to another, inclusive. It may also give neighbours. */
-struct table_reader read_keys_between(const struct table_second *at, struct bytes first, struct bytes last);
 
 /* ---- archive_files.c ---- */
 

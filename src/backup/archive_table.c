@@ -96,22 +96,6 @@ static enum status add_erasure(struct follower *f, const struct version_note *no
 
 /* ---- stretches of a table ---- */
 
-struct table_reader read_keys_between(const struct table_second *at, struct bytes first, struct bytes last)
-{
-    struct partitioner by = at->table->definition.by;
-    struct table_reader reader = {at->table, second_begins(at->second)};
-    struct point *until = &reader.until;
-    export_position_put_key(by, first, &reader.position);
-    place_of(by, last, until);
-    if (until->n < POINT_UNIT_MAX) {
-        until->unit[until->n++] = 0;
-        return reader;
-    }
-    while (until->n != 0 && ++until->unit[until->n - 1] == 0) until->n--;
-    if (until->n == 0) *until = point_of_slot(SLOT_ORDERED + 1);
-    return reader;
-}
-
 /* Deinits the reader. */
 static enum status add_records(struct follower *f, struct table_reader *reader, struct error *err)
 {
@@ -193,7 +177,7 @@ static enum status add_loads(struct follower *f, struct error *err)
         struct version_note all = loads[i];
         for (i++; i < count && bytes_compare(loads[i].lo, all.hi) <= 0; i++)
             if (bytes_compare(loads[i].hi, all.hi) > 0) all.hi = loads[i].hi;
-        struct table_reader reader = read_keys_between(&f->at, all.lo, all.hi);
+        struct table_reader reader = table_reader_between(f->at.table, second_begins(f->at.second), all.lo, all.hi);
         st = add_records(f, &reader, err);
     }
     buf_clear(&f->loads);

@@ -104,6 +104,7 @@ struct archived_span {
 /* Appends the spans of time that can be restored, newest first. */
 enum status backup_archived_spans(struct backup_run *run, struct buf *out_spans);
 const char *backup_time_text(uint64_t second, char out[BACKUP_NAME_BYTES]); /* as in "2026-12-26T19:30:00Z" */
+bool backup_time_parse(const char *text, uint64_t *out_second); /* also with another zone; "latest" gives 0 */
 /* Reads all segments and blocks of the archive, and checks them against their hashes. */
 enum status backup_verify_archive(struct backup_run *run);
 
@@ -114,12 +115,21 @@ enum status backup_open(struct backup_run *run, const char *name, struct backup_
 /* Reads every block, and checks it against its hash. */
 enum status backup_verify(struct backup_run *run, const struct backup_manifest *manifest);
 
-enum restore_scope { RESTORE_ALL, RESTORE_TABLE, RESTORE_DATABASE, RESTORE_BUCKET };
+enum restore_scope {
+    RESTORE_ALL,
+    RESTORE_TABLE,
+    RESTORE_DATABASE,
+    RESTORE_BUCKET,
+    RESTORE_COLLECTION,
+    RESTORE_SQL_TABLE
+};
 struct restore_options {
     enum restore_scope scope;
     const char *name, *new_name; /* unless RESTORE_ALL */
     const char *except;          /* RESTORE_ALL: tables to leave out, separated by commas; may be NULL */
     bool resume;                 /* finish the same restore, which was interrupted */
+    const char *schema,
+        *table; /* RESTORE_SQL_TABLE: the names above are of databases, and only this table has its rows in the new one */
 };
 /* Writes nothing unless all that it needs is undamaged, and all that it would fill is empty. */
 enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,

@@ -79,6 +79,9 @@ struct table_reader {
     struct buf position; /* empty at the end */
     struct buf page;
 };
+/* Reads an ordered table from one key to another, inclusive. It may also give neighbours. */
+struct table_reader table_reader_between(const struct inventory_table *table, hlc_t moment, struct bytes first,
+                                         struct bytes last);
 /* The records are valid until the next call, and may be none. */
 enum status table_reader_next(struct backup_run *run, struct table_reader *reader, struct bytes *out_records,
                               struct error *err);

@@ -3,7 +3,6 @@
 #include "backup/replay.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "backup/task.h"
 #include "base/buf_array.h"
@@ -24,15 +23,6 @@ static size_t count_before(const struct buf *names, hlc_t time)
     backup_name(time, name);
     while (count < names->n / BACKUP_NAME_BYTES && strcmp(name_at(names, count), name) < 0) count++;
     return count;
-}
-
-const char *backup_time_text(uint64_t second, char out[BACKUP_NAME_BYTES])
-{
-    time_t seconds = (time_t)second;
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts) == NULL || strftime(out, BACKUP_NAME_BYTES, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
-        snprintf(out, BACKUP_NAME_BYTES, "?");
-    return out;
 }
 
 /* ---- what can be restored ---- */

@@ -136,6 +136,11 @@ static enum status claim_target(struct restore *r)
         return error_set(&r->run->err, st,
                          "the same restore was begun before and not finished: add --resume to finish it");
     if (st != ST_OK) return st;
+    if (interrupted &&
+        r->options->scope == RESTORE_COLLECTION) { /* or the keys that it has written would stay for ever */
+        r->rules.salt = strtoull(mark + strlen(identity), NULL, 16);
+        return ST_OK;
+    }
     r->rules.salt = env_random_u64(env_loop_env(r->run->options.loop)) | 1;
     buf_printf(&body, "%s%016" PRIx64, identity, r->rules.salt);
     return run_call(r->run, "mark", &body, NULL, &r->run->err);
@@ -182,6 +187,8 @@ static enum status create_table(struct restore *r, size_t index)
     snprintf(definition.colocated, sizeof definition.colocated, "%s", colocated ? restored_base->name : "");
     if (colocated) {
         definition.partitions = definition.replicas = 0;
+    } else if (place_ordered(definition.by) && r->options->scope == RESTORE_COLLECTION) {
+        definition.partitions = 1; /* its keys change */
     } else if (place_ordered(definition.by)) {
         definition.partitions = 1 + (is_directory(definition.by) ? 0 : put_boundaries(source->boundaries, &boundaries));
     } else if (definition.by.kind == EVERYWHERE) {
@@ -216,7 +223,7 @@ static enum status split_table(struct restore *r, size_t index)
     const struct inventory_table *source = source_table(r, index);
     struct buf body = {0};
     if (r->tables[index].bytes < r->run->options.limits.task_bytes || source->definition.by.kind != ORDERED ||
-        r->options->scope == RESTORE_BUCKET)
+        r->options->scope == RESTORE_BUCKET || r->ids.n != 0)
         return ST_OK;
     buf_put_varint(&body, r->tables[index].id);
     put_boundaries(source->boundaries, &body);
@@ -276,7 +283,9 @@ static enum status write_all(struct restore *r)
     enum status st = open_tables(r);
     if (st == ST_OK) st = restore_chunks(r);
     if (st == ST_OK) st = restore_ranges(r);
+    if (st == ST_OK && r->options->scope == RESTORE_COLLECTION) st = alone_publish_collection(r);
     if (st == ST_OK) st = finish(r);
+    if (r->options->scope == RESTORE_SQL_TABLE) return st; /* its database is thrown away */
     return st == ST_OK ? ST_OK
                        : error_prefix(&r->run->err, st, "the restore is unfinished, and --resume continues it: ");
 }
@@ -291,9 +300,10 @@ static enum status restore(struct backup_run *run, const struct backup_manifest 
     if (st == ST_OK) st = check_no_other_restore(&r);
     if (st == ST_OK) st = restore_replay_chosen(&r);
     if (st == ST_OK) st = check_backup(&r);
-    if (st == ST_OK && options->scope == RESTORE_DATABASE) st = open_database(&r);
+    if (st == ST_OK && fills_database(options->scope)) st = open_database(&r);
     if (st == ST_OK) st = run_call_inventory(run, "inventory", &(struct buf){0}); /* the check may have taken long */
-    r.rules = (struct restore_rules){options->scope, options->name, options->new_name, 0, run->cluster.node_count};
+    r.rules = (struct restore_rules){options->scope,          options->name,   options->new_name, 0,
+                                     run->cluster.node_count, buf_view(&r.ids)};
     if (st == ST_OK) st = check_kinds(&r);
     if (st == ST_OK) st = claim_target(&r);
     if (st == ST_OK) st = write_all(&r);
@@ -302,6 +312,8 @@ static enum status restore(struct backup_run *run, const struct backup_manifest 
     dispatch_end(run);
     mem_free(r.tables);
     buf_deinit(&r.blobs);
+    buf_deinit(&r.ids);
+    buf_deinit(&r.descriptor);
     return st;
 }
 

@@ -1,4 +1,4 @@
-/* restore_choose.c - which part of a backup is restored, and what changes on the way. Only this file of a restore knows how SQL
+/* restore_choose.c - which part of a backup is restored, and what changes on the way. Only this file and restore_alone.c know how SQL
  * databases, buckets and jobs lie in internal tables.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
@@ -41,10 +41,10 @@ static enum status replay_if_needed(struct restore *r, const char *name)
     return st;
 }
 
-/* Calls `each` for the records of a table of the backup. It may set *stop if it needs no greater keys. */
-static enum status
-each_record(struct restore *r, const char *table,
-            enum status (*each)(struct restore *r, void *ctx, const struct key_record *record, bool *stop), void *ctx)
+enum status restore_each_record(struct restore *r, const char *table,
+                                enum status (*each)(struct restore *r, void *ctx, const struct key_record *record,
+                                                    bool *stop),
+                                void *ctx)
 {
     struct buf content = {0};
     struct key_record record;
@@ -67,8 +67,7 @@ each_record(struct restore *r, const char *table,
     return st;
 }
 
-/* Gathers a string from its records. Returns true when *out is complete. */
-static bool gather_value(const struct key_record *record, struct buf *long_value, struct bytes *out)
+bool restore_gather_value(const struct key_record *record, struct buf *long_value, struct bytes *out)
 {
     struct txn_element piece;
     if (key_record_string(record, out)) return true;
@@ -123,13 +122,31 @@ static enum status choose_database(struct restore *r)
     enum status st = ST_OK;
     database_registry_key(r->options->name, &key);
     r->source_oid = database_built_in_oid(r->options->name);
-    if (r->source_oid == 0) st = each_record(r, database_table(&registry, OID_DEFAULT_DATABASE), find_database, &key);
+    if (r->source_oid == 0)
+        st = restore_each_record(r, database_table(&registry, OID_DEFAULT_DATABASE), find_database, &key);
     buf_deinit(&key);
     if (st == ST_OK && r->source_oid == 0)
         return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no SQL database '%.80s'", r->options->name);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
         r->tables[i].chosen = within_database(source_name(r, i), r->source_oid) != NULL;
     return st;
+}
+
+void restore_choose_placed(struct restore *r, uint32_t home_oid)
+{
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
+        const char *rest = within_database(source_name(r, i), r->source_oid);
+        if (rest != NULL && *rest != 0 && strtoul(rest + 1, NULL, 10) == home_oid) r->tables[i].chosen = true;
+    }
+}
+
+static enum status choose_sql_table(struct restore *r)
+{
+    struct table_name own;
+    enum status st = choose_database(r);
+    for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
+        r->tables[i].chosen = strcmp(source_name(r, i), database_table(&own, r->source_oid)) == 0;
+    return st == ST_OK ? alone_choose_sql_table(r, database_table(&own, r->source_oid)) : st;
 }
 
 enum status restore_name_database(struct restore *r, uint32_t oid)
@@ -178,7 +195,7 @@ static enum status survey_bucket(struct restore *r, void *ctx, const struct key_
     *stop = record->key.n != 0 && record->key.p[0] > ROW_HISTORY;
     if (!within_bucket(record->key, r->options->name, &rest)) return ST_OK;
     survey->found = true;
-    if (!holds_manifest(record->key.p[0]) || !gather_value(record, &survey->long_value, &value)) return ST_OK;
+    if (!holds_manifest(record->key.p[0]) || !restore_gather_value(record, &survey->long_value, &value)) return ST_OK;
     if (!manifest_decode(value, &file)) return undecodable(&r->run->err);
     for (struct extent extent; extent_next(&file.extents, &extent);)
         if (extent.chunk_bytes != 0) buf_put(&r->blobs, &extent.blob, sizeof extent.blob);
@@ -191,7 +208,7 @@ static enum status choose_bucket(struct restore *r)
 {
     struct bucket_survey survey = {0};
     enum status st = name_check_bucket(r->options->new_name, &r->run->err);
-    if (st == ST_OK) st = each_record(r, FILES_TABLE, survey_bucket, &survey);
+    if (st == ST_OK) st = restore_each_record(r, FILES_TABLE, survey_bucket, &survey);
     buf_deinit(&survey.long_value);
     if (st == ST_OK && !survey.found)
         return error_set(&r->run->err, ST_NOT_FOUND, "the backup has no bucket '%.80s'", r->options->name);
@@ -247,7 +264,7 @@ static enum status choose_table(struct restore *r)
         return replay_refuse_gap(r->replay, dropped_table(r, r->options->name));
     if (table == NULL || definition_is_internal(&table->definition))
         return error_set(&r->run->err, ST_NOT_FOUND,
-                         "the backup has no key-value table '%.80s'; an SQL table is restored with its database",
+                         "the backup has no key-value table '%.80s'; an SQL table needs --database too",
                          r->options->name);
     for (uint32_t i = 0; i < inventory->table_count; i++) {
         r->tables[i].chosen = inventory->tables[i].id == table->id || inventory->tables[i].salted_in == table->id;
@@ -281,7 +298,9 @@ enum status restore_choose(struct restore *r)
     static enum status (*const choosers[])(struct restore * r) = {[RESTORE_ALL] = choose_all,
                                                                   [RESTORE_TABLE] = choose_table,
                                                                   [RESTORE_DATABASE] = choose_database,
-                                                                  [RESTORE_BUCKET] = choose_bucket};
+                                                                  [RESTORE_BUCKET] = choose_bucket,
+                                                                  [RESTORE_COLLECTION] = alone_choose_collection,
+                                                                  [RESTORE_SQL_TABLE] = choose_sql_table};
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++)
         snprintf(r->tables[i].name, sizeof r->tables[i].name, "%s", source_name(r, i));
     return choosers[r->options->scope](r);
@@ -347,8 +366,10 @@ static enum status find_obstacle(struct restore *r, const struct inventory_table
 
 static enum status refuse_overwriting(struct restore *r, const char *table)
 {
-    static const char *const nouns[] = {
-        [RESTORE_TABLE] = "table", [RESTORE_DATABASE] = "database", [RESTORE_BUCKET] = "bucket"};
+    static const char *const nouns[] = {[RESTORE_TABLE] = "table",
+                                        [RESTORE_DATABASE] = "database",
+                                        [RESTORE_BUCKET] = "bucket",
+                                        [RESTORE_SQL_TABLE] = "database"};
     const struct restore_options *options = r->options;
     if (options->scope != RESTORE_ALL)
         return error_set(&r->run->err, ST_EXISTS, "%s '%s' %s: drop it, or give another name with --as",
@@ -365,6 +386,7 @@ static enum status refuse_overwriting(struct restore *r, const char *table)
 enum status restore_check_empty(struct restore *r)
 {
     const struct inventory *cluster = &r->run->cluster;
+    if (r->options->scope == RESTORE_COLLECTION) return alone_check_no_collection(r);
     for (uint32_t i = 0; i < r->manifest->inventory.table_count; i++) {
         if (!r->tables[i].chosen || r->manifest->inventory.tables[i].salted_in != 0) continue;
         for (const struct inventory_table *table = cluster->tables; table < cluster->tables + cluster->table_count;
@@ -403,6 +425,7 @@ void import_target_put(const struct import_target *target, struct buf *out)
     protocol_put_text(target->rules.new_name, out);
     buf_put_varint(out, target->rules.salt);
     buf_put_varint(out, target->rules.node_count);
+    buf_put_lp(out, target->rules.ids);
     buf_put_lp(out, target->source_users);
     buf_put_lp(out, target->target_users);
 }
@@ -418,9 +441,10 @@ bool import_target_get(struct reader *in, struct import_target *out)
     out->rules.new_name = protocol_take_text(in);
     out->rules.salt = reader_varint(in);
     out->rules.node_count = reader_varint(in);
+    out->rules.ids = reader_lp(in);
     out->source_users = reader_lp(in);
     out->target_users = reader_lp(in);
-    if (in->failed || scope > RESTORE_BUCKET || out->source_name == NULL) return false;
+    if (in->failed || scope > RESTORE_SQL_TABLE || out->source_name == NULL) return false;
     out->rules.scope = (enum restore_scope)scope;
     return scope == RESTORE_ALL || (out->rules.name != NULL && out->rules.new_name != NULL);
 }
@@ -429,6 +453,9 @@ bool needs_translation(const struct import_target *target)
 {
     struct table_name registry;
     const char *table = target->source_name;
+    if (target->rules.scope == RESTORE_COLLECTION) return true;
+    if (target->rules.scope == RESTORE_SQL_TABLE)
+        return strcmp(table, database_table(&registry, database_oid_of_table(table))) == 0;
     if (target->rules.scope == RESTORE_DATABASE)
         return strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0;
     return strcmp(table, FILES_TABLE) == 0 || strcmp(table, JOBS_TABLE) == 0;
@@ -475,7 +502,7 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
     buf_clear(&t->key);
     buf_clear(&t->value);
     if (options->scope == RESTORE_BUCKET && !within_bucket(record->key, options->name, &rest)) return ST_OK;
-    if (!gather_value(record, &t->long_value, &value)) return ST_OK;
+    if (!restore_gather_value(record, &t->long_value, &value)) return ST_OK;
     if (options->scope == RESTORE_BUCKET) buf_printf(&t->key, "%c%s", kind, options->new_name);
     buf_put_bytes(&t->key, rest);
     if (holds_manifest(kind)) st = change_blobs(t, value, err);
@@ -532,10 +559,12 @@ enum status translate_records(struct translator *t, struct bytes records, struct
     const char *table = t->target->source_name;
     enum restore_scope scope = t->target->rules.scope;
     bool is_files = strcmp(table, FILES_TABLE) == 0, is_jobs = strcmp(table, JOBS_TABLE) == 0;
+    bool is_alone = scope == RESTORE_COLLECTION || scope == RESTORE_SQL_TABLE;
     struct reader in = reader_of(records);
     struct key_record record;
     enum status st = ST_OK;
     while (st == ST_OK && key_record_get(&in, &record)) {
+        if (is_alone && !alone_translate(&t->target->rules, &record, &t->key)) continue;
         if (is_files && record.key.n != 0 && (scope == RESTORE_BUCKET || record.key.p[0] == ROW_BUCKET)) {
             st = rewrite_row(t, &record, out, err);
         } else if (is_jobs && record.key.n != 0 && record.key.p[0] == JOB_ROW_JOB) {

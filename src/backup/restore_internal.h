@@ -20,6 +20,8 @@ struct restore_rules {
     const char *name, *new_name; /* unless RESTORE_ALL */
     uint64_t salt;               /* of incarnations and blob ids; an interrupted restore keeps it */
     uint64_t node_count;
+    struct bytes
+        ids; /* of the indexes of a collection, or the storage of an SQL table: each 8 bytes big-endian, sorted */
 };
 
 struct restore {
@@ -29,9 +31,16 @@ struct restore {
     struct replay *replay;         /* NULL, or what gives the manifest its ranges */
     struct restored_table *tables; /* as in the manifest's inventory */
     struct restore_rules rules;
-    uint32_t source_oid; /* RESTORE_DATABASE */
-    struct buf blobs;    /* RESTORE_BUCKET: struct blob_id, sorted */
+    uint32_t source_oid;   /* of a database */
+    struct buf blobs;      /* RESTORE_BUCKET: struct blob_id, sorted */
+    struct buf ids;        /* for the rules */
+    struct buf descriptor; /* RESTORE_COLLECTION: as the backup has it */
 };
+
+static inline bool fills_database(enum restore_scope scope)
+{
+    return scope == RESTORE_DATABASE || scope == RESTORE_SQL_TABLE;
+}
 
 /* ---- restore_choose.c ---- */
 
@@ -39,6 +48,14 @@ struct restore {
 enum status restore_choose(struct restore *r);
 /* With a replay: has the chosen tables replayed. */
 enum status restore_replay_chosen(struct restore *r);
+/* Calls `each` for the records of a table of the backup. It may set *stop if it needs no greater keys. */
+enum status restore_each_record(struct restore *r, const char *table,
+                                enum status (*each)(struct restore *r, void *ctx, const struct key_record *record,
+                                                    bool *stop),
+                                void *ctx);
+/* Gathers a string from its records. Returns true when *out is complete. */
+bool restore_gather_value(const struct key_record *record, struct buf *long_value, struct bytes *out);
+void restore_choose_placed(struct restore *r, uint32_t home_oid); /* a table of the source's database */
 bool restore_has_chunk(const struct restore *r, const struct chunk_block *chunk);
 /* Gives a database's tables their names in the cluster. */
 enum status restore_name_database(struct restore *r, uint32_t oid);
@@ -75,6 +92,15 @@ void translator_deinit(struct translator *t);
 struct blob_id restored_blob(const struct restore_rules *rules, struct blob_id blob);
 /* A code with more slots than the cluster has nodes becomes replicas. */
 struct layout restored_layout(const struct restore_rules *rules, struct layout layout);
+
+/* ---- restore_alone.c ---- */
+
+enum status alone_choose_sql_table(struct restore *r, const char *database_table);
+enum status alone_choose_collection(struct restore *r);
+enum status alone_check_no_collection(struct restore *r);
+/* False: the record belongs to something else. It may get another key, which lies in `key_memory`. */
+bool alone_translate(const struct restore_rules *rules, struct key_record *record, struct buf *key_memory);
+enum status alone_publish_collection(struct restore *r); /* once its keys are there */
 
 /* ---- restore_content.c ---- */
 

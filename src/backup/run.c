@@ -125,6 +125,23 @@ enum status run_call_inventory(struct backup_run *run, const char *verb, struct 
     return st;
 }
 
+struct table_reader table_reader_between(const struct inventory_table *table, hlc_t moment, struct bytes first,
+                                         struct bytes last)
+{
+    struct partitioner by = table->definition.by;
+    struct table_reader reader = {table, moment};
+    struct point *until = &reader.until;
+    export_position_put_key(by, first, &reader.position);
+    place_of(by, last, until);
+    if (until->n < POINT_UNIT_MAX) {
+        until->unit[until->n++] = 0;
+        return reader;
+    }
+    while (until->n != 0 && ++until->unit[until->n - 1] == 0) until->n--;
+    if (until->n == 0) *until = point_of_slot(SLOT_ORDERED + 1);
+    return reader;
+}
+
 enum status table_reader_next(struct backup_run *run, struct table_reader *reader, struct bytes *out_records,
                               struct error *err)
 {

@@ -15,16 +15,20 @@
 #include "base/buf_array.h"
 #include "base/units.h"
 #include "cli/connection.h"
+#include "cli/restore_table.h"
 #include "env/real.h"
 
 #define PATIENCE_NS (120 * NS_PER_S)
 #define RETRY_NS    (300 * NS_PER_S) /* after a scheduled backup has failed */
 
 static struct {
-    const char *address, *to, *from, *endpoint, *table, *database, *bucket, *as, *except, *via, *at, *key_file;
+    const char *address, *to, *from, *endpoint, *table, *database, *bucket, *collection, *as, *except, *via, *at,
+        *key_file;
     uint64_t keep, every_ns, rate, parallel;
     bool full, resume, quiet;
 } options = {.address = DEFAULT_ADDRESS, .rate = 256u << 20, .parallel = 4};
+
+static struct table_restore sql_table; /* if it has a database */
 
 static const struct cli_option option_table[] = {
     {"to", CLI_TEXT, &options.to, "PLACE", "create, schedule, archive: a directory, or s3://BUCKET/PREFIX"},
@@ -38,10 +42,12 @@ static const struct cli_option option_table[] = {
      8760 * (3600 * NS_PER_S)},
     {"at", CLI_TEXT, &options.at, "TIME",
      "restore: this second of the archive, such as 2026-12-28T09:14:00Z; or latest"},
-    {"table", CLI_TEXT, &options.table, "NAME", "restore: only this key-value table"},
+    {"table", CLI_TEXT, &options.table, "NAME",
+     "restore: only this key-value table, or with --database this SQL table"},
     {"database", CLI_TEXT, &options.database, "NAME", "restore: only this SQL database"},
     {"bucket", CLI_TEXT, &options.bucket, "NAME", "restore: only this bucket"},
-    {"as", CLI_TEXT, &options.as, "NAME", "restore: gives the table, database or bucket another name"},
+    {"collection", CLI_TEXT, &options.collection, "DATABASE.NAME", "restore: only this collection"},
+    {"as", CLI_TEXT, &options.as, "NAME", "restore: gives that part another name"},
     {"except", CLI_TEXT, &options.except, "NAME,…", "restore: everything but these key-value tables"},
     {"resume", CLI_FLAG, &options.resume, NULL, "restore: finishes the same restore, which was interrupted"},
     {"via", CLI_TEXT, &options.via, "WHO",
@@ -256,49 +262,6 @@ static enum status verify(struct backup_run *run, const char *wanted)
     return st;
 }
 
-/* Takes so many digits, and then one of the characters in `ends`, if that is not NULL. */
-static bool take_digits(const char **text, int count, const char *ends, int *out)
-{
-    for (*out = 0; count-- != 0; ++*text) {
-        if (**text < '0' || **text > '9') return false;
-        *out = *out * 10 + (**text - '0');
-    }
-    return ends == NULL || (**text != 0 && strchr(ends, *(*text)++) != NULL);
-}
-
-static bool parse_zone(const char *text, int *out_seconds)
-{
-    int sign = *text == '-' ? -1 : 1, hours = 0, minutes = 0;
-    if (strcmp(text, "Z") == 0 || strcmp(text, " UTC") == 0) return true;
-    if (*text != '+' && *text != '-') return false;
-    text++;
-    if (!take_digits(&text, 2, NULL, &hours)) return false;
-    if (*text != 0) text += *text == ':';
-    if ((*text != 0 || text[-1] == ':') && !take_digits(&text, 2, NULL, &minutes)) return false;
-    *out_seconds = sign * (hours * 3600 + minutes * 60);
-    return *text == 0 && hours < 24 && minutes < 60;
-}
-
-/* "latest" gives 0. */
-static bool parse_time(const char *text, uint64_t *out_second)
-{
-    struct tm given = {0};
-    int zone_seconds = 0;
-    *out_second = 0;
-    if (strcmp(text, "latest") == 0) return true;
-    if (!take_digits(&text, 4, "-", &given.tm_year) || !take_digits(&text, 2, "-", &given.tm_mon) ||
-        !take_digits(&text, 2, "T ", &given.tm_mday) || !take_digits(&text, 2, ":", &given.tm_hour) ||
-        !take_digits(&text, 2, ":", &given.tm_min) || !take_digits(&text, 2, NULL, &given.tm_sec) ||
-        !parse_zone(text, &zone_seconds) || given.tm_year < 1971 || given.tm_year > 4000)
-        return false;
-    given.tm_year -= 1900;
-    given.tm_mon -= 1;
-    struct tm normal = given;
-    *out_second = (uint64_t)(timegm(&normal) - zone_seconds);
-    return normal.tm_mon == given.tm_mon && normal.tm_mday == given.tm_mday && normal.tm_hour == given.tm_hour &&
-           normal.tm_min == given.tm_min;
-}
-
 static const char *variable(const char *name, const char *otherwise)
 {
     const char *value = getenv(name);
@@ -311,7 +274,7 @@ static enum status restore_at(struct backup_run *run, const char *backup, const 
     struct env *env = env_loop_env(run->options.loop);
     struct restore_time time = {.backup = backup};
     char directory[PATH_MAX], blocks[PATH_MAX + 8];
-    parse_time(options.at, &time.second);
+    backup_time_parse(options.at, &time.second);
     snprintf(directory, sizeof directory, "%s/cairn-restore-%016" PRIx64, variable("TMPDIR", "/tmp"),
              env_random_u64(env));
     snprintf(blocks, sizeof blocks, "%s/blocks", directory);
@@ -338,22 +301,28 @@ static enum status restore_backup(struct backup_run *run, const char *backup, co
 static enum status restore(struct backup_run *run, const char *wanted)
 {
     struct restore_options what = {.except = options.except, .resume = options.resume};
-    const char *const names[] = {
-        [RESTORE_TABLE] = options.table, [RESTORE_DATABASE] = options.database, [RESTORE_BUCKET] = options.bucket};
-    for (enum restore_scope scope = RESTORE_TABLE; scope <= RESTORE_BUCKET; scope++)
+    const char *const names[] = {[RESTORE_TABLE] = options.table,
+                                 [RESTORE_DATABASE] = options.database,
+                                 [RESTORE_BUCKET] = options.bucket,
+                                 [RESTORE_COLLECTION] = options.collection};
+    for (enum restore_scope scope = RESTORE_TABLE; scope <= RESTORE_COLLECTION; scope++)
         if (names[scope] != NULL) what.scope = scope;
     what.name = names[what.scope];
     what.new_name = options.as != NULL ? options.as : what.name;
+    if (sql_table.database != NULL)
+        what = (struct restore_options){RESTORE_SQL_TABLE, options.database, sql_table.scratch,
+                                        .schema = sql_table.schema, .table = sql_table.name};
 
     char name[BACKUP_NAME_BYTES], keys[32], bytes[32], took[32];
     uint64_t began_ns = now_ns(run);
     enum status st = (options.at != NULL ? restore_at : restore_backup)(run, wanted, &what, name);
     clear_progress();
-    if (st == ST_OK)
-        printf("restored %s keys and %s of %s in %s", cli_thousands(run->progress.keys, keys),
-               cli_bytes(run->progress.bytes, bytes), name, cli_time(now_ns(run) - began_ns, took));
-    if (st == ST_OK) print_nodes(&run->progress);
-    return st;
+    if (st != ST_OK) return st;
+    printf("%s %s keys and %s of %s in %s", sql_table.database != NULL ? "read" : "restored",
+           cli_thousands(run->progress.keys, keys), cli_bytes(run->progress.bytes, bytes), name,
+           cli_time(now_ns(run) - began_ns, took));
+    print_nodes(&run->progress);
+    return ST_OK;
 }
 
 static const struct verb {
@@ -383,7 +352,8 @@ static enum backup_via chosen_via(void)
 /* NULL if the options fit the verb. */
 static const char *misuse(const struct verb *verb, int argc)
 {
-    int parts = (options.table != NULL) + (options.database != NULL) + (options.bucket != NULL);
+    int parts = (options.table != NULL || options.database != NULL) + (options.bucket != NULL) +
+                (options.collection != NULL);
     if (verb == NULL || (argc == 3 && !verb->takes_argument))
         return "write: cairn backup create | schedule | archive | end-archive | list | verify [NAME] | restore [NAME] | expect AGE";
     if ((verb->place == &options.to) != (options.to != NULL))
@@ -394,18 +364,21 @@ static const char *misuse(const struct verb *verb, int argc)
     if (verb->run != create && verb->run != schedule && (options.keep != 0 || options.full))
         return "--keep and --full are for create and schedule";
     if (verb->run != restore && (parts != 0 || options.except != NULL || options.resume))
-        return "a backup is always of the whole cluster: --table, --database, --bucket, --except and --resume are for restore";
+        return "a backup is always of the whole cluster: --table, --database, --collection, --bucket, --except and --resume are for restore";
     if (options.key_file != NULL && verb->place == NULL) return "--key-file goes with --to or --from";
     if (options.at != NULL && verb->run != restore) return "--at is for restore";
-    if (options.at != NULL && !parse_time(options.at, &(uint64_t){0}))
+    if (options.at != NULL && !backup_time_parse(options.at, &(uint64_t){0}))
         return "--at takes a whole second with its zone, such as 2026-12-28T09:14:00Z or '2026-12-28 10:14:00+01'; or latest";
     if (options.at != NULL && chosen_via() == VIA_NODES)
         return "with --at, all data passes through this machine: leave out --via nodes";
     if (options.via != NULL && options.to == NULL && verb->run != restore)
         return "--via is for create, schedule, archive and restore";
     if (chosen_via() == VIA_CLIENT && strcmp(options.via, "client") != 0) return "--via takes nodes or client";
-    if (parts + (options.except != NULL) > 1) return "give only one of --table, --database, --bucket and --except";
-    return options.as != NULL && parts == 0 ? "--as needs --table, --database or --bucket" : NULL;
+    if (parts + (options.except != NULL) > 1)
+        return "give only one of --table or --database, --collection, --bucket and --except";
+    if (options.table != NULL && options.database != NULL && options.resume)
+        return "the restore of an SQL table is atomic: run it again without --resume";
+    return options.as != NULL && parts == 0 ? "--as needs --table, --database, --collection or --bucket" : NULL;
 }
 
 static enum status read_key(struct command *c)
@@ -467,6 +440,47 @@ static void run_command(void *ctx)
     env_real_loop_stop(c->run.options.loop);
 }
 
+static void run_in_loop(struct command *c)
+{
+    umask(077); /* a backup has all data, and the secrets of access keys */
+    struct env *env = env_real_new();
+    struct env_loop *loop = env_real_loop_new(env);
+    c->run.options = (struct backup_options){.loop = loop,
+                                             .fibers = fiber_pool_new(loop),
+                                             .worker = env_worker_new(env, "backup", (unsigned)options.parallel),
+                                             .address = options.address,
+                                             .authorization = connection_http_header(),
+                                             .parallel = (unsigned)options.parallel,
+                                             .bytes_per_s = options.rate,
+                                             .patience_ns = PATIENCE_NS,
+                                             .limits = BACKUP_LIMITS,
+                                             .via = chosen_via(),
+                                             .note = print_note};
+    env_timer_init(loop, &c->progress_timer, show_progress);
+    fiber_start(c->run.options.fibers, run_command, c);
+    env_real_loop_run(loop);
+    backup_run_deinit(&c->run);
+    buf_deinit(&c->path);
+    env_worker_free(c->run.options.worker);
+    fiber_pool_free(c->run.options.fibers);
+    env_real_loop_free(loop);
+    env_real_free(env);
+}
+
+static void restore_sql_table(struct command *c)
+{
+    struct error err = {0};
+    sql_table = (struct table_restore){options.address, options.database};
+    c->status = table_restore_begin(&sql_table, options.table, options.as, &err);
+    if (c->status == ST_OK) {
+        run_in_loop(c);
+        if (c->status == ST_OK) c->status = table_restore_copy(&sql_table, &err);
+        table_restore_end(&sql_table);
+    }
+    if (c->status == ST_OK) printf("restored the table %s.%s\n", sql_table.schema, sql_table.new_name);
+    else if (err.status != ST_OK) print_note(err.text);
+}
+
 int backup_main(int argc, char **argv)
 {
     struct command c = {0};
@@ -477,29 +491,8 @@ int backup_main(int argc, char **argv)
         cli_error("%s", misuse(c.verb, argc));
         return EXIT_USAGE;
     }
-    umask(077); /* a backup has all data, and the secrets of access keys */
-    struct env *env = env_real_new();
-    struct env_loop *loop = env_real_loop_new(env);
     c.argument = argc == 3 ? argv[2] : NULL;
-    c.run.options = (struct backup_options){.loop = loop,
-                                            .fibers = fiber_pool_new(loop),
-                                            .worker = env_worker_new(env, "backup", (unsigned)options.parallel),
-                                            .address = options.address,
-                                            .authorization = connection_http_header(),
-                                            .parallel = (unsigned)options.parallel,
-                                            .bytes_per_s = options.rate,
-                                            .patience_ns = PATIENCE_NS,
-                                            .limits = BACKUP_LIMITS,
-                                            .via = chosen_via(),
-                                            .note = print_note};
-    env_timer_init(loop, &c.progress_timer, show_progress);
-    fiber_start(c.run.options.fibers, run_command, &c);
-    env_real_loop_run(loop);
-    backup_run_deinit(&c.run);
-    buf_deinit(&c.path);
-    env_worker_free(c.run.options.worker);
-    fiber_pool_free(c.run.options.fibers);
-    env_real_loop_free(loop);
-    env_real_free(env);
+    if (options.table != NULL && options.database != NULL) restore_sql_table(&c);
+    else run_in_loop(&c);
     return c.status == ST_OK ? EXIT_OK : EXIT_FAILED;
 }

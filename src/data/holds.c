@@ -237,7 +237,7 @@ static enum status start(struct data_session *s, struct catalog_hold *hold, stru
     size_t count = BUF_COUNT(tables, uint32_t);
     active.position = 0;
     for (size_t i = 0; st == ST_OK && i < 2 * count; i++) {
-        uint32_t table = BUF_ITEMS(tables, uint32_t)[i % count];
+        uint32_t table = BUF_ITEMS(tables, uint32_t)[i < count ? i : i - count];
         st = i < count ? tell_partitions(s, table, &active.position, err)
                        : raise_partitions(s, table, active.position, err);
         if (st == ST_NOT_FOUND && table != hold->table) st = ST_OK; /* it has been dropped meanwhile */

@@ -5,7 +5,7 @@ import json
 import sys
 import tarfile
 
-from backup_fixture import BACKUPS
+from backup_fixture import BACKUPS, KEY
 from fixture import OPTIONS, answer_of
 from cluster import PATIENT, Cluster, wait_until
 from steps import must_run, run_step
@@ -32,7 +32,8 @@ def main(binary, name):
         node = cluster.nodes[0]
         with tarfile.open(BACKUPS / f"{name}.tar.xz") as archive:
             archive.extractall(cluster.directory)
-        must_run(node, "cairn backup restore --address $address --from backup")
+        of_archive = f"--at latest {KEY}" if name.endswith("archive") else ""
+        must_run(node, f"cairn backup restore --address $address --from backup {of_archive}")
         answers = [(read, answer_of(node, read["step"])) for read in reads]
         wrong = [f"{read['step']}\n  was: {read['answer']}\n  now: {now}" for read, now in answers
                  if now != read["answer"]]

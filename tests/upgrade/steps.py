@@ -96,7 +96,7 @@ def run_mongo(node: Node, database: str, command: str) -> Outcome:
     error = reply.get("writeErrors", [reply])[0]
     if "code" in error:
         return Outcome(f"error {error['code']}", True, error["errmsg"])
-    return Outcome("ok", False, json.dumps(reply))
+    return Outcome("ok", False, json.dumps(reply, default=str))
 
 
 def run_dynamo(node: Node, operation: str, request: str) -> Outcome:

@@ -19,9 +19,11 @@ struct collection {
     struct buf holders; /* of the chunks that it deleted */
 };
 
-static bool is_expired(struct blob_client *c, struct bytes value)
+/* Until the archive has passed the ticket's version, it may need the blob for a second at which that belonged to a file. */
+static bool is_due(struct blob_client *c, struct bytes value, hlc_t version)
 {
     struct ticket ticket;
+    if (data_is_unarchived(data_of(c->session), version) && !MUTATION("archive_lets_chunks_go")) return false;
     return ticket_decode(value, &ticket) && (ticket.state == TICKET_FREEING || ticket.expires_ms <= blob_wall_ms(c));
 }
 
@@ -65,7 +67,8 @@ static enum status collect_body(struct blob_client *c, void *ctx)
     buf_clear(&collection->holders);
     enum status st = blob_get_many(c, collection->keys, collection->count, DATA_EXCLUSIVE, tickets);
     for (size_t i = 0; st == ST_OK && i < collection->count; i++)
-        expired[i] = (tickets[i].found && is_expired(c, tickets[i].value)) || MUTATION("collector_trusts_its_scan");
+        expired[i] = (tickets[i].found && is_due(c, tickets[i].value, tickets[i].version)) ||
+                     MUTATION("collector_trusts_its_scan");
     for (size_t i = 0; st == ST_OK && whole && i < collection->count; i++) {
         if (expired[i]) st = free_blob(c, collection, collection->keys[i], &whole);
         collection->finished += whole;
@@ -92,19 +95,13 @@ static void drop_fragments(struct blob_service *s, struct buf *list)
     buf_deinit(&ids);
 }
 
-/* The blob may have belonged to a file at a second that the archive does not have yet. */
-static bool awaits_archive(struct blob_client *c, const struct data_row *ticket)
-{
-    return data_is_unarchived(data_of(c->session), ticket->version) && !MUTATION("archive_lets_chunks_go");
-}
-
 static enum status collect_page(struct blob_client *c, const struct page *page)
 {
     struct collection collection = {0};
     struct blob_id blob;
     enum status st = ST_OK;
     for (const struct data_row *row = page->rows; row < page->rows + page->count; row++)
-        if (ticket_key_decode(row->key, &blob) && is_expired(c, row->value) && !awaits_archive(c, row))
+        if (ticket_key_decode(row->key, &blob) && is_due(c, row->value, row->version))
             collection.keys[collection.count++] = row->key;
     /* A backup may still have to read what has been deleted since it began. */
     if (data_history_held(c->service->catalog) && !MUTATION("backup_lets_chunks_go")) return ST_OK;

@@ -67,6 +67,7 @@ static enum status copy_row(struct blob_client *c, void *ctx, const struct data_
     struct page *page = ctx;
     buf_put_lp(&page->storage, row->key);
     buf_put_lp(&page->storage, row->value);
+    buf_put_u64(&page->storage, row->version);
     return ST_OK;
 }
 
@@ -81,6 +82,7 @@ enum status page_next(struct blob_client *c, struct page *page)
     for (; page->count < scan.count; page->count++) {
         page->rows[page->count].key = reader_lp(&r);
         page->rows[page->count].value = reader_lp(&r);
+        page->rows[page->count].version = reader_u64(&r);
     }
     buf_clear(&page->next);
     buf_put_bytes(&page->next, page->rows[page->count - 1].key);

@@ -207,8 +207,7 @@ enum status txn_op_run(struct txn_run *run)
     if (run->header.flags & TXN_RUN_RESTORES) txn_note_restore(view);
     write_rows(run, blocks);
     struct version_writer log = version_notes_begin(view);
-    if (!MUTATION("run_not_archived"))
-        version_writer_note(&log, &(struct version_note){NOTE_LOADED, buf_view(s.first), buf_view(s.last)});
+    version_writer_note(&log, &(struct version_note){NOTE_LOADED, buf_view(s.first), buf_view(s.last)});
     version_writer_end(&log);
     run->number = view->ts;
     return ST_OK;

@@ -175,7 +175,7 @@ static enum status export_patch(struct change_export *e)
         st = e->then.view.get(e->then.view.ctx, buf_view(e->lo), &element.value);
         if (st == ST_NOT_FOUND) element = (struct txn_element){element.name, BYTES_LIT(""), true};
         if (st == ST_NOT_FOUND) st = ST_OK;
-        if (st == ST_OK && !(element.deleted && MUTATION("patch_keeps_deleted_elements")))
+        if (st == ST_OK && !(element.deleted && MUTATION("archive_keeps_deleted_elements")))
             txn_element_put(&element, e->elements);
     }
     put_change(e, CHANGE_PATCH, buf_view(e->stored_head));

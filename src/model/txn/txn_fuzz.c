@@ -5,6 +5,7 @@
  * result, and two replicas must end with the same rows although one of them finds its reads not ready at first. */
 #include "base/mem.h"
 #include "model/result.h"
+#include "model/txn/txn_changed.h"
 #include "model/txn/txn_op.h"
 #include "model/view/memory_view.h"
 
@@ -16,6 +17,7 @@ static struct op next_op(struct reader *in, const struct point *at, struct buf *
     struct txn_header header = {.at = *at, .owner = 1, .attempt = reader_u8(in) % 4u};
     header.flags = reader_u8(in);
     header.flags |= (uint32_t)reader_u8(in) << 8;
+    if (opcode == TXN_OP_VERSIONS && header.flags & 1u << 15) opcode = TXN_OP_CHANGED; /* which lies apart */
     size_t length = reader_u8(in);
     buf_clear(body);
     if (header.attempt != 0) txn_header_put(&header, body); /* otherwise the header is arbitrary too */

@@ -181,7 +181,7 @@ bool dropped_database_refuse(struct sql_txn *txn, struct sql_error *err)
     if (last_drop != database->last_drop) {
         struct catalog_key slot;
         struct bytes key = catalog_key(&slot, PREFIX_DROPPED_DATABASE, database->oid);
-        struct data_value stored;
+        struct data_value stored = {0};
         uint32_t registry;
         enum status st = database_registry_open(txn->side, &registry, &txn->data_error);
         if (st == ST_OK)

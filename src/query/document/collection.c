@@ -134,14 +134,19 @@ void collection_confirm_failure(struct collection *collection)
     doc_check_status(context, st, &err);
 }
 
+bool collection_name_is_valid(const char *database, const char *name)
+{
+    return *database != 0 && strlen(database) <= DATABASE_NAME_MAX && strpbrk(database, "/\\. \"$") == NULL &&
+           *name != 0 && strlen(name) <= COLLECTION_NAME_MAX && strchr(name, '$') == NULL;
+}
+
 struct collection *collection_open(struct doc_context *context, uint32_t table, const char *database, const char *name,
                                    bool writing)
 {
     struct collection *collection = ARENA_NEW(&context->arena, struct collection);
     *collection = (struct collection){
         .context = context, .table = table, .database = database, .name = name, .options = BSON_EMPTY};
-    if (*database == 0 || strlen(database) > DATABASE_NAME_MAX || strpbrk(database, "/\\. \"$") != NULL || *name == 0 ||
-        strlen(name) > COLLECTION_NAME_MAX || strchr(name, '$') != NULL)
+    if (!collection_name_is_valid(database, name))
         doc_fail(context, DOC_INVALID_NAMESPACE, "Invalid namespace specified '%s.%s'", database, name);
     struct bytes key = descriptor_key(context, database, name);
     struct data_value stored;

@@ -69,6 +69,7 @@ struct collection_cache {
 
 void collection_cache_clear(struct collection_cache *cache);
 
+bool collection_name_is_valid(const char *database, const char *name);
 /* Never NULL. With `writing`, the commit fails if the collection or its indexes have changed meanwhile. */
 struct collection *collection_open(struct doc_context *context, uint32_t table, const char *database, const char *name,
                                    bool writing);

@@ -84,12 +84,15 @@ static void row_options(struct system_scan *scan, const struct relation *table)
 
 bool cluster_placements_rows(struct system_scan *scan)
 {
+    struct sql_txn *txn = scan->txn;
     for (size_t o = 0; o < scan->object_count; o++) {
         const struct relation *table = scan->objects[o];
         const struct placement *placement = &table->placement;
         uint32_t rows_table;
         if (placement->kind == PLACED_IN_DATABASE) continue;
-        if (!placement_table(scan->txn, table, &rows_table, scan->context.error)) return false;
+        enum status st = placement_find(txn->side, txn->database, placement, &rows_table, &txn->data_error);
+        if (st == ST_NOT_FOUND) continue; /* it has just been dropped, or was left out of a restore */
+        if (!sql_txn_ok(txn, st, scan->context.error)) return false;
         row_begin(scan);
         row_text(scan, "schema_name", schema_namespace_name(&scan->txn->names, table->namespace_oid));
         row_text(scan, "name", table->name);
