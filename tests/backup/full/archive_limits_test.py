@@ -14,14 +14,14 @@ from cluster import Cluster, wait_until  # noqa: E402
 
 
 def value_at(node, place, second, table):
-    name = f"{table}-{second}"
+    name = f"copy-{os.urandom(4).hex()}"
     cairn(node, "backup", "restore", "--from", place, "--at", time_text(second), "--table", table, "--as", name)
     return keys_client(node, name).get("k")
 
 
 def check_gaps(node, place):
     restore = ["backup", "restore", "--from", place, "--at"]
-    cairn(node, "table", "create", "merged", "--replication", "multi", "--conflicts", "lww")
+    cairn(node, "table", "create", "dealt", "--partitioning", "round-robin")
     with Archiver(node, place) as archiver:
         archiver.wait_for(time.time())
         for name in "moved", "dropped":  # these are younger than the backup
@@ -40,7 +40,7 @@ def check_gaps(node, place):
     assert [value_at(node, place, before, name) for name in ("moved", "dropped")] == [b"before"] * 2
     assert value_at(node, place, after, "moved") == b"after"
     refused("no key-value table 'dropped'", node, *restore, time_text(after), "--table", "dropped")
-    refused("table 'merged' was not archived", node, *restore, time_text(after))
+    refused("table 'dealt' was not archived", node, *restore, time_text(after))
     return after
 
 
