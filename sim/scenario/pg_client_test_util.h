@@ -22,6 +22,7 @@ struct pg_client {
     void (*succeeded)(struct pg_client *client);
     char request[1600];
     void (*notified)(struct pg_client *client, struct bytes payload); /* needed only after LISTEN */
+    const char *database;                                             /* NULL: cairn */
 
     struct env_loop *loop;
     struct env_stream *stream;
@@ -113,7 +114,12 @@ static inline void pg_client_on_timer(struct env_timer *timer)
         uint64_t node = rng_below(client->rng, *sim_cluster_address_count(client->cluster));
         client->stream = env_connect(client->loop, sim_cluster_addresses(client->cluster)[node], &events, client,
                                      pg_client_on_connected);
-        pg_client_send(client, 0, BYTES_LIT("\0\3\0\0user\0cairn\0\0"));
+        struct buf startup = {0};
+        buf_put_bytes(&startup, BYTES_LIT("\0\3\0\0user\0cairn\0"));
+        if (client->database != NULL) buf_printf(&startup, "database%c%s%c", 0, client->database, 0);
+        buf_put_u8(&startup, 0);
+        pg_client_send(client, 0, buf_view(&startup));
+        buf_deinit(&startup);
     } else {
         client->choose(client);
         client->asked = true;

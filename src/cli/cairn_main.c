@@ -123,6 +123,11 @@ static const struct cli_command commands[] = {
      "lists the tables, collections and databases that were dropped or truncated, or brings one back",
      "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,
      undo_help},
+    {"import", "postgres://USER@HOST/DATABASE [--check | --cutover | --abandon] [--database NAME] …",
+     "moves a live PostgreSQL database into Cairn",
+     "Lists what Cairn would refuse, copies the schema and the rows, and returns once the cluster follows the source.\n"
+     "It can be interrupted and run again. The password may be in PGPASSWORD. It runs pg_dump to read the schema.",
+     import_main, import_help},
     {"load", "FILE|- [--key COLUMN] [--table NAME] [--prefix TEXT] [--sql TABLE] …",
      "loads a CSV, TSV, JSON, JSON Lines or deb822 file",
      "Stores each record as a hash, or with --sql as a row of an SQL table. The format, the encoding and gzip or zstd\n"

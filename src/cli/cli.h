@@ -92,6 +92,8 @@ int top_main(int argc, char **argv);
 void top_help(void);
 int undo_main(int argc, char **argv);
 void undo_help(void);
+int import_main(int argc, char **argv);
+void import_help(void);
 int moves_main(int argc, char **argv);
 void moves_help(void);
 int recover_main(int argc, char **argv);

@@ -80,19 +80,31 @@ static enum status end_job(struct job_store *s, struct job *job, enum job_state 
     return st == ST_OK ? job_put(s, job) : st;
 }
 
+struct cancel {
+    uint64_t id;
+    bool by_itself;
+};
+
 static enum status cancel_body(struct job_store *s, void *ctx)
 {
-    const uint64_t *id = ctx;
+    const struct cancel *cancel = ctx;
     struct job job;
-    enum status st = job_get(s, *id, DATA_UPDATE, &job);
+    enum status st = job_get(s, cancel->id, DATA_UPDATE, &job);
     if (st != ST_OK || job.state == JOB_CANCELLED) return st;
-    if (job.state == JOB_RUNNING && job.kind == JOB_SUBSCRIPTION) /* which would go on to say that it is enabled */
-        return error_set(&s->client.err, ST_INVALID, "use ALTER SUBSCRIPTION ... DISABLE to end job %" PRIu64, *id);
-    if (job.state == JOB_RUNNING) return end_job(s, &job, JOB_CANCELLED);
-    return error_set(&s->client.err, ST_EXISTS, "job %" PRIu64 " has already %s", *id, job_state_name(job.state));
+    if (job.state != JOB_RUNNING)
+        return error_set(&s->client.err, ST_EXISTS, "job %" PRIu64 " has already %s", job.id,
+                         job_state_name(job.state));
+    if (job.kind == JOB_SUBSCRIPTION && !cancel->by_itself) /* the subscription would go on to say that it is enabled */
+        return error_set(&s->client.err, ST_INVALID, "use ALTER SUBSCRIPTION ... DISABLE to end job %" PRIu64, job.id);
+    return end_job(s, &job, JOB_CANCELLED);
 }
 
-enum status job_cancel(struct job_store *s, uint64_t id) { return job_transact(s, cancel_body, &id); }
+enum status job_cancel(struct job_store *s, uint64_t id) { return job_transact(s, cancel_body, &(struct cancel){id}); }
+
+enum status job_finish_standing(struct job_store *s, uint64_t id)
+{
+    return job_transact(s, cancel_body, &(struct cancel){id, true});
+}
 
 struct publication {
     struct file_name directory;

@@ -21,8 +21,9 @@ enum {
 
 /* Stores a new job with the tasks of its first stage, and sets job->id. `tasks` are encoded tasks, each with a varint length. */
 enum status job_start(struct job_store *s, struct job *job, struct bytes tasks, struct bytes files);
-/* ST_EXISTS: it has already succeeded or failed. */
+/* ST_EXISTS: it has already succeeded or failed. ST_INVALID: only the work of a subscription may end its job. */
 enum status job_cancel(struct job_store *s, uint64_t id);
+enum status job_finish_standing(struct job_store *s, uint64_t id); /* the same, when its own work has come to an end */
 
 /* Begins an attempt on this node, of a task whose input lies there if possible. ST_NOT_FOUND: there is no work. */
 enum status task_claim(struct job_store *s, enum job_row kind, uint64_t node, struct task *out);

@@ -77,6 +77,7 @@ def check_following(pair):
     wait_until(lambda: run(pair.target, "TABLE picked") == [(20, 2, 7), (30, 4, 7)], "the chosen rows are there")
     pair.ends_equal(*TABLES)
     assert run(pair.target, "SELECT state, missing_rows FROM cairn.subscriptions") == [("following", 0)]
+    run(pair.target, "CREATE TABLE own (a int REFERENCES a)")
     run(pair.source, "TRUNCATE a, child; INSERT INTO a VALUES (1)")
     pair.ends_equal("a", "child")
 
@@ -114,6 +115,7 @@ def check_a_lost_slot(pair, cluster):
     cancel = [cluster.binary, "job", "cancel", str(job), "--address", f"127.0.0.1:{cluster.port}"]
     assert "DISABLE" in subprocess.run(cancel, capture_output=True, text=True).stderr
     run(pair.target, "ALTER SUBSCRIPTION sub DISABLE")
+    wait_until(lambda: run(pair.target, "SELECT state FROM cairn.jobs") == [("cancelled",)], "the job has ended")
     wait_until(lambda: fails(pair.source, "SELECT pg_drop_replication_slot('sub')") is None, "the slot is dropped")
     run(pair.source, "INSERT INTO later VALUES (7)")
     run(pair.target, "ALTER SUBSCRIPTION sub ENABLE")
@@ -168,8 +170,30 @@ def check_secrecy(pair, cluster):
                       f"ALTER SUBSCRIPTION sub CONNECTION '{pair.address}'"]:
         assert fails(owner, statement) == "42501", statement
     assert "mover" not in str(run(owner, "TABLE pg_subscription"))
-    run(connect(cluster.port, user="root", password="secret words"), "DROP SUBSCRIPTION sub")
+    user("create", "app", "--password-stdin")
+    pair.target = connect(cluster.port, user="root", password="secret words")
+    run(pair.target, "DROP SUBSCRIPTION sub")
     assert run(pair.source, "TABLE pg_replication_slots") == []
+    return owner
+
+
+def check_rights(pair, owner):
+    """A trigger gets the rights of its table's owner, or else those of the database's administrators."""
+    run(pair.source, "CREATE TABLE t (n int); INSERT INTO t VALUES (1); CREATE PUBLICATION one FOR TABLE t")
+    act = "CREATE OR REPLACE FUNCTION act() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {}; RETURN NULL; END $$"
+    run(owner, act.format("EXECUTE 'DROP SUBSCRIPTION IF EXISTS absent'"))
+    run(owner, "CREATE TABLE t (n int); CREATE TRIGGER act AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION act();"
+               "ALTER TABLE t ENABLE ALWAYS TRIGGER act, ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
+    run(pair.target, f"CREATE SUBSCRIPTION sub CONNECTION '{pair.address}' PUBLICATION one")
+    pair.stops_with("lacks the grant 'admin' on the cluster")
+    run(owner, act.format("INSERT INTO public.log VALUES (0)"))
+    pair.ends_equal("t")
+    run(pair.target, "ALTER TABLE t OWNER TO app, NO FORCE ROW LEVEL SECURITY")
+    run(pair.source, "INSERT INTO t VALUES (2)")
+    pair.stops_with("permission denied for table log")
+    run(pair.target, "GRANT INSERT ON log TO app")
+    run(pair.source, "TRUNCATE t; INSERT INTO t VALUES (3)")
+    pair.ends_equal("t")
 
 
 def secure(postgres, binary):
@@ -196,7 +220,7 @@ def main():
         check_a_conflict(pair)
         check_a_lost_slot(pair, cluster)
         check_connecting(pair, cluster, postgres)
-        check_secrecy(pair, cluster)
+        check_rights(pair, check_secrecy(pair, cluster))
 
 
 main()

@@ -67,8 +67,10 @@ static bool is_out_of_reach(struct principal principal, struct access_object obj
 
 unsigned access_privileges(const struct access *access, struct principal principal, struct access_object object)
 {
-    if (!access_is_locked(access) || principal.is_node) return MAY_ALL;
-    if (access_name(access, principal) == NULL || is_out_of_reach(principal, object)) return 0;
+    if (!access_is_locked(access)) return MAY_ALL;
+    if (is_out_of_reach(principal, object)) return 0;
+    if (principal.is_node) return MAY_ALL;
+    if (access_name(access, principal) == NULL) return 0;
     return policy_privileges(&access->policy, principal.role_id, object) |
            (principal.is_lent && object.type == ON_DATABASE ? MAY_CONNECT : 0u);
 }
@@ -91,9 +93,9 @@ enum status access_check(const struct access *access, struct principal principal
     struct buf needed = {0};
     privileges_describe(privileges, &needed);
     bool named = object.name != NULL && object.name[0] != 0;
-    error_set(err, ST_DENIED, "user '%s' lacks the grant '%.*s' on the %s%s%.100s%s", access_name(access, principal),
-              (int)needed.n, (const char *)needed.p, object_type_name(object.type), named ? " '" : "",
-              named ? object.name : "", named ? "'" : "");
+    error_set(err, ST_DENIED, "user '%s' lacks the grant '%.*s' on the %s%s%.100s%s",
+              principal.is_node ? "(job)" : access_name(access, principal), (int)needed.n, (const char *)needed.p,
+              object_type_name(object.type), named ? " '" : "", named ? object.name : "", named ? "'" : "");
     buf_deinit(&needed);
     return ST_DENIED;
 }

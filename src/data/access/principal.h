@@ -11,7 +11,7 @@ struct principal {
     uint64_t role_id;
     bool is_node; /* the node itself, or a client with a node's certificate, which could do anything anyway */
     bool is_lent; /* an owner whose SQL code runs for another user: it need not be able to log in or to connect */
-    /* Not NULL: of its lent rights, only those in this database count. The name belongs to the SQL session. */
+    /* Not NULL: of its lent rights, or the node's, only those in this database count. The name belongs to the SQL session. */
     const char *only_database;
 };
 

@@ -237,7 +237,7 @@ static void renew(struct supervisor *supervisor, struct held_job *job)
     change.counters = job->run.counters;
     memcpy(change.error, job->error, sizeof change.error);
     job->run.has_log_entry = false;
-    if (job->finished) (void)job_cancel(&supervisor->store, job->run.task.job);
+    if (job->finished) (void)job_finish_standing(&supervisor->store, job->run.task.job);
     enum status st = job_transact(&supervisor->store, renew_body, &change);
     job->renewed_ns = env_now_ns(supervisor->env);
     job->ended = job->ended || (st == ST_OK && change.ended);

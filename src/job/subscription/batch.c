@@ -123,7 +123,8 @@ static bool take_change(struct subscriber *s, struct target *target, const struc
                         struct arena *arena, struct change **out)
 {
     struct value *old = ARENA_ARRAY(arena, struct value, target->table->column_count + 1);
-    if (!target->has_identity) return sql_fail(s->err, "55000", "the source's table has no replica identity");
+    if (!target->has_identity)
+        return sql_fail(s->err, "55000", "the source's table has no replica identity that finds a row here");
     if (!read_tuple(s, target, tuple, arena, old, NULL)) return false;
     struct chain *chain = bytes_map_get(&target->batch->by_new, identity_of(target, old));
     *out = chain != NULL ? chain->first : NULL;
@@ -237,14 +238,16 @@ static bool insert_new_rows(struct subscriber *s, const struct target *target, s
 bool batch_write(struct subscriber *s, struct target *target, struct arena *arena)
 {
     struct table_writer *writer = NULL;
-    bool ok = job_session_next_statement(s->session, s->err) &&
+    struct owner_scope scope;
+    if (!job_session_next_statement(s->session, s->err)) return false;
+    bool ok = owner_scope_enter(&scope, s->txn, target->table, s->err) &&
               table_writer_open_authorized(s->txn, target->table, &writer, s->err);
     if (ok) triggers_route(s->txn, target->table, target->table); /* so that only row triggers fire */
     ok = ok && change_old_rows(s, target, writer) && insert_new_rows(s, target, writer, arena) &&
          table_writer_finish(writer, s->err);
     table_writer_close(writer);
     batch_drop(target);
-    if (ok && storage_finish_statement(s->txn, s->err)) return true;
-    storage_discard_statement(s->txn);
-    return false;
+    ok = ok && storage_finish_statement(s->txn, s->err);
+    if (!ok) storage_discard_statement(s->txn);
+    return owner_scope_leave(&scope, s->txn, ok, s->err);
 }

@@ -8,6 +8,7 @@
 
 #include "job/standing/standing.h"
 #include "query/replication/publisher.h"
+#include "query/storage/as_owner.h"
 
 struct subscriber {
     struct standing_run *run;

@@ -72,7 +72,7 @@ static bool can_find_rows(const struct target *target, const struct index *index
         return false;
     for (size_t i = 0; i < index->key_count; i++) {
         const struct index_key *key = &index->keys[i];
-        if (key->column < 0 || key->sort_locale != NULL || !target->identifies[key->column]) return false;
+        if (key->column < 0 || !target->identifies[key->column]) return false;
     }
     return true;
 }
@@ -114,5 +114,7 @@ bool target_bind(struct subscriber *s, const struct stream_relation *source, con
         if ((out->index == NULL || (!out->index->unique && table->indexes[i].unique)) &&
             can_find_rows(out, &table->indexes[i]))
             out->index = &table->indexes[i];
+    /* The source leaves generated columns out of a key, and the rest of it could find another row. */
+    if (!source->identity_is_full && (out->index == NULL || !out->index->unique)) out->has_identity = false;
     return true;
 }

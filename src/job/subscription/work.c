@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "job/subscription/subscriber_internal.h"
+#include "query/catalog/privileges.h"
 #include "query/catalog/slots.h"
 
 /* Defaults that were stored for the database or a role must not change what is applied. */
@@ -28,11 +29,20 @@ bool subscriber_save(struct subscriber *s, struct data_session *session)
     return subscription_put(&store, &s->it);
 }
 
+/* The tables' triggers, checks and defaults are code that an administrator of the database may have written. */
+static bool prepare_session(struct subscriber *s)
+{
+    struct principal confined = {.is_node = true, .only_database = s->run->task.database};
+    return privileges_become(s->txn, PRINCIPAL_NODE, "cairn", s->err) &&
+           sql_session_query(s->session, bytes_str(session_settings), s->err) &&
+           privileges_become(s->txn, confined, "cairn", s->err);
+}
+
 /* From its commit on, a node that worked on the subscription before can commit nothing. */
 static bool take_over(struct subscriber *s, bool *out_wanted)
 {
     struct subscription_store store = subscriber_store(s, s->txn->data);
-    if (!sql_session_query(s->session, bytes_str(session_settings), s->err) || !job_session_begin(s->session, s->err) ||
+    if (!prepare_session(s) || !job_session_begin(s->session, s->err) ||
         !subscription_get(&store, s->run->task.oid, DATA_EXCLUSIVE, &s->it))
         return false;
     *out_wanted = s->it.job == s->run->task.job;

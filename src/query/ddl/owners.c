@@ -6,6 +6,7 @@
 #include "query/catalog/row_security.h"
 #include "query/ddl/grants.h"
 #include "query/ddl/routine.h"
+#include "query/storage/as_owner.h"
 
 /* ---- checks ---- */
 
@@ -68,20 +69,9 @@ bool ddl_check_definer(struct ddl *ddl, const struct relation *object)
 bool ddl_run_as_owner(struct ddl *ddl, const struct relation *object, bool (*step)(struct ddl *ddl, const void *ctx),
                       const void *ctx)
 {
-    struct sql_txn *txn = ddl->txn;
-    const struct stored_grant *owner = privileges_owner_grant(object);
-    if (owner == NULL || strcmp(owner->role_name, sql_txn_user(txn)) == 0) return step(ddl, ctx);
-    if (!privileges_role_exists(txn, owner))
-        return sql_fail(ddl->err, "42704", "the owner of \"%s\" no longer exists", object->name);
-    struct principal invoker = data_principal(txn->data);
-    const char *user = arena_strdup(ddl->arena, sql_txn_user(txn));
-    size_t undo_count = txn->settings->undo_count, deferred_bytes = txn->storage->deferred_triggers.n;
-    bool ok = privileges_become(txn, privileges_lent_by(txn, owner->role_id), owner->role_name, ddl->err) &&
-              step(ddl, ctx);
-    if (ok && txn->storage->deferred_triggers.n > deferred_bytes) /* it would fire with the invoker's rights */
-        ok = sql_fail(ddl->err, "42501", "cannot fire deferred trigger within security-restricted operation");
-    sql_settings_roll_back(txn->settings, undo_count);
-    return privileges_become(txn, invoker, user, ok ? ddl->err : ARENA_NEW(ddl->arena, struct sql_error)) && ok;
+    struct owner_scope scope;
+    bool ok = owner_scope_enter(&scope, ddl->txn, object, ddl->err) && step(ddl, ctx);
+    return owner_scope_leave(&scope, ddl->txn, ok, ddl->err);
 }
 
 /* ---- owners ---- */

@@ -14,8 +14,7 @@ bool ddl_check_administrator(struct ddl *ddl);
 /* Whoever decides what a SECURITY DEFINER routine does must have its owner's rights, which reach beyond the database. */
 bool ddl_check_definer(struct ddl *ddl, const struct relation *routine);
 
-/* Runs a step that calls the owner's functions, with the owner's rights. Or else an administrator who rebuilds an index or
- * refreshes a view would lend them its own. */
+/* Runs a step that calls the owner's functions, with the owner's rights (storage/as_owner.h). */
 bool ddl_run_as_owner(struct ddl *ddl, const struct relation *object, bool (*step)(struct ddl *ddl, const void *ctx),
                       const void *ctx);
 

@@ -201,8 +201,8 @@ static bool refresh_tables(struct edit *e)
 static bool set_enabled(struct edit *e, bool enabled)
 {
     struct sql_txn *txn = e->ddl->txn;
-    e->it.job = 0;
-    if (!enabled) return true;
+    if (!enabled) e->it.job = 0;
+    if (!enabled || (e->it.job != 0 && e->it.cluster == data_cluster_number(data_of(txn->data)))) return true;
     if (*e->it.slot == 0)
         return sql_fail(e->ddl->err, "55000", "cannot enable subscription that does not have a slot name");
     e->it.cluster = data_cluster_number(data_of(txn->data));

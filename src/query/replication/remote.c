@@ -272,6 +272,7 @@ static void send_startup(struct remote *r, const struct remote_options *options)
                                        {"TimeZone", "UTC"},
                                        {"extra_float_digits", "3"},
                                        {"bytea_output", "hex"},
+                                       {"lc_monetary", "C"},
                                        {"standard_conforming_strings", "on"},
                                        {"search_path", ""},
                                        {"row_security", "off"}, /* an error, rather than some of the rows */

@@ -257,6 +257,10 @@ static bool object_description(struct call *call, const struct value *args, stru
     object = schema_object(&txn->names,
                            type_is_composite(oid_of(args[0])) ? type_object(oid_of(args[0])) : oid_of(args[0]));
     if (object != NULL) return give_text(out, object_comment(object));
+    for (uint32_t after = 0;
+         (object = schema_next_linked(&txn->names, link_of_id(LINK_PART, oid_of(args[0])), &after)) != NULL;)
+        for (size_t i = 0; i < object->trigger_count; i++)
+            if (object->triggers[i].oid == oid_of(args[0])) return give_text(out, object->triggers[i].comment);
     const struct constraint *constraint = find_constraint(txn, oid_of(args[0]), &object);
     return give_text(out, constraint != NULL ? constraint->comment : NULL);
 }
