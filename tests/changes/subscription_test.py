@@ -185,7 +185,7 @@ def check_rights(pair, owner):
     run(owner, "CREATE TABLE t (n int); CREATE TRIGGER act AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION act();"
                "ALTER TABLE t ENABLE ALWAYS TRIGGER act, ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
     run(pair.target, f"CREATE SUBSCRIPTION sub CONNECTION '{pair.address}' PUBLICATION one")
-    pair.stops_with("lacks the grant 'admin' on the cluster")
+    pair.stops_with("lent only within database")
     run(owner, act.format("INSERT INTO public.log VALUES (0)"))
     pair.ends_equal("t")
     run(pair.target, "ALTER TABLE t OWNER TO app, NO FORCE ROW LEVEL SECURITY")

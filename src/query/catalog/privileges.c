@@ -325,7 +325,7 @@ bool privileges_view_under_policies(const struct sql_txn *txn, const struct rela
 bool privileges_under_policies(const struct sql_txn *txn, const struct relation *table)
 {
     if (!table->row_security || !privileges_are_enforced(txn)) return false;
-    if (data_principal(txn->data).is_node && !acts_as_role(txn)) return false; /* also within one database */
+    if (data_principal(txn->data).is_node && !acts_as_role(txn)) return false; /* also one with only_database */
     const struct role *role = acts_as_role(txn) ? role_named(txn, txn->names.user) : role_named(txn, session_user(txn));
     if (role != NULL && role->bypasses_row_security &&
         (acts_as_role(txn) ? may_become(txn, role->name) : role->id == data_principal(txn->data).role_id))
