@@ -48,6 +48,8 @@ def databases():
     check([("app",)], "app", "CREATE DATABASE shop",
           "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'shop'")
     check([(1,)], "app", "CREATE TABLE t AS SELECT 1", "TABLE t", database="shop")
+    for database in ("shop", "postgres"):
+        check([(database == "shop",)], "app", "SELECT pg_has_role('pg_database_owner', 'USAGE')", database=database)
     check(None, "app", "CREATE DATABASE shadow TEMPLATE shop", "DROP DATABASE shadow", "DROP DATABASE IF EXISTS shadow")
     check("3D000", "app", "DROP DATABASE shadow")
     check("42P04", "app", "CREATE DATABASE other")
