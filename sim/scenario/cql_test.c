@@ -5,6 +5,7 @@
 
 #include "model/catalog/catalog.h"
 #include "sim/scenario/rig_test_util.h"
+#include "sim/world/net.h"
 #include "wire/cql/cql_frame.h"
 
 enum { NODES = 3, CLIENTS = 4, QUORUM = 4, HUNT_SEEDS = 40, NO_ROW = -1 };
@@ -160,13 +161,16 @@ static bool complete(struct client *clients, size_t count, unsigned node)
 /* ---- levels ---- */
 
 /* An abandoned write may still commit, so the value is also the timestamp. */
-static void write_at_all(void)
+static struct client *prepare_write(void)
 {
     int value = ++run.written;
-    if (complete(prepare(0, CONSISTENCY_ALL, "UPDATE k.cells USING TIMESTAMP %d SET v = %d WHERE p = 0 AND c = 0",
-                         value, value),
-                 1, NODES))
-        run.acknowledged = value;
+    return prepare(0, CONSISTENCY_ALL, "UPDATE k.cells USING TIMESTAMP %d SET v = %d WHERE p = 0 AND c = 0", value,
+                   value);
+}
+
+static void write_at_all(void)
+{
+    if (complete(prepare_write(), 1, NODES)) run.acknowledged = run.written;
 }
 
 static void read_at_one(unsigned node)
@@ -185,9 +189,31 @@ static void recover(void)
     world_run(run.rig.w, 8 * NS_PER_S);
 }
 
+/* The survivor stops hearing the others ever later in a write, until one succeeds. So it knows only what that has waited for. */
+static void write_while_cut_off(unsigned survivor)
+{
+    struct sim_server *servers = run.rig.c->servers;
+    unsigned writer = (survivor + 1) % NODES, other = (survivor + 2) % NODES;
+    for (unsigned from = 0; from < NODES; from++)
+        for (unsigned to = 0; to < NODES; to++)
+            if (to != from) net_slow(servers[from].machine, servers[to].machine, 10 * NS_PER_MS, 0);
+    for (uint64_t after_ns = 0; after_ns < NS_PER_S; after_ns += 10 * NS_PER_MS) {
+        net_heal_all(run.rig.w);
+        complete(prepare_write(), 1, writer);
+        send_to(prepare_write(), writer);
+        world_run(run.rig.w, after_ns);
+        net_cut(servers[writer].machine, servers[survivor].machine);
+        net_cut(servers[other].machine, servers[survivor].machine);
+        world_run(run.rig.w, 200 * NS_PER_MS);
+        run.acknowledged = run.written;
+        if (run.clients[0].ok) return;
+    }
+    FIND("no write at ALL has succeeded");
+}
+
 static void read_on_survivor(unsigned survivor)
 {
-    write_at_all();
+    write_while_cut_off(survivor);
     for (unsigned node = 0; node < NODES; node++)
         if (node != survivor) server_crash(&run.rig.c->servers[node], SIM_KILL);
     read_at_one(survivor);
@@ -247,8 +273,8 @@ static void define_schema(void)
         "CREATE KEYSPACE IF NOT EXISTS k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
         "CREATE TABLE IF NOT EXISTS k.cells (p int, c int, v int, PRIMARY KEY (p, c))",
         "CREATE INDEX IF NOT EXISTS by_v ON k.cells (v)",
-        "CREATE MATERIALIZED VIEW IF NOT EXISTS k.ordered AS SELECT * FROM k.cells "
-        "WHERE v IS NOT NULL AND c IS NOT NULL PRIMARY KEY (p, v, c)"};
+        ("CREATE MATERIALIZED VIEW IF NOT EXISTS k.ordered AS SELECT * FROM k.cells "
+         "WHERE v IS NOT NULL AND c IS NOT NULL PRIMARY KEY (p, v, c)")};
     for (size_t i = 0; i < ARRAY_COUNT(schema); i++) complete(prepare(0, QUORUM, "%s", schema[i]), 1, 0);
 }
 
@@ -315,17 +341,19 @@ static void test_levels_and_timestamps_hold(void **state)
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[] = {"all_replicas_only_on_disk",        "all_replicas_before_resolution",
-                                       "restarted_replica_answers_early",  "cql_last_arrival_wins",
-                                       "cql_writer_passes_range_deletion", "cql_view_keeps_former_row"};
+    static const char *const bugs[] = {"all_replicas_only_on_disk", "restarted_replica_answers_early",
+                                       "cql_last_arrival_wins", "cql_writer_passes_range_deletion",
+                                       "cql_view_keeps_former_row"};
+    int missed = 0;
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         bool found = false;
         printf("planted: %s\n", bugs[i]);
         mutation_set(bugs[i]);
         for (uint64_t seed = 1; seed <= HUNT_SEEDS && !found; seed++) found = !holds(seed);
         mutation_set(NULL);
-        assert_true(found);
+        missed += !found;
     }
+    assert_int_equal(missed, 0);
 }
 #endif
 

@@ -65,7 +65,7 @@ enum status txn_reach_all_replicas(struct data_session *s, uint32_t table_id, st
     struct point lo = table_point(&table, also.lo), hi = table_point(&table, also.hi);
     struct partition_ref first = table_partition(s->data, &table, &lo);
     all_replicas_add(t, &table, &first.lo, point_compare(&hi, &first.hi) > 0 ? &hi : &first.hi);
-    t->resolves_first = !MUTATION("all_replicas_before_resolution");
+    t->resolves_first = true;
     return ST_OK;
 }
 

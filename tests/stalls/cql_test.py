@@ -43,6 +43,21 @@ def run(watched, session, query, *values, prepared=False, before=lambda: None):
     return watched.request(query, send, prepare=before)
 
 
+def check_analyzers(watched, session):
+    sasi = "org.apache.cassandra.index.sasi."
+    session.execute("CREATE TABLE texts (k int PRIMARY KEY, folded text, split text)")
+    session.execute("CREATE INDEX ON texts (folded) USING 'sai' "
+                    "WITH OPTIONS = {'case_sensitive': 'false', 'normalize': 'true', 'ascii': 'true'}")
+    session.execute(f"CREATE INDEX ON texts (split) USING '{sasi}SASIIndex' "
+                    f"WITH OPTIONS = {{'mode': 'CONTAINS', 'analyzer_class': '{sasi}analyzer.DelimiterAnalyzer'}}")
+    for text in "A" * 4000000, "É" * 40000, "a," * 50000:
+        for column in "folded", "split":
+            run(watched, session, f"UPDATE texts SET {column} = ? WHERE k = 1", text)
+        run(watched, session, "SELECT k FROM texts WHERE folded = ?", text)
+        for pattern in text, "%" + "b," * 60 + "%":
+            run(watched, session, "SELECT k FROM texts WHERE split LIKE ?", pattern)
+
+
 def main():
     with watched_node(sys.argv[1]) as watched:
         session = connect(watched.node)
@@ -82,6 +97,7 @@ def main():
         assert run(watched, session, f"SELECT k FROM a_varint WHERE k IN ({','.join('1' * 100000)})", prepared=True)
         batch = f"INSERT INTO a_varint (k, v) VALUES (4, {'9' * 9000}) " * 110
         assert run(watched, session, f"BEGIN BATCH {batch} APPLY BATCH", prepared=True)
+        check_analyzers(watched, session)
         session.cluster.shutdown()
 
 

@@ -111,7 +111,8 @@ static bool derive_row(struct cql_views *views, const struct kept_view *kept, co
     scope.context.arena = arena;
     scope.row = row.cells;
     *out = (struct view_change){0};
-    if (cql_row_is_live(views->base, &row) && !is_selected(&scope, kept, &selected)) return false;
+    if (stored == NULL || !cql_row_is_live(views->base, &row)) return true;
+    if (!is_selected(&scope, kept, &selected)) return false;
     if (!selected) return true;
     struct bytes *key = ARENA_ARRAY(arena, struct bytes, table->key_count);
     struct value *values = out->values = ARENA_ARRAY(arena, struct value, STORED_CELLS + table->column_count);
