@@ -89,13 +89,13 @@ enum status access_check(const struct access *access, struct principal principal
         return error_set(
             err, ST_DENIED,
             "the rights of '%s' are lent only within database '%s', whose administrators can change its code",
-            access_name(access, principal), principal.only_database);
+            principal.is_node ? "a job" : access_name(access, principal), principal.only_database);
     struct buf needed = {0};
     privileges_describe(privileges, &needed);
     bool named = object.name != NULL && object.name[0] != 0;
-    error_set(err, ST_DENIED, "user '%s' lacks the grant '%.*s' on the %s%s%.100s%s",
-              principal.is_node ? "(job)" : access_name(access, principal), (int)needed.n, (const char *)needed.p,
-              object_type_name(object.type), named ? " '" : "", named ? object.name : "", named ? "'" : "");
+    error_set(err, ST_DENIED, "user '%s' lacks the grant '%.*s' on the %s%s%.100s%s", access_name(access, principal),
+              (int)needed.n, (const char *)needed.p, object_type_name(object.type), named ? " '" : "",
+              named ? object.name : "", named ? "'" : "");
     buf_deinit(&needed);
     return ST_DENIED;
 }

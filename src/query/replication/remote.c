@@ -13,8 +13,9 @@
 #include "query/catalog/txn.h"
 #include "query/format/pg_message.h"
 
-#define POLL_NS (100 * NS_PER_MS) /* how soon a cancel ends a wait */
-#define NEVER   UINT64_MAX
+#define POLL_NS  (100 * NS_PER_MS) /* how soon a cancel ends a wait */
+#define PROBE_NS (10 * NS_PER_S)
+#define NEVER    UINT64_MAX
 
 enum { READ_AHEAD_BYTES = 1 << 20, RESULT_BYTES_MAX = 256 << 20, UNSENT_BYTES_MAX = 64 << 10 };
 
@@ -29,6 +30,7 @@ struct remote {
     bool paused;
     char lost[200]; /* why; empty while it is connected */
     uint64_t deadline_ns;
+    uint64_t probe_at_ns; /* 0: the server would not understand a probe now */
     unsigned version;
 };
 
@@ -59,18 +61,29 @@ static void on_connected(struct env_stream *stream, void *ctx, enum status st)
     if (st != ST_OK) on_closed(stream, ctx, st, "nothing listens there, or there is no such name");
 }
 
+/* A query may rightly take hours, but a server that has lost its power says nothing either. Sending it something shows
+ * which it is: one that lives ignores a Flush, and TCP gives up on one that does not. */
+static void probe_if_silent(struct remote *r, uint64_t now)
+{
+    if (r->probe_at_ns == 0 || now < r->probe_at_ns) return;
+    r->probe_at_ns = now + PROBE_NS;
+    if (env_stream_queued(r->stream) == 0) env_stream_write(r->stream, BYTES_LIT("H\0\0\0\4"));
+}
+
 /* Adds to `input`, unless the time passes first. */
 static bool receive(struct remote *r, uint64_t until_ns, bool *out_more, struct sql_error *err)
 {
     for (uint64_t now; r->arrived.n == 0 && r->lost[0] == 0 && (now = now_ns(r)) < until_ns;) {
         if (r->txn != NULL && !sql_txn_poll(r->txn, err)) return false;
         if (r->arrived.n != 0 || r->lost[0] != 0) break;
+        probe_if_silent(r, now);
         r->waiting = fiber_current();
         fiber_suspend_for(MIN(until_ns - now, POLL_NS));
         r->waiting = NULL;
     }
     *out_more = r->arrived.n != 0;
     if (!*out_more) return r->lost[0] == 0 || sql_fail(err, "08006", "the source is lost: %s", r->lost);
+    if (r->probe_at_ns != 0) r->probe_at_ns = now_ns(r) + PROBE_NS;
     if (r->taken != 0) buf_consume(&r->input, r->taken);
     r->taken = 0;
     buf_put_bytes(&r->input, buf_view(&r->arrived));
@@ -378,6 +391,7 @@ static bool read_answer(struct remote *r, bool copies, struct arena *arena, stru
     struct sql_error later;
     for (bool ok = true; await_message(r, &message, ok ? err : &later);) {
         if (message.type == 'Z') return ok && (!copies || broke_protocol(err));
+        if (message.type == 'W') r->probe_at_ns = 0; /* the reader of a stream sends its own messages */
         if (message.type == 'H' || message.type == 'W') return ok && (copies || broke_protocol(err));
         if (ok && message.type == 'E') ok = take_error(message.body, err);
         if (ok && message.type == 'D' && rows != NULL) ok = take_row(message.body, arena, rows, err);
@@ -386,17 +400,23 @@ static bool read_answer(struct remote *r, bool copies, struct arena *arena, stru
     return false;
 }
 
+static void send_query(struct remote *r, const char *sql)
+{
+    send_message(r, 'Q', bytes_of(sql, strlen(sql) + 1));
+    r->probe_at_ns = now_ns(r) + PROBE_NS;
+}
+
 bool remote_query(struct remote *r, const char *sql, struct arena *arena, struct remote_rows *out,
                   struct sql_error *err)
 {
     if (out != NULL) *out = (struct remote_rows){0};
-    send_message(r, 'Q', bytes_of(sql, strlen(sql) + 1));
+    send_query(r, sql);
     return read_answer(r, false, arena, out, err);
 }
 
 bool remote_copy_begin(struct remote *r, const char *sql, struct sql_error *err)
 {
-    send_message(r, 'Q', bytes_of(sql, strlen(sql) + 1));
+    send_query(r, sql);
     return read_answer(r, true, NULL, NULL, err);
 }
 
