@@ -1,13 +1,15 @@
 #!/usr/bin/python3
 """Queries that read many rows: TPC-H beside PostgreSQL, a scan beside RocksDB's iterator, and a sort that spills.
 
-    bench/analytics.py build/cairn [--tpch DIR [--larger DIR] [--duckdb PYTHON] [--plain]] [--only tpch scan sort]
+    bench/analytics.py build/cairn [--tpch DIR [--larger DIR] [--duckdb PYTHON] [--plain] [--pgbench]]
+                       [--only tpch scan sort]
 
 DIR holds what the public TPC-H kit makes: dss.ddl, the .tbl files, and qgen's queries as 1.sql to 22.sql. Both servers
 get the primary keys, and PostgreSQL also indexes on foreign keys. All queries run three times while about 500 rows a
 second change, and the last pass counts. Then both get the same changes, and their answers must be equal.
 PYTHON is an interpreter that has DuckDB, whose tables do not change. With --plain, Cairn's tables have no options.
-The data of --larger is for Cairn alone. `scan` needs scan_bench beside the binary.
+--pgbench adds pgbench's 99th percentile, alone and beside the queries. The data of --larger is for Cairn alone.
+`scan` needs scan_bench beside the binary.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -134,6 +136,26 @@ def duckdb_times(python: Path, directory: Path) -> list[float]:
         return times
 
 
+def pgbench_beside(port: int, connection: Any, directory: Path) -> None:
+    command = ["pgbench", "-h", "127.0.0.1", "-p", str(port), "-U", "cairn"]
+    subprocess.run([*command, "-i", "-I", "dtGp", "-s", "4", "cairn"], check=True, capture_output=True)
+    percentiles = []
+    for has_reports in (False, True):
+        with tempfile.TemporaryDirectory() as logs:
+            with subprocess.Popen([*command, "-n", "-c", "4", "-T", "15", "-M", "prepared", "-l", "cairn"], cwd=logs,
+                                  stdout=subprocess.DEVNULL) as clients:
+                for number in itertools.cycle(range(1, 23)):
+                    if not has_reports or clients.poll() is not None:
+                        break
+                    run(connection, query_text(directory, number))
+            if clients.returncode != 0:
+                sys.exit("pgbench failed")
+            times = sorted(int(line.split()[2]) for log in Path(logs).iterdir() for line in log.open())
+            percentiles.append(times[len(times) * 99 // 100] / 1000)
+    alone, beside = percentiles
+    print(f"pgbench's p99: {alone:.1f} ms, beside reports {beside:.1f} ms, ratio {beside / alone:.2f}", flush=True)
+
+
 def three_nodes(options: argparse.Namespace) -> Cluster:
     return Cluster(options.cairn, 3, ("--shards", "1", "--memory", "3GiB", *PATIENT))
 
@@ -150,6 +172,8 @@ def tpch(options: argparse.Namespace) -> None:
             while changes.count < max(other.count for _, other in servers):
                 changes.apply_next(connection)
         ours, theirs = ([rows for _, rows in run_queries(connection, options.tpch)] for connection, _ in servers)
+        if options.pgbench:
+            pgbench_beside(cluster.port, servers[0][0], options.tpch)
     if options.duckdb is not None:
         times["DuckDB"] = duckdb_times(options.duckdb, options.tpch)
     for i in range(22):
@@ -209,6 +233,7 @@ def main() -> None:
     parser.add_argument("--tpch", type=Path)
     parser.add_argument("--larger", type=Path)
     parser.add_argument("--duckdb", type=Path)
+    parser.add_argument("--pgbench", action="store_true")
     parser.add_argument("--plain", action="store_true")
     parser.add_argument("--only", nargs="+", choices=parts, default=list(parts))
     options = parser.parse_args()

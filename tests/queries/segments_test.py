@@ -100,7 +100,10 @@ def narrowed_subqueries(pair):
     for result, is_narrowed in [("0.5 * avg(id)", True), ("9000 / (count(*) - 1)", False)]:
         pair.both(query.format(result) + " ORDER BY 1")
         assert ("Semi Join" in str(pair.own("EXPLAIN " + query.format(result)))) == is_narrowed
-    pair.own("SET enable_nestloop = off")
+    pair.own("SET enable_hashjoin = off; SET cairn.distribute = never")  # a lookup join behind many small batches
+    pair.both("SELECT count(*), sum(b.id), max(a.page) FROM large a JOIN large b ON b.id = a.id + 1 "
+              "WHERE a.id + 0 IN (SELECT g * 13 FROM generate_series(1, 900) g) OR a.kind = 9")
+    pair.own("RESET enable_hashjoin; SET enable_nestloop = off")
 
     def rows_scanned():
         plan = str(pair.own("EXPLAIN ANALYZE SELECT count(*) FROM large JOIN kinds k ON id = k.kind"))

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "model/result.h"
 #include "model/txn/txn_changed.h"
-#include "model/txn/txn_op.h"
+#include "model/txn/txn_written.h"
 #include "model/view/memory_view.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -18,6 +18,7 @@ static struct op next_op(struct reader *in, const struct point *at, struct buf *
     header.flags = reader_u8(in);
     header.flags |= (uint32_t)reader_u8(in) << 8;
     if (opcode == TXN_OP_VERSIONS && header.flags & 1u << 15) opcode = TXN_OP_CHANGED; /* which lies apart */
+    if (opcode == TXN_OP_TIME && header.flags & 1u << 15) opcode = TXN_OP_WRITTEN;
     size_t length = reader_u8(in);
     buf_clear(body);
     if (header.attempt != 0) txn_header_put(&header, body); /* otherwise the header is arbitrary too */

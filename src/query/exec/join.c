@@ -14,9 +14,10 @@
 
 #define DIVISIONS_MAX 5 /* a part that is still too large has too many rows of one key */
 
-/* Left rows that were read before the table was filled. */
+/* Left rows that were read before they are joined. */
 struct rows_ahead {
-    struct row_table *table; /* NULL: none were */
+    struct row_table *table; /* NULL until some are */
+    bool has_rows;           /* in the table, or in `last` */
     size_t given;
     struct batch last; /* the input's own, which did not fit */
     struct arena arena;
@@ -39,7 +40,7 @@ struct join_state {
     bool row_matched;   /* left_row has had a match in an earlier batch of pairs */
     bool left_ended;
     size_t unmatched_position;
-    size_t ask;
+    size_t ask, lookups;
     struct spill_parts parts;
     /* Of a lateral join, whose `left` is one row of this batch. */
     struct batch lateral_batch;
@@ -88,11 +89,11 @@ static bool join_start(struct exec_operator *op)
     /* Right rows that depend on no outer column are the same in each run. */
     state->filled &= plan->inputs[1]->outer.count == 0 && !plan->inputs[1]->is_volatile && !keeps_right(plan);
     for (size_t k = 0; k < state->key_count; k++) state->filled &= plan->exprs.items[2 * k + 1]->columns.count == 0;
-    state->left.count = state->left_row = state->unmatched_position = state->ask = 0;
+    state->left.count = state->left_row = state->unmatched_position = state->ask = state->lookups = 0;
     state->outer_rows.row = state->outer_rows.count = 0;
     state->left_ended = false;
     if (state->ahead.table != NULL) row_table_clear(state->ahead.table);
-    state->ahead.table = NULL;
+    state->ahead.has_rows = false;
     return true;
 }
 
@@ -108,15 +109,15 @@ static bool eval_keys(struct join_state *state, size_t side, const struct batch 
 static bool pull_left(struct join_state *state, size_t wanted, struct batch *out)
 {
     struct rows_ahead *ahead = &state->ahead;
-    if (ahead->table != NULL && ahead->given < ahead->table->count) {
+    if (ahead->has_rows && ahead->given < ahead->table->count) {
         arena_reset(&ahead->arena);
         out->columns = ARENA_ARRAY(&ahead->arena, const struct value *, state->left_width);
         row_table_give(ahead->table, state->left_width, &ahead->given, wanted, &ahead->arena, out);
         return true;
     }
-    if (ahead->table == NULL) return spill_parts_input(&state->base, &state->parts, 0, state->left_width, wanted, out);
+    if (!ahead->has_rows) return spill_parts_input(&state->base, &state->parts, 0, state->left_width, wanted, out);
     row_table_clear(ahead->table);
-    ahead->table = NULL;
+    ahead->has_rows = false;
     *out = ahead->last;
     return true;
 }
@@ -131,18 +132,21 @@ static size_t batch_bytes(const struct batch *batch, size_t width)
     return bytes;
 }
 
-/* Stops early, with rows in ahead.last, if they are more than was expected or than fit. */
-static bool read_left_ahead(struct join_state *state)
+/* Stops at a batch of batch_rows_max, beyond rows_max, and if memory is short. That batch, or the end, is then in ahead.last. */
+static bool read_left_ahead(struct join_state *state, double rows_max, size_t batch_rows_max)
 {
     struct exec_operator *op = &state->base;
     struct rows_ahead *ahead = &state->ahead;
-    struct row_table *table = ahead->table = row_table_new(op->execution, state->left_width, 0);
+    if (ahead->table == NULL) ahead->table = row_table_new(op->execution, state->left_width, 0);
+    struct row_table *table = ahead->table;
     table->memory_kind = MEMORY_SPILLABLE;
+    ahead->has_rows = true;
+    ahead->given = 0;
     for (;;) {
         if (!exec_input(op, 0, BATCH_ROWS, &ahead->last)) return false;
-        size_t bytes = table->arena.bytes + batch_bytes(&ahead->last, state->left_width);
-        if (ahead->last.count == 0 || (double)table->count > op->plan->inputs[1]->rows / 2 ||
-            bytes > op->execution->memory.bytes_max / 8 || row_table_is_full(table))
+        if (ahead->last.count == 0 || ahead->last.count >= batch_rows_max || (double)table->count > rows_max ||
+            table->arena.bytes + batch_bytes(&ahead->last, state->left_width) > op->execution->memory.bytes_max / 8 ||
+            row_table_is_full(table))
             return true;
         if (!row_table_add_batch(table, &ahead->last, NULL)) return false;
     }
@@ -158,7 +162,7 @@ static bool filter_right_scan(struct join_state *state)
         const struct expr *own = expr_strip_casts(plan->exprs.items[2 * k]);
         struct key_filter filter;
         if (own->kind != EXPR_INPUT || !key_filter_find(op, 1, k, &filter)) continue;
-        if (!state->has_filtered && !read_left_ahead(state)) return false;
+        if (!state->has_filtered && !read_left_ahead(state, plan->inputs[1]->rows / 2, SIZE_MAX)) return false;
         state->has_filtered = true;
         const struct row_table *table = state->ahead.table;
         struct filter_keys keys = {NULL, table->rows, (size_t)own->slot, table->count};
@@ -338,6 +342,10 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     if (state->ask == 0 && wanted >= BATCH_ROWS && !filter_right_scan(state)) return false;
+    /* Each batch costs a lookup join a round trip, so once it has had two, it puts small ones together. */
+    if (plan->method == JOIN_LOOKUP && ++state->lookups > 2 && wanted >= BATCH_ROWS && !plan->is_volatile &&
+        !state->ahead.has_rows && !read_left_ahead(state, 4 * BATCH_ROWS, BATCH_ROWS / 4))
+        return false;
     state->ask = state->ask == 0 ? wanted : MAX(wanted, exec_ask_more(plan, state->ask));
     if (!(plan->method == JOIN_LATERAL ? next_lateral_row(state) : pull_left(state, state->ask, &state->left)))
         return false;

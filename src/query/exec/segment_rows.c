@@ -218,15 +218,32 @@ static bool apply_to_batch(struct exec_operator *op, struct segment_rows *state,
     return true;
 }
 
-bool segment_rows_next(struct exec_operator *op, struct segment_rows *state, size_t wanted, struct batch *out)
+/* Takes up to `wanted` rows, and leaves the numbers of those that pass at `rows`, which is not above state->rows. */
+static bool take_passing(struct exec_operator *op, struct segment_rows *state, size_t wanted, uint32_t *rows,
+                         struct batch *out)
 {
-    uint32_t *rows = state->rows;
     out->count = MIN(wanted, state->count);
+    if (rows != state->rows) memmove(rows, state->rows, out->count * sizeof *rows);
     state->rows += out->count;
     state->count -= out->count;
     forget_columns(op, out);
     for (size_t i = 0; i < state->condition_count && out->count != 0; i++)
         if (!state->conditions[i].is_done && !apply_to_batch(op, state, &state->conditions[i], rows, out)) return false;
+    return true;
+}
+
+bool segment_rows_next(struct exec_operator *op, struct segment_rows *state, size_t wanted, struct batch *out)
+{
+    uint32_t *rows = state->rows;
+    if (!take_passing(op, state, wanted, rows, out)) return false;
+    /* The operators above pay for each batch, so one of which little is left is filled up. */
+    while (wanted == BATCH_ROWS && !op->plan->is_volatile && out->count < wanted / 2 && state->count != 0) {
+        size_t count = out->count;
+        arena_reset(&op->scratch);
+        if (!take_passing(op, state, wanted - count, rows + count, out)) return false;
+        forget_columns(op, out);
+        out->count += count;
+    }
     for (size_t c = 0; c < op->plan->width && out->count != 0; c++)
         if (op->is_picked[c]) unpack(op, state, c, rows, out);
     return true;

@@ -15,6 +15,8 @@
 #define RANGE_FRACTION        0.3
 #define BETWEEN_FRACTION      0.005 /* lie between two bounds that are not known */
 #define PAIRED_CONDITIONS_MAX 32
+#define LETTER_FRACTION       0.55
+#define PATTERN_FRACTION_MIN  0.02
 #define OTHER_FRACTION        0.25
 #define UNSEEN_FRACTION       0.0001 /* of rows may have a value that the sample lacks */
 #define BEYOND_FRACTION       0.001  /* of rows may lie beyond the sample's least or greatest value */
@@ -259,6 +261,19 @@ static double prefix_fraction(struct planner *planner, const struct expr *like, 
     return range.from < 0 || range.to < 0 ? -1 : range_fraction(range);
 }
 
+/* Of `x LIKE '%abc%'`, by the number of its letters; of any other function, a guess. */
+static double pattern_fraction(const struct expr *call)
+{
+    const char *name = call->function->name + (call->function->name[0] == '!');
+    if (strncmp(name, "~~", 2) != 0 || call->arg_count != 2 || call->args[1]->kind != EXPR_CONSTANT)
+        return OTHER_FRACTION;
+    struct bytes pattern = value_view(call->args[1]->value);
+    double result = 1;
+    for (size_t i = 0; i < pattern.n && result > PATTERN_FRACTION_MIN; i++)
+        if (pattern.p[i] != '%' && pattern.p[i] != '_') result *= LETTER_FRACTION;
+    return fmin(result, OTHER_FRACTION);
+}
+
 /* ---- conditions ---- */
 
 static double equal_fraction(struct planner *planner, const struct expr *comparison, struct column_set own)
@@ -372,7 +387,7 @@ static double fraction(struct planner *planner, const struct expr *expr, struct 
     case COMPARE_NONE:
         result = prefix_fraction(planner, expr, own);
         if (result >= 0) return result;
-        return expr->function->name[0] == '!' ? 1 - OTHER_FRACTION : OTHER_FRACTION;
+        return expr->function->name[0] == '!' ? 1 - pattern_fraction(expr) : pattern_fraction(expr);
     case COMPARE_EQ: return equal_fraction(planner, expr, own);
     case COMPARE_NE:
         result = 1 - equal_fraction(planner, expr, own);

@@ -53,6 +53,7 @@ static struct expr *finish_subquery(void *context, struct expr *expr)
     struct goal goal = {.rows = subquery->kind == SUBQUERY_EXISTS ? 1 : 0};
     double enclosing_runs = finisher->runs, runs = finisher->planner.runs;
     finisher->runs = subquery->outer.count != 0 ? runs : 1;
+    finisher->planner.runs = finisher->runs;
     struct plan *physical = optimize(&finisher->planner, subquery->plan, (struct expr_list){0}, goal);
     subquery->finished = finish_query(finisher, physical, subquery->results, &subquery->result_slots);
     finisher->runs = enclosing_runs;

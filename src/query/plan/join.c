@@ -5,6 +5,7 @@
 #include "query/plan/planner_internal.h"
 
 #define UNMATCHED_FRACTION_MIN 0.001
+#define RUNS_WORTH_HASHING     50
 #define LATERALS_MAX           4 /* of one side */
 
 struct lateral_plan {
@@ -155,6 +156,15 @@ static void consider_lateral(struct planner *planner, enum join_kind kind, doubl
                                        .rows = choice->rows, .cost = cost, .fanout = choice->fanout};
 }
 
+/* In a subquery that runs often, a hash join fills its table only once, while a lookup costs a round trip in each run. */
+static bool is_kept_between_runs(const struct planner *planner, enum join_kind kind, double left_rows,
+                                 const struct plan *right)
+{
+    return planner->runs >= RUNS_WORTH_HASHING && !planner->no_kept_rows && kind != JOIN_FULL &&
+           left_rows < RUNS_WORTH_HASHING && right->outer.count == 0 && !right->is_volatile &&
+           fits_in_memory(planner, right->rows);
+}
+
 struct join_choice choose_join(struct planner *planner, enum join_kind kind, double left_rows,
                                struct column_set left_columns, struct join_side *right, struct expr_list conditions)
 {
@@ -190,6 +200,9 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
                            right->physical->scan->caching != NOT_CACHED;
         choice.cost = right->physical->cost + fmin(left_rows, right_rows) * COST_KEPT_ROW +
                       fmax(left_rows, right_rows) * (is_filtered ? COST_CACHED_ROW : COST_OPERATOR);
+        if (choice.keys.count != 0 && is_kept_between_runs(planner, kind, left_rows, right->physical))
+            choice.cost = fmin(choice.cost, (right->physical->cost + right_rows * COST_KEPT_ROW) / planner->runs +
+                                                left_rows * COST_OPERATOR);
         if (choice.keys.count != 0 && planner->settings->hash_join_disabled) choice.cost += COST_DISABLED;
         if (choice.keys.count != 0 && kind != JOIN_FULL) consider_lookup(planner, left_rows, right, &choice);
     }

@@ -238,6 +238,7 @@ static struct plan *rows_that_ask(struct region *region, size_t member)
     struct expr_list conditions = {0};
     add_repeatable(builder, own->side.conditions, plan->outputs, &conditions);
     for (size_t i = 0; i < own->links.count; i++) {
+        ASSERT(region->links != NULL);
         struct link *link = &region->links[own->links.ids[i]];
         const struct join_side *other =
             &region->members[link->members.ids[(size_t)link->members.ids[0] == member]].side;

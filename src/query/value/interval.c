@@ -31,6 +31,10 @@ enum time_unit time_unit_find(struct bytes word)
     if (word.n == 0 || word.n > sizeof spelling - 3 || memchr(word.p, ' ', word.n) != NULL) return UNIT_NONE;
     for (size_t i = 0; i < word.n; i++) spelling[i + 1] = (char)ascii_lower(word.p[i]);
     spelling[word.n + 1] = ' ';
+    /* extract() comes here for each row, mostly with a first spelling. */
+    for (enum time_unit first = UNIT_MICROSECOND; first < UNIT_NONE; first++)
+        if (units[first].spellings[1] == spelling[1] && strncmp(units[first].spellings, spelling, word.n + 2) == 0)
+            return first;
     enum time_unit unit = UNIT_MICROSECOND;
     while (unit < UNIT_NONE && strstr(units[unit].spellings, spelling) == NULL) unit++;
     return unit;
