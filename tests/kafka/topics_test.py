@@ -1,5 +1,6 @@
 """Single requests: old versions, idempotence, waiting, times, retention, compaction, bad input, SQL and backups."""
 # SPDX-License-Identifier: Apache-2.0
+import io
 import json
 import struct
 import subprocess
@@ -7,13 +8,15 @@ import sys
 
 import psycopg2
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
-from kafka.protocol.admin import ApiVersionRequest, DeleteGroupsRequest, DeleteTopicsRequest, DescribeGroupsRequest
+from kafka.protocol.admin import (ApiVersionRequest, DeleteGroupsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
+                                  DescribeGroupsRequest)
 from kafka.protocol.commit import OffsetCommitRequest, OffsetFetchRequest
 from kafka.protocol.fetch import FetchRequest
 from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest, SyncGroupRequest
 from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.offset import OffsetRequest
 from kafka.protocol.produce import ProduceRequest
+from kafka.protocol.types import String
 from kafka.record.legacy_records import LegacyRecordBatchBuilder
 from kafka.record.util import calc_crc32c
 from kafka_client import Connection, batch, kcat, records_in
@@ -174,6 +177,59 @@ def a_member_vanishes(client):
     assert committed() == []
 
 
+def a_static_member_restarts(client, port):
+    """In version 5 of JoinGroup and 3 of Heartbeat, which kafka-python lacks."""
+    def begin_join(connection, instance, member=""):
+        metadata = struct.pack(">hi", 0, 1) + string("once")
+        connection.send_body(11, 5, string("static") + struct.pack(">ii", 600000, 600000) + string(member)
+                             + string(instance) + string("consumer") + struct.pack(">i", 1) + string("range")
+                             + struct.pack(">i", len(metadata)) + metadata)
+
+    def joined(connection):
+        body = io.BytesIO(connection.receive_body())
+        _, error, generation = struct.unpack(">ihi", body.read(10))
+        assert error == 0
+        return generation, [String().decode(body) for _ in range(3)][2]
+
+    def heartbeat(member, instance):
+        client.send_body(12, 3, string("static") + struct.pack(">i", member[0]) + string(member[1]) + string(instance))
+        return client.receive_body()[-1]
+
+    def delete_offset(topic):
+        client.send_body(47, 0, string("static") + struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, 0))
+        return client.receive_body()[-1]
+
+    other = Connection(port)
+    begin_join(client, "a")
+    leader = joined(client)
+    begin_join(other, "b")
+    wait_until(lambda: heartbeat(leader, "a") == 27, "the group rebalances")
+    begin_join(client, "a", leader[1])
+    leader, former = joined(client), joined(other)
+    client.call(SyncGroupRequest[1]("static", *leader, [(former[1], b"share")]))
+    begin_join(other, "b")
+    restarted = joined(other)
+    assert client.call(SyncGroupRequest[1]("static", *restarted, [])).member_assignment == b"share"
+    assert [heartbeat(leader, "a"), heartbeat(restarted, "b"), heartbeat(former, "b")] == [0, 0, 82]
+    client.call(OffsetCommitRequest[2]("static", *leader, -1, [("once", [(0, 1, "")]), ("times", [(0, 1, "")])]))
+    assert [delete_offset("once"), delete_offset("times")] == [86, 0]
+    assert client.call(OffsetFetchRequest[3]("static", None)).topics == [("once", [(0, 1, "", 0)])]
+
+
+def settings_change_one_by_one(client):
+    def change(name, operation, value):
+        client.send_body(44, 0, struct.pack(">ib", 1, 2) + string("stamped") + struct.pack(">i", 1) + string(name)
+                         + bytes([operation]) + string(value) + b"\0")
+        error = client.receive_body()[9]
+        settings = client.call(DescribeConfigsRequest[0]([(2, "stamped", None)])).resources[0][-1]
+        return error, [value for _, value, _, is_default, _ in settings if not is_default]
+
+    assert change("cleanup.policy", 2, "compact") == (0, ["compact,delete", "LogAppendTime"])
+    assert change("cleanup.policy", 3, "delete") == (0, ["compact", "LogAppendTime"])
+    assert change("message.timestamp.type", 1, "") == (0, ["compact"])
+    assert change("cleanup.policy", 3, "compact") == change("retention.ms", 0, "soon") == (40, ["compact"])
+
+
 def sql_reads(client, port):
     session = psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname="cairn")
     session.autocommit = True
@@ -215,6 +271,12 @@ def sql_reads(client, port):
     assert sorted(rows(query)) == totals
     wait_until(lambda: sorted(rows("SELECT * FROM totals")) == totals, "the view has all records")
     wait_until(lambda: rows("SELECT skipped_rows FROM cairn.continuous_views") == [(3,)], "the bad ones are counted")
+    client.call(DeleteTopicsRequest[1](["sales"], 0))
+    client.create("sales", 3)
+    send(range(3))
+    rows("REFRESH MATERIALIZED VIEW totals")
+    send(range(3, 6))
+    wait_until(lambda: sorted(rows("SELECT * FROM totals")) == [("k0", 6), ("k1", 9)], "the view has begun anew")
 
 
 def backups_hold_topics(cluster, client):
@@ -242,6 +304,8 @@ def main():
         retention_and_compaction(client)
         bad_input(client, cluster.port)
         a_member_vanishes(client)
+        a_static_member_restarts(client, cluster.port)
+        settings_change_one_by_one(client)
         sql_reads(client, cluster.port)
         backups_hold_topics(cluster, client)
         cluster.nodes[0].stop()

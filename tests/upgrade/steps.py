@@ -5,6 +5,7 @@
     http METHOD PATH [BODY]             a request to the node's port
     cql STATEMENT                       a CQL statement
     mongo DATABASE JSON                 a MongoDB command
+    kafka VERB TOPIC [ARGUMENT …]       see kafka_steps.py
 
 Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
 """
@@ -21,6 +22,7 @@ from typing import Any, BinaryIO
 
 import bson
 from cluster import PATIENCE_SECONDS, Node
+from kafka_steps import kafka_step
 
 
 @dataclass(frozen=True)
@@ -139,7 +141,10 @@ def run_step(node: Node, step: str) -> Outcome:
         return run_dynamo(node, *words)
     if kind == "mongo":
         return run_mongo(node, *words)
-    assert kind == "http", f"a step begins with redis, cairn, cql, dynamo, mongo or http: {step}"
+    if kind == "kafka":
+        error, answer = kafka_step(node, *words)
+        return Outcome(f"error {error}" if error else "ok", error != 0, answer)
+    assert kind == "http", f"a step begins with redis, cairn, cql, dynamo, mongo, kafka or http: {step}"
     return run_http(node, *words)
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures kcat producing and consuming records of 1 KiB on three nodes, beside three synced appends of the same bytes.
 
-    bench/kafka.py build/cairn [--mib 256] [--partitions 4]
+    bench/topics.py build/cairn [--mib 256] [--partitions 4]
 
 The appends go to three files at once, a batch of 1 MiB at a time, which is also the size of kcat's batches.
 """
