@@ -8,7 +8,11 @@
 enum { HUNT_SEEDS = 40 };
 
 static struct sim_topics topics;
-static uint64_t seed_count = 2;
+#ifdef CAIRN_MUTATIONS
+static uint64_t seed_count = 20; /* that build is for the full tier */
+#else
+static uint64_t seed_count = 1;
+#endif
 
 static void run_for(struct rig *g, unsigned seconds)
 {

@@ -3,7 +3,7 @@
  *
  *   group    format u8 | state u8 | generation u32 | deadline_ms u64 | lp protocol type | lp protocol | lp leader | members
  *   member   lp id | lp instance id | lp client id | lp host | lp protocols | lp assignment | session timeout u32 |
- *            rebalance timeout u32 | seen_ms u64 | has joined u8 */
+ *            rebalance timeout u32 | seen_ms u64 | asked_ms u64 | has joined u8 */
 #include "wire/kafka/group.h"
 
 #include "base/mutation.h"
@@ -168,6 +168,7 @@ bool group_decode(struct arena *arena, struct bytes stored, uint64_t now_ms, str
         member->session_timeout_ms = reader_u32(&in);
         member->rebalance_timeout_ms = reader_u32(&in);
         member->seen_ms = reader_u64(&in);
+        member->asked_ms = reader_u64(&in);
         member->has_joined = reader_u8(&in) != 0;
     }
     if (!reader_done(&in) || format != FORMAT || state == GROUP_ABSENT || state > GROUP_STABLE) return false;
@@ -196,6 +197,7 @@ void group_encode(const struct group *group, struct buf *out)
         buf_put_u32(out, member->session_timeout_ms);
         buf_put_u32(out, member->rebalance_timeout_ms);
         buf_put_u64(out, member->seen_ms);
+        buf_put_u64(out, member->asked_ms);
         buf_put_u8(out, member->has_joined);
     }
 }
@@ -256,14 +258,17 @@ static bool changes_nothing(const struct group *group, const struct group_member
            bytes_equal(topics, subscription_of(group_metadata(group, member)));
 }
 
-enum kafka_error group_join(struct group *group, const struct kafka_message *request, struct bytes new_id,
-                            struct bytes host, int32_t *out_generation)
+enum kafka_error group_join(struct group *group, const struct kafka_message *request, const struct group_joiner *joiner,
+                            int32_t *out_generation)
 {
     struct group_member *member = find_instance(group, request->instance_id);
     bool is_new = request->member_id.n == 0;
     enum kafka_error error = check_join(group, request);
     if (error == KAFKA_OK && !is_new) error = identify(group, request->member_id, request->instance_id, &member);
     if (error != KAFKA_OK) return error;
+    /* A request that was held up on one node must not act after the member has joined through another: by now it may own
+     * partitions again, and joining says that it has let go of them. */
+    if (member != NULL && joiner->asked_ms < member->asked_ms) return KAFKA_COORDINATOR_NOT_AVAILABLE;
     struct bytes protocols = encode_protocols(group->arena, request);
     if (first_common(group, protocols, member).p == NULL) return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     bool keeps_generation = member != NULL && changes_nothing(group, member, protocols, is_new);
@@ -273,9 +278,10 @@ enum kafka_error group_join(struct group *group, const struct kafka_message *req
         member = &group->members[group->member_count++];
         member->instance_id = request->instance_id;
     }
-    if (is_new) member->id = new_id;
+    if (is_new) member->id = joiner->new_id;
     member->client_id = bytes_of(request->client_id.p, MIN(request->client_id.n, (size_t)NAME_BYTES_MAX));
-    member->host = host;
+    member->host = joiner->host;
+    member->asked_ms = joiner->asked_ms;
     member->protocols = protocols;
     member->session_timeout_ms = (uint32_t)request->session_timeout_ms;
     member->rebalance_timeout_ms = (uint32_t)(request->rebalance_timeout_ms > 0 ? request->rebalance_timeout_ms

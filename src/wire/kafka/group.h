@@ -24,8 +24,9 @@ struct group_member {
     struct bytes protocols; /* by preference, each: lp name, lp metadata */
     struct bytes assignment;
     uint32_t session_timeout_ms, rebalance_timeout_ms;
-    uint64_t seen_ms; /* it may lag by a third of the session's timeout, so that few heartbeats cause a write */
-    bool has_joined;  /* while JOINING */
+    uint64_t seen_ms;  /* it may lag by a third of the session's timeout, so that few heartbeats cause a write */
+    uint64_t asked_ms; /* when its latest JoinGroup arrived */
+    bool has_joined;   /* while JOINING */
 };
 
 struct group {
@@ -50,9 +51,15 @@ struct bytes group_metadata(const struct group *group, const struct group_member
 /* True also if the members are not consumers, whose subscriptions can't be read. */
 bool group_subscribes_to(const struct group *group, struct bytes topic);
 
-/* `new_id` is for a member that has none. Its answer is due once the generation has reached *out_generation. */
-enum kafka_error group_join(struct group *group, const struct kafka_message *request, struct bytes new_id,
-                            struct bytes host, int32_t *out_generation);
+struct group_joiner {
+    struct bytes new_id; /* for a member that has none */
+    struct bytes host;
+    uint64_t asked_ms; /* when the request arrived */
+};
+
+/* Its answer is due once the generation has reached *out_generation. */
+enum kafka_error group_join(struct group *group, const struct kafka_message *request, const struct group_joiner *joiner,
+                            int32_t *out_generation);
 /* Its answer is due once the state is STABLE; until then, repeat it. */
 enum kafka_error group_sync(struct group *group, const struct kafka_message *request);
 enum kafka_error group_heartbeat(struct group *group, const struct kafka_message *request);

@@ -95,7 +95,7 @@ int16_t kafka_call_group(struct group_call *call)
 
 struct member_call {
     struct kafka_request *request;
-    struct bytes new_id, host;
+    struct group_joiner joiner;
     int32_t due_generation;
     bool is_due;
     struct group seen; /* by the last step */
@@ -135,7 +135,7 @@ static struct kafka_array list_members(struct kafka_request *request, const stru
 static enum kafka_error join(struct group *group, void *ctx)
 {
     struct member_call *call = ctx;
-    return group_join(group, &call->request->message, call->new_id, call->host, &call->due_generation);
+    return group_join(group, &call->request->message, &call->joiner, &call->due_generation);
 }
 
 /* A member may look only after the next rebalance has begun. It then gets its answer all the same, and is told when it syncs. */
@@ -149,7 +149,7 @@ static enum kafka_error await_generation(struct group *group, void *ctx)
 
 static enum kafka_error withdraw(struct group *group, void *ctx)
 {
-    return group_leave(group, ((struct member_call *)ctx)->new_id, BYTES_LIT(""));
+    return group_leave(group, ((struct member_call *)ctx)->joiner.new_id, BYTES_LIT(""));
 }
 
 static void name_new_member(struct member_call *call)
@@ -163,9 +163,11 @@ static void name_new_member(struct member_call *call)
            client_id.p[length] <= '~')
         length++;
     env_random(request->server->env, random, sizeof random);
-    call->new_id = bytes_str(arena_printf(&request->arena, "%.*s-%016llx%016llx", length, (const char *)client_id.p,
-                                          (unsigned long long)random[0], (unsigned long long)random[1]));
-    call->host = bytes_str(arena_printf(&request->arena, "/%.*s", (int)(colon != NULL ? colon - peer : 0), peer));
+    call->joiner.new_id = bytes_str(arena_printf(&request->arena, "%.*s-%016llx%016llx", length,
+                                                 (const char *)client_id.p, (unsigned long long)random[0],
+                                                 (unsigned long long)random[1]));
+    call->joiner.host = bytes_str(
+        arena_printf(&request->arena, "/%.*s", (int)(colon != NULL ? colon - peer : 0), peer));
 }
 
 void kafka_join_group(struct kafka_request *request)
@@ -174,10 +176,11 @@ void kafka_join_group(struct kafka_request *request)
     struct member_call call = {request};
     bool is_new = message->member_id.n == 0;
     name_new_member(&call);
+    call.joiner.asked_ms = data_wall_ms(request->server->options.data);
     message->generation = -1;
     message->error = take_step(&call, join);
     if (message->error != KAFKA_OK) return;
-    if (is_new) message->member_id = call.new_id;
+    if (is_new) message->member_id = call.joiner.new_id;
     message->error = repeat_until_due(&call, await_generation);
     if (message->error != KAFKA_OK) {
         if (!is_new) return;

@@ -27,8 +27,9 @@ static struct bytes act(struct arena *arena, struct bytes stored, uint64_t now_m
     struct buf out = {0};
     int32_t generation;
     ASSERT(group_decode(arena, stored, now_ms, &group));
-    struct bytes new_id = bytes_str(arena_printf(arena, "%llu", (unsigned long long)now_ms));
-    if (request->call == KAFKA_JOIN_GROUP) group_join(&group, request, new_id, BYTES_LIT("host"), &generation);
+    struct group_joiner joiner = {bytes_str(arena_printf(arena, "%llu", (unsigned long long)now_ms)), BYTES_LIT("host"),
+                                  now_ms};
+    if (request->call == KAFKA_JOIN_GROUP) group_join(&group, request, &joiner, &generation);
     if (request->call == KAFKA_SYNC_GROUP) group_sync(&group, request);
     if (request->call == KAFKA_HEARTBEAT) group_heartbeat(&group, request);
     if (request->call == KAFKA_LEAVE_GROUP) group_leave(&group, request->member_id, request->instance_id);
