@@ -50,6 +50,9 @@ def databases():
     check([(1,)], "app", "CREATE TABLE t AS SELECT 1", "TABLE t", database="shop")
     for database in ("shop", "postgres"):
         check([(database == "shop",)], "app", "SELECT pg_has_role('pg_database_owner', 'USAGE')", database=database)
+    check([(False, True)], "root", "CREATE ROLE apart NOINHERIT IN ROLE app",
+          "SELECT pg_has_role('apart', 'pg_database_owner', 'USAGE'),"
+          " pg_has_role('apart', 'pg_database_owner', 'MEMBER')", database="shop")
     check(None, "app", "CREATE DATABASE shadow TEMPLATE shop", "DROP DATABASE shadow", "DROP DATABASE IF EXISTS shadow")
     check("3D000", "app", "DROP DATABASE shadow")
     check("42P04", "app", "CREATE DATABASE other")

@@ -161,6 +161,21 @@ static bool find_object(struct question *question)
     }
 }
 
+/* Of this database, by SET ROLE. */
+static bool can_become_administrator(struct sql_txn *txn, const char *user)
+{
+    const struct access *access = data_access(txn->engine->options.data);
+    const struct policy *policy = access != NULL ? access_policy(access) : NULL;
+    for (size_t i = 0; policy != NULL && i < policy->grant_count; i++) {
+        const struct grant *grant = &policy->grants[i];
+        if (grant->type == ON_DATABASE && (grant->privileges & MAY_ADMINISTER) != 0 &&
+            strcmp(grant->name, sql_txn_database(txn)) == 0 &&
+            privileges_user_is_member(txn, user, policy_role(policy, grant->role_id)->name))
+            return true;
+    }
+    return false;
+}
+
 /* An administrator has every role, as a superuser does. */
 static bool holds(const struct question *question, unsigned privilege, bool to_grant)
 {
@@ -171,7 +186,8 @@ static bool holds(const struct question *question, unsigned privilege, bool to_g
                                                                                           question->role))
         return true;
     if (question->subject == OF_ROLE && !to_grant && strcmp(question->role, "pg_database_owner") == 0)
-        return (privileges_of_user(txn, question->user, question->target) & MAY_ADMINISTER) != 0;
+        return (privileges_of_user(txn, question->user, question->target) & MAY_ADMINISTER) != 0 ||
+               (privilege != MAY_CONNECT && can_become_administrator(txn, question->user));
     if (question->subject == OF_ROLE || (to_grant && question->subject == OF_DATABASE))
         return (privileges_of_user(txn, question->user, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER) != 0;
     if (routine != NULL && (routine->routine->restricted || to_grant))
