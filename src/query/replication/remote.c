@@ -62,12 +62,14 @@ static void on_connected(struct env_stream *stream, void *ctx, enum status st)
 }
 
 /* A query may rightly take hours, but a server that has lost its power says nothing either. Sending it something shows
- * which it is: one that lives ignores a Flush, and TCP gives up on one that does not. */
+ * which it is, as TCP gives up on one that is gone. PostgreSQL ignores CopyData between commands, but reads it while it
+ * creates a slot, so the probe is a standby's status that names no position. */
 static void probe_if_silent(struct remote *r, uint64_t now)
 {
+    static const uint8_t probe[39] = {'d', 0, 0, 0, 38, 'r'};
     if (r->probe_at_ns == 0 || now < r->probe_at_ns) return;
     r->probe_at_ns = now + PROBE_NS;
-    if (env_stream_queued(r->stream) == 0) env_stream_write(r->stream, BYTES_LIT("H\0\0\0\4"));
+    if (env_stream_queued(r->stream) == 0) env_stream_write(r->stream, bytes_of(probe, sizeof probe));
 }
 
 /* Adds to `input`, unless the time passes first. */
