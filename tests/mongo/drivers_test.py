@@ -69,7 +69,7 @@ def check_plans(db):
     same(plan({"p": {"$gte": 6}}), "FETCH p_1")
     same(plan({"p": {"$gte": 5}}), "COLLSCAN")
     same(plan({"$or": [{"a": 1}, {"p": 7}]}), "FETCH OR a_1_b_1 p_1")
-    same(plan({"a": {"$gt": 1}, "p": 7}, hint="a_1_b_1"), "FETCH a_1_b_1")
+    same(plan({"a": {"$gt": 1}, "p": 7}, hint="a_1_b_1"), "SORT FETCH a_1_b_1")  # into the order of the index
     fails(2, db.c.find_one, {}, hint="absent")
     db.c.insert_one({"a": 1, "b": [1, 2]})
     same(plan({"a": 1}, sort=[("b", -1)], limit=5), "SORT FETCH a_1_b_1")

@@ -234,6 +234,8 @@ def check_stages(db: Any) -> None:
     sums = {"$group": {"_id": "$team", "n": {"$sum": "$_id"}}}
     db.c.aggregate([sums, {"$out": "sums"}])
     fails(11000, db.c.aggregate, [{"$set": {"n": 1}}, {"$out": "sums"}])
+    twice = fails(11000, db.c.aggregate, [sums, {"$merge": {"into": "sums", "whenMatched": "fail"}}])
+    same(twice.details["keyPattern"], {"_id": 1})
     db.c.aggregate([sums, {"$merge": {"into": "sums", "whenMatched": [{"$set": {"n": {"$add": ["$n", "$$new.n"]}}}]}}])
     db.c.aggregate([{"$match": {"_id": 2}}, {"$project": {"_id": 0, "n": {"$literal": 18}, "boss": 1}},
                     {"$merge": {"into": "sums", "on": "n"}}])
@@ -248,6 +250,7 @@ def check_bounds(db: Any) -> None:
     db.c.create_index([("a", 1), ("b", -1)])
     same(within(min=(1, 2), max=(3, 2)), [12, 11, 23, 22, 21, 33])
     same(within(max=(1, 2)), [0, 13])
+    same(within(), [0, 13, 12, 11, 23, 22, 21, 33, 32, 31])
     db.c.insert_one({"_id": 1, "a": [0, 9], "b": 1})
     same(within(min=(3, 1), max=(9, 1)), [31])
     same(sorted(within(min=(3, 1))), [1, 31])
@@ -260,12 +263,18 @@ def check_clustered_collections(db: Any) -> None:
     same([dict(listed) for listed in db.c.list_indexes()], [{**index, "clustered": True}])
 
 
+def check_background_is_kept(db: Any) -> None:
+    db.c.create_index("a", background=True)
+    db.c.create_index("a")
+    same(db.c.index_information()["a_1"]["background"], True)
+
+
 def check_stable_api(db: Any) -> None:
     db.command("find", "c", apiVersion="1", apiStrict=True)
     fails(323, db.command, "distinct", "c", key="a", apiVersion="1", apiStrict=True)
     fails(322, db.command, "ping", apiVersion="2")
 
 
-CHECKS = [check_bounds, check_clustered_collections, check_stable_api,
+CHECKS = [check_bounds, check_clustered_collections, check_background_is_kept, check_stable_api,
           check_collations, check_text_search, check_places, check_hashed_and_wildcard_indexes, check_validators,
           check_views, check_capped_collections, check_expressions, check_stages]

@@ -3,7 +3,7 @@
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from bson import Timestamp
+from bson import Int64, Timestamp
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
 from features import CHECKS
 from language import fails, ids, same
@@ -78,6 +78,22 @@ def check_snapshot_reads(connections):
     fails(72, read, mine, "insert", {}, documents=[{}])
 
 
+def check_statements_at_once(connection):
+    """As Parse Server sends them."""
+    def run(name, value=1, **fields):
+        with connection.start_session() as own:
+            own._server_session.session_id = session.session_id
+            return (connection.admin if value == 1 else db).command(name, value, txnNumber=Int64(1), autocommit=False,
+                                                                    session=own, **fields)
+
+    db = connection.at_once
+    with connection.start_session() as session, ThreadPoolExecutor(8) as pool:
+        run("insert", "c", documents=[{}], startTransaction=True)
+        list(pool.map(lambda _: run("insert", "c", documents=[{}] * 50), range(16)))
+        run("commitTransaction")
+    same(db.c.count_documents({}), 801)
+
+
 def check_sessions(connection):
     db = connection.sessions
     with connection.start_session() as session:
@@ -103,4 +119,5 @@ with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as clus
     check_changed_options(connections)
     check_snapshot_reads(connections)
     check_sessions(connections[2])
+    check_statements_at_once(connect(cluster.port))
     check_score_of_another_id(connections[0].scores)

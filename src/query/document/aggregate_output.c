@@ -100,16 +100,29 @@ static struct bson merged(const struct output *output, struct bson old, struct b
     return document;
 }
 
+static void fail_matched(const struct output *output, struct bson document)
+{
+    struct doc_context *context = output->target->context;
+    struct doc_builder pattern = doc_begin(context, BSON_DOCUMENT), values = doc_begin(context, BSON_DOCUMENT);
+    for (size_t i = 0; i < output->on.count; i++) {
+        const char *path = bson_text(output->on.entries[i].value);
+        doc_put_integer(&pattern, path, 1);
+        doc_put(&values, path, doc_path_get(document, path));
+    }
+    doc_fail(context, DOC_DUPLICATE_KEY, "E11000 duplicate key error: $merge found a matching document");
+    context->duplicate_pattern = doc_end(&pattern);
+    context->duplicate_value = doc_end(&values);
+}
+
 static void merge_document(const struct output *output, struct bson document)
 {
     struct doc_context *context = output->target->context;
     struct bson old = find_match(output, document);
     const char *mode = old.type != BSON_MISSING ? mode_of(output->merge, "whenMatched", "merge")
                                                 : mode_of(output->merge, "whenNotMatched", "insert");
-    if (strcmp(mode, "fail") == 0)
-        doc_fail(context, old.type != BSON_MISSING ? DOC_DUPLICATE_KEY : DOC_NO_MERGE_MATCH,
-                 old.type != BSON_MISSING ? "E11000 duplicate key error: $merge found a matching document"
-                                          : "$merge could not find a matching document");
+    if (strcmp(mode, "fail") == 0 && old.type != BSON_MISSING) fail_matched(output, document);
+    else if (strcmp(mode, "fail") == 0)
+        doc_fail(context, DOC_NO_MERGE_MATCH, "$merge could not find a matching document");
     if (!doc_ok(context) || doc_name_in(mode, "keepExisting discard")) return;
     document = collection_prepare(context, old.type != BSON_MISSING ? merged(output, old, document) : document);
     if (!bytes_equal(old.data, document.data)) collection_write(output->target, old, document, false);

@@ -293,6 +293,7 @@ static bool is_new_index(struct collection *collection, const struct collection_
     for (size_t i = 0; i < collection->index_count; i++) {
         struct bson other = doc_path_set(context, collection->indexes[i].definition, "hidden",
                                          bson_get(index->definition, "hidden"));
+        other = doc_path_set(context, other, "background", BSON_NONE);
         struct bson other_name = bson_get(other, "name");
         if (bson_compare(other, index->definition) == 0) return false;
         other = doc_path_set(context, other, "expireAfterSeconds", bson_get(index->definition, "expireAfterSeconds"));
@@ -324,6 +325,10 @@ void collection_add_index(struct collection *collection, struct bson definition)
     if (index.type != INDEX_ORDINARY || index.collation != NULL || index.hidden)
         collection_require_version_3(context, "this kind of index");
     if (!doc_ok(context) || !is_new_index(collection, &index)) return;
+    /* It changes nothing, but dumps repeat it. An earlier release would take the index for a different one. */
+    if (index.keys == KEYS_EXACT && bson_get(definition, "background").type != BSON_MISSING)
+        index.definition = doc_path_set(context, index.definition, "background",
+                                        bson_bool(bson_is_true(bson_get(definition, "background"))));
     collection->indexes[collection->index_count++] = index;
     collection_save(collection);
     collection_build_index(collection, &index);

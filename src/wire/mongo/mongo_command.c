@@ -141,7 +141,7 @@ static void check_read_concern(struct mongo_command *command, const struct comma
     struct doc_context *context = &command->context;
     struct bson concern = command_field(command, "readConcern");
     const char *level = bson_text(bson_get(concern, "level"));
-    if (concern.type == BSON_MISSING) return;
+    if (concern.type == BSON_MISSING || kind->run == mongo_get_more) return; /* a cursor keeps its own */
     bool at_snapshot = mongo_reads_snapshot(command);
     doc_check_fields(context, concern, "readConcern",
                      at_snapshot ? "level afterClusterTime atClusterTime" : "level afterClusterTime");
@@ -289,6 +289,8 @@ struct bson mongo_command_reply(struct mongo_command *command)
     }
     if (may_pass && !command->in_transaction && command->name != NULL && strcmp(command->name, "getMore") == 0)
         doc_put_text(&labels, "", "ResumableChangeStreamError");
+    if (context->code == DOC_STREAM_FATAL || context->code == DOC_HISTORY_LOST)
+        doc_put_text(&labels, "", "NonResumableChangeStreamError");
     if (labels.count != 0) doc_put(&reply, "errorLabels", doc_end(&labels));
     mongo_put_times(command, &reply);
     return doc_end(&reply);

@@ -227,7 +227,8 @@ static bool follows_ids(struct collection *collection, const struct filter *filt
 {
     return !collection->is_view && !collection->is_capped && collection->natural_order >= 0 &&
            filter_near(filter) == NULL &&
-           (bson_count(order) == 0 || collation_is_simple(&collection->context->collation));
+           (bson_count(order) == 0 || (bson_count(order) == 1 && bson_number(bson_get(order, "_id")) == 1 &&
+                                       collation_is_simple(&collection->context->collation)));
 }
 
 static void read_page(struct mongo_command *command, void *ctx)
@@ -305,14 +306,33 @@ static bool reply_page(struct mongo_command *command, struct cursor *cursor)
     return true;
 }
 
+/* Without a sort order, a hinted index gives its own. */
+static bool follows_hint(const struct collection *collection, const struct filter *filter)
+{
+    const struct collection_index *hint = collection->hint;
+    return hint != NULL && hint->type == INDEX_ORDINARY && filter_near(filter) == NULL &&
+           collation_equal(hint->collation, &collection->context->collation);
+}
+
+/* A pattern may have any number for a direction. */
+static struct bson hinted_order(struct doc_context *context, struct bson pattern)
+{
+    struct doc_builder order = doc_begin(context, BSON_DOCUMENT);
+    for (struct bson_field field = bson_fields(pattern); bson_next(&field);)
+        doc_put_integer(&order, field.name, bson_number(field.value) < 0 ? -1 : 1);
+    return doc_end(&order);
+}
+
 struct selection mongo_selection_of(struct collection *collection, struct bson find)
 {
     struct doc_context *context = collection->context;
+    const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
     struct bson order = collection_order(collection, bson_get(find, "sort"));
-    if (collection_bound(collection, bson_get(find, "min"), bson_get(find, "max")) && bson_count(order) == 0)
-        order = collection_order(collection, collection->hint->pattern);
-    return (struct selection){filter_parse(context, bson_get(find, "filter")), order,
-                              doc_size(context, bson_get(find, "skip"), "skip"),
+    collection_bound(collection, bson_get(find, "min"), bson_get(find, "max"));
+    if (doc_ok(context) && bson_count(order) == 0 && collection->natural_order == 0 &&
+        !bson_is_true(bson_get(find, "tailable")) && follows_hint(collection, filter))
+        order = hinted_order(context, collection->hint->pattern);
+    return (struct selection){filter, order, doc_size(context, bson_get(find, "skip"), "skip"),
                               doc_size(context, bson_get(find, "limit"), "limit")};
 }
 
@@ -356,9 +376,7 @@ void mongo_find(struct mongo_command *command)
         doc_fail(context, DOC_FAILED_TO_PARSE, "Cannot set 'awaitData' without also setting 'tailable'");
     if (is_tailable && command->in_transaction)
         doc_fail(context, DOC_NOT_IN_TRANSACTION, "a transaction can't have a tailable cursor");
-    bool is_bounded = bson_count(command_field(command, "min")) + bson_count(command_field(command, "max")) != 0;
-    if (is_tailable ||
-        (!sorts && !is_bounded && !mongo_reads_snapshot(command) && (limit == 0 || limit > FIRST_BATCH_COUNT))) {
+    if (is_tailable || (!sorts && !mongo_reads_snapshot(command) && (limit == 0 || limit > FIRST_BATCH_COUNT))) {
         struct cursor *cursor = cursor_new(command);
         cursor->remaining = limit != 0 ? limit : SIZE_MAX;
         cursor->is_tailable = is_tailable;

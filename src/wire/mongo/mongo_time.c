@@ -44,7 +44,7 @@ void mongo_put_times(const struct mongo_command *command, struct doc_builder *re
 bool mongo_reads_snapshot(const struct mongo_command *command)
 {
     return strcmp(bson_text(bson_get(command_field(command, "readConcern"), "level")), "snapshot") == 0 &&
-           command_field(command, "autocommit").type == BSON_MISSING;
+           command_field(command, "autocommit").type == BSON_MISSING && strcmp(command->name, "getMore") != 0;
 }
 
 bool mongo_at_snapshot(struct mongo_command *command, void (*body)(struct mongo_command *command, void *ctx), void *ctx)

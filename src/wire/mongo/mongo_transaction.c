@@ -9,6 +9,7 @@ enum { SESSIONS_MAX = 100000, SESSION_ID_BYTES_MAX = 128 };
 #define IDLE_NS         (60 * NS_PER_S) /* then an open transaction is aborted */
 #define DESERTED_NS     (2 * NS_PER_S)  /* the same on a secondary: the driver has gone on with the new primary */
 #define LOCK_TIMEOUT_NS NS_PER_S
+#define TURN_TIMEOUT_NS (10 * NS_PER_S) /* for an earlier command of the same session */
 
 enum outcome { ABORTED, OPEN, COMMITTED, UNKNOWN };
 
@@ -137,6 +138,25 @@ static void refuse_ended(struct mongo_command *command, const struct mongo_trans
         settle_commit(command, number);
 }
 
+/* Programs send the statements of one transaction at once, on several connections, and MongoDB runs them in turn. The result is
+ * still in use if the wait was in vain. */
+static struct mongo_transaction *await_turn(struct mongo_command *command, bool create)
+{
+    struct mongo_transaction *transaction = find_session(command, create);
+    if (transaction == NULL || !transaction->in_use) return transaction;
+    struct data_session *waiter = mongo_open_session(command);
+    struct error err;
+    enum status st = ST_OK;
+    data_set_deadline(waiter, TURN_TIMEOUT_NS);
+    for (uint64_t pause_ns = NS_PER_MS; st == ST_OK && transaction != NULL && transaction->in_use;) {
+        st = data_sleep(waiter, pause_ns, &err);
+        pause_ns = MIN(2 * pause_ns, 20 * NS_PER_MS);
+        transaction = find_session(command, create); /* it may have expired meanwhile */
+    }
+    data_session_close(waiter);
+    return transaction;
+}
+
 struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
@@ -150,7 +170,7 @@ struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
         doc_fail(context, DOC_SHUTTING_DOWN, "the node is stopping");
         return NULL;
     }
-    struct mongo_transaction *transaction = find_session(command, starts);
+    struct mongo_transaction *transaction = await_turn(command, starts);
     if (transaction != NULL && transaction->in_use) {
         bool commits = strcmp(command->name, "commitTransaction") == 0;
         doc_fail(context, commits ? DOC_OUTCOME_UNKNOWN : DOC_OPERATION_FAILED,

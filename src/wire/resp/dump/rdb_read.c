@@ -130,7 +130,7 @@ static struct source open_packed(struct parser *p, enum packing packing)
         return s;
     }
     reader_bytes(&s.in, packing == ZIPLIST ? 6 : 2); /* where the last element is, and their number if it is small */
-    require(p, first == all.n && reader_left(&s.in) != 0 && all.p[all.n - 1] == 0xff);
+    require(p, first == all.n && reader_left(&s.in) != 0 && all.p != NULL && all.p[all.n - 1] == 0xff);
     if (going(p)) s.in.end--;
     return s;
 }
