@@ -41,8 +41,8 @@ static void put_input(struct buf *out)
 {
     static const uint8_t header[24];
     for (struct reader in = reader_of(run.input); reader_left(&in) >= 2;) {
-        char type = (char)reader_u8(&in);
-        size_t length = reader_u8(&in), begun = type != 0 ? pg_message_begin(out, type == 'w' ? 'd' : type) : 0;
+        uint8_t type = reader_u8(&in);
+        size_t length = reader_u8(&in), begun = type != 0 ? pg_message_begin(out, (char)(type == 'w' ? 'd' : type)) : 0;
         if (type == 'w') {
             buf_put_u8(out, 'w');
             buf_put(out, header, sizeof header);
