@@ -37,6 +37,7 @@ def fill(node):
         keys.set("expires", "later", pxat=4_000_000_000_000)
         keys.hset("hash", mapping={f"field {number}": "v" * 300 for number in range(5000)})
         keys.pexpireat("hash", 4_000_000_000_001)
+        keys.execute_command("HPEXPIREAT", "hash", 4_000_000_000_000, "FIELDS", 1, "field 7")
         keys.sadd("set", *range(100))
         keys.zadd("sorted", {f"member {number}": number / 7 for number in range(3000)})
         keys.rpush("list", *range(3000))
@@ -45,6 +46,8 @@ def fill(node):
             keys.xadd("stream", {"n": number}, id=f"{number}-1")
         keys.xgroup_create("stream", "group", 0)
         keys.xreadgroup("group", "reader", {"stream": ">"}, count=3)
+        keys.xgroup_create("unread", "group", 0, mkstream=True)
+        keys.xadd("unread", {"n": 1})  # its last change is not its group's
     keys_client(node, "salted").set("visits", 40)
     cairn(node, "table", "salt", "salted", "visits", "--parts", "4")
     keys_client(node, "salted").incrby("visits", 2)
@@ -76,12 +79,14 @@ def plain_keys(keys):
         keys.execute_command("PEXPIRETIME", "expires"),
         keys.hgetall("hash"),
         keys.execute_command("PEXPIRETIME", "hash"),
+        keys.execute_command("HPEXPIRETIME", "hash", "FIELDS", 2, "field 7", "field 8"),
         keys.smembers("set"),
         keys.zrange("sorted", 0, -1, withscores=True),
         keys.zrank("sorted", "member 2000"),
         keys.lrange("list", 0, -1),
         keys.pfcount("distinct"),
         keys.xrange("stream"),
+        keys.xinfo_groups("unread"),
         keys.xpending("stream", "group")
     ]
 

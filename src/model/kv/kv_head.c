@@ -35,7 +35,11 @@ static bool is_extended(const struct kv_head *h) { return h->deadlines.count != 
 
 static void take_extension(struct reader *r, struct kv_head *h)
 {
-    if (h->type == KV_STREAM) h->stream.watched = h->version - reader_be48(r);
+    if (h->type == KV_STREAM) {
+        h->stream.watched = h->version - reader_be48(r);
+        /* A backup stores 0 as the version, but 0 here would mean that the head is not extended. */
+        if (h->stream.watched == 0) h->stream.watched = 1;
+    }
     if (h->type != KV_HASH) return;
     h->deadlines.count = reader_u64(r);
     h->deadlines.first_ms = reader_u64(r);
