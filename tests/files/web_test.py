@@ -2,11 +2,16 @@
 """What pages and strangers get of a bucket: CORS, links, forms, policies, ACLs and hosts named after buckets."""
 # SPDX-License-Identifier: Apache-2.0
 import base64
+import hashlib
+import io
 import json
 import sys
 import unittest
 import urllib.parse
 
+from botocore.auth import S3SigV4QueryAuth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 from cluster import DEFAULT_OPTIONS, Cluster
 from file_clients import MIB, content, create_user, request, s3_client
@@ -211,6 +216,38 @@ class WithUsers(Case):
         self.s3.put_bucket_ownership_controls(Bucket=self.bucket, OwnershipControls={
             "Rules": [{"ObjectOwnership": "BucketOwnerEnforced"}]})
         self.refused("AccessControlListNotSupported", self.s3.put_bucket_acl, ACL="public-read")
+
+    def test_a_rename_into_another_bucket_drops_the_acl(self):
+        self.s3.create_bucket(Bucket="blocking")
+        self.s3.put_public_access_block(Bucket="blocking", PublicAccessBlockConfiguration={"BlockPublicAcls": True})
+        self.s3.put_object(Bucket=self.bucket, Key="a", ACL="public-read", ContentType="image/png")
+        login = {"Authorization": f"Bearer {self.key['key']}.{self.key['secret']}"}
+        for old, new, expected in (("a", f"/{self.bucket}/b", 200), ("b", "/blocking/c", 403)):
+            request(node, "PUT", f"/webhdfs/v1/{self.bucket}/{old}?op=RENAME&destination={new}", None, login)
+            self.assertEqual(request(node, "GET", new)[0], expected)
+        self.assertEqual(self.s3.head_object(Bucket="blocking", Key="c")["ContentType"], "image/png")
+
+    def test_a_policy_judges_parts_by_the_start_of_their_upload(self):
+        wanted = {"s3:x-amz-acl": "bucket-owner-full-control", "s3:RequestObjectTag/team": "red"}
+        self.policy(self.statement(["s3:PutObject", "s3:PutObjectTagging"], "/*", Condition={"StringEquals": wanted}))
+        for upload_id in (self.s3.create_multipart_upload(Bucket=self.bucket, Key="k")["UploadId"], "absent"):
+            self.refused("AccessDenied", self.ann.upload_part, Key="k", UploadId=upload_id, PartNumber=1)
+            self.refused("AccessDenied", self.ann.complete_multipart_upload, Key="k", UploadId=upload_id,
+                         MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": "0"}]})
+        data = content(9 * MIB)
+        self.ann.upload_fileobj(io.BytesIO(data), self.bucket, "k",
+                                {"ACL": "bucket-owner-full-control", "Tagging": "team=red"})
+        self.assertEqual(self.s3.get_object(Bucket=self.bucket, Key="k")["Body"].read(), data)
+        self.refused("NotImplemented", self.s3.put_object, Key="k", ACL="bucket-owner-misspelled")
+
+    def test_the_headers_in_a_link_may_have_capitals(self):
+        checksum = urllib.parse.quote(base64.b64encode(hashlib.sha256(b"right").digest()), safe="")
+        link = AWSRequest("PUT", f"http://{node.address}/{self.bucket}/k?X-Amz-Checksum-Sha256={checksum}")
+        S3SigV4QueryAuth(Credentials(self.key["key"], self.key["secret"]), "s3", "us-east-1").add_auth(link)
+        self.assertEqual([request(node, "PUT", target_of(link.url), body)[0] for body in (b"wrong", b"right")],
+                         [400, 200])
+        old = self.link("put_object", "k", s3_client(node, self.key, signature_version="s3"))
+        self.assertEqual(request(node, "PUT", old + "&X-Amz-Acl=public-read", b"")[0], 403)
 
     def test_only_an_administrator_overrides_a_lock(self):
         self.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})

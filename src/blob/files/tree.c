@@ -509,7 +509,14 @@ static enum status move_file(struct blob_client *c, struct renaming *r, const ch
     struct path moved;
     struct file_name target = joined(r->target.bucket, r->target.path, path + strlen(r->from.path), &moved);
     struct file arriving = *file;
+    struct buf attributes = {0};
+    struct bytes former = file->attributes;
+    bool keeps_acl = strcmp(r->from.bucket, r->target.bucket) == 0;
+    for (struct pair a; pairs_next(&former, &a);)
+        if (keeps_acl || strcmp(a.name, FILE_ATTRIBUTE_ACL) != 0) pairs_put(&attributes, a.name, a.value);
+    arriving.attributes = buf_view(&attributes);
     enum status st = history_put(c, &r->target_bucket, target, NULL, &arriving);
+    buf_deinit(&attributes);
     if (st == ST_OK && !layout_equal(r->from_bucket.layout, r->target_bucket.layout))
         st = content_convert(c, file->extents, r->target_bucket.layout);
     return st == ST_OK ? file_delete_rows(c, (struct file_name){r->from.bucket, path}) : st;

@@ -11,7 +11,10 @@
 
 #include "blob/files/files.h"
 
-#define TREE_RENAME_MAX 100000u /* entries of a directory that is renamed */
+/* S3's ACL. A rename into another bucket drops it, because that bucket may block public objects. */
+#define FILE_ATTRIBUTE_ACL "@acl"
+
+#define TREE_RENAME_MAX    100000u /* entries of a directory that is renamed */
 
 struct tree_entry {
     bool is_directory;

@@ -28,7 +28,7 @@ static enum status other_acl(struct s3_request *r)
 
 enum status s3_take_acl(struct s3_request *r, const char *name, struct buf *attributes)
 {
-    if (name == NULL || s3_is(name, "private") || s3_has_prefix(name, "bucket-owner-")) return ST_OK;
+    if (name == NULL || s3_is_among(name, "private bucket-owner-read bucket-owner-full-control")) return ST_OK;
     if (canned_named(name) == NULL) return other_acl(r);
     if (s3_is(s3_setting(&r->target, SETTING_OWNERSHIP), OWNERSHIP_ENFORCED))
         return s3_fail(r, 400, "AccessControlListNotSupported", "The bucket's ownership controls turn ACLs off.");

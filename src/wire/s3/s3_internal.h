@@ -5,6 +5,7 @@
 
 #include "blob/files/lifecycle.h"
 #include "blob/files/lock.h"
+#include "blob/files/tree.h"
 #include "wire/s3/s3.h"
 #include "wire/s3/s3_action.h"
 #include "wire/s3/s3_policy.h"
@@ -16,11 +17,11 @@
 #define S3_REDUNDANCY           "x-cairn-redundancy"
 
 /* A file's attributes are the headers that GET returns with it, its tags, and these, which no header can be named. */
-#define ATTRIBUTE_ACL           "@acl"           /* the name of a canned ACL, unless it is private; also of a bucket */
-#define ATTRIBUTE_ALGORITHM     ":algorithm"     /* of the checksum: "CRC32" */
-#define ATTRIBUTE_CHECKSUM      ":checksum"      /* base64, and "-PARTS" if it is composite */
-#define ATTRIBUTE_CHECKSUM_TYPE ":checksum-type" /* "FULL_OBJECT" or "COMPOSITE" */
-#define ATTRIBUTE_UPLOAD        ":upload"        /* the multipart upload that made it: its extents are the parts */
+#define ATTRIBUTE_ACL           FILE_ATTRIBUTE_ACL /* the name of a canned ACL, unless it is private; also of a bucket */
+#define ATTRIBUTE_ALGORITHM     ":algorithm"       /* of the checksum: "CRC32" */
+#define ATTRIBUTE_CHECKSUM      ":checksum"        /* base64, and "-PARTS" if it is composite */
+#define ATTRIBUTE_CHECKSUM_TYPE ":checksum-type"   /* "FULL_OBJECT" or "COMPOSITE" */
+#define ATTRIBUTE_UPLOAD        ":upload"          /* the multipart upload that made it: its extents are the parts */
 
 /* A bucket's attributes, beside those of files.h. */
 #define SETTING_CORS            "@cors"                /* see s3_cors.h */

@@ -7,11 +7,26 @@
 #include "blob/files/multipart.h"
 #include "wire/s3/s3_internal.h"
 
-#define PART_BYTES_MIN ((uint64_t)5 << 20) /* of every part but the last */
+#define PART_BYTES_MIN      ((uint64_t)5 << 20) /* of every part but the last */
+
+/* Of an upload only: the x-amz-acl that it was started with, also one that leaves the object private. */
+#define ATTRIBUTE_ASKED_ACL ":asked-acl"
 
 static struct multipart upload_of(const struct s3_request *r)
 {
     return (struct multipart){r->name, s3_or(s3_param(r, "uploadId"), "")};
+}
+
+/* Clients send the ACL and the tags only when they start an upload, so a policy judges its parts and its completion by those.
+ * Only who is permitted learns that the upload does not exist. The caller deinits *out in any case. */
+static enum status open_upload(struct s3_request *r, struct file *out)
+{
+    enum status found = multipart_get(&r->client, upload_of(r), out);
+    if (found != ST_OK && found != ST_NOT_FOUND) return found;
+    enum status st = s3_permit(r, &r->target,
+                               (struct s3_ask){S3_PUT, .acl = pairs_get(out->attributes, ATTRIBUTE_ASKED_ACL),
+                                               .tags = pairs_get(out->attributes, FILE_ATTRIBUTE_TAGS)});
+    return st == ST_OK ? found : st;
 }
 
 static void begin_result(struct s3_request *r, struct buf *xml, const char *root)
@@ -55,6 +70,7 @@ enum status s3_start_upload(struct s3_request *r)
     char id[MULTIPART_ID_BYTES + 1];
     struct file started = {.modified_ms = blob_wall_ms(&r->client)};
     enum status st = s3_describe_new_object(r, &attributes, &started.version.lock);
+    if (s3_header(r, "x-amz-acl") != NULL) pairs_put(&attributes, ATTRIBUTE_ASKED_ACL, s3_header(r, "x-amz-acl"));
     if (st == ST_OK) st = choose_checksum(r, &attributes);
     if (st == ST_OK) st = multipart_start(&r->client, r->name, buf_view(&attributes), started.version.lock, id);
     buf_deinit(&attributes);
@@ -136,15 +152,15 @@ static enum status commit_part(struct s3_request *r, uint32_t number, struct s3_
 enum status s3_upload_part(struct s3_request *r)
 {
     bool copied = s3_header(r, "x-amz-copy-source") != NULL;
-    struct file started;
+    struct file started = {0};
     struct layout layout = r->target.bucket.layout;
     uint64_t number;
     if (!s3_parse_count(s3_or(s3_param(r, "partNumber"), ""), &number) || number < 1 || number > FILE_EXTENTS_MAX)
         return s3_fail(r, 400, "InvalidArgument", "partNumber must be from 1 to %u.", FILE_EXTENTS_MAX);
-    enum status st = multipart_get(&r->client, upload_of(r), &started);
-    if (st != ST_OK) return st;
+    enum status st = open_upload(r, &started);
     struct s3_upload upload = {.algorithm = s3_algorithm_named(pairs_get(started.attributes, ATTRIBUTE_ALGORITHM))};
     file_deinit(&started);
+    if (st != ST_OK) return st;
     st = copied ? receive_part_copy(r, layout, &upload) : s3_receive_body(r, layout, &upload);
     if (st == ST_OK) st = commit_part(r, (uint32_t)number, &upload, copied);
     content_writer_free(upload.writer, st == ST_OK);
@@ -375,7 +391,7 @@ enum status s3_complete_upload(struct s3_request *r)
     enum status st = s3_receive_xml(r, "CompleteMultipartUpload", false, &root);
     if (st != ST_OK) return st;
     st = read_chosen_parts(r, root, &c);
-    if (st == ST_OK) st = multipart_get(&r->client, upload_of(r), &started);
+    if (st == ST_OK) st = open_upload(r, &started);
     if (st == ST_OK) st = complete(r, &c, &started);
     if (st == ST_NOT_FOUND && r->client.fault == BLOB_NO_UPLOAD) st = answer_if_completed(r);
     file_deinit(&started);

@@ -242,7 +242,7 @@ enum target { ON_SERVICE, ON_BUCKET, ON_OBJECT };
 
 enum permitting {
     PERMIT_FIRST,     /* the operation runs only if it is permitted, and its target exists */
-    PERMIT_WITH_BODY, /* the operation calls s3_permit, because a policy may depend on the body */
+    PERMIT_WITH_BODY, /* the operation calls s3_permit, because a policy may depend on the body or the upload */
     PERMIT_AS_FORM,   /* even the signature is in the body */
 };
 
@@ -292,9 +292,9 @@ static const struct route routes[] = {
     {ON_BUCKET, "POST", NULL, S3_PUT, s3_post_object, PERMIT_AS_FORM},
     {ON_BUCKET, "DELETE", NULL, S3_DELETE_BUCKET, s3_delete_bucket},
     {ON_OBJECT, "POST", "uploads", S3_PUT, s3_start_upload},
-    {ON_OBJECT, "PUT", "uploadId", S3_PUT, s3_upload_part},
+    {ON_OBJECT, "PUT", "uploadId", S3_PUT, s3_upload_part, PERMIT_WITH_BODY},
     {ON_OBJECT, "GET", "uploadId", S3_LIST_PARTS, s3_list_parts},
-    {ON_OBJECT, "POST", "uploadId", S3_PUT, s3_complete_upload},
+    {ON_OBJECT, "POST", "uploadId", S3_PUT, s3_complete_upload, PERMIT_WITH_BODY},
     {ON_OBJECT, "DELETE", "uploadId", S3_ABORT_UPLOAD, s3_abort_upload},
     {ON_OBJECT, "GET", "attributes", S3_GET, s3_get_object_attributes},
     {ON_OBJECT, "GET", "acl", S3_GET_ACL, s3_get_acl},

@@ -2,9 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/s3/s3_sign.h"
 
+#include <ctype.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <time.h>
 
 #include "base/mem.h"
@@ -120,11 +122,26 @@ enum status s3_signature_parse(const struct http_head *head, struct bytes params
     return st;
 }
 
+/* Some signers write a header's name with capitals, as they do the parameters of the signature itself. */
+static bool is_query_header(const char *name)
+{
+    return strncasecmp(name, "x-amz-", strlen("x-amz-")) == 0 &&
+           !s3_is_among(name, "X-Amz-Algorithm X-Amz-Content-Sha256 X-Amz-Credential X-Amz-Date X-Amz-Expires "
+                              "X-Amz-Security-Token X-Amz-Signature X-Amz-SignedHeaders");
+}
+
 void s3_lift_query_headers(struct bytes headers, struct bytes params, struct buf *out)
 {
+    struct buf name = {0};
     buf_put_bytes(out, headers);
-    for (struct pair p; pairs_next(&params, &p);)
-        if (s3_has_prefix(p.name, "x-amz-") && pairs_get(headers, p.name) == NULL) pairs_put(out, p.name, p.value);
+    for (struct pair p; pairs_next(&params, &p);) {
+        if (!is_query_header(p.name)) continue;
+        buf_clear(&name);
+        for (const char *c = p.name; *c != 0; c++) buf_put_u8(&name, (uint8_t)tolower((uint8_t)*c));
+        buf_put_u8(&name, 0);
+        if (pairs_get(headers, (const char *)name.p) == NULL) pairs_put(out, (const char *)name.p, p.value);
+    }
+    buf_deinit(&name);
 }
 
 /* ---- canonical forms ---- */
@@ -372,8 +389,7 @@ static bool matches_v2(const struct s3_signature *s, const struct http_head *hea
 static bool query_headers_are_plain(struct bytes params)
 {
     for (struct pair p; pairs_next(&params, &p);)
-        if (s3_has_prefix(p.name, "x-amz-") && (strpbrk(p.name, ":\n") != NULL || strchr(p.value, '\n') != NULL))
-            return false;
+        if (is_query_header(p.name) && (strpbrk(p.name, ":\n") != NULL || strchr(p.value, '\n') != NULL)) return false;
     return true;
 }
 
