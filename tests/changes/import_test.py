@@ -18,6 +18,7 @@ CREATE TABLE orders (id serial PRIMARY KEY, m mood, total price, at timestamptz 
                      doc jsonb, twice int GENERATED ALWAYS AS (id * 2) STORED);
 CREATE TABLE "Odd; name"."a ""line" (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, o int REFERENCES orders);
 CREATE TABLE log (line text); CREATE UNLOGGED TABLE cache (k int PRIMARY KEY); CREATE TABLE nothing ();
+CREATE TABLE pairs (a int, b int, UNIQUE (a, b)); INSERT INTO pairs VALUES (1, 2);
 CREATE TABLE hashed (id int PRIMARY KEY, v int) PARTITION BY HASH (id);
 CREATE TABLE even PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 0);
 CREATE TABLE odd PARTITION OF hashed FOR VALUES WITH (MODULUS 2, REMAINDER 1);
@@ -71,8 +72,8 @@ def check_the_check(move, admin):
     run(admin, "ALTER ROLE mover REPLICATION")
     run(move.source, REFUSED)
     move.command(1, ["refused: TABLE public.heir", "refused: RULE public.cache quiet", "large objects", "refuses 3"])
-    move.command(0, ["public.log has no replica identity", "public.cache is unlogged"], "--check", "--skip-refused",
-                 url=move.url.replace(":" + PASSWORD, ""), PGPASSWORD=PASSWORD)
+    notes = ["public.log has no replica identity", "public.cache is unlogged", "public.pairs has a unique index"]
+    move.command(0, notes, "--check", "--skip-refused", url=move.url.replace(":" + PASSWORD, ""), PGPASSWORD=PASSWORD)
     assert run(connect(move.cluster.port), "SELECT 1 FROM pg_database WHERE datname = 'shop'") == []
     assert run(move.source, LEFTOVERS) == []
 
@@ -95,6 +96,7 @@ def check_a_move(move, admin):
     target = connect(move.cluster.port, "shop")
     run(move.source, "INSERT INTO orders (total) VALUES (9); UPDATE orders SET m = 'high' WHERE id BETWEEN 7 AND 99;"
                      "DELETE FROM log WHERE line = '3'; UPDATE hashed SET id = -id WHERE id < 9; TRUNCATE early")
+    run(move.source, "DELETE FROM pairs; INSERT INTO pairs VALUES (1, 2), (3, 4)")
     changes = "ALTER TABLE orders ADD note text; CREATE TABLE later (id int PRIMARY KEY)"
     run(move.source, changes + "; INSERT INTO later VALUES (1); UPDATE orders SET note = 'n' WHERE id = 8")
     move.command(1, ['column "note"', "does not exist here"])
@@ -107,6 +109,7 @@ def check_a_move(move, admin):
     run(admin, "ROLLBACK")
     run(target, "UPDATE orders SET f = 0 WHERE id = 2000")
     move.command(1, ["DIFFERENT: public.orders, 2,501 rows, but other checksums", "1 of the tables",
+                     "equal: public.pairs, 2 rows, copied now",
                      "equal: public.log, 2,500 rows, copied now", "equal: public.hashed, 20 rows\n",
                      "equal: public.early, 0 rows\n", "equal: public.later, 1 rows\n"], *cutover)
     move.command(0, ["3 sequences", "The cutover is done"], *cutover, "--recopy")

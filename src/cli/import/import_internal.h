@@ -86,7 +86,7 @@ struct source_table {
     const char *columns;        /* quoted, with commas */
     const char *stored_columns; /* the same without the generated ones */
     enum following following;
-    bool is_owned, is_in_target;
+    bool is_logged, is_owned, is_in_target;
 };
 
 struct source_tables {

@@ -112,7 +112,9 @@ static bool check_tables(struct check *check)
         if (!table->is_in_target) continue;
         if (!table->is_owned) say("source: the user must own %s, to publish it", table->shown);
         check->obstacles += !table->is_owned;
-        if (table->following == FOLLOW_NOTHING) say("note: %s is unlogged, so the cutover copies it", table->shown);
+        if (table->following == FOLLOW_NOTHING)
+            say("note: %s %s, so the cutover copies it", table->shown,
+                table->is_logged ? "has a unique index but no replica identity" : "is unlogged");
         if (table->following == FOLLOW_INSERTS)
             say("note: %s has no replica identity, so only its insertions are followed", table->shown);
     }

@@ -2,7 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A partition is followed as a table of its own, unless it lies below a table with hash partitions. Cairn divides those rows
- * differently, so the highest such table is followed as a whole. */
+ * differently, so the highest such table is followed as a whole.
+ *
+ * Of a table without a replica identity only the insertions can be followed. If it has a unique index, not even those: a row that
+ * is deleted and inserted again would break that index in Cairn, and so stop the whole import. */
 #include "cli/import/import_internal.h"
 
 /* The source does not send generated columns, so a key that has one identifies no row. */
@@ -14,7 +17,7 @@
     "(SELECT string_agg('\"' || replace(attname, '\"', '\"\"') || '\"', ', ' ORDER BY attnum) FROM pg_attribute " \
     "WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped" condition ")"
 
-enum { OID, SCHEMA, NAME, IS_PARTITIONED, IS_OWNED, ALL_COLUMNS, STORED_COLUMNS, IS_LOGGED, HAS_IDENTITY };
+enum { OID, SCHEMA, NAME, IS_PARTITIONED, IS_OWNED, ALL_COLUMNS, STORED_COLUMNS, IS_LOGGED, HAS_IDENTITY, HAS_UNIQUE };
 
 /* clang-format off */
 static const char tables_query[] =
@@ -23,7 +26,8 @@ static const char tables_query[] =
     COLUMNS("") ", " COLUMNS(" AND attgenerated = ''") ", parts.* "
     "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, LATERAL ("
     "SELECT bool_and(p.relpersistence = 'p'), "
-    "bool_and(p.relreplident = c.relreplident AND (p.relreplident = 'f' OR " HAS_KEY("p") ")) "
+    "bool_and(p.relreplident = c.relreplident AND (p.relreplident = 'f' OR " HAS_KEY("p") ")), "
+    "bool_or(EXISTS (SELECT FROM pg_index WHERE indrelid = p.oid AND (indisunique OR indisexclusion))) "
     "FROM pg_class p WHERE p.oid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid)))) parts "
     "WHERE (c.relkind = 'r' OR c.oid IN (TABLE hashed)) AND " IS_USERS_RELATION " AND NOT EXISTS ("
     "SELECT FROM pg_partition_ancestors(c.oid) a WHERE a.relid <> c.oid AND a.relid IN (TABLE hashed)) ORDER BY 2, 3";
@@ -53,7 +57,9 @@ bool list_tables(struct import *im, struct source_tables *out)
                                        .stored_columns = remote_value(&rows, i, STORED_COLUMNS),
                                        .following = !is_true(&rows, i, IS_LOGGED)     ? FOLLOW_NOTHING
                                                     : is_true(&rows, i, HAS_IDENTITY) ? FOLLOW_ALL
+                                                    : is_true(&rows, i, HAS_UNIQUE)   ? FOLLOW_NOTHING
                                                                                       : FOLLOW_INSERTS,
+                                       .is_logged = is_true(&rows, i, IS_LOGGED),
                                        .is_owned = is_true(&rows, i, IS_OWNED)};
         if (!exists_in_target(im, table->name, &table->is_in_target)) return false;
     }
