@@ -195,13 +195,17 @@ def check_subscription(cluster, postgres):
     wait_until(lambda: run(target, "SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel")[0][0], "it has copied")
     run(target, "ALTER SUBSCRIPTION sub DISABLE")
     run(source, "INSERT INTO later VALUES (1, 'a'), (2, 'b'); TRUNCATE spread; INSERT INTO spread VALUES (9, 'new')")
+    run(source, "SELECT cairn.set_retention('1 hour')")
+    run(source, "DROP TABLE accounts")
+    run(source, "CALL cairn.undo('accounts'); UPDATE accounts SET m = 'low'")  # the subscriber still has the rows
+    run(source, "SELECT cairn.set_retention('0')")
     run(source, "ALTER TABLE loaded SET (partitioning = 'hash', partitions = 2)")
     run(source, "UPDATE loaded SET v = 'moved' WHERE id < 9")
     run(source, "ALTER TABLE later RENAME TO gone")
     run(source, "DROP TABLE gone")
     run(target, "ALTER SUBSCRIPTION sub SET (binary = true)")
     run(target, "ALTER SUBSCRIPTION sub ENABLE")
-    ends_equal("spread", "loaded")
+    ends_equal("accounts", "spread", "loaded")
     assert run(target, "SELECT count(*) FROM later") == [(2,)]
     run(target, "DROP SUBSCRIPTION sub")
     assert run(source, "SELECT * FROM pg_replication_slots") == []

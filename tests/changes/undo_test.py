@@ -159,7 +159,14 @@ def check_collections(sql, port, carts):
     assert [event["_id"] for event in store.events.find()] == [8, 0]
     assert "already exists" in undo(port, "store.carts").stderr
     store.events.aggregate([{"$limit": 1}, {"$out": "carts"}])
+    stream = collections(port).other.watch(max_await_time_ms=100)
     assert undo(port, "store.carts", "--as", "other.carts").stdout == "store.carts is back as other.carts.\n"
+    assert run(sql, "SELECT * FROM cairn.check_collection('other', 'carts')") == []
+    collections(port).other.last.insert_one({})
+    followed = []
+    while (event := wait_until(stream.try_next, "an event comes"))["ns"]["coll"] == "carts":
+        followed.append(event["fullDocument"])
+    assert sorted(followed, key=lambda cart: cart["_id"]) == carts[0], "a change stream shows what is back"
     assert contents(collections(port).other.carts) == carts
     for arguments, code in (("'store.none'", "42P01"), ("'store'", "42602"), ("'store.carts', 'a b.c'", "22023")):
         assert fails(sql, f"SELECT cairn.undo_collection({arguments})") == code, arguments

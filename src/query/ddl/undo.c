@@ -240,6 +240,7 @@ static bool define_again(struct undo *undo, const struct relation *then)
     struct relation *table = copy_of(ddl, then);
     table->cache_id = 0;
     table->followed = false;
+    table->truncations++; /* for subscribers, which are not told of a drop: see replication/row_changes.c */
     object_forget_move(table);
     if (then->oid == undo->oid && table->partitioning != NULL) {
         table->partitioning->parent_oid = 0;

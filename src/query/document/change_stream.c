@@ -411,12 +411,15 @@ static struct bson database_event(struct doc_context *context, struct change_str
     return doc_end(&event);
 }
 
+bool change_streams_are_on(const struct doc_context *context)
+{
+    return catalog_find_hold(data_holds(data_of(context->session)), HOLD_NAME, &(struct catalog_hold){0});
+}
+
 void change_stream_note_dropped(struct doc_context *context, uint32_t table, const char *database)
 {
     struct error err;
-    if (!doc_ok(context) ||
-        !catalog_find_hold(data_holds(data_of(context->session)), HOLD_NAME, &(struct catalog_hold){0}))
-        return;
+    if (!doc_ok(context) || !change_streams_are_on(context)) return;
     struct bytes key = doc_join(context, BYTES_LIT("d"), bytes_str(database));
     doc_check_status(context, data_put(context->session, table, key, BYTES_LIT(""), &err), &err);
 }

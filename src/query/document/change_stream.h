@@ -23,6 +23,9 @@ bool change_stream_has_ended(const struct change_stream *stream); /* it has give
 struct bson change_stream_token(struct doc_context *context,
                                 const struct change_stream *stream); /* of where it stands */
 
+/* Whether the cluster keeps changes for streams, as it does from the first one on. */
+bool change_streams_are_on(const struct doc_context *context);
+
 /* In the transaction that drops a database's collections. */
 void change_stream_note_dropped(struct doc_context *context, uint32_t table, const char *database);
 

@@ -2,13 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The old ids of a collection's indexes are garbage. So it returns under new ones: each index is copied from the history by a bulk
- * load, and one commit publishes them all. */
+ * load, and one commit publishes them all. A bulk load writes no versions, so if change streams are on, that commit writes the documents itself. */
 #include "query/document/lost_collections.h"
 
 #include <stdlib.h>
 
 #include "base/buf_array.h"
 #include "data/bulk.h"
+#include "query/document/change_stream.h"
 #include "query/document/collection_internal.h"
 #include "session/gate/gate.h"
 
@@ -132,8 +133,9 @@ void lost_collections_sweep(struct doc_context *context, uint32_t table)
 
 struct index_copy {
     struct doc_context *context;
-    struct data_bulk *bulk;
-    struct buf key; /* begins with the new index's prefix */
+    uint32_t table;
+    struct data_bulk *bulk; /* NULL: the transaction writes the keys */
+    struct buf key;         /* begins with the new index's prefix */
 };
 
 static bool copy_key(void *ctx, const struct data_row *row)
@@ -142,7 +144,10 @@ static bool copy_key(void *ctx, const struct data_row *row)
     struct error err;
     copy->key.n = INDEX_PREFIX_BYTES;
     buf_put(&copy->key, row->key.p + INDEX_PREFIX_BYTES, row->key.n - INDEX_PREFIX_BYTES);
-    return doc_check_status(copy->context, data_bulk_add(copy->bulk, buf_view(&copy->key), row->value, &err), &err);
+    struct bytes key = buf_view(&copy->key);
+    enum status st = copy->bulk != NULL ? data_bulk_add(copy->bulk, key, row->value, &err)
+                                        : data_put(copy->context->session, copy->table, key, row->value, &err);
+    return doc_check_status(copy->context, st, &err);
 }
 
 static void copy_index(struct collection *then, struct collection *target, size_t position)
@@ -156,14 +161,16 @@ static void copy_index(struct collection *then, struct collection *target, size_
                                         .memory_bytes = txn_memory_bytes(context->session),
                                         .start = stored_key(context, index, INDEX_ENTRIES, BYTES_LIT("")),
                                         .witness.table = target->table};
-    collection_reserve(target, index->id, &options.witness.key, &options.witness.version);
+    bool loads = position != 0 || !change_streams_are_on(context);
+    if (loads) collection_reserve(target, index->id, &options.witness.key, &options.witness.version);
     if (!doc_ok(context)) return;
-    struct index_copy copy = {context, data_bulk_open(context->session, &options)};
+    struct index_copy copy = {context, target->table, loads ? data_bulk_open(context->session, &options) : NULL};
     buf_put(&copy.key, options.start.p, INDEX_PREFIX_BYTES);
     if (stored_each(then->context, then->table, index_range(context, &then->indexes[position]), DATA_BACKGROUND,
-                    copy_key, &copy))
+                    copy_key, &copy) &&
+        loads)
         doc_check_status(context, data_bulk_finish(copy.bulk, &err), &err);
-    data_bulk_close(copy.bulk);
+    if (loads) data_bulk_close(copy.bulk);
     buf_deinit(&copy.key);
 }
 

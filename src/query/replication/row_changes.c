@@ -7,6 +7,7 @@
  *
  *   the table was       versions of its old storage   at the end of the transaction
  *   created             -                             its rows, as insertions
+ *   brought back        -                             a truncation, as a subscriber still has its rows; then its rows
  *   truncated           left out                      the truncation, then its rows
  *   loaded while empty  given                         its rows
  *   rewritten           given                         nothing: storage/writer.c refuses changes that follow a rewrite
@@ -158,7 +159,7 @@ static bool give_new_storage(struct row_changes *c, struct sql_error *err)
     for (table_pointer now = schema_view_next(c->view, 0); now != NULL; now = schema_view_next(c->view, now->oid)) {
         const struct relation *old = schema_view_object(c->before, now->oid);
         if (!has_rows(now) || old == now) continue;
-        bool was_truncated = old != NULL && old->truncations != now->truncations;
+        bool was_truncated = now->truncations != (old != NULL ? old->truncations : 0);
         if (was_truncated) buf_put(&truncated, &now, sizeof(table_pointer));
         if ((old == NULL || was_truncated || old->loads != now->loads) && c->sink.wants(c->sink.ctx, now))
             buf_put(&filled, &now, sizeof(table_pointer));
