@@ -708,6 +708,7 @@ static void finish(struct commit *c, enum status st)
     struct resolution r = resolution_of(c);
     if (st == ST_OK) *(r.has_decision ? &d->stats.commits_two_phase : &d->stats.commits_one_partition) += 1;
     data_see(c->session, c->commit_ts);
+    c->session->committed_at = c->commit_ts;
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(c->txn->ranges, struct range_check); i++) {
         const struct range_check *range = &BUF_ITEMS(c->txn->ranges, struct range_check)[i];
         if (range->kind == ITEM_GUARDED) data_note_guarded(d, range->table, c->commit_ts);

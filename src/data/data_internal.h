@@ -57,6 +57,7 @@ struct data_session {
     struct buf results; /* struct buf: what the values of the last data_get point into */
     struct buf failed_key;
     uint64_t remote_bytes;
+    hlc_t committed_at;    /* see versions_committed_at */
     uint8_t commit_copies; /* how many disks had its last commit when that was answered */
 };
 

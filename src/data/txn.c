@@ -483,6 +483,7 @@ static enum status commit(struct data_session *s, struct error *err)
 enum status txn_commit(struct data_session *s, struct error *err)
 {
     ASSERT(s->txn != NULL);
+    s->committed_at = 0;
     if (s->txn->wrote) snapshot_share_time(s);
     enum status st = commit(s, err);
     if (st == ST_OK && s->txn->wrote) snapshot_share_time(s);

@@ -93,6 +93,8 @@ void versions_close(struct version_reader *r)
     mem_free(r);
 }
 
+hlc_t versions_committed_at(const struct data_session *s) { return s->committed_at; }
+
 hlc_t versions_resolved(const struct version_reader *r)
 {
     hlc_t resolved = reader_left(&r->versions) != 0 ? r->version.ts - 1 : UINT64_MAX;

@@ -20,6 +20,10 @@ struct data_version {
     struct bytes before, after; /* as data_get gives them: empty for a key that holds no string */
 };
 
+/* After a successful txn_commit: the timestamp of that transaction's versions, which data_token may have passed already; 0 if
+ * it needed none. Does not block. */
+hlc_t versions_committed_at(const struct data_session *s);
+
 struct version_reader;
 
 /* For the keys of the range, in all the tables, from after a time on. Does not block. */

@@ -54,6 +54,19 @@ def check_events(first, second):
     fails(280, lambda: take(c.watch([{"$project": {"_id": 0}}], resume_after=events[0]["_id"]), 1))
 
 
+def check_operation_times(first, second):
+    c = first.timed.c
+    writes = {"insert": lambda s: c.insert_one({"_id": 1}, session=s),
+              "update": lambda s: s.with_transaction(lambda _: c.update_one({}, {"$set": {"a": 1}}, session=s)),
+              "delete": lambda s: c.delete_many({}, session=s), "drop": lambda s: c.drop(session=s)}
+    for kind, write in writes.items():
+        with first.start_session() as session:
+            write(session)
+            at = session.operation_time
+        event, = take(second.timed.c.watch(start_at_operation_time=at, max_await_time_ms=100), 1)
+        same((event["operationType"], event["clusterTime"]), (kind, at))
+
+
 def check_scopes(first, second):
     of_database, of_cluster = second.a.watch(max_await_time_ms=100), second.watch(max_await_time_ms=100)
     first.a.x.insert_one({"_id": 1})
@@ -109,6 +122,7 @@ def check_a_death(cluster, clients):
 with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as nodes:
     direct = [MongoClient(node.address, directConnection=True) for node in nodes.nodes]
     check_events(direct[0], direct[1])
+    check_operation_times(direct[1], direct[0])
     check_scopes(direct[1], direct[2])
     check_expanded_events(direct[2], direct[0])
     check_a_death(nodes, direct)

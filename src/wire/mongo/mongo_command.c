@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "data/audited.h"
 #include "data/clock.h"
+#include "data/versions.h"
 #include "wire/mongo/mongo_watch.h"
 
 /* ---- commands that touch no data ---- */
@@ -242,7 +243,7 @@ void mongo_command_run(struct mongo_command *command)
         context->cache = (kind->traits & CACHES) != 0 ? &command->server->cache : NULL;
         context->reads_nearby = (kind->traits & ONLY_READS) != 0 && mongo_read_nearby(command);
         run_with_session(command, kind);
-        command->operation_time = data_token(context->session);
+        if (command->operation_time == 0) command->operation_time = data_token(context->session);
         data_session_close(context->session);
     } else {
         kind->run(command);
@@ -332,6 +333,8 @@ bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_c
         collection_cache_clear(context->cache);
         st = txn_run(context->session, isolation, run_attempt, &attempt, &err);
     }
+    /* The very time of its events, so that a change stream which starts there has them. */
+    command->operation_time = st == ST_OK ? versions_committed_at(context->session) : 0;
     return doc_check_status(context, st, &err);
 }
 

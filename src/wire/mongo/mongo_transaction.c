@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "data/versions.h"
 #include "query/document/record.h"
 #include "wire/mongo/mongo_internal.h"
 
@@ -203,7 +204,8 @@ static enum outcome commit(struct mongo_command *command, const struct mongo_tra
     if (doc_ok(context) && !bson_is_true(single.result))
         doc_fail(context, DOC_NO_SUCH_TRANSACTION, "Transaction %lld has been aborted", (long long)single.number);
     if (doc_ok(context)) doc_check_status(context, txn_commit(transaction->session, &err), &err);
-    command->operation_time = data_token(transaction->session);
+    hlc_t committed_at = doc_ok(context) ? versions_committed_at(transaction->session) : 0;
+    command->operation_time = committed_at != 0 ? committed_at : data_token(transaction->session);
     return doc_ok(context) ? COMMITTED : context->status == ST_OUTCOME_UNKNOWN ? UNKNOWN : ABORTED;
 }
 
