@@ -301,7 +301,7 @@ static bool load_outwaits_compaction(uint64_t seed)
 
 static void a_long_compaction_fails_no_load(void **state)
 {
-    assert_true(load_outwaits_compaction(1));
+    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(load_outwaits_compaction(seed));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("waiting_run_times_out", load_outwaits_compaction, 1));
 #endif

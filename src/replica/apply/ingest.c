@@ -32,6 +32,10 @@ bool ingest_suits(const struct replica *r, const struct entry *e)
 
 bool ingest_must_wait(const struct replica *r)
 {
+    /* A new leader serves nobody until it has applied its own first entry. It takes no runs meanwhile, so few stand before that. */
+    struct raft_view view;
+    raft_view(r->raft, &view);
+    if (replica_leads(r) && r->applied_term != view.term) return false;
     struct engine_stats stats;
     engine_stats(r->host->engine, &stats);
     return stats.compactions_behind;
