@@ -74,8 +74,9 @@ def check_limits(port):
 
     endless = "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT count(*) FROM r"
     rows(cairn, "SET cairn.statement_memory = '4MB'")
-    for sql in (endless, "SELECT max(g) OVER () FROM generate_series(1, 1000000) g"):
+    for sql in (endless, "SELECT cardinality(array_agg(g)) FROM generate_series(1, 1000000) g"):
         assert ask(cairn, sql).sqlstate == "53200", sql
+    assert rows(cairn, "SELECT max(g) OVER () FROM generate_series(1, 1000000) g LIMIT 1") == [("1000000",)]
     assert rows(cairn, "SELECT * FROM generate_series(1, 300000) g ORDER BY -g LIMIT 1") == [("300000",)]
 
     rows(cairn, "SET statement_timeout = 200")
