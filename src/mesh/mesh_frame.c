@@ -1,5 +1,8 @@
 /* mesh_frame.c - frames of the mesh as bytes.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The endpoints 0 to 0x7fff are stores, 0x8000 + i is the router of shard i, and 0xffff is the node. Between the shards
+ * of a process, the same frames go through mailboxes, without checksums. */
 #include "mesh/mesh_frame.h"
 
 #include <inttypes.h>

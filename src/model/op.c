@@ -8,7 +8,9 @@
  *
  * Apply compares the versions; if all are unchanged it runs the op, else the result is 'V' and nothing is written. It holds
  * an op and not rows, so that versions, incarnations, expiry, garbage, counters and history are made in one place only, at
- * the entry's own time. Elements are not checked: they change only together with their head. */
+ * the entry's own time. Elements are not checked: they change only together with their head.
+ *
+ * The inner op is neither a read nor to be evaluated, and has no id of its own. */
 #include "model/op.h"
 
 #include "base/mutation.h"
@@ -63,6 +65,24 @@ bool op_decode(struct bytes in, struct op *out)
     return true;
 }
 
+/* The header of an op:
+ *
+ *   offset  size  meaning
+ *   0       1     semantics version, 1
+ *   1       2     opcode; the high byte is the model: 0 write set, 1 key-value, 2 catalog, 3 transaction (txn_op.h,
+ *                 txn_erase.h, txn_bulk.h)
+ *   3       1     flags: 1 has an id, 2 read (never logged), 4 to be evaluated by the leader, 8 has `since`, 16 names
+ *                 the slot of its keys, 32 limits its result, 64 background work (cluster version 3)
+ *   4       24    session, sequence, resolved: u64 each; only with an id
+ *           8     since u64; only with flag 8, which needs an id; else 0
+ *           2     slot u16; only with flag 16. Not in ops within a MULTI or a write set: their keys lie where those of
+ *                 the whole do
+ *           2     u16, not 0; only with flag 32: the MiB that the values in the result may come to, if that is less
+ *                 than 576. Ops within a MULTI or a write set share the limit of the whole
+ *   then          body
+ *
+ * An op takes one timestamp, or as many as it can make incarnations (op_timestamps). The next op of the entry begins
+ * after them. */
 static void put_header(const struct op *op, struct buf *out)
 {
     buf_put_u8(out, op->semantics);

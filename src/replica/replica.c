@@ -1,7 +1,7 @@
 /* replica.c - one copy of a partition: opening it, its applied row, and what it does in a turn.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The applied row (docs/internals/formats.md, "Applied rows") is in the same engine batch as the effects of the entries it counts. */
+ * The applied row is in the same engine batch as the effects of the entries it counts. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -32,6 +32,23 @@ void keep_point(struct kept_point *k, const struct point *p)
     mem_free(old);
 }
 
+/* The applied row:
+ *
+ *   offset  size  meaning
+ *   0       1     format: 1; 2 if the partition keeps history, or has kept some
+ *   1       8     replica id: a row of another replica counts for nothing
+ *   9       8     applied index
+ *   17      8     its term
+ *   25      8     timestamp
+ *   33      24    counters: keys, keys with an expiry, garbage rows; i64 each
+ *   57      8     timestamp of the last op that removed a head
+ *   65      8     windows: the highest log time of a session that was forgotten
+ *   73      8     windows: their generation
+ *   81      …     the points (replica_encode_slots)
+ *   then    16    only with format 2: retention ms, watermark; u64 each
+ *   then    1     bits: 1 a configuration follows; 2 the last term in which this replica led follows before it, u64 (of
+ *                 asynchronous tables)
+ *   then    …     configuration as of the applied index */
 void replica_encode_applied(const struct replica *r, struct buf *out)
 {
     bool history = r->counters.retention_ms != 0 || r->counters.watermark != 0;

@@ -1,5 +1,60 @@
 /* place.c - where a key lies: its slot, and the rows it has in the engine.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * place.h has the keys of rows, and this comment the rest of their permanent format. Table 0 is the catalog, 1 the
+ * default table, and 0xfffffffe holds each replica's own rows.
+ *
+ * A point is a slot u16 and, in slot 16,384 alone, a unit: length u8 (at most 93), bytes. A partition is the interval
+ * [first, end), and 16,385 is the end of the last slot. A point in slot 0, where no boundary can be, means "none". In a
+ * row's key, each byte 0x00 of the unit is written as 0x00 0xff, and 0x00 0x01 ends the unit.
+ *
+ *   space                what place.h does not say
+ *   1 head               The value is in model/kv/kv_head.c.
+ *   2 element            The rest of a hash's field or a set's member is its hash48 (BE) and itself; that of a piece of
+ *                        a long string is its number (u32 BE). The value is the field's value, nothing for a member, or
+ *                        up to 65,536 bytes of the string.
+ *   3 history            The value is 1 u8, then the head's value as it was.
+ *   4 garbage, 5 expiry  The values are in model/kv/kv_head.c.
+ *   6 element history    The value is 1 u8 and the element's value as it was, or 0 u8 if there was none. Blocks lie
+ *                        here too (model/view/history_blocks.h).
+ *   7 note               The rest is a kind u8, and then for the kinds 0 and 1: key (in a round-robin table: slot u16
+ *                        BE, key); 2: incarnation u64 BE, slot u16 BE, hash48 of the unit, rest; 3: key lp, place u16
+ *                        BE; 4: as 2, with a group's number. The value is the timestamp of the last op that changed it
+ *                        (u64); of kind 3 an outline (kv_deal.h); of kind 4 the group's name.
+ *   8 change             The value is what u8 (0 deleted, 254 salted, 255 expired, else the head's type; 1 for a long
+ *                        string too), and the key. In a hashed table, the unit is the slot as two bytes (BE).
+ *   9 transaction        The rest is nothing, or attempt u64 BE and number u32 BE (model/txn/txn_directory.h,
+ *                        txn_exact.h).
+ *
+ * hash48 is the upper 48 bits of XXH3-64 with the seed 0. The slot is the CRC16, modulo 16,384, of the part of the key
+ * that the table's partitioner takes:
+ *
+ *   kind u8            argument u16  what is hashed
+ *   0 tag              0             The text between the first { and the next }, unless it is empty; else the key.
+ *                                    Redis Cluster does the same.
+ *   1 until            a byte        The key up to the first such byte, or all of it.
+ *   2 first            from 1        So many bytes of the key, or all.
+ *   3 single           0             Nothing: the slot is 0.
+ *   4 ordered          0             Nothing: the slot is 16,384, and the unit is the key.
+ *   5 round-robin      places        Nothing: a key has a part in each place i, which is the slot i * 16384 / places,
+ *                                    and an op names its slot. A table has the 2 to 2,048 places that were asked for
+ *                                    or, if it was made with n partitions, n * max(2, 16 / n rounded up).
+ *   6 ordered, until   a byte        As 4. The unit is the key up to and including the first such byte, or all of it.
+ *   7 salted counters  places        As 5.
+ *   8 salted sets      places        As 5. A member is in the place hash48 modulo places.
+ *   9 ordered, first   1 to 93       As 4. The unit is so many bytes of the key, or all.
+ *   10, 11 directory   as 6, 9       As 4 or, with 256 added to the argument, as 6 and 9. The unit of 6 and 9 is the
+ *                                    key's tenant; a key without that byte, or with fewer bytes, has none.
+ *   12 multi-master                  The argument is (replica sets - 1) * 8 + replicas. Each replica of each set is a
+ *                                    partition (replica_sets.h).
+ *
+ * A replica's own rows have the key 0xfffffffe u32 BE | partition u64 BE | kind u8 | rest:
+ *
+ *   kind       rest            value
+ *   1 applied  empty           See replica_encode_applied. It is each replica's own.
+ *   2 window   session u64 BE  See windows_encode. It is the same on every replica.
+ *   3 fence    empty           A text that says why this replica's rows must not be used. It goes once they are
+ *                              replaced. */
 #include "table/place.h"
 
 #include <stdio.h>

@@ -1,5 +1,8 @@
 /* chunk_row.c - the rows that say where chunks are, and which blobs are being written or freed.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * From cluster version 3, a conversion row has the key 'V' and a blob's id (16 bytes). Its value is data slots u8,
+ * parity slots u8 and a random id u64. */
 #include "blob/chunk/chunk_row.h"
 
 enum { CHUNK_ROW_FORMAT = 1 };

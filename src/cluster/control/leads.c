@@ -1,5 +1,11 @@
 /* leads.c - a list of who leads which partition, and how others follow it.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * In `more`, the end is none while a split or merge is not durable. `load` is in reads a second. The three points halve
+ * the load, the keys of an ordered table and the bytes; each is none if it is not known or there is none. `busy` is the
+ * leader's time in microseconds a second. Of an asynchronous table, `promised` is the last entry acknowledged ahead of
+ * a majority, and `began` the last before the leader's term; otherwise both are 0. `copies` is 1 while the leader sends
+ * rows to a member. */
 #include "cluster/control/leads.h"
 
 #include "base/mem.h"

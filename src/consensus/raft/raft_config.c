@@ -92,6 +92,11 @@ enum status raft_config_check(const struct raft_config *c, struct error *err)
  * member: replica id varint, store varint, roles u8. The lowest version that can say it is written. */
 enum { CONFIG_VERSION = 1, CONFIG_VERSION_FLOOR = 2, CONFIG_VERSION_ACKS = 3 };
 
+/* Members are listed by rising replica id: at most 1,024, and 16 in each voter set. `acks` is enum raft_acks. Replicas
+ * with ids below the floor that are no members are not listened to.
+ *
+ * A new group's first member begins with an empty log and a configuration that names it alone. Only a replica that the
+ * catalog marks as initial, and that has applied nothing, is given one. */
 void raft_config_encode(const struct raft_config *c, struct buf *out)
 {
     uint8_t version = c->acks != RAFT_ACKS_MAJORITY ? CONFIG_VERSION_ACKS

@@ -6,7 +6,9 @@
  *   entry_count varint, then per entry (its index is the message's plus its place, from 1):
  *     term varint | ts u64 | kind u8 | length varint, data
  *
- * Varints, because most fields of most messages are zero or small: an acknowledgement takes about 30 bytes. */
+ * Varints, because most fields of most messages are zero or small: an acknowledgement takes about 30 bytes.
+ *
+ * The data of an ENTRY_NOOP is the id of the new leader's replica (u64), or empty. */
 #include "consensus/raft/raft_internal.h"
 
 #include <inttypes.h>

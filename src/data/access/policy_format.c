@@ -4,7 +4,10 @@
  *   format u8 (1) | last role id u64 | lp cluster key | role count u32 | grant count u32 | key count u32
  *   each role:  id u64 | lp name | can log in u8 | iterations u32 | if not 0: lp salt | stored key 32 | server key 32
  *   each grant: role id u64 | type u8 | object id varint | privileges u8 | lp name | lp label
- *   each key:   role id u64 | lp id | lp secret */
+ *   each key:   role id u64 | lp id | lp secret
+ *
+ * Bit 1 of the byte that says whether a role logs in is `BYPASSRLS`. `CREATEDB` and `CREATEROLE` are grants on the
+ * cluster with the names `createdb` and `createrole`. */
 #include "base/mem.h"
 #include "data/access/policy.h"
 

@@ -1,5 +1,58 @@
 /* catalog.c - the catalog's copy in memory, and the encoding of its objects.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A text is lp, without zero bytes. Each object holds the epoch at which it last changed. Its row is a head of table 0
+ * in slot 0, with the kind in place of the hash48, and the id (u64 BE) or the name in place of the key.
+ *
+ *   kind                            object
+ *   1 head                          cluster id 16, epoch u64, next node u64, next replica u64, next partition u64, next
+ *                                   table u32, epoch of the last change of a table u64, epoch at which a majority of
+ *                                   replicas was last given up u64, forgotten u64, count u8 (at most 32), count ×
+ *                                   (epoch u64, table u32, rows u32): the tables dropped last, oldest first
+ *                                   Key: id 0
+ *   2 node                          id u64, epoch u64, state u8, stores u16, boot u64 and id u64 of its latest
+ *                                   incarnation, uuid 16, address text, epoch u64 at which its state was changed last
+ *                                   (0: never), site
+ *                                   Key: its id
+ *   3 table                         epoch u64, id u32, rows u32 (what the keys of its rows begin with, and what its
+ *                                   partitions name as their table), successor of u32 (0: it is none), repartition u8
+ *                                   (0 none, 1 filling, 2 given up, 3 done, 4 settled), run u64, limits reached u8 (1
+ *                                   keys, 2 bytes), lp why its last repartitioning or salting could not be done,
+ *                                   definition, count u8 (at most 16), count × table u32 with the parts of a salted
+ *                                   key, the table u32 of whose key it has the parts (0: none, and nothing follows),
+ *                                   state u8 (1 preparing, 2 spreading, 3 salted, 4 folding, 5 given up), repairs u8 (1
+ *                                   refill the parts, 2 reseal the key), seal of the key u32, lp key
+ *                                   Key: its id
+ *   4 partition                     id u64, epoch u64, table u32, first point, end (point), preferred replica u64,
+ *                                   varint count, count × (replica u64, store address u64, roles u8, initial u8, before
+ *                                   u8, [epoch at which it came back into sync u64]), its end when it was made (point),
+ *                                   partition that it was split off u64 (0: none), flags u8 (1 its members are held, 2
+ *                                   a recovery follows, 4 a takeover grant follows, 8 its era follows, 16 a stranded
+ *                                   replica follows), [recovery,] [grant: epoch u64, replica u64,] [era u64,]
+ *                                   [stranded: replica u64, store address u64, initial u8,] epoch of the plan by which
+ *                                   it last got points u64 (0: it has those that it was founded with), by hand u8 (1:
+ *                                   an operator made the boundary at which it begins), merge, split
+ *                                   Key: its id
+ *   5 setting                       epoch u64, name text, value text
+ *                                   Key: its name
+ *   6 tenant, of a directory table  epoch u64, table u32, assigned u8 (0: not any more; such a row goes when
+ *                                   `forgotten` has reached its epoch, and there are many), where its keys begin
+ *                                   (point), lp place (empty: any)
+ *                                   Key: table u32 BE, that point's unit
+ *
+ * The access record is kind 7, with the id 0: epoch u64, lp content (data/access/policy_format.c).
+ *
+ * From cluster version 2, bit 7 of the head's count of dropped tables is set, and the cluster version follows that
+ * count as a u32.
+ *
+ * The settings include `moves-held` (`yes`: no replica moves), `move-rate` (bytes a second for copying in the whole
+ * cluster; empty or 0: no bound) and `recovery-EPOCH` (20 digits; who gave up a majority, and when).
+ *
+ * A delta: format u8 (6), since u64, head object, then objects that changed after `since`, each with its kind u8 before
+ * it. Since 0 is the whole catalog, in place of what the receiver had. Partitions that begin in the points of one that
+ * has changed were merged into it, and go. The head's list says which tables to take away; a receiver that is older
+ * than `forgotten` (the epoch of the last drop that is in the list no more) gets the whole. A delta that starts after
+ * what the receiver has is refused. */
 #include "model/catalog/catalog.h"
 
 #include <stddef.h>
@@ -437,6 +490,7 @@ bool catalog_get_head(struct reader *r, struct catalog *c)
     return !r->failed;
 }
 
+/* The site of a node: zone text, region text (each at most 31 bytes; empty: none), capacity u32 (1 to 1,000,000). */
 void catalog_put_site(const struct catalog_site *s, struct buf *out)
 {
     put_text(out, s->zone);
@@ -485,6 +539,17 @@ bool catalog_get_node(struct reader *r, struct catalog_node *n)
            n->stores <= CATALOG_STORES_MAX && n->state >= NODE_UP && n->state <= NODE_DRAINING;
 }
 
+/* A definition of a table: name text, partitioner kind u8 and argument u16 (place.c), partitions u32 that it was made
+ * with, database u8 (Redis's SELECT; 255: none), name text of the table it is colocated with or empty, copies u8 (255:
+ * on all nodes), acks u8 and least u8 (as in a configuration; 0, 0: a majority's), conflicts u8 (of a multi table: 0
+ * lww, 1 siblings, 2 merge, 3 paxos, 4 paxos:fast, 5 paxos:classic), retention ms u64 (at most 400 days), value-max u64
+ * (bytes, at most 512 MiB; 0: none), consistency (u8: 0 strong, 1 strong:near, 2 available, 3 bounded, 4 session, 5
+ * monotonic, 6 eventual, 7 weak, 8 a quorum; ns u64 and entries u32 of a bound, else 0; of a quorum entries is kind ×
+ * 256 + number: 0 so many, 1 a majority, 2 of this region, 3 of each region, 4 all), keys-max u64 and bytes-max u64 (0:
+ * none), Paxos quorums (prepare u8, accept u8, fast u8; all 0: majority; fast 0: the smallest safe one).
+ *
+ * From cluster version 2, bit 7 of `conflicts` says that extra options follow: varint count, count × (varint enum
+ * table_extra, varint value), rising. Options with the value 0 are left out. */
 void catalog_put_table(const struct catalog_table *t, struct buf *out)
 {
     buf_put_u64(out, t->epoch);
@@ -546,6 +611,9 @@ bool catalog_get_table(struct reader *r, struct catalog_table *t)
 #define PARTITION_ERA       8
 #define PARTITION_STRANDED  16
 
+/* A partition's last recovery: epoch u64, floor u64 (ids of replicas given before are below it), replica u64 that went
+ * on alone (0: none was left), index u64 and milliseconds u64 of its last entry. A node given up has the incarnation
+ * 2^64-1, 0: no start comes after it. */
 static void put_recovery(const struct catalog_recovery *x, struct buf *out)
 {
     buf_put_u64(out, x->epoch);
@@ -565,6 +633,18 @@ static struct catalog_recovery get_recovery(struct reader *r)
     return x;
 }
 
+/* A replica's roles are 1 voter, 4 learner, or 0 if it is to be removed. `initial` is 0 or, for one of the partition's
+ * first members, their number. `before` has its roles before the members last changed, and the bits 128 (it is no
+ * member any more, and its node frees it), 64 (it is not in sync) and 32 (an epoch follows). A partition with the count
+ * 0 has not been placed yet.
+ *
+ * A merge that is wanted: the neighbour u64 (0: none is wanted, and nothing follows), takes u8 (1: this is the left
+ * one, which takes over the other), epoch of the plan u64 (0: their copies do not stand side by side yet), epoch of its
+ * withdrawal u64 (0: it was not).
+ *
+ * A split that is wanted: where the child begins (point; none: none is wanted, and nothing follows), by hand u8, epoch
+ * of the plan u64, withdrawn u8, child's partition u64, count × replica u64 (the child's, in the order of the
+ * partition's replicas, on the same stores). */
 void catalog_put_partition(const struct catalog_partition *p, struct buf *out)
 {
     buf_put_u64(out, p->id);

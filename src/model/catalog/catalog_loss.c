@@ -1,5 +1,15 @@
 /* catalog_loss.c - see catalog_loss.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The records are settings of the catalog. Their values are decimal numbers with blanks between:
+ *
+ * - `term-PARTITION` (20 digits): the latest registered term, the index before it and its timestamp floor; then, of a
+ *   TERM_END that came before the next TERM, term, entry and state. Each node deletes it with its partition; no delta
+ *   says so.
+ * - `lost-count`: the number of the latest loss.
+ * - `lost-NNN` (the loss's number modulo 128): partition, term (0: several), first and last entry, the timestamps above
+ *   which and up to which it was written, milliseconds, and state (0 open, when the last entry is a lower bound or 0; 1
+ *   about; 2 exact). */
 #include "model/catalog/catalog_loss.h"
 
 #include <inttypes.h>

@@ -9,7 +9,12 @@
  *   if extended, from cluster version 3:
  *     hash: fields that expire u64, first deadline u64, last deadline u64; stream: version minus watched version, 48 bits BE
  * Garbage row value: nothing, or (when history is kept) died u64: the timestamp of the op that made it garbage.
- * Expiry rows have no value. */
+ * Expiry rows have no value.
+ *
+ * The types are 1 string, 2 long string (above 65,536 bytes), 3 hash, 4 stream, 5 set, 6 lock, 7 list and 8 sorted set.
+ * A sealed key has no expiry; without a value it is an empty string, and without the flags 32 and 64 it is sealed as a
+ * counter. A lock has token u64, ttl_ms u64 and value lp for each holder, the longest holding first. Its expiry is 2^64
+ * - 1, which gives it a row by which it is found, and never ends it. A stream without entries has the first id 0-0. */
 #include "base/mutation.h"
 #include "model/kv/types/kv_type.h"
 

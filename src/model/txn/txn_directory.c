@@ -1,5 +1,10 @@
 /* txn_directory.c - a partition's records of transactions that are being committed, and their intents.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * From cluster version 3, further records lie under the attempt 0, and a record can have lock intents (modes 4 to 7). A
+ * piece can then name locks: in the value of a version or existence check (mode u8, timestamp varint), or as items of
+ * the kinds 10 (a range) and 11 (a key). The record of a commit that writes history blocks has the flag 2^27, and its
+ * pieces hold only writes. */
 #include "model/txn/txn_directory.h"
 
 #include <stdlib.h>

@@ -1,5 +1,13 @@
 /* history_view.c - a partition's rows with their past: written down as they change, and read as of a time.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * History is kept while the partition's retention is not 0. An op that changes a row twice leaves one history row. A
+ * head whose version is above T was not there at T, so a new head leaves no history row; a new element of an
+ * incarnation that is older than the op does. HISTORY_DROP may delete history rows at or below the watermark at any
+ * time.
+ *
+ * Each op that changes heads, unless it hands keys over, writes a change row for each, in the order of their rows. A
+ * key that came and went in one op has none. */
 #include "model/view/history_view.h"
 
 #include "base/mutation.h"

@@ -3,7 +3,17 @@
  *
  * The stored form is a format byte, then the fields in the order of transfer_object. A number is a zigzag varint, a
  * text is a varint of its length plus one (0: NULL) and its bytes, and an array is its count and its items. One
- * function lists the fields for both directions, so that they can't disagree. */
+ * function lists the fields for both directions, so that they can't disagree.
+ *
+ * Format 2, from cluster version 3, has the fields of format 1, and says that the object's SQL is resolved. Format 3
+ * appends the fields of transfer_extension, and then optional sections, each a tag byte and its fields. An object has
+ * it if it needs a section, or is a table that has a hashed or local index or is moving or has moved to another
+ * partitioning.
+ *
+ * Domains, composite types and extensions have the kinds 'd', 'c' and 'E'. An exclusion constraint has the kind 'x',
+ * and stores its operators after the text of a check. A table's list of children is complete only while it has fewer
+ * than 64 items. The name key of a routine has a zero byte before the name, and after it the name's terminating zero
+ * and each input type (u32). */
 #include "query/catalog/object.h"
 
 #include "base/mem.h"

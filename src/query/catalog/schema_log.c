@@ -14,7 +14,9 @@
  * a reader checks every step of it. It needs no snapshot, since an entry that passes the check can't be any other. Where the
  * chain is broken, the reader scans all objects: it is too far behind, or a commit was too large for the ring, or a node
  * that had not yet heard of version 3 wrote no entry. A restore breaks the chain too: it gives the entries of many commits one
- * version, but they name different versions before them. */
+ * version, but they name different versions before them.
+ *
+ * The version key holds the number of entries as a big-endian u64. An empty value counts as 0. */
 #include "query/catalog/schema_log.h"
 
 #include "base/cluster_version.h"

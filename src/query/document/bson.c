@@ -300,7 +300,10 @@ static long double binary_floor(long double number)
 
 /* A decimal that equals a double or a long has that number's key. Any other begins with bytes that sort just after the key of
  * the double or long below it, and that no such number has: its rest is raised to the next double, which is a positive zero
- * or has a fraction. Its exponent and 34 digits follow, and order the decimals that lie in the same gap. */
+ * or has a fraction. Its exponent and 34 digits follow, and order the decimals that lie in the same gap.
+ *
+ * The marker is 3, and the rest 0 if that key had none. The exponent plus 6210 is a u16 and the coefficient a u128,
+ * both big-endian, and inverted for a negative number. */
 static void put_decimal_key(struct buf *out, struct decimal decimal)
 {
     const unsigned __int128 limit = (unsigned __int128)TEN_TO_17 * TEN_TO_17;

@@ -1,5 +1,14 @@
 /* index_definition.c - checks the definition of an index, and says which values each type of index takes from a document.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * In an index's entry, a field gives these keys. KEY is bson_put_key.
+ *
+ *   Field             Keys
+ *   with a collation  KEY(value), where a string is its rank, the byte 0xff and ICU's sort key
+ *   hashed            KEY of a long: XXH3-64 of KEY(value)
+ *   text              KEY(term) for each stem, in lower case and without diacritics
+ *   2d, 2dsphere      KEY of a long for each shape: the number of a cell (geo_query.c)
+ *   wildcard          KEY(path) KEY(value) for each value that is no document or array, each cut to 4,096 bytes */
 #include <math.h>
 
 #include "base/hash.h"

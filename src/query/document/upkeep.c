@@ -1,5 +1,9 @@
 /* upkeep.c - see upkeep.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * From cluster version 3, the commit that drops a collection or an index writes the key `g` and the index's id (u64,
+ * big-endian) to the table of documents, with an empty value. The key is deleted after the index's keys. An index that
+ * is being loaded has such a key too, with the value 1, and a further zero byte once it is claimed. */
 #include "query/document/upkeep.h"
 
 #include "base/diag.h"

@@ -1,4 +1,4 @@
-/* analyze.c - reads a sample of a table's rows, and summarises each column. The format is in docs/internals/formats.md.
+/* analyze.c - reads a sample of a table's rows, and summarises each column.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/storage/analyze.h"
 
@@ -34,6 +34,14 @@ bool statistics_decode(struct bytes stored, struct stored_statistics *out)
     return !in.failed;
 }
 
+/* A table's statistics:
+ *
+ *   part                     fields
+ *   head                     rows, varint
+ *   head, cluster version 3  2^64 - 1 and rows, varints; the sample's timestamp u64; rows reported as changed since,
+ *                            varint; inserted less deleted rows, i64
+ *   each column              number, different values and NULLs, varints. From version 3 also its distribution, lp
+ *                            (query/value/distribution.c) */
 void statistics_encode(const struct stored_statistics *statistics, struct buf *out)
 {
     if (statistics->has_distributions) buf_put_varint(out, WITH_DISTRIBUTIONS);

@@ -167,6 +167,15 @@ void windows_evict(struct windows *w, void (*forgot)(void *ctx, uint64_t session
     }
 }
 
+/* A session's row:
+ *
+ *   generation u64 | resolved u64 | last timestamp u64 | floor u64 | varint count | count x (varint step, lp result)
+ *
+ * The generation is the index of the snapshot that the windows came with, or 0. A row with another generation than the
+ * applied row's was deleted after a snapshot's ingest and brought back by a crash, and is ignored. The floor is what
+ * the partition had forgotten when the window was made. The first step counts from `resolved`, and the others from the
+ * sequence before; only the first may be 0. The bounds in window.h are replicated state, so changing one needs a new
+ * semantics version. */
 void windows_encode(const struct windows *w, uint64_t session, struct buf *out)
 {
     const struct window *s = map_get(&w->sessions, session);

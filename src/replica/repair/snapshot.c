@@ -14,7 +14,10 @@
  * Header:   index u64 | term u64 | ts u64 | keys u64 | expires u64 | garbage u64 | last delete u64 | forgotten u64 |
  *           slots (replica_encode_slots) | [retention u64, watermark u64: with flag 4] | lp config | varint sessions |
  *           (session u64, lp window row) by rising session
- * Ack:      partition u64 | from u64 | to u64 | snapshot id u64 | sequence u32 | status u8 */
+ * Ack:      partition u64 | from u64 | to u64 | snapshot id u64 | sequence u32 | status u8
+ *
+ * A chunk's flags are 1 first, 2 last, 4 the header has retention and watermark, and 8 a probe, whose sequence is that
+ * of the chunk to come. An ack's status is 0 ok, 1 failed or 2 installed. */
 #include <stdlib.h>
 
 #include "base/diag.h"

@@ -9,7 +9,9 @@
  * A child that is partition 0 is nobody: what is behind the point is another partition's already, elsewhere (replica_want_end).
  * MARK:  epoch u64 (of the plan), point (in slot 0: nothing is to come of any plan before this one; a closed partition is open again)
  * SPLIT: epoch u64, index of its MARK u64, point, child's partition u64, keys u64, expires u64, garbage u64 (as of MARK),
- *        the child's first configuration … */
+ *        the child's first configuration …
+ *
+ * The child's first members begin as after a snapshot of entry 1 of term 1. */
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -31,6 +33,22 @@
 
 /* ---- replicated state ---- */
 
+/* A partition's points, as applied rows and snapshots hold them:
+ *
+ *   size        meaning
+ *   2 points    Where the partition begins and ends.
+ *   u64         The timestamp of the first split on the way from a founded partition to this one; 0: none.
+ *   u64         The epoch of the newest plan of a split or merge that was applied.
+ *   optional    With transaction records or a guarded change: 0x80, the number of records and that change's timestamp
+ *               (varints).
+ *   optional    If it is held: 0x81, the catalog's epoch and the time since which it has its version log (varints).
+ *   u8, varint  The handover's state and run (kv_handover.h). From cluster version 3, bits 4 and 5 of the state are
+ *               enum handover_transactions. Unless the state is 0, partitioner u8, u16 and rows u32 follow.
+ *   2 varints   An upper bound on its sealed keys, and the floor of seals.
+ *   u64         The epoch of the plan by which it last got points; 0: it has those that it was founded with.
+ *   u64         The partition that is to take it over; 0: it is open.
+ *   point       That of the MARK in force. Unless it is none, the index of its entry (u64) follows, and by how much the
+ *               keys, keys with an expiry and garbage rows behind it have changed since (i64 each). */
 void replica_encode_slots(const struct replica *r, struct buf *out)
 {
     const struct op_counters *c = &r->counters;

@@ -8,6 +8,32 @@
 #include "replica/host/host_internal.h"
 #include "replica/serve/replay.h"
 
+/* The body of MESH_REQUEST:
+ *
+ *   field       size    meaning
+ *   request id  u64     The router's. Its low 8 bits count attempts, so that an answer ends the attempt that it belongs
+ *                       to.
+ *   life        u64     Random, not 0, and new with each start of the router.
+ *   attempt     u64     Counts from 1 what this router has sent to this store by this lane. The store takes each number
+ *                       once (replay.h).
+ *   bulk        u8      The lane: 0 urgent, 1 bulk.
+ *   table       u32
+ *   epoch       u64     Of the router's catalog. The store answers "stale" if the table was changed or dropped since.
+ *   partition   u64
+ *   point
+ *   elsewhere   u8      The op id was made for the partition that had the point before.
+ *   kind        u8      1 write, 2 read, 3 wait. 4 await: a read that is answered once it is not nil, or after `wait
+ *                       ms`. 5 withdraw: ends the await with this request id or, if that has been answered, lets its
+ *                       line go on; it has no op and no reply.
+ *   wait count  u32     For an await or a withdrawal, its line.
+ *   wait ms     u32
+ *   waited ms   u32     For an await, how long its client has waited.
+ *   level       13      Kind u8, ns u64 and entries u32, as in a table's definition.
+ *   after       u64     The timestamp that the session has seen.
+ *   inherited   u8      The partition took its keys over from those of another table.
+ *   term below  varint  A replica of an asynchronous partition refuses if it is in this term or a later one; 0: none
+ *                       does.
+ *   op          rest */
 void request_encode(const struct request_head *q, struct buf *out)
 {
     buf_put_u64(out, q->request_id);
@@ -58,6 +84,20 @@ bool request_decode(struct bytes in, struct request_head *out)
     return !r.failed && level_valid(&out->consistency.level);
 }
 
+/* The body of MESH_REPLY:
+ *
+ *   field       size    meaning
+ *   request id  u64
+ *   partition   u64     Not the one that was asked, if another has the point since a split or merge.
+ *   gained      u64     The epoch of the plan by which it last got points.
+ *   end         point   Where the partition ended.
+ *   before      u8      It began before the point.
+ *   status      u8
+ *   executed    u8      The op may have been executed.
+ *   leader      u64     The leader's store; 0: not known.
+ *   receipt     20      Level u8, by a follower u8, uncommitted u8, copies u8, timestamp u64, age in ns u64.
+ *   generation  varint  Of its replica set.
+ *   result      rest */
 void reply_encode(const struct reply_head *p, struct buf *out)
 {
     buf_put_u64(out, p->request_id);

@@ -35,7 +35,11 @@ hlc_t node_time_guarded(const struct node_time *time, uint32_t table)
     return atomic_load(&time->guarded[table % NODE_GUARDED_SLOTS]);
 }
 
-/* life u64 | round varint | time u64 | guarded_table u32 | guarded_at varint | epoch varint | last_node varint | whole u8 */
+/* life u64 | round varint | time u64 | guarded_table u32 | guarded_at varint | epoch varint | last_node varint | whole u8
+ *
+ * From cluster version 3. The reply echoes the asker's life and round. A question raises the receiver to its time, and
+ * has 0 in the last three fields. `guarded_at`, unless 0, is when the guarded keys of that table were changed. `whole`
+ * says that the node has read all its logs. */
 void time_message_put(const struct time_message *m, struct buf *out)
 {
     buf_put_u64(out, m->life);

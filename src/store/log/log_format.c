@@ -1,5 +1,10 @@
 /* log_format.c - how segments, batches and records of the log lie in bytes.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Checksums are CRC32C. The seed of a segment is `crc(store id, number u64)`, that of its records `crc` of the nonce on
+ * top of it. Bytes of another store, of the file's life under another number, or inside an entry's data never read as
+ * valid: the nonce, 64 random bits drawn for the store, is not known to clients. Numbers are little-endian. A segment's
+ * first position is number << 32 | 4096, and is not stored. */
 #include "store/log/log_format.h"
 
 #include "base/hash.h"
@@ -10,11 +15,19 @@
 
 bool log_all_zero(const uint8_t *p, size_t n) { return n == 0 || (p[0] == 0 && memcmp(p, p + 1, n - 1) == 0); }
 
-/* Segment header. Little-endian; the rest of the page is zero.
- *  0  8  magic                    32  8  segment number
- *  8  4  format version           40  8  nonce of the store
- * 12  4  CRC32C of 16 … 63        48 16  zero
- * 16 16  store id */
+/* A segment's first page:
+ *
+ *   offset  size  meaning
+ *   0       8     `CAIRNLOG`
+ *   8       4     format version. Magic and version keep their place in all versions
+ *   12      4     CRC of 16 … 63, seeded with the version
+ *   16      16    store id; another one is refused
+ *   32      8     segment number
+ *   40      8     nonce, the same in all segments
+ *   48            zeros to 4096
+ *
+ * Batches follow, from 4096 on, without gaps; then zeros. If this page is damaged the batches are read all the same:
+ * the number is in the name, the nonce in every batch. */
 void log_segment_header_encode(const struct log_segment_header *h, uint8_t *out)
 {
     memset(out, 0, LOG_PAGE);
@@ -65,16 +78,32 @@ void log_summary_get(const uint8_t *batch, uint32_t at, struct log_summary *out)
     *out = (struct log_summary){.replica_id = get_u64(p), .first = get_u64(p + 8), .last = get_u64(p + 16)};
 }
 
-/* Batch header.
- *  0  4  magic                                   56  4  bytes of the whole batch, a multiple of 4096
- *  4  4  CRC32C of 8 … header bytes              60  4  header bytes, a multiple of 512; the payload begins there
- *  8  8  nonce of the store                      64  4  payload bytes
- * 16  8  position of this header                 68  4  records
- * 24  8  where the batch before it ended         72  4  CRC32C of the records' headers, in order
- * 32  8  oldest segment of the log               76  4  flags
- * 40  8  boot count                              80  4  replicas in the summary
- * 48  8  HLC bound                               84 12  zero
- * 96  …  the summary, 24 bytes a replica; zeros up to header bytes */
+/* A batch:
+ *
+ *   offset  size     meaning
+ *   0       4        `CLB1`
+ *   4       4        CRC of 8 … header bytes, with the segment's seed
+ *   8       8        nonce
+ *   16      8        position of this header
+ *   24      8        synced: where the batch before ended. All before it was durable when this one was written
+ *   32      8        oldest segment of the log; older ones are not part of it any more
+ *   40      8        boot count
+ *   48      8        HLC bound of the store
+ *   56      4        bytes of the batch on disk, padding included
+ *   60      4        header bytes: the payload begins there; a multiple of 512
+ *   64      4        payload bytes
+ *   68      4        records
+ *   72      4        CRC over the records' headers, in order, with the records' seed
+ *   76      4        flags: 1 mark
+ *   80      4        replicas in the summary
+ *   84      12       zero
+ *   96      24 each  summary: replica id; lowest index of an entry appended (0: none; 2^64-1: the batch has only copies
+ *                    of its); its last index after the batch
+ *   then             zeros to header bytes; the records; zeros to the end, which carry nothing
+ *
+ * Up to 17 replicas the header is one sector, so a torn batch has it whole or not at all, and tells which replicas it
+ * concerned. For more it grows to 4,096 (166 replicas) and 32,768 bytes (1,361); the batch of an opening as far as
+ * needed. */
 void log_batch_header_encode(const struct log_batch_header *h, uint32_t seed, uint8_t *batch)
 {
     ASSERT(h->bytes % LOG_PAGE == 0 && h->header_bytes % LOG_SECTOR == 0);
@@ -129,14 +158,35 @@ bool log_batch_header_valid(const struct log_batch_header *h, uint32_t seed, con
     return get_u32(batch + 4) == crc32c(seed, batch + 8, h->header_bytes - 8);
 }
 
-/* Record. Its data follows, padded with zeros to 8 bytes.
- *  0  4  CRC32C of 4 … 55          24  8  index (a vote record's vote)
- *  4  4  CRC32C of data and pad    32  8  term
- *  8  4  length of the data        40  8  HLC timestamp
- * 12  1  type                      48  8  term of the entry before
- * 13  1  entry kind
- * 14  2  flags
- * 16  8  replica id */
+/* A record:
+ *
+ *   offset  size  meaning
+ *   0       4     CRC of 4 … 55
+ *   4       4     CRC of the data and its padding
+ *   8       4     length of the data, at most 768 MiB
+ *   12      1     type
+ *   13      1     kind of the entry
+ *   14      2     flags: 1 copy
+ *   16      8     replica id; 0: the store
+ *   24      8     index
+ *   32      8     term
+ *   40      8     HLC timestamp
+ *   48      8     term of the entry before
+ *   56            data, padded with zeros to a multiple of 8
+ *
+ *   type           meaning
+ *   1     entry    the replica's entries from this index on are void; then it. A copy voids nothing
+ *   2     vote     term; the index field holds the vote
+ *   3     reset    all entries are void; the log goes on after (index, term)
+ *   4     compact  entries up to (index, term) are not needed
+ *   5     replica  data: term, vote, base index, base term, last index, last term, flags (1 suspect, 2 damaged), u64
+ *                  each. Stands above all earlier records of the replica but its entries. Replica 0: those that the log
+ *                  does not know
+ *   6     trusted  not suspect any more
+ *   7     drop     the replica is gone
+ *   8     bound    HLC bound of the store in the timestamp field
+ *
+ * A type that is not known makes its replica damaged; a new one needs a new format version. */
 void log_record_put_header(uint8_t *p, const struct log_record *r)
 {
     put_u64(p, 0);

@@ -5,7 +5,11 @@
  *      -> ENTRIES: one batch of it after the other is read; entries that the index still points at are copied.
  *      -> LAST: compactions not written yet, and a batch that says that the log begins with the next segment is made
  * durable; then the segment leaves. Every step waits until what the one before it wrote is durable, so reclaiming never
- * crowds out what is appended. */
+ * crowds out what is appended.
+ *
+ * A segment of which nothing is needed leaves just before the bound is reached, and becomes the next one. While that
+ * holds for each, the log makes and removes no files. A needed entry of more than twice a segment's size is left where
+ * it is, as long as the rest of the log is within the bound. */
 #include <inttypes.h>
 
 #include "base/diag.h"

@@ -7,7 +7,26 @@
  * behind it makes it a torn last batch, and the log ends before it.
  *
  * Entries come in any order (a copy made by reclaiming stands behind its successors), so each replica gathers slots,
- * and at the end those count that form a chain: every entry names the term of the one before it. */
+ * and at the end those count that form a chain: every entry names the term of the one before it.
+ *
+ * The rules in full:
+ *
+ * 1. Segments older than the last whole (or synced) batch says are not read. One that is missing is damage.
+ * 2. Batches are taken in order while they are whole. Where none is, the next valid header in the segment, or the next
+ *    segment, is looked for. Found, and `synced` is beyond the place: damage. Records whose own checksums hold are
+ *    kept; a record whose data is bad marks its replica, one whose header is bad all of the summary, a batch whose
+ *    header is bad every replica and replica 0. Found, and `synced` is not beyond it: an earlier opening cut it, and
+ *    its first batch says what came of it.
+ * 3. Nothing found: a torn last batch; the log ends before it. The replicas of its summary are suspect, copies apart
+ *    (what they copied is still where it was); all, and replica 0, if its header can't be read and the bytes are not
+ *    zero. Zeros: nothing was written, and nothing is suspect. (So a last batch that became all zeros, before its mark
+ *    was written, is not noticed. No log can.)
+ * 4. Of each replica the entries from its base on are kept that form a chain: each says its predecessor's term. Ends
+ *    the chain before what the last summary or replica record says, it is damaged.
+ * 5. A replica's term is at least that of every entry seen. The boot count and bound are the highest of all headers;
+ *    the boot count skips as many as may have been in what could not be read.
+ * 6. What is suspect gets a replica record in the first batch of the opening. If anything lies behind the end, that
+ *    batch goes into a segment of its own: nothing that may be evidence is written over. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,11 @@
  * Zeros that are written ahead make each sync cheaper, as it changes no metadata then, but for the disk they are as much
  * again as the log. So they are written while batches are small; for large ones the file is only cleared.
  * The logs of a partition's replicas fill alike, so all of them write zeros at the same moment: they rest between parts until half
- * of the segment in use is written. */
+ * of the segment in use is written.
+ *
+ * The segment that is made ahead is also the reserve: while no more can be made, appending goes on in it. If it is not
+ * ready in time, the last file grows instead, to at most twice the size of a segment. Batches count as large above 64
+ * KiB on average. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,5 +1,8 @@
 /* kv_stream.c - streams: entries added, read, deleted; the oldest trimmed away.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * In a round-robin table, an entry's id has the milliseconds of its op's timestamp. Its sequence is that timestamp's
+ * counter times 2,048, plus the entry's place. A group's number is a timestamp, as an incarnation is. */
 #include "model/kv/stream/kv_stream.h"
 
 #define ZERO ((struct kv_id){0})
