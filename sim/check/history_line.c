@@ -1,5 +1,14 @@
 /* history_line.c - what a client asked and was told, as a line of JSON.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The main workload writes lines such as this one:
+ *
+ *   {"process":4,"op":"incr-both","key":4,"hash":false,"value":2000,"result":[1,1],
+ *    "invoke_ns":12498213,"return_ns":86489459,"outcome":"ok"}
+ *
+ * `process` is the client, and `key` an object of two cells, which are hash fields if `hash` is true. `result` has both
+ * cells, with null for absent. `outcome` is `ok`, `failed` (not executed) or `unknown`. Lines from other workloads have
+ * `workload`, and usually `command` and `reply`. */
 #include "sim/check/history_line.h"
 
 #include "base/json.h"

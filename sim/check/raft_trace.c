@@ -3,7 +3,26 @@
  *
  * The trace begins with the group at rest: all that is in the logs by then counts as one entry of term 1, and terms and
  * indexes are counted on from there. `commit` is what the specification knows, which may be more than a replica knows just
- * after its restart (Cairn does not persist it) and never less. */
+ * after its restart (Cairn does not persist it) and never less.
+ *
+ * It is the form of etcd-io/raft's Traceetcdraft.tla, in the revision without Bootstrap events.
+ *
+ * What happens in Cairn, and below each what the trace shows:
+ *   Pre-votes, leases
+ *       No events. A withheld vote is a lost request
+ *   Heartbeats
+ *       Appends without entries
+ *   A busy follower refuses entries
+ *       A lost request
+ *   Leadership transfer
+ *       An ordinary campaign
+ *   The commit index is not stored
+ *       After a restart, the specification's own value
+ *   Membership changes, snapshots, suspects
+ *       The trace ends
+ *   A leader crashes before syncing entries that it sent; a later term is learned from a pre-vote; a reply tells more
+ *   than the specification's would
+ *       The trace ends */
 #include "sim/check/raft_trace.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * After many splits it can't open any piece before it has caught up on the partition that was split, and is silent about them until then. A narrow
- * window for retries (docs/internals/consensus.md) makes hundreds of partitions weigh as much as thousands: a leader's turn comes every few seconds.
+ * window for retries (replica/host/host_admit.c) makes hundreds of partitions weigh as much as thousands: a leader's turn comes every few seconds.
  * test-tier: full */
 #include <inttypes.h>
 

@@ -2,7 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The hash of an entry decides whether its node ends there, so an unchanged stretch gives the same nodes again. A node has at least
- * two entries, except at the right edge, which bounds the height. */
+ * two entries, except at the right edge, which bounds the height.
+ *
+ * An index node lists about 256 blocks, or nodes of the level below. Trees are written and read as streams, so the
+ * client's memory follows the number of partitions and not the size of the data. Only the restore of a single bucket
+ * holds a list that grows: 16 bytes for each of its blobs. */
 #include "backup/block_list.h"
 
 #include "backup/backup_internal.h"

@@ -4,7 +4,11 @@
  * The same path or endpoint may lead to different storages on different machines, and a backup that was spread over those would
  * lack blocks. So a node runs a task only if it sees the witness: an object that the client knows to be in the storage.
  *
- * Credentials go only to nodes that have said, without them, that their operator allows the place. */
+ * Credentials go only to nodes that have said, without them, that their operator allows the place.
+ *
+ * Each partition of the moment is a range, whose tasks run one after another on the node that leads it at the time;
+ * `--parallel` ranges for each node are under way at once. A task of a backup ends between two pages, and the records
+ * after its last whole block go to the next task through the client. So the blocks are the same whoever cuts them. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -8,7 +8,10 @@
  *   table block: hash (32) | size | keys | continues u8
  *   chunk:       hash (32) | size | blob id (16) | index | data slots u8 | parity slots u8
  *   format 1:    count, table blocks, each with its table after its size | count, chunks
- * Other numbers are varints. */
+ * Other numbers are varints.
+ *
+ * Format 1 lists every block in the manifest itself, and is read as trees of one level. It is written while the cluster
+ * is below version 3, so that the former binary can restore the backup. */
 #include "backup/manifest.h"
 
 #include <stdio.h>

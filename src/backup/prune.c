@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * To bound its memory it works in passes, each on the blocks whose names begin with the same hexadecimal digits. It remembers only
- * the first eight bytes of a needed hash: a collision keeps a block that could go. */
+ * the first eight bytes of a needed hash: a collision keeps a block that could go.
+ *
+ * Removing old backups takes one pass for each million blocks, by the first digits of their names. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

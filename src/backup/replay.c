@@ -1,5 +1,7 @@
 /* replay.c - which times the archive reaches, and the backup and the segments that lead to one of them.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A first pass finds each key's last change, and a second keeps only those records, so each key is written once. */
 #include "backup/replay.h"
 
 #include <stdio.h>

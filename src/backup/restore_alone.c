@@ -4,7 +4,9 @@
  * An SQL table goes into a database of its own, with the definitions of all objects, but only its own rows. That database is good
  * for nothing but reading the table, which the command then copies (cli/restore_table.c).
  *
- * A collection may return beside its source, so its indexes get new ids. Its descriptor is written last, so it appears whole. */
+ * A collection may return beside its source, so its indexes get new ids. Its descriptor is written last, so it appears whole.
+ *
+ * The copy uses ordinary DDL and COPY, so oids and the values of enums need no translation. */
 #include <stdlib.h>
 
 #include "backup/restore_internal.h"

@@ -1,7 +1,23 @@
 /* server_task.c - a node runs tasks, at places that its operator allows.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A request names the place and brings its credentials. They live in that request's memory, and go nowhere but to the storage. */
+ * A request names the place and brings its credentials. They live in that request's memory, and go nowhere but to the storage.
+ *
+ * A node hashes, compresses and does file I/O on four threads for each shard. A shard runs at most 16 tasks, each with
+ * up to about 25 MiB.
+ *
+ * Each danger, and the rule against it:
+ *   A request names a path or an endpoint
+ *       The node uses only what its `--backup-places` lists. It resolves symbolic links first, and it writes nothing
+ *       but blocks
+ *   The same path is another disk on some node
+ *       The client puts a witness with a random name among the blocks; for a restore, the manifest is the witness. A
+ *       node looks for it before and after each task
+ *   Credentials
+ *       The client first asks, without them, whether a node allows the endpoint. They then come with each task, and are
+ *       neither stored nor logged
+ *   The client is killed
+ *       Tasks end by themselves. Only the client writes a manifest, after all tasks have answered */
 #include <stdio.h>
 
 #include "backup/server_internal.h"

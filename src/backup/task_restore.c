@@ -1,5 +1,16 @@
 /* task_restore.c - the tasks of a restore: they read blocks, and check them or write them into the cluster.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * An ordered table gets the source's partitions first, and each range is loaded by up to three tasks at once. Short
+ * strings without an expiry, which nearly all SQL rows and index entries are, go as bulk runs of up to 8 MiB of rows. A
+ * partition refuses a run if one of its keys exists, as after an interruption; the task then lists the keys that are
+ * there, and imports the missing ones. Exports, imports and runs are background work, which yields to clients.
+ *
+ * An import takes all other records. It writes rows directly, in one op for each partition. The elements of a large
+ * collection come before its head, under an incarnation that follows from the key and a random salt, so the key appears
+ * whole. A key that exists is skipped. A request can therefore be repeated, and a late duplicate harms nothing. The
+ * salt is kept in the catalog until the restore ends, which is what `--resume` relies on. While it is there, nodes
+ * delete no expired documents or items, whose index entries may be yet to come. */
 #include "backup/restore_internal.h"
 #include "backup/task.h"
 

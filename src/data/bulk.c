@@ -6,7 +6,12 @@
  * duplicates among them.
  *
  * Each run is sent by a fiber of its own, so that the next is made while the replicas apply it. The router resends a run under the
- * same op id, so it is applied once. If the router gives up, the load fails: it is complete only if every run was acknowledged. */
+ * same op id, so it is applied once. If the router gives up, the load fails: it is complete only if every run was acknowledged.
+ *
+ * The sorter has a worker sort each batch by radix, and merges the batches from a temporary file. A partition checks a
+ * run for duplicates with one probe if it falls into a gap, and otherwise with a look-up for each key. Runs are
+ * compressed with LZ4, in the log and in the temporary file, and three are in flight at a time. A load splits the table
+ * again each time that it has filled half a partition. A run that meets a boundary is cut and sent again. */
 #include "data/bulk.h"
 
 #include "base/cluster_version.h"

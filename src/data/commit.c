@@ -5,7 +5,24 @@
  * aborted and made again; only one that is older than the intent's transaction waits for it (wait-die). So no two attempts ever
  * wait for each other.
  *
- * Functions here return ST_BUSY for "abort this attempt and make another". */
+ * Functions here return ST_BUSY for "abort this attempt and make another".
+ *
+ * A PREPARE or COMMIT never waits for a lock: the leader refuses it, and the attempt is aborted. If another copy of the
+ * op may have been logged, as after a change of leaders, that refusal proves nothing. The router then sends an expired,
+ * empty COMMIT under the same op id. Whichever is logged first gives the outcome of both.
+ *
+ * The write set is read in the order of its keys, and cut into pieces of 2,000 items. Once eight pieces are full, the
+ * commit counts as large:
+ *
+ * - Each PREPARE and RESOLVE of a piece is an entry of its own, which a worker runs. It reads the piece's rows by a
+ *   scan where they lie close together (model/view/heads_view.h), and its writes go to the engine past the row cache.
+ * - A record widens its intents beyond 64, so each piece lists its own (model/txn/txn_exact.h). A key is free once its
+ *   piece is resolved.
+ * - At most eight PREPAREs, or four RESOLVEs for each partition, are under way, which bounds what other requests queue
+ *   behind. They are not background work, as holding them back would keep the transaction's keys blocked.
+ * - The client is answered once each partition knows of the commit and has released its locks. A read of a key that has
+ *   yet to be written waits. The client itself waits for the last piece if there are more than 256 MiB, if its shard is
+ *   still writing another large commit, or if its requests have a time limit. */
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"

@@ -1,5 +1,9 @@
 /* guess.c - what a shard remembers of the keys that programs read: for each program and shape of key, whether it was absent.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A shard remembers, for each script and each shape of key (the key without its words that have digits), whether it was
+ * absent. After 16 times in a row, a transaction that has written takes it for absent. After a wrong guess the
+ * transaction runs again without guessing, and that shape needs twice as many. */
 #include "data/guess.h"
 
 #include <ctype.h>

@@ -1,7 +1,10 @@
 /* heartbeat.c - tells leaders that a transaction is alive, what it waits for, and which snapshot it still reads.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A leader drops the locks of a transaction that it has not heard of for two seconds, and then aborts its prepared records. */
+ * A leader drops the locks of a transaction that it has not heard of for two seconds, and then aborts its prepared records.
+ *
+ * A shard sends the pins of all its readers to each store in one message. They name ranges: the tables and indexes of a
+ * READ COMMITTED statement, and at higher levels the whole database, as a later statement may read any of it. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"

@@ -2,7 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A leader learns of holds from its node's catalog, which may lag. So a new hold is not used before each partition has it in its log,
- * together with the catalog's epoch. A leader whose catalog is older than that leaves the partition's history alone. */
+ * together with the catalog's epoch. A leader whose catalog is older than that leaves the partition's history alone.
+ *
+ * The latest of those ops gives the hold's position. A new partition takes no transaction before it has a retention,
+ * and its leader turns the version log on first.
+ *
+ * The node that leads the first partition of the table adds up the bytes of new versions every three seconds, for holds
+ * that are over ten seconds behind. When a position moves, the rest is estimated, so a hold is measured afresh before
+ * it is lost. */
 #include "data/holds.h"
 
 #include <inttypes.h>

@@ -2,7 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A page is one partition's answer for the next stretch of the range. The transaction's writes in that stretch are merged into
- * it, a bounded number for each call of data_next. */
+ * it, a bounded number for each call of data_next.
+ *
+ * A scan without a snapshot waits for the intents that were there when it arrived. It then reads as of a time after
+ * their commits. Cursors that start together send one request to each partition, which names all their ranges there
+ * (from cluster version 3). */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/cursors.h"

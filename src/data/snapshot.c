@@ -11,7 +11,19 @@
  *    no history, and at READ COMMITTED for a table of one partition, where it is cheapest.
  *
  * The commit of a transaction in several partitions has its decider's timestamp, and the others learn that only after the
- * client has. So a partition that answers is still a gap if it has a prepared record whose decider did not answer. */
+ * client has. So a partition that answers is still a gap if it has a prepared record whose decider did not answer.
+ *
+ * Without the raising, a leader with a slow clock could put a commit into the snapshot that followed one which a faster
+ * leader had stamped above it. The first round carries the coordinator's time, so a second is needed only if some node
+ * was ahead of that. The third way asks twice above READ COMMITTED. The second is also taken if this node's catalog
+ * lags while a node is missing.
+ *
+ * A READ COMMITTED statement that only reads one key, or one range in one partition, asks nobody. The partition reads
+ * at its own time, and later pages of the range use that time.
+ *
+ * A round waits up to 1.5 seconds for a silent node that is not known to be down, and at READ COMMITTED 100 ms if the
+ * others are enough. Later rounds do not wait for that node until it answers again. If it was leading and could not be
+ * advanced, a read that it answers is a conflict. */
 #include "data/snapshot.h"
 
 #include "base/mem.h"

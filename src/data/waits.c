@@ -1,5 +1,8 @@
 /* waits.c - what a session's transaction has to do with locks.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * In a cycle of waiters, the member with the highest id gets its own probe back. That probe may be left from before a
+ * queue changed its order, so the waiter sends a new one, and aborts if that comes back too. */
 #include "data/waits.h"
 
 #include "data/data_internal.h"

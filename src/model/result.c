@@ -1,5 +1,7 @@
 /* result.c - what an op answers, independent of any door.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Results are replicated state, and a retry may arrive through another version of a protocol, so they cannot be RESP. */
 #include "model/result.h"
 
 #include <stdarg.h>

@@ -1,7 +1,10 @@
 /* replica.c - one copy of a partition: opening it, its applied row, and what it does in a turn.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The applied row is in the same engine batch as the effects of the entries it counts. */
+ * The applied row is in the same engine batch as the effects of the entries it counts.
+ *
+ * A replica without recent requests frees its queues and buffers (`replica_rest`, `raft_rest`), and allocates rarely
+ * used state on demand. It keeps the same struct, so no other code needs to know a second, dormant form. */
 #include <stdarg.h>
 #include <stdio.h>
 

@@ -3,7 +3,12 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Reads look at applied rows without changing them; what they find becomes ordinary ops, applied by every replica alike, each
- * bounded. One round of each kind is under way at a time; a counter of zero costs nothing. */
+ * bounded. One round of each kind is under way at a time; a counter of zero costs nothing.
+ *
+ * The leader's sweep drops history below the watermark, and speeds up with the amount that it finds overdue. It reads
+ * on a worker, because it has to step over the engine's tombstones of what it dropped before, and after each round it
+ * rests for 20 times as long as the reads took, up to 10 seconds. A watermark that has fallen behind waits three
+ * seconds before it catches up, so that readers can pin their snapshots at a new leader. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog_hold.h"

@@ -2,7 +2,22 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * From cluster version 3, a conversion row has the key 'V' and a blob's id (16 bytes). Its value is data slots u8,
- * parity slots u8 and a random id u64. */
+ * parity slots u8 and a random id u64.
+ *
+ * The table of files has these keys. G, H and V need cluster version 3.
+ *
+ *   key                       value
+ *   B bucket                  Redundancy and attributes (files/files.c)
+ *   F bucket, path            The manifest (files/manifest.c)
+ *   L bucket, path            Its first fields again, so that a listing reads no content (files/manifest.c)
+ *   G bucket, path, id        An old version, or a delete marker (files/history.c)
+ *   H bucket, path, position  Its first fields, newest first (files/history.c)
+ *   M bucket, path, upload    A multipart upload (files/manifest.c)
+ *   P upload, number          A part (files/manifest.c)
+ *   C blob, index             A chunk's size, CRC and holders
+ *   T blob                    A ticket: the blob is being uploaded, was deleted, or is being freed
+ *   V blob                    A conversion: the layout that the blob's chunks are to get
+ *   R node                    The node's figures for `cairn status` (keeper/keeper.c) */
 #include "blob/chunk/chunk_row.h"
 
 enum { CHUNK_ROW_FORMAT = 1 };

@@ -10,7 +10,17 @@
  *   32  4    index of the chunk in the blob
  *   36  4    bytes of data
  *   40  4n   for each block of 64 KiB, the CRC32C of the fragment id, the block's number and its bytes
- *   …        the data */
+ *   …        the data
+ *
+ * Filling the kernel's page cache can cost more processor time than all other work on a fragment. So fragments of 256
+ * KiB and more are written and read with direct I/O, where the file system has it (env/uncached.h). There are two
+ * exceptions. A replica that stays on the node which received the upload is written through the cache, because new
+ * content is most often read there. And a fragment that is read for a second time enters the cache, unless the reader
+ * is the scrub.
+ *
+ * A node's index of fragments is in memory, about 110 bytes each, and is rebuilt from the volumes' headers at start.
+ * Dropping a fragment writes nothing. The sweep compares the index with the rows, and so removes what a restart, a lost
+ * message or a failed upload has left. */
 #include "blob/chunk/volume.h"
 
 #include <inttypes.h>

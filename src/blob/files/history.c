@@ -6,7 +6,11 @@
  * blobs, which so keep their one owner.
  *
  * Every change reads the path's ROW_FILE, with a lock or at a snapshot that is validated, and the newest history row if there
- * is no such row. So two changes of one path can't pass each other. */
+ * is no such row. So two changes of one path can't pass each other.
+ *
+ * `F` holds the current version, so readers that know nothing of versions stay right. A replaced version moves to `G`
+ * with its blobs. One function removes versions, and it checks their locks. For lifecycle rules, a listing proposes
+ * candidates, and the transaction that removes one reads it and the rules again. */
 #include "base/mutation.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/lock.h"

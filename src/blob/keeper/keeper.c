@@ -1,5 +1,10 @@
 /* keeper.c - runs the background tasks, divides the blobs among the nodes, and reports how the chunks are.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A rename into a bucket with another layout writes a conversion row for each blob. The node whose share it is stores
+ * each chunk again, replaces the chunk's row, and then drops the old fragments. The conversion row keeps the sweep away
+ * from the new fragments, as a ticket does. A backup leaves the row out, and records the blob's chunks with the wanted
+ * layout. */
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"

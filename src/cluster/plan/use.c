@@ -1,5 +1,11 @@
 /* use.c - how much each node has of what there is, and where a copy would be best.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each replica counts 4 MiB extra, so that empty ones spread too. Load is leaders' CPU time averaged over a minute, and
+ * a fifth of any difference is ignored.
+ *
+ * Leaders are balanced by the same sum as replicas, capacity × use², over nodes, zones and regions, after replicas have
+ * stopped moving. A loaded leader moves only for twice the gain, because its successor has a cold cache. */
 #include "cluster/plan/use.h"
 
 #include "base/mem.h"

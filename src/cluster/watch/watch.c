@@ -1,5 +1,9 @@
 /* watch.c - runs the detector over the mesh.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The detector uses the mesh's TCP connections, to avoid a second port and a second way to identify peers. Idle
+ * connections close after 30 seconds, so in a large cluster most pings open one. A cut link between two nodes that
+ * share no partition is found only when their turn comes. */
 #include "cluster/watch/watch.h"
 
 #include "base/diag.h"

@@ -524,7 +524,7 @@ void raft_become_leader(struct raft *r)
     raft_event(r, r->unanimous ? "elected_by_all" : "elected");
     raft_trace(r, RAFT_TRACE_LEADER, NULL);
     /* What the votes told of is in the log from here on: reads are served at that time, whether the limit is as high yet or not, and
-     * the voters of the next leader may know of it from there only (docs/internals/consensus.md). */
+     * the voters of the next leader may know of it from there only (raft_past.c). */
     hlc_t ts = MUTATION("floor_not_in_log") ? r->log.last_ts : raft_hlc_floor(r);
     uint8_t self[8];
     put_u64(self, r->id);

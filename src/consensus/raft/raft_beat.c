@@ -23,7 +23,7 @@ uint64_t raft_lease_until(const struct raft *r)
 bool raft_lease_holds(const struct raft *r) { return raft_lease_until(r) > r->now_ns; }
 
 /* Never above what our own store wants: peers may still acknowledge what it wanted before a restart, with a clock that was set
- * back since, and a joint configuration is stamped above what we want, to be above all that we used (docs/internals/consensus.md). */
+ * back since, and a joint configuration is stamped above what we want, to be above all that we used (raft_past.c). */
 hlc_t raft_hlc_limit(const struct raft *r, uint64_t now_ns)
 {
     uint64_t limits[RAFT_VOTERS_MAX];

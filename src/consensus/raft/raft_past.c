@@ -8,7 +8,33 @@
  *     covers all earlier terms too. Only for a leader that fell silent does a follower have to assume the worst: the limit
  *     that its store had acknowledged by the time its promise ended.
  *  2. A replica takes no part in an election before the wall clock has reached its bound. After a failure that has usually
- *     happened by the time the lease ends; after a quick restart it takes up to a second and a half. */
+ *     happened by the time the lease ends; after a quick restart it takes up to a second and a half.
+ *
+ * A bound more than three seconds ahead comes from a wrong clock, and is not waited for.
+ *
+ * Why no later leader stamps at or below a time that an earlier one has used:
+ *
+ * Suppose that leader L uses X at moment t, supported by quorum Q, and that N is elected later by voters V. Some voter
+ * v is in both.
+ *
+ * 1. v voted for N after t, because its promise to L held at t. A promise ends early only after L has stopped using
+ *    times.
+ * 2. v acknowledged X before t, so its vote carries at least X.
+ * 3. If v restarted in between, it began with its bound on disk, which covers all that it acknowledged. If that record
+ *    was damaged, v is a suspect, and the argument holds with an undamaged voter.
+ * 4. If V belongs to a later configuration than Q, N has the joint entry between them, which is stamped at or above X.
+ *
+ * The argument needs three more rules. Below each is what could happen without it.
+ *
+ *   An acknowledgement counts only from a replica whose promise still holds
+ *       A store could vote with a low bound and acknowledge X afterwards
+ *   A leader uses no time above what its own store asked for
+ *       After a restart with its clock set back, it could read at an old high limit and then stamp a joint entry below
+ *       it
+ *   A leader's first entry is stamped at its starting time
+ *       It reads at that time, which no quorum acknowledged, and the next leader's voters may not know it
+ *
+ * The script `raft/limits.txt` and the profile `clocks` test these cases. */
 #include "consensus/raft/raft_internal.h"
 
 #define WAIT_MAX_MS 3000 /* a bound further ahead comes from a wrong clock, and waiting would not help */

@@ -86,7 +86,7 @@ bool raft_vote_bound(const struct raft *r, uint64_t candidate)
 }
 
 /* Bounds are there because of former leaders. The first one of a group that was split off has none: those of the group before had
- * stamped and served below its first entry, and serve its keys no more (docs/internals/partitions.md). Every leader begins at the
+ * stamped and served below its first entry, and serve its keys no more (replica/reshape/split.c). Every leader begins at the
  * present or later: the last entry may have been logged long ago, and reads are served at the floor until a limit is acknowledged. */
 hlc_t raft_vote_floor(const struct raft *r, hlc_t bound)
 {

@@ -4,7 +4,11 @@
  * From cluster version 3, further records lie under the attempt 0, and a record can have lock intents (modes 4 to 7). A
  * piece can then name locks: in the value of a version or existence check (mode u8, timestamp varint), or as items of
  * the kinds 10 (a range) and 11 (a key). The record of a commit that writes history blocks has the flag 2^27, and its
- * pieces hold only writes. */
+ * pieces hold only writes.
+ *
+ * Each record is a row, and the rows of a partition are numbered without gaps. So an op checks every intent with one
+ * look-up in memory for each record, and with none while a counter says that there are no records; a scan would have to
+ * step over the tombstones of earlier records. Before cluster version 3, all records share the first row. */
 #include "model/txn/txn_directory.h"
 
 #include <stdlib.h>

@@ -6,7 +6,16 @@
  * lost finds last_delete above its snapshot, turns to the history, and is told that its snapshot is too old.
  *
  * The partition's count of keys has to stay exact, so the op reads the heads that it deletes, on a worker. It need not if the
- * range covers the whole partition. Retired keys that lie between live ones are deleted one by one. */
+ * range covers the whole partition. Retired keys that lie between live ones are deleted one by one.
+ *
+ * A partition also refuses ERASE while a transaction that was prepared before the retirement has intents in the range.
+ * Each op counts up to 65,536 heads and deletes them with one range tombstone, or deletes 2,048 keys one by one, as in
+ * a partitioned SQL table that was truncated and filled again.
+ *
+ * A flush, five seconds later, writes the tombstone to a file. Files of the last level that hold no live row are then
+ * deleted unread (store/engine/engine_rocks_dead.cc). The range alone does not decide that, since a partitioned table
+ * may have written to it again. Files with tombstones are marked for compaction until these have reached the last
+ * level, which gives the remaining space back. The store then measures its partitions again, and emptied ones merge. */
 #include "model/txn/txn_erase.h"
 
 #include "base/mutation.h"

@@ -3,7 +3,18 @@
  *
  * Why a probe of the history can replace the check of versions. A key that was read under a lock had its version at some time at or
  * after the grant. Whatever has replaced or deleted it since has left a history row with a later time. That row is still there if
- * the watermark has not passed the grant. Keys that were absent leave no such row, so they are looked up. */
+ * the watermark has not passed the grant. Keys that were absent leave no such row, so they are looked up.
+ *
+ * What a large commit does in an internal table, unless it feeds changes:
+ *
+ * - Pieces grow to 12 times their usual number of items as the commit goes on.
+ * - PREPARE does not read keys that were read under a lock. It looks for history that is newer than the locks, and
+ *   reads them only if there is some.
+ * - RESOLVE packs the old values into blocks of up to 256 keys, each one row (model/view/history_blocks.h). Readers of
+ *   the past get them merged with ordinary history. Blocks do not overlap, so one seek finds a key's block. Where an
+ *   earlier block is in the way, the piece writes ordinary history.
+ * - RESOLVE deletes 1,024 or more neighbouring keys with one range tombstone, so later scans do not step over them.
+ * - The client of a commit that mostly deletes waits for the last piece, so that its next read does not. */
 #include "model/txn/txn_sorted.h"
 
 #include "base/mutation.h"

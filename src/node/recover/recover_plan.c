@@ -1,5 +1,9 @@
 /* recover_plan.c - which partitions can't go on by themselves, and from which copy each one would.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The catalog recovers first. One catalog change then names the lost nodes and each partition's survivor, so the
+ * command can be interrupted and rerun. A survivor that missed a split or merge is corrected by an entry in its own log
+ * before it gets new members. */
 #include "node/recover/recover_plan.h"
 
 #include <string.h>

@@ -1,5 +1,19 @@
 /* catalog.c - a session's view of a database, and its changes to the objects.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Which partitions a commit of DDL visits, and when guards are not enough.
+ *
+ * A commit that only creates objects, or changes views, schemas or temporary objects, visits none. One that changes or
+ * drops a sequence, an enum, a continuous view, a table that such a view follows or one that is moving visits every
+ * partition of the database, as those who guard these may work anywhere.
+ *
+ * Guards can't cover views, catalogs, or a name that a new object may shadow, so those statements read the database's
+ * version key first. So does a statement that failed, before its error is believed, and one that ended without reading
+ * anything.
+ *
+ * A statement that only reads drops its guards when it ends, so that later DDL does not fail its transaction. At
+ * SERIALIZABLE they come back for the commit: DDL may have moved the rows to other keys, where validating the keys that
+ * were read would miss a change. */
 #include "query/catalog/catalog.h"
 #include "base/hash.h"
 #include "query/catalog/routine.h"

@@ -7,7 +7,11 @@
  *   29     set
  *   25-26  enum spelling
  *   10-24  the language: up to three letters of five bits, from 1
- *   0-9    the region: two letters, or 0 */
+ *   0-9    the region: two letters, or 0
+ *
+ * CREATE DATABASE stores the locale's object before it registers the name. The built-in databases are never created.
+ * From cluster version 3, one that has had no DDL has the default locale, and its first commit of DDL stores that
+ * (schema_log.c). */
 #include "query/catalog/collations.h"
 
 #include <stdio.h>

@@ -3,7 +3,11 @@
  *
  * A sequence is a counter outside transactions, which holds the sum of the increments handed out: the value after
  * `sum` is origin + sum. A statement that needs many values takes them in growing blocks, and gives the rest of its last
- * block back if nobody has taken values since. So one client sees no gaps, and a bulk load needs few log writes. */
+ * block back if nobody has taken values since. So one client sees no gaps, and a bulk load needs few log writes.
+ *
+ * A sequence is a counter outside transactions. ALTER SEQUENCE keeps the counter, so sessions with the old and the new
+ * definition never take the same value. It makes a new one only for RESTART, a change of direction, or a sequence that
+ * has passed its end. */
 #include <inttypes.h>
 
 #include "query/catalog/txn.h"

@@ -4,7 +4,15 @@
  * Cluster versions 1 and 2 stored text that each reader bound with its own search_path and time zone. Such text is
  * resolved in memory whenever a shard loads the object, so this needs no write, and a restored backup is no special case.
  * All shards get the same result, because nothing of the loading session is used: the zone is UTC, and the path is the
- * object's schema and then public. DDL that could change the result first stores it (views_save_resolved). */
+ * object's schema and then public. DDL that could change the result first stores it (views_save_resolved).
+ *
+ * A continuous view keeps the zone of its creation.
+ *
+ * - Text that can't be bound is kept, and fails when it is used. So is a view over files, because loading the schema
+ *   reads no files.
+ * - A default, check or view with a literal such as `'now'` is kept, and goes on following the clock.
+ * - An index whose text depends on the zone or the clock, or can't be bound, becomes not valid: writers keep it up, and
+ *   no query reads it until REINDEX has rebuilt it. */
 #include "query/ddl/ddl_internal.h"
 #include "query/value/datetime.h"
 

@@ -2,7 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Stored text is resolved (docs/internals/stored-sql.md): each relation, sequence and enum in it has its schema, and each
- * constant its type. So a walk over its syntax finds exactly the places that name an object. */
+ * constant its type. So a walk over its syntax finds exactly the places that name an object.
+ *
+ * A view follows a renamed column by being resolved again. If it joins by USING on that name, or gives a join an alias,
+ * it gets a list of column aliases instead, which keeps the old name inside the view and hides a new column of the same
+ * name. */
 #include "query/catalog/extensions.h"
 #include "query/catalog/partitions.h"
 #include "query/ddl/collation.h"

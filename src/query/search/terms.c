@@ -5,6 +5,7 @@
  *   an array    the key encoding of each element that is not NULL; the empty term if it has no elements
  *   jsonb       for each scalar, 8 bytes of a hash of it and the keys above it. Arrays on the way do not count. With jsonb_ops
  *               also `k` and each key or string at the top, for the operator ?
+ *   hstore      each key, and a hash of each pair
  *   tsvector    each lexeme
  *   ltree       the path, with a dot after each label
  *   trigrams    each trigram */

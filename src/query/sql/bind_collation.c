@@ -1,5 +1,23 @@
 /* bind_collation.c - COLLATE, and the calls and comparisons that depend on a collation.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * expr_make derives each expression's collation by PostgreSQL's rules. This file rewrites what depends on it.
+ * Below each form is what it becomes, where the collation needs that:
+ *
+ *   `lower`, `upper`, `initcap`, ILIKE, regular expressions
+ *       A hidden form of the function that takes letters from Unicode
+ *   `a < b`, ORDER BY, the order of a window or an aggregate
+ *       The same on `sort_key(a)` and `sort_key(b)`
+ *   `min`, `max`, GREATEST, LEAST
+ *       The same on sort keys. The text is taken from the end of the chosen key
+ *   `a = b`, GROUP BY, DISTINCT, UNION, PARTITION BY
+ *       Sort keys only if the collation is nondeterministic
+ *
+ * `hstore`, `tsvector` and `tsquery` are not stored in their order. They get sort keys in the same places, from their
+ * `type_io`.
+ *
+ * A call of a user's routine carries the collation of its arguments, and the routine's variables take it. A plan inside
+ * the routine is made again when a variable's collation has changed. */
 #include "query/sql/bind_collation.h"
 
 #include "query/catalog/collations.h"

@@ -2,7 +2,23 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A bound expression does not say which syntax it came from, and the binder coerces it long after it was made. So
- * while notes are taken, each syntax node gets an expression of its own, by whose address bind_coerce finds the note. */
+ * while notes are taken, each syntax node gets an expression of its own, by whose address bind_coerce finds the note.
+ *
+ * What is written, and below each how it is stored:
+ *   A relation, an enum, or a sequence in a constant
+ *       With its schema
+ *   A literal
+ *       Its value, with its type. Times are in UTC, and `'now'` is the time of the statement
+ *   A column in a query
+ *       After the name of its FROM item, which no enclosing query uses
+ *   `*`, NATURAL
+ *       The columns that they stand for
+ *   A result's name in ORDER BY or GROUP BY
+ *       Its expression, or its number
+ *   IN, BETWEEN, LIKE, implicit casts
+ *       The operators and casts that PostgreSQL shows
+ *   An operator
+ *       In parentheses */
 #include "query/sql/print_internal.h"
 
 struct note *bind_note(struct binder *binder, const void *syntax)

@@ -1,5 +1,10 @@
 /* routine_body.c - resolves the statements of a routine's body, in which names may be those of its parameters.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A body that is written as `RETURN` or `BEGIN ATOMIC` is resolved as a view is, statement by statement. A parameter
+ * becomes `$1`, and INSERT gets a list of columns. The routine then follows renames and stands in the way of drops as a
+ * view does. The table that a statement changes can have no list of aliases, so the renames for which a view would get
+ * one are refused. */
 #include "query/sql/routine_body.h"
 
 #include "query/catalog/routine.h"

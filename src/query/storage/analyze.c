@@ -1,5 +1,14 @@
 /* analyze.c - reads a sample of a table's rows, and summarises each column.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each column gets its part of NULLs, its number of different values, up to 32 common values and a histogram of 50
+ * buckets. A table of up to about 8,000 rows is read whole. The sample also gives the number of rows. Partitions' own
+ * counts can't, as a partition holds several tables, their indexes and dropped rows.
+ *
+ * The result is one row, which other shards read every 30 seconds. Each shard adds the number of rows that it has
+ * changed to that row, once they are 1/256 of the table. The shard whose report takes the sum past a fifth samples the
+ * table again, and pauses between its reads. A table of under 512 rows that was never analyzed is read when it is
+ * planned. */
 #include "query/storage/analyze.h"
 
 #include <math.h>

@@ -6,7 +6,15 @@
  * more than the rows that it rules out, and to let a few rows through unchecked where that saves a round trip.
  *
  * At SERIALIZABLE the skipped parts need no validation. A row was passed over only because some list was read at its key, or
- * to its end, and did not have it; a writer that makes the row match adds an entry there. */
+ * to its end, and did not have it; a writer that makes the row match adds an entry there.
+ *
+ * The first pages of all terms share one round trip, and show which terms are rare. Where all lists are needed, a
+ * commoner one is asked only for the rows that the rarer ones have, and lets up to 16 of them through unchecked before
+ * it reads another page. A search stops reading a list that has cost 16 times as much as the cheapest one that is
+ * needed with it.
+ *
+ * A prefix is read whole and sorted. One with more than 4 MiB of row keys finds all rows, and so do the terms beyond a
+ * search's first 1,024. If the whole search finds all rows, the table is scanned. */
 #include "query/storage/inverted.h"
 
 #include <stdlib.h>

@@ -3,12 +3,40 @@
  *
  * Bulk runs are no part of the transaction, so they go only under storage ids that this statement has taken. Nobody else knows those
  * until the commit. If the statement is rolled back, so is the definition that names them. DDL has such ids already. COPY and INSERT
- * give an empty table new ones, as TRUNCATE does; docs/internals/bulk.md has the conditions and their reasons.
+ * give an empty table new ones, as TRUNCATE does.
  *
  * A table with PARTITION BY is loaded if all its partitions are empty. Each gets new ids when its first row comes. One that
  * can't be loaded takes its rows through the transaction, beside the runs of the others.
  *
- * Each id is recorded as garbage before its first run, and the transaction takes that back (placement_reserve). */
+ * Each id is recorded as garbage before its first run, and the transaction takes that back (placement_reserve).
+ *
+ * These loads stay ordinary transactions, each for the reason below it:
+ *
+ *   The table has rows
+ *       Readers would see the runs one by one
+ *   A continuous view follows the table
+ *       Runs are not in the change feed
+ *   The table has an INSERT trigger
+ *       The trigger could not read the runs
+ *   An INSERT inside a routine
+ *       The statement that called the routine may be writing the table under its old storage ids
+ *   The table has a DEFERRABLE UNIQUE constraint
+ *       Its check looks each row up in the index
+ *   A transaction block above READ COMMITTED that has its snapshot
+ *       It would not see its own rows
+ *   A partitioned table at SERIALIZABLE
+ *       Old and new rows share a key range, so the runs would fail the validation of its scans
+ *
+ * A COPY cannot be run again, so it must not find its table renewed. If the table looks empty, COPY therefore takes a
+ * weak lock before it accepts data: it waits for a load under way, and keeps others from starting one.
+ *
+ * A load through a parent with PARTITION BY begins only if all partitions seem empty, so that a large INSERT into a
+ * table in use renews nothing under other sessions. It locks the parent, and then each partition when its first row
+ * comes. A partition that can't be loaded takes its rows through the transaction. COPY takes its weak lock on the
+ * parent at once, and on a partition before the first row.
+ *
+ * A VOLATILE routine must see the statement's earlier rows. Before its first query the load is finished and the new
+ * definitions are stored. The statement's writers follow them (`load_successor`), and go on in the transaction. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/bulk.h"

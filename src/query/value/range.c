@@ -1,5 +1,8 @@
 /* range.c - the order and the stored form of ranges.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The elements of all six built-in range types are integers or numerics in memory, which compare with each other. So a
+ * range needs no tag for its element type. */
 #include "query/value/range.h"
 
 #include <stdlib.h>

@@ -6,7 +6,15 @@
  * because of them, such as a commit that validates a range. So the engine is flushed before a file is ingested, unless the entry
  * before was an ingested run too. Then all that can be replayed before an ingested run is ingested runs.
  *
- * Putting the applied row into the file would cost a flush for each run, and every dozen flushes a compaction. */
+ * Putting the applied row into the file would cost a flush for each run, and every dozen flushes a compaction.
+ *
+ * The file fits into the engine's lowest level only between the level's other files, so compactions end their files
+ * where the latest runs ended (store/engine/engine_rocks_runs.cc), and flushes are merged into a level above the last.
+ * If runs land in level 0 all the same, they wait while compactions are behind. The leader tells the sender that it is
+ * still at work, so the load slows down and does not time out.
+ *
+ * The engine keeps all files open and does not merge small ones. Beyond 4,096 small files, and while the disk is full,
+ * runs go through the memtable. */
 #include "replica/apply/ingest.h"
 
 #include "base/mutation.h"

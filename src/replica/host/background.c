@@ -1,5 +1,10 @@
 /* background.c - see background.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The budget is wide open while the store gets fewer than 50 requests a second from clients, or while they do not
+ * suffer. If their writes take more than twice the usual time, or the loop runs 10 ms late, the leader lets one
+ * background op run at a time and rests between them, up to eight times as long as the last one took. No op is held for
+ * more than a second. */
 #include "replica/host/background.h"
 
 #include "base/bytes.h"

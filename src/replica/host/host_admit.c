@@ -10,7 +10,15 @@
  *
  * Slots come back as elections finish, so the rate follows what CPUs, disks and network can do. Each admit_class has a
  * window of its own. Waiting only delays timers, which is always safe: leases and promises are checked when they are used.
- * See docs/internals/consensus.md. */
+ * See docs/internals/consensus.md.
+ *
+ *   slots  window
+ *   128    Partitions with a request in the last two seconds, and the catalog.
+ *   128    Idle partitions without a leader.
+ *   128    Leaders that hold their lease.
+ *   8      Followers whose leader's store has come back. Fortifying is cheaper than electing.
+ *
+ * A store retries about 400 groups without a quorum each second, and cairn_replicas_waiting shows the backlog. */
 #include "replica/host/host_internal.h"
 
 #define IN_USE_NS      (2 * NS_PER_S) /* after a request: longer than a gate waits before it tries again */

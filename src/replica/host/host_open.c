@@ -7,7 +7,11 @@
  *
  * In the order asked for, OPENS_MAX at a time: so the rows of a partition are read before those of what it was split into, and a
  * child that has none yet finds the slots taken. The worker only reads: what it found is judged, and put right, on the loop. Until
- * it is open a replica is not among the host's: it hears, says and counts nothing. */
+ * it is open a replica is not among the host's: it hears, says and counts nothing.
+ *
+ * Only founding replicas get an initial configuration. That is safe while their log exists, so the identity file
+ * records that a store was opened, and a start without the log is refused. A joining replica has no configuration until
+ * its leader sends one, so it cannot campaign. */
 #include <stdio.h>
 
 #include "base/diag.h"

@@ -4,7 +4,11 @@
  * With three replicas, an entry costs eight messages and three syncs, of which the commit needs two and two. The rest is cheaper in
  * batches. One timer ends the relaxation of all the store's leaders, so a follower gets their entries together and syncs once.
  *
- * The price: if the follower that a leader relies on stalls, commits wait for that timer, once. */
+ * The price: if the follower that a leader relies on stalls, commits wait for that timer, once.
+ *
+ * A leader relaxes when it proposes twice within 10 ms. It then sends entries at once only to the followers that made
+ * its last commit, and tells of a commit only with the next entry. It does not relax for a second after a WAIT or a
+ * follower's question for a read, nor in the metadata partition or another mode than raft. */
 #include "base/mutation.h"
 #include "consensus/raft/raft_relax.h"
 #include "model/catalog/catalog.h"

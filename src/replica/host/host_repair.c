@@ -1,8 +1,6 @@
 /* host_repair.c - a store whose engine is damaged gets a new one, and its replicas get their rows from their leaders.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why it is safe: docs/internals/storage.md.
- *
  *   sound ──(a checksum fails)──► damaged ──(repair_tick, repair_explain)──► marked ──(repair_open_engine)──► set aside ──► sound
  *
  *   damaged    The store runs on for as long as the engine takes writes, until the other replicas can do without it.
@@ -10,7 +8,16 @@
  *   set aside  At the next start that directory is renamed engine.damaged-N, and an empty engine takes its place. N is the highest
  *              replica id in the log: a replica up to N that has a log and no applied row is opened fenced (rebuild.c).
  *              The directory is removed when each of these has its rows, or has been dropped.
- * An engine that can't be opened is set aside at once. */
+ * An engine that can't be opened is set aside at once.
+ *
+ * This is safe because everything that a replica has promised is in its log. Each replica keeps its id and vote, and
+ * opens fenced until its snapshot arrives. A fenced replica cannot lead, so the other voters of every partition must
+ * form a majority. While the engine still accepts writes, the store also waits until each partition has a leader. A
+ * multi-master replica never qualifies, because it may hold the only copy of a write.
+ *
+ * The old files stay until every replica has new rows. Until then the store makes no checkpoint and sets no second
+ * engine aside, and `cairn recover` does not count its replicas. A replica without rows never replays its log from the
+ * start, because the splits and merges in it refer to partitions that have moved on. */
 #include <stdio.h>
 
 #include "base/diag.h"

@@ -1,7 +1,17 @@
 /* host_work.c - the store's worker: which of its jobs may take their time.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The worker runs one job after the other. So a job rests only while it is the last one that was submitted: nothing waits behind it. */
+ * The worker runs one job after the other. So a job rests only while it is the last one that was submitted: nothing waits behind it.
+ *
+ * Background work sleeps nine times as long as it works, in pieces (env_rest), until it falls behind:
+ *
+ *   work                   piece     stops resting when
+ *   flush                  32 KiB    The next memtable is an eighth full, or something waits for it
+ *   compaction             32 KiB    The store has no clients, level 0 has 12 to 18 files, or lower levels are far
+ *                                    behind
+ *   scrub                  128 rows  The store has no clients, or another job waits for the worker
+ *   warming a new replica  128 rows  Another job waits for the worker
+ *   zeroing a log segment  512 KiB   The current segment is half full */
 #include "replica/host/host_internal.h"
 
 #define PIECE_ROWS 128

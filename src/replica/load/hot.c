@@ -1,5 +1,8 @@
 /* hot.c - HeavyKeeper over sampled requests, with counts that fade.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The hottest keys are found with HeavyKeeper, using 2 × 2,048 counters and 32 names each for reads and writes. In the
+ * same memory it is much more accurate than Space-Saving, which needs a name per counter (bench/hot_bench.c). */
 #include "replica/load/hot.h"
 
 #include "base/mem.h"

@@ -1,5 +1,8 @@
 /* pace.c - how fast a store copies rows.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A store halves its rate while its latency exceeds 1.5 times normal. The cluster-wide cap is divided among the
+ * partitions that are copying. */
 #include "replica/repair/pace.h"
 
 #include "base/bytes.h"

@@ -11,7 +11,10 @@
  * Meanwhile its log grows with what the others write. While the store's log is small all of it is kept, and applied to the
  * new rows. Then the replica passes over what is committed: its applied index moves on although nothing is applied, for its
  * rows are to be replaced whole anyway, and the log before it can go. It asks for rows at or above that index from then on.
- * Committed entries that were applied elsewhere are what is passed over, so nothing is lost by it. */
+ * Committed entries that were applied elsewhere are what is passed over, so nothing is lost by it.
+ *
+ * The store's log counts as small up to 64 MiB or a quarter of log-max. Beyond that the replica passes over entries
+ * every ten seconds. */
 #include <stdarg.h>
 #include <stdio.h>
 

@@ -1,5 +1,33 @@
 /* takeover.c - see takeover.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * With two replicas. A voter that is one of two and has had no leader for a second asks the catalog for a grant. It
+ * then appends a configuration in which it is the only voter. It was part of every quorum, so it has every committed
+ * entry, provided that its log is not suspect. It first waits for its promise to the old leader to expire.
+ *
+ * The catalog keeps the latest grant and its epoch g. Only one replica can continue:
+ *
+ * 1. The holder may use the grant only while its last configuration has an epoch below g. The new one has epoch g.
+ * 2. Another replica gets a grant only if it knows a committed configuration of epoch g or later.
+ * 3. A leader that finds an unused grant restates its configuration under g, which voids the grant.
+ *
+ * No failure detector is involved. A witness replica would cost a third log write and a new kind of member.
+ *
+ * In a `primary:sync` group, commits, leases, timestamp limits and read rounds need a majority and every in-sync voter.
+ * Elections need only a majority. An in-sync replica that hears no majority can take over by a grant, even though the
+ * others may be alive and a majority. Four rules stop them:
+ *
+ * 1. The survivor was always needed. It is in sync in every configuration since the last committed one, and the catalog
+ *    shows no later plan that says otherwise. So it has every committed entry, and no lease outlasts its promise.
+ * 2. It stays needed. A leader that sees the grant keeps the holder in sync and changes nothing until the holder
+ *    acknowledges a configuration of the grant's epoch.
+ * 3. Its term cannot be outbid. A takeover starts a new era of 2^30 terms, and no replica campaigns in an era of which
+ *    it has no entry.
+ * 4. Older takeovers are remembered. The catalog keeps the holder's era, and a replica from an earlier era does not
+ *    lead.
+ *
+ * A lost voter blocks all commits, so the configuration that marks it out of sync is appended without waiting for a
+ * first commit. That changes no majority. */
 #include "replica/repair/takeover.h"
 
 #include "base/diag.h"

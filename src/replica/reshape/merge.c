@@ -1,14 +1,27 @@
 /* merge.c - two neighbours become one partition: the left one takes over the right one's rows, which are there already.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why it is safe, and what crashes do to it: docs/internals/partitions.md. Both leaders' steps, each looked at again until done:
+ * Both leaders' steps, each looked at again until done:
  *   right: MARK (split.c) is logged: each copy flushes its engine, so that little is left to do when clients wait.
  *   left:  he can reach all members, and says so to the right one's leader, again and again: he is ready.
  *   right: CLOSE is logged: from then on this leader serves nothing (closing). Applied, it closes the partition; each copy tells
  *          the left one's leader once that is on its disk.
  *   left:  when all have, MERGE is logged. Applied, it takes over rows, windows and counters; the right one's copy is retired.
  * CLOSE: epoch u64 (of the plan), the left one's partition u64
- * MERGE: epoch u64, the right one's partition u64 (0: nobody has its rows any more, and they are empty), where it begins and ends (points), its members (raft_config) … */
+ * MERGE: epoch u64, the right one's partition u64 (0: nobody has its rows any more, and they are empty), where it begins and ends (points), its members (raft_config) …
+ *
+ * Before that, the right partition's replicas move to the stores of the left one's, and membership is frozen. The right
+ * log is dropped once MERGE is durable.
+ *
+ * The flush after CLOSE means that MERGE depends only on data that every member has on disk, so no crash needs two logs
+ * replayed in order. A left replica that cannot find the closed one is fenced and rebuilt. So is one that finds, after
+ * a restart, that the child of a later split has been opened in its place. A node whose copy of the catalog is older
+ * than the merge asks for the right replica again, which stays shut while its left neighbour has the points.
+ *
+ * A merge that has not happened within five seconds is withdrawn by an entry in the left log. Only then does the right
+ * partition reopen. CLOSE is stamped above all that the right partition served. If either side had forgotten a session,
+ * the merged partition counts as having forgotten everything before MERGE. Each partition records the epoch at which it
+ * last gained points, so routers can tell which of two claims is newer. */
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"

@@ -1,7 +1,7 @@
 /* split.c - splitting a partition: what lies behind a point becomes another one, whose replicas begin where this one's are.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why it is safe, and what crashes do to it: docs/internals/partitions.md. The leader's steps, each looked at again until done:
+ * The leader's steps, each looked at again until done:
  *   MARK is logged:  from here on, what ops change behind the point is counted apart.
  *   The rows behind the point are counted on a worker, as of MARK.
  *   SPLIT is logged: from then on this leader serves nothing behind the point (barrier). Applied, it ends the partition there,
@@ -11,7 +11,24 @@
  * SPLIT: epoch u64, index of its MARK u64, point, child's partition u64, keys u64, expires u64, garbage u64 (as of MARK),
  *        the child's first configuration …
  *
- * The child's first members begin as after a snapshot of entry 1 of term 1. */
+ * The child's first members begin as after a snapshot of entry 1 of term 1.
+ *
+ * The catalog first records the point and the ids of the child's replicas, one beside each of the parent's, and freezes
+ * membership. The child campaigns at once where the parent leads. Until a router has the new map, the parent's store
+ * forwards its requests. Each entry names its plan's epoch, so a newer plan reliably withdraws an older one.
+ *
+ * Two leaders never serve one key. A leader stops serving beyond the point once SPLIT is in its log, and the child
+ * exists only after SPLIT commits. Later leaders apply SPLIT before they serve, and earlier ones had lost their leases.
+ * SPLIT is stamped above all earlier reads and writes, and the child's clock starts no lower.
+ *
+ * After a crash, SPLIT may be applied again while the child already has a log:
+ *
+ * - A child without rows is not opened while another replica on the store covers its points, and dropping it deletes
+ *   nothing. Replicas are opened in the order of their points, also those that are being merged, so the parent is there
+ *   first.
+ * - A parent that received a snapshot from after the split creates no child. The child gets its own snapshot.
+ * - A parent is not dropped before its split is durable.
+ * - New members of a partition that has split or merged always get a snapshot, never the log from its start. */
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"

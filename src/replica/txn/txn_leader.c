@@ -15,7 +15,23 @@
  * time that it was told then. A lock that was lost and granted again has a later time, if anybody has committed with it in
  * between. From its confirmation until the op is applied, a lock cannot end (is_committing); should the leader fail meanwhile, the
  * next one grants nothing before the op is applied or gone for good. From then on the commit is decided, or the record has a lock
- * intent, for which every later locker waits. */
+ * intent, for which every later locker waits.
+ *
+ * A transaction that wrote nothing has its locks confirmed by CONFIRM, a read. A session-level advisory lock belongs to
+ * a transaction of its own. Every commit of the session names that lock too, and the heartbeat has it confirmed; a
+ * session that has lost one is ended.
+ *
+ * That session is ended before anybody else gets the lock. The holder gives up two seconds after it sent the last
+ * request that was confirmed, and the leader keeps the lock for 2.5 seconds after it received one. A new leader grants
+ * no advisory lock for that long, unless its predecessor has handed over a list that is marked as complete. So advisory
+ * locks need no log entry, and planned changes do not stall them.
+ *
+ * A leader keeps 100,000 locks of one transaction. Beyond that it notes which keys it grants to others, and confirms
+ * the rest. If a hand-over was logged but the change did not happen, the leader withdraws that entry before anybody
+ * commits with a lock that it lists.
+ *
+ * After a hand-over, waiters ask again, and so lose only their order. Heartbeats and releases go to the range of keys
+ * that a partition had, so they follow a split. */
 #include "replica/txn/txn_leader.h"
 #include "model/txn/txn_versions.h"
 

@@ -6,7 +6,32 @@
  *
  * The key's seal is in the catalog, and its partition's floor is in epochs of the catalog: the key is sealed under an epoch at which it was
  * SPREADING or to be resealed, and unsealed under a later one.
- * A table of parts is used once, so its seals and floors are constants. */
+ * A table of parts is used once, so its seals and floors are constants.
+ *
+ *   state      what the driver does
+ *   preparing  Seals the empty parts
+ *              Front ends: Use the key
+ *   spreading  Seals the key, copies its value, unseals the parts
+ *              Front ends: Wait
+ *   salted     Rests
+ *              Front ends: Use the parts
+ *   folding    Seals the parts, copies their value, unseals the key, drops the parts
+ *              Front ends: Wait
+ *   given up   Unseals the key, drops the parts
+ *              Front ends: Wait
+ *
+ * The driver needs no fencing. Copies are idempotent, and each step names its seal. Unsealing raises a floor in the
+ * partition, which refuses late seals. The driver waits 0.2 seconds before the first seal, because a front end cannot
+ * rebuild a command that is already an op.
+ *
+ * A recovery or restore can roll the logs of the key, the parts and the catalog back to different moments. The
+ * catalog's state then decides which side has the value, and marks the key for repair:
+ *
+ * - If a part lost its majority, the key's old value is spread again. Only parts that still have their first seal
+ *   accept it. This is why the key keeps its old value while it is salted.
+ * - If the key's partition lost its majority, the key gets a new seal, which discards its value and voids earlier ops.
+ *
+ * The catalog refuses driver steps from before the recovery. */
 #include "session/admin/salter.h"
 
 #include "base/diag.h"

@@ -2,7 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A *seat* is what this node knows of a register, and who waits for it. It works at one request at a time. paxos_client decides; here its
- * messages are sent to the replicas, as ops, and it is called again when time has passed. */
+ * messages are sent to the replicas, as ops, and it is called again when time has passed.
+ *
+ * A ballot allows any number of steps. A classic round prepares and proposes. A stable proposer sends the next step of
+ * its own ballot. A fast round sends the next step of a ballot that is open to all, and falls back to a classic round
+ * on a collision. An unwritten register starts in an open ballot. */
 #include "session/multi/agreed.h"
 
 #include "base/hash.h"

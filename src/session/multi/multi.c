@@ -5,7 +5,12 @@
  *   a read:  GET at all places (at one after another if one is enough), then MERGE where something was missing
  *   a read that settles: GATHERING ──enough have answered, but no majority has the whole──► SPREADING: MERGE at the others
  *   a write: GATHERING: GET at all places ──enough have answered──► MAKING: MERGE_WRITE at one of them, or at the next if that refuses
- *            ──made──► SPREADING: MERGE at all others. Who asks for one replica alone begins with MAKING. */
+ *            ──made──► SPREADING: MERGE at all others. Who asks for one replica alone begins with MAKING.
+ *
+ * A value is settled when a majority has it. At `session`, `monotonic` and `bounded`, writes go to a majority, and
+ * reads write back what is not settled. A session that has seen only settled values can use any majority. One bit in
+ * its token records that it has seen another, after which it needs all replicas. `bounded` always reads all, because
+ * any client may have written at `one`. */
 #include "session/multi/multi.h"
 
 #include <stdio.h>

@@ -5,7 +5,18 @@
  *   an outcome            that is the answer
  *   another claim, MADE   its write is spread from its holder, and recorded
  *   another claim, HELD   its holder revokes it; but an attempt yields to a newer one, so that one of them gets through
- *   the own claim alone   it is confirmed by a read, and then executed or closed */
+ *   the own claim alone   it is confirmed by a read, and then executed or closed
+ *
+ * The four steps:
+ *
+ * 1. One replica, the holder, adds a claim to the id, which is sent to a majority.
+ * 2. The id is read from a majority. The attempt continues only if its claim is alone.
+ * 3. The holder makes the write and marks the claim in one op. The key is sent to a majority.
+ * 4. The outcome replaces the claim on a majority.
+ *
+ * Each attempt writes a majority before it reads one, so of two attempts at least one sees the other. The outcome is
+ * recorded last, so it cannot outlive the only disk with the write. A retry that finds a claim asks the holder to
+ * revoke or complete it. Paxos could choose a holder, but could not tell whether a silent holder had executed. */
 #include "session/multi/multi_once.h"
 
 #include <stdio.h>

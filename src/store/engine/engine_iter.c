@@ -10,7 +10,10 @@
  *   of the rows came to be. Then the copy is right for that view, however long it lives.
  * - Learning. A move proves a range empty in its own view. If nothing has changed since, that is a gap. Otherwise a row may have
  *   been put there unnoticed, and the range becomes a *candidate*, which puts shorten from then on. A later view that finds it empty
- *   again has seen all the puts that the candidate missed. Only workers need this, as the event loop is the one that writes. */
+ *   again has seen all the puts that the candidate missed. Only workers need this, as the event loop is the one that writes.
+ *
+ * A move is costly from 64 dead rows on. An engine keeps 64 gaps, in memory. On a store that is being written to, the
+ * first two reads after a large deletion pay for it. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "store/engine/engine_internal.h"

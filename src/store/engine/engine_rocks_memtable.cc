@@ -5,7 +5,9 @@
  * A reader locks only to copy the pointers of one leaf. It may miss what is inserted afterwards, which is above its sequence number.
  *
  * Two things that a memtable needs are not in RocksDB's public headers, Arena and LookupKey. The ways around them hold for version 7; other
- * versions keep their skip list. */
+ * versions keep their skip list.
+ *
+ * The tree costs 25 to 54 bytes for each entry, and a mutex. Files on disk are the same as with the skip list. */
 #include <rocksdb/version.h>
 
 #include "store/engine/engine_rocks_extra.h"

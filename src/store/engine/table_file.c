@@ -5,7 +5,10 @@
  *
  * RocksDB promises to read this version in all later releases. Its source defines it: table/format.cc, table/meta_blocks.cc,
  * table/block_based/block_builder.cc and util/bloom_impl.h. Of what the format allows, the simplest is used: whole handles in indexes,
- * no hash index in data blocks, and the older kind of Bloom filter, whose hash is short. */
+ * no hash index in data blocks, and the older kind of Bloom filter, whose hash is short.
+ *
+ * Every replica writes every loaded row, and SstFileWriter spends several times as long on a small row as all the rest
+ * of an ingest. That is why Cairn writes the format itself. */
 #include "store/engine/table_file.h"
 
 #include <lz4.h>

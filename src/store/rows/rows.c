@@ -17,7 +17,22 @@
  * There may be a million rows, and no order among the clean ones. So a range that is dropped is a *sweep*: it begins an era, and a row
  * of an earlier era that lies in the range counts as not there. Whoever meets one takes it out, and a hand goes over the index, a segment
  * at a time, until all of them have been seen. It rests between segments unless sweeps pile up: a pass waits for memory at every row,
- * and a loop that is kept busy for that long has used up its share of the processor when requests come. */
+ * and a loop that is kept busy for that long has used up its share of the processor when requests come.
+ *
+ * A read on the loop that misses this table goes to the engine, and may use the page cache (engine_rocks_files.cc).
+ *
+ * A worker reads the row in these cases:
+ *
+ * - A block is not in the page cache, or takes more than 16 KiB on disk.
+ * - The file system does not support `RWF_NOWAIT`.
+ * - The read failed. Only the worker's read reports damage.
+ * - The block cache lacks a block, and the loop has paused its use of the page cache.
+ *
+ * The loop pauses after 256 missing rows in one iteration, so that a large request does not hold it for long. It also
+ * pauses after eight failed reads, and each batch of rows that the workers finish allows one more. Newer kernels start
+ * the disk read that `RWF_NOWAIT` refuses to wait for, and without this limit the loop could fill a slow disk's queue
+ * and block on it. Scans on the loop read the page cache in the same way, up to 64 blocks each, which count as missing
+ * rows. */
 #include "store/rows/rows.h"
 
 #include <stdlib.h>

@@ -1,5 +1,9 @@
 /* resp_flush.c - holds back the commands on a table, on all nodes, while it is flushed.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A flush walks through the partitions, so a `RENAME` beside it could carry a key to where it has already been.
+ * Therefore all front ends first hold back the table's commands, under a lease of four seconds, and the flush waits for
+ * the writes under way. */
 #include "wire/resp/resp_flush.h"
 
 #include "base/buf_array.h"

@@ -9,7 +9,10 @@
  * Reads are all sent at once, as a wave. Let X be the moment when the last has been answered. The leaders are then asked whether the
  * keys have changed since they were read. If a read's keys have not, its result was true at X. The first read needs no such proof,
  * as any moment before X will do for it. From the first read without a proof on, all are done again, one after another. So reads
- * take no locks, and a wave always answers at least one. */
+ * take no locks, and a wave always answers at least one.
+ *
+ * Plain SETs become an MSET, which also shares its commit with other connections. The second round of reads
+ * (data/unchanged.c) is shared by the connections of a shard. */
 #include "wire/resp/resp_order.h"
 
 #include "base/buf_array.h"

@@ -2,7 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  *   nothing (never written), or: format u8 (2) | actors u8 | actors × (actor varint, ts u64), by actor
- *   | entries, by kind, name and dot: kind u8, actor u8 (its place above), ts u64, lp name, lp value */
+ *   | entries, by kind, name and dot: kind u8, actor u8 (its place above), ts u64, lp name, lp value
+ *
+ * Concurrent writes are both stored, and the conflict policy only decides what readers see. Dropping the older one
+ * during the merge would make the result depend on merge order. A write that replaces an entry that no reader was shown
+ * moves it to the conflict record. A counter names the dot of the value that it started from, so that value counts
+ * once.
+ *
+ * A replica takes its author id from its first write. One that loses its disk becomes a new author, so others do not
+ * mistake what it forgot for deletions. */
 #include "model/kv/multi/crdt.h"
 
 #include <stdlib.h>

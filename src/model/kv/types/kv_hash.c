@@ -1,5 +1,9 @@
 /* kv_hash.c - hashes: what is theirs alone. What they have in common with sets is in kv_element.c.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A hash with fields that expire keeps its deadlines in a rank tree. Its head has the first, for the key's one expiry
+ * row, and the last, which tells when the key is gone. Until the sweep deletes an expired field, reads check its
+ * deadline, and `HLEN` subtracts a rank. */
 #include "model/kv/types/kv_hash.h"
 
 /* Up to so many fields, none longer than that, Redis keeps a hash in its small encoding. */

@@ -1,5 +1,10 @@
 /* rank_tree.c - a counted B+ tree in element rows.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Nodes are read by their key. A scan over a row for each element would give no ranks, and at the head of a busy queue
+ * it would pass every deleted row until the next compaction. Nodes are halved but never merged, so the height is
+ * logarithmic in the number of insertions, and a drained tree shrinks back to one node. A list keeps values over 128
+ * bytes in rows of their own. A sorted set also has a row for each member, with its score. */
 #include "model/kv/types/rank_tree.h"
 
 /* These decide which rows an op writes, so they never change. */

@@ -6,7 +6,10 @@
  * is answered before its transaction has committed, so a client sees what it would see if each had a transaction of its own.
  *
  * A script must not fail for another's sake. If one ends the transaction, those before it run again without it. If the locks or the
- * commit fail, each script runs alone. Only an unknown outcome is shared. */
+ * commit fail, each script runs alone. Only an unknown outcome is shared.
+ *
+ * A batch runs for up to 50 ms. Tables with history do not share, because their change feed has one entry for each key
+ * of a transaction. */
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/guess.h"
