@@ -67,6 +67,23 @@ class Cairn:
         return f"/bench/{path.name}"
 
 
+def tpch_definitions(directory: Path) -> dict[str, str]:
+    return dict(re.findall(r"create table (\w+) +\((.*?)\);", (directory / "dss.ddl").read_text().lower(), re.S))
+
+
+def tpch_columns(definition: str) -> dict[str, str]:
+    """The types that a table's columns have in files."""
+    return {name: "text" if "char" in kind else kind
+            for name, kind in re.findall(r"(\w+_\w+) +(\w+(?:\(.*?\))?)", definition)}
+
+
+def tpch_query(directory: Path, number: int) -> str:
+    """qgen puts the limit in a statement of its own, gives an interval a precision, and makes a view for query 15."""
+    text = (directory / f"{number}.sql").read_text()
+    text = re.sub(r"create view (.*?) as(.*?);(.*)drop view \w+;", r"with \1 as (\2) \3", text, flags=re.S)
+    return re.sub(r"--.*|limit -1|;|(?<=day) \(3\)", "", text)
+
+
 def same(ours: Any, theirs: Any) -> bool:
     """Engines round their averages differently."""
     try:
@@ -115,16 +132,16 @@ class Bench:
 
     def write_tpch_table(self, table: str, definition: str) -> None:
         """DuckDB writes the Parquet if it is there, and otherwise Cairn."""
-        columns = [(name, "text" if "char" in kind else kind)
-                   for name, kind in re.findall(r"(\w+_\w+) +(\w+(?:\(.*?\))?)", definition)]
+        columns = tpch_columns(definition)
         source, path = self.options.tpch.resolve() / f"{table}.tbl", self.directory / f"{table}.parquet"
         if "duckdb" in self.peers:
             self.peers["duckdb"].run(f"COPY (FROM read_csv('{source}', delim = '|', header = false, "
-                                     f"columns = {dict(columns)})) TO '{path}'")
+                                     f"columns = {columns})) TO '{path}'")
             self.cairn.upload(path)
         else:
             self.cairn.run(f"COPY (SELECT * FROM read_csv('{self.cairn.upload(source)}', header => false, "
-                           f"delimiter => '|') AS t ({', '.join(map(' '.join, columns))})) TO '/bench/{path.name}'")
+                           f"delimiter => '|') AS t ({', '.join(map(' '.join, columns.items()))})) "
+                           f"TO '/bench/{path.name}'")
             self.cairn.command("fs", "cp", "--quiet", f"cairn:/bench/{path.name}", path)
         self.cairn.run(f"CREATE VIEW {table} AS SELECT * FROM read_parquet('/bench/{path.name}')")
         for name, peer in self.peers.items():
@@ -134,14 +151,11 @@ class Bench:
     def tpch(self) -> None:
         if self.options.tpch is None:
             return
-        schema = (self.options.tpch / "dss.ddl").read_text().lower()
-        for table, definition in re.findall(r"create table (\w+) +\((.*?)\);", schema, flags=re.S):
+        for table, definition in tpch_definitions(self.options.tpch).items():
             self.write_tpch_table(table, definition)
         totals = dict.fromkeys(["cairn", *self.peers], 0.0)
         for number in self.options.queries or range(1, 23):
-            text = (self.options.tpch / f"{number}.sql").read_text()
-            text = re.sub(r"create view (.*?) as(.*?);(.*)drop view \w+;", r"with \1 as (\2) \3", text, flags=re.S)
-            text = re.sub(r"--.*|limit -1|;|(?<=day) \(3\)", "", text)
+            text = tpch_query(self.options.tpch, number)
             for name, seconds in self.compare(f"  query {number}", dict.fromkeys(totals, text)).items():
                 totals[name] += seconds
         report("TPC-H on Parquet, all queries", totals)
