@@ -19,6 +19,7 @@ enum { ACCOUNTS = 12, GROUPS = 4, SEEDS = 1, HUNT_SEEDS = 40, FAULTY_SECONDS = 2
     " GROUP BY 1"
 #define DIFFER(a, b) "EXISTS (((" a ") EXCEPT ALL (" b ")) UNION ALL ((" b ") EXCEPT ALL (" a ")))"
 #define VIEW_CLOCK   "(SELECT members FROM balances WHERE name = 'clock')"
+#define TOLD         "read_topic('counts') AS t (k int, entries bigint, sum bigint, weeks bigint, _weight int)"
 #define VIEW_ENTRIES "(SELECT input_rows FROM cairn.continuous_views WHERE name = 'counts')"
 
 static const char schema[] =
@@ -30,7 +31,8 @@ static const char schema[] =
     "CREATE VIEW events AS SELECT * FROM read_stream('events') AS s (n int);"
     "CREATE MATERIALIZED VIEW balances WITH (continuous, checkpoint_interval = '30 ms') AS " BALANCES(
         "account") " UNION ALL SELECT 'clock', t, 0, 0 FROM clock;"
-                   "CREATE MATERIALIZED VIEW counts WITH (continuous, checkpoint_interval = '30 ms') AS " COUNTS("");
+                   "CREATE MATERIALIZED VIEW counts WITH (continuous, checkpoint_interval = '30 ms', topic = 'counts') AS " COUNTS(
+                       "");
 
 static const char topology[] =
     "{\"type\": \"topology\", \"topology\": {\"name\": \"copy\", \"stages\": [{\"name\": \"in\", \"stream\": \"events\"},"
@@ -48,6 +50,9 @@ static const char audit[] =
                         " ORDER BY id, t DESC) AS last WHERE grp IS NOT NULL)"))
     " UNION ALL SELECT 'the view of the stream differs from its query' WHERE "
         DIFFER("TABLE counts", COUNTS("WHERE n <= " VIEW_ENTRIES))
+    " UNION ALL SELECT 'the sink has not written each change once' WHERE "
+        "EXISTS (SELECT FROM " TOLD " GROUP BY k, entries, _weight HAVING count(*) > 1) OR "
+        "EXISTS (SELECT FROM " TOLD " GROUP BY k HAVING sum(_weight) <> 1)"
     " UNION ALL SELECT 'the topology has not written each record to its table once' FROM sunk "
         "HAVING count(*) <> max(n) OR count(DISTINCT n) <> max(n)"
     " UNION ALL SELECT 'the topology has lost a record' WHERE "
@@ -55,6 +60,7 @@ static const char audit[] =
 
 static const char lag_check[] =
     "SELECT 'behind' WHERE " VIEW_CLOCK " <> (TABLE clock) OR " VIEW_ENTRIES " <> (SELECT count(*) FROM events) OR "
+    "(SELECT sum(entries * _weight) FROM " TOLD ") IS DISTINCT FROM (SELECT count(*) FROM events) OR "
     "(SELECT count(*) FROM sunk) <> (SELECT count(*) FROM events)";
 /* clang-format on */
 
@@ -337,6 +343,7 @@ static void test_planted_bugs_are_found(void **state)
     static const struct {
         const char *name, *finding;
     } bugs[] = {{"view_position_committed_apart", "the view of the stream differs from its query"},
+                {"sink_appends_apart", "the sink has not written each change once"},
                 {"changes_not_awaited", "the view of tables differs from its query"},
                 {"topology_failed_epoch_acknowledged", "the topology has not written each record to its table once"}};
     static struct workload workload;

@@ -83,4 +83,5 @@ def main():
         check(pages[name], sys.argv[1])
 
 
-main()
+if __name__ == "__main__":
+    main()

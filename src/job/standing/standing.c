@@ -99,7 +99,7 @@ void standing_log_missed(struct standing_run *run, uint64_t entries)
     if (entries != 0) standing_log(run, text, "");
 }
 
-static bool step_view(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
+static bool run_view_epoch(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
 {
     struct view_progress progress;
     if (!job_session_view_epoch(run->session, run->task.oid, run->task.job, &progress, err)) return false;
@@ -115,6 +115,16 @@ static bool step_view(struct standing_run *run, void **state, struct standing_st
     job_count(&run->counters, "late_rows", (int64_t)checkpoint->late_rows);
     job_count(&run->counters, "skipped_rows", (int64_t)checkpoint->skipped_rows);
     return true;
+}
+
+/* The sinks of a view that has stopped still get what came before. */
+static bool step_view(struct standing_run *run, void **state, struct standing_step *out, struct sql_error *err)
+{
+    struct sql_error second = {0};
+    bool ok = run_view_epoch(run, state, out, err);
+    if (ok ? out->finished : standing_error_comes_of_the_cluster(err)) return ok;
+    if (!ok) job_session_view_stopped(run->session, run->task.oid, run->task.job, err);
+    return job_session_view_sinks(run->session, run->task.oid, ok ? err : &second) && ok;
 }
 
 const struct standing_work view_work = {.step = step_view};

@@ -477,6 +477,9 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
     uint32_t state_id = old != NULL ? old->continuous.state_id : 0;
     if (st == ST_OK && state_id != 0 && (object == NULL || object->continuous.state_id != state_id))
         st = data_put(txn->data, table, catalog_key(&key, PREFIX_GARBAGE, state_id), BYTES_LIT(""), &txn->data_error);
+    uint32_t sinks_id = old != NULL && object == NULL ? old->continuous.sinks.state_id : 0;
+    if (st == ST_OK && sinks_id != 0)
+        st = data_put(txn->data, table, catalog_key(&key, PREFIX_GARBAGE, sinks_id), BYTES_LIT(""), &txn->data_error);
     catalog_key(&key, PREFIX_OBJECT, oid);
     if (st == ST_OK && (object != NULL || oid == OID_NAMESPACE_PUBLIC))
         st = data_put(txn->data, table, bytes_of(key.bytes, sizeof key.bytes), buf_view(&stored), &txn->data_error);

@@ -545,6 +545,22 @@ static void transfer_shown_settings(struct transfer *transfer, struct relation *
     for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].clustered);
 }
 
+static bool has_view_outputs(const struct relation *view)
+{
+    return view->continuous.sinks.state_id != 0 || view->continuous.stop_fails_readers;
+}
+
+static void transfer_view_outputs(struct transfer *transfer, struct relation *view)
+{
+    struct view_sinks *sinks = &view->continuous.sinks;
+    NUMBER(view->continuous.stop_fails_readers);
+    NUMBER(sinks->state_id);
+    TEXT(sinks->topic);
+    TEXT(sinks->files);
+    NUMBER(sinks->key_number);
+    NUMBER(sinks->files_interval_us);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -569,6 +585,7 @@ static const struct section {
     {'C', has_column_grants, transfer_granted_columns},
     {'c', has_set_columns, transfer_set_columns},
     {'s', has_shown_settings, transfer_shown_settings},
+    {'K', has_view_outputs, transfer_view_outputs},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

@@ -190,6 +190,14 @@ struct table_move {
 /* Of the value_hash of a row's partition key. It is the first two bytes of the stored key. */
 static inline uint16_t placement_hash_of(uint64_t hash) { return (uint16_t)(hash >> 48); }
 
+/* Where the changes of a continuous view are written. */
+struct view_sinks {
+    uint32_t state_id;         /* like the view's own, but REFRESH keeps it; 0: there is no sink */
+    const char *topic, *files; /* either may be NULL */
+    int16_t key_number;        /* of the column that gives the keys of records; 0: they have none */
+    int64_t files_interval_us;
+};
+
 /* Of a materialized view WITH (continuous). */
 struct continuous_options {
     uint32_t state_id; /* the prefix of its operators' state, like a storage id; 0: it is no such view */
@@ -200,6 +208,8 @@ struct continuous_options {
     int64_t created_us;
     const char *zone_name;
     int32_t zone_offset_s;
+    bool stop_fails_readers; /* else they get a warning while an error has stopped the view */
+    struct view_sinks sinks;
 };
 
 /* As in pg_collation. Either `icu_locale` is NULL, or the two before it are. A database's default may have all three. */

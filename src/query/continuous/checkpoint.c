@@ -8,7 +8,7 @@
 
 enum { FORMAT = 1 };
 
-static bool decode(struct bytes stored, struct arena *arena, struct checkpoint *out)
+bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoint *out)
 {
     struct reader in = reader_of(stored);
     if (reader_u8(&in) != FORMAT) return false;
@@ -42,7 +42,7 @@ bool checkpoint_read(const struct state *state, enum data_lock lock, struct aren
     buf_deinit(&key);
     *out = (struct checkpoint){0};
     return sql_txn_ok(txn, st, state->err) &&
-           (!stored.found || decode(stored.value, arena, out) || state_corrupt(state));
+           (!stored.found || checkpoint_decode(stored.value, arena, out) || state_corrupt(state));
 }
 
 bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint)

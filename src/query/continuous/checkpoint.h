@@ -23,6 +23,7 @@ struct checkpoint {
     size_t position_count;
 };
 
+bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoint *out); /* zero it first */
 bool checkpoint_read(const struct state *state, enum data_lock lock, struct arena *arena, struct checkpoint *out);
 bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint);
 

@@ -7,7 +7,7 @@
 
 enum { PAGE_BYTES = 1 << 20 };
 
-static bool succeeded(struct sql_txn *txn, enum status st, struct sql_error *err)
+bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
 {
     if (st == ST_NOT_FOUND || st == ST_INVALID) return sql_fail(err, "42P01", "%s", txn->data_error.text);
     if (st == ST_DENIED) return sql_fail(err, "42501", "permission denied: %s", txn->data_error.text);
@@ -17,7 +17,7 @@ static bool succeeded(struct sql_txn *txn, enum status st, struct sql_error *err
 /* A topic belongs to no database, so the user needs the grant itself, also through a view. */
 bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err)
 {
-    return succeeded(txn, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
+    return topic_status_ok(txn, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
 }
 
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err)
@@ -36,7 +36,7 @@ bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct 
     }
     mem_free(heads);
     mem_free(logs);
-    return succeeded(txn, st, err);
+    return topic_status_ok(txn, st, err);
 }
 
 void topic_reader_close(struct topic_reader *reader)
@@ -91,7 +91,7 @@ bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bo
         else reader->partition++;
         if (st == ST_OK) st = data_yield(txn->side, &txn->data_error);
     }
-    return succeeded(txn, st, err);
+    return topic_status_ok(txn, st, err);
 }
 
 bool topic_reader_next_round(struct topic_reader *reader, uint64_t span_ms)

@@ -32,6 +32,7 @@ struct topic_reader {
     struct record_cursor cursor;
 };
 
+bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err); /* sql_txn_ok for calls on topics */
 bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err);
 /* Close it whatever this returns. */
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err);

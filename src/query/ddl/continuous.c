@@ -1,5 +1,6 @@
 /* continuous.c - the options of a continuous view, and the start of its job.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/continuous/sink.h"
 #include "query/continuous/view.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/owners.h"
@@ -7,6 +8,7 @@
 
 #define INTERVAL_DEFAULT_US (SECOND_US / 2)
 #define INTERVAL_MIN_US     (SECOND_US / 100)
+#define FILES_DEFAULT_US    (60 * SECOND_US)
 #define WATERMARK_MAX_US    (3650 * DAY_US)
 
 static bool read_duration(struct ddl *ddl, const PgQuery__DefElem *option, int64_t min_us, int64_t max_us,
@@ -24,30 +26,78 @@ static bool read_duration(struct ddl *ddl, const PgQuery__DefElem *option, int64
     return true;
 }
 
-bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, bool *out_continuous,
-                             struct continuous_options *out)
+static bool read_text(struct ddl *ddl, const PgQuery__DefElem *option, const char **out)
 {
+    *out = option->arg != NULL ? option_text(option, ddl->arena) : NULL;
+    return (*out != NULL || sql_fail(ddl->err, "42601", "%s requires a value", option->defname)) &&
+           ddl_require_version_3(ddl, arena_printf(ddl->arena, "the option %s", option->defname));
+}
+
+static bool read_when_stopped(struct ddl *ddl, const PgQuery__DefElem *option, bool *out_fails)
+{
+    const char *text;
+    if (!read_text(ddl, option, &text)) return false;
+    *out_fails = strcmp(text, "fail") == 0;
+    return *out_fails || strcmp(text, "warn") == 0 || sql_fail(ddl->err, "22023", "when_stopped must be warn or fail");
+}
+
+bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, struct view_request *out)
+{
+    struct view_sinks *sinks = &out->options.sinks;
     const char *needs_it = NULL;
-    *out_continuous = false;
-    *out = (struct continuous_options){.interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1};
+    *out = (struct view_request){.options = {.interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1}};
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *option = options[i]->def_elem;
-        bool ok;
-        if (strcmp(option->defname, "continuous") == 0) {
-            ok = option_bool(option, ddl->arena, out_continuous, ddl->err);
-        } else if (strcmp(option->defname, "checkpoint_interval") == 0) {
-            ok = read_duration(ddl, option, INTERVAL_MIN_US, HOUR_US, "10 ms to 1 hour", &out->interval_us);
-            needs_it = option->defname;
-        } else if (strcmp(option->defname, "watermark") == 0) {
-            ok = read_duration(ddl, option, 0, WATERMARK_MAX_US, "0 to 3650 days", &out->watermark_us);
-            needs_it = option->defname;
+        const char *name = option->defname;
+        bool ok, is_own = true;
+        if (strcmp(name, "continuous") == 0) {
+            ok = option_bool(option, ddl->arena, &out->is_continuous, ddl->err);
+            is_own = false;
+        } else if (strcmp(name, "checkpoint_interval") == 0) {
+            ok = read_duration(ddl, option, INTERVAL_MIN_US, HOUR_US, "10 ms to 1 hour", &out->options.interval_us);
+        } else if (strcmp(name, "watermark") == 0) {
+            ok = read_duration(ddl, option, 0, WATERMARK_MAX_US, "0 to 3650 days", &out->options.watermark_us);
+        } else if (strcmp(name, "when_stopped") == 0) {
+            ok = read_when_stopped(ddl, option, &out->options.stop_fails_readers);
+        } else if (strcmp(name, "topic") == 0) {
+            ok = read_text(ddl, option, &sinks->topic);
+        } else if (strcmp(name, "topic_key") == 0) {
+            ok = read_text(ddl, option, &out->key_column);
+        } else if (strcmp(name, "files") == 0) {
+            ok = read_text(ddl, option, &sinks->files);
+        } else if (strcmp(name, "files_interval") == 0) {
+            ok = read_duration(ddl, option, INTERVAL_MIN_US, DAY_US, "10 ms to 1 day", &sinks->files_interval_us);
         } else {
             ok = ddl_check_storage_options(ddl, &options[i], 1);
+            is_own = false;
         }
         if (!ok) return false;
+        if (is_own) needs_it = name;
     }
-    return *out_continuous || needs_it == NULL ||
-           sql_fail(ddl->err, "22023", "the option %s is for a view WITH (continuous)", needs_it);
+    if (!out->is_continuous && needs_it != NULL)
+        return sql_fail(ddl->err, "22023", "the option %s is for a view WITH (continuous)", needs_it);
+    if (out->key_column != NULL && sinks->topic == NULL)
+        return sql_fail(ddl->err, "22023", "the option topic_key needs the option topic");
+    if (sinks->files_interval_us != 0 && sinks->files == NULL)
+        return sql_fail(ddl->err, "22023", "the option files_interval needs the option files");
+    if (sinks->files_interval_us == 0) sinks->files_interval_us = FILES_DEFAULT_US;
+    return true;
+}
+
+bool continuous_create(struct ddl *ddl, struct relation *view, const struct view_request *request, bool fill)
+{
+    struct view_sinks *sinks = &view->continuous.sinks;
+    view->continuous = request->options;
+    if (sinks->topic == NULL && sinks->files == NULL) return continuous_start(ddl, view, fill);
+    if (request->key_column != NULL) {
+        int position = relation_find_column(view, request->key_column);
+        if (position < 0) return sql_fail(ddl->err, "42703", "column \"%s\" does not exist", request->key_column);
+        sinks->key_number = view->columns[position].number;
+    }
+    sinks->topic = object_text(view, sinks->topic);
+    sinks->files = object_text(view, sinks->files);
+    view->followed = true;
+    return catalog_new_oid(ddl->txn, &sinks->state_id, ddl->err) && continuous_start(ddl, view, fill);
 }
 
 bool continuous_start(struct ddl *ddl, struct relation *view, bool fill)
@@ -67,5 +117,6 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill)
                                                      &options->job, &txn->data_error);
     view->unpopulated = false;
     return sql_txn_ok(txn, st, ddl->err) && ddl_store(ddl, view) &&
-           continuous_view_begin(txn, view->oid, fill, ddl->err);
+           continuous_view_begin(txn, view->oid, fill, ddl->err) &&
+           (options->sinks.state_id == 0 || sinks_prepare(txn, view, ddl->err));
 }

@@ -150,9 +150,15 @@ bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQu
 
 /* ---- continuous.c ---- */
 
+struct view_request {
+    bool is_continuous;
+    struct continuous_options options;
+    const char *key_column; /* of the option topic_key, or NULL */
+};
+
 /* Checks all options of a materialized view. */
-bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, bool *out_continuous,
-                             struct continuous_options *out);
+bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, struct view_request *out);
+bool continuous_create(struct ddl *ddl, struct relation *view, const struct view_request *request, bool fill);
 /* Gives a view that is being edited, and has no rows, a new state and a new job, and stores it. */
 bool continuous_start(struct ddl *ddl, struct relation *view, bool fill);
 

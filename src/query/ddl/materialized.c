@@ -67,22 +67,18 @@ static bool define(struct ddl *ddl, struct relation *view, const PgQuery__Create
 bool create_materialized_view(struct ddl *ddl, const PgQuery__CreateTableAsStmt *node)
 {
     const PgQuery__IntoClause *into = node->into;
-    struct continuous_options options;
+    struct view_request request;
     uint32_t namespace_oid;
-    bool continuous;
     if (!statement_is_query(node->query))
         return sql_unsupported(ddl->err, "this kind of statement in place of a query");
     if (!table_check_placement(ddl, into->table_space_name, into->access_method) ||
-        !continuous_read_options(ddl, into->options, into->n_options, &continuous, &options) ||
+        !continuous_read_options(ddl, into->options, into->n_options, &request) ||
         !ddl_creation_namespace(ddl, into->rel, &namespace_oid))
         return false;
     if (node->if_not_exists && ddl_already_there(ddl, namespace_oid, into->rel->relname)) return true;
     struct relation *view = ddl_new(ddl, OBJECT_TABLE, namespace_oid, into->rel->relname);
     if (view == NULL || !define(ddl, view, node)) return false;
-    if (continuous) {
-        view->continuous = options;
-        return continuous_start(ddl, view, !into->skip_data);
-    }
+    if (request.is_continuous) return continuous_create(ddl, view, &request, !into->skip_data);
     view->unpopulated = into->skip_data;
     if (!ddl_store(ddl, view)) return false;
     if (into->skip_data) return true;

@@ -3,11 +3,13 @@
 #include "query/session/job_session.h"
 
 #include "query/continuous/record.h"
+#include "query/continuous/sink.h"
+#include "query/continuous/stopped.h"
 #include "query/ddl/ddl.h"
 #include "query/session/session_internal.h"
 #include "query/sql/print.h"
 
-enum { RESULT_BYTES_MAX = 256 << 20 };
+enum { RESULT_BYTES_MAX = 256 << 20, SINK_ROUNDS_MAX = 64 };
 
 /* The front end's context while a statement runs. */
 struct row_collector {
@@ -103,6 +105,34 @@ bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t 
     bool ok = job_session_begin(session, err) && continuous_view_epoch(session->txn, oid, job, out, err);
     job_session_abort(session);
     return ok;
+}
+
+void job_session_view_stopped(struct sql_session *session, uint32_t oid, uint64_t job, const struct sql_error *cause)
+{
+    struct sql_error ignored = {0};
+    if (job_session_begin(session, &ignored) && stopped_view_note(session->txn, oid, job, cause, &ignored))
+        (void)job_session_commit(session, &ignored);
+    job_session_abort(session);
+}
+
+static bool run_sink_step(struct sql_session *session, uint32_t oid, enum sink_step step, bool due[SINK_STEPS],
+                          struct sql_error *err)
+{
+    bool ok = job_session_begin(session, err) && sinks_step(session->txn, oid, step, due, err);
+    job_session_abort(session);
+    return ok;
+}
+
+bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sql_error *err)
+{
+    const struct relation *view = schema_object(&session->txn->names, oid);
+    bool due[SINK_STEPS] = {false};
+    if (view == NULL || view->continuous.sinks.state_id == 0) return true;
+    bool ok = run_sink_step(session, oid, SINK_CAPTURE, due, err), files_are_due = due[SINK_FILES];
+    for (int round = 0; ok && due[SINK_TOPIC] && round < SINK_ROUNDS_MAX; round++)
+        ok = run_sink_step(session, oid, SINK_TOPIC, due, err);
+    struct sql_error second = {0};
+    return (!files_are_due || run_sink_step(session, oid, SINK_FILES, due, ok ? err : &second)) && ok;
 }
 
 bool job_session_find_table(struct sql_session *session, const char *name, const struct relation **out,

@@ -30,6 +30,10 @@ bool job_session_copy(struct sql_session *session, const char *text,
 /* Runs one epoch of a continuous view, in a transaction of its own. */
 bool job_session_view_epoch(struct sql_session *session, uint32_t oid, uint64_t job, struct view_progress *out,
                             struct sql_error *err);
+/* After an epoch has failed for good: lets the view's readers know. If that fails too, the next attempt repeats it. */
+void job_session_view_stopped(struct sql_session *session, uint32_t oid, uint64_t job, const struct sql_error *cause);
+/* Writes the view's changes to its topic and files, in transactions of its own. */
+bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sql_error *err);
 
 /* A stored table, by its name as SQL writes it. Release it with object_unref. */
 bool job_session_find_table(struct sql_session *session, const char *name, const struct relation **out,

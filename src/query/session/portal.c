@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "data/snapshot.h"
+#include "query/continuous/stopped.h"
 #include "query/document/collection.h"
 #include "query/session/session_internal.h"
 #include "query/sql/variables.h"
@@ -233,6 +234,9 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
         if (is_table && !table_attach(session->txn, dependency->relation, &table, err)) return false;
         if (is_table && dependency->scanned && !description->point)
             name_ranges_read(session->txn, dependency->relation, table);
+        if (dependency->relation->continuous.state_id != 0 && !session->txn->historic &&
+            !stopped_view_check(session->txn, dependency->relation, err))
+            return false;
         if (dependency->relation->unpopulated) {
             sql_error_set(err, "55000", "materialized view \"%s\" has not been populated", dependency->relation->name);
             return sql_hint(err, "Use the REFRESH MATERIALIZED VIEW command.");

@@ -70,14 +70,28 @@ static bool is_in_foreign_key(struct system_scan *scan, const struct relation *t
     return false;
 }
 
-static void set_continuous_options(struct system_scan *scan, const struct continuous_options *options)
+static void set_continuous_options(struct system_scan *scan, const struct relation *view)
 {
+    const struct continuous_options *options = &view->continuous;
+    const struct view_sinks *sinks = &options->sinks;
     struct arena *arena = scan->context.arena;
-    struct value texts[] = {
+    struct value texts[8] = {
         value_string("continuous=true"),
-        value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000)),
-        value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000))};
-    row_array(scan, "reloptions", texts, options->watermark_us >= 0 ? 3 : 2);
+        value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000))};
+    size_t count = 2;
+    if (options->watermark_us >= 0)
+        texts[count++] = value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000));
+    if (options->stop_fails_readers) texts[count++] = value_string("when_stopped=fail");
+    if (sinks->topic != NULL) texts[count++] = value_string(arena_printf(arena, "topic=%s", sinks->topic));
+    if (sinks->key_number != 0)
+        texts[count++] = value_string(arena_printf(
+            arena, "topic_key=%s", view->columns[relation_column_by_number(view, sinks->key_number)].name));
+    if (sinks->files != NULL) {
+        texts[count++] = value_string(arena_printf(arena, "files=%s", sinks->files));
+        texts[count++] = value_string(
+            arena_printf(arena, "files_interval=%.15g ms", (double)sinks->files_interval_us / 1000));
+    }
+    row_array(scan, "reloptions", texts, count);
 }
 
 /* How many partitions have the parent's index; with `complete`, also in all their own partitions. */
@@ -121,7 +135,7 @@ bool pg_class_rows(struct system_scan *scan)
         row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? table_identity_letter(object) : 'n');
         row_relation_grants(scan, &grants, object);
         row_placement_options(scan, object);
-        if (object->continuous.state_id != 0) set_continuous_options(scan, &object->continuous);
+        if (object->continuous.state_id != 0) set_continuous_options(scan, object);
         row_end(scan);
         for (size_t i = 0; i < object->index_count; i++) {
             const struct index *index = &object->indexes[i];

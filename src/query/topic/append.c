@@ -160,6 +160,13 @@ enum status topic_log_append(const struct topic_log *log, struct topic_append *c
     return txn_run(log->session, TXN_READ_COMMITTED, append_all, &(struct append_work){log, appends, count}, err);
 }
 
+enum status topic_log_append_within(const struct topic_log *log, struct topic_append *const *appends, size_t count,
+                                    struct error *err)
+{
+    ASSERT(txn_active(log->session));
+    return append_all(log->session, &(struct append_work){log, appends, count}, err);
+}
+
 /* ---- forgetting producers ---- */
 
 struct forgetting {

@@ -73,6 +73,9 @@ struct topic_append {
 /* Appends the batches in order, in one commit. The results count only with ST_OK. */
 enum status topic_log_append(const struct topic_log *log, struct topic_append *const *appends, size_t count,
                              struct error *err);
+/* The same as a part of the session's open transaction. */
+enum status topic_log_append_within(const struct topic_log *log, struct topic_append *const *appends, size_t count,
+                                    struct error *err);
 
 /* Gives the batches that have records from `offset` on, and before `end`, which is that of a head, until `each` returns false.
  * The first may begin earlier. `each` may block. ST_TOO_OLD: the next records have been deleted meanwhile. */
