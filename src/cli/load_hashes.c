@@ -395,6 +395,10 @@ static void print_summary(struct loader *l)
         printf("%s<%s>", i != 0 ? ":" : "", text_excerpt(l->key_columns[i], excerpt));
     printf(" in table '%s'\n", l->options->table != NULL ? l->options->table : "default");
     if (l->replaced != 0) printf("%s replaced an earlier one with the same key\n", load_count(l->replaced, count));
+    /* With --table or --prefix, the user has asked for hashes. */
+    bool has_columns = record_reader_delimiter(l->input->reader) != 0;
+    if (has_columns && l->options->table == NULL && l->options->prefix == NULL)
+        puts("The records are Redis hashes. To get an SQL table instead, add --sql TABLE");
 }
 
 static int report(struct loader *l)

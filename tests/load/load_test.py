@@ -60,6 +60,10 @@ class LoadTest(unittest.TestCase):
         self.assertIn("nowhere", self.load(b"id,a\nstray,1\n", "--table", "nowhere", code=1))
         self.assertEqual(hashes("stray"), [{}])
 
+    def test_csv_tells_how_to_get_an_sql_table(self):
+        self.assertIn("add --sql TABLE", self.load(b"id,a\nhint,x\n"))
+        self.assertNotIn("--sql", self.load(b"id,a\nhint,x\n", "--prefix", "p:"))
+
     def test_key_of_two_columns(self):
         self.load(b"a,b,c\nx,y,z\n", "--key", "a,B")
         self.assertEqual(hashes("x:y"), [{"a": "x", "b": "y", "c": "z"}])
