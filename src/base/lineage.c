@@ -1,5 +1,8 @@
 /* lineage.c - the starts of one data directory.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A lineage holds 32 starts, so a directory that started more often without reaching the cluster may be refused for a
+ * while. */
 #include "base/lineage.h"
 
 #include <inttypes.h>

@@ -1,7 +1,12 @@
 /* resolve.c - the second phase of a commit, by its coordinator or by the leader of a partition that it has abandoned.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Every step can be repeated, and two that resolve one transaction at the same time do no harm. */
+ * Every step can be repeated, and two that resolve one transaction at the same time do no harm.
+ *
+ * Transactions' records move with snapshots, like all rows. They are not divided: before a split or merge, the leader
+ * briefly holds back new PREPAREs until none is left. The drop of an internal table waits until it holds no decision
+ * that another table has yet to learn. If the table has no majority, the drop waits instead until no table that has one
+ * holds a prepared record that names it as the decider. */
 #include "base/mem.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"

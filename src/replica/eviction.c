@@ -1,5 +1,8 @@
 /* eviction.c - keeps the partitions of a cache table within its limits.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The leader of a partition samples keys, chooses victims, and proposes an op that deletes them if their versions are
+ * unchanged. Times of reads are in its memory only, so reads stay free of writes. */
 #include "replica/eviction.h"
 
 #include <stdlib.h>

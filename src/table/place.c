@@ -54,7 +54,10 @@
  *   1 applied  empty           See replica_encode_applied. It is each replica's own.
  *   2 window   session u64 BE  See windows_encode. It is the same on every replica.
  *   3 fence    empty           A text that says why this replica's rows must not be used. It goes once they are
- *                              replaced. */
+ *                              replaced.
+ *
+ * A row of an ordered table has its space before its unit, so a split never separates a key from its elements or
+ * history, and RANGE skips elements. The bound on a unit also bounds requests and the catalog. */
 #include "table/place.h"
 
 #include <stdio.h>

@@ -4,6 +4,7 @@
 Each page gets one shell and a new cluster of three nodes, whose ports replace 7000 to 7002. A line that begins with
 `$ ` is a command; a trailing backslash or a here-document continues it. In the output, `…` matches any text within a
 line, and on a line of its own any number of lines. `$PID` is the process of the second node.
+With `--one-cluster`, the quick start and the guides share a cluster, in the order of the manual's index.
 """
 # test-cases: yes
 # SPDX-License-Identifier: Apache-2.0
@@ -48,21 +49,24 @@ def matches(expected, printed):
     return re.fullmatch(pattern, "".join(line.rstrip() + "\n" for line in printed.splitlines())) is not None
 
 
-def check(page, binary):
-    with Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s", "--job-programs")) as cluster:
-        def with_ports(text):
-            return re.sub(r"(?<![\d.])700([012])\b", lambda port: str(cluster.nodes[int(port[1])].port), text)
+def new_cluster(binary):
+    return Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s", "--job-programs"))
 
-        steps = [(with_ports(command), [with_ports(line) for line in lines]) for command, lines in examples(page)]
-        script = PRELUDE + "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
-        environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address,
-                                    "PID": str(cluster.nodes[1].process.pid)}
-        printed = subprocess.run(["bash", "-c", script], cwd=cluster.directory, env=environment, text=True,
-                                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                 timeout=3 * PATIENCE_SECONDS).stdout
-        if "kill -9 $PID" in script:
-            assert cluster.nodes[1].process.wait(PATIENCE_SECONDS) == -9
-            cluster.nodes[1].kill()
+
+def check(page, cluster):
+    def with_ports(text):
+        return re.sub(r"(?<![\d.])700([012])\b", lambda port: str(cluster.nodes[int(port[1])].port), text)
+
+    steps = [(with_ports(command), [with_ports(line) for line in lines]) for command, lines in examples(page)]
+    script = PRELUDE + "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
+    environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address,
+                                "PID": str(cluster.nodes[1].process.pid)}
+    printed = subprocess.run(["bash", "-c", script], cwd=cluster.directory, env=environment, text=True,
+                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                             timeout=3 * PATIENCE_SECONDS).stdout
+    if "kill -9 $PID" in script:
+        assert cluster.nodes[1].process.wait(PATIENCE_SECONDS) == -9
+        cluster.nodes[1].kill()
     results = re.findall(rf"(.*?){SEPARATOR} (\d+)\n", printed, flags=re.S)
     assert len(results) == len(steps), f"the shell ended early:\n{printed}"
     # A command may fail only where the page shows its message.
@@ -73,14 +77,30 @@ def check(page, binary):
         sys.exit("\n\n".join(wrong))
 
 
+def check_in_turn(pages, binary):
+    index = Path("docs/README.md").read_text()
+    guides = sorted(pages.keys() - {"README", "quick-start", "security"}, key=lambda name: index.index(f"/{name}.md"))
+    with new_cluster(binary) as cluster:
+        check(pages["quick-start"], cluster)
+        cluster.nodes[1].start()
+        cluster.nodes[1].wait_ready()
+        cluster.wait_healthy()
+        for name in [*guides, "security"]:
+            check(pages[name], cluster)
+
+
 def main():
     paths = [Path("README.md"), Path("docs/quick-start.md"), *sorted(Path("docs/guides").glob("*.md"))]
     pages = {page.stem: page for page in paths if "```console" in page.read_text()}
     if "--cases" in sys.argv:
         print("\n".join(pages))
         return
+    if "--one-cluster" in sys.argv:
+        check_in_turn(pages, sys.argv[1])
+        return
     for name in sys.argv[2:] or pages:
-        check(pages[name], sys.argv[1])
+        with new_cluster(sys.argv[1]) as cluster:
+            check(pages[name], cluster)
 
 
 if __name__ == "__main__":

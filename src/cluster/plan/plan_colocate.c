@@ -1,5 +1,8 @@
 /* plan_colocate.c - see plan_colocate.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The base splits when any table's partition is too large, and merges when all are small. The balancer leaves new
+ * partitions in place until all tables have the boundary. */
 #include "cluster/plan/plan_colocate.h"
 
 #include "base/mem.h"

@@ -1,5 +1,8 @@
 /* plan_full.c - which tables have reached their limits.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The metadata leader sums the reported sizes and records in the catalog that a table is full. Limits per partition
+ * would be exact, but one large key could then fill a nearly empty table. */
 #include "cluster/plan/plan_full.h"
 
 #include "base/mutation.h"

@@ -11,7 +11,11 @@
  *       14     8  the sender's wall clock, ms
  *       22     4  what answers take it usually, us; 0: it does not know yet
  *       26     1  number of records, 1 to SWIM_RECORDS_MAX; the first is the sender's own
- *       27  26 x  node u64 | incarnation u64 | verdict u8 | troubles u8 | about u64 */
+ *       27  26 x  node u64 | incarnation u64 | verdict u8 | troubles u8 | about u64
+ *
+ * Other nodes are asked to try when one answer in a thousand would take this long, and suspicion starts at one in a
+ * hundred million. A suspect is declared down sooner if several nodes suspect it independently. A message carries the
+ * news that has been told least. */
 #include "cluster/watch/swim.h"
 
 #include <math.h>

@@ -1,5 +1,12 @@
 /* catalog_op_recover.c - the catalog op that gives up a lost majority.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Three measures keep the lost nodes harmless:
+ *
+ * 1. The survivor's configuration has a floor. Non-members with lower replica ids are ignored, whatever their term. A
+ *    replica still listens to its current or last leader, so that the survivor can later remove itself.
+ * 2. The catalog's epoch and ids jump by 2^20, above anything that the lost majority may have issued.
+ * 3. Each lost node gets a final incarnation, so it ends when it meets any node that knows. */
 #include <inttypes.h>
 #include <stdio.h>
 

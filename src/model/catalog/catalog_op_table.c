@@ -1,5 +1,8 @@
 /* catalog_op_table.c - catalog ops on tables: create, alter, drop.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A new table's partitions get all their replicas in one change, so even the first write is on a majority. A replica
+ * founds its group only while all first members are still in the catalog. */
 #include "base/mutation.h"
 #include "model/catalog/catalog_op_internal.h"
 #include "model/result.h"

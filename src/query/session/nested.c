@@ -1,5 +1,16 @@
 /* nested.c - statements that a routine runs, inside the session's own.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A routine may be called while its caller has writes pending and scans open. Before its first SQL statement it
+ * suspends the caller (`storage_suspend`):
+ *
+ * - For a VOLATILE routine, the caller's pending writes go to the transaction, so that the routine sees them. The
+ *   caller's scans go on reading the state before its mark, so it never sees the routine's writes. If it then changes a
+ *   row that the routine has changed, that is error `27000`.
+ * - Any other routine reads at the caller's snapshot, and must not write.
+ *
+ * A statement that is all of its transaction usually leaves uniqueness to the commit. With triggers or writing routines
+ * it checks at once, so that no trigger fires for a row that is refused, and a handler can catch the error. */
 #include "query/session/nested.h"
 
 #include <stdlib.h>

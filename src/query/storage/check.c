@@ -2,7 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Rows, entries and parents are all read at one snapshot. A row changes together with its entries (invariant 1), so a
- * difference is damage, however busy the table is. */
+ * difference is damage, however busy the table is.
+ *
+ * Each row's entries are computed by the code that writers use. An index's entries beyond those that were found are
+ * stray. */
 #include "query/storage/check.h"
 
 #include "query/storage/buckets.h"

@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The elements of all six built-in range types are integers or numerics in memory, which compare with each other. So a
- * range needs no tag for its element type. */
+ * range needs no tag for its element type.
+ *
+ * A range is a multirange with at most one member, so one implementation serves both. */
 #include "query/value/range.h"
 
 #include <stdlib.h>

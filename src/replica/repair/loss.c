@@ -1,5 +1,9 @@
 /* loss.c - see loss.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A session tracks the span of uncommitted timestamps that it has seen, and the last loss that it was checked against.
+ * Its requests name the last term in the router's catalog, and a replica in a later term refuses them. A session
+ * therefore reads nothing from a new leader before the loss has been checked. */
 #include "replica/repair/loss.h"
 
 #include "base/diag.h"

@@ -7,7 +7,9 @@
  * come after a later one.
  *
  * Any other write waits as it always does, and its receipt says so. So does one that might not be executed where it is, once it is committed:
- * the partition is being split, say, its key is being sealed, or its session is not known. */
+ * the partition is being split, say, its key is being sealed, or its session is not known.
+ *
+ * A weak write also waits like any other while its leader has no lease. */
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
 #include "replica/host/host_internal.h"

@@ -1,5 +1,10 @@
 /* multi_set.c - see multi_set.h.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * When a replica is replaced, the old one may be alive behind a network failure. Each set therefore has a generation,
+ * the catalog epoch of its last replacement, and every answer carries the generation that its node has on disk. A
+ * coordinator ignores answers from a later generation than its own, and the replacement is filled only from answers of
+ * the new one. So the remaining replicas stop counting with the old one before they count with the new one. */
 #include "session/multi/multi_set.h"
 
 #include "model/result.h"

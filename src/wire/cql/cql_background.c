@@ -1,5 +1,10 @@
 /* cql_background.c - what the front end does by itself: it has expired rows deleted, and tells drivers of changes.
- * SPDX-License-Identifier: Apache-2.0 */
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The sweeper (data/sweeper.h) deletes a table's expired rows and old tombstones every 20 seconds, on the node that
+ * leads the start of its index on `expiry`. Reads, writes and the sweeper take the time from the guarded clock; a TTL
+ * counts from the time of the row's leader if that is later. While a driver has registered for events, its shard
+ * compares the schema and the list of nodes with those of a second before. */
 #include "wire/cql/cql_internal.h"
 
 #define EXPIRY_PERIOD_NS (20 * NS_PER_S)
