@@ -4,6 +4,7 @@
 
 #include "backup/storage.h"
 #include "base/mem.h"
+#include "env/encrypted.h"
 #include "env/fiber.h"
 #include "env/uncached.h"
 
@@ -52,7 +53,7 @@ static enum status write_file(struct file_job *job)
     buf_printf(&name, "%s.%016" PRIx64 ".new%c", job->path, env_random_u64(env), 0);
     const char *temporary = (const char *)name.p;
     enum status st = env_exists(env, job->folder) ? ST_OK : env_dir_create(env, job->folder, job->err);
-    if (st == ST_OK) st = env_file_open(env, temporary, ENV_CREATE, &file, job->err);
+    if (st == ST_OK) st = env_file_open_plain(env, temporary, ENV_CREATE, &file, job->err);
     if (st == ST_OK) st = env_file_write_uncached(file, 0, job->data.p, job->data.n, job->err);
     if (st == ST_OK) st = env_file_sync(file, job->err);
     env_file_close(file);
@@ -66,7 +67,7 @@ static enum status read_file(struct file_job *job)
 {
     struct env_file *file = NULL;
     uint64_t size = 0;
-    enum status st = env_file_open(job->directory->env, job->path, ENV_READ, &file, job->err);
+    enum status st = env_file_open_plain(job->directory->env, job->path, ENV_READ, &file, job->err);
     if (st == ST_OK) st = env_file_size(file, &size, job->err);
     if (st == ST_OK && size > STORAGE_OBJECT_MAX) st = error_set(job->err, ST_CORRUPT, "%s is too large", job->path);
     if (st == ST_OK) st = env_file_read_uncached(file, 0, buf_extend(job->out, size), size, job->err);
@@ -80,7 +81,7 @@ static enum status remove_file(struct file_job *job) { return env_unlink(job->di
 static enum status find_file(struct file_job *job)
 {
     struct env_file *file = NULL;
-    enum status st = env_file_open(job->directory->env, job->path, ENV_READ, &file, job->err);
+    enum status st = env_file_open_plain(job->directory->env, job->path, ENV_READ, &file, job->err);
     env_file_close(file);
     return st;
 }

@@ -7,13 +7,14 @@
 #include <sys/stat.h>
 
 #include "cli/cli.h"
+#include "cli/key_file.h"
 #include "env/real.h"
 #include "node/recover/checkpoint.h"
 
 #define MAKE_NS (600 * NS_PER_S) /* it flushes first */
 
 static struct {
-    const char *address, *from, *data;
+    const char *address, *from, *data, *key_file;
 } options;
 static const struct cli_option checkpoint_options[] = {
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of the node to back up [" DEFAULT_ADDRESS "]", 0,
@@ -22,6 +23,7 @@ static const struct cli_option checkpoint_options[] = {
 static const struct cli_option restore_options[] = {
     {"from", CLI_TEXT, &options.from, "DIR", "a checkpoint: DATA/checkpoints/NAME, or a copy of it", 0, 0},
     {"data", CLI_TEXT, &options.data, "DIR", "data directory of the new node, which must be empty or missing", 0, 0},
+    {"encryption-key-file", CLI_TEXT, &options.key_file, "FILE", "the key of an encrypted checkpoint", 0, 0},
 };
 void checkpoint_help(void)
 {
@@ -74,6 +76,7 @@ int restore_main(int argc, char **argv)
 {
     struct error err = {0};
     struct restore_report report;
+    struct key_file key_file;
     char keys[32], rows[32];
     if (!cli_options(restore_options, ARRAY_COUNT(restore_options), &argc, argv, 0)) return EXIT_USAGE;
     if (options.from == NULL || options.data == NULL) {
@@ -82,7 +85,10 @@ int restore_main(int argc, char **argv)
     }
     umask(077); /* as a node's own files are */
     struct env *env = env_real_new();
-    enum status st = checkpoint_restore(env, options.from, options.data, &report, &err);
+    enum status st = key_file_read(options.key_file, &key_file, &err);
+    if (st == ST_OK) st = encryption_open_checkpoint(env, options.from, &key_file, &err);
+    cipher_erase(&key_file, sizeof key_file);
+    if (st == ST_OK) st = checkpoint_restore(env, options.from, options.data, &report, &err);
     env_real_free(env);
     if (st != ST_OK) {
         cli_error("not restored: %s", err.text);

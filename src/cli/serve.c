@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "cli/cli.h"
+#include "cli/key_file.h"
 #include "env/real.h"
 #include "node/certificates.h"
 #include "node/settings.h"
@@ -200,6 +201,16 @@ static void make_data_private(const char *dir)
         diag(DIAG_WARN, "serve.open_directory dir=\"%s\" text=\"other accounts can enter the data directory\"", dir);
 }
 
+static enum status open_encryption(struct env *env, struct settings *s, struct error *err)
+{
+    struct key_file keys;
+    enum status st = expand_home(s->encryption_key_file, sizeof s->encryption_key_file, err);
+    if (st == ST_OK) st = key_file_read(s->encryption_key_file, &keys, err);
+    if (st == ST_OK) st = encryption_open_node(env, s->dir, &keys, err);
+    cipher_erase(&keys, sizeof keys);
+    return st;
+}
+
 static uint64_t free_bytes(const char *dir)
 {
     struct statvfs disk;
@@ -337,7 +348,8 @@ int serve_main(int argc, char **argv)
     tls_use_for_connections(tls);
     struct certificate_watch *certificates = tls != NULL ? certificate_watch_new(s.loops[0], tls) : NULL;
     struct env_audit_file *audit = NULL;
-    enum status st = s.settings.audit_log[0] != 0 ? env_real_audit_open(s.settings.audit_log, &audit, &err) : ST_OK;
+    enum status st = open_encryption(s.env, &s.settings, &err);
+    if (st == ST_OK && s.settings.audit_log[0] != 0) st = env_real_audit_open(s.settings.audit_log, &audit, &err);
     if (st == ST_OK) st = node_start(s.env, s.loops, count, &s.settings.node, &s.node, &err);
     if (st == ST_OK) {
         env_real_on_signal(s.loops[0], on_signal, &s);

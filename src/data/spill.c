@@ -158,11 +158,11 @@ enum status spill_write_run(struct spill *s, size_t count,
         block_begins = unwritten.n;
     }
     buf_deinit(&unwritten);
+    s->bytes = end; /* also after a failure: no part of an encrypted file is written twice */
     if (st != ST_OK) {
         run_deinit(&run);
         return st;
     }
-    s->bytes = end;
     s->runs = mem_realloc(s->runs, (s->run_count + 1) * sizeof *s->runs);
     s->runs[s->run_count++] = run;
     return ST_OK;

@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "env/encrypted_internal.h"
+#include "env/file_cipher.h"
 #include "env/real_internal.h"
 #include "env/uncached.h"
 
@@ -58,8 +60,8 @@ static struct env_file *file_new(struct env *env, int fd, const char *path)
     return &r->base;
 }
 
-enum status real_file_open(struct env *env, const char *path, enum env_open_mode mode, struct env_file **out,
-                           struct error *err)
+static enum status open_plain(struct env *env, const char *path, enum env_open_mode mode, struct env_file **out,
+                              struct error *err)
 {
     static const int flags[] = {[ENV_READ] = O_RDONLY, [ENV_WRITE] = O_RDWR, [ENV_CREATE] = O_RDWR | O_CREAT | O_EXCL};
     ASSERT((unsigned)mode < ARRAY_COUNT(flags));
@@ -67,6 +69,24 @@ enum status real_file_open(struct env *env, const char *path, enum env_open_mode
     if (fd < 0) return fail(err, errno, mode == ENV_CREATE ? "create" : "open", path);
     *out = file_new(env, fd, path);
     return ST_OK;
+}
+
+enum status real_file_open(struct env *env, const char *path, enum env_open_mode mode, struct env_file **out,
+                           struct error *err)
+{
+    struct env_file *plain = NULL;
+    if (!data_key_in_use()) return open_plain(env, path, mode, out, err);
+    enum status st = open_plain(env, path, mode, &plain, err);
+    if (st != ST_OK) return st;
+    st = encrypted_open(plain, path, mode, out, err);
+    if (st != ST_OK && mode == ENV_CREATE) unlink(path); /* the disk had no room for the header */
+    return st;
+}
+
+enum status env_file_open_plain(struct env *env, const char *path, enum env_open_mode mode, struct env_file **out,
+                                struct error *err)
+{
+    return (env->ops->file_open == real_file_open ? open_plain : env_file_open)(env, path, mode, out, err);
 }
 
 void real_file_close(struct env_file *f)
@@ -333,6 +353,7 @@ struct direct_io {
 
 static size_t align_down(size_t n) { return n - n % DIRECT_ALIGNMENT; }
 static size_t align_up(size_t n) { return align_down(n + DIRECT_ALIGNMENT - 1); }
+static bool is_aligned(const void *p) { return (uintptr_t)p % DIRECT_ALIGNMENT == 0; }
 
 /* Returns false if these `n` bytes have to use the cache. */
 static bool direct_begin(struct env_file *f, size_t n, struct direct_io *out)
@@ -356,6 +377,7 @@ enum status env_file_read_uncached(struct env_file *f, uint64_t offset, void *ou
 {
     struct direct_io io;
     size_t at = 0;
+    if (file_is_encrypted(f)) return encrypted_read(f, env_file_read_uncached, offset, out, n, err);
     if (!direct_begin(f, n, &io)) return env_file_read(f, offset, out, n, err);
     while (at < n) {
         size_t skipped = (offset + at) % DIRECT_ALIGNMENT, size = MIN(n - at, DIRECT_PIECE_BYTES - skipped);
@@ -373,10 +395,12 @@ enum status env_file_write_uncached(struct env_file *f, uint64_t offset, const v
 {
     struct direct_io io;
     size_t head = align_up(offset) - offset, at = head;
+    if (file_is_encrypted(f)) return encrypted_write(f, env_file_write_uncached, offset, p, n, err);
     if (!direct_begin(f, n, &io)) return env_file_write(f, offset, p, n, err);
     for (size_t size; (size = align_down(MIN(n - at, (size_t)DIRECT_PIECE_BYTES))) != 0; at += size) {
-        memcpy(io.aligned, (const uint8_t *)p + at, size);
-        if (pwrite(io.fd, io.aligned, size, (off_t)(offset + at)) != (ssize_t)size) break;
+        const uint8_t *from = (const uint8_t *)p + at;
+        if (!is_aligned(from)) from = memcpy(io.aligned, from, size);
+        if (pwrite(io.fd, from, size, (off_t)(offset + at)) != (ssize_t)size) break;
     }
     direct_end(&io);
     enum status st = real_file_write(f, offset, p, head, err);
@@ -395,12 +419,12 @@ static int direct_descriptor(struct real_file *r)
 
 enum status env_file_write_pages(struct env_file *f, uint64_t offset, const void *p, size_t n, struct error *err)
 {
+    if (file_is_encrypted(f)) return encrypted_write(f, env_file_write_pages, offset, p, n, err);
     bool suits = n <= PAGES_BYTES_MAX && (offset | n) % DIRECT_ALIGNMENT == 0;
     if (!suits || f->env->ops->file_write != real_file_write || direct_descriptor(file_of(f)) < 0)
         return env_file_write(f, offset, p, n, err);
-    uint8_t *memory = mem_alloc(n + DIRECT_ALIGNMENT);
-    uint8_t *aligned = memory + (align_up((uintptr_t)memory) - (uintptr_t)memory);
-    memcpy(aligned, p, n);
+    uint8_t *memory = is_aligned(p) ? NULL : mem_alloc(n + DIRECT_ALIGNMENT);
+    const void *aligned = memory == NULL ? p : memcpy(memory + (align_up((uintptr_t)memory) - (uintptr_t)memory), p, n);
     bool written = pwrite(file_of(f)->direct_fd, aligned, n, (off_t)offset) == (ssize_t)n;
     mem_free(memory);
     return written ? ST_OK : real_file_write(f, offset, p, n, err);

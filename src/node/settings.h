@@ -25,7 +25,7 @@ struct settings {
     struct node_options node; /* first, so that a row's place holds for node options alone too */
     char dir[360], listen[272], advertise[272], join[272], config[360];
     char dir_as_written[400]; /* with its quotes, if the file had it in quotes; else empty */
-    char tls[360], cluster_key[64], cluster_key_file[360], audit_log[360];
+    char tls[360], cluster_key[64], cluster_key_file[360], audit_log[360], encryption_key_file[360];
     char accept_loss[24];
     uint16_t shards; /* 0: as many as there are cores */
     bool insecure;

@@ -15,6 +15,7 @@
 #include "base/mutation.h"
 #include "blob/digest.h"
 #include "blob/turns.h"
+#include "env/file_cipher.h"
 
 enum { PATH_BYTES = 512, READ_THREADS = 4 };
 
@@ -364,6 +365,8 @@ static void write_batch(void *arg)
         b->written = true;
         if (b->file == NULL) {
             st = volume_open(s, b->volume, ENV_CREATE, &b->file, &b->job.err);
+            /* After a power loss, records without the encryption header would make the volume look damaged. */
+            if (st == ST_OK && data_key_in_use()) st = env_file_sync(b->file, &b->job.err);
             if (st == ST_OK) st = env_dir_sync(s->env, s->dir, &b->job.err);
         }
         a->record.offset = b->end;

@@ -11,6 +11,7 @@
 #include "base/diag.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "node/encryption.h"
 #include "node/node_internal.h"
 
 #define MAGIC  0x54504b43u /* "CKPT" */
@@ -196,6 +197,7 @@ static void run_end(struct env_job *job)
     struct making *m = CONTAINER_OF(job, struct making, job);
     struct env *env = m->node->env;
     m->status = control_save(env, m->half, m->catalog, &m->err);
+    if (m->status == ST_OK) m->status = encryption_save(env, m->half, &m->err);
     if (m->status == ST_OK) m->status = checkpoint_info_save(env, m->half, &m->info, &m->err);
     if (m->status == ST_OK) m->status = env_rename(env, m->half, m->whole, &m->err);
     if (m->status == ST_OK) m->status = env_dir_sync(env, m->parent, &m->err);

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "cluster/control/control.h"
 #include "model/catalog/catalog_loss.h"
+#include "node/encryption.h"
 #include "node/identity.h"
 #include "node/recover/checkpoint.h"
 #include "replica/repair/restore.h"
@@ -234,6 +235,7 @@ enum status checkpoint_restore(struct env *env, const char *from, const char *to
     if (st == ST_NOT_FOUND && r.old == NULL && err->status == ST_OK) error_set(err, st, "'%s' has no catalog", from);
     if (st == ST_OK) st = check_empty(env, to, err);
     if (st == ST_OK) st = env_dir_create(env, to, err);
+    if (st == ST_OK) st = encryption_save(env, to, err);
     if (st == ST_OK) make_identity(&r);
     if (st == ST_OK) st = make_catalog(&r);
     for (uint16_t i = 0; st == ST_OK && i < r.info.stores; i++) st = restore_store(&r, i, out);

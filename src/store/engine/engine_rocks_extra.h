@@ -31,6 +31,9 @@ void rocks_no_wait_begin(void);
 bool rocks_no_wait_end(void);
 unsigned rocks_no_wait_reads(void); /* how many blocks it read between them */
 
+/* engine_rocks_encrypted.cc. Call this between rocks_use_block_files and rocks_check_blocks. */
+void rocks_encrypt_files(rocksdb_options_t *options);
+
 /* engine_rocks_blocks.cc. Does this version of RocksDB need the check? Then iterators must not set readahead_size. */
 bool rocks_checks_blocks(void);
 void rocks_check_blocks(rocksdb_options_t *options); /* before the database is opened */

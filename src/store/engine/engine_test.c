@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "env/file_cipher.h"
 #include "env/real.h"
 #include "store/engine/engine.h"
 #include "store/test_env.h"
@@ -65,6 +66,12 @@ static int set_up(void **state)
     return 0;
 }
 
+static int set_up_encrypted(void **state)
+{
+    data_key_use(&(struct cipher_key){{7}});
+    return set_up(state);
+}
+
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw) { return remove(path); }
 
 static int tear_down(void **state)
@@ -78,6 +85,7 @@ static int tear_down(void **state)
         nftw(f->dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     }
     mem_free(f);
+    data_key_use(NULL);
     return 0;
 }
 
@@ -704,8 +712,8 @@ static void a_damaged_file_is_found(void **state)
         return;
     }
     struct buf cmd = {0}; /* in the first block of every file */
-    buf_printf(&cmd, "for f in %s/*.sst; do printf XXXX | dd of=$f bs=1 seek=8 conv=notrunc status=none; done",
-               f->engine_dir);
+    buf_printf(&cmd, "for f in %s/*.sst; do printf XXXX | dd of=$f bs=1 seek=%d conv=notrunc status=none; done",
+               f->engine_dir, 8 + (data_key_in_use() ? CIPHER_HEADER_BYTES : 0));
     buf_put_u8(&cmd, 0);
     assert_int_equal(system((char *)cmd.p), 0);
     buf_deinit(&cmd);
@@ -893,6 +901,10 @@ static void many_tombstones_are_left_to_a_worker(void **state)
 
 #define BOTH(test) \
     {"rocks: " #test, test, set_up, tear_down, NULL}, { "twin: " #test, test, set_up, tear_down, (void *)"twin" }
+#define ENCRYPTED(test)                                              \
+    {                                                                \
+        "encrypted: " #test, test, set_up_encrypted, tear_down, NULL \
+    }
 
 int main(void)
 {
@@ -917,6 +929,11 @@ int main(void)
         BOTH(ranges_have_sizes),
         BOTH(stats_say_something),
         BOTH(a_damaged_file_is_found),
+        ENCRYPTED(closing_does_not_flush),
+        ENCRYPTED(memory_reads_never_go_to_the_disk),
+        ENCRYPTED(an_ingest_replaces_a_range_and_is_durable),
+        ENCRYPTED(a_checkpoint_is_a_whole_engine),
+        ENCRYPTED(a_damaged_file_is_found),
         {"rocks: many_tombstones_are_left_to_a_worker", many_tombstones_are_left_to_a_worker, set_up, tear_down, NULL},
         {"rocks: compaction_leaves_room_after_runs", compaction_leaves_room_after_runs, set_up, tear_down, NULL},
         {"rocks: readers_run_beside_the_writer", readers_run_beside_the_writer, set_up, tear_down, NULL},

@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <unistd.h>
 
+#include "env/file_cipher.h"
 #include "env/real.h"
 
 struct run {
@@ -104,6 +105,13 @@ static void test_real(void **state)
     remove_dir(dir);
 }
 
+static void test_real_encrypted(void **state)
+{
+    data_key_use(&(struct cipher_key){{7}});
+    test_real(state);
+    data_key_use(NULL);
+}
+
 /* Opening an empty log is quick: nothing large is filled while the node waits. No time is measured here, but what was
  * made: one small file. */
 static void test_open_is_small(void **state)
@@ -130,6 +138,7 @@ static void test_open_is_small(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_real), cmocka_unit_test(test_open_is_small)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_real), cmocka_unit_test(test_real_encrypted),
+                                       cmocka_unit_test(test_open_is_small)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

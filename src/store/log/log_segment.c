@@ -17,6 +17,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/encrypted.h"
 #include "store/log/log_internal.h"
 
 struct log_segment *log_segment_at(const struct log *l, uint64_t number)
@@ -152,14 +153,14 @@ static enum status make_segment(struct make *m, struct error *err)
         if (env_exists(m->env, temporary)) env_unlink(m->env, temporary, NULL);
         st = env_file_open(m->env, temporary, ENV_CREATE, &m->file, err);
         if (st != ST_OK) return st;
-        if (!m->clear) st = fill_new(m, err);
     } else {
         log_segment_path(m->dir, m->recycled, false, path);
         st = env_rename(m->env, path, temporary, err);
         if (st == ST_OK) st = dir_sync(m->env, m->dir, err);
-        if (st == ST_OK && !m->clear) st = fill_again(m, err);
     }
+    if (st == ST_OK) st = env_file_begin_pages(m->file, err);
     if (st == ST_OK && m->clear) st = env_file_clear(m->file, m->bytes, err);
+    else if (st == ST_OK) st = mine ? fill_new(m, err) : fill_again(m, err);
     struct log_segment_header h = {.version = LOG_VERSION, .number = m->number, .nonce = m->nonce};
     memcpy(h.store_id, m->store_id, 16);
     log_segment_header_encode(&h, page);
