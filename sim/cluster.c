@@ -178,6 +178,10 @@ static void node_main(void *ctx, struct env *env, struct env_loop **loops, unsig
     if (s->cluster->zones != 0) snprintf(o.site.zone, sizeof o.site.zone, "z%u", s->index % s->cluster->zones);
     if (s->cluster->zones != 0 && s->cluster->options.regions)
         snprintf(o.site.region, sizeof o.site.region, "r%d", s->index % s->cluster->zones != 0);
+    if (s->cluster->options.far_regions) {
+        snprintf(o.site.region, sizeof o.site.region, "%s", sim_region_name(sim_region_of(s)));
+        snprintf(o.site.zone, sizeof o.site.zone, "z%u", s->index / SIM_REGIONS % 3);
+    }
     enum status st = node_start(env, loops, (uint16_t)loop_count, &o, &s->node, &err);
     if (st != ST_OK) {
         s->node = NULL;
@@ -282,6 +286,7 @@ struct sim_server *cluster_add(struct sim_cluster *c, struct sim_node *machine)
     snprintf(s->address, sizeof s->address, "%s:7000", sim_node_host(s->machine));
     s->in_place = machine != NULL;
     c->count++;
+    if (c->options.far_regions) sim_region_join(s);
     list_addresses(c);
     heap_enter(was);
     server_start(s);
@@ -556,6 +561,7 @@ static bool partition_whole(struct sim_cluster *c, const struct catalog *catalog
         if (info.raft.role == RAFT_LEADER && info.raft.term > led.raft.term) led = info, leader = r;
     }
     if (leader == NULL) return missing(why, size, "partition %" PRIu64 " has no leader", p->id);
+    if (!sim_home_is_met(catalog, p, store_addr_node(leader->host->self), why, size)) return false;
     if (!led.raft.config_committed || raft_config_joint(led.raft.config) || led.raft.config->count != p->count)
         return missing(why, size, "partition %" PRIu64 ": its members are changing", p->id);
     for (unsigned i = 0; i < p->count; i++) {
@@ -684,7 +690,7 @@ bool cluster_whole(struct sim_cluster *c, bool caught_up, char *why, size_t why_
     unsigned zones = count_zones(catalog);
     for (struct catalog_at at = {0}; catalog_each(catalog, &at, &p);)
         if (!partition_whole(c, catalog, &p, caught_up, why, why_size) || !colocated(catalog, &p, why, why_size) ||
-            (caught_up && !spread(catalog, &p, zones, why, why_size)))
+            (caught_up && !c->options.far_regions && !spread(catalog, &p, zones, why, why_size)))
             return false;
     return !caught_up || no_strangers(c, catalog, why, why_size);
 }

@@ -71,6 +71,7 @@ struct sim_cluster_options {
     struct sim_raft_trace *trace; /* NULL: none */
     bool repeats;                 /* every other frame between nodes comes twice */
     bool regions;                 /* the first zone is a region, and the others are another */
+    bool far_regions;             /* regions.h */
     uint64_t replace_after_ns, split_keys, split_load; /* of node_options; 0: as the run draws them */
     uint64_t split_bytes, merge_after_ns;              /* likewise */
     bool large_transactions;                           /* small transactions take the way of large ones */

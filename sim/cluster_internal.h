@@ -8,6 +8,7 @@
 #include "sim/check/raft_watch.h"
 #include "sim/cluster.h"
 #include "sim/moves.h"
+#include "sim/regions.h"
 #include "sim/world/disk.h"
 #include "sim/world/net.h"
 #include "wire/http/http.h"
@@ -70,6 +71,7 @@ struct sim_cluster {
     bool disturbing, planned;
     bool left_alone; /* balance.c judges it: nobody reads the past, and drains stay */
     uint64_t frames; /* between nodes */
+    struct sim_crossings crossings;
     struct rng frame_rng;
     uint64_t frame_one_in[3]; /* FAULT_FRAME_DROP …: of all frames, while faults happen; 0: none */
     uint64_t frame_burst_one_in[3], frame_burst_until_ns[3];
@@ -110,9 +112,10 @@ void admin_start(struct sim_cluster *c);
 void admin_remove(struct sim_server *s);
 bool admin_split_at(struct sim_cluster *c, uint64_t partition_id, uint32_t slot); /* 0: takes it back. False: busy */
 bool admin_split_middle(struct sim_cluster *c, uint64_t partition_id);
-bool admin_repartition(struct sim_cluster *c);                   /* false: it is busy */
-bool admin_replication(struct sim_cluster *c, const char *mode); /* NULL: any that keeps what it promises */
-bool admin_split(struct sim_cluster *c);                         /* false: it is busy, or there is nothing to split */
+bool admin_repartition(struct sim_cluster *c);                        /* false: it is busy */
+bool admin_replication(struct sim_cluster *c, const char *mode);      /* NULL: any that keeps what it promises */
+bool admin_alter_default(struct sim_cluster *c, const char *options); /* members of a JSON object */
+bool admin_split(struct sim_cluster *c); /* false: it is busy, or there is nothing to split */
 bool admin_merge_at(struct sim_cluster *c, uint64_t partition_id,
                     bool wanted); /* with the one behind it. False: busy */
 bool admin_merge(struct sim_cluster *c);

@@ -487,7 +487,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
         others.transactions = sim_transactions_new(w, cluster, (enum txn_isolation)(o->seed % 3));
     const char *violation = (o->beyond ? run_beyond : run_cluster)(w, o, clocks_right, cluster, clients, &others, &h,
                                                                    &t->histories);
-    if (violation == NULL && !o->beyond && cluster_options.trace == NULL &&
+    if (violation == NULL && !o->beyond && cluster_options.trace == NULL && !cluster_options.far_regions &&
         cluster_options.faults >> FAULT_ADD_NODE & 1)
         violation = sim_balance_check(cluster, &t->balance);
     if (violation != NULL && sim_cluster_finding(cluster) != NULL)

@@ -1,11 +1,12 @@
 /* demo.c - `cairn demo cap`: three tables and a network that is cut. `cairn demo distance`: what agreeing on a write takes between nodes that
- * are far from each other.
+ * are far from each other. `cairn demo regions`: see check/distances.h.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sim/demo.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "sim/check/distances.h"
 #include "sim/cluster_internal.h"
 #include "sim/workload/console.h"
 #include "sim/world/net.h"
@@ -200,6 +201,14 @@ static void tell_cap(struct demo *d)
     tell_after(d);
 }
 
+static int tell_regions(void)
+{
+    printf(
+        "Nine nodes in three regions. Round trips: eu to uk 30 ms, uk to us 60 ms, eu to us 80 ms. Counters at home in eu\n"
+        "are read and incremented through each node there, SQL at READ COMMITTED. The slowest of 12, in simulated time:\n\n");
+    return distances_check(1, stdout) != 0;
+}
+
 int demo_main(int argc, char **argv)
 {
     static const struct {
@@ -208,9 +217,10 @@ int demo_main(int argc, char **argv)
     } demos[] = {{"cap", {"cp", "stale", "ap"}, tell_cap}, {"distance", {"classic", "stable", "fast"}, tell_distance}};
     static struct demo d; /* what nodes write into is nobody's heap */
     size_t which = 0;
+    if (argc == 2 && strcmp(argv[1], "regions") == 0) return tell_regions();
     while (argc == 2 && which < ARRAY_COUNT(demos) && strcmp(argv[1], demos[which].name) != 0) which++;
     if (argc != 2 || which == ARRAY_COUNT(demos)) {
-        fprintf(stderr, "cairn demo: there are two: cairn demo cap, cairn demo distance\n");
+        fprintf(stderr, "cairn demo: there are three: cairn demo cap, cairn demo distance, cairn demo regions\n");
         return 2;
     }
     struct sim_cluster_options options = {.nodes = NODES, .shards = 1, .partitions = 1};

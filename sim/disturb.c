@@ -142,6 +142,7 @@ enum mesh_fate sim_frame_fate(void *server, const struct mesh_frame *f, uint64_t
     static const enum mesh_fate fates[] = {MESH_DROP, MESH_REPEAT, MESH_DELAY};
     struct sim_cluster *c = ((struct sim_server *)server)->cluster;
     c->frames++;
+    if (c->options.far_regions) sim_region_count(server, f);
     if (f->kind == MESH_REPORT && f->from_node == c->unheard_node) return MESH_DROP;
     if (f->kind == MESH_CATALOG && c->untold_node != 0 && ((struct sim_server *)server)->node_id == c->untold_node)
         return MESH_DROP;
@@ -442,6 +443,7 @@ static void next_fault(void *ctx)
 
 void sim_cluster_disturb(struct sim_cluster *c, bool on)
 {
+    if (on && !c->disturbing && c->options.profile == PROFILE_REGIONS) sim_regions_disturb(c);
     c->disturbing = on;
     if (on) sim_moves_begin(c->moves);
     else sim_moves_end(c->moves);

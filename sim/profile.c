@@ -15,7 +15,7 @@ const char *sim_profile_name(enum sim_profile p)
         "churn",  "transfers", "members",     "damage",    "power",        "caches",       "hashes",    "watches",
         "copies", "figure8",   "catalogs",    "snapshots", "repartitions", "splits",       "streams",   "tables",
         "merges", "levels",    "replication", "changes",   "losses",       "async",        "locks",     "multi",
-        "paxos",  "pairs",     "survivors",   "salts",     "deals",        "transactions", "queues"};
+        "paxos",  "pairs",     "survivors",   "salts",     "deals",        "transactions", "queues",    "regions"};
     return (unsigned)p < PROFILE_COUNT ? names[p] : "?";
 }
 
@@ -422,6 +422,11 @@ void sim_profile_apply(enum sim_profile p, const struct sim_cell *cell, struct w
         c->fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 2 * NS_PER_S);
         c->faults = only(c->faults, PAXOS_FAULTS | LAYOUT_FAULTS);
         draw_impatience(rng, c);
+        break;
+    case PROFILE_REGIONS:
+        c->far_regions = true;
+        c->nodes = rng_chance(rng, 3) ? 3 + (unsigned)rng_below(rng, 6) : 9;
+        c->partitions = MIN(c->partitions, 3);
         break;
     case PROFILE_LOSSES: c->beyond_budget = true; break;
     case PROFILE_TABLES:

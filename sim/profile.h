@@ -53,6 +53,7 @@ enum sim_profile {
     PROFILE_DEALS,     /* as streams, in a table that becomes round-robin and something else all the time */
     PROFILE_TRANSACTIONS, /* transactions at one isolation level (transactions.h), on tables that are split and merged */
     PROFILE_QUEUES,       /* workers that share a list and a sorted set, and run scripts (queues.h) */
+    PROFILE_REGIONS, /* three distant regions are lost and cut off, while the default table's home and goal change */
     PROFILE_COUNT
 };
 const char *sim_profile_name(enum sim_profile p);

@@ -301,6 +301,13 @@ bool admin_replication(struct sim_cluster *c, const char *mode)
     return once(c, "PATCH", body, "/api/tables");
 }
 
+bool admin_alter_default(struct sim_cluster *c, const char *options)
+{
+    char body[sizeof c->admin.body];
+    snprintf(body, sizeof body, "{\"name\": \"default\", %s}", options);
+    return once(c, "PATCH", body, "/api/tables");
+}
+
 bool admin_split(struct sim_cluster *c)
 {
     struct rng *rng = world_rng(c->world);

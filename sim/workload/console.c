@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "query/format/pg_message.h"
 #include "sim/workload/reply.h"
 
 #define PATIENCE_NS (30 * NS_PER_S)
@@ -21,13 +22,32 @@ static void keep_reply(struct console *c, const struct token *t, size_t n)
     }
 }
 
+static void take_sql_message(struct console *c, const struct pg_message *m)
+{
+    char *out = c->replies[0];
+    size_t size = sizeof c->replies[0];
+    const char *body = (const char *)m->body.p;
+    if (m->type == 'D') snprintf(out, size, "%.*s", (int)m->body.n - 6, body + 6);
+    if (m->type == 'C' && !c->has_row) snprintf(out, size, "%s", body);
+    if (m->type == 'E') snprintf(out, size, "ERROR %s %s", pg_error_field(m->body, 'C'), pg_error_field(m->body, 'M'));
+    c->has_row = m->type == 'D';
+    if (m->type != 'Z') return;
+    c->got = c->logged_in;
+    c->logged_in = true;
+}
+
 static void on_data(struct env_stream *s, void *ctx, struct bytes data)
 {
     struct console *c = ctx;
     struct token tokens[32];
     size_t used, n;
     buf_put_bytes(&c->in, data);
-    while (c->got < c->expected && (n = reply_parse(buf_view(&c->in), tokens, ARRAY_COUNT(tokens), &used)) != 0) {
+    for (struct pg_message m; c->database != NULL && pg_message_parse(buf_view(&c->in), true, &m) == PG_FRAME_WHOLE;) {
+        take_sql_message(c, &m);
+        buf_consume(&c->in, m.size);
+    }
+    while (c->database == NULL && c->got < c->expected &&
+           (n = reply_parse(buf_view(&c->in), tokens, ARRAY_COUNT(tokens), &used)) != 0) {
         keep_reply(c, tokens, n);
         buf_consume(&c->in, used);
     }
@@ -40,6 +60,7 @@ static void on_closed(struct env_stream *s, void *ctx, enum status st, const cha
     struct console *c = ctx;
     env_stream_close(s);
     c->stream = NULL;
+    c->logged_in = false;
 }
 
 static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
@@ -47,7 +68,17 @@ static const struct env_stream_events events = {.data = on_data, .closed = on_cl
 static void send_ask(void *ctx)
 {
     struct console *c = ctx;
-    if (c->stream != NULL) env_stream_write(c->stream, bytes_str(c->ask));
+    struct buf out = {0};
+    if (c->database != NULL && !c->logged_in) {
+        size_t begun = pg_message_begin(&out, 0);
+        buf_put_be32(&out, PG_PROTOCOL_3);
+        buf_printf(&out, "user%ccairn%cdatabase%c%s%c%c", 0, 0, 0, c->database, 0, 0);
+        pg_message_end(&out, begun);
+    }
+    if (c->database != NULL) pg_message_put(&out, 'Q', bytes_of(c->ask, strlen(c->ask) + 1));
+    else buf_put_bytes(&out, bytes_str(c->ask));
+    if (c->stream != NULL) env_stream_write(c->stream, buf_view(&out));
+    buf_deinit(&out);
 }
 
 static void on_connected(struct env_stream *s, void *ctx, enum status st)
@@ -59,6 +90,8 @@ static void on_connected(struct env_stream *s, void *ctx, enum status st)
 static void connect_and_ask(void *ctx)
 {
     struct console *c = ctx;
+    if (c->stream != NULL && c->reconnects) on_closed(c->stream, c, ST_OK, "");
+    c->reconnects = false;
     if (c->stream == NULL) c->stream = env_connect(c->loop, c->address, &events, c, on_connected);
     else send_ask(c);
 }

@@ -1,4 +1,4 @@
-/* console.h - a Redis client in the simulated world that is told what to send: for demonstrations and scripted tests.
+/* console.h - a Redis or SQL client in the simulated world that is told what to send: for demonstrations and scripted tests.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Ownership: the caller's memory, which must outlive the world; nothing to release. */
@@ -14,6 +14,10 @@ struct console {
     struct env_loop *loop;
     struct env_stream *stream;
     const char *address;
+    const char *
+        database; /* set it after console_init for SQL: a reply is then the last row's first value, a tag or an error */
+    bool logged_in, has_row;
+    bool reconnects; /* set it to send the next command on a new connection */
     struct buf in;
     char ask[300];
     unsigned expected, got;

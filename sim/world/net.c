@@ -24,7 +24,7 @@
 struct net_link {
     bool cut;
     uint64_t cut_at;
-    uint64_t extra_ns, extra_jitter_ns;
+    uint64_t distance_ns, extra_ns, extra_jitter_ns;
 };
 
 struct net_port {
@@ -196,7 +196,7 @@ static uint64_t way_ns(struct world *w, const struct side *s)
     const struct sim_net_options *o = &w->net;
     if (s->out == NULL) return LOOPBACK_NS + rng_below(&w->rng_net, LOOPBACK_NS);
     uint64_t jitter = o->jitter_ns + s->out->extra_jitter_ns;
-    uint64_t ns = o->latency_ns + s->out->extra_ns + rng_below(&w->rng_net, jitter + 1);
+    uint64_t ns = o->latency_ns + s->out->distance_ns + s->out->extra_ns + rng_below(&w->rng_net, jitter + 1);
     if (rng_chance(&w->rng_net, o->spike_one_in)) ns += rng_below(&w->rng_net, 50 * jitter + 1);
     return ns;
 }
@@ -1048,6 +1048,12 @@ void net_slow(struct sim_node *from, struct sim_node *to, uint64_t extra_ns, uin
     struct net_link *l = link_get(from, to);
     l->extra_ns = extra_ns;
     l->extra_jitter_ns = extra_jitter_ns;
+}
+
+void net_set_distance(struct sim_node *a, struct sim_node *b, uint64_t way_ns)
+{
+    link_get(a, b)->distance_ns = way_ns;
+    link_get(b, a)->distance_ns = way_ns;
 }
 
 static bool side_can_reset(const struct side *s, const struct sim_node *other)

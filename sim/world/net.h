@@ -44,6 +44,9 @@ bool net_is_cut(const struct sim_node *from, const struct sim_node *to);
 /* What the link adds to the world's options. */
 void net_slow(struct sim_node *from, struct sim_node *to, uint64_t extra_ns, uint64_t extra_jitter_ns);
 
+/* One way, in both directions. It is no fault, so net_slow adds to it. */
+void net_set_distance(struct sim_node *a, struct sim_node *b, uint64_t way_ns);
+
 /* Resets all connections between the two (b NULL: all of a's); each side learns of it in its own time, and part of what
  * was under way still arrives before. Returns how many. */
 unsigned net_reset(struct sim_node *a, struct sim_node *b);

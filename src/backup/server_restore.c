@@ -4,10 +4,12 @@
 #include <stdlib.h>
 
 #include "backup/server_internal.h"
+#include "base/diag.h"
 #include "base/mem.h"
 #include "blob/transfer.h"
 #include "data/bulk.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_home.h"
 #include "query/catalog/database_registry.h"
 #include "session/admin/table_change.h"
 
@@ -24,6 +26,17 @@ enum status serve_mark(struct served *r)
 
 /* ---- tables ---- */
 
+/* A backup must open in a cluster with other regions, or none. */
+static void leave_unmet_home(struct served *r, struct table_definition *d)
+{
+    struct catalog_regions regions;
+    struct error unmet;
+    catalog_regions(gate_catalog(r->gate), 0, &regions);
+    if (home_check(&regions, &d->home, d->replicas, &unmet) == ST_OK) return;
+    diag(DIAG_WARN, "restore.home_dropped table=%s why=\"%s\"", d->name, unmet.text);
+    d->home = (struct home){0};
+}
+
 enum status serve_create(struct served *r)
 {
     struct table_change change = {.verb = TABLE_CREATE};
@@ -39,6 +52,7 @@ enum status serve_create(struct served *r)
         return served_malformed(r);
     }
     struct error refusal = {0};
+    leave_unmet_home(r, &change.definition);
     enum status created = data_change_table(r->session, &change, &refusal);
     enum status st = data_catch_up(r->session, r->err);
     if (st != ST_OK) return st;

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/homes.h"
 #include "data/transfer.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_directory.h"
@@ -157,8 +158,8 @@ enum status data_internal_table_open(struct data_session *s, const char *name, u
     return error_set(err, ST_NOT_FOUND, "the internal table '%s' does not exist", name);
 }
 
-enum status data_internal_table_create(struct data_session *s, const char *name, const struct data_layout *layout,
-                                       struct error *err)
+enum status data_homed_table_create(struct data_session *s, const char *name, const struct data_layout *layout,
+                                    const struct home *home, struct bytes ranges, struct error *err)
 {
     struct table_definition definition, base = {0};
     uint32_t table;
@@ -167,12 +168,20 @@ enum status data_internal_table_create(struct data_session *s, const char *name,
     memcpy(definition.colocated, base.name, sizeof definition.colocated);
     definition.replicas = (uint8_t)layout->replicas;
     definition.retention_ms = s->data->options.history_ms;
-    struct table_change change = {.verb = TABLE_CREATE, .definition = definition};
+    definition.home = *home;
+    struct table_change change = {.verb = TABLE_CREATE, .definition = definition, .home_ranges = ranges};
+    if (st == ST_OK && ranges.n != 0) st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "a home region", err);
     if (st == ST_OK && layout->borders.n != 0) st = borders_of(&definition, layout->borders, 0, &change.borders, err);
     if (st == ST_OK) st = data_change_table(s, &change, err);
     if (st == ST_EXISTS || st == ST_OUTCOME_UNKNOWN) st = data_catch_up(s, err);
     if (st != ST_OK || data_internal_table_find(s->data, name, &table) == ST_OK) return st;
     return error_set(err, ST_UNAVAILABLE, "the internal table '%s' could not be created in time", name);
+}
+
+enum status data_internal_table_create(struct data_session *s, const char *name, const struct data_layout *layout,
+                                       struct error *err)
+{
+    return data_homed_table_create(s, name, layout, &(struct home){0}, (struct bytes){0}, err);
 }
 
 enum status data_internal_table(struct data_session *s, const char *name, uint32_t *out_table, struct error *err)

@@ -755,6 +755,18 @@ bool replica_has_fit_successor(const struct replica *r)
     return is_fit_to_lead(r, view.config, successor(r, view.config, host_now(r->host)));
 }
 
+/* Under steady writes a replica in another region never has everything that is committed. */
+static bool is_near_enough_to_lead(const struct replica *r, const struct raft_member *m, uint64_t commit)
+{
+    const struct catalog *c = r->host->catalog;
+    const struct catalog_node *here = c != NULL ? catalog_node(c, store_addr_node(r->host->self)) : NULL;
+    const struct catalog_node *there = c != NULL ? catalog_node(c, store_addr_node(m->store)) : NULL;
+    struct raft_progress p;
+    if (here != NULL && there != NULL && strcmp(here->site.region, there->site.region) != 0)
+        return caught_up(r, m->replica_id, commit);
+    return raft_peer_progress(r->raft, m->replica_id, &p) && p.match >= commit;
+}
+
 enum reconciled replica_reconcile(struct replica *r, const struct raft_config *wanted, uint64_t preferred)
 {
     struct raft_view view;
@@ -785,10 +797,9 @@ enum reconciled replica_reconcile(struct replica *r, const struct raft_config *w
         config_has_role(view.config, preferred, RAFT_VOTER) && !rebuild_unfit(r, preferred, now)) {
         const struct raft_member *m = raft_config_find(view.config, preferred);
         const struct liveness_peer *peer = liveness_peer(&r->host->liveness, m->store);
-        struct raft_progress p;
         /* Only to one that is there and has everything: a transfer costs a moment without a leader. */
         if (peer == NULL || peer->from_until_ns <= now || peer->clock_off ||
-            !raft_peer_progress(r->raft, preferred, &p) || p.match < view.commit || !admit_try(r, now))
+            !is_near_enough_to_lead(r, m, view.commit) || !admit_try(r, now))
             return done;
         if (!txn_leader_hand_over(r)) return RECONCILED_NOT_YET;
         r->transfer_retry_ns = now + TRANSFER_AGAIN_NS;

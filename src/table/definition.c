@@ -84,6 +84,14 @@ static const struct {
     [TABLE_OPTION_NOTIFY] = {"notify",
                              "keyspace notifications, in the letters of Redis's notify-keyspace-events: KEA, Ex; none",
                              true},
+    [TABLE_OPTION_HOME] = {"home", "the region of its leaders, or default: none", true},
+    [TABLE_OPTION_SURVIVE] = {"survive",
+                              "with a home. zone: all voters are at home; region: writes go on when any one region is "
+                              "lost; default: zone",
+                              true},
+    [TABLE_OPTION_READ_REPLICAS] = {"read-replicas",
+                                    "every-region: a region without a voter gets a replica for reads; default: none",
+                                    true},
 };
 
 static const char *const evictions[EVICTION_KINDS] = {"none",         "allkeys-lru",     "allkeys-random",
@@ -409,6 +417,16 @@ static enum status set_notify(struct table_definition *d, const char *v, struct 
     return error_set(err, ST_INVALID, "notify '%.40s': use the letters of Ag$lshzxetdnKE, or say none", v);
 }
 
+static enum status set_home(struct table_definition *d, enum home_field field, const char *v, struct error *err)
+{
+    struct home home = d->home;
+    enum status st = home_set(&home, field, v, err);
+    if (st == ST_OK && home.read_replicas == READ_REPLICAS_GLOBAL)
+        return error_set(err, ST_UNSUPPORTED, "read-replicas global is for SQL tables: use every-region");
+    d->home = home;
+    return st;
+}
+
 static enum status set_value(struct table_definition *d, enum table_option o, const char *v, uint32_t given,
                              struct error *err)
 {
@@ -431,6 +449,9 @@ static enum status set_value(struct table_definition *d, enum table_option o, co
     case TABLE_OPTION_BYTES_MAX: return set_bytes_max(d, v, err);
     case TABLE_OPTION_EVICTION: return set_eviction(d, v, err);
     case TABLE_OPTION_NOTIFY: return set_notify(d, v, err);
+    case TABLE_OPTION_HOME:
+    case TABLE_OPTION_SURVIVE:
+    case TABLE_OPTION_READ_REPLICAS: return set_home(d, (enum home_field)(o - TABLE_OPTION_HOME), v, err);
     case TABLE_OPTION_QUORUMS: /* "none" is what other tables show */
         return strcmp(v, "none") == 0 ? ST_OK : paxos_sizes_parse(v, &d->quorums, err);
     default: return set_retention(d, v, err);
@@ -506,9 +527,22 @@ enum status definition_limits_fit(const struct table_definition *d, struct error
         "a round-robin or salted table can't have keys-max: its partitions count parts of keys, not keys. Use bytes-max");
 }
 
+enum status definition_home_fits(const struct table_definition *d, struct error *err)
+{
+    if (!home_is_set(&d->home)) return ST_OK;
+    if (d->by.kind == EVERYWHERE || d->replicas == TABLE_ON_ALL_NODES)
+        return error_set(err, ST_INVALID, "a multi table, or one with a replica on every node, can't have a home");
+    if (d->colocated[0] != 0)
+        return error_set(err, ST_INVALID, "a colocated table has the home of the table that it is colocated with");
+    if (d->home.survive == SURVIVE_REGION && d->acks != RAFT_ACKS_MAJORITY)
+        return error_set(err, ST_INVALID, "surviving the loss of a region needs replication raft");
+    return ST_OK;
+}
+
 enum status definition_check(struct table_definition *d, struct error *err)
 {
     enum status st = definition_replicas_fit(d, err);
+    if (st == ST_OK) st = definition_home_fits(d, err);
     if (st != ST_OK) return st;
     if (d->by.kind == EVERYWHERE) {
         if (d->consistency.kind == LEVEL_STRONG && definition_merges(d))
@@ -570,7 +604,7 @@ void definition_deal(struct table_definition *d)
 static bool is_laid_out(const struct table_definition *d) { return d->by.kind == EVERYWHERE && d->by.argument != 0; }
 
 #define ALTERABLE \
-    "colocate-with, replication, replicas, conflicts, quorums, consistency, retention, value-max, keys-max, bytes-max, eviction and notify"
+    "colocate-with, replication, replicas, conflicts, quorums, consistency, retention, value-max, keys-max, bytes-max, eviction, notify, home, survive and read-replicas"
 
 enum status definition_may_alter(uint32_t given, struct error *err)
 {
@@ -611,6 +645,9 @@ void definition_alter(struct table_definition *d, const struct table_definition 
     if (given & 1u << TABLE_OPTION_VALUE_MAX) d->value_max = from->value_max;
     if (given & 1u << TABLE_OPTION_EVICTION) d->extra[TABLE_EXTRA_EVICTION] = from->extra[TABLE_EXTRA_EVICTION];
     if (given & 1u << TABLE_OPTION_NOTIFY) d->extra[TABLE_EXTRA_NOTIFY] = from->extra[TABLE_EXTRA_NOTIFY];
+    if (given & 1u << TABLE_OPTION_HOME) memcpy(d->home.region, from->home.region, sizeof d->home.region);
+    if (given & 1u << TABLE_OPTION_SURVIVE) d->home.survive = from->home.survive;
+    if (given & 1u << TABLE_OPTION_READ_REPLICAS) d->home.read_replicas = from->home.read_replicas;
     if (given & 1u << TABLE_OPTION_KEYS_MAX) d->keys_max = from->keys_max;
     if (given & 1u << TABLE_OPTION_BYTES_MAX) d->bytes_max = from->bytes_max;
 }
@@ -687,6 +724,11 @@ void definition_show(const struct table_definition *d, enum table_option o, char
         ASSERT(max >= NOTIFY_TEXT_MAX);
         notify_show(d->extra[TABLE_EXTRA_NOTIFY], out);
         if (out[0] == 0) snprintf(out, max, "none");
+        break;
+    case TABLE_OPTION_HOME:
+    case TABLE_OPTION_SURVIVE:
+    case TABLE_OPTION_READ_REPLICAS:
+        snprintf(out, max, "%s", home_show(&d->home, (enum home_field)(o - TABLE_OPTION_HOME)));
         break;
     case TABLE_OPTION_QUORUMS:
         if (definition_agrees(d)) paxos_sizes_show(d->quorums, out, max);
@@ -772,7 +814,8 @@ enum status borders_of(const struct table_definition *d, struct bytes keys, uint
 
 /* ---- bytes ---- */
 
-#define HAS_EXTRAS 0x80u /* flag beside `conflicts` */
+#define HAS_EXTRAS 0x80u /* flags beside `conflicts` */
+#define HAS_HOME   0x40u
 
 static size_t count_extras(const struct table_definition *d)
 {
@@ -783,6 +826,7 @@ static size_t count_extras(const struct table_definition *d)
 
 uint32_t definition_cluster_version(const struct table_definition *d)
 {
+    if (home_is_set(&d->home)) return CLUSTER_VERSION_3;
     return count_extras(d) != 0 ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
 }
 
@@ -821,7 +865,7 @@ void definition_encode(const struct table_definition *d, struct buf *out)
     buf_put_u8(out, d->replicas);
     buf_put_u8(out, d->acks);
     buf_put_u8(out, d->acks_least);
-    buf_put_u8(out, d->conflicts | (has_extras ? HAS_EXTRAS : 0));
+    buf_put_u8(out, d->conflicts | (has_extras ? HAS_EXTRAS : 0) | (home_is_set(&d->home) ? HAS_HOME : 0));
     buf_put_u64(out, d->retention_ms);
     buf_put_u64(out, d->value_max);
     buf_put_u8(out, d->consistency.kind);
@@ -833,6 +877,7 @@ void definition_encode(const struct table_definition *d, struct buf *out)
     buf_put_u8(out, d->quorums.accept);
     buf_put_u8(out, d->quorums.fast);
     if (has_extras) put_extras(d, out);
+    if (home_is_set(&d->home)) home_encode(&d->home, out);
 }
 
 static bool places_fit(const struct table_definition *d)
@@ -867,7 +912,7 @@ bool definition_decode(struct reader *r, struct table_definition *out)
     d.acks = reader_u8(r);
     d.acks_least = reader_u8(r);
     uint8_t conflicts_and_flag = reader_u8(r);
-    d.conflicts = conflicts_and_flag & (uint8_t)~HAS_EXTRAS;
+    d.conflicts = conflicts_and_flag & (uint8_t) ~(HAS_EXTRAS | HAS_HOME);
     d.retention_ms = reader_u64(r);
     d.value_max = reader_u64(r);
     d.consistency.kind = reader_u8(r);
@@ -879,6 +924,7 @@ bool definition_decode(struct reader *r, struct table_definition *out)
     d.quorums.accept = reader_u8(r);
     d.quorums.fast = reader_u8(r);
     if (conflicts_and_flag & HAS_EXTRAS && !get_extras(r, &d)) return false;
+    if (conflicts_and_flag & HAS_HOME && (!home_decode(r, &d.home) || !home_is_set(&d.home))) return false;
     bool dealt = is_dealt(d.by) && d.partitions <= TABLE_PARTITIONS_MAX && places_fit(&d);
     bool good = !r->failed && (d.by.kind <= SINGLE || place_ordered(d.by) || dealt) && d.partitions <= SLOTS &&
                 (d.by.kind != SINGLE || d.partitions == 1) && (d.by.kind != HASH_FIRST || d.by.argument != 0) &&

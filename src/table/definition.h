@@ -11,6 +11,7 @@
 
 #include "base/status.h"
 #include "consensus/raft/raft.h"
+#include "table/home.h"
 #include "table/level.h"
 #include "table/paxos_sizes.h"
 #include "table/place.h"
@@ -81,6 +82,7 @@ struct table_definition {
     uint64_t keys_max;
     uint64_t bytes_max;                /* that one copy of its rows takes on disk */
     uint64_t extra[TABLE_EXTRA_COUNT]; /* by enum table_extra */
+    struct home home;
 };
 
 /* The name of an internal table is this character and an ordinary name, so no user can say it. */
@@ -143,6 +145,9 @@ enum table_option {
     TABLE_OPTION_QUORUMS,
     TABLE_OPTION_EVICTION,
     TABLE_OPTION_NOTIFY,
+    TABLE_OPTION_HOME, /* these three in the order of enum home_field */
+    TABLE_OPTION_SURVIVE,
+    TABLE_OPTION_READ_REPLICAS,
     TABLE_OPTION_COUNT
 };
 /* Beside the options' bits: `conflicts` was given as "none". A definition has the same number for that as for lww. */
@@ -162,6 +167,8 @@ enum status definition_check(struct table_definition *d, struct error *err);
 enum status definition_conflicts_fit(const struct table_definition *d, uint32_t given, struct error *err);
 /* Can a table that is partitioned so enforce its limits? */
 enum status definition_limits_fit(const struct table_definition *d, struct error *err);
+/* Can a table that is replicated so have its home? */
+enum status definition_home_fits(const struct table_definition *d, struct error *err);
 /* Both checks, for a new table of which these options were given. */
 enum status definition_may_create(struct table_definition *d, uint32_t given, struct error *err);
 /* Fixes the replica sets of a multi table. From then on `partitions` counts the catalog's: one for each replica of each set. */
@@ -188,7 +195,8 @@ uint32_t definition_cluster_version(const struct table_definition *d);
 
 /* name lp | by u8, u16 | partitions u32 | database u8 | colocated lp | replicas u8 | acks u8 | acks_least u8 | conflicts u8 | retention_ms u64 | value_max u64 | consistency:
  * level u8, within ns u64, entries u32 | keys_max u64 | bytes_max u64 | quorums: prepare u8, accept u8, fast u8
- * If bit 7 of `conflicts` is set, extra options follow: count varint | (enum table_extra varint, value varint), rising */
+ * If bit 7 of `conflicts` is set, extra options follow: count varint | (enum table_extra varint, value varint), rising.
+ * If bit 6 is set, its home follows. */
 void definition_encode(const struct table_definition *d, struct buf *out);
 /* false: the bytes are no valid definition. */
 bool definition_decode(struct reader *r, struct table_definition *out);

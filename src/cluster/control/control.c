@@ -121,7 +121,7 @@ static enum status read_all_rows(struct replica *meta, struct catalog **out)
 {
     struct loading l = {.catalog = catalog_new(), .status = ST_OK};
     struct buf lo = {0}, hi = {0};
-    catalog_range(&lo, &hi);
+    catalog_row_range(&lo, &hi);
     enum status st = replica_scan(meta, buf_view(&lo), buf_view(&hi), load_row, &l);
     if (st == ST_OK) st = l.status;
     buf_deinit(&lo);

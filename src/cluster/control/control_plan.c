@@ -6,6 +6,7 @@
 #include "cluster/control/control_internal.h"
 #include "cluster/plan/plan_colocate.h"
 #include "cluster/plan/plan_full.h"
+#include "cluster/plan/plan_home.h"
 #include "cluster/plan/plan_multi.h"
 #include "cluster/plan/planner.h"
 #include "cluster/plan/use.h"
@@ -88,6 +89,7 @@ static size_t begin_splits(struct control *c)
     struct plan_step steps[PLAN_SPLITS_MAX];
     struct plan_input in = control_planning(c);
     size_t n = plan_tenants(&in, steps, ARRAY_COUNT(steps));
+    n += plan_home_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_colocated_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_splits(&in, &c->options.split, steps + n, ARRAY_COUNT(steps) - n);
     for (size_t i = 0; i < n; i++) {

@@ -7,41 +7,11 @@
 #include "cluster/control/leads.h"
 #include "cluster/control/move.h"
 #include "cluster/plan/plan_colocate.h"
-#include "cluster/plan/use.h"
+#include "cluster/plan/plan_step_internal.h"
 #include "table/replica_sets.h"
 
-#define TARGETS_MAX      20  /* nodes looked at for each copy */
 #define LEADER_GAIN      0.5 /* moving the replica that serves clients costs an election, too: a follower goes first */
 #define SLOW_LEADER_COST 1e9 /* beyond any gain: a slow node leads only where somebody must, and nobody else can */
-
-/* A copy that would be better elsewhere. */
-struct even_move {
-    uint64_t partition_id;
-    struct use_weight w;
-    size_t replica;      /* which of the partition's */
-    struct use_node *to; /* NULL: none */
-    double gain;
-    bool spent; /* the node has had its turn in this plan; the move stands for its next one */
-};
-
-struct planning {
-    const struct plan_input *in;
-    struct use use;
-    struct throttle throttle; /* the caller's, with the changes of this plan */
-    /* of the table whose partitions are looked at */
-    const struct catalog_table *base;
-    /* those that may get something for the sake of use: the least used, and the least used of each zone */
-    struct use_node *targets[TARGETS_MAX];
-    size_t target_count;
-    double least_size, least_busy;
-    struct even_move *moves; /* the best of each node of use.nodes */
-    unsigned up_nodes;
-    bool held;      /* all moves rest */
-    bool multi;     /* the table whose partitions are looked at is a multi table */
-    bool set_moves; /* … and another replica of the same set is moving, missing or out of reach */
-    bool placed;    /* the partition looked at is not to be anywhere: some nodes are barred */
-    bool waits;     /* a copy has to come, and can't yet: where it comes counts before anything is evened out */
-};
 
 const char *plan_why_text(enum plan_why why)
 {
@@ -56,18 +26,12 @@ const char *plan_why_text(enum plan_why why)
                                         "becomes a learner",
                                         "goes with its table",
                                         "its tenant's place",
+                                        "its home",
                                         "zones",
                                         "use",
                                         "leaders"};
     ASSERT((unsigned)why < ARRAY_COUNT(texts));
     return texts[why];
-}
-
-static uint64_t node_of(const struct catalog_replica *r) { return store_addr_node(r->store); }
-
-static struct use_node *holder_of(const struct planning *p, const struct catalog_replica *r)
-{
-    return use_node(&p->use, node_of(r));
 }
 
 static bool is_lost(const struct plan_input *in, const struct catalog_replica *r)
@@ -114,9 +78,20 @@ static unsigned replicas_with(const struct catalog *c, const struct catalog_part
     return wanted == TABLE_ON_ALL_NODES ? nodes : MIN(wanted, nodes);
 }
 
+static struct home_goal goal_of(const struct catalog *c, const struct catalog_partition *p)
+{
+    struct catalog_regions regions;
+    const struct catalog_table *t = catalog_table_of_rows(c, p->table);
+    struct home home = catalog_home_at(c, t, &p->lo);
+    if (!home_is_set(&home)) return (struct home_goal){0};
+    catalog_regions(c, 0, &regions);
+    return home_goal_of(c, &regions, t, p);
+}
+
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p)
 {
-    return replicas_with(c, p, plan_up_nodes(c));
+    struct home_goal goal = goal_of(c, p);
+    return goal.voters != 0 ? goal.replicas : replicas_with(c, p, plan_up_nodes(c));
 }
 
 /* More voters than TABLE_REPLICAS_MAX make each write wait for more disks, and protect it no better. Two voters of meta would stop
@@ -128,7 +103,8 @@ static unsigned voters_among(const struct catalog_partition *p, unsigned replica
 
 unsigned plan_voters(const struct catalog *c, const struct catalog_partition *p)
 {
-    return voters_among(p, plan_replicas(c, p));
+    unsigned homed = goal_of(c, p).voters;
+    return homed != 0 ? homed : voters_among(p, replicas_with(c, p, plan_up_nodes(c)));
 }
 
 static bool has_node(const struct catalog_partition *q, uint64_t node_id)
@@ -156,16 +132,6 @@ bool plan_settled(const struct catalog_partition *q, const struct plan_report *r
 }
 
 /* ---- one step of one partition: false, and nothing changed, if there is none of its kind ---- */
-
-struct step {
-    struct planning *p;
-    struct plan_change *out;
-    const struct plan_report *r;
-    struct use_weight w;
-    unsigned wanted;             /* copies */
-    bool held;                   /* only what has been left behind goes */
-    struct catalog_partition to; /* as it should be next */
-};
 
 /* Is nothing left of a copy that is no member any more? A node that is away looks for what it has left when it comes back. */
 static bool is_freed(const struct plan_input *in, const struct catalog_replica *m)
@@ -238,11 +204,10 @@ static uint8_t next_role(const struct step *s)
     return voters < TABLE_REPLICAS_MAX ? RAFT_VOTER : RAFT_LEARNER;
 }
 
-static void put_replica(struct step *s, struct use_node *n)
+void step_put_replica(struct step *s, struct use_node *n, uint8_t role)
 {
     struct catalog_partition *q = &s->to;
     uint16_t store = q->id == PARTITION_META ? 0 : (uint16_t)(q->id % n->stores);
-    uint8_t role = next_role(s); /* before the new one counts */
     ASSERT(q->count < RAFT_MEMBERS_MAX);
     q->replicas[q->count++] = (struct catalog_replica){.store = store_addr(n->id, store), .roles = role};
     use_add(n, s->w, 1);
@@ -252,7 +217,9 @@ static void put_replica(struct step *s, struct use_node *n)
     s->out->bytes = s->r != NULL ? s->r->bytes : 0;
 }
 
-static void take_replica(struct step *s, struct catalog_replica *m)
+static void put_replica(struct step *s, struct use_node *n) { step_put_replica(s, n, next_role(s)); }
+
+void step_take_replica(struct step *s, struct catalog_replica *m)
 {
     struct use_node *n = holder_of(s->p, m);
     if (n != NULL) use_add(n, s->w, -1);
@@ -304,8 +271,7 @@ static bool will_have_place(const struct planning *p, const struct catalog_parti
     return false;
 }
 
-/* Where the partition's next copy goes; NULL: nowhere, or not yet (*out_wait). */
-static struct use_node *next_place(struct step *s, const struct catalog_replica *but, bool *out_wait)
+struct use_node *step_next_place(struct step *s, const struct catalog_replica *but, bool *out_wait)
 {
     const struct catalog_partition *q = &s->to;
     struct use_node *n = q->count < RAFT_MEMBERS_MAX ? use_best(&s->p->use, q, but, s->w) : NULL;
@@ -362,11 +328,11 @@ static bool leave(struct step *s, bool done)
         if (m->roles == 0 || (!removed && !lost && n->stays)) continue;
         if (done ? s->p->use.leaders_leave && !lost : !removed && !lost) continue; /* leaders first */
         if (only_voter(q) == m) continue;                                          /* a new one must exist first */
-        struct use_node *to = missing && !spare ? next_place(s, m, &wait) : NULL;
+        struct use_node *to = missing && !spare ? step_next_place(s, m, &wait) : NULL;
         if (wait || (to == NULL && missing && !removed && !spare)) continue;
         s->out->why = lost ? PLAN_LOST_COPY : PLAN_LEAVE;
         use_expect(&s->p->use, q, m, s->w, -1);
-        take_replica(s, m);
+        step_take_replica(s, m);
         if (to != NULL) put_replica(s, to);
         else promote_learner(s);
         return true;
@@ -378,7 +344,7 @@ static void place_beside(struct step *s, const struct catalog_partition *base, u
 {
     for (size_t i = 0; i < base->count; i++) {
         struct use_node *n = holder_of(s->p, &base->replicas[i]);
-        if (base->replicas[i].roles == roles && n != NULL) put_replica(s, n);
+        if (base->replicas[i].roles == roles && n != NULL) step_put_replica(s, n, roles);
     }
 }
 
@@ -402,6 +368,8 @@ static bool place(struct step *s, const struct catalog_partition *base)
     if (base != NULL) {
         place_beside(s, base, RAFT_VOTER);
         place_beside(s, base, RAFT_LEARNER);
+    } else if (s->p->goal.voters != 0) {
+        home_place(s);
     } else {
         place_anywhere(s);
     }
@@ -426,7 +394,7 @@ static bool give_up_lost(struct step *s)
     for (size_t i = 0; i < q->count && wanted_members(q) > 1; i++) {
         if (q->replicas[i].roles == 0 || !is_lost(s->p->in, &q->replicas[i])) continue;
         s->out->why = PLAN_LOST_COPY;
-        take_replica(s, &q->replicas[i]);
+        step_take_replica(s, &q->replicas[i]);
         return true;
     }
     return false;
@@ -451,7 +419,7 @@ static bool follow(struct step *s, const struct catalog_partition *base)
         if (m->replica_id == places.preferred) leads = mine;
         if (mine == NULL && n != NULL && q->count < RAFT_MEMBERS_MAX) {
             if (has_node(q, n->id)) return false; /* a copy that has left is still being freed there */
-            if (leaves != NULL) take_replica(s, leaves);
+            if (leaves != NULL) step_take_replica(s, leaves);
             put_replica(s, n);
             return true;
         }
@@ -460,7 +428,7 @@ static bool follow(struct step *s, const struct catalog_partition *base)
         return true;
     }
     if (leaves != NULL && wanted_members(q) > 1) {
-        take_replica(s, leaves);
+        step_take_replica(s, leaves);
         return true;
     }
     if (leads == NULL || leads->roles != RAFT_VOTER || q->preferred == leads->replica_id) return false;
@@ -498,16 +466,14 @@ static bool add_replica(struct step *s)
     bool wait;
     /* A copy on a node that leaves counts, as it is exchanged (leave); but the last one is not. */
     unsigned has = wanted_members(q) > 1 ? wanted_members(q) : lasting_members(s->p, q);
-    struct use_node *n = has < s->wanted ? next_place(s, NULL, &wait) : NULL;
+    struct use_node *n = has < s->wanted ? step_next_place(s, NULL, &wait) : NULL;
     if (n == NULL) return false;
     put_replica(s, n);
     s->out->why = PLAN_MISSING;
     return true;
 }
 
-/* What speaks against keeping a copy, the gravest first: its node can't be reached, it leaves, the copy should be elsewhere, it stands
- * in a crowd (`relief`: by how much that shrinks if it goes); its node has much. */
-static double burden(const struct step *s, const struct catalog_replica *m, unsigned relief)
+double step_burden(const struct step *s, const struct catalog_replica *m, unsigned relief)
 {
     const struct use_node *n = holder_of(s->p, m);
     if (n == NULL) return 1e12;
@@ -522,7 +488,7 @@ static bool drop_learners(struct step *s)
     bool dropped = false;
     for (size_t i = 0; i < q->count; i++) {
         if (q->replicas[i].roles != RAFT_LEARNER) continue;
-        take_replica(s, &q->replicas[i]);
+        step_take_replica(s, &q->replicas[i]);
         dropped = true;
     }
     return dropped;
@@ -542,7 +508,7 @@ static bool remove_surplus(struct step *s)
         const struct use_node *n = holder_of(s->p, m);
         if (m == last_voter) continue;
         if (m->roles == 0 || (m->replica_id == q->preferred && n != NULL && use_may_get(n))) continue;
-        double its = burden(s, m, n != NULL ? use_crowd(&s->p->use, q, m, n->zone) : 0);
+        double its = step_burden(s, m, n != NULL ? use_crowd(&s->p->use, q, m, n->zone) : 0);
         /* Only here does a slow node count: a move that it caused would be undone by another when it has recovered. */
         if (n != NULL && use_is_slow(n)) its += 5e3;
         if (worst != NULL && its <= most) continue;
@@ -550,7 +516,7 @@ static bool remove_surplus(struct step *s)
         most = its;
     }
     if (worst == NULL) return false;
-    take_replica(s, worst);
+    step_take_replica(s, worst);
     promote_learner(s);
     return true;
 }
@@ -563,6 +529,12 @@ struct choice {
     enum plan_why why;
     double gain;
 };
+static bool may_lead_at_home(const struct planning *p, const struct use_node *n)
+{
+    return p->goal.voters != 0 && p->goal.region >= 0 && n != NULL && n->named_region == p->goal.region &&
+           use_may_get(n) && !MUTATION("leaders_ignore_home");
+}
+
 static bool find_leader(const struct planning *p, const struct catalog_partition *q, struct use_weight w,
                         struct choice *out)
 {
@@ -572,13 +544,19 @@ static bool find_leader(const struct planning *p, const struct catalog_partition
         if (q->replicas[i].roles == RAFT_VOTER && q->replicas[i].replica_id == q->preferred) out->was = &q->replicas[i];
     if (out->was != NULL) out->from = holder_of(p, out->was);
     if (out->from != NULL && (!out->from->stays || out->from->health == PLAN_LOST)) out->why = PLAN_HANDOVER;
-    bool must = out->from == NULL || out->why == PLAN_HANDOVER;
+    bool at_home = false;
+    for (size_t i = 0; i < q->count; i++)
+        at_home = at_home || (q->replicas[i].roles == RAFT_VOTER && may_lead_at_home(p, holder_of(p, &q->replicas[i])));
+    if (at_home && out->why == PLAN_LEAD && !may_lead_at_home(p, out->from)) out->why = PLAN_REGION;
+    bool must = out->from == NULL || out->why != PLAN_LEAD;
+    if (!must && !at_home && p->goal.voters != 0 && p->goal.region >= 0) return false; /* it waits for its home */
     if (!must && q->id == PARTITION_META) return false; /* all plans would begin anew there */
     double best = must ? -1e300 : 0;
     for (size_t i = 0; i < q->count; i++) {
         const struct catalog_replica *m = &q->replicas[i];
         struct use_node *n = holder_of(p, m);
         if (m->roles != RAFT_VOTER || n == NULL || n == out->from || !use_may_get(n)) continue;
+        if (at_home && !may_lead_at_home(p, n)) continue;
         double worth = must ? -use_led(&p->use, n, w) : use_lead_gain(&p->use, out->from, n, w);
         if (use_is_slow(n)) worth -= SLOW_LEADER_COST;
         if (worth <= best) continue;
@@ -643,13 +621,13 @@ static bool spread(struct step *s)
     for (size_t i = 0; i < q->count; i++) {
         struct catalog_replica *m = &q->replicas[i];
         unsigned relief = relief_of(s->p, q, m);
-        if (relief == 0 || (goes != NULL && burden(s, m, relief) <= most)) continue;
+        if (relief == 0 || (goes != NULL && step_burden(s, m, relief) <= most)) continue;
         goes = m;
-        most = burden(s, m, relief);
+        most = step_burden(s, m, relief);
     }
-    struct use_node *to = goes != NULL ? next_place(s, goes, &wait) : NULL;
+    struct use_node *to = goes != NULL ? step_next_place(s, goes, &wait) : NULL;
     if (to == NULL) return false;
-    if (wanted_members(q) > 1) take_replica(s, goes);
+    if (wanted_members(q) > 1) step_take_replica(s, goes);
     else q->preferred = 0; /* of a replica set: as in go_home */
     put_replica(s, to);
     s->out->why = PLAN_SPREAD;
@@ -665,9 +643,9 @@ static bool go_home(struct step *s)
         const struct use_node *n = holder_of(s->p, m);
         bool wait;
         if (m->roles == 0 || n == NULL || !n->barred) continue;
-        struct use_node *to = next_place(s, m, &wait);
+        struct use_node *to = step_next_place(s, m, &wait);
         if (to == NULL) return false;
-        if (wanted_members(q) > 1) take_replica(s, m);
+        if (wanted_members(q) > 1) step_take_replica(s, m);
         else q->preferred = 0; /* the new copy must exist first; then this one is the one too many */
         put_replica(s, to);
         s->out->why = PLAN_HOME;
@@ -728,6 +706,7 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
             if (gain <= best->gain || to->barred || has_node(q, to->id)) continue;
             /* Local quorums of a multi table overlap only while its replicas stay in their regions. */
             if (p->multi && (use_is_taken(&p->use, to->id) || to->region != from->region)) continue;
+            if (p->goal.voters != 0 && to->named_region != from->named_region) continue;
             if (use_crowd(&p->use, q, &q->replicas[i], to->zone) > crowd) continue;
             *best = (struct even_move){q->id, w, i, to, gain, false};
         }
@@ -740,11 +719,12 @@ static bool even_out(struct step *s, const struct even_move *m)
     struct catalog_replica *goes = &q->replicas[m->replica];
     const struct use_node *from = holder_of(s->p, goes);
     if (!use_may_get(m->to) || is_full(s->p, m->to) || !admit(s, THROTTLE_MOVE)) return false;
+    uint8_t role = goes->roles;
     s->out->gain = m->gain;
-    if (wanted_members(q) > 1) take_replica(s, goes);
+    if (wanted_members(q) > 1) step_take_replica(s, goes);
     else q->preferred = 0; /* the new copy must exist first; then there is one too many, on the fuller node */
     s->out->from_node = from->id;
-    put_replica(s, m->to);
+    step_put_replica(s, m->to, role);
     s->out->why = PLAN_EVEN;
     return true;
 }
@@ -783,6 +763,9 @@ static bool next_step(struct step *s, bool done)
         return (done || repairs) && catalog_partition_of(s->p->in->catalog, s->p->base->rows, &q->lo, &base) &&
                follow(s, &base);
     }
+    if (s->p->goal.voters != 0)
+        return (done && (drop_removed(s) || (s->p->use.leaders_leave && choose_leader(s)))) || home_step(s, done) ||
+               (done && choose_leader(s));
     return (done && (drop_removed(s) || keep_one_voter(s) || (s->p->use.leaders_leave && choose_leader(s)))) ||
            leave(s, done) || ((done || wanted_members(q) < 2) && add_replica(s)) ||
            (done && (remove_surplus(s) || promote(s) || go_home(s) ||
@@ -915,24 +898,27 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
     struct catalog_partition q, base;
     struct plan_report report;
     struct plan_followers followers = {0};
-    unsigned wanted = 0;
+    unsigned of_table = 0;
     const struct catalog_table *t = NULL;
     uint32_t table = UINT32_MAX;
     size_t n = 0;
     if (in->throttle != NULL) p.throttle = *in->throttle;
     use_count(&p.use, in);
+    home_number_regions(&p);
     find_targets(&p);
     p.moves = mem_zalloc((p.use.count + 1) * sizeof *p.moves);
     for (struct catalog_at at = {0}; n < max && catalog_each(c, &at, &q);) {
         struct step s;
         if (q.table != table) {
             p.base = plan_base(c, q.table);
-            wanted = replicas_with(c, &q, p.up_nodes);
+            of_table = replicas_with(c, &q, p.up_nodes);
             table = q.table;
             t = catalog_table_of_rows(c, q.table);
             p.multi = t != NULL && t->is.by.kind == EVERYWHERE;
             plan_followers_find(&followers, c, t);
         }
+        p.goal = home_goal_of(c, &p.regions, t, &q);
+        unsigned wanted = p.goal.voters != 0 ? p.goal.replicas : of_table;
         keep_home(&p, t, &q, wanted);
         stay_apart(&p, t, &q, out, n);
         const struct plan_report *r = leads_get(in->reports, q.id, &report);
@@ -951,7 +937,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
         bool held = is_held(&p, &q);
         /* One goes, and it is open which. */
         p.waits = p.waits || (!held && p.base == NULL && wanted_members(&q) > wanted);
-        if (!done || p.base != NULL || !rests(&p, &q, wanted, w)) {
+        if (!done || p.base != NULL || p.goal.voters != 0 || !rests(&p, &q, wanted, w)) {
             init_step(&s, &p, &q, r, w, wanted, &out[n]);
             if (next_step(&s, done)) {
                 p.use.moving += s.to.count > q.count;

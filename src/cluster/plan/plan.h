@@ -68,6 +68,7 @@ enum plan_why {
     PLAN_DEMOTE,    /* … and the other way round */
     PLAN_FOLLOW,    /* it goes where the partition is that it belongs to */
     PLAN_HOME,      /* people said where its tenant is to be */
+    PLAN_REGION,    /* its home and goal ask for it */
     PLAN_SPREAD,    /* two copies share a zone or a region, and need not */
     PLAN_EVEN,      /* one node has more than its share, another less */
     PLAN_LEAD,      /* … of leaders, and what these are asked for */

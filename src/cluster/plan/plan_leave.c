@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "cluster/plan/plan_home.h"
 #include "cluster/plan/plan_multi.h"
 
 struct leaving {
@@ -124,6 +125,7 @@ enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum n
     for (size_t i = 0; i < c->table_count; i++)
         if (catalog_table_is_own(&c->tables[i]) && check_table(&l, &c->tables[i], &now, &then, err) != ST_OK)
             return err->status;
+    if (plan_homes_may_lose(c, node_id, err) != ST_OK) return err->status;
     if (now.nodes >= 3 && then.nodes < 3)
         return error_set(err, ST_DENIED,
                          "%u node%s would be left, and the catalog, which has 3 voters, would have one: add a node "

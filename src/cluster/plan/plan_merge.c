@@ -6,6 +6,7 @@
 #include "cluster/control/leads.h"
 #include "cluster/control/move.h"
 #include "cluster/plan/plan_colocate.h"
+#include "model/catalog/catalog_home.h"
 
 #define MERGES_AT_ONCE 2
 
@@ -43,7 +44,8 @@ static struct catalog_replica *copy_elsewhere(struct catalog_partition *q, struc
  * has learners, each keeps its number of voters: a merge needs copies side by side, whatever their roles. */
 static bool approach(struct catalog_partition *q, struct catalog_partition left)
 {
-    bool all_vote = left.count <= TABLE_REPLICAS_MAX;
+    bool all_vote = true;
+    for (size_t i = 0; i < left.count; i++) all_vote = all_vote && left.replicas[i].roles != RAFT_LEARNER;
     for (size_t i = 0; i < left.count; i++) {
         store_addr_t store = left.replicas[i].store;
         struct catalog_replica *there = copy_on(q, store);
@@ -83,7 +85,8 @@ bool plan_merge_next(const struct plan_input *in, const struct catalog_partition
     if (p->merge.epoch == 0) {
         out->right = right;
         bool stuck = !plan_settled(&right, of_right) && plan_wants_lost(in, &right); /* plan_next has to repair it */
-        if (!there || stuck) out->step = MERGE_WITHDRAW; /* where its copies will be is not known */
+        bool parted = catalog_home_border(in->catalog, catalog_table_of_rows(in->catalog, p->table), &right.lo);
+        if (!there || stuck || parted) out->step = MERGE_WITHDRAW; /* where its copies will be is not known */
         else if (!catalog_all_stay(p) || p->count != plan_replicas(in->catalog, p) || !plan_settled(p, r) ||
                  !plan_settled(&right, of_right))
             return false; /* plan_next sees to that, and groups to the rest */
@@ -185,7 +188,8 @@ static size_t find_pairs(const struct plan_input *in, const struct plan_bounds *
         bool more = catalog_each_of(c, table->rows, &at, &p);
         while (more && spare > 0 && n < max && catalog_each_of(c, table->rows, &at, &next)) {
             if (next.by_hand || (of_tenants && !may_rejoin(in, table, &p, &next)) ||
-                !all_are_small(in, &followers, &p, &next, split) || catalog_tenant_border(c, table, &next.lo)) {
+                !all_are_small(in, &followers, &p, &next, split) || catalog_tenant_border(c, table, &next.lo) ||
+                catalog_home_border(c, table, &next.lo)) {
                 catalog_partition_copy(&p, &next);
                 continue;
             }

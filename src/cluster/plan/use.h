@@ -37,6 +37,7 @@ struct use_node {
     bool barred; /* the partition looked at should be elsewhere */
     enum plan_health health;
     uint32_t zone, region; /* numbers of their own */
+    int named_region;      /* in struct catalog_regions; -1: none */
     double capacity;       /* 1: the mean of those that stay */
     double size, busy;
     double per_size, per_busy; /* what one byte, one us, of it adds to the node's use */

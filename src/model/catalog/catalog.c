@@ -92,6 +92,7 @@ void catalog_unref(struct catalog *c)
     mem_free(c->settings);
     catalog_tenants_unref(c);
     catalog_clear_access(c);
+    catalog_clear_homes(c);
     mem_free(c);
 }
 
@@ -108,6 +109,7 @@ struct catalog *catalog_copy(const struct catalog *c)
     n->settings = mem_copy(c->settings, c->setting_count * sizeof *c->settings);
     catalog_tenants_copy(n, c);
     catalog_share_access(c);
+    catalog_share_homes(c);
     return n;
 }
 
@@ -919,6 +921,10 @@ void catalog_encode(const struct catalog *c, uint64_t since, struct buf *out)
         buf_put_u8(out, CATALOG_KIND_ACCESS);
         catalog_put_access(c, out);
     }
+    if (catalog_homes_epoch(c) > since) {
+        buf_put_u8(out, CATALOG_KIND_HOMES);
+        catalog_put_homes(c, out);
+    }
 }
 
 static bool get_object(struct catalog *c, struct reader *r, uint8_t kind)
@@ -947,6 +953,7 @@ static bool get_object(struct catalog *c, struct reader *r, uint8_t kind)
         catalog_set_setting(c, &setting);
         return true;
     case CATALOG_KIND_ACCESS: return catalog_get_access(r, c);
+    case CATALOG_KIND_HOMES: return catalog_get_homes(r, c);
     case CATALOG_KIND_TENANT:
         if (!catalog_get_tenant(r, &tenant)) return false;
         if (tenant.assigned || tenant.epoch > c->forgotten) catalog_set_tenant(c, &tenant);
@@ -972,6 +979,7 @@ enum status catalog_merge(struct catalog *c, struct bytes delta)
         catalog_map_deinit(&c->map);
         catalog_clear_tenants(c);
         catalog_clear_access(c);
+        catalog_clear_homes(c);
     }
     for (size_t i = 0; i < head.dropped_count; i++)
         if (head.dropped[i].epoch > c->epoch) {
@@ -1050,11 +1058,15 @@ void catalog_rows(const struct catalog *c, void (*each)(void *ctx, struct bytes 
         catalog_put_access(c, rows_next_number(&o, CATALOG_KIND_ACCESS, 0));
         rows_give(&o);
     }
+    if (c->homes != NULL) {
+        catalog_put_homes(c, rows_next_number(&o, CATALOG_KIND_HOMES, 0));
+        rows_give(&o);
+    }
     buf_deinit(&o.key);
     buf_deinit(&o.value);
 }
 
-void catalog_range(struct buf *lo, struct buf *hi)
+void catalog_row_range(struct buf *lo, struct buf *hi)
 {
     buf_put_be32(lo, TABLE_CATALOG);
     buf_put_be32(hi, TABLE_CATALOG + 1);

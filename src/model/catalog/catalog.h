@@ -66,6 +66,8 @@ enum catalog_opcode {
     CATALOG_REJOIN, /* as CATALOG_JOIN, of a member: it may take the address of another, which has moved or is lost */
     CATALOG_ACCESS, /* catalog_access.h */
     CATALOG_HOLD,   /* catalog_hold.h */
+    CATALOG_HOMES,  /* catalog_home.h */
+    CATALOG_HOMED_CREATE,
 };
 
 /* What people may want of the moves of a partition's copies. */
@@ -254,6 +256,7 @@ struct catalog {
     struct catalog_setting *settings;
     size_t setting_count;
     struct catalog_access *access;   /* catalog_access.h; NULL: there never were users */
+    struct catalog_homes *homes;     /* catalog_home.h; NULL: no key range ever had one */
     struct catalog_tenants *tenants; /* never NULL */
     struct catalog_place *places;    /* of each tenant; NULL: there is no index */
 };
@@ -406,7 +409,7 @@ enum status catalog_drop_row(struct catalog *c, struct bytes row_key);
 /* All rows of a catalog, in no order: what catalog_load_row reads. Borrowed for the call. */
 void catalog_rows(const struct catalog *c, void (*each)(void *ctx, struct bytes row, struct bytes value), void *ctx);
 /* The range of the catalog's rows. */
-void catalog_range(struct buf *lo, struct buf *hi);
+void catalog_row_range(struct buf *lo, struct buf *hi);
 
 /* lp zone | lp region | capacity u32. Reading returns false for what is none. */
 void catalog_put_site(const struct catalog_site *s, struct buf *out);

@@ -13,6 +13,7 @@ enum catalog_kind {
     CATALOG_KIND_SETTING,
     CATALOG_KIND_TENANT,
     CATALOG_KIND_ACCESS,
+    CATALOG_KIND_HOMES,
 };
 
 /* A get returns false for bytes that are not a valid object. */
@@ -32,6 +33,11 @@ void catalog_put_access(const struct catalog *c, struct buf *out);
 bool catalog_get_access(struct reader *r, struct catalog *c);
 void catalog_share_access(const struct catalog *c); /* with a copy of c */
 void catalog_clear_access(struct catalog *c);
+uint64_t catalog_homes_epoch(const struct catalog *c);
+void catalog_put_homes(const struct catalog *c, struct buf *out);
+bool catalog_get_homes(struct reader *r, struct catalog *c);
+void catalog_share_homes(const struct catalog *c); /* with a copy of c */
+void catalog_clear_homes(struct catalog *c);
 
 /* Adds or replaces, by id. */
 void catalog_set_node(struct catalog *c, const struct catalog_node *n);

@@ -147,6 +147,7 @@ enum status change_read_maps_and_tenants(struct change *c, struct catalog **out)
     enum status st = change_read_maps(c, out);
     if (st != ST_OK) return st;
     st = change_read_kinds(c, CATALOG_KIND_TENANT, CATALOG_KIND_TENANT, *out);
+    if (st == ST_OK) st = change_read_homes(c, *out);
     if (st != ST_OK) catalog_unref(*out);
     return st;
 }
@@ -210,7 +211,9 @@ static enum status run(const struct op *op, struct op_view *view, struct buf *ou
         case CATALOG_TAKEOVER: st = change_run_takeover(&c, &r); break;
         case CATALOG_MOVE: st = change_run_move(&c, &r); break;
         case CATALOG_RECOVER: st = change_run_recover(&c, &r); break;
-        case CATALOG_TABLE_CREATE: st = change_run_table_create(&c, &r); break;
+        case CATALOG_TABLE_CREATE: st = change_run_table_create(&c, &r, (struct bytes){0}); break;
+        case CATALOG_HOMED_CREATE: st = change_run_table_create(&c, &r, reader_lp(&r)); break;
+        case CATALOG_HOMES: st = change_run_homes(&c, &r); break;
         case CATALOG_TABLE_ALTER: st = change_run_table_alter(&c, &r); break;
         case CATALOG_TABLE_FULL: st = change_run_table_full(&c, &r); break;
         case CATALOG_TABLE_DROP: st = change_run_table_drop(&c, &r); break;

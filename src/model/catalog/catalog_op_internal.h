@@ -29,7 +29,7 @@ enum status change_read_kinds(struct change *c, enum catalog_kind first, enum ca
 enum status change_read_settings(struct change *c, const char *prefix, struct catalog *into);
 /* All tables and partitions, as a catalog without anything else: the caller's to release. */
 enum status change_read_maps(struct change *c, struct catalog **out);
-/* … and the tenants of directory tables. */
+/* … and the tenants of directory tables, and the homes of ranges. */
 enum status change_read_maps_and_tenants(struct change *c, struct catalog **out);
 /* The tables alone: for ops that are frequent or urgent, and must not take longer with the number of partitions. */
 enum status change_read_tables(struct change *c, struct catalog **out);
@@ -49,6 +49,17 @@ enum status change_run_access(struct change *c, struct reader *r);
 /* ---- catalog_hold.c ---- */
 
 enum status change_run_hold(struct change *c, struct reader *r);
+
+/* ---- catalog_home.c ---- */
+
+enum status change_run_homes(struct change *c, struct reader *r);
+enum status change_read_homes(struct change *c, struct catalog *into);
+/* Can the nodes meet the goals of t as it is to be, of its ranges, and of the tables that inherit from it? Else the reason is the
+ * result. It adds the nodes and the homes to maps. new_ranges: of a new table. */
+enum status change_check_homes(struct change *c, struct catalog *maps, const struct catalog_table *t,
+                               struct bytes new_ranges, bool *out_refused);
+/* At the head's epoch. maps has the tables and the homes. */
+void change_write_ranges(struct change *c, const struct catalog *maps, uint32_t table, struct bytes list);
 
 /* ---- catalog_version.c ---- */
 
@@ -93,7 +104,7 @@ void change_add_table(struct change *c, const struct catalog *maps, struct catal
                       const struct catalog_table *base, struct reader borders);
 /* A multi table's replicas are on different nodes: are there so many? Else the reason is the result. */
 enum status change_check_multi(struct change *c, const struct table_definition *d, bool *out_refused);
-enum status change_run_table_create(struct change *c, struct reader *r);
+enum status change_run_table_create(struct change *c, struct reader *r, struct bytes home_ranges);
 /* The table that a change is of; NULL: the reason is the result. `epoch`: the one the change was thought out on, or 0. */
 const struct catalog_table *change_find_table(struct change *c, const struct catalog *maps, struct bytes name,
                                               uint64_t epoch);

@@ -1,6 +1,7 @@
 /* catalog_op_partition.c - catalog ops on partitions: replicas, split, merge, move.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
+#include "model/catalog/catalog_home.h"
 #include "model/catalog/catalog_op_internal.h"
 #include "model/result.h"
 #include "table/place.h"
@@ -253,6 +254,8 @@ static bool refuse_merge(struct change *c, const struct catalog *maps, const str
                      "DENIED partition %llu ends where a tenant's own partitions begin or end: cairn table unassign "
                      "takes them from it",
                      id);
+    else if (catalog_home_border(maps, catalog_table_of_rows(maps, p->table), &next->lo))
+        result_error(c->out, "DENIED partition %llu and the next one have different homes", id);
     return c->out->n != c->out_before;
 }
 

@@ -163,13 +163,15 @@ enum status change_check_multi(struct change *c, const struct table_definition *
     return ST_OK;
 }
 
-enum status change_run_table_create(struct change *c, struct reader *r)
+enum status change_run_table_create(struct change *c, struct reader *r, struct bytes home_ranges)
 {
     struct catalog_table table = {0};
     struct catalog *maps;
     if (!definition_decode(r, &table.is) || table.is.database == 0) return change_malformed(c);
     struct reader borders = *r;
-    if (!change_read_borders(r, &table.is)) return change_malformed(c);
+    if (!change_read_borders(r, &table.is) || !home_ranges_valid(home_ranges) ||
+        (home_ranges.n != 0 && table.is.by.kind != ORDERED))
+        return change_malformed(c);
     enum status st = read_for_new(c, &table.is, &maps);
     if (st != ST_OK) return st;
     if (!refuse_colocated(c, maps, &table)) {
@@ -178,6 +180,8 @@ enum status change_run_table_create(struct change *c, struct reader *r)
         if (table.is.replicas == 0) table.is.replicas = usual != NULL ? usual->is.replicas : 1;
         bool refused = false;
         st = change_check_multi(c, &table.is, &refused);
+        if (st == ST_OK && !refused && (home_is_set(&table.is.home) || home_ranges.n != 0))
+            st = change_check_homes(c, maps, &table, home_ranges, &refused);
         if (st != ST_OK) {
             catalog_unref(maps);
             return st;
@@ -189,6 +193,7 @@ enum status change_run_table_create(struct change *c, struct reader *r)
         }
         if (!refused && !refuse_acks(c, &table.is) && !refuse_create(c, maps, &table.is)) {
             change_add_table(c, maps, &table, catalog_base(maps, &table), borders);
+            if (home_ranges.n != 0) change_write_ranges(c, maps, table.id, home_ranges);
             change_write_head(c);
             result_int(c->out, table.id);
         }
@@ -233,7 +238,8 @@ static bool refuse_options(struct change *c, const struct catalog_table *t, cons
     else if (multi && next.retention_ms != 0) result_error(c->out, "DENIED " TABLE_MULTI_NO_RETENTION);
     else if (given & 1u << TABLE_OPTION_QUORUMS && !paxos)
         result_error(c->out, "DENIED quorums is for multi tables with conflicts paxos, and '%s' is none", t->is.name);
-    else if (definition_conflicts_fit(&next, given, &err) != ST_OK || definition_limits_fit(&next, &err) != ST_OK)
+    else if (definition_conflicts_fit(&next, given, &err) != ST_OK || definition_home_fits(&next, &err) != ST_OK ||
+             definition_limits_fit(&next, &err) != ST_OK)
         result_error(c->out, "DENIED %s", err.text);
     else if (conflicts && paxos != (to->conflicts >= CONFLICTS_PAXOS))
         result_error(c->out,
@@ -250,6 +256,13 @@ static bool needs_new_sets(const struct table_definition *d, const struct table_
     definition_alter(&next, to, given);
     return d->by.kind == EVERYWHERE &&
            (next.replicas != d->replicas || memcmp(&next.quorums, &d->quorums, sizeof d->quorums) != 0);
+}
+
+static bool changes_placement(const struct table_definition *d, uint32_t given)
+{
+    const uint32_t home = 1u << TABLE_OPTION_HOME | 1u << TABLE_OPTION_SURVIVE | 1u << TABLE_OPTION_READ_REPLICAS;
+    return given & home ||
+           (home_is_set(&d->home) && given & (1u << TABLE_OPTION_REPLICAS | 1u << TABLE_OPTION_REPLICATION));
 }
 
 static bool is_drawn_by_hand(const struct catalog *maps, const struct catalog_table *t, const struct point *border)
@@ -309,9 +322,11 @@ enum status change_run_table_alter(struct change *c, struct reader *r)
             refused = catalog_base(maps, &other) == old &&
                       (refuse_acks(c, &other.is) || !change_may_have_salted(c, &other));
         }
-        if (refused) {
+        if (!refused && changes_placement(&table.is, given))
+            st = change_check_homes(c, maps, &table, (struct bytes){0}, &refused);
+        if (refused || st != ST_OK) {
             catalog_unref(maps);
-            return ST_OK;
+            return st;
         }
         table.epoch = c->head.tables_epoch = ++c->head.epoch;
         change_write_altered(c, maps, &table);

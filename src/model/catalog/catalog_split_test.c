@@ -28,7 +28,7 @@ static struct catalog *load(struct test *t)
 {
     struct catalog *c = catalog_new();
     struct buf lo = {0}, hi = {0};
-    catalog_range(&lo, &hi);
+    catalog_row_range(&lo, &hi);
     struct op_view *v = &t->rows.base;
     assert_int_equal(v->scan(v->ctx, buf_view(&lo), buf_view(&hi), false, load_row, c), ST_OK);
     buf_deinit(&lo);

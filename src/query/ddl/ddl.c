@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "query/ddl/collation.h"
+#include "query/ddl/database_home.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/grants.h"
@@ -501,6 +502,7 @@ static const char *tag_of(struct ddl *ddl, const PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return "CREATE EXTENSION";
     case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return "ALTER EXTENSION";
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return "CREATE DATABASE";
+    case PG_QUERY__NODE__NODE_ALTER_DATABASE_STMT: return "ALTER DATABASE";
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return "DROP DATABASE";
     case PG_QUERY__NODE__NODE_TRUNCATE_STMT: return "TRUNCATE TABLE";
     case PG_QUERY__NODE__NODE_COMMENT_STMT: return "COMMENT";
@@ -555,6 +557,7 @@ static bool dispatch(struct ddl *ddl, PgQuery__Node *node)
     case PG_QUERY__NODE__NODE_CREATE_EXTENSION_STMT: return create_extension(ddl, node->create_extension_stmt);
     case PG_QUERY__NODE__NODE_ALTER_EXTENSION_STMT: return update_extension(ddl, node->alter_extension_stmt);
     case PG_QUERY__NODE__NODE_CREATEDB_STMT: return create_database(ddl, node->createdb_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_DATABASE_STMT: return database_home_alter(ddl, node->alter_database_stmt);
     case PG_QUERY__NODE__NODE_DROPDB_STMT: return drop_database(ddl, node->dropdb_stmt);
     case PG_QUERY__NODE__NODE_CALL_STMT:
         return ddl_check_administrator(ddl) && undo_run(ddl, node->call_stmt->funccall);

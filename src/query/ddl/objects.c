@@ -5,6 +5,7 @@
 #include "query/catalog/database_template.h"
 #include "query/catalog/privileges.h"
 #include "query/ddl/collation.h"
+#include "query/ddl/database_home.h"
 #include "query/ddl/extension.h"
 #include "query/ddl/owners.h"
 #include "query/ddl/policy.h"
@@ -258,7 +259,7 @@ static bool check_database_option(struct ddl *ddl, const PgQuery__DefElem *optio
         {"encoding", {"utf8", "utf-8", "unicode"}}, {"tablespace", {"pg_default"}}, {"connection_limit", {"-1"}}};
     const char *value = option_text(option, ddl->arena);
     if (value == NULL || strcmp(option->defname, "owner") == 0 || strcmp(option->defname, "template") == 0 ||
-        is_locale_option(option->defname))
+        is_locale_option(option->defname) || database_home_has_option(option->defname))
         return true;
     for (size_t i = 0; i < ARRAY_COUNT(accepted); i++)
         for (size_t k = 0; k < 3 && accepted[i].values[k] != NULL; k++)
@@ -267,7 +268,7 @@ static bool check_database_option(struct ddl *ddl, const PgQuery__DefElem *optio
     return sql_fail(ddl->err, "0A000", "CREATE DATABASE with %s = %s is not supported", option->defname, value);
 }
 
-bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
+static bool make_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
 {
     const char *template = NULL;
     bool names_locale = false;
@@ -285,6 +286,13 @@ bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
     struct collation_definition locale;
     return sql_txn_check_alone(ddl->txn, "CREATE DATABASE", ddl->err) && read_database_locale(ddl, node, &locale) &&
            database_create(ddl->txn, node->dbname, &locale, ddl->err);
+}
+
+bool create_database(struct ddl *ddl, const PgQuery__CreatedbStmt *node)
+{
+    struct database_home home;
+    return database_home_read(ddl, node, &home) && make_database(ddl, node) &&
+           database_home_apply(ddl, node->dbname, &home);
 }
 
 bool drop_database(struct ddl *ddl, const PgQuery__DropdbStmt *node)

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "env/fiber.h"
+#include "query/sql/locality.h"
 #include "query/sql/nesting.h"
 #include "query/sql/unpack.h"
 
@@ -59,7 +60,7 @@ static bool reserve(struct arena *arena, size_t bytes, size_t *out_reserved, str
     return arena_budget_fail(budget, err);
 }
 
-bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
+static bool parse_plain(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
 {
     size_t tokens, reserved, depth = sql_nesting_bound(text, &tokens);
     if (depth > SQL_NESTING_MAX || !stack_holds(depth * PARSE_BYTES_PER_TOKEN)) return too_deep(err);
@@ -73,6 +74,26 @@ bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **ou
     pg_query_free_protobuf_parse_result(result);
     unreserve(arena, reserved);
     return ok;
+}
+
+/* Only a text that PostgreSQL's grammar refuses can have clauses about regions. */
+bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
+{
+    struct locality *localities;
+    PgQuery__ParseResult *tree, *options;
+    if (parse_plain(text, arena, out, err)) return true;
+    size_t count = strcmp(err->sqlstate, "42601") == 0 ? locality_take(text, arena, &text, &localities) : 0;
+    if (count == 0 || !parse_plain(text, arena, &tree, err)) return false;
+    for (size_t i = 0, at = 0; i < count; i++) {
+        while (at + 1 < tree->n_stmts && (size_t)tree->stmts[at + 1]->stmt_location <= localities[i].at) at++;
+        struct sql_error ignored;
+        if (at >= tree->n_stmts || !parse_plain(bytes_str(localities[i].options), arena, &options, &ignored) ||
+            !locality_add(tree->stmts[at], options, arena))
+            return false;
+    }
+    *err = (struct sql_error){0};
+    *out = tree;
+    return true;
 }
 
 bool sql_parse_expression(const char *text, struct arena *arena, PgQuery__Node **out, struct sql_error *err)

@@ -272,7 +272,8 @@ void table_change_submit(struct gate *g, struct table_change *t)
     t->request = (struct request){.kind = REQUEST_WRITE, .table = TABLE_CATALOG};
     switch (looks(t) ? TABLE_LOOK : t->verb) {
     case TABLE_CREATE:
-        t->request.opcode = CATALOG_TABLE_CREATE;
+        t->request.opcode = t->home_ranges.n != 0 ? CATALOG_HOMED_CREATE : CATALOG_TABLE_CREATE;
+        if (t->home_ranges.n != 0) buf_put_lp(&t->request.body, t->home_ranges);
         catalog_op_table_create(&t->request.body, &t->definition, t->borders.at, t->borders.count);
         break;
     case TABLE_ALTER:

@@ -58,6 +58,7 @@ struct table_change {
     uint32_t given;
     char user[64];                /* see table_change_set_user */
     struct table_borders borders; /* CREATE, REPARTITION: of an ordered table; taken over */
+    struct bytes home_ranges;     /* CREATE: table/home.h; borrowed for the call */
     struct buf tenants;           /* ASSIGN, UNASSIGN: their names, each lp; taken over */
     uint32_t tenant_count;
     char on[TENANT_ON_MAX + 1]; /* ASSIGN: where (catalog_op_assign) */

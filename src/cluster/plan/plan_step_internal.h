@@ -1,0 +1,90 @@
+/* plan_step_internal.h - one change of one partition while it is planned, shared by plan.c and plan_home.c.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_CLUSTER_PLAN_STEP_INTERNAL_H
+#define CAIRN_CLUSTER_PLAN_STEP_INTERNAL_H
+
+#include "cluster/plan/use.h"
+#include "model/catalog/catalog_home.h"
+
+#define TARGETS_MAX 20 /* nodes looked at for each copy */
+
+/* What the home of a partition asks for. Regions are numbered as in struct catalog_regions. */
+struct home_goal {
+    unsigned voters; /* 0: it has no home that places it */
+    unsigned replicas;
+    int region;        /* -1: none */
+    bool only_at_home; /* its voters */
+    bool every_region;
+    bool mixed; /* it has keys with different homes, and is about to be split */
+};
+
+/* A copy that would be better elsewhere. */
+struct even_move {
+    uint64_t partition_id;
+    struct use_weight w;
+    size_t replica;      /* which of the partition's */
+    struct use_node *to; /* NULL: none */
+    double gain;
+    bool spent; /* the node has had its turn in this plan; the move stands for its next one */
+};
+
+struct planning {
+    const struct plan_input *in;
+    struct use use;
+    struct throttle throttle; /* the caller's, with the changes of this plan */
+    /* of the table whose partitions are looked at */
+    const struct catalog_table *base;
+    /* those that may get something for the sake of use: the least used, and the least used of each zone */
+    struct use_node *targets[TARGETS_MAX];
+    size_t target_count;
+    double least_size, least_busy;
+    struct even_move *moves; /* the best of each node of use.nodes */
+    unsigned up_nodes;
+    bool held;      /* all moves rest */
+    bool multi;     /* the table whose partitions are looked at is a multi table */
+    bool set_moves; /* … and another replica of the same set is moving, missing or out of reach */
+    bool placed;    /* the partition looked at is not to be anywhere: some nodes are barred */
+    bool waits;     /* a copy has to come, and can't yet: where it comes counts before anything is evened out */
+    struct catalog_regions regions;
+    unsigned lasting_nodes[CATALOG_REGIONS_MAX]; /* of each: those that stay and are not lost */
+    struct home_goal goal;                       /* of the partition looked at */
+};
+
+struct step {
+    struct planning *p;
+    struct plan_change *out;
+    const struct plan_report *r;
+    struct use_weight w;
+    unsigned wanted;             /* copies */
+    bool held;                   /* only what has been left behind goes */
+    struct catalog_partition to; /* as it should be next */
+};
+
+static inline uint64_t node_of(const struct catalog_replica *r) { return store_addr_node(r->store); }
+/* NULL: its node was removed. */
+static inline struct use_node *holder_of(const struct planning *p, const struct catalog_replica *r)
+{
+    return use_node(&p->use, node_of(r));
+}
+
+/* ---- plan.c ---- */
+
+void step_put_replica(struct step *s, struct use_node *n, uint8_t role);
+void step_take_replica(struct step *s, struct catalog_replica *m);
+/* Where the partition's next replica goes, in place of `but` (may be NULL). NULL: nowhere, or not yet (*out_wait). */
+struct use_node *step_next_place(struct step *s, const struct catalog_replica *but, bool *out_wait);
+/* What speaks against keeping a replica, the gravest first: its node can't be reached, it leaves, the replica should be elsewhere, it
+ * stands in a crowd (`relief`: by how much that shrinks if it goes); its node has much. */
+double step_burden(const struct step *s, const struct catalog_replica *m, unsigned relief);
+
+/* ---- plan_home.c ---- */
+
+struct home_goal home_goal_of(const struct catalog *c, const struct catalog_regions *regions,
+                              const struct catalog_table *t, const struct catalog_partition *q);
+void home_number_regions(struct planning *p);
+/* Gives a new partition all its replicas. */
+void home_place(struct step *s);
+/* The next change of its members. done: the last one has taken effect. False: there is none now. */
+bool home_step(struct step *s, bool done);
+
+#endif
