@@ -9,6 +9,7 @@
 #include "query/continuous/dataflow_internal.h"
 #include "query/continuous/rewrite.h"
 #include "query/continuous/stream_rows.h"
+#include "query/continuous/time_bounds.h"
 #include "query/continuous/topic_rows.h"
 #include "query/func/time_windows.h"
 #include "query/plan/planner.h"
@@ -22,7 +23,10 @@ struct compiler {
     struct builder *builder;
     struct arena *arena;
     bool has_window, drops_order;
-    bool needs_version_3; /* earlier releases refuse the query */
+    /* The view has a watermark, and no tumble or hop. Beside those, joins have always kept all rows and taken none for late. */
+    bool watermark_is_of_rows;
+    struct flow_operator *sessions, *sessions_over; /* the last that were made */
+    bool needs_version_3;                           /* earlier releases refuse the query */
     int *ordinals; /* by column id: in which order the fingerprint met it. Ids shift when a table gets a new column */
     int ordinal_count;
 };
@@ -327,6 +331,21 @@ static struct flow_operator *add_watermark(struct compiler *c, struct flow_opera
     return flow_window(expand, call->args[0], model, expand->row_columns);
 }
 
+/* Compiles a plan, and takes out the rows that are late by one of its columns. The result is of flow_window. */
+static struct flow_operator *compile_timely(struct compiler *c, const struct plan *plan, struct demand demand,
+                                            int time_column)
+{
+    struct expr *time = expr_column(c->builder, time_column);
+    demand.columns = column_set_union(c->arena, demand.columns, source_columns(c, plan->outputs));
+    struct flow_operator *input = compile(c, plan, demand);
+    const struct flow_expr *event_time = compile_exprs(c, &time, 1);
+    if (input == NULL || c->builder->failed) return NULL;
+    c->has_window = c->needs_version_3 = true;
+    return flow_window(input, *event_time,
+                       (struct watermark){.closed_us = INT64_MIN, .end_column = time_column, .of_instants = true},
+                       list_of(c, demand.columns));
+}
+
 static struct flow_operator *compile_expand(struct compiler *c, const struct plan *plan, struct demand demand)
 {
     struct column_set below = columns_below(c, plan, demand), read = {0};
@@ -378,6 +397,7 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     for (size_t k = 0; k < plan->keys.count; k++)
         if (column_list_find(keys, plan->keys.items[k].column->number) < 0)
             column_list_add(c->arena, &keys, plan->keys.items[k].column->number);
+    bool of_sessions = c->watermark_is_of_rows && order_session_keys(c->builder, plan->inputs[0], &keys);
     struct column_set read = column_set_of(c->arena, keys);
     if (plan->kind == PLAN_UNIQUE && !column_set_within(wanted, read)) return refuse(c, "DISTINCT ON", NULL);
     struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
@@ -392,7 +412,10 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     note_columns(c, keys.ids, keys.count);
     note_columns(c, results.ids, results.count);
     struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){read});
-    return input != NULL ? satisfy(c, flow_aggregate(input, keys, calls, results), demand) : NULL;
+    if (input == NULL) return NULL;
+    struct flow_operator *groups = flow_aggregate(input, keys, calls, results);
+    if (of_sessions) flow_sessions_attach(c->sessions, c->sessions_over, groups);
+    return satisfy(c, groups, demand);
 }
 
 /* ---- window functions ---- */
@@ -400,15 +423,11 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
 /* The value of a column that a projection below has made from a constant, if it is a number of rows. */
 static bool constant_rows(struct compiler *c, const struct plan *plan, const struct expr *column, int64_t *out)
 {
-    for (; plan->input_count != 0; plan = plan->inputs[0]) {
-        int at = plan->kind == PLAN_MAP ? column_list_find(plan->produces, column->number) : -1;
-        const struct expr *value = at >= 0 ? expr_simplify(c->builder, plan->exprs.items[at]) : NULL;
-        if (value == NULL) continue;
-        *out = value->value.i;
-        note_number(c, (uint64_t)*out);
-        return value->kind == EXPR_CONSTANT && !value->value.null && *out >= 0 && *out <= FRAME_ROWS_MAX;
-    }
-    return false;
+    const struct expr *value = plan_constant_column(c->builder, plan, column);
+    if (value == NULL) return false;
+    *out = value->value.i;
+    note_number(c, (uint64_t)*out);
+    return *out >= 0 && *out <= FRAME_ROWS_MAX;
 }
 
 static bool read_frame(struct compiler *c, const struct plan *plan, const struct frame *frame, struct over_call *out)
@@ -431,7 +450,8 @@ static bool can_maintain(struct compiler *c, const struct plan *plan, const stru
                          struct over_call *out)
 {
     const struct function *function = call->resolved.function;
-    if (function->kind == FUNCTION_AGGREGATE) return !lists_rows(function) && read_frame(c, plan, &call->frame, out);
+    if (function->kind == FUNCTION_AGGREGATE)
+        return (!lists_rows(function) || function_is_session(function)) && read_frame(c, plan, &call->frame, out);
     if (function->variant != WINDOW_LAG && function->variant != WINDOW_LEAD)
         return function->variant <= WINDOW_DENSE_RANK;
     int64_t *offset = function->variant == WINDOW_LAG ? &out->preceding : &out->following;
@@ -520,8 +540,17 @@ static struct flow_operator *compile_window(struct compiler *c, const struct pla
     note_number(c, (uint64_t)over.limit);
     c->needs_version_3 = true;
     column_list_add_all(c->arena, &keys, over.columns.ids, over.columns.count);
-    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){column_set_of(c->arena, keys)});
-    return input != NULL ? satisfy(c, flow_over(input, &over, results), demand) : NULL;
+    struct demand below = {column_set_of(c->arena, keys)};
+    int64_t gap_us;
+    bool forgets = c->watermark_is_of_rows && find_session_gap(c->builder, plan, &gap_us);
+    struct flow_operator *input = forgets ? compile_timely(c, plan->inputs[0], below, keys.ids[plan->partition_count])
+                                          : compile(c, plan->inputs[0], below);
+    if (input == NULL) return NULL;
+    if (!forgets) return satisfy(c, flow_over(input, &over, results), demand);
+    c->sessions = flow_sessions(input, plan->keys, gap_us);
+    c->sessions_over = flow_over(c->sessions, &over, results);
+    flow_sessions_attach(c->sessions, c->sessions_over, NULL);
+    return satisfy(c, c->sessions_over, demand);
 }
 
 /* ---- operators of several inputs ---- */
@@ -638,14 +667,20 @@ static struct flow_operator *compile_equijoin(struct compiler *c, const struct p
         return refuse(c, "a join without an equality between its two sides",
                       "Tables are joined in the order in which they are written.");
     struct column_set wanted = with_columns_of(c, columns_for(c, demand), on);
+    struct join_interval interval;
+    bool forgets = c->watermark_is_of_rows &&
+                   find_join_interval(c->builder, plan, plan->join == JOIN_INNER ? demand.conditions : on, &interval);
     note_number(c, plan->join);
     for (size_t side = 0; side < 2; side++) {
         struct column_set kept = only_those_in(c, wanted, plan->inputs[side]->outputs);
         sides[side].columns = list_of(c, kept);
         sides[side].keys = compile_exprs(c, keys[side].items, keys[side].count);
-        sides[side].input = compile(c, plan->inputs[side],
-                                    (struct demand){with_columns_of(c, kept, keys[side]), pushed[side]});
+        struct demand below = {with_columns_of(c, kept, keys[side]), pushed[side]};
+        sides[side].input = forgets ? compile_timely(c, plan->inputs[side], below, interval.time_columns[side])
+                                    : compile(c, plan->inputs[side], below);
         if (sides[side].input == NULL) return NULL;
+        sides[side].watermark = forgets ? flow_window_watermark(sides[side].input) : NULL;
+        sides[side].reach_us = forgets ? interval.reach_us[side] : 0;
     }
     struct expr *rest = on.count != 0 ? expr_combine(c->builder, EXPR_AND, on) : NULL;
     return satisfy(c, flow_join(sides, keys[0].count, rest != NULL ? compile_exprs(c, &rest, 1) : NULL), demand);
@@ -726,6 +761,7 @@ bool flow_compile(struct dataflow *flow)
     if (statement.plan == NULL) return false;
     c.needs_version_3 = rewriting.changed;
     c.drops_order = rewriting.drops_order;
+    c.watermark_is_of_rows = view->continuous.watermark_us >= 0 && !plan_has_time_window(c.builder, statement.plan);
     c.ordinals = ARENA_ARRAY(c.arena, int, c.builder->column_count);
     note_columns(&c, statement.results.ids, statement.results.count);
     struct flow_operator *root = compile(&c, statement.plan,
@@ -736,5 +772,7 @@ bool flow_compile(struct dataflow *flow)
         return sql_fail(flow->state.err, "0A000", "this query in a continuous view: not until all nodes are upgraded");
     flow_output(root, statement.results);
     return c.has_window || view->continuous.watermark_us < 0 ||
-           sql_fail(flow->state.err, "22023", "a watermark needs windows: call tumble or hop in the query");
+           sql_fail(
+               flow->state.err, "22023",
+               "a watermark needs windows: call tumble, hop or session_start, or join two sources within an interval");
 }

@@ -40,11 +40,13 @@ struct flow_call {
     size_t order_count;
 };
 
-/* The watermark of a call of tumble or hop. */
+/* The watermark of a call of tumble or hop, or of the times of rows themselves. */
 struct watermark {
     int64_t closed_us; /* windows that end at or before this take no more rows */
     int64_t size_us;   /* of each window; 0: it varies */
     int start_column, end_column;
+    bool of_instants;     /* end_column has the row's own time, which is late only before closed_us */
+    int64_t committed_us; /* closed_us at the last checkpoint; valid once the operator has finished */
 };
 
 struct flow_operator;
@@ -98,7 +100,7 @@ struct dataflow {
     bool is_first;          /* no epoch has been committed */
     bool has_backlog;       /* a stream has not been read to its end */
     uint64_t reading_ns;    /* for how long each stream may be read; 0: to its end */
-    bool has_clock_changes; /* rows have come or gone as time has passed */
+    bool has_clock_changes; /* rows or state have come or gone as time has passed */
     uint64_t missed_entries;
     int64_t now_us;
 
@@ -179,11 +181,22 @@ struct flow_operator *flow_expand(struct flow_operator *input, const struct flow
 struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr event_time, struct watermark model,
                                   struct column_list shown);
 
+const struct watermark *flow_window_watermark(const struct flow_operator *window);
+
+/* Stands between flow_window and the flow_over of session_start, whose state it prunes. It also prunes that of a grouping whose first
+ * keys are the partition and the session's start, if one is attached. */
+struct flow_operator *flow_sessions(struct flow_operator *window, struct sort_keys keys, int64_t gap_us);
+void flow_sessions_attach(struct flow_operator *sessions, const struct flow_operator *over,
+                          const struct flow_operator *groups);
+
 struct join_side {
     struct flow_operator *input;
     struct column_list columns;
     struct flow_expr *keys;
     bool preserved; /* its rows are given also without a match */
+    /* Of an interval join: that of a column in `columns`, and by how much a partner may be later. Otherwise NULL. */
+    const struct watermark *watermark;
+    int64_t reach_us;
 };
 /* `condition` is what must hold beside equal keys; it may be NULL. */
 struct flow_operator *flow_join(const struct join_side sides[2], size_t key_count, const struct flow_expr *condition);

@@ -7,8 +7,11 @@
  * The rows of one side and key are a bucket, whose key is the side (1 byte) and the join key. A small bucket is one value:
  * the byte 0, then its entries. A large one has the byte 1 and the number of its entries, and each entry is a value of its
  * own, under the bucket's key and the row. An entry is the row's weight and the weight of its matches (varints), and the
- * row with a varint length. Matches are counted only on a side whose rows are kept without one. */
-#include "query/continuous/dataflow_internal.h"
+ * row with a varint length. Matches are counted only on a side whose rows are kept without one.
+ *
+ * An interval join sets a timer for the bucket of each row, under the tag 2 or 3, and the position has how far each side's have fired.
+ * A row is forgotten once it can't go any more, by its own side's watermark, and no partner can come or go, by the other's. */
+#include "query/continuous/timers.h"
 
 enum { BUCKET_SMALL, BUCKET_LARGE };
 enum { SMALL_ENTRIES_MAX = 16, SMALL_BYTES_MAX = 4096 };
@@ -41,6 +44,7 @@ struct join_operator {
     struct batch pair_as_batch; /* for the condition */
     struct arena row_arena;
     struct buf key, value, bucket_value;
+    struct timers timers[2];
 
     /* Of the delta at hand. */
     size_t side;
@@ -184,14 +188,13 @@ static bool meet_bucket(struct join_operator *join, struct bytes key, struct byt
 
 /* ---- keeping rows ---- */
 
-static bool store_large_head(struct join_operator *join, uint64_t entry_count)
+static bool store_large_head(struct join_operator *join, struct bytes key, uint64_t entry_count)
 {
     const struct state *state = &join->base.flow->state;
     buf_clear(&join->value);
     buf_put_u8(&join->value, BUCKET_LARGE);
     buf_put_varint(&join->value, entry_count);
-    return entry_count != 0 ? state_put(state, join->bucket->memo.key, buf_view(&join->value))
-                            : state_delete(state, join->bucket->memo.key);
+    return entry_count != 0 ? state_put(state, key, buf_view(&join->value)) : state_delete(state, key);
 }
 
 static bool change_large_bucket(struct join_operator *join, struct bytes stored)
@@ -206,7 +209,7 @@ static bool change_large_bucket(struct join_operator *join, struct bytes stored)
         count = count + (entry.weight != 0) - (change->stored.p != NULL);
         if (!store_entry(join, change->memo.key, entry)) return false;
     }
-    return count == before || store_large_head(join, count);
+    return count == before || store_large_head(join, join->bucket->memo.key, count);
 }
 
 static bool change_small_bucket(struct join_operator *join, struct bytes stored)
@@ -238,21 +241,118 @@ static bool change_small_bucket(struct join_operator *join, struct bytes stored)
         put_entry_key(&join->key, join->bucket->memo.key, entry.row);
         if (!store_entry(join, buf_view(&join->key), entry)) return false;
     }
-    return store_large_head(join, count);
+    return store_large_head(join, join->bucket->memo.key, count);
+}
+
+/* ---- forgetting rows ---- */
+
+static int64_t expiry_of(const struct join_side *side, int64_t time_us)
+{
+    return time_plus(time_us, MAX(side->reach_us, 0));
+}
+
+/* Rows are forgotten whose expiry is before this. */
+static int64_t forgotten_until(const struct join_operator *join)
+{
+    return MIN(join->sides[0].watermark->committed_us, join->sides[1].watermark->committed_us);
+}
+
+static bool has_expired(struct join_operator *join, struct join_entry entry, bool *out)
+{
+    const struct join_side *side = &join->sides[join->side];
+    struct value *row = side_of_pair(join, join->side);
+    struct reader in = reader_of(entry.row);
+    arena_reset(&join->row_arena);
+    if (!flow_decode_row(join->base.flow, side->columns, &in, &join->row_arena, row)) return false;
+    *out = expiry_of(side, row[column_list_find(side->columns, side->watermark->end_column)].i) < forgotten_until(join);
+    return evaluator_work(&join->base.flow->evaluator, 1);
+}
+
+struct large_sweep {
+    struct join_operator *join;
+    uint64_t kept;
+};
+
+static bool sweep_large_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    struct large_sweep *sweep = scan->ctx;
+    for (size_t i = 0; i < count; i++) {
+        struct reader in = reader_of(rows[i].value);
+        bool expired;
+        if (!has_expired(sweep->join, take_entry(&in), &expired) ||
+            (expired && !state_delete(&sweep->join->base.flow->state, rows[i].key)))
+            return false;
+        sweep->kept += !expired;
+    }
+    return true;
+}
+
+static bool sweep_bucket(struct join_operator *join, struct bytes key, struct bytes stored)
+{
+    const struct state *state = &join->base.flow->state;
+    struct buf *entries = &join->bucket_value;
+    if (is_large(stored)) {
+        struct large_sweep sweep = {join};
+        put_entry_key(&join->key, key, (struct bytes){0});
+        return state_scan(state,
+                          &(struct state_scan){.lo = buf_view(&join->key), .page = sweep_large_page, .ctx = &sweep}) &&
+               store_large_head(join, key, sweep.kept);
+    }
+    buf_clear(entries);
+    buf_put_u8(entries, BUCKET_SMALL);
+    for (struct reader in = bucket_content(stored); reader_left(&in) != 0;) {
+        struct join_entry entry = take_entry(&in);
+        bool expired;
+        if (!has_expired(join, entry, &expired)) return false;
+        if (!expired) put_entry(entry, entries);
+    }
+    if (entries->n >= stored.n) return true;
+    return entries->n > 1 ? state_put(state, key, buf_view(entries)) : state_delete(state, key);
+}
+
+/* A timer's name is its bucket's key, from the side on. */
+static bool sweep_buckets(void *ctx, const struct bytes *names, size_t count)
+{
+    struct join_operator *join = ctx;
+    struct flow_operator *op = &join->base;
+    arena_reset(&op->scratch);
+    struct bytes *keys = ARENA_ARRAY(&op->scratch, struct bytes, count), *stored;
+    for (size_t i = 0; i < count; i++) {
+        state_key_begin(&op->flow->state, op->number, &join->key);
+        buf_put_bytes(&join->key, names[i]);
+        keys[i] = bytes_in_arena(&op->scratch, buf_view(&join->key));
+    }
+    bool ok = state_get(&op->flow->state, keys, count, &op->scratch, &stored);
+    for (size_t i = 0; ok && i < count; i++) ok = sweep_bucket(join, keys[i], stored[i]);
+    return ok;
+}
+
+static bool finish_join(struct flow_operator *op)
+{
+    struct join_operator *join = (struct join_operator *)op;
+    struct position *position = flow_position(op);
+    for (size_t side = 0; side < 2 && join->sides[side].watermark != NULL; side++) {
+        join->side = side;
+        if (!timers_fire(&join->timers[side], side == 0 ? &position->major : &position->minor, forgotten_until(join),
+                         sweep_buckets, join))
+            return false;
+    }
+    return true;
 }
 
 /* ---- a delta ---- */
 
-/* Sorts the rows into buckets, and adds up the weights of equal ones. A row with a NULL key can never have a match. */
+/* Sorts the rows into buckets, and adds up the weights of equal ones. A row with a NULL key or time can never have a match. */
 static bool gather_changes(struct join_operator *join, const struct delta *delta)
 {
     struct flow_operator *op = &join->base;
     const struct join_side *side = &join->sides[join->side];
     const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, join->key_count);
+    const struct value *times = side->watermark != NULL ? delta->rows.columns[side->watermark->end_column] : NULL;
     if (!flow_eval(op, side->keys, join->key_count, &delta->rows, keys)) return false;
     for (size_t r = 0; r < delta->rows.count; r++) {
         struct value *values = ARENA_ARRAY(&op->scratch, struct value, side->columns.count);
-        bool has_null = false, added;
+        bool has_null = times != NULL && times[r].null, added;
         flow_read_row(delta, side->columns, r, values);
         state_key_begin(&op->flow->state, op->number, &join->key);
         buf_put_u8(&join->key, (uint8_t)join->side);
@@ -267,6 +367,9 @@ static bool gather_changes(struct join_operator *join, const struct delta *delta
             continue;
         }
         state_key_shorten(&join->key, start);
+        if (times != NULL && !timers_set(&join->timers[join->side], expiry_of(side, times[r].i),
+                                         bytes_of(join->key.p + start - 1, join->key.n - start + 1)))
+            return false;
         struct bucket *bucket = memo_find(&join->buckets, &op->scratch, buf_view(&join->key), sizeof *bucket, NULL);
         buf_clear(&join->value);
         flow_encode_row(op->flow, side->columns, values, &join->value);
@@ -349,6 +452,8 @@ static void deinit_join(struct flow_operator *op)
     buf_deinit(&join->key);
     buf_deinit(&join->value);
     buf_deinit(&join->bucket_value);
+    buf_deinit(&join->timers[0].key);
+    buf_deinit(&join->timers[1].key);
 }
 
 /* Lets the operators of the right side run before those of the left. A left row that arrives in the same epoch as its match is
@@ -366,7 +471,7 @@ static void run_right_side_first(struct dataflow *flow, struct flow_operator *co
 
 struct flow_operator *flow_join(const struct join_side sides[2], size_t key_count, const struct flow_expr *condition)
 {
-    static const struct flow_class class = {.push = push_join, .deinit = deinit_join};
+    static const struct flow_class class = {.push = push_join, .finish = finish_join, .deinit = deinit_join};
     struct dataflow *flow = sides[0].input->flow;
     struct flow_operator *inputs[] = {sides[0].input, sides[1].input};
     struct join_operator *join = flow_add_operator(flow, &class, sizeof *join, inputs, 2);
@@ -374,6 +479,7 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
     join->base.append_only = true;
     for (size_t side = 0; side < 2; side++) {
         join->sides[side] = sides[side];
+        join->timers[side] = (struct timers){&join->base, (uint8_t)(2 + side), sides[0].reach_us + sides[1].reach_us};
         join->base.append_only = join->base.append_only && inputs[side]->append_only && !sides[side].preserved;
         column_list_add_all(&flow->arena, columns, sides[side].columns.ids, sides[side].columns.count);
     }

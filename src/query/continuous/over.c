@@ -254,7 +254,7 @@ static bool take_row(struct pass *pass, size_t call_number, struct partial *tota
     bool skipped = call->filter >= 0 && !value_is_true(values[call->filter]);
     for (size_t a = 0; a < call->arguments.count; a++) {
         arguments[a] = values[call->arguments.ids[a]];
-        skipped |= arguments[a].null;
+        skipped |= arguments[a].null && (call->resolved.function->flags & FUNCTION_TAKES_NULL) == 0;
     }
     return sql_work(&pass->op->context, 64) &&
            (skipped || accumulator_add(&pass->op->accumulators[call_number], total, arguments, 1));

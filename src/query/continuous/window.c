@@ -9,6 +9,7 @@
  * watermark, and 1 once there is one. */
 #include "query/continuous/dataflow_internal.h"
 #include "query/continuous/record.h"
+#include "query/value/datetime.h"
 
 struct window_operator {
     struct flow_operator base;
@@ -26,6 +27,7 @@ static void load_watermark(struct window_operator *window)
     if (window->loaded) return;
     window->loaded = true;
     window->reached_us = window->watermark.closed_us = position->minor != 0 ? (int64_t)position->major : INT64_MIN;
+    window->watermark.committed_us = window->reached_us;
 }
 
 static bool keep_late_row(struct window_operator *window, const struct delta *delta, size_t row)
@@ -73,10 +75,12 @@ static bool push_window(struct flow_operator *op, size_t side, const struct delt
     load_watermark(window);
     if (!flow_eval(op, &window->event_time, 1, &delta->rows, &times)) return false;
     for (size_t r = 0; r < delta->rows.count; r++) {
-        late[r] = ends[r].i <= (op->in_stream_order ? window->reached_us : window->watermark.closed_us);
+        int64_t closed_us = op->in_stream_order ? window->reached_us : window->watermark.closed_us;
+        if (times[r].null) continue;
+        late[r] = window->watermark.of_instants ? ends[r].i < closed_us : ends[r].i <= closed_us;
         any_late = any_late || late[r];
         if (late[r] && !keep_late_row(window, delta, r)) return false;
-        if (delta->weights[r] > 0)
+        if (delta->weights[r] > 0 && timestamp_is_finite(times[r].i))
             window->reached_us = MAX(window->reached_us, MIN(times[r].i, op->flow->now_us) - delay_us);
     }
     if (!(any_late ? push_timely_rows(op, delta, late) : flow_push(op, delta))) return false;
@@ -111,8 +115,13 @@ struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr 
     struct window_operator *window = flow_add_operator(input->flow, &class, sizeof *window, &input, 1);
     flow_inherit(&window->base, input);
     window->base.row_columns = shown;
-    window->base.watermark = &window->watermark;
+    if (!model.of_instants) window->base.watermark = &window->watermark;
     window->event_time = event_time;
     window->watermark = model;
     return &window->base;
+}
+
+const struct watermark *flow_window_watermark(const struct flow_operator *window)
+{
+    return &((const struct window_operator *)window)->watermark;
 }

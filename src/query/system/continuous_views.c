@@ -1,4 +1,4 @@
-/* continuous_views.c - the view cairn.continuous_views, and the function cairn.late_rows.
+/* continuous_views.c - the view cairn.continuous_views, and the functions cairn.state_rows and cairn.late_rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
@@ -42,6 +42,35 @@ bool cluster_continuous_views_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+/* Only for the database's administrators: the state has all columns of the sources, also those that the view does not show. */
+static bool open_state(struct call *call, uint32_t oid, uint8_t prefix[4], struct state *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    const struct relation *view = schema_object(&txn->names, oid);
+    if (!privileges_check_database(txn, MAY_ADMINISTER, call->context->error)) return false;
+    if (view == NULL || view->continuous.state_id == 0)
+        return sql_fail(call->context->error, "42809", "the argument of %s is not a continuous view",
+                        call->function->name);
+    *out = continuous_view_state(txn, view, prefix, call->context->error);
+    return true;
+}
+
+static bool count_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    ((struct value *)scan->ctx)->i += (int64_t)count;
+    return true;
+}
+
+bool count_state_rows(struct call *call, const struct value *args, struct value *out)
+{
+    struct state state;
+    uint8_t prefix[4];
+    *out = value_int(0);
+    return open_state(call, (uint32_t)args[0].i, prefix, &state) &&
+           state_scan(&state, &(struct state_scan){
+                                  .lo = state.prefix, .flags = DATA_KEYS_ONLY, .page = count_page, .ctx = out});
+}
+
 /* ---- late rows, which are numbered from 1 without gaps ---- */
 
 struct late_listing {
@@ -51,17 +80,12 @@ struct late_listing {
     struct bytes *page;
 };
 
-/* They have all columns of the sources, also those that the view does not show. */
 static bool begin_listing(struct call *call, uint32_t oid, struct late_listing *listing)
 {
-    struct sql_txn *txn = call->context->txn;
-    const struct relation *view = schema_object(&txn->names, oid);
     struct checkpoint checkpoint;
-    if (!privileges_check_database(txn, MAY_ADMINISTER, call->context->error)) return false;
-    if (view == NULL || view->continuous.state_id == 0)
-        return sql_fail(call->context->error, "42809", "the argument of late_rows is not a continuous view");
-    listing->state = continuous_view_state(txn, view, listing->prefix, call->context->error);
-    if (!checkpoint_read(&listing->state, DATA_NO_LOCK, call->state_arena, &checkpoint)) return false;
+    if (!open_state(call, oid, listing->prefix, &listing->state) ||
+        !checkpoint_read(&listing->state, DATA_NO_LOCK, call->state_arena, &checkpoint))
+        return false;
     listing->count = checkpoint.late_rows;
     return true;
 }

@@ -544,6 +544,8 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = registered_bucket_columns),
     SQL_SET("cairn.undoable", undoable_next, TYPE_RECORD, (TYPE_NONE), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
             .columns = undoable_columns),
+    SQL_FUNCTION("cairn.state_rows", count_state_rows, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
     SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = late_row_columns),
     SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),

@@ -151,6 +151,7 @@ bool check_collection_next(struct call *call, const struct value *args, struct s
 bool collections_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column finding_columns[], collection_columns[];
 /* cairn.late_rows (continuous_views.c) */
+bool count_state_rows(struct call *call, const struct value *args, struct value *out);
 bool late_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column late_row_columns[];
 
