@@ -29,7 +29,7 @@ enum message_kind {
     MESSAGE_ALIVE,
     MESSAGE_STOP,
     /* From the consumer of an exchange to a producer. */
-    MESSAGE_PULL,    /* asks for frame `sequence`, and so acknowledges the one before */
+    MESSAGE_PULL,    /* asks for frame `sequence`, and so acknowledges the one before; see also wanted_keys.c */
     MESSAGE_STARVED, /* the same, repeated by a consumer that can't go on without it */
     MESSAGE_CLOSE,
     /* Answers. They repeat the header of the request. */
@@ -163,9 +163,17 @@ void outbox_free(struct outbox *outbox);
 /* ---- inbox.c: takes the rows of an exchange from all its producers ---- */
 
 struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const struct assignment *assignment,
-                         uint16_t consumer);
+                         uint16_t consumer, struct bytes wanted_keys);
 bool inbox_next(struct inbox *inbox, size_t wanted, struct batch *out);
 void inbox_close(struct inbox *inbox); /* NULL is fine */
+
+/* ---- wanted_keys.c: the key filters of joins, across an exchange ---- */
+
+/* Appends a filter to the body of a consumer's first request, if that is worth it. */
+bool wanted_keys_put(struct exec_operator *exchange, size_t column, struct filter_keys keys, struct buf *body);
+/* Filters the input of an exchange by the bodies of all consumers that may still ask. */
+bool wanted_keys_apply(struct execution *execution, const struct plan *exchange, const struct bytes *bodies,
+                       size_t count);
 
 /* ---- gather.c: the client's side of a query ---- */
 

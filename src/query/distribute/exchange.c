@@ -6,9 +6,10 @@ struct exchange_state {
     struct exec_operator base;
     struct gather *gather;
     struct inbox *inbox;
+    struct buf wanted_keys;
 };
 
-static void exchange_close(struct exec_operator *op)
+static void end_run(struct exec_operator *op)
 {
     struct exchange_state *state = (struct exchange_state *)op;
     inbox_close(state->inbox);
@@ -17,11 +18,23 @@ static void exchange_close(struct exec_operator *op)
     state->gather = NULL;
 }
 
+static void exchange_close(struct exec_operator *op)
+{
+    end_run(op);
+    buf_deinit(&((struct exchange_state *)op)->wanted_keys);
+}
+
+static bool want_keys(struct exec_operator *op, size_t column, struct filter_keys keys)
+{
+    struct exchange_state *state = (struct exchange_state *)op;
+    return state->inbox != NULL || wanted_keys_put(op, column, keys, &state->wanted_keys);
+}
+
 static bool finish(struct exec_operator *op)
 {
     struct gather *gather = ((struct exchange_state *)op)->gather;
     bool ok = gather == NULL || gather_report(gather);
-    exchange_close(op);
+    end_run(op);
     return ok;
 }
 
@@ -31,7 +44,9 @@ static bool exchange_start(struct exec_operator *op)
     struct task *task = op->execution->task;
     if (!finish(op) || (op->plan->exchange == EXCHANGE_GATHER && !gather_start(op, &state->gather))) return false;
     if (state->gather != NULL) state->inbox = gather_open_inbox(state->gather);
-    if (task != NULL) state->inbox = inbox_open(op, task->query_id, &task->assignment, task->worker);
+    if (task != NULL)
+        state->inbox = inbox_open(op, task->query_id, &task->assignment, task->worker, buf_view(&state->wanted_keys));
+    buf_deinit(&state->wanted_keys);
     return true;
 }
 
@@ -59,4 +74,4 @@ static bool exchanges_report(struct execution *execution)
 }
 
 const struct distribution distributed_execution = {&exchange_operator, task_share_of_scan, task_splits,
-                                                   exchanges_report};
+                                                   exchanges_report, want_keys};

@@ -212,7 +212,7 @@ bool gather_start(struct exec_operator *op, struct gather **out)
 
 struct inbox *gather_open_inbox(struct gather *gather)
 {
-    return inbox_open(gather->op, gather->listener.query_id, &gather->assignment, 0);
+    return inbox_open(gather->op, gather->listener.query_id, &gather->assignment, 0, (struct bytes){0});
 }
 
 bool gather_report(struct gather *gather)

@@ -33,11 +33,11 @@ struct inbox {
     struct sql_error error;
 };
 
-static void ask(struct inbox *inbox, const struct stream *stream, enum message_kind kind)
+static void ask(struct inbox *inbox, const struct stream *stream, enum message_kind kind, struct bytes body)
 {
     service_send(inbox->service,
                  &(struct message){kind, inbox->listener.query_id, inbox->listener.exchange, inbox->consumer,
-                                   (uint16_t)(stream - inbox->streams), stream->sequence, .peer = stream->producer});
+                                   (uint16_t)(stream - inbox->streams), stream->sequence, body, stream->producer});
 }
 
 static void on_answer(struct listener *listener, const struct message *message)
@@ -70,7 +70,7 @@ static bool is_ready(struct inbox *inbox, struct stream *stream)
     stream->arrived = read;
     stream->has_arrived = false;
     stream->unread = reader_of(buf_view(&stream->current));
-    if (!stream->last_arrived) ask(inbox, stream, MESSAGE_PULL);
+    if (!stream->last_arrived) ask(inbox, stream, MESSAGE_PULL, (struct bytes){0});
     return stream->current.n != 0;
 }
 
@@ -81,7 +81,7 @@ static bool ask_again(struct inbox *inbox, struct stream *stream)
         (stream->unanswered > UNANSWERED_IF_DOWN && !service_node_is_up(inbox->service, stream->producer.node_id)))
         return fail_node_lost(stream->producer.node_id, exec_error(inbox->op));
     if (stream->unanswered > 2 && MUTATION("exchange_frame_loss_ignored")) stream->last_arrived = true;
-    ask(inbox, stream, MESSAGE_STARVED);
+    ask(inbox, stream, MESSAGE_STARVED, (struct bytes){0});
     return true;
 }
 
@@ -129,7 +129,7 @@ static bool read_row(void *context, size_t source, struct value *row, bool *out_
 }
 
 struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const struct assignment *assignment,
-                         uint16_t consumer)
+                         uint16_t consumer, struct bytes wanted_keys)
 {
     const struct plan *plan = op->plan;
     struct inbox *inbox = mem_zalloc(sizeof *inbox);
@@ -147,7 +147,7 @@ struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const stru
     service_listen(inbox->service, &inbox->listener);
     for (size_t i = 0; i < inbox->stream_count; i++) {
         inbox->streams[i].producer = assignment->workers[i];
-        ask(inbox, &inbox->streams[i], MESSAGE_PULL);
+        ask(inbox, &inbox->streams[i], MESSAGE_PULL, wanted_keys);
     }
     return inbox;
 }

@@ -10,6 +10,7 @@
 
 #define RESEND_AFTER_NS (300 * NS_PER_MS) /* a frame that was sent later than this is probably on its way */
 #define OVERFLOW_FOR_NS (50 * NS_PER_MS)  /* after a starving consumer was served */
+#define KEYS_AWAITED_NS (2 * NS_PER_S)    /* a consumer may be waiting for another one, who is waiting for us */
 #define POLL_NS         (200 * NS_PER_MS)
 
 enum { FRAMES_IN_MEMORY = 3, FRAME_BYTES_MIN = 16 << 10, FRAME_BYTES_MAX = 128 << 10, ENCODED_BYTES = 2 << 10 };
@@ -29,7 +30,8 @@ struct queue {
     uint32_t sequence; /* of the first frame */
     uint64_t sent_ns;  /* 0: the first frame has not been sent */
     struct message request;
-    bool asked, starving, loading, closed;
+    struct buf wanted_keys; /* the body of its first request, until the input starts */
+    bool has_called, asked, starving, loading, closed;
 };
 
 struct outbox {
@@ -101,6 +103,7 @@ void outbox_free(struct outbox *outbox)
     for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
         while (queue->frame_count != 0) drop_first_frame(queue);
         buf_deinit(&queue->filling);
+        buf_deinit(&queue->wanted_keys);
     }
     spill_file_clear(outbox->task->service->data, &outbox->file);
 }
@@ -274,9 +277,42 @@ static bool queue_rows(struct producer *producer, const struct batch *batch)
     return true;
 }
 
+static bool awaits_keys(const struct outbox *outbox)
+{
+    bool some_silent = false;
+    for (const struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
+        if (!queue->closed && queue->has_called && queue->wanted_keys.n == 0) return false;
+        some_silent |= !queue->closed && !queue->has_called;
+    }
+    return some_silent;
+}
+
+/* If the first consumers have sent keys, the others probably will. */
+static bool filter_input(struct producer *producer)
+{
+    struct outbox *outbox = producer->outbox;
+    uint64_t end_ns = service_clock_ns(outbox->task->service) + KEYS_AWAITED_NS;
+    while (awaits_keys(outbox) && service_clock_ns(outbox->task->service) < end_ns) {
+        outbox->waiter = fiber_current();
+        fiber_suspend_for(POLL_NS);
+        outbox->waiter = NULL;
+        if (!evaluator_poll(&producer->execution.evaluator)) return false;
+    }
+    struct bytes bodies[WORKERS_MAX];
+    size_t count = 0;
+    for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
+        queue->has_called = true;
+        if (!queue->closed) bodies[count++] = buf_view(&queue->wanted_keys);
+    }
+    bool ok = wanted_keys_apply(&producer->execution, outbox->plan, bodies, count);
+    for (size_t i = 0; i < outbox->queue_count; i++) buf_deinit(&outbox->queues[i].wanted_keys);
+    return ok;
+}
+
 static bool run_input(struct producer *producer)
 {
     struct outbox *outbox = producer->outbox;
+    if (!filter_input(producer)) return false;
     if (outbox->plan->exchange == EXCHANGE_SHUFFLE) map_hashes(producer);
     for (struct batch batch = {.count = 1}; batch.count != 0 && outbox->open_count != 0;)
         if (!exec_pull(&producer->execution, outbox->plan->inputs[0], BATCH_ROWS, &batch) ||
@@ -333,6 +369,8 @@ static void on_pull(struct queue *queue, const struct message *message)
     struct query_service *service = queue->outbox->task->service;
     if (message->sequence == queue->sequence + 1 && queue->sent_ns != 0) drop_first_frame(queue);
     if (message->sequence != queue->sequence) return; /* a late copy of an earlier request */
+    if (!queue->has_called) buf_put_bytes(&queue->wanted_keys, message->body);
+    queue->has_called = true;
     queue->request = *message;
     queue->asked = queue->sent_ns == 0 || service_clock_ns(service) >= queue->sent_ns + RESEND_AFTER_NS;
     queue->starving = message->kind == MESSAGE_STARVED && queue->sent_ns == 0;

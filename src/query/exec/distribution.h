@@ -4,7 +4,7 @@
 #define CAIRN_QUERY_EXEC_DISTRIBUTION_H
 
 #include "query/catalog/txn.h"
-#include "query/exec/operator.h"
+#include "query/exec/key_filter.h"
 #include "query/plan/split_source.h"
 #include "query/storage/table.h"
 
@@ -15,6 +15,8 @@ struct distribution {
     struct split *(*splits)(const struct task *task, const struct plan *source, struct arena *arena, size_t *out_count);
     /* For EXPLAIN ANALYZE: fetches the counts of the workers that are still running. */
     bool (*report)(struct execution *execution);
+    /* Before an exchange starts: this worker needs only the rows that have one of the keys in this column. */
+    bool (*want_keys)(struct exec_operator *exchange, size_t column, struct filter_keys keys);
 };
 
 static inline const struct distribution *exec_distribution(const struct execution *execution)

@@ -12,7 +12,8 @@
 #include "query/exec/key_filter.h"
 #include "query/exec/spill.h"
 
-#define DIVISIONS_MAX 5 /* a part that is still too large has too many rows of one key */
+#define ROWS_WORTH_FILTERING 10000
+#define DIVISIONS_MAX        5 /* a part that is still too large has too many rows of one key */
 
 /* Left rows that were read before they are joined. */
 struct rows_ahead {
@@ -39,6 +40,7 @@ struct join_state {
     uint32_t candidate; /* the right row that left_row was last paired with; NO_ROW before the first */
     bool row_matched;   /* left_row has had a match in an earlier batch of pairs */
     bool left_ended;
+    bool left_unread; /* the table is being filled before the first left batch */
     size_t unmatched_position;
     size_t ask, lookups;
     struct spill_parts parts;
@@ -171,12 +173,28 @@ static bool filter_right_scan(struct join_state *state)
     return true;
 }
 
+static bool may_filter_left(const struct join_state *state)
+{
+    enum join_kind kind = state->base.plan->join;
+    return !state->has_filtered && (kind == JOIN_INNER || kind == JOIN_SEMI || kind == JOIN_RIGHT);
+}
+
+/* An aggregate or an exchange on the left would be under way by its first batch, and the filter would come too late. */
+static bool fills_first(struct join_state *state)
+{
+    struct key_filter filter;
+    if (state->filled || state->parts.current.depth != 0 || !may_filter_left(state) ||
+        state->base.plan->inputs[0]->rows < ROWS_WORTH_FILTERING)
+        return false;
+    for (size_t k = 0; k < state->key_count; k++)
+        if (key_filter_find(&state->base, 0, k, &filter)) return true;
+    return false;
+}
+
 /* The table has all right rows. */
 static bool filter_left_scan(struct join_state *state)
 {
-    const struct plan *plan = state->base.plan;
-    if (state->has_filtered || (plan->join != JOIN_INNER && plan->join != JOIN_SEMI && plan->join != JOIN_RIGHT))
-        return true;
+    if (!may_filter_left(state)) return true;
     state->has_filtered = true;
     for (size_t k = 0; k < state->key_count; k++) {
         struct key_filter filter;
@@ -242,6 +260,7 @@ static bool divide(struct join_state *state)
     state->left_ended = true;
     for (struct batch in = {.count = 1}; in.count != 0;)
         if (!pull_right(state, &in) || !divide_batch(state, 1, &in, in.columns)) return false;
+    if (state->left_unread && !pull_left(state, BATCH_ROWS, &state->left)) return false;
     for (struct batch in = state->left; in.count != 0;) {
         arena_reset(scratch);
         if (!eval_keys(state, 0, &in, scratch, state->left_keys) || !divide_batch(state, 0, &in, state->left_keys) ||
@@ -342,6 +361,12 @@ static bool next_left_batch(struct join_state *state, size_t wanted)
     struct exec_operator *op = &state->base;
     const struct plan *plan = op->plan;
     if (state->ask == 0 && wanted >= BATCH_ROWS && !filter_right_scan(state)) return false;
+    if (state->ask == 0 && wanted >= BATCH_ROWS && fills_first(state)) {
+        state->left_unread = true;
+        bool ok = fill_right(state);
+        state->left_unread = false;
+        if (!ok || state->left_ended) return ok;
+    }
     /* Each batch costs a lookup join a round trip, so once it has had two, it puts small ones together. */
     if (plan->method == JOIN_LOOKUP && ++state->lookups > 2 && wanted >= BATCH_ROWS && !plan->is_volatile &&
         !state->ahead.has_rows && !read_left_ahead(state, 4 * BATCH_ROWS, BATCH_ROWS / 4))

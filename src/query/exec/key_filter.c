@@ -4,18 +4,19 @@
  * The set is a range and a bitmap over it. If the range is much wider than the keys are many, the bitmap wraps around. */
 #include "query/exec/key_filter.h"
 
+#include "query/exec/distribution.h"
+
 enum { BITS_MIN = 1 << 16, BITS_PER_KEY = 32, KEYS_MAX = 1 << 21 };
 
 /* Follows a column of an operator's result one step down. Returns the input, or NULL. */
-static const struct plan *input_with_column(const struct execution *execution, const struct plan *plan, size_t *slot)
+static const struct plan *input_with_column(const struct plan *plan, size_t *slot)
 {
     size_t at = (size_t)plan->picks[*slot], first_width = plan->input_count != 0 ? plan->inputs[0]->layout.count : 0;
     struct expr *source;
     *slot = at;
     switch (plan->kind) {
     case PLAN_FILTER: return plan->inputs[0];
-    case PLAN_EXCHANGE: /* in the client's session, all but a gather pass their input on */
-        return execution->task == NULL && plan->exchange != EXCHANGE_GATHER ? plan->inputs[0] : NULL;
+    case PLAN_EXCHANGE: return plan->exchange != EXCHANGE_GATHER ? plan->inputs[0] : NULL;
     case PLAN_JOIN:
         if (at < first_width) return plan->join != JOIN_RIGHT && plan->join != JOIN_FULL ? plan->inputs[0] : NULL;
         *slot = at - first_width;
@@ -35,6 +36,20 @@ static const struct plan *input_with_column(const struct execution *execution, c
     return source->kind == EXPR_INPUT ? plan->inputs[0] : NULL;
 }
 
+bool key_filter_find_column(const struct execution *execution, const struct plan *plan, size_t slot,
+                            struct key_filter *out)
+{
+    *out = (struct key_filter){0};
+    for (; plan != NULL; plan = input_with_column(plan, &slot)) {
+        bool is_leaf = plan->kind == PLAN_SCAN;
+        bool is_remote = plan->kind == PLAN_EXCHANGE && execution->task != NULL;
+        if (out->scan == NULL && (is_leaf || is_remote))
+            *out = (struct key_filter){.scan = plan, .column = (size_t)plan->picks[slot]};
+        if (is_leaf) return plan->kind != PLAN_SCAN || scan_is_cached(plan->scan);
+    }
+    return false;
+}
+
 bool key_filter_find(struct exec_operator *join, size_t side, size_t key, struct key_filter *out)
 {
     const struct plan *plan = join->plan;
@@ -43,26 +58,19 @@ bool key_filter_find(struct exec_operator *join, size_t side, size_t key, struct
         type_representation(source->type) != REPR_INTEGER ||
         type_representation(plan->exprs.items[2 * key + 1 - side]->type) != REPR_INTEGER)
         return false;
-    size_t slot = (size_t)source->slot;
-    for (plan = plan->inputs[side]; plan != NULL && plan->kind != PLAN_SCAN;)
-        plan = input_with_column(join->execution, plan, &slot);
-    if (plan == NULL || !scan_is_cached(plan->scan)) return false;
-    *out = (struct key_filter){NULL, plan, (size_t)plan->picks[slot]};
-    return true;
-}
-
-static inline struct value key_at(const struct filter_keys *keys, size_t row)
-{
-    return keys->rows != NULL ? keys->rows[row][keys->stride] : keys->values[row * keys->stride];
+    return key_filter_find_column(join->execution, plan->inputs[side], (size_t)source->slot, out);
 }
 
 bool key_filter_push(struct exec_operator *join, struct key_filter filter, struct filter_keys keys)
 {
     struct integer_set *set = &filter.keys;
     if (keys.count > KEYS_MAX) return true;
+    if (filter.scan->kind == PLAN_EXCHANGE)
+        return exec_distribution(join->execution)
+            ->want_keys(exec_operator_of(join->execution, filter.scan), filter.column, keys);
     *set = (struct integer_set){INT64_MAX, INT64_MIN};
     for (size_t row = 0; row < keys.count; row++) {
-        struct value key = key_at(&keys, row);
+        struct value key = filter_key_at(&keys, row);
         if (row % BATCH_ROWS == 0 && !evaluator_work(exec_evaluator(join), BATCH_ROWS / 4)) return false;
         if (key.null) continue;
         set->low = MIN(set->low, key.i);
@@ -74,7 +82,7 @@ bool key_filter_push(struct exec_operator *join, struct key_filter filter, struc
     set->bits = bits;
     set->mask = bit_count - 1;
     for (size_t row = 0; row < keys.count; row++) {
-        struct value key = key_at(&keys, row);
+        struct value key = filter_key_at(&keys, row);
         uint64_t bit = ((uint64_t)key.i - (uint64_t)set->low) & set->mask;
         if (row % BATCH_ROWS == 0 && !evaluator_work(exec_evaluator(join), BATCH_ROWS / 4)) return false;
         bits[bit / 64] |= (uint64_t)!key.null << bit % 64;

@@ -12,7 +12,7 @@
 
 struct key_filter {
     struct key_filter *next; /* of the same scan */
-    const struct plan *scan;
+    const struct plan *scan; /* on a worker, it may be an exchange above the scan */
     size_t column;
     struct integer_set keys;
 };
@@ -20,6 +20,9 @@ struct key_filter {
 /* Finds the scan whose column becomes key `key` of input `side` of a join, and without whose row the join would get no other
  * rows with other keys. False if there is none that a filter can serve. */
 bool key_filter_find(struct exec_operator *join, size_t side, size_t key, struct key_filter *out);
+/* The same for a column of an operator's result. */
+bool key_filter_find_column(const struct execution *execution, const struct plan *plan, size_t slot,
+                            struct key_filter *out);
 
 /* The values of one key: that of row n is at values[n * stride], or if `rows` is not NULL at rows[n][stride]. */
 struct filter_keys {
@@ -27,6 +30,11 @@ struct filter_keys {
     struct value *const *rows;
     size_t stride, count;
 };
+static inline struct value filter_key_at(const struct filter_keys *keys, size_t row)
+{
+    return keys->rows != NULL ? keys->rows[row][keys->stride] : keys->values[row * keys->stride];
+}
+
 /* Completes a copy of the filter, and gives it to its scan. */
 bool key_filter_push(struct exec_operator *join, struct key_filter filter, struct filter_keys keys);
 

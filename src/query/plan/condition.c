@@ -1,6 +1,7 @@
 /* condition.c - the normal form of conditions, and what follows from them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/plan/planner_internal.h"
+#include "query/value/datetime.h"
 
 #define PROPAGATED_CONDITIONS_MAX 256 /* the search is quadratic */
 
@@ -74,6 +75,31 @@ struct expr_list implied_lists(struct builder *builder, const struct expr *eithe
     return lists;
 }
 
+static bool compares_with_constant(const struct expr *condition, struct column_set columns)
+{
+    if ((condition->kind != EXPR_CALL && condition->kind != EXPR_ANY) ||
+        condition->function->comparison == COMPARE_NONE)
+        return false;
+    const struct expr *column = expr_strip_casts(condition->args[0]);
+    return column->kind == EXPR_COLUMN && column_set_has(columns, column->number) &&
+           condition->args[1]->kind == EXPR_CONSTANT;
+}
+
+struct expr *implied_alternatives(struct builder *builder, const struct expr *either, struct column_set columns)
+{
+    if (either->kind != EXPR_OR) return NULL;
+    struct expr_list *arms = split_arms(builder, either), implied = {0};
+    for (size_t i = 0; i < either->arg_count; i++) {
+        struct expr_list own = {0};
+        for (size_t c = 0; c < arms[i].count; c++)
+            if (compares_with_constant(arms[i].items[c], columns)) expr_list_add(builder, &own, arms[i].items[c]);
+        if (own.count == 0) return NULL;
+        expr_list_add(builder, &implied, expr_combine(builder, EXPR_AND, own));
+    }
+    struct expr *result = expr_combine(builder, EXPR_OR, implied);
+    return as_value_list(builder, result) == NULL ? result : NULL; /* split_condition has derived the lists */
+}
+
 /* (a AND b) OR (a AND c) is a AND (b OR c). */
 static void split_alternatives(struct builder *builder, struct expr *either, struct expr_list *out)
 {
@@ -100,6 +126,23 @@ static void split_alternatives(struct builder *builder, struct expr *either, str
     expr_list_add(builder, out, list != NULL ? list : either);
 }
 
+/* `day < date '2020-01-01' + interval '1 month'` compares timestamps. As a comparison of dates it needs no cast for each row,
+ * and the bounds of segments and files can answer it. */
+static struct expr *compare_as_dates(struct builder *builder, struct expr *condition)
+{
+    enum comparison comparison = expr_comparison(condition);
+    for (size_t side = 0; side < 2 && comparison != COMPARE_NONE; side++) {
+        const struct expr *cast = condition->args[side], *time = condition->args[1 - side];
+        if (cast->kind != EXPR_CAST || cast->type != TYPE_TIMESTAMP || cast->args[0]->type != TYPE_DATE ||
+            cast->args[0]->kind != EXPR_COLUMN || time->kind != EXPR_CONSTANT || time->type != TYPE_TIMESTAMP ||
+            time->value.null || !timestamp_is_finite(time->value.i) || time->value.i % DAY_US != 0)
+            continue;
+        return expr_compare(builder, side == 0 ? comparison : mirrored_comparison(comparison), cast->args[0],
+                            expr_constant(builder, TYPE_DATE, value_int(time->value.i / DAY_US)));
+    }
+    return condition;
+}
+
 void split_condition(struct builder *builder, struct expr *condition, struct expr_list *out)
 {
     if (condition == NULL) return;
@@ -107,7 +150,7 @@ void split_condition(struct builder *builder, struct expr *condition, struct exp
     expr_split(builder, EXPR_AND, expr_simplify(builder, condition), &parts);
     for (size_t i = 0; i < parts.count; i++) {
         if (parts.items[i]->kind == EXPR_OR) split_alternatives(builder, parts.items[i], out);
-        else expr_list_add(builder, out, parts.items[i]);
+        else expr_list_add(builder, out, compare_as_dates(builder, parts.items[i]));
     }
 }
 

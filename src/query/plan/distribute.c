@@ -405,5 +405,5 @@ static struct subtree distribute(struct planner *planner, struct plan *plan, boo
 struct plan *plan_distribute(struct planner *planner, struct plan *physical)
 {
     if (planner->settings->distribute == DISTRIBUTE_NEVER) return physical;
-    return collect(planner, distribute(planner, physical, false));
+    return collect(planner, distribute(planner, postpone_local_conditions(planner, physical), false));
 }

@@ -254,6 +254,16 @@ static struct plan *group_early(struct planner *planner, const struct plan *logi
     return best;
 }
 
+/* As in `x IN (SELECT k … GROUP BY k HAVING …)`. */
+static bool groups_differ_already(struct builder *builder, const struct plan *unique)
+{
+    const struct plan *below = unique->inputs[0];
+    while (below->kind == PLAN_FILTER || below->kind == PLAN_MAP) below = below->inputs[0];
+    return unique->kind == PLAN_UNIQUE && below->kind == PLAN_AGGREGATE && below->grouping_sets == NULL &&
+           column_set_within(key_columns(builder, below->keys, below->keys.count),
+                             key_columns(builder, unique->keys, unique->keys.count));
+}
+
 struct plan *optimize_groups(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
                              struct goal goal)
 {
@@ -264,7 +274,8 @@ struct plan *optimize_groups(struct planner *planner, const struct plan *logical
     goal = goal_before(planner, goal, *conditions, logical->outputs);
     if (goal.rows != 0 && goal.rows < plan->rows / 2 && logical->keys.count != 0 && logical->grouping_sets == NULL)
         return group_early(planner, logical, all, goal, plan);
-    return phases_group_kept_rows(planner, plan);
+    if (groups_differ_already(planner->builder, plan)) return plan->inputs[0];
+    return phases_group_before_join(planner, phases_group_kept_rows(planner, plan));
 }
 
 /* ---- windows ---- */

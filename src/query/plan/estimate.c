@@ -20,6 +20,8 @@
 #define OTHER_FRACTION        0.25
 #define UNSEEN_FRACTION       0.0001 /* of rows may have a value that the sample lacks */
 #define BEYOND_FRACTION       0.001  /* of rows may lie beyond the sample's least or greatest value */
+#define PREFIX_FRACTION_MIN   0.005  /* for LIKE 'abc%' on a column without an index */
+#define ROWS_WORTH_SAMPLING   2000.0 /* of a source */
 #define LIST_ITEMS_MAX        100    /* of a longer list, the values are not looked at */
 
 double estimate_clamp(double rows) { return fmin(fmax(rows, 1), 1e30); }
@@ -50,6 +52,50 @@ double estimate_table_rows(struct planner *planner, const struct relation *relat
     return statistics_of(planner, relation).rows;
 }
 
+void estimate_note_source(struct planner *planner, const struct plan *logical)
+{
+    struct arena *arena = planner->builder->arena;
+    if (logical->source->sample == NULL || logical->source->rows < ROWS_WORTH_SAMPLING) return;
+    for (size_t i = 0; i < planner->source_count; i++)
+        if (planner->sources[i].logical == logical) return;
+    planner->sources = arena_grow(arena, planner->sources, planner->source_count, sizeof *planner->sources);
+    planner->sources[planner->source_count++] = (struct known_source){
+        logical, ARENA_ARRAY(arena, struct column_statistics, logical->produces.count)};
+}
+
+/* A source that can't be read has no statistics: the statement will meet the error itself, if it reads those rows. */
+static void sample_source(struct planner *planner, const struct known_source *source, size_t position, uint32_t type)
+{
+    struct builder *builder = planner->builder;
+    struct sql_error error;
+    planner->sampled_columns++;
+    if (!builder->failed && source->logical->source->sample(builder->txn, source->logical, position, type,
+                                                            builder->arena, &source->columns[position], &error))
+        return;
+    source->columns[position].distinct = -1;
+    if (builder->failed || strncmp(error.sqlstate, "57", 2) != 0) return;
+    *builder->error = error; /* it was cancelled */
+    builder->failed = true;
+}
+
+/* NULL unless the expression is a column of a source with statistics. */
+static const struct column_statistics *source_column(struct planner *planner, const struct expr *expr)
+{
+    for (size_t i = 0; i < planner->source_count && planner->has_joins && expr->kind == EXPR_COLUMN; i++) {
+        const struct known_source *source = &planner->sources[i];
+        int at = column_list_find(source->logical->produces, expr->number);
+        if (at < 0 || !type_is_ordered(expr->type)) continue;
+        if (source->columns[at].distinct == 0) sample_source(planner, source, (size_t)at, expr->type);
+        return source->columns[at].distinct > 0 ? &source->columns[at] : NULL;
+    }
+    return NULL;
+}
+
+bool estimate_is_sampled(struct planner *planner, const struct expr *column)
+{
+    return source_column(planner, column) != NULL;
+}
+
 /* NULL unless the expression is a stored column. */
 static const struct column_info *stored_column(struct planner *planner, struct expr *expr)
 {
@@ -63,8 +109,12 @@ double estimate_distinct(struct planner *planner, struct expr *expr, double rows
     const struct column_info *column = stored_column(planner, expr);
     const struct expr *bare = expr_strip_casts(expr);
     const struct column_info *source = bare->kind == EXPR_COLUMN ? &planner->builder->columns[bare->number] : NULL;
-    if (source != NULL && source->source_distinct != 0) return fmin(rows, source->source_distinct);
+    double by_bounds = source != NULL ? source->source_distinct : 0;
     if (source != NULL && source->source_rows != 0) rows = fmin(rows, source->source_rows);
+    const struct column_statistics *sampled = source_column(planner, bare);
+    if (sampled != NULL) rows = fmin(rows, sampled->distinct);
+    if (by_bounds != 0) return fmin(rows, by_bounds);
+    if (sampled != NULL) return rows;
     if (column == NULL) return fmin(rows, expr->type == TYPE_BOOL ? 2 : DEFAULT_DISTINCT);
     const struct relation *relation = column->relation;
     struct table_statistics statistics = statistics_of(planner, relation);
@@ -83,7 +133,8 @@ static double null_fraction(struct planner *planner, struct expr *expr)
 {
     const struct column_info *column = stored_column(planner, expr);
     const struct column_statistics *known = column != NULL ? statistics_of(planner, column->relation).columns : NULL;
-    return known != NULL ? known[column->position].null_fraction : 0.05;
+    const struct column_statistics *sampled = known != NULL ? &known[column->position] : source_column(planner, expr);
+    return sampled != NULL ? sampled->null_fraction : 0.05;
 }
 
 /* ---- comparisons of a stored column with a constant ---- */
@@ -92,10 +143,11 @@ static double null_fraction(struct planner *planner, struct expr *expr)
 static const struct column_statistics *sampled_column(struct planner *planner, struct expr *expr, struct column_set own)
 {
     expr = expr_strip_casts(expr);
-    const struct column_info *column = expr->kind == EXPR_COLUMN ? stored_column(planner, expr) : NULL;
-    if (column == NULL || !column_set_overlaps(expr->columns, own)) return NULL;
-    const struct column_statistics *all = statistics_of(planner, column->relation).columns;
-    return all != NULL && all[column->position].distribution.n != 0 ? &all[column->position] : NULL;
+    if (expr->kind != EXPR_COLUMN || !column_set_overlaps(expr->columns, own)) return NULL;
+    const struct column_info *column = stored_column(planner, expr);
+    const struct column_statistics *all = column != NULL ? statistics_of(planner, column->relation).columns : NULL;
+    const struct column_statistics *known = all != NULL ? &all[column->position] : source_column(planner, expr);
+    return known != NULL && known->distribution.n != 0 ? known : NULL;
 }
 
 bool estimate_is_skewed(struct planner *planner, struct expr *expr, struct column_set own)
@@ -249,7 +301,16 @@ bool like_prefix_bounds(struct builder *builder, const struct expr *condition, s
     return true;
 }
 
-/* Of `column LIKE 'abc%'`; -1 for any other condition. */
+static bool is_indexed(const struct column_info *column)
+{
+    for (size_t i = 0; column != NULL && i < column->relation->index_count; i++)
+        for (size_t k = 0; k < column->relation->indexes[i].key_count; k++)
+            if (column->relation->indexes[i].keys[k].column == column->position) return true;
+    return false;
+}
+
+/* Of `column LIKE 'abc%'`; -1 for any other condition. A histogram takes letters to be spread evenly between its bounds, and so
+ * finds too few rows that begin with a word. */
 static double prefix_fraction(struct planner *planner, const struct expr *like, struct column_set own)
 {
     struct bytes low, high;
@@ -258,7 +319,8 @@ static double prefix_fraction(struct planner *planner, const struct expr *like, 
     if (range.column == NULL) return -1;
     range.from = distribution_below(range.column->distribution, TYPE_TEXT, value_bytes(low), false);
     range.to = distribution_below(range.column->distribution, TYPE_TEXT, value_bytes(high), false);
-    return range.from < 0 || range.to < 0 ? -1 : range_fraction(range);
+    if (range.from < 0 || range.to < 0) return -1;
+    return fmax(range_fraction(range), is_indexed(stored_column(planner, like->args[0])) ? 0 : PREFIX_FRACTION_MIN);
 }
 
 /* Of `x LIKE '%abc%'`, by the number of its letters; of any other function, a guess. */
@@ -323,7 +385,10 @@ static bool begins_unknown_range(struct planner *planner, struct expr *const *co
                                  struct column_set own)
 {
     struct value_range known;
-    if (compares_within_row(planner, conditions[lower])) return false;
+    struct column_set named = conditions[lower]->columns;
+    bool of_source = named.count != 0 &&
+                     planner->builder->columns[named.ids[0]].source_rows != 0; /* reports are wide */
+    if (of_source || compares_within_row(planner, conditions[lower])) return false;
     for (size_t i = 0; i < count && count <= PAIRED_CONDITIONS_MAX; i++)
         if (i != lower && are_bounds(planner->builder, conditions[lower], conditions[i]) &&
             !as_value_range(planner, conditions[i], own, &known))

@@ -6,6 +6,8 @@
 
 #define UNMATCHED_FRACTION_MIN 0.001
 #define RUNS_WORTH_HASHING     50
+#define FEW_LOOKUPS            200 /* find their blocks in memory */
+#define COLD_LOOKUP_FACTOR     4
 #define LATERALS_MAX           4 /* of one side */
 
 struct lateral_plan {
@@ -26,11 +28,11 @@ static int right_key_of(const struct expr *condition, struct column_set left, st
     return -1;
 }
 
-/* The rows of the table that a key comes from; `otherwise` if it is computed. */
-static double source_rows(struct planner *planner, struct expr *key, double otherwise)
+double key_source_rows(struct planner *planner, struct expr *key, double otherwise)
 {
     key = expr_strip_casts(key);
-    if (key->kind == EXPR_COLUMN && planner->builder->columns[key->number].source_distinct != 0)
+    if (key->kind == EXPR_COLUMN && planner->builder->columns[key->number].source_rows != 0 &&
+        (planner->builder->columns[key->number].source_distinct != 0 || estimate_is_sampled(planner, key)))
         return planner->builder->columns[key->number].source_rows;
     const struct relation *relation = key->kind == EXPR_COLUMN ? planner->builder->columns[key->number].relation : NULL;
     return relation != NULL ? estimate_table_rows(planner, relation) : otherwise;
@@ -38,7 +40,7 @@ static double source_rows(struct planner *planner, struct expr *key, double othe
 
 static double join_key_distinct(struct planner *planner, struct expr *key, double rows)
 {
-    return source_rows(planner, key, 0) != 0 ? estimate_distinct(planner, key, INFINITY) : rows;
+    return key_source_rows(planner, key, 0) != 0 ? estimate_distinct(planner, key, INFINITY) : rows;
 }
 
 /* The fraction of pairs whose keys are equal. Several keys are mostly the parts of one foreign key, which has no more
@@ -49,8 +51,8 @@ static double key_selectivity(struct planner *planner, struct expr_list keys, do
     for (size_t i = 0; i < keys.count; i += 2) {
         left *= join_key_distinct(planner, keys.items[i], left_rows);
         right *= join_key_distinct(planner, keys.items[i + 1], right_rows);
-        left_max = fmax(left_max, source_rows(planner, keys.items[i], left_rows));
-        right_max = fmax(right_max, source_rows(planner, keys.items[i + 1], right_rows));
+        left_max = fmax(left_max, key_source_rows(planner, keys.items[i], left_rows));
+        right_max = fmax(right_max, key_source_rows(planner, keys.items[i + 1], right_rows));
     }
     double values = fmax(fmin(left, left_max), fmin(right, right_max));
     return 1 / (keys.count > 2 ? fmin(values, fmin(left_max, right_max)) : values);
@@ -77,6 +79,22 @@ static double unmatched_fraction(struct planner *planner, struct expr_list keys,
     return fmax(1 - matched, UNMATCHED_FRACTION_MIN);
 }
 
+/* A scan of segments or of files is told the keys of a smaller side, and drops the other rows at little cost. */
+static bool is_filterable(const struct plan *plan)
+{
+    while (plan->kind == PLAN_FILTER || plan->kind == PLAN_MAP) plan = plan->inputs[0];
+    return plan->kind == PLAN_SOURCE || (plan->kind == PLAN_SCAN && plan->scan->caching != NOT_CACHED);
+}
+
+/* The filter passes through groups, and so spares most of the cost of such a side. */
+static bool groups_filterable_rows(const struct plan *plan)
+{
+    while (plan->kind == PLAN_FILTER || plan->kind == PLAN_MAP) plan = plan->inputs[0];
+    if (plan->kind != PLAN_AGGREGATE) return false;
+    for (plan = plan->inputs[0]; plan->kind == PLAN_JOIN;) plan = plan->inputs[0];
+    return is_filterable(plan);
+}
+
 static void consider_lookup(struct planner *planner, double left_rows, const struct join_side *right,
                             struct join_choice *choice)
 {
@@ -90,6 +108,10 @@ static void consider_lookup(struct planner *planner, double left_rows, const str
     for (size_t i = 1; i < choice->keys.count; i += 2) expr_list_add(builder, &keys, choice->keys.items[i]);
     struct plan *lookup = plan_scan(planner, scan, conditions, keys, (struct goal){0});
     if (lookup == NULL) return;
+    /* Beside a scan of segments it counts that each of many lookups reads a block of rows. */
+    bool has_segments = is_filterable(right->physical) &&
+                        right->physical->cost < estimate_table_rows(planner, scan->scan->relation);
+    if (has_segments) left_rows += fmax(0, left_rows - FEW_LOOKUPS) * (COLD_LOOKUP_FACTOR - 1);
     double cost = COST_ROUND_TRIP + left_rows * lookup->cost +
                   (planner->settings->nested_loop_disabled ? 2 * COST_DISABLED : 0);
     if (cost >= choice->cost) return;
@@ -136,7 +158,8 @@ static void consider_lateral(struct planner *planner, enum join_kind kind, doubl
     const struct plan *logical = right->logical;
     bool one_is_enough = kind == JOIN_SEMI || kind == JOIN_ANTI;
     if (left_rows * (COST_RUN + COST_ROUND_TRIP) >= choice->cost || logical->kind == PLAN_VALUES ||
-        logical->is_volatile || right->physical->is_volatile || planner->settings->nested_loop_disabled ||
+        logical->kind == PLAN_SOURCE || logical->is_volatile || right->physical->is_volatile ||
+        planner->settings->nested_loop_disabled ||
         (logical->kind == PLAN_SCAN &&
          (!scan_has_keys(logical->scan) || (has_only_plain_keys(choice) && !one_is_enough))))
         return;
@@ -151,6 +174,7 @@ static void consider_lateral(struct planner *planner, enum join_kind kind, doubl
     /* The left side may have many more rows than expected, so a run must read only a small part of the right. */
     if (each == NULL || each->cost * 4 > right->physical->cost) return;
     double cost = left_rows * (COST_RUN + each->cost);
+    if (left_rows >= RUNS_WORTH_HASHING && groups_filterable_rows(right->physical)) cost *= COLD_LOOKUP_FACTOR;
     if (cost < choice->cost)
         *choice = (struct join_choice){JOIN_LATERAL,         .rest = rest, .right = each,
                                        .rows = choice->rows, .cost = cost, .fanout = choice->fanout};
@@ -195,9 +219,7 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
         choice.method = JOIN_LATERAL;
         choice.cost = left_rows * right->physical->cost;
     } else {
-        /* A scan of segments is told the keys of a smaller side, and drops the other rows at little cost. */
-        bool is_filtered = choice.keys.count != 0 && left_rows < right_rows && right->physical->kind == PLAN_SCAN &&
-                           right->physical->scan->caching != NOT_CACHED;
+        bool is_filtered = choice.keys.count != 0 && left_rows < right_rows && is_filterable(right->physical);
         choice.cost = right->physical->cost + fmin(left_rows, right_rows) * COST_KEPT_ROW +
                       fmax(left_rows, right_rows) * (is_filtered ? COST_CACHED_ROW : COST_OPERATOR);
         if (choice.keys.count != 0 && is_kept_between_runs(planner, kind, left_rows, right->physical))
@@ -209,6 +231,15 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
     choice.cost += pairs * COST_OPERATOR;
     if (!lateral && kind != JOIN_FULL) consider_lateral(planner, kind, left_rows, right, conditions, &choice);
     return choice;
+}
+
+double join_selectivity(struct planner *planner, double left_rows, struct column_set left_columns,
+                        const struct join_side *right, struct expr_list conditions)
+{
+    struct join_side hashed = {&(struct plan){.kind = PLAN_VALUES, .outputs = right->logical->outputs},
+                               .physical = right->physical};
+    return choose_join(planner, JOIN_INNER, left_rows, left_columns, &hashed, conditions).fanout /
+           estimate_clamp(right->physical->rows);
 }
 
 struct join_choice choose_join_after(struct planner *planner, enum join_kind kind, const struct plan *left,

@@ -2,16 +2,19 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The search is greedy: from each first table in turn, it joins next the table that costs least and leaves the fewest
- * rows, and it keeps the cheapest of these orders. */
+ * rows, and it keeps the cheapest of these orders. A query that proves to be large gets the full search of join_search.c. */
 #include <math.h>
 #include <stdlib.h>
 
+#include "query/plan/decorrelate.h"
 #include "query/plan/narrowing.h"
 
-#define SEARCH_BUDGET       2000 /* about how many joins are estimated, beyond those of the first order */
-#define EARLY_FIRSTS_MAX    4    /* tables that are tried as the first below a LIMIT without an order */
-#define FLEXIBLE_MAX        4
-#define COST_WORTH_FLIPPING 500.0
+#define SEARCH_BUDGET        2000 /* about how many joins are estimated, beyond those of the first order */
+#define EARLY_FIRSTS_MAX     4    /* tables that are tried as the first below a LIMIT without an order */
+#define FLEXIBLE_MAX         4
+#define COST_WORTH_FLIPPING  500.0
+#define COST_WORTH_SEARCHING 8000.0
+#define RUNS_FOR_A_ROW       3 /* of a subquery in a condition, for each row of the result */
 
 struct member {
     struct join_side side;
@@ -33,6 +36,17 @@ struct existence {
     struct expr *condition;
 };
 
+/* How the subqueries of a region are joined. */
+struct forms {
+    /* Some can be joined in two forms: as a semi join, or as a member that has their distinct rows. */
+    uint32_t flipped;  /* a bit for each of them that takes the form which it was not written in */
+    bool decorrelates; /* correlated aggregates become members, where they can */
+    /* Found while the region is planned. */
+    size_t flexible_count;
+    const struct subquery *aggregates[FLEXIBLE_MAX];
+    size_t aggregate_count;
+};
+
 struct region {
     struct planner *planner;
     struct member *members;
@@ -44,9 +58,7 @@ struct region {
     struct existence *existences;
     size_t existence_count;
     struct expr_list last; /* conditions that name no member */
-    /* Some subqueries can be joined in two forms: as a semi join, or as a member that has their distinct rows. */
-    size_t flexible_count;
-    uint32_t flipped; /* a bit for each of them that takes the form which it was not written in */
+    struct forms *forms;
 };
 
 static void add_member(struct region *region, const struct plan *logical)
@@ -104,7 +116,8 @@ static bool membership_conditions(struct builder *builder, const struct expr *ex
 
 static bool takes_other_form(struct region *region)
 {
-    return region->flexible_count < FLEXIBLE_MAX && (region->flipped >> region->flexible_count++ & 1) != 0;
+    struct forms *forms = region->forms;
+    return forms->flexible_count < FLEXIBLE_MAX && (forms->flipped >> forms->flexible_count++ & 1) != 0;
 }
 
 static void add_semi_join(struct region *region, enum join_kind kind, const struct plan *inner,
@@ -184,6 +197,22 @@ static bool join_subquery(struct region *region, const struct expr *condition, s
     return true;
 }
 
+/* Returns true if the condition has become a join. */
+static bool join_aggregate(struct region *region, struct expr *condition, struct expr_list *out_conditions)
+{
+    struct builder *builder = region->planner->builder;
+    struct decorrelated join;
+    struct forms *forms = region->forms;
+    if ((condition->flags & EXPR_HAS_SUBQUERY) == 0 || forms->aggregate_count == FLEXIBLE_MAX ||
+        !decorrelate(builder, condition, region->columns, &join))
+        return false;
+    forms->aggregates[forms->aggregate_count++] = join.subquery;
+    if (!forms->decorrelates) return false;
+    add_member(region, join.groups);
+    expr_list_add_all(builder, out_conditions, join.conditions);
+    return true;
+}
+
 /* ---- conditions ---- */
 
 static struct column_list members_naming(struct region *region, struct column_set columns)
@@ -200,7 +229,8 @@ static void distribute_conditions(struct region *region)
     struct builder *builder = region->planner->builder;
     struct expr_list conditions = {0};
     for (size_t i = 0; i < region->conditions.count; i++)
-        if (!join_subquery(region, region->conditions.items[i], &conditions))
+        if (!join_subquery(region, region->conditions.items[i], &conditions) &&
+            !join_aggregate(region, region->conditions.items[i], &conditions))
             expr_list_add(builder, &conditions, region->conditions.items[i]);
     if (region->member_count > 1) propagate_equalities(builder, &conditions, region->columns);
     for (size_t i = 0; i < conditions.count && builder_step(builder); i++) {
@@ -334,11 +364,6 @@ struct outcome {
     double rows, cost;
 };
 
-static size_t count_remembered(const struct planner *planner)
-{
-    return planner->table_count + planner->laterals + (planner->named != NULL);
-}
-
 /* Estimates the order that begins with `first`, which gives `start`. Keeps none of the memory that it uses. */
 static struct outcome try_order(struct region *region, size_t first, struct outcome start)
 {
@@ -346,11 +371,11 @@ static struct outcome try_order(struct region *region, size_t first, struct outc
     start_from(region, first);
     for (size_t step = 1; step < region->member_count && builder_step(builder); step++) {
         struct arena_mark mark = arena_mark(builder->arena);
-        size_t remembered = count_remembered(region->planner);
+        size_t remembered = planner_remembered(region->planner);
         struct join_choice choice = {0};
         region->members[next_member(region, start.rows, &choice)].joined = true;
         start = (struct outcome){choice.rows, start.cost + choice.cost};
-        if (count_remembered(region->planner) == remembered) arena_release(builder->arena, mark);
+        if (planner_remembered(region->planner) == remembered) arena_release(builder->arena, mark);
     }
     return start;
 }
@@ -409,6 +434,16 @@ static struct plan *order_from_goal(struct region *region, struct column_list fi
     return cheapest;
 }
 
+static struct plan *search_all_trees(struct region *region)
+{
+    struct builder *builder = region->planner->builder;
+    struct join_side *sides = ARENA_ARRAY(builder->arena, struct join_side, region->member_count);
+    struct expr_list links = {0};
+    for (size_t m = 0; m < region->member_count; m++) sides[m] = region->members[m].side;
+    for (size_t i = 0; i < region->link_count; i++) expr_list_add(builder, &links, region->links[i].condition);
+    return search_joins(region->planner, sides, region->member_count, links);
+}
+
 static struct plan *order_members(struct region *region, struct goal goal)
 {
     struct builder *builder = region->planner->builder;
@@ -435,6 +470,7 @@ static struct plan *order_members(struct region *region, struct goal goal)
         first = (size_t)firsts.ids[i];
     }
     struct plan *ordered = order_from_goal(region, firsts, goal, best), *start = region->members[first].side.physical;
+    if (ordered == NULL && best.cost >= COST_WORTH_SEARCHING) ordered = search_all_trees(region);
     return ordered != NULL ? ordered : build_order(region, first, start, false);
 }
 
@@ -469,13 +505,15 @@ static struct plan *apply_existences(struct region *region, struct plan *plan)
 }
 
 static struct plan *plan_region(struct planner *planner, const struct plan *logical, struct expr_list conditions,
-                                struct goal goal, uint32_t flipped, size_t *out_flexible_count)
+                                struct goal goal, struct forms *forms)
 {
-    struct region region = {planner, .conditions = {conditions.items, conditions.count}, .flipped = flipped};
+    struct region region = {planner, .conditions = {conditions.items, conditions.count}, .forms = forms};
+    *forms = (struct forms){forms->flipped, forms->decorrelates};
     gather(&region, logical, true);
     distribute_conditions(&region);
+    planner->has_joins |= region.member_count > 1 || region.existence_count != 0 || forms->aggregate_count != 0 ||
+                          region.members[0].side.logical->kind == PLAN_JOIN;
     narrow_subqueries(&region);
-    *out_flexible_count = region.flexible_count;
     if (planner->builder->failed) return plan_one_row(planner->builder);
     struct plan *joined = join_members(&region, goal), *plan = apply_existences(&region, joined);
     if (joined->skipped != 0 && plan->rows < joined->rows / 2 && may_plan_again(planner)) {
@@ -485,17 +523,36 @@ static struct plan *plan_region(struct planner *planner, const struct plan *logi
     return apply_conditions(planner, plan, region.last);
 }
 
+/* What the correlated aggregates cost if each runs for every row that asks; 0 if those are few. A plan's cost leaves them out. */
+static double cost_of_runs(struct planner *planner, const struct plan *plan, const struct forms *forms)
+{
+    double runs = plan->rows * RUNS_FOR_A_ROW, cost = 0;
+    if (runs < RUNS_WORTH_KEEPING || plan->skipped != 0 || plan->outer.count != 0) return 0;
+    bool no_kept_rows = planner->no_kept_rows;
+    planner->no_kept_rows = true;
+    for (size_t i = 0; i < forms->aggregate_count && may_plan_again(planner); i++)
+        cost += COST_RUN + optimize(planner, forms->aggregates[i]->plan, (struct expr_list){0}, (struct goal){0})->cost;
+    planner->no_kept_rows = no_kept_rows;
+    return runs * cost;
+}
+
 struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                   struct goal goal)
 {
-    size_t flexible_count;
-    uint32_t flipped = 0;
-    struct plan *best = plan_region(planner, logical, conditions, goal, flipped, &flexible_count);
-    for (size_t i = 0; i < flexible_count && best->cost > COST_WORTH_FLIPPING && may_plan_again(planner); i++) {
-        struct plan *other = plan_region(planner, logical, conditions, goal, flipped | 1u << i, &flexible_count);
+    struct forms forms = {0};
+    struct plan *best = plan_region(planner, logical, conditions, goal, &forms);
+    double hidden_cost = cost_of_runs(planner, best, &forms);
+    if (hidden_cost != 0) {
+        struct plan *joined = plan_region(planner, logical, conditions, goal, &(struct forms){.decorrelates = true});
+        forms.decorrelates = joined->cost < best->cost + hidden_cost;
+        if (forms.decorrelates) best = joined;
+    }
+    for (size_t i = 0; i < forms.flexible_count && best->cost > COST_WORTH_FLIPPING && may_plan_again(planner); i++) {
+        struct forms flipped = {forms.flipped | 1u << i, forms.decorrelates};
+        struct plan *other = plan_region(planner, logical, conditions, goal, &flipped);
         if (other->cost >= best->cost / 2) continue;
         best = other;
-        flipped |= 1u << i;
+        forms = flipped;
     }
     return best;
 }

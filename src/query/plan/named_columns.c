@@ -46,7 +46,7 @@ static void search_query(struct search *search, const struct plan *plan, struct 
     for (size_t i = 0; i < plan->input_count; i++) search_query(search, plan->inputs[i], (struct column_list){0});
 }
 
-bool index_may_cover(struct planner *planner, const struct plan *scan, const struct index *index)
+struct column_set statement_columns(struct planner *planner)
 {
     struct arena *arena = planner->builder->arena;
     if (planner->named == NULL) {
@@ -55,8 +55,14 @@ bool index_may_cover(struct planner *planner, const struct plan *scan, const str
         struct column_set named = column_set_of(arena, search.named);
         planner->named = arena_copy(arena, &named, sizeof named);
     }
+    return *planner->named;
+}
+
+bool index_may_cover(struct planner *planner, const struct plan *scan, const struct index *index)
+{
+    struct column_set named = statement_columns(planner);
     const struct relation *table = scan->scan->relation;
-    bool *wanted = ARENA_ARRAY(arena, bool, table->column_count);
-    for (size_t c = 0; c < table->column_count; c++) wanted[c] = column_set_has(*planner->named, scan->produces.ids[c]);
+    bool *wanted = ARENA_ARRAY(planner->builder->arena, bool, table->column_count);
+    for (size_t c = 0; c < table->column_count; c++) wanted[c] = column_set_has(named, scan->produces.ids[c]);
     return index_covers(table, index, wanted);
 }

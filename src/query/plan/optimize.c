@@ -176,9 +176,8 @@ static struct expr *substitute_column(void *context, struct expr *expr)
     return value;
 }
 
-/* NULL if it must stay above. */
-static struct expr *substitute(struct builder *builder, struct expr *expr, struct column_list columns,
-                               struct expr *const *values)
+struct expr *substitute_columns(struct builder *builder, struct expr *expr, struct column_list columns,
+                                struct expr *const *values)
 {
     struct substitution substitution = {columns, values};
     struct expr *result = expr_rewrite(builder, expr, substitute_column, &substitution);
@@ -202,7 +201,7 @@ static struct plan *optimize_map(struct planner *planner, const struct plan *log
     struct builder *builder = planner->builder;
     struct expr_list below = {0}, above = {0};
     for (size_t i = 0; i < conditions.count; i++) {
-        struct expr *moved = substitute(builder, conditions.items[i], logical->produces, logical->exprs.items);
+        struct expr *moved = substitute_columns(builder, conditions.items[i], logical->produces, logical->exprs.items);
         if (moved == NULL) expr_list_add(builder, &above, conditions.items[i]);
         else split_condition(builder, moved, &below);
     }
@@ -210,8 +209,8 @@ static struct plan *optimize_map(struct planner *planner, const struct plan *log
     wish.order.items = ARENA_ARRAY(builder->arena, struct sort_key, goal.order.count);
     for (size_t i = 0; i < MIN(wish.order.count, goal.order.count); i++) {
         wish.order.items[i] = goal.order.items[i];
-        wish.order.items[i].column = substitute(builder, goal.order.items[i].column, logical->produces,
-                                                logical->exprs.items);
+        wish.order.items[i].column = substitute_columns(builder, goal.order.items[i].column, logical->produces,
+                                                        logical->exprs.items);
         if (wish.order.items[i].column == NULL) wish = goal_prefix(wish, i);
     }
     struct plan *plan = with_input(planner, logical, optimize(planner, logical->inputs[0], below, wish));
@@ -297,8 +296,8 @@ static struct plan *optimize_set_operation(struct planner *planner, const struct
     for (size_t i = 0; i < logical->input_count; i++)
         for (size_t c = 0; c < moving.count; c++)
             expr_list_add(builder, &below[i],
-                          substitute(builder, moving.items[c], logical->produces,
-                                     logical->exprs.items + i * logical->produces.count));
+                          substitute_columns(builder, moving.items[c], logical->produces,
+                                             logical->exprs.items + i * logical->produces.count));
     goal = logical->kind == PLAN_APPEND ? goal_before(planner, goal, above, logical->outputs) : no_goal;
     struct plan *merged = merge_inputs(planner, logical, below, goal);
     if (merged != NULL) return merged;
@@ -369,6 +368,7 @@ struct plan *optimize(struct planner *planner, const struct plan *logical, struc
         plan = optimize_leaf(planner, logical);
         break;
     case PLAN_SOURCE:
+        estimate_note_source(planner, logical);
         plan = optimize_leaf(planner, logical);
         source_conditions_append(builder, plan, &conditions);
         break;

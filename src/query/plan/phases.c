@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/plan/planner_internal.h"
 
-#define KEPT_ROWS_WORTH_GROUPING 1000
+#define KEPT_ROWS_WORTH_GROUPING   1000
+#define JOINED_ROWS_WORTH_GROUPING 20000
+#define GROUP_ROWS_MIN             8 /* each worker makes its own groups */
 
 bool phases_can_split(const struct plan *plan)
 {
@@ -79,4 +81,56 @@ struct plan *phases_group_kept_rows(struct planner *planner, struct plan *aggreg
                                   plan_make(builder, partial, kept, NULL));
     join->rows = 1;
     return plan_make(builder, final, join, NULL);
+}
+
+/* The aggregate with a first phase below this side of its join; NULL if that is wrong, or does not pay. */
+static struct plan *group_side(struct planner *planner, const struct plan *aggregate, size_t side)
+{
+    struct builder *builder = planner->builder;
+    struct plan *join = aggregate->inputs[0], *rows = join->inputs[side], *partial, *final;
+    bool may_be_missing = join->join != JOIN_INNER;
+    if (rows->rows < JOINED_ROWS_WORTH_GROUPING || join->rows < rows->rows / 2 ||
+        (may_be_missing && side != (join->join == JOIN_LEFT)) || !takes_plain_columns(aggregate, rows->outputs))
+        return NULL;
+    for (size_t c = 0; c < aggregate->call_count && may_be_missing;
+         c++) /* it must ignore the row that stands for none */
+        if (aggregate->calls[c].args.count == 0 ||
+            (aggregate->calls[c].resolved.function->flags & FUNCTION_TAKES_NULL) != 0)
+            return NULL;
+    struct column_list columns = {0};
+    double groups = 1;
+    for (size_t i = side; i < join->exprs.count; i += 2) {
+        struct expr *key = expr_strip_casts(join->exprs.items[i]);
+        if (key->kind != EXPR_COLUMN || column_list_find(columns, key->number) >= 0 ||
+            key_source_rows(planner, key, 0) == 0)
+            return NULL;
+        column_list_add(builder->arena, &columns, key->number);
+        groups *= estimate_distinct(planner, key, rows->rows);
+    }
+    if (groups * GROUP_ROWS_MIN > rows->rows ||
+        column_set_overlaps(key_columns(builder, aggregate->keys, aggregate->keys.count), rows->outputs))
+        return NULL;
+    phases_split(builder, aggregate, plan_unique(builder, rows, columns)->keys, &partial, &final);
+    for (size_t c = 0; c < final->call_count && may_be_missing; c++)
+        final->calls[c].filter = expr_test(builder, EXPR_NOT,
+                                           expr_test(builder, EXPR_IS_NULL, partial->keys.items[0].column));
+    partial->rows = groups;
+    partial->cost = rows->cost + rows->rows * COST_KEPT_ROW;
+    join = plan_copy(builder, join);
+    join->inputs[side] = plan_make(builder, partial, rows, NULL);
+    join->rows = estimate_clamp(MAX(join->rows * groups / rows->rows, may_be_missing ? join->inputs[!side]->rows : 0));
+    plan_derive(builder, join);
+    return plan_make(builder, final, join, NULL);
+}
+
+struct plan *phases_group_before_join(struct planner *planner, struct plan *aggregate)
+{
+    const struct plan *join = aggregate->inputs[0];
+    if (aggregate->kind != PLAN_AGGREGATE || aggregate->keys.count == 0 || !phases_can_split(aggregate) ||
+        aggregate->outer.count != 0 || aggregate->is_volatile || join->kind != PLAN_JOIN || join->method != JOIN_HASH ||
+        join->filter != NULL || join->exprs.count == 0 ||
+        (join->join != JOIN_INNER && join->join != JOIN_LEFT && join->join != JOIN_RIGHT))
+        return aggregate;
+    struct plan *grouped = group_side(planner, aggregate, join->inputs[1]->rows > join->inputs[0]->rows);
+    return grouped != NULL ? grouped : aggregate;
 }

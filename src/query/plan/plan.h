@@ -177,13 +177,18 @@ static inline bool scan_is_cached(const struct scan *scan)
     return scan->caching != NOT_CACHED && !scan->will_lock && !scan->wanted[scan->relation->column_count];
 }
 
-/* See exec/split_source.h. */
+/* The statistics of one column of a PLAN_SOURCE that has no conditions yet. The distribution lies in the arena. */
+typedef bool source_sample_fn(struct sql_txn *txn, const struct plan *plan, size_t column, uint32_t type,
+                              struct arena *arena, struct column_statistics *out, struct sql_error *err);
+
+/* See split_source.h. */
 struct source_scan {
     const struct split_source *class;
     struct bytes description;
     const char *title; /* for EXPLAIN */
     double rows;       /* estimated */
     const bool *wanted;
+    source_sample_fn *sample; /* or NULL */
 };
 
 /* A table whose rows an operator locks or changes. */

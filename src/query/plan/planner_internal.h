@@ -24,11 +24,20 @@ struct known_table {
     struct table_statistics statistics;
 };
 
+/* Its statistics are fetched a column at a time. */
+struct known_source {
+    const struct plan *logical;
+    struct column_statistics *columns; /* `distinct` is 0 before a column is sampled, and -1 if that has failed */
+};
+
 struct planner {
     struct builder *builder;
     const struct query_settings *settings;
     struct known_table *tables;
     size_t table_count;
+    struct known_source *sources;
+    size_t source_count, sampled_columns;
+    bool has_joins;               /* only then are sources worth a sample */
     const struct plan *statement; /* the whole logical plan */
     struct column_list results;
     const struct column_set *named; /* the columns that it names; NULL until they are needed */
@@ -39,6 +48,13 @@ struct planner {
     bool guessed;      /* an estimate depends on a parameter's value */
     bool wants_values; /* and so may the choice of an index */
 };
+
+/* Memory that was taken for an estimate may be released only if this number has not changed meanwhile. */
+static inline size_t planner_remembered(const struct planner *planner)
+{
+    return planner->table_count + planner->source_count + planner->sampled_columns + planner->laterals +
+           (planner->named != NULL);
+}
 
 /* What a parent would like of its input. */
 struct goal {
@@ -58,6 +74,9 @@ struct plan *with_input(struct planner *planner, const struct plan *logical, str
 struct plan *optimize_through(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
                               struct column_set passing, struct goal goal);
 struct column_set key_columns(struct builder *builder, struct sort_keys keys, size_t count);
+/* Puts the values in place of the columns. NULL if one must not be computed twice, or the result is too large. */
+struct expr *substitute_columns(struct builder *builder, struct expr *expr, struct column_list columns,
+                                struct expr *const *values);
 /* Ask before planning a subtree in a further way: nested subtrees would otherwise take exponential time. */
 bool may_plan_again(struct planner *planner);
 
@@ -85,6 +104,8 @@ struct plan *merge_inputs(struct planner *planner, const struct plan *logical, c
 void split_condition(struct builder *builder, struct expr *condition, struct expr_list *out);
 /* The lists of values that split_condition has put beside this condition because it implies them. */
 struct expr_list implied_lists(struct builder *builder, const struct expr *either);
+/* What an OR says about these columns alone, by the parts of its arms that can't fail; or NULL. */
+struct expr *implied_alternatives(struct builder *builder, const struct expr *either, struct column_set columns);
 struct expr *join_conditions(struct builder *builder, struct expr_list conditions); /* NULL if there is none */
 /* Whether some condition is false or NULL whenever all these columns are NULL. */
 bool rejects_nulls(struct builder *builder, struct expr_list conditions, struct column_set columns);
@@ -94,6 +115,8 @@ void propagate_equalities(struct builder *builder, struct expr_list *conditions,
 
 /* ---- estimate.c ---- */
 
+void estimate_note_source(struct planner *planner, const struct plan *logical); /* before its columns are asked about */
+bool estimate_is_sampled(struct planner *planner, const struct expr *column);   /* of a source */
 double estimate_table_rows(struct planner *planner, const struct relation *relation);
 double estimate_distinct(struct planner *planner, struct expr *expr, double rows); /* among so many rows */
 /* The fraction of rows that pass. Columns that are not `own` count as constants. */
@@ -116,6 +139,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
 
 /* ---- named_columns.c ---- */
 
+struct column_set statement_columns(struct planner *planner); /* those that it names anywhere */
 /* Whether the index probably holds all columns that the statement needs of this scan. Only costs rely on it. */
 bool index_may_cover(struct planner *planner, const struct plan *scan, const struct index *index);
 
@@ -155,6 +179,11 @@ struct join_choice choose_join(struct planner *planner, enum join_kind kind, dou
 struct join_choice choose_join_after(struct planner *planner, enum join_kind kind, const struct plan *left,
                                      struct column_set left_columns, struct join_side *right,
                                      struct expr_list conditions);
+/* The fraction of all pairs that satisfy the conditions. */
+double join_selectivity(struct planner *planner, double left_rows, struct column_set left_columns,
+                        const struct join_side *right, struct expr_list conditions);
+/* The rows of the table or source that a key comes from; `otherwise` if it is computed. */
+double key_source_rows(struct planner *planner, struct expr *key, double otherwise);
 /* With `keep_order` the rows come in the order of the left side. */
 struct plan *make_join(struct planner *planner, enum join_kind kind, struct plan *left, struct join_choice choice,
                        bool keep_order);
@@ -190,10 +219,14 @@ void phases_split(struct builder *builder, const struct plan *plan, struct sort_
 /* If a correlated aggregate probes rows that it keeps, it keeps a state for each key instead. Else it is returned as it is. */
 struct plan *phases_group_kept_rows(struct planner *planner, struct plan *aggregate);
 
-/* ---- shippable.c, distribute.c ---- */
+/* If an aggregate takes many rows from one side of a join, that side is grouped by its keys before the join. */
+struct plan *phases_group_before_join(struct planner *planner, struct plan *aggregate);
+
+/* ---- shippable.c, local_conditions.c, distribute.c ---- */
 
 bool expr_is_shippable(struct builder *builder, const struct expr *expr);
 bool operator_is_shippable(struct builder *builder, struct plan *plan); /* by itself, without its inputs */
+struct plan *postpone_local_conditions(struct planner *planner, struct plan *physical);
 /* Adds exchanges. It may add columns. */
 struct plan *plan_distribute(struct planner *planner, struct plan *physical);
 
@@ -202,6 +235,11 @@ struct plan *plan_distribute(struct planner *planner, struct plan *physical);
 /* For a filter or an inner join, with all such operators directly below it. */
 struct plan *optimize_inner_joins(struct planner *planner, const struct plan *logical, struct expr_list conditions,
                                   struct goal goal);
+
+/* ---- join_search.c ---- */
+
+/* The inner join of the sides, to which it may add conditions. NULL if they are too many, or the links don't connect them. */
+struct plan *search_joins(struct planner *planner, struct join_side *sides, size_t side_count, struct expr_list links);
 
 /* ---- barrier.c ---- */
 

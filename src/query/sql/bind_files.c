@@ -1,6 +1,7 @@
 /* bind_files.c - the functions in FROM that read files and lake tables.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/files/file_scan.h"
+#include "query/files/source_sample.h"
 #include "query/lake/lake.h"
 #include "query/sql/binder_internal.h"
 
@@ -94,6 +95,7 @@ static bool describe_files(struct binder *binder, struct file_scan *scan, struct
     if (!file_scan_infer(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
     out->class = scan->cache ? &cached_file_source : &file_source;
     out->description = file_scan_encode(scan, binder->arena);
+    if (scan->on_error == ON_ERROR_FAIL) out->sample = source_sample; /* a reader warns of the records that it skips */
     return true;
 }
 
@@ -103,6 +105,7 @@ static bool describe_lake(struct binder *binder, struct lake_scan *scan, struct 
     if (shown->declared) return sql_unsupported(binder->builder->error, "a list of columns for a lake table");
     if (!lake_scan_prepare(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
     out->class = &lake_source;
+    out->sample = source_sample;
     out->description = lake_scan_encode(scan, binder->arena);
     shown->columns = ARENA_ARRAY(binder->arena, struct file_column, scan->schema.shown_count + 1);
     for (size_t i = 0; i < scan->schema.shown_count; i++) {
