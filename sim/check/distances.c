@@ -14,7 +14,7 @@
 enum { NODES = 9, REPEATS = 4, RESUME_MS_MAX = 5000 };
 enum { LOCAL_MS_MAX = 14 }; /* less than one way to the nearest region */
 enum model { KEY_VALUE, SQL, MODELS };
-#define MODELS_CHECKED 1u
+#define MODELS_CHECKED 2u
 enum setting { ZONE_IN_EU, REGION_IN_EU, ZONE_IN_US, SETTINGS };
 
 static const struct {

@@ -28,6 +28,7 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "model/txn/txn_sorted.h"
+#include "table/global.h"
 
 #define PIECE_BYTES    (512u << 10)
 #define PIECES_AT_ONCE 8u
@@ -492,7 +493,15 @@ static enum status add_other_locks(struct commit *c, struct error *err)
     return st;
 }
 
-/* The decider checks the guards of its own table. Those of other tables are validated like any key that was read. */
+static bool visits_table(const struct commit *c, uint32_t table)
+{
+    for (size_t i = 0; i < participant_count(c); i++)
+        if (participant(c, i)->table.id == table) return true;
+    return false;
+}
+
+/* The decider checks the guards of its own table. Those of other tables are validated like any key that was read. Not so those of
+ * a global table that was only read: its reads have checked them, and its leader may be far away. */
 static enum status add_foreign_guards(struct commit *c, struct error *err)
 {
     struct txn *t = c->txn;
@@ -502,6 +511,7 @@ static enum status add_foreign_guards(struct commit *c, struct error *err)
         if (guard->table == participant(c, c->decider)->table.id) continue;
         enum status st = txn_table(t, guard->table, &table, err);
         if (st != ST_OK) return st;
+        if (table.global && !visits_table(c, table.id)) continue;
         add_item(c, table, (struct txn_item){ITEM_VERSION, buf_view(&guard->key), .number = guard->version});
     }
     return ST_OK;
@@ -602,6 +612,23 @@ static enum status prepare_guarded_ranges(struct commit *c, struct error *err)
     return st == ST_OK ? guarded_await_records(c->session, &c->above, err) : st;
 }
 
+static bool must_outwait_leases(const struct commit *c)
+{
+    for (size_t i = 0; i < participant_count(c); i++)
+        if (participant(c, i)->table.global && participant(c, i)->writes) return true;
+    return c->txn->outwaits_leases;
+}
+
+/* See table/global.h. All pieces are prepared, the decider's too. */
+static enum status outwait_leases(struct commit *c, struct error *err)
+{
+    ASSERT(c->buffered == 0);
+    if (MUTATION("global_write_does_not_wait")) return ST_OK;
+    enum status st = data_sleep(c->session, GLOBAL_WAIT_MS * NS_PER_MS, err);
+    if (st == ST_OK && !MUTATION("global_commit_stamped_early")) c->above += hlc_from_ms(GLOBAL_WAIT_MS);
+    return st;
+}
+
 static enum status make_attempt(struct commit *c, struct error *err)
 {
     c->large = c->large || c->txn->guards_ranges;
@@ -616,14 +643,19 @@ static enum status make_attempt(struct commit *c, struct error *err)
     if (st != ST_OK || c->decider == NONE) return st; /* all that it wrote was rolled back */
     st = add_foreign_guards(c, err);
     c->deciding = true;
-    while (st == ST_OK && c->commit_ts == 0) {
+    for (bool waits = must_outwait_leases(c); st == ST_OK && c->commit_ts == 0;) {
         for (size_t i = 0; i < participant_count(c); i++) {
             const struct participant *p = participant(c, i);
             if (p->unannounced && p->prepared && p->piece.n == 0)
                 buf_put(&c->pieces, &(struct piece){.participant = i}, sizeof(struct piece));
-            if (i != c->decider) close_piece(c, i);
+            if (i != c->decider || waits) close_piece(c, i);
         }
-        st = c->pieces.n != 0 ? prepare_pieces(c, BUF_COUNT(c->pieces, struct piece), err) : decide(c, err);
+        if (c->pieces.n != 0) {
+            st = prepare_pieces(c, BUF_COUNT(c->pieces, struct piece), err);
+            continue;
+        }
+        st = waits ? outwait_leases(c, err) : decide(c, err);
+        waits = false;
     }
     return st;
 }

@@ -66,6 +66,7 @@ struct table_ref {
     uint32_t id, rows;
     struct partitioner by;
     bool internal;
+    bool global; /* see table/global.h. A table is made so, and stays so */
 };
 
 /* A partition whose leader may hold locks or a record of the transaction. */
@@ -104,6 +105,9 @@ struct txn {
     struct buf pinned_ranges;       /* and ranges of other tables: table u32, lo lp, hi lp */
     bool names_its_reads;           /* the statement has called txn_will_read */
     struct snapshot_doubts *doubts; /* NULL: its snapshots vouch for everything */
+    struct buf expected;            /* txn_expect_read: table u32, lo lp, hi lp */
+    bool may_repeat;                /* txn_expect_repeat */
+    bool outwaits_leases;           /* txn_outwait_leases */
 
     struct write_set *writes; /* NULL: empty */
     uint64_t sequence;

@@ -9,6 +9,8 @@
 #include "base/mutation.h"
 #include "data/advisory.h"
 #include "data/data_internal.h"
+#include "data/regional_internal.h"
+#include "table/global.h"
 
 #define KEYS_PER_CALL 1024u /* a batch of the SQL executor */
 #define CALLS_AT_ONCE 64u
@@ -131,6 +133,8 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
     c->request.consistency.after = MAX(MAX(f->read_ts, f->above), f->loose ? s->token : 0);
     if (f->loose) c->request.consistency.level = s->level;
+    else if (f->table->global && f->lock == LOCK_NONE && txn_reads_nearby(t, f->table))
+        c->request.consistency.level = LEVEL_OF_GLOBAL_READ;
     if (f->lock != LOCK_NONE) {
         heartbeat_add_site(t, f->table, &at);
         txn_waiter_put(&t->waiter, body);

@@ -11,6 +11,8 @@
 #include "base/mutation.h"
 #include "data/cursors.h"
 #include "data/data_internal.h"
+#include "data/regional_internal.h"
+#include "table/global.h"
 
 #define FIRST_PAGE_ROWS   256u
 #define SKIPPED_PAGE_ROWS 64u /* at least, after data_cursor_skip */
@@ -250,6 +252,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     if (loose) call.request.consistency.level = s->level;
     if (read_ts != 0 && c->flags & DATA_NEARBY && !(flags & TXN_FLAG_UNCERTAIN))
         call.request.consistency.level.kind = LEVEL_SESSION;
+    if (!loose && txn_reads_nearby(c->txn, &c->table)) call.request.consistency.level = LEVEL_OF_GLOBAL_READ;
     buf_put_varint(&call.request.body, read_ts);
     buf_put_varint(&call.request.body, c->page_rows);
     buf_put_lp(&call.request.body, buf_view(&c->lo));

@@ -2,13 +2,14 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A snapshot must hold every commit that was acknowledged before it was asked for. Above READ COMMITTED it must also hold none
- * that begins after it was taken, so leaders are raised to it. There are three ways to such a time:
+ * that begins after it was taken, so leaders are raised to it. There are four ways to such a time:
  *
  * 1. A round to all nodes (rounds.c). It is enough if the nodes that answer include a member of every majority.
  * 2. If they do not, the partitions of the tables that may have a majority are asked too. What that leaves out is a gap. A read
  *    in a gap fails with ST_CONFLICT rather than pass over a newer version, which may have been acknowledged in time.
  * 3. Every partition of the tables is asked, and must answer. That serves below cluster version 3, for users' tables, which keep
  *    no history, and at READ COMMITTED for a table of one partition, where it is cheapest.
+ * 4. Only the partitions are asked that a READ COMMITTED statement expects to read, if they have homes (regional.c).
  *
  * The commit of a transaction in several partitions has its decider's timestamp, and the others learn that only after the
  * client has. So a partition that answers is still a gap if it has a prepared record whose decider did not answer.
@@ -29,6 +30,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/regional_internal.h"
 #include "data/rounds.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_directory.h"
@@ -37,18 +39,13 @@
 #define FUTURE_MS 1000u          /* how far as_of may be ahead of this node's clock */
 #define SURVEY_NS (2 * NS_PER_S) /* for a partition's answer in the second way: enough for an election */
 
-struct stretch {
-    uint32_t table;
-    struct point lo, hi;
-};
-
 /* What a snapshot does not vouch for. The transaction keeps it, as its cursors outlive their statement. */
 struct snapshot_doubts {
     struct snapshot_doubts *earlier;
     hlc_t snapshot;
     bool surveyed;       /* it was taken in the second way: other tables than these are gaps as a whole */
     struct buf tables;   /* uint32_t */
-    struct buf gaps;     /* struct stretch */
+    struct buf gaps;     /* struct stretch_of_table */
     struct buf unraised; /* uint64_t: nodes that may have been leading, and did not confirm that they stamp above it */
 };
 
@@ -85,8 +82,8 @@ static bool has_gap(const struct snapshot_doubts *doubts, uint32_t table, const 
     bool listed = false;
     for (size_t i = 0; i < BUF_COUNT(doubts->tables, uint32_t); i++)
         listed = listed || BUF_ITEMS(doubts->tables, uint32_t)[i] == table;
-    for (size_t i = 0; i < BUF_COUNT(doubts->gaps, struct stretch); i++) {
-        const struct stretch *gap = &BUF_ITEMS(doubts->gaps, struct stretch)[i];
+    for (size_t i = 0; i < BUF_COUNT(doubts->gaps, struct stretch_of_table); i++) {
+        const struct stretch_of_table *gap = &BUF_ITEMS(doubts->gaps, struct stretch_of_table)[i];
         if (gap->table == table && point_compare(&gap->lo, end) < (with_end ? 1 : 0) &&
             point_compare(first, &gap->hi) < 0)
             return true;
@@ -120,7 +117,7 @@ enum status snapshot_check_answer(const struct txn *t, const struct call *c, str
 /* ---- asking the partitions that can answer ---- */
 
 struct prepared {
-    struct stretch in;
+    struct stretch_of_table in;
     struct txn_address decider;
 };
 
@@ -138,7 +135,7 @@ static bool lacks_majority(const struct gate_partition *p, const struct buf *mis
     return 2 * count >= p->replica_count;
 }
 
-static void note_prepared(struct survey *survey, struct stretch in, struct bytes records)
+static void note_prepared(struct survey *survey, struct stretch_of_table in, struct bytes records)
 {
     struct txn_record record;
     for (struct reader all = reader_of(records); txn_record_get(&all, &record);) {
@@ -157,8 +154,8 @@ static enum status survey_stretches(struct survey *survey, uint16_t opcode, stru
     enum status st = ST_OK;
     *stretches = (struct buf){0};
     while (left.n != 0 && (st = session_check(s, err)) == ST_OK) {
-        struct stretch *asked = BUF_ITEMS(left, struct stretch);
-        size_t count = BUF_COUNT(left, struct stretch), kept = 0;
+        struct stretch_of_table *asked = BUF_ITEMS(left, struct stretch_of_table);
+        size_t count = BUF_COUNT(left, struct stretch_of_table), kept = 0;
         struct call *calls = mem_alloc(count * sizeof *calls);
         for (size_t i = 0; i < count; i++) {
             struct table_ref table;
@@ -171,11 +168,11 @@ static enum status survey_stretches(struct survey *survey, uint16_t opcode, stru
         calls_run(s->data, calls, count);
         for (size_t i = 0; i < count; i++) {
             const struct call *c = &calls[i];
-            struct stretch part = asked[i];
+            struct stretch_of_table part = asked[i];
             bool answered = c->status == ST_OK && c->answer.verdict == VERDICT_OK &&
                             point_compare(&c->request.seen_hi, &part.lo) > 0;
             if (answered && point_compare(&c->request.seen_hi, &part.hi) < 0) { /* it has been split */
-                asked[kept++] = (struct stretch){part.table, c->request.seen_hi, part.hi};
+                asked[kept++] = (struct stretch_of_table){part.table, c->request.seen_hi, part.hi};
                 part.hi = c->request.seen_hi;
             }
             buf_put(answered ? stretches : &survey->doubts->gaps, &part, sizeof part);
@@ -202,8 +199,8 @@ static enum status survey_tables(struct survey *survey, const uint32_t *tables, 
         gate_map(survey->session->data->gate, tables[i], &map);
         if (map.partition_count != 0) buf_put(&doubts->tables, &tables[i], sizeof tables[i]);
         for (const struct gate_partition *p = map.partitions; p < map.partitions + map.partition_count; p++)
-            buf_put(lacks_majority(p, missed) ? &doubts->gaps : &stretches, &(struct stretch){tables[i], p->lo, p->hi},
-                    sizeof(struct stretch));
+            buf_put(lacks_majority(p, missed) ? &doubts->gaps : &stretches,
+                    &(struct stretch_of_table){tables[i], p->lo, p->hi}, sizeof(struct stretch_of_table));
     }
     enum status st = survey_stretches(survey, TXN_OP_RECORDS, &stretches, err);
     if (st == ST_OK) st = survey_stretches(survey, TXN_OP_TIME, &stretches, err);
@@ -249,6 +246,28 @@ static enum status raise_nodes(struct data_session *s, const uint32_t *tables, s
     return st;
 }
 
+/* Takes over the doubts of a new snapshot, and forgets those that no cursor needs. */
+static void keep_doubts(struct txn *t, struct snapshot_doubts *doubts, bool taken)
+{
+    snapshot_forget_doubts(
+        t, MIN(cursors_oldest_snapshot(t), t->suspended_snapshot != 0 ? t->suspended_snapshot : UINT64_MAX));
+    doubts->earlier = t->doubts;
+    if (taken && (doubts->surveyed || doubts->unraised.n != 0)) t->doubts = mem_copy(doubts, sizeof *doubts);
+    else doubts_deinit(doubts);
+}
+
+static enum status ask_expected(struct data_session *s, hlc_t *out, struct error *err)
+{
+    struct regional_snapshot found;
+    enum status st = regional_snapshot(s, &found, err);
+    *out = found.time;
+    keep_doubts(
+        s->txn,
+        &(struct snapshot_doubts){.snapshot = found.time, .surveyed = true, .tables = found.tables, .gaps = found.gaps},
+        st == ST_OK);
+    return st;
+}
+
 static enum status ask_nodes(struct data_session *s, const uint32_t *tables, size_t count, hlc_t *out,
                              struct error *err)
 {
@@ -262,11 +281,7 @@ static enum status ask_nodes(struct data_session *s, const uint32_t *tables, siz
     *out = doubts.snapshot = MAX(round.time, survey.time);
     if (st == ST_OK && raises) st = raise_nodes(s, tables, count, &doubts, err);
     buf_deinit(&round.missed);
-    snapshot_forget_doubts(
-        t, MIN(cursors_oldest_snapshot(t), t->suspended_snapshot != 0 ? t->suspended_snapshot : UINT64_MAX));
-    doubts.earlier = t->doubts;
-    if (st == ST_OK && (doubts.surveyed || doubts.unraised.n != 0)) t->doubts = mem_copy(&doubts, sizeof doubts);
-    else doubts_deinit(&doubts);
+    keep_doubts(t, &doubts, st == ST_OK);
     return st;
 }
 
@@ -364,7 +379,9 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
         hlc_t time;
         by_nodes = by_nodes &&
                    !(t->options.isolation == TXN_READ_COMMITTED && is_one_partition(s->data, tables, count));
-        enum status st = (by_nodes ? ask_nodes : ask_partitions)(s, tables, count, &time, err);
+        enum status st = regional_may_snapshot(s, tables, count)
+                             ? ask_expected(s, &time, err)
+                             : (by_nodes ? ask_nodes : ask_partitions)(s, tables, count, &time, err);
         if (st != ST_OK) return st;
         t->snapshot = time;
         data_see(s, time);

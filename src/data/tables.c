@@ -34,6 +34,7 @@ enum status table_ref_of(struct data *d, uint32_t table, struct table_ref *out, 
         return error_set(err, ST_UNSUPPORTED, "table '%s' %s, so it cannot take part in a transaction", t->is.name,
                          kind);
     *out = (struct table_ref){.id = t->id, .rows = t->rows, .by = t->is.by, .internal = definition_is_internal(&t->is)};
+    out->global = out->internal && t->is.home.read_replicas == READ_REPLICAS_GLOBAL;
     return ST_OK;
 }
 

@@ -74,7 +74,8 @@ void txn_statement(struct data_session *s)
     struct txn *t = s->txn;
     if (t == NULL || t->options.isolation != TXN_READ_COMMITTED) return;
     t->snapshot = t->options.as_of;
-    t->names_its_reads = false;
+    t->names_its_reads = t->may_repeat = false;
+    buf_clear(&t->expected);
 }
 
 hlc_t txn_snapshot_time(const struct data_session *s) { return s->txn != NULL ? s->txn->snapshot : 0; }
@@ -371,6 +372,7 @@ void txn_end(struct data_session *s)
     remote_views_free(t->views);
     buf_deinit(&t->tables);
     buf_deinit(&t->pinning);
+    buf_deinit(&t->expected);
     buf_deinit(&t->pinned_ranges);
     snapshot_forget_doubts(t, UINT64_MAX);
     buf_deinit(&t->ranges);

@@ -4,10 +4,12 @@
 #include "cluster/control/move.h"
 #include "data/transfer.h"
 #include "model/catalog/catalog_hold.h"
+#include "model/catalog/catalog_home.h"
 #include "node/node_internal.h"
 #include "replica/repair/in_sync.h"
 #include "replica/repair/loss.h"
 #include "replica/repair/takeover.h"
+#include "replica/serve/proofs.h"
 
 #define STEER_MAX    1024u /* partitions of shard.steer looked at in a tick */
 #define TRANSFER_MAX 128u  /* … and of shard.transfer */
@@ -114,6 +116,20 @@ static bool opens(const struct shard *s)
     return false;
 }
 
+/* A follower that may be in another region than its leader has a proof at hand. */
+static enum proof_upkeep proof_upkeep_of(const struct shard *s, const struct catalog_table *t)
+{
+    const struct catalog_node *self = catalog_node(s->catalog, gate_self(s->gate));
+    if (t->is.home.read_replicas == READ_REPLICAS_GLOBAL) return PROOF_FOR_GLOBAL;
+    if (self == NULL || self->site.region[0] == 0 || definition_replication(&t->is) != REPLICATION_RAFT ||
+        gate_cluster_version(s->gate) < CLUSTER_VERSION_3)
+        return PROOF_ON_DEMAND;
+    struct catalog_regions regions;
+    struct home home = catalog_table_home(s->catalog, t);
+    catalog_regions(s->catalog, 0, &regions);
+    return regions.count > 1 && strcmp(home.region, self->site.region) != 0 ? PROOF_FOR_BOUNDED : PROOF_ON_DEMAND;
+}
+
 static enum reconciled steer(struct shard *s, uint64_t partition_id)
 {
     struct raft_config wanted;
@@ -127,6 +143,7 @@ static enum reconciled steer(struct shard *s, uint64_t partition_id)
     const struct catalog_table *t = catalog_table_of_rows(s->catalog, p.table);
     if (t != NULL) replica_want_retention(r, data_wanted_retention_ms(s->catalog, t));
     if (t != NULL) replica_want_hold(r, (uint8_t)catalog_held(s->catalog, t).need);
+    if (t != NULL) replica_want_proof(r, proof_upkeep_of(s, t));
     if (!replica_leads(r)) return RECONCILED_ALL;
     if (registers_term(s, r)) return RECONCILED_NOT_YET;
     catalog_wanted(&p, &wanted);

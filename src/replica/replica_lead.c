@@ -15,11 +15,13 @@
 #include "replica/txn/node_time.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
+#include "table/global.h"
 
 #define EVALUATE_TRIES_MAX 64
 #define READ_FETCHES       4 /* of single rows for one read; then a worker reads all that it needs */
 
 #define BLOCKED_NS         (250 * NS_PER_MS) /* a read waits this long for an intent; then the router asks again */
+#define NEAR_BLOCKED_NS    (120 * NS_PER_MS) /* the same at a follower, which the router has less patience with */
 
 static void finish(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
@@ -829,12 +831,15 @@ static bool fetch_for_read(struct replica *r, struct replica_request *q, hlc_t t
     return true;
 }
 
-/* An intent is in the way of a read. True: it waits here. A follower passes it on to the leader at once. */
+/* A follower treats the intents of a global table as a leader does. */
+static bool is_weak_read(const struct replica_request *q) { return q->near && !level_is_global(&q->consistency.level); }
+
+/* An intent is in the way of a read. True: it waits here. A weak read is passed on to the leader at once. */
 static bool waits_for_intent(struct replica *r, struct replica_request *q)
 {
     uint64_t now = host_now(r->host);
     if (q->blocked_ns == 0) q->blocked_ns = now;
-    return !q->near && now < q->blocked_ns + BLOCKED_NS;
+    return !is_weak_read(q) && now < q->blocked_ns + (q->near ? NEAR_BLOCKED_NS : BLOCKED_NS);
 }
 
 /* The levels that promise only some committed state. */
@@ -848,7 +853,7 @@ static bool ignores_intents(const struct replica_request *q)
  * time. It moves only once, so it does not starve. `st` is what the op has just returned. True: run it again. */
 static bool scan_moves_on(struct replica *r, struct replica_request *q, const struct op *op, hlc_t ts, enum status st)
 {
-    if (op->opcode != TXN_OP_SCAN || q->near || q->first_ts_moved || q->first_ts >= ts) return false;
+    if (op->opcode != TXN_OP_SCAN || is_weak_read(q) || q->first_ts_moved || q->first_ts >= ts) return false;
     if (st != ST_OK && st != ST_TOO_LARGE && st != ST_NOT_READY) return false;
     bool lacks_one_row = st == ST_NOT_READY && r->host->stage.missing_hi.n == 0; /* which may be that of the intents */
     q->first_ts_moved = !lacks_one_row;
@@ -884,7 +889,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, u
         hold_watch(r, &view);
         view.budget = &budget;
         /* A reader that keeps count of time relies on its receipt, which could cover a commit that the read had passed over. */
-        bool heeds_all = q->near || (q->consistency.after != 0 && (op.opcode & 0xff00) == OPCODE_KV);
+        bool heeds_all = is_weak_read(q) || (q->consistency.after != 0 && (op.opcode & 0xff00) == OPCODE_KV);
         if (q->first_ts == 0) q->first_ts = ignores_intents(q) ? 1 : heeds_all ? UINT64_MAX : ts;
         view.intents_up_to = q->first_ts;
         st = replica_run_read(&op, &view, q->read_ts, r->last_ts, &result);

@@ -6,6 +6,7 @@
 #include "base/buf_array.h"
 #include "base/mutation.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_time.h"
 #include "model/txn/txn_written.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_blocks.h"
@@ -286,6 +287,28 @@ enum status txn_op_read(struct txn_run *run)
     return (many && on_worker ? read_many_keys : read_keys)(run, count, read_ts, locking);
 }
 
+/* A large commit that is decided in another table says so only just before its decision. */
+static bool may_be_decided(const struct txn_record *record, uint32_t own_rows)
+{
+    struct reader in = reader_of(record->decider);
+    struct txn_address decider;
+    if (record->state != RECORD_PREPARED || record->pieces == 0 || !txn_address_get(&in, &decider)) return false;
+    return decider.rows == own_rows || record->flags & TXN_FLAG_CROSS_TABLE;
+}
+
+static enum status name_deciders(struct txn_run *run)
+{
+    struct buf *records = kv_temp(&run->kv);
+    struct txn_record record;
+    enum status st = txn_directory_list(run->kv.view, records);
+    for (struct reader in = reader_of(buf_view(records)); st == ST_OK && txn_record_get(&in, &record);) {
+        if (!may_be_decided(&record, run->kv.view->table)) continue;
+        if (run->header.above == 0) buf_put_bytes(&run->rest, record.decider);
+        else if (record.prepare_ts <= run->header.above) st = ST_LOCKED;
+    }
+    return st;
+}
+
 /* A commit is stamped by its decider. If that is in another table, no partition of this one may have reached the commit
  * timestamp before the transaction is resolved here. */
 enum status txn_op_time(struct txn_run *run)
@@ -294,6 +317,7 @@ enum status txn_op_time(struct txn_run *run)
     struct intent_query query = {.prepared_up_to = newest_time(run), .any_of_flags = TXN_FLAG_CROSS_TABLE};
     uint64_t priority;
     run->number = view->ts;
+    if (run->header.flags & TXN_FLAG_NAMES_DECIDERS) return name_deciders(run);
     return txn_directory_blocks(view, &query, &priority);
 }
 

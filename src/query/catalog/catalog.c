@@ -26,6 +26,8 @@
 #include "query/catalog/database_registry.h"
 #include "query/catalog/dropped_databases.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/regional.h"
+#include "query/catalog/schema_lease.h"
 #include "query/catalog/schema_log.h"
 #include "query/catalog/txn.h"
 #include "session/gate/gate.h"
@@ -61,7 +63,7 @@ static void change_view(struct sql_txn *txn, uint32_t oid, const struct relation
     schema_view_set(txn->names.view, oid, object);
 }
 
-static void adopt_database_view(struct sql_txn *txn)
+void catalog_adopt_view(struct sql_txn *txn)
 {
     struct catalog_session *catalog = &txn->catalog;
     struct schema_view *view = catalog->past != NULL ? catalog->past : txn->database->view;
@@ -75,8 +77,10 @@ static void adopt_database_view(struct sql_txn *txn)
 
 bool catalog_refresh(struct sql_txn *txn, struct sql_error *err)
 {
-    if (!(txn->catalog.detached ? schema_view_detach(txn, err) : schema_log_follow(txn, err))) return false;
-    adopt_database_view(txn);
+    if (txn->catalog.detached ? !schema_view_detach(txn, err)
+                              : !database_holds_lease(txn->database) && !schema_log_follow(txn, err))
+        return false;
+    catalog_adopt_view(txn);
     txn->run->fresh = txn->schema_checked = true;
     return true;
 }
@@ -87,8 +91,8 @@ bool catalog_begin_statement(struct sql_txn *txn, struct sql_error *err)
     if (!dropped_database_refuse(txn, err)) return false;
     if (database->view == NULL || txn->catalog.detached ||
         data_guarded_changed(txn->engine->options.data, database->table) > database->read_at)
-        return catalog_refresh(txn, err);
-    adopt_database_view(txn);
+        return catalog_refresh_if_reachable(txn, err);
+    catalog_adopt_view(txn);
     return true;
 }
 
@@ -97,7 +101,7 @@ bool catalog_enter_past(struct sql_txn *txn, hlc_t time, struct sql_error *err)
     if (!catalog_refresh(txn, err)) return false;
     if (txn->database->version <= time) txn->catalog.past = schema_view_ref(txn->database->view);
     else if (!schema_view_at(txn, txn->database->view, time, &txn->catalog.past, err)) return false;
-    adopt_database_view(txn);
+    catalog_adopt_view(txn);
     return true;
 }
 
@@ -117,7 +121,7 @@ void catalog_guard(struct sql_txn *txn, const struct relation *object)
 {
     struct catalog_session *catalog = &txn->catalog;
     if (object->version == DATA_OWN_VERSION || !txn_active(txn->data) || MUTATION("sql_schema_not_guarded")) return;
-    if (catalog->past != NULL) return;
+    if (catalog->past != NULL || table_has_home(object) || table_is_by_region(object)) return; /* see regional.h */
     for (size_t i = 0; i < BUF_COUNT(catalog->guarded, uint32_t); i++)
         if (BUF_ITEMS(catalog->guarded, uint32_t)[i] == object->oid) return;
     buf_put(&catalog->guarded, &object->oid, sizeof object->oid);
@@ -212,7 +216,7 @@ void catalog_end_transaction(struct sql_txn *txn)
     if (txn->catalog.past == NULL) return;
     schema_view_unref(txn->catalog.past);
     txn->catalog.past = NULL;
-    adopt_database_view(txn);
+    catalog_adopt_view(txn);
 }
 
 void catalog_session_deinit(struct sql_txn *txn)
@@ -272,7 +276,7 @@ bool catalog_lock(struct sql_txn *txn, const struct relation *object, enum data_
 
 struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table)
 {
-    return table->placement.kind == PLACED_IN_DATABASE ? catalog_range(key, table->storage_id) : (struct data_range){0};
+    return placement_rotates_keys(&table->placement) ? (struct data_range){0} : catalog_range(key, table->storage_id);
 }
 
 static bool table_lock_taken(struct sql_txn *txn, const struct relation *table, unsigned flags, enum status st,
@@ -435,10 +439,11 @@ static enum status retire_storage(struct sql_txn *txn, const struct relation *ol
         if (storage_id == 0 || has_storage(object, storage_id)) continue;
         struct catalog_key key;
         uint8_t garbage[PLACEMENT_GARBAGE_BYTES];
-        bool placed = old->placement.kind != PLACED_IN_DATABASE && (part == 0 || old->indexes[part - 1].local_id != 0);
-        bool left = part == 0 && (object == NULL || object->placement.home_oid != home_oid);
+        bool placed = old->placement.kind != PLACED_IN_DATABASE &&
+                      (part == 0 || table_has_home(old) || old->indexes[part - 1].local_id != 0);
+        bool left = (part == 0 || table_has_home(old)) && (object == NULL || object->placement.home_oid != home_oid);
         st = data_put(txn->data, txn->database->table, catalog_key(&key, PREFIX_GARBAGE, storage_id),
-                      placed ? placement_garbage(garbage, home_oid, left) : BYTES_LIT(""), &txn->data_error);
+                      placed ? placement_garbage(garbage, &old->placement, left) : BYTES_LIT(""), &txn->data_error);
     }
     return st == ST_OK && old != NULL && old->move.storage_id != 0 ? retire_storage(txn, object_moved(old), object)
                                                                    : st;

@@ -86,6 +86,8 @@ struct sql_database {
     uint64_t version;                   /* of the PREFIX_VERSION key that the view goes with */
     uint64_t log_end;                   /* the number of entries of the schema log that it holds */
     hlc_t read_at;                      /* the view was current then */
+    uint64_t leased_ns;                 /* when the read was sent that gave the view its lease; 0: it gets none */
+    bool kept, refilled;                /* session/home_keeper.c has a fiber for that lease, and one for sequences */
     unsigned loading;                   /* the sessions that are reading all objects */
     uint64_t named_at_epoch, last_drop; /* what dropped_databases.c saw when it last found that it has its name */
     struct schema_view *detached_view;  /* the last that a detached session has read, if `view` was behind; or NULL */
@@ -104,6 +106,7 @@ struct database_entry {
 };
 
 bool database_open(struct sql_txn *txn, const char *name, struct sql_database **out, struct sql_error *err);
+struct sql_database *database_at(struct sql_engine *engine, uint32_t oid, uint32_t table); /* does not block */
 bool database_find_default(struct data *data, uint32_t *out_table); /* false until its first use; does not block */
 void database_free(struct sql_database *database);
 bool database_list(struct sql_txn *txn, struct arena *arena, struct database_entry **out, size_t *out_count,
@@ -143,6 +146,7 @@ struct catalog_mark {
 
 /* Takes the shard's newest view, and reads a newer one if the shard has heard that there is one. */
 bool catalog_begin_statement(struct sql_txn *txn, struct sql_error *err);
+void catalog_adopt_view(struct sql_txn *txn); /* the shard's newest, whatever that has heard */
 void catalog_end_statement(struct sql_txn *txn);
 /* Makes the view hold every change committed so far: one round trip, if there was none. */
 bool catalog_refresh(struct sql_txn *txn, struct sql_error *err);

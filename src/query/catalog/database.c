@@ -14,6 +14,7 @@
 #include "query/catalog/dropped_databases.h"
 #include "query/catalog/notification_log.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/schema_lease.h"
 #include "query/catalog/slots.h"
 #include "query/catalog/subscription.h"
 #include "query/catalog/txn.h"
@@ -35,11 +36,28 @@ static bool find_oid(struct sql_txn *txn, const char *name, uint32_t *out, struc
     return sql_txn_ok(txn, st, err);
 }
 
+static bool find_kept_oid(struct sql_txn *txn, const char *name, uint32_t *out, struct sql_error *err)
+{
+    struct buf key = {0};
+    struct data_value stored;
+    uint32_t registry;
+    if (!open_table(txn, OID_DEFAULT_DATABASE, &registry, err)) return false;
+    database_registry_key(name, &key);
+    enum status st = kept_row_get(txn, registry, buf_view(&key), &stored);
+    buf_deinit(&key);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    if (stored.value.n != 4) return sql_fail(err, "3D000", "database \"%s\" does not exist", name);
+    *out = get_be32(stored.value.p);
+    return true;
+}
+
 /* Scripts connect to template1 to ask about the server. Unless a user has made one, it is an empty database that takes no
  * objects, as new databases would not inherit them. */
 static bool find_to_open(struct sql_txn *txn, const char *name, uint32_t *out, struct sql_error *err)
 {
-    if (find_oid(txn, name, out, err)) return true;
+    if (txn->engine->kept_rows.n != 0 && database_built_in_oid(name) == 0 ? find_kept_oid(txn, name, out, err)
+                                                                          : find_oid(txn, name, out, err))
+        return true;
     *out = OID_TEMPLATE_DATABASE;
     return strcmp(name, "template1") == 0 && strcmp(err->sqlstate, "3D000") == 0;
 }
@@ -48,15 +66,19 @@ bool database_open(struct sql_txn *txn, const char *name, struct sql_database **
 {
     uint32_t oid, table;
     if (!find_to_open(txn, name, &oid, err) || !open_table(txn, oid, &table, err)) return false;
-    struct sql_database *database = map_get(&txn->engine->databases, oid);
-    if (database == NULL) {
-        database = mem_zalloc(sizeof *database);
-        *database = (struct sql_database){.engine = txn->engine, .oid = oid, .table = table};
-        map_set(&txn->engine->databases, oid, database);
-        database_collect_garbage(database); /* what a node left undone when it stopped */
-    }
-    *out = database;
+    *out = database_at(txn->engine, oid, table);
     return true;
+}
+
+struct sql_database *database_at(struct sql_engine *engine, uint32_t oid, uint32_t table)
+{
+    struct sql_database *database = map_get(&engine->databases, oid);
+    if (database != NULL) return database;
+    database = mem_zalloc(sizeof *database);
+    *database = (struct sql_database){.engine = engine, .oid = oid, .table = table};
+    map_set(&engine->databases, oid, database);
+    database_collect_garbage(database); /* what a node left undone when it stopped */
+    return database;
 }
 
 bool database_find_default(struct data *data, uint32_t *out_table)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "data/regional.h"
 #include "query/catalog/txn.h"
 
 const char *database_table_name(struct database_table_name *name, uint32_t oid)
@@ -109,6 +110,7 @@ enum status database_note_restored(struct data_session *s, uint32_t table, struc
     struct bytes version_key = catalog_key(&key, PREFIX_VERSION, 0);
     struct data_value current;
     enum status st = data_get(s, table, &version_key, 1, DATA_UPDATE, DATA_LATEST, &current, err);
+    if (st == ST_OK && current.value.n > 8) txn_outwait_leases(s); /* see schema_log.c */
     return st == ST_OK && current.found ? data_put(s, table, version_key, current.value, err) : st;
 }
 

@@ -6,6 +6,7 @@
 #include "query/catalog/defaults.h"
 
 #include "query/catalog/database_registry.h"
+#include "query/catalog/schema_lease.h"
 #include "query/catalog/txn.h"
 #include "session/gate/gate.h"
 
@@ -38,7 +39,8 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
     enum status st = find_table(txn, kind, to_change, &table);
     if (st == ST_NOT_FOUND) return true;
     bool in_transaction = to_change || (kind != DEFAULT_SETTINGS && !txn->historic);
-    if (st == ST_OK)
+    if (st == ST_OK && kind == DEFAULT_SETTINGS && !to_change) st = kept_row_get(txn, table, key, &stored);
+    else if (st == ST_OK)
         st = data_get(in_transaction ? txn->data : txn->side, table, &key, 1, to_change ? DATA_UPDATE : DATA_NO_LOCK,
                       DATA_LATEST, &stored, &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;

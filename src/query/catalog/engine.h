@@ -108,6 +108,8 @@ struct sql_engine {
     uint64_t last_row_id;
     uint32_t row_id_suffix; /* random: sets this shard's hidden row keys apart from those of others */
     struct sql_stats stats;
+    struct buf kept_rows; /* schema_lease.c's */
+    uint64_t kept_rows_ns;
 };
 
 uint64_t engine_node_id(const struct sql_engine *engine);

@@ -191,6 +191,9 @@ static void transfer_placement(struct transfer *transfer, struct placement *plac
     NUMBER(placement->replicas);
     NUMBER(placement->group_oid);
     TEXT(placement->split_at);
+    if (placement->kind != PLACED_AT_HOME) return;
+    if (transfer->out != NULL) home_encode(&placement->home, transfer->out);
+    else if (!home_decode(&transfer->in, &placement->home)) transfer->in.failed = true;
 }
 
 static void transfer_continuous(struct transfer *transfer, struct relation *table)
@@ -422,6 +425,17 @@ static void transfer_partitioning(struct transfer *transfer, struct relation *ta
     TEXT(bound->shown);
 }
 
+static bool is_by_region(const struct relation *object)
+{
+    return object->partitioning != NULL && object->partitioning->by_region;
+}
+
+/* It follows the section of the partitioning, and has no fields. */
+static void transfer_by_region(struct transfer *transfer, struct relation *table)
+{
+    if (transfer->out == NULL && table->partitioning != NULL) table->partitioning->by_region = true;
+}
+
 static bool is_policy(const struct relation *object) { return object->kind == OBJECT_POLICY; }
 
 static void transfer_policy(struct transfer *transfer, struct relation *object)
@@ -574,6 +588,7 @@ static const struct section {
     {'T', has_triggers, transfer_triggers},
     {'p', has_partitioning, transfer_partitioning},
     {'k', has_partition_expressions, transfer_partition_expressions},
+    {'H', is_by_region, transfer_by_region},
     {'P', is_policy, transfer_policy},
     {'U', is_publication, transfer_publication},
     {'R', has_replication_fields, transfer_replication_fields},

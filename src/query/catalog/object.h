@@ -26,6 +26,7 @@ struct relation_cache {
     const void *dynamo_table; /* what the DynamoDB front end has read from the comment, in `arena` */
     uint32_t table;           /* placement.c's: each is 0 until it is first needed */
     uint64_t marker_version, marker_read_at;
+    uint64_t marker_view;         /* the version of the view with which the marker was read */
     const struct relation *moved; /* the table as it will be after its move, with a reference */
 };
 

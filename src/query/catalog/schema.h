@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "table/home.h"
 
 struct arena;
 struct enum_label;
@@ -166,7 +167,7 @@ struct sequence {
     bool of_identity;
 };
 
-enum placement_kind { PLACED_IN_DATABASE, PLACED_BY_HASH, PLACED_BY_RANGE };
+enum placement_kind { PLACED_IN_DATABASE, PLACED_BY_HASH, PLACED_BY_RANGE, PLACED_AT_HOME };
 enum { PLACEMENT_ALL_NODES = 255, PLACEMENT_HASHES = 1 << 16 };
 
 /* How a table's rows are partitioned and replicated (placement.h). */
@@ -179,7 +180,14 @@ struct placement {
     uint32_t group_oid;  /* the home_oid of the table that it is colocated with, or its own */
     const char *split_at;
     uint32_t home_oid; /* names its Cairn table: the table's oid, or a new one if it has moved */
+    struct home home;  /* of PLACED_AT_HOME (regional.h) */
 };
+
+/* Whether its rows are stored with their storage id last (storage/placed.c). */
+static inline bool placement_rotates_keys(const struct placement *placement)
+{
+    return placement->kind == PLACED_BY_HASH || placement->kind == PLACED_BY_RANGE;
+}
 
 /* Where a table is going while ALTER TABLE changes its partitioning. */
 struct table_move {

@@ -16,13 +16,16 @@
  * that had not yet heard of version 3 wrote no entry. A restore breaks the chain too: it gives the entries of many commits one
  * version, but they name different versions before them.
  *
- * The version key holds the number of entries as a big-endian u64. An empty value counts as 0. */
+ * The version key holds the number of entries as a big-endian u64. An empty value counts as 0. A ninth byte says that shards
+ * take leases on this version (schema_lease.h), so the commit that replaces it must outwait them. */
 #include "query/catalog/schema_log.h"
 
 #include "base/cluster_version.h"
 #include "base/hash.h"
 #include "base/mutation.h"
+#include "data/regional.h"
 #include "query/catalog/collations.h"
+#include "query/catalog/regional.h"
 #include "query/catalog/txn.h"
 #include "session/gate/gate.h"
 
@@ -32,7 +35,8 @@ enum { LOG_ENTRIES = 1024, ENTRY_HEAD_BYTES = 20, READ_ENTRIES_MAX = 64 };
 typedef const struct relation *object_pointer;
 typedef struct catalog_change *change_pointer;
 
-static uint64_t log_end_of(struct bytes version_value) { return version_value.n == 8 ? get_be64(version_value.p) : 0; }
+static uint64_t log_end_of(struct bytes version_value) { return version_value.n >= 8 ? get_be64(version_value.p) : 0; }
+static bool is_leased(struct bytes version_value) { return version_value.n > 8; }
 
 static struct bytes entry_key(struct catalog_key *key, uint64_t number)
 {
@@ -83,6 +87,9 @@ bool schema_log_append(struct sql_txn *txn, struct sql_error *err)
     enum status st = data_get(txn->data, table, &version_key, 1, DATA_UPDATE, DATA_LATEST, &current, &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     uint64_t first = log_end_of(current.value);
+    bool leased = is_leased(current.value);
+    if (leased && !MUTATION("schema_lease_not_outwaited")) txn_outwait_leases(txn->data);
+    if (leased && !catalog_refresh(txn, err)) return false; /* to see every table that has a home */
     if (locale_is_implied(txn) && !store_implied_locale(txn, !current.found, err)) return false;
     struct buf changes = {0}, value = {0};
     last_changes(&txn->catalog, &changes);
@@ -98,10 +105,11 @@ bool schema_log_append(struct sql_txn *txn, struct sql_error *err)
     }
     buf_clear(&value);
     buf_put_be64(&value, first + count);
+    if (database_has_homes(&txn->names)) buf_put_u8(&value, 1);
     if (st == ST_OK) st = data_put(txn->data, table, version_key, buf_view(&value), &txn->data_error);
     buf_deinit(&value);
     buf_deinit(&changes);
-    return sql_txn_ok(txn, st, err);
+    return sql_txn_ok(txn, st, err) && (!leased || regional_rewrite_markers(txn, err));
 }
 
 /* ---- reading ---- */
@@ -316,11 +324,16 @@ bool schema_log_follow(struct sql_txn *txn, struct sql_error *err)
     struct bytes version_key = catalog_key(&key, PREFIX_VERSION, 0);
     struct data_value current;
     hlc_t heard = data_guarded_changed(txn->engine->options.data, database->table);
+    uint64_t sent_ns = sql_txn_clock_ns(txn);
     data_see(txn->side, MAX(heard, data_token(txn->data)));
     enum status st = data_get(txn->side, database->table, &version_key, 1, DATA_NO_LOCK, DATA_LATEST, &current,
                               &txn->data_error);
-    if (!sql_txn_ok(txn, st, err) || !catch_up(txn, current.version, log_end_of(current.value), err)) return false;
-    if (current.version == database->version) database->read_at = MAX(database->read_at, MAX(current.read_at, heard));
+    if (!sql_txn_ok(txn, st, err)) return false;
+    bool leased = is_leased(current.value);
+    if (!catch_up(txn, current.version, log_end_of(current.value), err)) return false;
+    if (current.version != database->version) return true;
+    database->read_at = MAX(database->read_at, MAX(current.read_at, heard));
+    database->leased_ns = leased ? MAX(database->leased_ns, sent_ns) : 0;
     return true;
 }
 

@@ -10,7 +10,7 @@
  * has passed its end. */
 #include <inttypes.h>
 
-#include "query/catalog/txn.h"
+#include "query/catalog/sequence_blocks.h"
 
 enum { BLOCK_VALUES_MAX = 4096 };
 #define CANCEL_POLL_NS (NS_PER_S / 20)
@@ -26,6 +26,7 @@ struct sequence_use {
     int64_t first_sum;         /* of the first value that this statement took from the block */
     bool has_current;
     int64_t current;
+    struct sequence_block source; /* that it last took values from */
 };
 
 static struct sequence_use *find_use(struct sql_txn *txn, uint32_t oid)
@@ -100,6 +101,7 @@ struct counter_call {
     int64_t delta;
     int64_t delta_so_far; /* of its write, up to and including this call */
     int64_t sum;          /* once it is served */
+    struct sequence_block source;
 };
 
 /* The first call from `from` on that is in this state, for the same counter; or NULL. */
@@ -119,6 +121,7 @@ static struct counter_call **link_to(struct sql_database *database, const struct
 static enum status send_delta(const struct counter_call *call, int64_t delta, int64_t *out_sum, struct error *err)
 {
     struct catalog_key key;
+    if (call->source.table != 0) return sequence_block_take(call->session, &call->source, delta, out_sum, err);
     return data_sequence(call->session, call->database->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id),
                          delta, out_sum, err);
 }
@@ -132,6 +135,9 @@ static enum status send_shared(struct counter_call *sender, struct error *err)
     sender->state = CALL_SENDING;
     for (struct counter_call *call = *calls; (call = find_call(call, sender, CALL_WAITING)) != NULL;
          call = call->next) {
+        if (call->source.table != sender->source.table || call->source.origin != sender->source.origin ||
+            call->source.increment != sender->source.increment)
+            continue;
         if ((call->delta < 0) != (total < 0) || __builtin_add_overflow(total, call->delta, &call->delta_so_far))
             continue;
         total = call->delta_so_far;
@@ -150,9 +156,10 @@ static enum status send_shared(struct counter_call *sender, struct error *err)
     return may_fit_alone ? ST_OK : st;
 }
 
-static enum status add(struct sql_txn *txn, uint32_t storage_id, int64_t delta, int64_t *out_sum)
+static enum status add(struct sql_txn *txn, const struct sequence_block *source, int64_t delta, int64_t *out_sum)
 {
-    struct counter_call call = {NULL, txn->side, txn->database, storage_id, fiber_current(), CALL_WAITING, delta};
+    struct counter_call call = {NULL,         txn->side, txn->database,    source->storage_id, fiber_current(),
+                                CALL_WAITING, delta,     .source = *source};
     enum status st = ST_OK;
     struct counter_call *const *calls = &call.database->counter_calls;
     *link_to(call.database, NULL) = &call;
@@ -182,13 +189,15 @@ static enum status put(struct sql_txn *txn, struct bytes key, int64_t sum)
 
 bool sequence_next(struct sql_txn *txn, const struct relation *sequence, int64_t *out, struct sql_error *err)
 {
-    catalog_guard(txn, sequence);
+    struct sequence_block source;
+    if (!sequence_block_find(txn, sequence, &source, err)) return false;
     struct sequence_use *use = use_of(txn, sequence);
     if (use->next_sum == use->end_sum) {
+        use->source = source;
         int64_t count = use->keeps_block ? sequence->sequence.cache : MIN(MAX(use->taken * 4 - 4, 1), BLOCK_VALUES_MAX),
                 delta;
         if (__builtin_mul_overflow(count, use->increment, &delta)) delta = use->increment;
-        enum status st = add(txn, use->storage_id, delta, &use->end_sum);
+        enum status st = add(txn, &source, delta, &use->end_sum);
         if (st != ST_OK) use->first_sum = use->end_sum = use->next_sum;
         if (st == ST_INVALID) return exhausted(sequence, err);
         if (!sql_txn_ok(txn, st, err)) return false;
@@ -215,7 +224,8 @@ bool sequence_set(struct sql_txn *txn, const struct relation *sequence, int64_t 
                         value, sequence->name, definition->min, definition->max);
     catalog_guard(txn, sequence);
     struct catalog_key key;
-    if (!sql_txn_ok(txn, put(txn, catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id), (int64_t)sum), err))
+    if (!sql_txn_ok(txn, put(txn, catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id), (int64_t)sum), err) ||
+        !sequence_blocks_discard(txn, sequence, err))
         return false;
     struct sequence_use *use = use_of(txn, sequence);
     use->first_sum = use->next_sum = use->end_sum = 0;
@@ -265,6 +275,10 @@ static void give_back(struct sql_txn *txn, const struct sequence_use *use)
     struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, use->storage_id);
     struct data_value stored;
     int64_t sum;
+    if (use->source.table != 0) {
+        sequence_block_give_back(txn->side, &use->source, use->next_sum, use->end_sum);
+        return;
+    }
     txn_begin(txn->side, (struct txn_options){0});
     enum status st = data_get(txn->side, txn->database->table, &counter, 1, DATA_UPDATE, DATA_LATEST, &stored,
                               &txn->data_error);

@@ -29,6 +29,7 @@ struct sql_run {
     bool conflicted;       /* it failed for a conflict that another attempt may not meet */
     bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
     bool read_latest;      /* it reads one key, so it needs no snapshot */
+    bool repeatable;       /* it is in its first attempt, and another would follow a conflict */
     bool shares_snapshot;  /* with the statement that it runs inside */
 };
 

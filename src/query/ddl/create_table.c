@@ -9,6 +9,7 @@
 #include "query/ddl/exclusion.h"
 #include "query/ddl/owners.h"
 #include "query/ddl/partition_ddl.h"
+#include "query/ddl/regional_ddl.h"
 #include "query/ddl/tuning.h"
 #include "query/ddl/types.h"
 
@@ -387,9 +388,11 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
         if (NODE_IS(node->table_elts[i], COLUMN_DEF) &&
             !column_set_generated(ddl, table, node->table_elts[i]->column_def))
             return false;
-    if (node->partspec != NULL && node->n_options > 0)
+    bool by_region = regions_are_asked(node->options, node->n_options);
+    if (by_region && !regions_begin_table(ddl, table, node)) return false;
+    if (!by_region && node->partspec != NULL && node->n_options > 0)
         return sql_unsupported(ddl->err, "WITH on a table with PARTITION BY");
-    if (node->partspec != NULL && !partition_read_key(ddl, table, node->partspec)) return false;
+    if (!by_region && node->partspec != NULL && !partition_read_key(ddl, table, node->partspec)) return false;
     if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; i < node->n_table_elts; i++)
         if (NODE_IS(node->table_elts[i], TABLE_LIKE_CLAUSE) &&
@@ -398,6 +401,7 @@ bool create_table(struct ddl *ddl, const PgQuery__CreateStmt *node)
     if (!constraints_add(ddl, table->oid, node->table_elts, node->n_table_elts) ||
         !partition_finish_create(ddl, table->oid, node))
         return false;
+    if (by_region) return regions_finish_table(ddl, table->oid, node);
     if (!placement_is_asked(node->options, node->n_options)) return placement_check(ddl, ddl_object(ddl, table->oid));
     table = ddl_edit(ddl, table->oid);
     return table != NULL && placement_apply(ddl, table, node->options, node->n_options) && ddl_store(ddl, table);

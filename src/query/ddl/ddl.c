@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "query/catalog/schema_lease.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/database_home.h"
 #include "query/ddl/ddl_internal.h"
@@ -11,6 +12,7 @@
 #include "query/ddl/owners.h"
 #include "query/ddl/policy.h"
 #include "query/ddl/publication_ddl.h"
+#include "query/ddl/regional_ddl.h"
 #include "query/ddl/routine.h"
 #include "query/ddl/subscription_ddl.h"
 #include "query/ddl/tuning.h"
@@ -593,7 +595,11 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     ddl.drops = NODE_IS(node, DROP_STMT);
     ddl.unchecked = true;
     snprintf(out_tag, COMMAND_TAG_BYTES, "%s", tag);
-    bool ok = (txn->run->fresh || catalog_refresh(txn, err)) && dispatch(&ddl, node) && cache_new_table(&ddl, node);
+    bool ok = (txn->run->fresh && !database_is_cut_off(txn->database)) || catalog_refresh(txn, err);
+    struct catalog_mark began = catalog_mark(txn);
+    struct schema_view *before = ok ? schema_view_ref(txn->names.view) : NULL;
+    ok = ok && dispatch(&ddl, node) && cache_new_table(&ddl, node) && regions_finish_statement(&ddl, before, began);
+    schema_view_unref(before);
     ddl_end(&ddl);
     return ok;
 }

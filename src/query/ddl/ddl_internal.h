@@ -145,6 +145,7 @@ bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *
 
 /* ---- repartition.c ---- */
 
+bool repartition_check_movable(struct ddl *ddl, const struct relation *table);
 bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQuery__List *options, bool resets,
                        bool is_whole_statement);
 

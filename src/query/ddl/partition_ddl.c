@@ -6,6 +6,7 @@
 #include "query/ddl/partition_ddl.h"
 
 #include "query/ddl/owners.h"
+#include "query/ddl/regional_ddl.h"
 #include "query/ddl/routine.h"
 #include "query/storage/routing.h"
 
@@ -108,14 +109,15 @@ static bool follow_constraint(struct ddl *ddl, uint32_t oid, const struct constr
     return ddl_store(ddl, table) && constraint_validate(ddl, table, constraint);
 }
 
-/* Each partition checks only its own rows, so equal keys must lie in one. */
+/* Each partition checks only its own rows, so equal keys must lie in one. Those of a table by region check all. */
 static bool check_parent(struct ddl *ddl, const struct relation *parent)
 {
     if (parent->placement.kind != PLACED_IN_DATABASE || parent->cache_id != 0 || relation_has_deferrable_key(parent))
         return sql_unsupported(ddl->err,
                                "a placement, a cache or a deferrable unique constraint on a table with PARTITION BY");
     for (const struct index *index = parent->indexes; index < parent->indexes + parent->index_count; index++) {
-        for (size_t i = 0; index->unique && i < parent->partitioning->key_count; i++) {
+        for (size_t i = 0; index->unique && !parent->partitioning->by_region && i < parent->partitioning->key_count;
+             i++) {
             size_t k = 0;
             while (k < index->key_count &&
                    (index->keys[k].column != partition_key_column(parent, i) || index->keys[k].sort_key_version != 0))
@@ -470,6 +472,7 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
                       bool is_only_command)
 {
     const struct relation *table = ddl_object(ddl, oid);
+    if (locality_handles(table, command)) return locality_alter(ddl, oid, command, is_only_command);
     if (partition_parent_oid(table) != 0 && !check_not_inherited(ddl, table, command)) return false;
     if (!relation_is_partitioned(table)) return alter_table_command(ddl, table, command, is_only_command);
     if (recurse && command_sets_trigger_state(command)) return set_all_trigger_states(ddl, table, command);

@@ -3,10 +3,12 @@
 #include <stdlib.h>
 
 #include "query/catalog/placement.h"
+#include "query/catalog/regional.h"
 #include "query/ddl/collation.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/index_method.h"
 #include "query/ddl/owners.h"
+#include "query/ddl/regional_ddl.h"
 #include "query/value/array.h"
 #include "table/definition.h"
 
@@ -27,7 +29,7 @@ bool placement_is_asked(PgQuery__Node *const *options, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (option_named(options[i]->def_elem->defname) != OPTION_COUNT) return true;
-    return false;
+    return home_is_asked(options, count);
 }
 
 bool ddl_check_table_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count)
@@ -214,10 +216,25 @@ static bool create_home(struct ddl *ddl, struct relation *table, const char **te
     const struct placement *placement = &table->placement;
     if (placement->kind == PLACED_BY_HASH && placement->group_oid == placement->home_oid)
         hash_borders(placement->partitions, &borders);
-    bool ok = (placement->kind == PLACED_BY_HASH || range_borders(ddl, table, texts, &borders)) &&
+    bool ok = (placement->kind != PLACED_BY_RANGE || range_borders(ddl, table, texts, &borders)) &&
               placement_create(ddl->txn, table, buf_view(&borders), ddl->err);
     buf_deinit(&borders);
     return ok;
+}
+
+static bool place_at_home(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
+                          uint32_t home_oid)
+{
+    const char *texts[OPTION_COUNT] = {0};
+    for (size_t i = 0; i < count; i++)
+        if (option_named(options[i]->def_elem->defname) != OPTION_COUNT)
+            return sql_fail(ddl->err, "0A000", "parameter \"%s\" is not supported for a table with a LOCALITY",
+                            options[i]->def_elem->defname);
+    if (!home_read_options(ddl, table, options, count) || !placement_check(ddl, table)) return false;
+    if (table->placement.kind == PLACED_IN_DATABASE) return true;
+    table->placement.home_oid = table->placement.group_oid = home_oid;
+    texts[SPLIT_AT] = table->placement.split_at;
+    return create_home(ddl, table, texts);
 }
 
 static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
@@ -226,6 +243,8 @@ static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const 
     _Static_assert(PLACEMENT_ALL_NODES == TABLE_ON_ALL_NODES, "it is passed on as it is");
     const char *texts[OPTION_COUNT] = {0};
     if (table->temporary) return sql_unsupported(ddl->err, "partitioning or replicating a temporary table");
+    if (home_is_asked(options, count) || table_has_home(table))
+        return place_at_home(ddl, table, options, count, home_oid);
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *given = options[i]->def_elem;
         enum option option = option_named(given->defname);

@@ -13,6 +13,7 @@
 #include "query/catalog/cql_names.h"
 #include "query/ddl/ddl_internal.h"
 #include "query/ddl/owners.h"
+#include "query/ddl/regional_ddl.h"
 #include "query/storage/move.h"
 
 #define CLEANUP_NS (10 * NS_PER_S)
@@ -35,7 +36,7 @@ static bool serves_another_protocol(struct ddl *ddl, const struct relation *tabl
            strcmp(schema_namespace_name(&ddl->txn->names, table->namespace_oid), "dynamodb") == 0;
 }
 
-static bool check_movable(struct ddl *ddl, const struct relation *table)
+bool repartition_check_movable(struct ddl *ddl, const struct relation *table)
 {
     if (table->view_sql != NULL) return sql_unsupported(ddl->err, "changing the partitioning of a materialized view");
     if (table->followed) return sql_unsupported(ddl->err, "partitioning a table whose changes a job has followed");
@@ -53,10 +54,11 @@ static bool check_movable(struct ddl *ddl, const struct relation *table)
 /* Gives a table that is being edited its new placement, and makes the Cairn table of that. */
 static bool place(struct ddl *ddl, struct relation *table, const struct repartition *change)
 {
-    if (!check_movable(ddl, table)) return false;
-    if (!change->resets) return placement_change(ddl, table, change->options->items, change->options->n_items);
-    table->placement = (struct placement){0};
-    return placement_check(ddl, table);
+    if (!repartition_check_movable(ddl, table)) return false;
+    if (change->resets) table->placement = (struct placement){0};
+    return (change->resets ? placement_check(ddl, table)
+                           : placement_change(ddl, table, change->options->items, change->options->n_items)) &&
+           home_check_partition(ddl, table);
 }
 
 static bool begin_move(struct ddl *ddl, struct repartition *change)

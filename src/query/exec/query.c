@@ -6,6 +6,7 @@
 #include "query/catalog/txn.h"
 #include "query/exec/distribution.h"
 #include "query/exec/operator.h"
+#include "query/exec/reach.h"
 #include "query/sql/bind.h"
 
 #define PREPARE_BYTES_MAX ((size_t)1 << 30)
@@ -184,6 +185,12 @@ bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, cons
 
 const struct query_description *query_describe(const struct query *query) { return &query->description; }
 
+struct planned_run query_planned_run(const struct query *query, const struct value *parameters)
+{
+    bool only_explains = query->description.kind == QUERY_EXPLAIN && !query->explain.analyze;
+    return (struct planned_run){&query->description, only_explains ? NULL : &query->plan, parameters};
+}
+
 size_t query_size_bytes(const struct query *query) { return sizeof *query + query->arena.bytes; }
 
 struct query *query_ref(struct query *query)
@@ -256,8 +263,12 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     builder_init(&builder, &txn->context, &cursor->arena, err);
     builder.columns = query->columns;
     builder.column_count = query->column_count;
-    struct buf text = {0};
-    bool ok = plan_explain(&builder, &query->plan, &query->explain, execution->counts, sql_txn_clock_ns(txn) - began_ns,
+    struct buf text = {0}, reach = {0};
+    struct explain_options options = query->explain;
+    reach_explain(txn, (struct planned_run){&query->description, &query->plan, execution->evaluator.parameters},
+                  &reach);
+    options.leaves_region = buf_view(&reach);
+    bool ok = plan_explain(&builder, &query->plan, &options, execution->counts, sql_txn_clock_ns(txn) - began_ns,
                            &text);
     for (size_t start = 0, end = 0; ok && end < text.n; end++) {
         if (text.p[end] != '\n') continue;
@@ -266,6 +277,7 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
         start = end + 1;
     }
     buf_deinit(&text);
+    buf_deinit(&reach);
     return ok;
 }
 

@@ -335,6 +335,9 @@ bool plan_explain(struct builder *builder, const struct finished_plan *plan, con
     struct printer printer = {builder, options, counts, out, .indent = 2};
     if (options->json) buf_printf(out, "[{\"Plan\": ");
     print_operator(&printer, plan->root, NULL, plan);
+    printer.indent = 0;
+    buf_put_bytes(&printer.text, options->leaves_region);
+    end_property(&printer, "Leaves Region");
     bool summary = options->analyze && options->summary;
     if (summary && options->json) buf_printf(out, ", \"Execution Time\": %.3f", (double)total_ns / 1e6);
     else if (summary) buf_printf(out, "Execution Time: %.3f ms\n", (double)total_ns / 1e6);

@@ -7,6 +7,7 @@
 
 struct explain_options {
     bool analyze, costs, timing, summary, verbose, json;
+    struct bytes leaves_region; /* see exec/reach.h; empty: it is not shown */
 };
 
 /* What one operator did while the statement ran, in all its runs together. */

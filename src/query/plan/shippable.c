@@ -66,8 +66,9 @@ static size_t count_lists(const struct scan *scan)
 bool operator_is_shippable(struct builder *builder, struct plan *plan)
 {
     struct verdict verdict = {builder, true};
-    if (plan->kind == PLAN_SCAN && (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock ||
-                                    relation_is_partitioned(plan->scan->relation)))
+    if (plan->kind == PLAN_SCAN &&
+        (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock ||
+         relation_is_partitioned(plan->scan->relation) || plan->scan->relation->placement.kind == PLACED_AT_HOME))
         return false;
     /* The message that carries a plan has no room for these, or a node of an earlier version would misread them. */
     if (plan->presorted.count != 0 ||

@@ -1,5 +1,6 @@
 /* interpret.c - runs the statements of a PL/pgSQL body.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/schema_lease.h"
 #include "query/procedure/frame_internal.h"
 
 /* How a step has ended. With FLOW_EXIT and FLOW_CONTINUE, frame->leaving is the loop or block that they name. */
@@ -59,7 +60,8 @@ static enum flow run_with_handlers(struct routine_frame *frame, const struct ste
 {
     struct attempt attempt = {frame, block->body};
     /* With a current schema, no handler takes an error that only an old one has caused. */
-    if (!frame_enter(frame) || (!frame->txn->run->fresh && !catalog_refresh(frame->txn, frame->err))) return FLOW_ERROR;
+    if (!frame_enter(frame) || (!frame->txn->run->fresh && !catalog_refresh_for(frame->txn, NULL, frame->err)))
+        return FLOW_ERROR;
     if (nested_try(frame->txn, run_attempt, &attempt) || !may_catch(frame)) return attempt.flow;
     const struct branch *handler = block->branches;
     while (handler != NULL && !handles(handler, frame->err->sqlstate)) handler = handler->next;

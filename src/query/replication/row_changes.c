@@ -33,6 +33,7 @@ struct row_changes {
     struct schema_view *before;   /* before it, if it changes the schema; else NULL */
     struct map tables;            /* storage id → the table whose versions are given */
     struct buf homes;             /* uint32_t: the Cairn tables that the reader reads */
+    struct map rotated;           /* those of them whose keys end with the storage id */
     struct version_reader *reader;
     struct data_session *past; /* for reads as of a time */
     hlc_t done, open_ts;       /* open_ts: of the transaction at hand; 0: none */
@@ -87,6 +88,7 @@ static bool add_table(struct row_changes *c, const struct relation *table, struc
     if (table->placement.kind == PLACED_IN_DATABASE) return true;
     if (!placement_table(c->txn, table, &home, err)) return false;
     buf_put(homes, &home, sizeof home);
+    if (placement_rotates_keys(&table->placement)) map_set(&c->rotated, home, c);
     return true;
 }
 
@@ -125,10 +127,10 @@ static bool adopt_schema(struct row_changes *c, bool *out_reopened, struct sql_e
 
 /* ---- tables that have got other storage ---- */
 
-static uint32_t storage_id_of(const struct row_changes *c, uint32_t home, struct bytes key)
+static uint32_t storage_id_of(struct bytes key, bool rotated)
 {
     if (key.n < STORAGE_ID_BYTES) return 0;
-    return get_be32(home == c->txn->database->table ? key.p : key.p + key.n - STORAGE_ID_BYTES);
+    return get_be32(rotated ? key.p + key.n - STORAGE_ID_BYTES : key.p);
 }
 
 static bool give_all_rows(struct row_changes *c, const struct relation *table, struct sql_error *err)
@@ -144,7 +146,7 @@ static bool give_all_rows(struct row_changes *c, const struct relation *table, s
         const struct data_row *rows;
         ok = sql_txn_ok(txn, data_next(cursor, &rows, &count, &txn->data_error), err);
         for (size_t i = 0; ok && i < count; i++)
-            if (storage_id_of(c, home, rows[i].key) == table->storage_id)
+            if (storage_id_of(rows[i].key, placement_rotates_keys(&table->placement)) == table->storage_id)
                 ok = c->sink.row(c->sink.ctx, c->open_ts, table, (struct bytes){0}, rows[i].value, err) &&
                      sql_txn_poll(txn, err);
     }
@@ -207,7 +209,9 @@ static bool take_version(struct row_changes *c, const struct data_version *v, st
     bool reopened = false; /* which ends the life of `v`, and gives it again */
     if (c->open_ts != 0 && c->open_ts != ts && !end_transaction(c, &reopened, err)) return false;
     if (!reopened && c->open_ts == 0 && !begin_transaction(c, ts, &reopened, err)) return false;
-    const struct relation *table = reopened ? NULL : map_get(&c->tables, storage_id_of(c, v->table, v->key));
+    const struct relation *table = reopened ? NULL
+                                            : map_get(&c->tables,
+                                                      storage_id_of(v->key, map_get(&c->rotated, v->table) != NULL));
     return table == NULL || c->sink.row(c->sink.ctx, ts, table, v->existed ? v->before : (struct bytes){0},
                                         v->exists ? v->after : (struct bytes){0}, err);
 }
@@ -264,6 +268,7 @@ void row_changes_close(struct row_changes *c)
     data_session_close(c->past);
     schema_view_unref(c->view);
     schema_view_unref(c->before);
+    map_deinit(&c->rotated);
     map_deinit(&c->tables);
     buf_deinit(&c->homes);
     buf_deinit(&c->schema_changes);

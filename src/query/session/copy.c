@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "query/catalog/schema_lease.h"
 #include "query/catalog/user_types.h"
 #include "query/catalog/view_triggers.h"
 #include "query/ddl/ddl.h"
@@ -581,7 +582,7 @@ static bool check_privileges(const struct copy *copy, struct sql_error *err)
 
 static bool copy_table(struct copy *copy, const struct portal *portal, struct sql_error *err)
 {
-    if (!catalog_refresh(copy->session->txn, err) ||
+    if (!catalog_refresh_for(copy->session->txn, NULL, err) ||
         !ddl_find_relation(copy->session->txn, copy->node->relation, false, &copy->table, err))
         return false;
     if (relation_shown_kind(copy->table) != OBJECT_TABLE &&

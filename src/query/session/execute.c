@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "query/catalog/schema_lease.h"
 #include "query/expr/heavy.h"
 #include "query/session/session_internal.h"
 
@@ -27,16 +28,18 @@ static bool confirm_view(struct sql_session *session, const struct portal *porta
     if (session->txn->run->fresh || session->txn->schema_checked ||
         (session->txn->run->alone && portal->rows_changed > 0))
         return true;
-    return catalog_refresh(session->txn, err) &&
+    return catalog_refresh_for(session->txn, portal->plan->description, err) &&
            (plan_fits_view(session, portal->plan) || sql_txn_stale(session->txn, err));
 }
 
-static bool run_attempt(struct sql_session *session, struct portal *portal, struct sql_error *err)
+static bool run_attempt(struct sql_session *session, struct portal *portal, bool first, struct sql_error *err)
 {
     if (!portal_plan(session, portal, true, err)) return false;
     bool ok;
     if (is_query(portal)) {
+        session->txn->run->repeatable = first;
         ok = portal_start(session, portal, err) && confirm_view(session, portal, err);
+        session->txn->run->repeatable = false;
     } else {
         ok = utility_run(session, portal, err) && storage_finish_statement(session->txn, err);
         portal->state = PORTAL_STORED;
@@ -53,21 +56,24 @@ static enum retry_cause retry_cause_of(struct sql_session *session, uint64_t vie
     if (run->conflicted) return session->settings.isolation == SQL_READ_COMMITTED ? RETRY_CONFLICT : RETRY_NEVER;
     if (!run->stale && (run->fresh || sql_error_class(err) != ERROR_OF_STATEMENT)) return RETRY_NEVER;
     struct sql_error ignored;
-    return catalog_refresh(session->txn, &ignored) && session->txn->catalog.version != view_version ? RETRY_STALE
-                                                                                                    : RETRY_NEVER;
+    bool of_names = run->stale || strncmp(err->sqlstate, "42", 2) == 0;
+    return (of_names ? catalog_refresh : catalog_refresh_if_reachable)(session->txn, &ignored) &&
+                   session->txn->catalog.version != view_version
+               ? RETRY_STALE
+               : RETRY_NEVER;
 }
 
 static bool start(struct sql_session *session, struct portal *portal, struct savepoint *out_mark, struct sql_error *err)
 {
     const PgQuery__Node *node = portal->statement->node;
-    if (!statement_is_query(node) && !utility_needs_data(node)) return run_attempt(session, portal, err);
+    if (!statement_is_query(node) && !utility_needs_data(node)) return run_attempt(session, portal, false, err);
     if (!portals_store_running(session, portal, false, err)) return false;
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
         uint64_t view_version = session->txn->catalog.version;
         session->txn->run->stale = session->txn->run->conflicted = session->txn->run->read_latest = false;
         if (!transaction_enter(session, err) || !catalog_begin_statement(session->txn, err)) return false;
         *out_mark = transaction_mark(session);
-        if (run_attempt(session, portal, err)) return true;
+        if (run_attempt(session, portal, retry.failures == 0, err)) return true;
         portal_rewind(portal);
         portal->state = PORTAL_FAILED;
         transaction_roll_back(session, out_mark);
@@ -238,7 +244,7 @@ static bool bind_parameters(struct sql_session *session, struct portal *portal, 
         if (read_parameter(&context, type, &bind->parameters[i], &portal->parameters[i])) continue;
         bool names_object = type >= TYPE_FIRST_USER || type == TYPE_REGCLASS || type == TYPE_REGTYPE ||
                             type == TYPE_REGNAMESPACE;
-        if (names_object && catalog_refresh(session->txn, err) &&
+        if (names_object && catalog_refresh_if_reachable(session->txn, err) &&
             read_parameter(&context, type, &bind->parameters[i], &portal->parameters[i]))
             continue;
         snprintf(err->context, sizeof err->context, "portal parameter $%zu", i + 1);
@@ -295,7 +301,7 @@ static bool describe(struct sql_session *session, struct portal *portal, struct 
     const PgQuery__Node *node = portal->statement->node;
     if (portal->state != PORTAL_READY) return true;
     bool has_plan = statement_is_query(node) || (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT);
-    if (has_plan && (!transaction_check_usable(session, node, err) || !catalog_refresh(session->txn, err)))
+    if (has_plan && (!transaction_check_usable(session, node, err) || !catalog_refresh_if_reachable(session->txn, err)))
         return false;
     if (!portal_plan(session, portal, false, err)) return false;
     if (has_plan) portal->shape_hash = result_shape_hash(query_describe(portal->plan->query));

@@ -8,8 +8,11 @@
 
 #include "base/mem.h"
 #include "data/snapshot.h"
+#include "query/catalog/regional.h"
+#include "query/catalog/schema_lease.h"
 #include "query/continuous/stopped.h"
 #include "query/document/collection.h"
+#include "query/exec/reach.h"
 #include "query/session/session_internal.h"
 #include "query/sql/variables.h"
 #include "query/storage/routing.h"
@@ -111,8 +114,9 @@ bool portal_plan(struct sql_session *session, struct portal *portal, bool curren
     if (!statement_is_query(portal->statement->node))
         return utility_describe(session, portal, err) && set_formats(portal, err);
     if (!replan(session, portal, err)) return false;
-    if (current && !portal->plan->self_checking && !session->txn->run->fresh) {
-        if (!catalog_refresh(session->txn, err)) return false;
+    if (current && !portal->plan->self_checking &&
+        (!session->txn->run->fresh || database_is_cut_off(session->txn->database))) {
+        if (!catalog_refresh_for(session->txn, portal->plan->description, err)) return false;
         if (!plan_fits_view(session, portal->plan) && !replan(session, portal, err)) return false;
     }
     const struct query_description *description = query_describe(portal->plan->query);
@@ -158,17 +162,22 @@ static const char *command_of(const struct query_description *description)
 }
 
 /* A snapshot that a read takes by itself is current only for the Cairn table of that read. */
-static bool snapshot_placed_tables(struct sql_session *session, const struct query_description *description,
-                                   struct sql_error *err)
+static bool snapshot_placed_tables(struct sql_session *session, struct planned_run run, struct sql_error *err)
 {
     typedef const struct relation *relation_pointer;
-    if (session->txn->run->read_latest || session->txn->storage->placed.n == 0) return true;
+    const struct query_description *description = run.description;
+    bool loose = session->settings.level.kind != LEVEL_STRONG && !description->writes, regional;
+    if (session->txn->run->read_latest || loose) return true;
+    if (!reach_prepare_snapshot(session->txn, run, &regional, err)) return false;
+    bool placed = session->txn->storage->placed.n != 0;
+    for (size_t i = 0; i < description->dependency_count; i++)
+        placed = placed || table_is_by_region(description->dependencies[i].relation);
+    if (regional || !placed) return true;
     relation_pointer *read = ARENA_ARRAY(&session->txn->arena, relation_pointer, description->dependency_count);
     size_t count = 0;
     for (size_t i = 0; i < description->dependency_count; i++)
         if (description->dependencies[i].scanned) read[count++] = description->dependencies[i].relation;
-    bool loose = session->settings.level.kind != LEVEL_STRONG && !description->writes;
-    return count == 0 || loose || storage_snapshot(session->txn, read, count, err);
+    return count == 0 || storage_snapshot(session->txn, read, count, err);
 }
 
 /* The same for the table of collections. A snapshot of two tables is current for all, where cairn.documents shares it. */
@@ -218,9 +227,9 @@ static bool reads_rows_of(struct sql_txn *txn, const struct query_description *d
     return false;
 }
 
-static bool prepare_storage(struct sql_session *session, const struct query_description *description,
-                            struct sql_error *err)
+static bool prepare_storage(struct sql_session *session, struct planned_run run, struct sql_error *err)
 {
+    const struct query_description *description = run.description;
     bool writes_lasting = false;
     session->txn->storage->streaming = description->kind == QUERY_INSERT;
     session->txn->storage->routines_read = description->calls_routines;
@@ -248,7 +257,7 @@ static bool prepare_storage(struct sql_session *session, const struct query_desc
                                      session->settings.isolation == SQL_READ_COMMITTED && !session->txn->historic;
     return (!description->writes || !writes_lasting ||
             sql_txn_check_writable(session->txn, command_of(description), err)) &&
-           snapshot_documents(session->txn, description, err) && snapshot_placed_tables(session, description, err);
+           snapshot_documents(session->txn, description, err) && snapshot_placed_tables(session, run, err);
 }
 
 static bool next_batch(struct portal *portal, struct sql_error *err)
@@ -292,7 +301,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     struct variable_source *variables = portal->variables;
     if (!(portal->variables != NULL ? read_variables(portal, description, err)
                                     : adapt_parameters(session, portal, description, err)) ||
-        !prepare_storage(session, description, err))
+        !prepare_storage(session, query_planned_run(portal->plan->query, portal->parameters), err))
         return false;
     struct query *query;
     if (!portal_query(session, portal, variables, &query, err)) return false;

@@ -10,6 +10,7 @@
 #include "query/files/column_cache.h"
 #include "query/session/activity.h"
 #include "query/session/blocking.h"
+#include "query/session/home_keeper.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
 #include "query/session/stored_settings.h"
@@ -30,6 +31,7 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
     survey_set_responder(engine->service, activity_respond);
+    home_keeper_start(engine);
     return engine;
 }
 
@@ -48,6 +50,7 @@ void sql_engine_free(struct sql_engine *engine)
     void *database;
     for (size_t at = 0; map_each(&engine->databases, &at, &oid, &database);) database_free(database);
     map_deinit(&engine->databases);
+    buf_deinit(&engine->kept_rows);
     heavy_pool_free(engine->heavy);
     column_cache_free(engine->column_cache);
     map_deinit(&engine->registry->sessions);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
+#include "data/regional.h"
 #include "query/catalog/collations.h"
 #include "query/func/func.h"
 #include "query/session/activity.h"
@@ -26,6 +27,13 @@ static const char *text_argument(struct call *call, struct value value)
 }
 
 static struct value void_result(void) { return value_string(""); }
+
+static bool gateway_region(struct call *call, const struct value *arguments, struct value *out)
+{
+    const char *region = data_own_region(data_of(session_of(call)->txn->data));
+    *out = text_result(call, region[0] != 0 ? region : NULL);
+    return true;
+}
 
 /* ---- sequences ---- */
 
@@ -240,6 +248,7 @@ const struct function session_functions[] = {
     SQL_FUNCTION("set_config", set_config, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_BOOL),
                  .flags = VOLATILE | FUNCTION_TAKES_NULL),
     SQL_FUNCTION("current_database", current_database, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("gateway_region", gateway_region, TYPE_TEXT, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_user", current_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("session_user", session_user, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_schema", current_schemas, TYPE_NAME, (TYPE_NONE), .flags = STABLE),

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "query/catalog/row_security.h"
+#include "query/catalog/schema_lease.h"
 #include "query/session/session_internal.h"
 #include "query/sql/qualified.h"
 #include "query/sql/tokens.h"
@@ -342,6 +343,9 @@ static bool plan_to_prepare(struct sql_session *session, struct statement *state
 {
     if (!catalog_begin_statement(session->txn, err)) return false;
     if (!named && statement_plan(session, statement, NULL, out, err)) return true;
+    if (!session->txn->run->fresh && !catalog_refresh_if_reachable(session->txn, err)) return false;
+    if (!session->txn->run->fresh && statement_plan(session, statement, NULL, out, err))
+        return true; /* it is cut off */
     return (session->txn->run->fresh || catalog_refresh(session->txn, err)) &&
            statement_plan(session, statement, NULL, out, err);
 }

@@ -114,7 +114,7 @@ static void analysis_deinit(struct analysis *analysis)
 static bool is_own_row(const struct analysis *analysis, struct bytes key)
 {
     const struct relation *table = analysis->table;
-    return table->placement.kind == PLACED_IN_DATABASE || placed_key_belongs(key, table->storage_id);
+    return !placement_rotates_keys(&table->placement) || placed_key_belongs(key, table->storage_id);
 }
 
 static enum status rest(struct analysis *analysis, struct error *err)

@@ -169,7 +169,7 @@ static bool fill_page(struct bucket_cursor *cursor, struct run *run, struct sql_
     struct arena previous = run->arena; /* the range's bound lies there */
     run->arena = (struct arena){0};
     run->page = arena_alloc(&run->arena, run->page_size * sizeof *run->page);
-    struct data_cursor *source = data_scan(txn->data, local ? table : txn->database->table, run->range,
+    struct data_cursor *source = data_scan(txn->data, local ? table : storage_table_of(txn, run->range.lo), run->range,
                                            storage_read_flags(txn, scan->flags), run->page_size);
     bool ok = true;
     while (ok && !run->ended && run->count < run->page_size) {

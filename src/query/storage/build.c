@@ -1,5 +1,6 @@
 /* build.c - the passes over a whole table that DDL needs: rewrite it, build an index, check its rows.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/catalog/regional.h"
 #include "query/storage/storage_internal.h"
 #include "session/gate/gate.h"
 
@@ -73,7 +74,10 @@ bool storage_rewrite(struct sql_txn *txn, const struct relation *from, const str
     writer_set_rewriting(pass.writer);
     progress_begin(txn, PROGRESS_REWRITE, to, NULL);
     storage_offer_load(txn, to, NULL, LOAD_INTO_NEW);
-    bool ok = each_row(&pass, from, copy_row, err) && table_writer_finish(pass.writer, err);
+    bool ok = (relation_is_partitioned(from) && !relation_is_partitioned(to)) || each_row(&pass, from, copy_row, err);
+    for (size_t i = 0; ok && !relation_is_partitioned(to) && i < partition_count(from); i++)
+        ok = each_row(&pass, partition_at(&txn->names, from, i), copy_row, err);
+    ok = ok && table_writer_finish(pass.writer, err);
     table_writer_close(pass.writer);
     return ok || index_not_created(err);
 }
@@ -150,7 +154,7 @@ static bool build_batch(struct pass *pass, struct bytes from, struct buf *next, 
     struct sql_txn *txn = pass->txn;
     struct catalog_key key;
     struct data_range range = catalog_rows_range(&key, pass->table);
-    bool placed = pass->table->placement.kind != PLACED_IN_DATABASE;
+    bool placed = placement_rotates_keys(&pass->table->placement);
     uint32_t table;
     if (from.n != 0) range.lo = from;
     if (!table_attach(txn, pass->table, &table, err)) return false;

@@ -209,9 +209,8 @@ static bool count_entries(struct check *check, size_t position)
     if (check->table->indexes[position].local_id != 0) return count_local_entries(check, position);
     struct sql_txn *txn = check->txn;
     struct catalog_key key;
-    struct data_cursor *cursor = data_scan(txn->data, txn->database->table,
-                                           catalog_range(&key, check->table->indexes[position].storage_id),
-                                           DATA_KEYS_ONLY, 0);
+    struct data_range range = catalog_range(&key, check->table->indexes[position].storage_id);
+    struct data_cursor *cursor = data_scan(txn->data, storage_table_of(txn, range.lo), range, DATA_KEYS_ONLY, 0);
     uint64_t total = 0;
     bool ok = true;
     for (size_t count = 1; ok && count > 0;) {

@@ -7,7 +7,7 @@
  * reads, so the rule holds even if a failover loses the lock.
  *
  * If the parent has PARTITION BY, a key is looked up in the partition that it is routed to, as its unique index has all columns of
- * the partition key. A change of a partition notes keys for the foreign keys of the tables above it too.
+ * the partition key. Only a table by region may lack one; there the key is searched for (across.h). A change of a partition notes keys for the foreign keys of the tables above it too.
  *
  * A DEFERRABLE primary key or unique constraint is noted and timed in the same way. Its index is not unique, since it must hold duplicates for
  * a while. The rule is that at most one row has the key. Whoever checks it holds a lock for that key until the commit, so of two
@@ -22,6 +22,7 @@
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/user_types.h"
+#include "query/storage/across.h"
 #include "query/storage/exclusion.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
@@ -290,14 +291,14 @@ static void make_parent_key(struct batch *batch, const struct value *values)
 }
 
 /* Finds the table that would hold the parent row, and the row's key in that table's unique index. *out_table is NULL if no partition
- * would. */
+ * would, and the table by region itself if any might. */
 static bool locate_parent(struct sql_txn *txn, const struct reference *reference, const struct value *values,
                           const struct relation **out_table, bool *out_primary, struct buf *out_key,
                           struct sql_error *err)
 {
     const struct relation *table = reference->parent;
     const struct index *index = schema_index(&txn->names, reference->constraint->index_oid, NULL);
-    if (relation_is_partitioned(table)) {
+    if (relation_is_partitioned(table) && !index_crosses_regions(table, index)) {
         struct value *row = mem_zalloc(table->column_count * sizeof *row);
         for (size_t i = 0; i < reference->count; i++) row[reference->parent_columns[i]] = values[i];
         while (table != NULL && relation_is_partitioned(table)) {
@@ -330,6 +331,12 @@ bool foreign_parent_key(struct sql_txn *txn, const struct relation *table, const
     if (nulls != 0) return true;
     bool primary;
     if (!locate_parent(txn, &reference, key, out_table, &primary, out, err)) return false;
+    if (*out_table != NULL && table_is_by_region(*out_table)) {
+        const struct index *index = schema_index(&txn->names, foreign->index_oid, NULL);
+        struct bytes wanted = buf_view(out);
+        if (!across_find(txn, reference.parent, index, &wanted, 1, 0, out_table, err)) return false;
+        if (*out_table != NULL) put_be32(out->p, index_storage(*out_table, partition_index(*out_table, index)));
+    }
     if (*out_table == NULL) *out_need = PARENT_IMPOSSIBLE;
     return true;
 }
@@ -445,6 +452,36 @@ static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t r
     return true;
 }
 
+static bool lock_rows(struct batch *batch, struct parent_row *rows, size_t count, struct sql_error *err)
+{
+    for (size_t i = 0; i < count; i++)
+        if (rows[i].table != NULL && !lock_in_table(batch, rows + i, count - i, err)) return false;
+    return true;
+}
+
+/* Locks each key in the partition that has it, and in all of them if none has, or if the row moves meanwhile. */
+static bool lock_across_regions(struct batch *batch, struct parent_row *rows, struct sql_error *err)
+{
+    typedef const struct relation *table_pointer;
+    const struct relation *parent = batch->reference.parent;
+    const struct index *index = schema_index(&batch->txn->names, batch->reference.constraint->index_oid, NULL);
+    struct bytes *keys = ARENA_ARRAY(&batch->arena, struct bytes, batch->count);
+    table_pointer *holders = ARENA_ARRAY(&batch->arena, table_pointer, batch->count);
+    for (size_t i = 0; i < batch->count; i++) keys[i] = rows[i].key;
+    if (!across_find(batch->txn, parent, index, keys, batch->count, DATA_LATEST, holders, err)) return false;
+    for (size_t round = 0; round <= partition_count(parent); round++) {
+        for (size_t i = 0; i < batch->count; i++) {
+            const struct relation *table = round == 0 ? holders[i]
+                                                      : partition_at(&batch->txn->names, parent, round - 1);
+            rows[i].table = NULL;
+            if (!rows[i].found && table != NULL && partition_index(table, index) != NULL)
+                rows[i] = (struct parent_row){table, across_key(&batch->arena, table, index, keys[i]), index->primary};
+        }
+        if (!lock_rows(batch, rows, batch->count, err)) return false;
+    }
+    return true;
+}
+
 /* Locks the keys in the parent. With `only_missing`, those that the parent has are taken out of the batch. */
 static bool lock_parents(struct batch *batch, bool only_missing, struct sql_error *err)
 {
@@ -456,8 +493,8 @@ static bool lock_parents(struct batch *batch, bool only_missing, struct sql_erro
             return false;
         rows[i].key = arena_bytes(&batch->arena, buf_view(&batch->key));
     }
-    for (size_t i = 0; i < count; i++)
-        if (rows[i].table != NULL && !lock_in_table(batch, rows + i, count - i, err)) return false;
+    bool searches = count != 0 && rows[0].table != NULL && table_is_by_region(rows[0].table);
+    if (!(searches ? lock_across_regions(batch, rows, err) : lock_rows(batch, rows, count, err))) return false;
     if (!only_missing) return true;
     batch_forget_keys(batch);
     for (size_t i = 0; i < count; i++)

@@ -43,6 +43,8 @@
 #include "query/catalog/exclusions.h"
 #include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/regional.h"
+#include "query/catalog/schema_lease.h"
 #include "query/storage/routing.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
@@ -95,14 +97,22 @@ static struct stream *stream_of(const struct load *load, uint32_t given_id)
 static bool isolation_allows(const struct sql_txn *txn, const struct relation *table)
 {
     enum sql_isolation isolation = txn->settings->isolation;
-    if (isolation == SQL_SERIALIZABLE && table->placement.kind != PLACED_IN_DATABASE) return false;
+    if (isolation == SQL_SERIALIZABLE && placement_rotates_keys(&table->placement)) return false;
     return isolation == SQL_READ_COMMITTED || txn->run->alone ||
            (txn_snapshot_time(txn->data) == 0 && !relation_is_partitioned(table));
 }
 
-static bool may_load(const struct sql_txn *txn, const struct load_offer *offer)
+/* New storage is a change of the definition, which a table by region would need in every region. */
+static bool can_get_storage(struct sql_txn *txn, const struct relation *table)
+{
+    return !table_is_by_region(table) && regional_parent(&txn->names, table) == NULL &&
+           !database_is_cut_off(txn->database);
+}
+
+static bool may_load(struct sql_txn *txn, const struct load_offer *offer)
 {
     const struct relation *table = offer->table;
+    if (offer->target == LOAD_INTO_EMPTY ? !can_get_storage(txn, table) : table_is_by_region(table)) return false;
     if (!data_has_bulk(data_of(txn->data)) || txn->settings->bulk_threshold_bytes < 0) return false;
     if (table->followed && offer->index == NULL) return false; /* continuous views need the change feed */
     if (offer->target == LOAD_INTO_EMPTY &&
@@ -139,7 +149,7 @@ static bool seems_empty(struct sql_txn *txn, const struct relation *table, bool 
     enum status st = data_next(cursor, &rows, &count, &txn->data_error);
     *out = true;
     for (size_t i = 0; st == ST_OK && i < count; i++)
-        if (table->placement.kind == PLACED_IN_DATABASE || placed_key_belongs(rows[i].key, table->storage_id))
+        if (!placement_rotates_keys(&table->placement) || placed_key_belongs(rows[i].key, table->storage_id))
             *out = false;
     data_cursor_close(cursor);
     return sql_txn_ok(txn, st, err);
@@ -149,6 +159,7 @@ bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_er
 {
     bool empty = false;
     if (table->version == DATA_OWN_VERSION || table->temporary || !data_has_bulk(data_of(txn->data))) return true;
+    if (!can_get_storage(txn, table)) return true;
     if (!seems_empty(txn, table, &empty, err)) return false;
     /* A load that has ended meanwhile has given the table other storage. */
     return !empty || (catalog_lock_weakly(txn, table, DATA_KEY_SHARE, 0, err) && catalog_refresh(txn, err));
@@ -222,7 +233,8 @@ static size_t take_memory(struct sql_txn *txn)
     return bytes;
 }
 
-static bool open_stream(struct sql_txn *txn, uint32_t home_oid, struct stream *stream, struct sql_error *err)
+static bool open_stream(struct sql_txn *txn, const struct placement *placement, struct stream *stream,
+                        struct sql_error *err)
 {
     uint8_t prefix[PREFIX_BYTES];
     struct catalog_key record, range;
@@ -230,16 +242,17 @@ static bool open_stream(struct sql_txn *txn, uint32_t home_oid, struct stream *s
                                         .memory_bytes = txn->storage->load->stream_memory_bytes};
     put_be32(prefix, stream->given_id);
     const struct placed_storage *placed = placed_storage_of(txn, bytes_of(prefix, sizeof prefix));
-    stream->placed = placed != NULL;
+    stream->placed = placed != NULL && placed->rotated;
     if (placed != NULL) options.table = placed->table;
     struct data_range keys = catalog_range(&range, stream->storage_id);
-    options.start = placed == NULL ? keys.lo : (struct bytes){0};
-    options.end = placed == NULL ? keys.hi : (struct bytes){0};
+    options.start = !stream->placed ? keys.lo : (struct bytes){0};
+    options.end = !stream->placed ? keys.hi : (struct bytes){0};
     /* The Cairn table of a new placed table is garbage as a whole until the commit, and its drop refuses later runs. */
-    if ((placed == NULL || stream->storage_id != home_oid) && !MUTATION("load_not_recorded_as_garbage")) {
+    if ((placed == NULL || stream->storage_id != placement->home_oid) && !MUTATION("load_not_recorded_as_garbage")) {
         options.witness.table = txn->database->table;
         options.witness.key = catalog_key(&record, PREFIX_GARBAGE, stream->storage_id);
-        if (!placement_reserve(txn, stream->storage_id, placed != NULL ? home_oid : 0, &options.witness.version, err))
+        if (!placement_reserve(txn, stream->storage_id, placed != NULL ? placement : NULL, &options.witness.version,
+                               err))
             return false;
     }
     stream->bulk = data_bulk_open(txn->data, &options);
@@ -271,7 +284,7 @@ static bool add_table(struct sql_txn *txn, const struct load_offer *offer, struc
         if (!given->indexes[i].primary && (offer->index == NULL || offer->index == &given->indexes[i]))
             add_stream(load, loaded, given->indexes[i].storage_id, loaded->table->indexes[i].storage_id);
     for (size_t i = 0; i < loaded->stream_count; i++)
-        if (!open_stream(txn, loaded->table->placement.home_oid, &loaded->streams[i], err)) return false;
+        if (!open_stream(txn, &loaded->table->placement, &loaded->streams[i], err)) return false;
     return true;
 }
 

@@ -99,7 +99,7 @@ static bool list_keys(struct pass *pass, struct table_row *rows, size_t *out_cou
     count = ok ? MIN(count, pass->batch_rows) : 0;
     *out_count = 0;
     for (size_t i = 0; i < count; i++) {
-        if (pass->table->placement.kind == PLACED_IN_DATABASE)
+        if (!placement_rotates_keys(&pass->table->placement))
             rows[(*out_count)++] = (struct table_row){arena_bytes(arena, page[i].key)};
         else if (placed_key_belongs(page[i].key, pass->table->storage_id))
             rows[(*out_count)++] = (struct table_row){placed_key_from_stored(arena, page[i].key)};

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "query/storage/across.h"
 #include "query/storage/past.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
@@ -58,6 +59,7 @@ bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool
     if (pending->adds) return storage_report_duplicate(txn, key, err);
     pending->adds = true;
     pending->unique = unique && !MUTATION("sql_unique_not_checked");
+    pending->crosses = pending->unique && txn->storage->crossings.n != 0 && across_has_key(txn, key);
     pending->value = arena_bytes(&txn->storage->arena, value);
     return true;
 }
@@ -69,14 +71,14 @@ static bool must_be_absent(const struct pending *pending)
 
 static bool may_be_given_up(const struct pending *pending)
 {
-    return must_be_absent(pending) && !(pending->locked && pending->seen.p == NULL);
+    return must_be_absent(pending) && (pending->crosses || !(pending->locked && pending->seen.p == NULL));
 }
 
 static struct bytes stored_key(struct sql_txn *txn, struct bytes key, uint32_t *out_table)
 {
     const struct placed_storage *placed = placed_storage_of(txn, key);
     *out_table = placed != NULL ? placed->table : txn->database->table;
-    return placed != NULL ? placed_key_to_stored(&txn->storage->arena, key) : key;
+    return placed != NULL && placed->rotated ? placed_key_to_stored(&txn->storage->arena, key) : key;
 }
 
 bool pending_was_passed_on(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err)
@@ -175,6 +177,7 @@ static bool check_and_pass_on(struct sql_txn *txn, struct sql_error *err)
     bool marked = storage->marked, ok = true;
     if (storage->pending.n == 0) return true;
     storage->marked = false; /* the check has to see what was passed on before */
+    if (storage->crossings.n != 0) ok = across_check_pending(txn, err);
     for (size_t i = 0; ok && i < BUF_COUNT(storage->placed, struct placed_storage); i++)
         ok = check_uniqueness(txn, BUF_ITEMS(storage->placed, struct placed_storage) + i, err);
     ok = ok && check_uniqueness(txn, NULL, err);
@@ -315,6 +318,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     buf_deinit(&txn->storage->deferred_triggers);
     buf_deinit(&txn->storage->timings);
     buf_deinit(&txn->storage->placed);
+    buf_deinit(&txn->storage->crossings);
     buf_deinit(&txn->storage->left_out);
     if (txn->storage->has_loaded) database_collect_garbage(txn->database);
     txn->storage->has_loaded = false;
@@ -337,6 +341,7 @@ void storage_session_free(struct storage_session *storage)
     buf_deinit(&storage->counts);
     load_forget_renewed(storage);
     buf_deinit(&storage->placed);
+    buf_deinit(&storage->crossings);
     buf_deinit(&storage->left_out);
     mem_free(storage);
 }

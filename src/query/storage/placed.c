@@ -2,16 +2,18 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The rest of storage knows a row's key as its storage id, then a hash if the table has one, then the primary key. As it
- * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. */
+ * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. A table
+ * with a home keeps its keys as the database's table would. */
 #include "data/snapshot.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/regional.h"
 #include "query/storage/storage_internal.h"
 
-static void note_placed(struct sql_txn *txn, uint32_t storage_id, uint32_t table)
+static void note_placed(struct sql_txn *txn, uint32_t storage_id, uint32_t table, bool rotated)
 {
     uint8_t prefix[PREFIX_BYTES];
     put_be32(prefix, storage_id);
-    struct placed_storage placed = {storage_id, table};
+    struct placed_storage placed = {storage_id, table, rotated};
     if (placed_storage_of(txn, bytes_of(prefix, sizeof prefix)) == NULL)
         buf_put(&txn->storage->placed, &placed, sizeof placed);
 }
@@ -24,21 +26,29 @@ bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t
     for (size_t i = 0; i < BUF_COUNT(txn->storage->left_out, uint32_t); i++)
         if (BUF_ITEMS(txn->storage->left_out, uint32_t)[i] == relation->oid)
             return sql_fail(err, "40001", "table \"%s\" was unavailable when this transaction began", relation->name);
-    note_placed(txn, relation->storage_id, *out_table);
+    bool rotated = placement_rotates_keys(&relation->placement);
+    note_placed(txn, relation->storage_id, *out_table, rotated);
     for (size_t i = 0; i < relation->index_count; i++)
-        if (relation->indexes[i].local_id != 0) note_placed(txn, relation->indexes[i].storage_id, *out_table);
+        if (rotated ? relation->indexes[i].local_id != 0 : !relation->indexes[i].primary)
+            note_placed(txn, relation->indexes[i].storage_id, *out_table, rotated);
     return placement_guard(txn, relation, err);
 }
 
 bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects, size_t count, struct sql_error *err)
 {
-    uint32_t *tables = ARENA_ARRAY(&txn->arena, uint32_t, count + 1);
-    size_t table_count = 1;
+    size_t table_count = 1, count_max = count + 1;
+    for (size_t i = 0; i < count; i++) count_max += table_is_by_region(objects[i]) ? partition_count(objects[i]) : 0;
+    uint32_t *tables = ARENA_ARRAY(&txn->arena, uint32_t, count_max);
     tables[0] = txn->database->table;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         if (objects[i]->placement.kind != PLACED_IN_DATABASE &&
             !placement_table(txn, objects[i], &tables[table_count++], err))
             return false;
+        for (size_t p = 0; table_is_by_region(objects[i]) && p < partition_count(objects[i]); p++) {
+            const struct relation *partition = partition_at(&txn->names, objects[i], p);
+            if (partition != NULL && !placement_table(txn, partition, &tables[table_count++], err)) return false;
+        }
+    }
     return sql_txn_ok(txn, txn_snapshot(txn->data, tables, table_count, &txn->data_error), err);
 }
 
@@ -73,6 +83,12 @@ const struct placed_storage *placed_storage_of(const struct sql_txn *txn, struct
     for (size_t i = 0; i < BUF_COUNT(txn->storage->placed, struct placed_storage); i++)
         if (all[i].storage_id == get_be32(key.p)) return &all[i];
     return NULL;
+}
+
+uint32_t storage_table_of(const struct sql_txn *txn, struct bytes key)
+{
+    const struct placed_storage *placed = placed_storage_of(txn, key);
+    return placed != NULL ? placed->table : txn->database->table;
 }
 
 static struct bytes rotate(struct arena *arena, struct bytes key, size_t first_bytes)

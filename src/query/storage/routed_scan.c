@@ -2,10 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A stream is a list of partitions that are read in turn. Without an order there is one stream. With an order, ranges that follow
- * each other in it share a stream, and every other partition has its own. */
+ * each other in it share a stream, and every other partition has its own.
+ *
+ * A search for unique keys in a table by region begins at home, and ends once it has found them all. A statement that has no snapshot
+ * takes one if its key is not at home, and looks there again, as the row may be on its way from one region to another. */
 #include "base/mem.h"
+#include "data/regional.h"
 #include "query/catalog/partition_order.h"
 #include "query/catalog/placement.h"
+#include "query/catalog/regional.h"
 #include "query/expr/builder.h"
 #include "query/storage/inverted.h"
 #include "query/storage/pruning.h"
@@ -38,7 +43,9 @@ struct routed_scan {
     size_t stream_count;
     struct stream **heap; /* the streams that have not ended; only the first may be without rows */
     size_t heap_count;
-    struct table_row *merged; /* NULL until the first rows are merged */
+    size_t missing;                 /* of a search: the keys that it has yet to find; else SIZE_MAX */
+    const struct part *snapshot_at; /* it takes the snapshot before it reads this part; or NULL */
+    struct table_row *merged;       /* NULL until the first rows are merged */
 };
 
 /* ---- opening ---- */
@@ -116,6 +123,38 @@ static size_t order_partitions(const struct table_scan_options *options, const s
     return count;
 }
 
+static bool is_search(const struct table_scan_options *options)
+{
+    if (!index_crosses_regions(options->relation, options->index) || (options->ordered && options->range_count > 1))
+        return false;
+    for (size_t i = 0; i < options->range_count; i++)
+        if (!index_keys_are_unique(options->index, options->ranges[i].equal, options->ranges[i].equal_count))
+            return false;
+    return options->range_count != 0;
+}
+
+/* Its caller locks the rows that it finds. Locks on absent keys would deadlock with a search from another region. */
+static bool open_search(struct routed_scan *scan, struct table_scan_options own, const struct relation **tables,
+                        size_t count, struct sql_error *err)
+{
+    struct sql_run *run = scan->txn->run;
+    size_t here = tables_here_first(scan->txn, tables, count);
+    bool read_latest = run->read_latest, ok = true, has_keys = true;
+    for (size_t i = 0; i < count; i++) has_keys = has_keys && partition_index(tables[i], own.index) != NULL;
+    own.will_lock = own.ordered = false;
+    scan->missing = has_keys ? own.range_count : SIZE_MAX;
+    scan->parts = ARENA_ARRAY(&scan->arena, struct part, here + count + 1);
+    for (size_t i = 0; ok && read_latest && has_keys && i < here; i++) ok = open_part(scan, own, tables[i], err);
+    if (read_latest) scan->snapshot_at = scan->parts + scan->part_count;
+    run->read_latest = false;
+    for (size_t i = 0; ok && i < count; i++) ok = open_part(scan, own, tables[i], err);
+    run->read_latest = read_latest;
+    scan->stream_count = 1;
+    scan->streams = ARENA_NEW(&scan->arena, struct stream);
+    *scan->streams = (struct stream){scan->parts, scan->parts + scan->part_count};
+    return ok;
+}
+
 bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct routed_scan **out,
                       struct sql_error *err)
 {
@@ -127,6 +166,8 @@ bool routed_scan_open(struct sql_txn *txn, const struct table_scan_options *opti
     scan->backward = options->backward;
     catalog_guard(txn, options->relation);
     if (!prune_partitions(&txn->names, options, &scan->scratch, &tables, &count)) return sql_txn_stale(txn, err);
+    scan->missing = SIZE_MAX;
+    if (count > 1 && is_search(options)) return open_search(scan, *options, tables, count, err);
     size_t in_turn = order_partitions(options, tables, count);
     scan->stream_count = 1 + count - in_turn;
     scan->starts_together = options->ordered ? in_turn == 1 : options->range_count == 1 && options->rows_hint == 0;
@@ -169,13 +210,27 @@ static bool start_parts(struct routed_scan *scan, struct sql_error *err)
     return count < 2 || table_scans_start(scans, count, err);
 }
 
+static bool take_snapshot(struct routed_scan *scan, struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    uint32_t table;
+    for (const struct part *part = scan->snapshot_at; part < scan->parts + scan->part_count; part++) {
+        if (!placement_table(txn, part->table, &table, err)) return false;
+        txn_expect_read(txn->data, table, (struct data_range){0});
+    }
+    scan->snapshot_at = NULL;
+    return sql_txn_ok(txn, txn_snapshot(txn->data, NULL, 0, &txn->data_error), err);
+}
+
 /* The stream has no rows afterwards only if it has ended. */
 static bool refill(struct routed_scan *scan, struct stream *stream, struct sql_error *err)
 {
-    for (stream->row_count = 0; stream->part < stream->end; stream->part++) {
+    for (stream->row_count = 0; stream->part < stream->end && scan->missing != 0; stream->part++) {
+        if (stream->part == scan->snapshot_at && !take_snapshot(scan, err)) return false;
         if (scan->starts_together && stream->part == scan->parts + scan->started && !start_parts(scan, err))
             return false;
         if (!table_scan_next(stream->part->scan, &stream->rows, &stream->row_count, err)) return false;
+        if (scan->missing != SIZE_MAX) scan->missing -= MIN(scan->missing, stream->row_count);
         if (stream->row_count != 0) break;
         table_scan_close(stream->part->scan);
         stream->part->scan = NULL;

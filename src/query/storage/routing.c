@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "query/expr/builder.h"
+#include "query/storage/across.h"
 #include "query/storage/storage_internal.h"
 #include "query/storage/triggers.h"
 
@@ -38,6 +39,7 @@ struct router {
     const struct relation *parent;
     struct map writers; /* by the oid of a partition that has rows */
     struct buf scratch;
+    bool rewriting;
 };
 
 struct router *router_new(struct sql_txn *txn, const struct relation *parent)
@@ -45,6 +47,8 @@ struct router *router_new(struct sql_txn *txn, const struct relation *parent)
     struct router router = {txn, parent};
     return mem_copy(&router, sizeof router);
 }
+
+void router_set_rewriting(struct router *router) { router->rewriting = true; }
 
 void router_free(struct router *router)
 {
@@ -78,6 +82,21 @@ static bool with_key_values(struct sql_txn *txn, const struct relation *parent, 
     return true;
 }
 
+static bool fail_unknown_region(struct sql_txn *txn, const struct relation *parent, const struct value *row,
+                                struct sql_error *err)
+{
+    int position = partition_key_column(parent, 0);
+    const struct column *column = &parent->columns[position];
+    if (row[position].null)
+        return sql_fail(err, "23502", "null value in column \"%s\", which names the region of a row of \"%s\"",
+                        column->name, parent->name);
+    struct sql_context context = sql_txn_local_context(txn, &txn->arena, err);
+    const char *value = value_describe(&context, column->type, row[position]);
+    sql_error_set(err, "23514", "table \"%s\" has no region \"%.64s\"", parent->name, value);
+    return sql_hint(err,
+                    "After a region has joined the cluster, run ALTER TABLE ... SET LOCALITY REGIONAL BY ROW again.");
+}
+
 static bool route(struct router *router, const struct value *row, const struct relation **out, struct sql_error *err)
 {
     for (*out = router->parent; relation_is_partitioned(*out);) {
@@ -89,6 +108,7 @@ static bool route(struct router *router, const struct value *row, const struct r
         arena_deinit(&arena);
         if (!ok) return false;
         if (*out == NULL) catalog_guard(router->txn, parent);
+        if (*out == NULL && table_is_by_region(parent)) return fail_unknown_region(router->txn, parent, row, err);
         if (*out == NULL) return sql_fail(err, "23514", "no partition of relation \"%s\" found for row", parent->name);
     }
     return true;
@@ -116,7 +136,8 @@ static bool writer_of(struct router *router, const struct relation *table, struc
     if (*out != NULL) return true;
     if (!await_load(router, &table, err) || !table_writer_open_authorized(router->txn, table, out, err)) return false;
     map_set(&router->writers, table->oid, *out);
-    triggers_route(router->txn, router->parent, table);
+    if (router->rewriting) writer_set_rewriting(*out);
+    else triggers_route(router->txn, router->parent, table);
     return true;
 }
 
@@ -153,6 +174,40 @@ bool router_change(struct router *router, const struct table_row *old, struct va
     return table_insert(writer, values, err);
 }
 
+static bool find_conflict_in(struct router *router, const struct relation *table, const struct index *index,
+                             const struct value *values, bool for_update, struct arena *arena, struct table_row *out,
+                             struct sql_error *err)
+{
+    struct table_writer *writer;
+    return writer_of(router, table, &writer, err) &&
+           (partition_index(table, index) == NULL ||
+            writer_find_conflict(writer, partition_index(table, index), values, for_update, arena, out, err));
+}
+
+/* A row that is found needs no lock in any other region. See across.h. */
+static bool find_conflict_across(struct router *router, const struct relation *target, const struct index *index,
+                                 const struct value *values, bool for_update, struct arena *arena,
+                                 struct table_row *out, struct sql_error *err)
+{
+    static const uint8_t no_row[PREFIX_BYTES];
+    const struct relation *holder;
+    enum entry_kind kind;
+    if (partition_index(target, index) == NULL) return true;
+    if (!index_entry(router->txn, target, partition_index(target, index), values, bytes_of(no_row, sizeof no_row),
+                     arena, &router->scratch, &kind, err))
+        return false;
+    if (kind != ENTRY_UNIQUE) return true;
+    struct bytes key = buf_view(&router->scratch);
+    if (!across_find(router->txn, router->parent, index, &key, 1, DATA_LATEST, &holder, err) ||
+        (holder != NULL && !find_conflict_in(router, holder, index, values, for_update, arena, out, err)))
+        return false;
+    for (size_t i = 0; out->values == NULL && i < partition_count(router->parent); i++)
+        if (!find_conflict_in(router, partition_at(&router->txn->names, router->parent, i), index, values, for_update,
+                              arena, out, err))
+            return false;
+    return true;
+}
+
 bool router_find_conflict(struct router *router, struct value *values, const struct index *const *arbiters,
                           size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
                           struct sql_error *err)
@@ -160,6 +215,17 @@ bool router_find_conflict(struct router *router, struct value *values, const str
     const struct relation *table;
     struct table_writer *writer;
     if (!route(router, values, &table, err) || !writer_of(router, table, &writer, err)) return false;
+    const struct relation *parent = router->parent;
+    *out = (struct table_row){0};
+    if (table_is_by_region(parent) && !writer_complete_row(writer, values, arena, err)) return false;
+    for (size_t i = 0; table_is_by_region(parent) && i < (arbiter_count > 0 ? arbiter_count : parent->index_count);
+         i++) {
+        const struct index *index = arbiter_count > 0 ? arbiters[i] : &parent->indexes[i];
+        if (index_crosses_regions(parent, index) &&
+            !find_conflict_across(router, table, index, values, for_update, arena, out, err))
+            return false;
+        if (out->values != NULL) return pending_make_room(router->txn, err);
+    }
     const struct index **own = ARENA_ARRAY(arena, const struct index *, arbiter_count);
     for (size_t i = 0; i < arbiter_count; i++)
         if ((own[i] = partition_index(table, arbiters[i])) == NULL)

@@ -34,7 +34,8 @@ bool table_move_out(struct table_writer *writer, const struct table_row *old, st
 
 struct router;
 struct router *router_new(struct sql_txn *txn, const struct relation *parent);
-void router_free(struct router *router); /* NULL is fine */
+void router_set_rewriting(struct router *router); /* see writer_set_rewriting */
+void router_free(struct router *router);          /* NULL is fine */
 /* `old` is NULL for an insert, and `values` for a delete. An update may move the row to another partition. */
 bool router_fire_before(struct router *router, const struct table_row *old, struct value *values, struct arena *arena,
                         bool *out_kept, struct sql_error *err);

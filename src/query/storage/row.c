@@ -4,6 +4,7 @@
 
 #include "query/catalog/covering.h"
 #include "query/catalog/privileges.h"
+#include "query/catalog/regional.h"
 #include "query/func/collator.h"
 #include "query/sql/print.h"
 #include "query/storage/buckets.h"
@@ -282,7 +283,7 @@ bool storage_report_stored_duplicate(struct sql_txn *txn, struct bytes key, stru
 {
     const struct placed_storage *placed = BUF_ITEMS(txn->storage->placed, struct placed_storage);
     for (size_t i = 0; i < BUF_COUNT(txn->storage->placed, struct placed_storage); i++)
-        if (placed_key_belongs(key, placed[i].storage_id))
+        if (placed[i].rotated && placed_key_belongs(key, placed[i].storage_id))
             return storage_report_duplicate(txn, placed_key_from_stored(&txn->arena, key), err);
     return storage_report_duplicate(txn, key, err);
 }
@@ -307,6 +308,10 @@ bool storage_report_duplicate(struct sql_txn *txn, struct bytes key, struct sql_
     const struct relation *table;
     const struct index *index = index_of_key(txn, key, &table);
     if (index == NULL) return sql_fail(err, "23505", "duplicate key value violates a unique constraint");
+    if (regional_parent(&txn->names, table) != NULL && partition_parent_index(&txn->names, table, index) != NULL) {
+        index = partition_parent_index(&txn->names, table, index); /* the user has not named the partitions */
+        table = partition_parent(&txn->names, table);
+    }
     sql_error_set(err, "23505", "duplicate key value violates unique constraint \"%s\"", index->name);
     describe_duplicate(txn, table, index, key, err);
     return blame_constraint(txn, table, index->name, err);

@@ -6,6 +6,7 @@
 #include "query/catalog/covering.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
+#include "query/catalog/regional.h"
 #include "query/catalog/system_keys.h"
 #include "query/storage/buckets.h"
 #include "query/storage/inverted.h"
@@ -89,10 +90,10 @@ bool storage_get_through(struct sql_txn *txn, struct data_session *data, const s
 {
     const struct placed_storage *placed = count > 0 ? placed_storage_of(txn, keys[0]) : NULL;
     struct arena arena = {0};
-    struct bytes *stored = placed != NULL ? arena_alloc(&arena, count * sizeof *stored) : NULL;
+    struct bytes *stored = placed != NULL && placed->rotated ? arena_alloc(&arena, count * sizeof *stored) : NULL;
     for (size_t i = 0; stored != NULL && i < count; i++) stored[i] = placed_key_to_stored(&arena, keys[i]);
     enum status st = data_get(data, placed != NULL ? placed->table : txn->database->table,
-                              placed != NULL ? stored : keys, count, lock, flags, out, &txn->data_error);
+                              stored != NULL ? stored : keys, count, lock, flags, out, &txn->data_error);
     arena_deinit(&arena);
     return sql_txn_ok(txn, st, err);
 }
@@ -239,7 +240,7 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     bool by_hash = relation->placement.kind == PLACED_BY_HASH && relation_primary(relation) == NULL;
     size_t count = options->index != NULL || by_hash ? options->range_count : 0;
     struct buf key = {0};
-    scan->placed = relation->placement.kind != PLACED_IN_DATABASE && scan->through == NULL;
+    scan->placed = placement_rotates_keys(&relation->placement) && scan->through == NULL;
     if (scan->placed && relation->placement.replicas == PLACEMENT_ALL_NODES) scan->flags |= DATA_NEARBY;
     if (index_has_buckets(options->index)) prepare_buckets(scan, options);
     if (options->limit_count != 0 && options->index != NULL && !scan->placed && scan->buckets.index == NULL)
@@ -412,7 +413,8 @@ static struct data_cursor *open_next_span(struct table_scan *scan, size_t expect
 {
     struct sql_txn *txn = scan->txn;
     struct span *span = &scan->spans[scan->opened_spans++];
-    return span->cursor = data_scan(txn->data, scan->placed ? scan->table : txn->database->table, span->range,
+    bool with_rows = scan->placed || table_has_home(scan->relation);
+    return span->cursor = data_scan(txn->data, with_rows ? scan->table : txn->database->table, span->range,
                                     storage_read_flags(txn, scan->flags), expected_rows);
 }
 
@@ -711,7 +713,13 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
                                            [ROW_LOCK_EXCLUSIVE] = DATA_EXCLUSIVE};
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
     uint32_t table;
-    if (relation_is_partitioned(relation)) return routed_lock_rows(txn, rows, count, mode, wait, arena, outcomes, err);
+    if (relation_is_partitioned(relation)) {
+        if (!routed_lock_rows(txn, rows, count, mode, wait, arena, outcomes, err)) return false;
+        /* A statement that asks for one key has no snapshot, and the row may have taken that key to another region. */
+        bool may_have_moved = txn->run->read_latest && count == 1 && outcomes[0] == ROW_GONE &&
+                              wait != ROW_SKIP_LOCKED && index_crosses_regions(relation, relation_primary(relation));
+        return sql_txn_ok(txn, may_have_moved ? ST_CONFLICT : ST_OK, err);
+    }
     if (relation->placement.kind != PLACED_IN_DATABASE && !table_attach(txn, relation, &table, err)) return false;
     struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
     size_t *positions = arena_alloc(arena, count * sizeof *positions);
@@ -777,8 +785,10 @@ bool storage_note_key_change(struct sql_txn *txn, const struct relation *table, 
 {
     if (gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3) return true;
     struct catalog_key key;
-    enum status st = data_touch(txn->data, txn->database->table,
-                                catalog_key(&key, PREFIX_KEY_CHANGED, table->storage_id), &txn->data_error);
+    uint32_t home = txn->database->table;
+    if (table_has_home(table) && !placement_table(txn, table, &home, err)) return false;
+    enum status st = data_touch(txn->data, home, catalog_key(&key, PREFIX_KEY_CHANGED, table->storage_id),
+                                &txn->data_error);
     return sql_txn_ok(txn, st, err);
 }
 
@@ -793,9 +803,12 @@ bool table_check_keys_kept(struct sql_txn *txn, const struct relation *relation,
             !table_check_keys_kept(txn, partition_at(&txn->names, relation, i), err))
             return false;
     struct catalog_key key;
+    uint32_t home = storage_table_of(txn, catalog_range(&key, relation->storage_id).lo);
+    if (table_is_by_region(relation) || (table_has_home(relation) && home == txn->database->table))
+        return true; /* it has no rows, or the transaction has not read it */
+    if (!table_has_home(relation)) home = txn->database->table;
     struct bytes marker = catalog_key(&key, PREFIX_KEY_CHANGED, relation->storage_id);
     struct data_value last; /* read outside the transaction, whose own write would hide those of others */
-    enum status st = data_get(txn->side, txn->database->table, &marker, 1, DATA_NO_LOCK, DATA_LATEST, &last,
-                              &txn->data_error);
+    enum status st = data_get(txn->side, home, &marker, 1, DATA_NO_LOCK, DATA_LATEST, &last, &txn->data_error);
     return sql_txn_ok(txn, st == ST_OK && last.version > snapshot ? ST_CONFLICT : st, err);
 }

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "data/written.h"
+#include "query/catalog/regional.h"
 #include "query/expr/builder.h"
 #include "query/storage/pruning.h"
 #include "query/storage/segment_cache.h"
@@ -68,7 +69,7 @@ static void set_key(struct buf *to, struct bytes key)
 static bool is_below(struct bytes key, struct bytes hi) { return hi.n == 0 || bytes_compare(key, hi) < 0; }
 static struct bytes lower_end(struct bytes a, struct bytes b) { return a.n != 0 && is_below(a, b) ? a : b; }
 static hlc_t snapshot_of(const struct segment_scan *scan) { return txn_snapshot_time(scan->txn->data); }
-static bool is_placed(const struct segment_scan *scan) { return scan->relation->placement.kind != PLACED_IN_DATABASE; }
+static bool is_placed(const struct segment_scan *scan) { return placement_rotates_keys(&scan->relation->placement); }
 
 static struct change_list list_of(const struct buf *changes)
 {
@@ -168,6 +169,7 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
     scan->next_range = 0;
     if (!table_attach(txn, relation, &scan->rows_table, err)) return false;
     if (txn->historic || txn->run->read_latest) return true;
+    if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
     uint64_t now = column_cache_clock(txn->engine->column_cache);
     struct segment_table *table = scan->table = segment_table_of(txn->engine->column_cache, scan->rows_table, relation);
     scan->used_before = table->scanned_at != 0 ? table->scanned_at : now;

@@ -8,6 +8,8 @@
  * A small table has no such row; whoever plans a query on it reads its first rows. */
 #include "base/mem.h"
 #include "query/catalog/partitions.h"
+#include "query/catalog/placement.h"
+#include "query/catalog/regional.h"
 #include "query/catalog/system_keys.h"
 #include "query/storage/analyze.h"
 #include "query/storage/storage_internal.h"
@@ -105,9 +107,11 @@ bool statistics_analyze(struct sql_txn *txn, const struct relation *table, struc
     struct catalog_key key;
     estimate_of(database, table->storage_id)->unreported = (struct changes){0};
     enum status st = analyze_table(txn->data, database, table, 0, &stored, &txn->data_error);
+    uint32_t home;
+    if (st == ST_OK) st = placement_find_statistics(txn->side, database, table, &home, &txn->data_error);
     if (st == ST_OK)
-        st = data_put(txn->data, database->table, catalog_key(&key, PREFIX_STATISTICS, table->storage_id),
-                      buf_view(&stored), &txn->data_error);
+        st = data_put(txn->data, home, catalog_key(&key, PREFIX_STATISTICS, table->storage_id), buf_view(&stored),
+                      &txn->data_error);
     if (st == ST_OK) {
         struct change_count *sampled = own_changes(txn, table->storage_id);
         if (sampled != NULL) *sampled = (struct change_count){table->oid, table->storage_id};
@@ -147,6 +151,7 @@ struct refresh {
     bool stale;               /* this shard has to sample the table */
     int64_t sampled_net_rows; /* the reported ones that its sample holds */
     struct buf sample;
+    uint32_t home; /* the Cairn table that has the shared row */
 };
 
 static bool must_report(struct data *data, const struct estimate *estimate)
@@ -162,7 +167,7 @@ static enum status lock_shared_row(struct data_session *data, const struct refre
     struct catalog_key key;
     struct bytes stored_key = catalog_key(&key, PREFIX_STATISTICS, job->table->storage_id);
     struct data_value value;
-    enum status st = data_get(data, job->database->table, &stored_key, 1, DATA_UPDATE, DATA_LATEST, &value, err);
+    enum status st = data_get(data, job->home, &stored_key, 1, DATA_UPDATE, DATA_LATEST, &value, err);
     *out_found = st == ST_OK && value.found && statistics_decode(value.value, out);
     return st;
 }
@@ -170,7 +175,7 @@ static enum status lock_shared_row(struct data_session *data, const struct refre
 static enum status put_shared_row(struct data_session *data, const struct refresh *job, struct error *err)
 {
     struct catalog_key key;
-    return data_put(data, job->database->table, catalog_key(&key, PREFIX_STATISTICS, job->table->storage_id),
+    return data_put(data, job->home, catalog_key(&key, PREFIX_STATISTICS, job->table->storage_id),
                     buf_view(&job->stored), err);
 }
 
@@ -233,7 +238,8 @@ static enum status refresh_once(struct data_session *data, struct refresh *job, 
     job->sampled_net_rows = 0;
     job->unsampled = false;
     estimate->unreported = (struct changes){0};
-    enum status st = txn_run(data, TXN_READ_COMMITTED, report_changes, job, err);
+    enum status st = placement_find_statistics(data, job->database, job->table, &job->home, err);
+    if (st == ST_OK) st = txn_run(data, TXN_READ_COMMITTED, report_changes, job, err);
     if (st != ST_OK) return st;
     if (job->stored.n != 0) remember_shared_row(job);
     else if (estimate_of(job->database, job->table->storage_id)->rows < SMALL_ROWS)
@@ -283,8 +289,9 @@ static void load(struct sql_txn *txn, const struct relation *table)
     struct bytes stored_key = catalog_key(&key, PREFIX_STATISTICS, table->storage_id);
     struct data_value stored;
     bool small = false;
-    if (data_get(txn->side, database->table, &stored_key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &txn->data_error) !=
-        ST_OK)
+    uint32_t home;
+    if (placement_find_statistics(txn->side, database, table, &home, &txn->data_error) != ST_OK ||
+        data_get(txn->side, home, &stored_key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &txn->data_error) != ST_OK)
         return;
     if (stored.found) remember(database, table->storage_id, stored.value, false);
     else if (read_first_rows(txn->side, database, table, &small, &txn->data_error) == ST_OK && !small)
@@ -324,21 +331,31 @@ static struct table_statistics system_statistics(struct sql_txn *txn, const stru
     return (struct table_statistics){SYSTEM_ROWS_ASSUMED, columns};
 }
 
-/* A few partitions stand for all, and the largest of those for the spread of values, except in the partition key. */
+/* A few partitions stand for all, and the largest of those for the spread of values, except in the partition key.
+ * The partitions in other regions are not asked, and taken to be large. */
 static struct table_statistics parent_statistics(struct sql_txn *txn, const struct relation *parent)
 {
     size_t count = partition_count(parent), step = count / 8 + 1, largest = 0;
     double rows = 1, largest_rows = 0;
+    bool only_here = regional_nearest(txn, parent) != NULL;
+    size_t elsewhere = 0;
+    if (only_here) step = 1;
     for (size_t i = 0; i < count; i += step) {
         const struct relation *partition = partition_at(&txn->names, parent, i);
+        if (only_here && partition != NULL && !table_is_here(txn, partition)) {
+            elsewhere++;
+            continue;
+        }
         double own = partition != NULL ? table_statistics(txn, partition).rows : 0;
         rows += (double)MIN(step, count - i) * own;
         if (own > largest_rows) largest = i;
         largest_rows = MAX(largest_rows, own);
     }
+    rows += (double)elsewhere * MAX(largest_rows, 20.0 * SMALL_ROWS);
     const struct relation *model = largest_rows != 0 ? partition_at(&txn->names, parent, largest) : NULL;
     const struct column_statistics *known = model != NULL ? table_statistics(txn, model).columns : NULL;
-    if (known == NULL || model->column_count != parent->column_count) return (struct table_statistics){rows};
+    if (known == NULL || model->column_count != parent->column_count || (elsewhere != 0 && largest_rows < SMALL_ROWS))
+        return (struct table_statistics){rows};
     struct column_statistics *columns = arena_copy(&txn->arena, known, parent->column_count * sizeof *known);
     for (size_t c = 0; c < parent->column_count; c++) {
         bool is_key = false; /* a column whose values hardly repeat tends to rise with the key, as ids do */
@@ -347,6 +364,7 @@ static struct table_statistics parent_statistics(struct sql_txn *txn, const stru
         if (is_key || columns[c].distinct > largest_rows / 2)
             columns[c] = (struct column_statistics){columns[c].distinct * rows / largest_rows,
                                                     columns[c].null_fraction};
+        if (is_key && only_here) columns[c].distinct = (double)count;
     }
     return (struct table_statistics){rows, columns};
 }

@@ -52,6 +52,7 @@ struct storage_session {
     struct buf timings;            /* each SET CONSTRAINTS, so that a savepoint can take it back */
     struct buf counts;             /* rows changed in each table, for the statistics */
     struct buf placed;             /* of struct placed_storage: the placed tables that the transaction has used */
+    struct buf crossings;          /* across.c's */
     struct buf left_out;           /* of oids: the placed tables that its snapshot does not cover */
     struct kept_scans *kept_scans; /* see past.c; NULL: there were none */
 };

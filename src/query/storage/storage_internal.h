@@ -10,7 +10,9 @@
 
 struct placed_storage {
     uint32_t storage_id, table;
+    bool rotated; /* its keys are stored with the storage id last */
 };
+uint32_t storage_table_of(const struct sql_txn *txn, struct bytes key); /* the Cairn table that has the key */
 /* NULL if the key lies in the database's table. */
 const struct placed_storage *placed_storage_of(const struct sql_txn *txn, struct bytes key);
 struct bytes placed_key_to_stored(struct arena *arena, struct bytes key);
@@ -54,6 +56,7 @@ struct pending {
     bool removes; /* what was there when the statement began */
     bool adds;    /* `value` */
     bool unique;  /* adding it is an error if it exists */
+    bool crosses; /* … in any region (across.h) */
     bool locked;  /* by this statement, which found `seen`; p == NULL if it was absent */
     struct bytes seen;
     bool exclusive; /* the lock is DATA_EXCLUSIVE */

@@ -7,6 +7,7 @@
 #include "query/catalog/exclusions.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/publication.h"
+#include "query/storage/across.h"
 #include "query/storage/cached_table.h"
 #include "query/storage/exclusion.h"
 #include "query/storage/move.h"
@@ -73,6 +74,7 @@ void writer_set_rewriting(struct table_writer *writer)
 {
     writer->rewriting = true;
     writer->foreign_keys = writer->exclusions = false;
+    if (writer->router != NULL) router_set_rewriting(writer->router);
 }
 
 static bool follow_load(struct table_writer *writer, struct sql_error *err)
@@ -225,7 +227,10 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     const struct relation *table = writer->table;
     bool has_primary = relation_primary(table) != NULL;
     ASSERT(txn_active(txn->data)); /* invariant 1 */
-    if (writer->router != NULL && !writer->rewriting) return change_routed(writer, old, values, err);
+    if (writer->router != NULL)
+        return writer->rewriting ? router_change(writer->router, old, values, err)
+                                 : change_routed(writer, old, values, err);
+    if (writer->changed_rows == 0 && !writer->rewriting) across_note_writer(txn, table);
     if (txn->storage->streaming) txn->storage->streamed_id = table->storage_id;
     if (old != NULL && table->kind != OBJECT_VIEW) {
         ASSERT(get_be32(old->key.p) == table->storage_id);
@@ -349,9 +354,19 @@ static bool lock_row_of_entry(struct table_writer *writer, const struct index *i
     return locked_value(writer->txn, key, &row, &own, err);
 }
 
-/* Looks in one index. out->values stays NULL if the row collides with none. */
-static bool find_conflict_in(struct table_writer *writer, const struct index *index, const struct value *values,
-                             bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
+bool writer_complete_row(struct table_writer *writer, struct value *values, struct arena *arena, struct sql_error *err)
+{
+    const struct relation *table = writer->table;
+    writer->txn->storage->streaming = false;
+    arena_reset(&writer->scratch.arena);
+    if (!complete_row(writer, values, err)) return false;
+    for (size_t i = 0; i < table->column_count; i++) /* the caller may pass them on to table_update */
+        if (table->columns[i].generated_sql != NULL) values[i] = value_copy(arena, values[i]);
+    return true;
+}
+
+bool writer_find_conflict(struct table_writer *writer, const struct index *index, const struct value *values,
+                          bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
 {
     struct sql_txn *txn = writer->txn;
     static const uint8_t no_row[PREFIX_BYTES];
@@ -417,15 +432,11 @@ bool table_find_conflict(struct table_writer *writer, struct value *values, cons
         return blame_constraint(writer->txn, writer->table, deferrable->name, err);
     }
     const struct relation *table = writer->table;
-    writer->txn->storage->streaming = false;
-    arena_reset(&writer->scratch.arena);
     *out = (struct table_row){0};
-    if (!complete_row(writer, values, err)) return false;
-    for (size_t i = 0; i < table->column_count; i++) /* the caller may pass them on to table_update */
-        if (table->columns[i].generated_sql != NULL) values[i] = value_copy(arena, values[i]);
+    if (!writer_complete_row(writer, values, arena, err)) return false;
     for (size_t i = 0; out->values == NULL && i < (arbiter_count > 0 ? arbiter_count : table->index_count); i++) {
         const struct index *index = arbiter_count > 0 ? arbiters[i] : &table->indexes[i];
-        if (index->unique && !find_conflict_in(writer, index, values, for_update, arena, out, err)) return false;
+        if (index->unique && !writer_find_conflict(writer, index, values, for_update, arena, out, err)) return false;
         if (writer->exclusions && !find_excluding_row(writer, index, values, for_update, arena, out, err)) return false;
     }
     return pending_make_room(writer->txn, err);

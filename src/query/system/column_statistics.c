@@ -4,6 +4,7 @@
  * Cairn keeps hashes of the common values and prefixes of the histogram's bounds, from which no value can be shown. */
 #include "query/system/column_statistics.h"
 
+#include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
 #include "query/storage/analyze.h"
 #include "query/value/value.h"
@@ -44,10 +45,10 @@ bool produce_pg_stats(struct sql_txn *txn, struct arena *arena, struct virtual_r
         struct bytes key = catalog_key(&storage, PREFIX_STATISTICS, table->storage_id);
         struct data_value value = {0};
         struct stored_statistics statistics;
-        ok = sql_txn_ok(
-            txn,
-            data_get(txn->data, txn->database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &value, &txn->data_error),
-            err);
+        uint32_t home;
+        enum status st = placement_find_statistics(txn->side, txn->database, table, &home, &txn->data_error);
+        if (st == ST_OK) st = data_get(txn->data, home, &key, 1, DATA_NO_LOCK, DATA_LATEST, &value, &txn->data_error);
+        ok = sql_txn_ok(txn, st, err);
         if (!ok || !value.found) continue;
         buf_clear(&stored);
         buf_put_bytes(&stored, value.value);

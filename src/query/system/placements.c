@@ -1,12 +1,31 @@
 /* placements.c - how tables are partitioned and replicated, in cairn.placements and cairn.index_placements.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/placement.h"
+#include "query/catalog/regional.h"
 #include "query/catalog/txn.h"
 #include "query/system/system_internal.h"
 
 static const char *kind_name(const struct placement *placement)
 {
-    return placement->kind == PLACED_BY_HASH ? "hash" : "range";
+    return placement->kind == PLACED_BY_HASH ? "hash" : placement->kind == PLACED_AT_HOME ? "home" : "range";
+}
+
+static void add_option(struct arena *arena, struct value **options, size_t *count, const char *name, const char *value)
+{
+    *options = arena_grow(arena, *options, *count, sizeof **options);
+    (*options)[(*count)++] = value_string(arena_printf(arena, "%s=%s", name, value));
+}
+
+static void add_locality(struct arena *arena, const struct relation *table, struct value **options, size_t *count)
+{
+    const struct home *home = &table->placement.home;
+    if (home->region[0] != 0) add_option(arena, options, count, "home", home->region);
+    if (home->survive != SURVIVE_UNSET)
+        add_option(arena, options, count, "survive", home_show(home, HOME_FIELD_SURVIVE));
+    if (home->read_replicas != READ_REPLICAS_UNSET)
+        add_option(arena, options, count, "read_replicas", home_show(home, HOME_FIELD_READ_REPLICAS));
+    if (table_is_by_region(table))
+        add_option(arena, options, count, "home_column", table->columns[partition_key_column(table, 0)].name);
 }
 
 static struct value *key_names(struct system_scan *scan, const struct relation *table)
@@ -50,7 +69,8 @@ static const char *base_name(struct system_scan *scan, const struct relation *ta
 }
 
 /* pg_dump copies reloptions into CREATE TABLE. PostgreSQL would refuse the options of a placement there, and so would Cairn,
- * as pg_dump adds the primary keys last. So they are in cairn.placements only. */
+ * as pg_dump adds the primary keys last. So they are in cairn.placements only. A locality is in both, as a restore that left
+ * it out would put rows where they must not be. */
 void row_placement_options(struct system_scan *scan, const struct relation *table)
 {
     struct arena *arena = scan->context.arena;
@@ -60,6 +80,7 @@ void row_placement_options(struct system_scan *scan, const struct relation *tabl
         options = arena_grow(arena, options, count, sizeof *options);
         options[count++] = value_string("cache=true");
     }
+    add_locality(arena, table, &options, &count);
     if (count > 0) row_array(scan, "reloptions", options, count);
 }
 
@@ -67,6 +88,13 @@ static void row_options(struct system_scan *scan, const struct relation *table)
 {
     const struct placement *placement = &table->placement;
     struct arena *arena = scan->context.arena;
+    if (table_has_home(table)) {
+        struct value *locality = NULL;
+        size_t count = 0;
+        add_locality(arena, table, &locality, &count);
+        row_array(scan, "options", locality, count);
+        return;
+    }
     const char *const options[][2] = {{"cache", table->cache_id != 0 ? "true" : NULL},
                                       {"partitioning", kind_name(placement)},
                                       {"partitions", arena_printf(arena, "%u", placement->partitions)},

@@ -527,7 +527,8 @@ static void tick(struct host *h)
     pace_tick(&h->copies_in, now);
     host_background_tick(h, now);
     request_tick(h, now);
-    near_tick(h, now);
+    uint64_t question_ns = near_tick(h, now);
+    next = MIN(next, question_ns);
     disk_read_tick(h, now);
     host_flush_if_due(h, now);
     repair_tick(h, now);
@@ -608,6 +609,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
     list_init(&h->open_queue);
     list_init(&h->applied);
     list_init(&h->nears);
+    for (size_t i = 0; i < ARRAY_COUNT(h->kept_proofs); i++) list_init(&h->kept_proofs[i]);
     list_init(&h->remotes);
     list_init(&h->prefetch_queue);
     list_init(&h->prefetch_reads);

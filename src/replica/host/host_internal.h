@@ -387,8 +387,10 @@ struct host {
     uint64_t hurried_ns;            /* when beats were last sent before their time (host_ask_limit) */
     hlc_t bound_wanted;             /* being made durable; 0: none */
     uint64_t bound_position;
-    struct list applied;      /* replicas whose applied row is to be put */
-    struct list nears;        /* replicas that ask their leaders how far they are (near.c) */
+    struct list applied;        /* replicas whose applied row is to be put */
+    struct list nears;          /* replicas that ask their leaders how far they are (near.c) */
+    struct list kept_proofs[2]; /* those that do so unasked, by enum proof_upkeep less one */
+    uint64_t kept_proofs_due_ns[2];
     struct list remotes;      /* requests from gates elsewhere, under way here (request.c) */
     struct map remote_awaits; /* … those that are awaits, by a hash of the gate and its request id */
     uint64_t notes_ns;        /* when they were last told of what takes long */
@@ -595,8 +597,8 @@ bool near_holds(const struct replica *r, const struct replica_request *q);
 enum status near_submit(struct replica *r, struct replica_request *q);
 void near_on_question(struct host *h, const struct mesh_frame *f);
 void near_on_answer(struct host *h, const struct mesh_frame *f);
-void near_turn(struct host *h); /* sends the questions of this turn */
-void near_tick(struct host *h, uint64_t now);
+void near_turn(struct host *h);                                  /* sends the questions of this turn */
+uint64_t near_tick(struct host *h, uint64_t now);                /* returns when the next question is due */
 void near_note_loaded(struct replica *r, const struct entry *e); /* from its log, while it is opened */
 void near_free(struct replica *r);                               /* forgets what was proved, too */
 /* prefetch.c */

@@ -10,6 +10,7 @@
  *   bounded:Nentries  a question sent after the read came; up to N of what is committed may be missing
  *   strong:near       the same, and nothing may be missing
  *   session, monotonic  what is applied, or was proved, reaches the timestamp that the session has seen
+ *   a global table    as bounded:TIME, which table/global.h makes strong
  *
  * What is not proved is refused, and the gate asks the leader instead.
  *
@@ -19,17 +20,23 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "replica/host/host_internal.h"
+#include "replica/serve/proofs.h"
+#include "table/global.h"
 
-#define PATIENCE_NS (100 * NS_PER_MS) /* a question that is not answered by then is lost */
-#define ASKS_MAX    1024u             /* partitions in one frame */
+#define PATIENCE_NS      (100 * NS_PER_MS) /* a question that is not answered by then, or in three round trips, is lost */
+#define BOUNDED_RENEW_NS (500 * NS_PER_MS)
+#define ASKS_MAX         1024u /* partitions in one frame */
 
 enum { ASK_BYTES = 9, ANSWER_BYTES = 32 };
+enum reason { FOR_READ, FOR_STRONG_READ, FOR_UPKEEP }; /* of a question; the values are sent */
 
 /* Of replicas that were asked for such reads, or had a log to replay. */
 struct near {
     struct replica *replica;
     struct link link;   /* in host.nears: a question is to be sent (sent_ns is 0), or is under way */
     bool strong;        /* … for a strong read */
+    bool unasked;       /* … for no read */
+    struct link kept;   /* in host.kept_proofs */
     uint64_t sent_ns;   /* our clock */
     struct near_proof { /* of the answers: the newest whose index is applied, and the next */
         uint64_t sent_ns, index;
@@ -56,8 +63,17 @@ void near_note_loaded(struct replica *r, const struct entry *e)
 void near_free(struct replica *r)
 {
     if (r->near != NULL && link_linked(&r->near->link)) link_remove(&r->near->link);
+    if (r->near != NULL && link_linked(&r->near->kept)) link_remove(&r->near->kept);
     mem_free(r->near);
     r->near = NULL;
+}
+
+void replica_want_proof(struct replica *r, enum proof_upkeep upkeep)
+{
+    if (r->near != NULL && link_linked(&r->near->kept)) link_remove(&r->near->kept);
+    if (upkeep == PROOF_ON_DEMAND) return;
+    list_push_back(&r->host->kept_proofs[upkeep - 1], &near_of(r)->kept);
+    host_tick_soon(r->host);
 }
 
 static const struct near_proof *proof_of(struct replica *r)
@@ -88,6 +104,7 @@ static void ask(struct replica *r, bool strong)
     struct near *n = near_of(r);
     if (link_linked(&n->link) && n->sent_ns != 0) return; /* who waits has the next one */
     n->strong = n->strong || strong;
+    n->unasked = false;
     if (link_linked(&n->link)) return;
     list_push_back(&h->nears, &n->link);
     env_defer(h->loop, &h->turn);
@@ -125,7 +142,7 @@ static void send_asks(struct host *h, store_addr_t to, uint64_t now)
         struct near *n = CONTAINER_OF(k, struct near, link);
         if (n->sent_ns != 0 || replica_leader_store(n->replica) != to) continue;
         buf_put_u64(b, n->replica->partition_id);
-        buf_put_u8(b, n->strong);
+        buf_put_u8(b, n->strong ? FOR_STRONG_READ : n->unasked ? FOR_UPKEEP : FOR_READ);
         n->sent_ns = now;
         count++;
     }
@@ -147,19 +164,46 @@ void near_turn(struct host *h)
     }
 }
 
-void near_tick(struct host *h, uint64_t now)
+static bool is_lost(const struct near *n, uint64_t now)
+{
+    uint64_t rtt_ns = 0;
+    if (n->sent_ns == 0 || n->sent_ns + PATIENCE_NS >= now) return false;
+    return !link_linked(&n->kept) ||
+           !mesh_reaches(n->replica->host->mesh, store_addr_node(replica_leader_store(n->replica)), &rtt_ns) ||
+           n->sent_ns + 3 * rtt_ns < now;
+}
+
+static uint64_t renew_kept_proofs(struct host *h, enum proof_upkeep upkeep, uint64_t now)
+{
+    const struct list *kept = &h->kept_proofs[upkeep - 1];
+    uint64_t *due_ns = &h->kept_proofs_due_ns[upkeep - 1];
+    if (list_empty(kept)) return UINT64_MAX;
+    if (now < *due_ns) return *due_ns;
+    for (struct link *k = list_first(kept); k != NULL; k = list_next(kept, k)) {
+        struct near *n = CONTAINER_OF(k, struct near, kept);
+        if (link_linked(&n->link) || n->replica->stopped || replica_leads(n->replica)) continue;
+        ask(n->replica, false);
+        n->unasked = true;
+    }
+    return *due_ns = now + (upkeep == PROOF_FOR_GLOBAL ? GLOBAL_RENEW_NS : BOUNDED_RENEW_NS);
+}
+
+uint64_t near_tick(struct host *h, uint64_t now)
 {
     struct link *next;
     for (struct link *k = list_first(&h->nears); k != NULL; k = next) {
         struct near *n = CONTAINER_OF(k, struct near, link);
         next = list_next(&h->nears, k);
-        if (n->sent_ns != 0 && n->sent_ns + PATIENCE_NS < now) unanswered(n, now);
+        if (is_lost(n, now)) unanswered(n, now);
     }
+    uint64_t bounded_ns = renew_kept_proofs(h, PROOF_FOR_BOUNDED, now);
+    uint64_t global_ns = renew_kept_proofs(h, PROOF_FOR_GLOBAL, now);
+    return MIN(bounded_ns, global_ns);
 }
 
 /* ---- the leader ---- */
 
-/* MESH_HOW_FAR: sent u64, store u16 | partition u64, strong u8 | …
+/* MESH_HOW_FAR: sent u64, store u16 | partition u64, enum reason u8 | …
  * MESH_SO_FAR:  sent u64 | partition u64, term u64 (0: it can't say), commit index u64, timestamp u64 | … */
 void near_on_question(struct host *h, const struct mesh_frame *f)
 {
@@ -172,15 +216,15 @@ void near_on_question(struct host *h, const struct mesh_frame *f)
     buf_put_u64(b, sent_ns);
     while (reader_left(&in) != 0) {
         uint64_t partition_id = reader_u64(&in);
-        bool strong = reader_u8(&in) != 0;
+        uint8_t reason = reader_u8(&in);
         if (in.failed) return;
         struct replica *r = host_replica(h, partition_id);
         struct raft_view view = {0};
         hlc_t ts = 0;
         if (r != NULL && !h->failed && replica_vouches(r, &ts)) {
             raft_view(r->raft, &view);
-            if (strong) r->nears_term = view.term;
-            relax_forbid(r);
+            if (reason == FOR_STRONG_READ) r->nears_term = view.term;
+            if (reason != FOR_UPKEEP) relax_forbid(r);
         }
         buf_put_u64(b, partition_id);
         buf_put_u64(b, view.term);
@@ -246,6 +290,7 @@ void near_on_answer(struct host *h, const struct mesh_frame *f)
  * are; but keys that expire change without an entry. */
 static hlc_t read_at(struct replica *r, const struct consistency *c, hlc_t complete)
 {
+    if (level_is_global(&c->level)) return MAX(complete, c->after);
     bool has_token = c->level.kind == LEVEL_SESSION || c->level.kind == LEVEL_MONOTONIC;
     if (!has_token || r->counters.expires != 0) return complete;
     return MAX(ahead_ts(r), c->after);
@@ -268,14 +313,16 @@ bool near_allows(struct replica *r, struct consistency *c, uint64_t now)
     if (ahead_active(r)) return false; /* a leader without a lease: what it has run ahead may be lost by now */
     if (c->level.kind == LEVEL_EVENTUAL && is_replaying(r)) return false;
     if (c->inherited && r->counters.handover.run == 0) return false;
-    if (complete < c->after && !MUTATION("session_ignored")) {
+    hlc_t closed = complete + (level_is_global(&c->level) ? hlc_from_ms(GLOBAL_WAIT_MS) : 0);
+    if (closed < c->after && !MUTATION("session_ignored")) {
         ask(r, false); /* a quiet partition has nothing newer, and the leader can say so */
         return false;
     }
     uint64_t age = p->sent_ns != 0 ? now - p->sent_ns : UINT64_MAX;
     if (c->level.kind == LEVEL_BOUNDED && c->level.within_ns != 0) {
         if (age > c->level.within_ns / 2) ask(r, false);
-        if (age > c->level.within_ns) return false;
+        if (age > c->level.within_ns && !(level_is_global(&c->level) && MUTATION("global_read_outlives_lease")))
+            return false;
     }
     bool lies = c->level.kind == LEVEL_EVENTUAL && MUTATION("stale_called_strong");
     c->got = (struct receipt){.level = lies ? LEVEL_STRONG : c->level.kind,

@@ -9,6 +9,7 @@
 #include "model/result.h"
 #include "model/txn/txn_op.h"
 #include "session/gate/flight_internal.h"
+#include "table/global.h"
 
 #define CUTOVER_BACKOFF (6 * NS_PER_MS) /* a closed partition refuses through its log, which the cutover needs, too */
 
@@ -276,6 +277,7 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
 bool flight_is_near_answer(struct flight *f, enum status st, struct bytes result)
 {
     if (st == ST_STALE || (st == ST_OK && !is_handed_over(result) && !is_sealed(result))) return true;
+    if (st == ST_LOCKED && level_is_global(&f->request->consistency.level)) return true; /* the leader would wait too */
     f->gate->stats.near_refused++;
     f->near = false;
     f->near_refused = true;
