@@ -199,6 +199,32 @@ class WithUsers(Case):
         for bad in ("{", "[" * 9999, json.dumps({"Statement": self.statement("s3:GetObject", "x/*")})):
             self.refused("MalformedPolicy", self.s3.put_bucket_policy, Policy=bad)
 
+    def test_a_denial_holds_for_the_null_version(self):
+        null = {"Key": "private/a", "VersionId": "null"}
+        actions = ["s3:GetObject", "s3:DeleteObject", "s3:*ObjectTagging", "s3:*ObjectAcl"]
+        self.policy(self.statement(actions, "/private/*", "Deny"), self.statement("s3:ListBucket", "", "Deny"))
+        self.refused("AccessDenied", self.s3.list_object_versions)
+        for _ in ("without versions", "with them"):
+            for call in (self.s3.get_object, self.s3.delete_object, self.s3.get_object_tagging,
+                         self.s3.delete_object_tagging, self.s3.get_object_acl):
+                self.refused("AccessDenied", call, **null)
+            self.refused("AccessDenied", self.s3.put_object_acl, ACL="public-read", **null)
+            self.refused("AccessDenied", self.s3.put_object_tagging, Tagging={"TagSet": []}, **null)
+            self.refused("AccessDenied", self.s3.get_object_attributes, ObjectAttributes=["ETag"], **null)
+            self.refused("AccessDenied", self.s3.copy_object, Key="b", CopySource={"Bucket": self.bucket, **null})
+            result = self.s3.delete_objects(Bucket=self.bucket, Delete={"Objects": [null]})
+            self.assertEqual([error["Code"] for error in result["Errors"]], ["AccessDenied"])
+            self.s3.get_object(Bucket=self.bucket, Key="public/a", VersionId="null")
+            self.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
+        self.assertEqual(len(self.s3.list_object_versions(Bucket=self.bucket)["Versions"]), 2)
+
+    def test_an_expected_owner_is_checked(self):
+        owner = self.s3.get_bucket_acl(Bucket=self.bucket)["Owner"]["ID"]
+        copy = {"Key": "b", "CopySource": f"{self.bucket}/public/a"}
+        self.s3.copy_object(Bucket=self.bucket, ExpectedBucketOwner=owner, ExpectedSourceBucketOwner=owner, **copy)
+        self.refused("AccessDenied", self.s3.copy_object, ExpectedBucketOwner="111122223333", **copy)
+        self.refused("AccessDenied", self.s3.copy_object, ExpectedSourceBucketOwner="111122223333", **copy)
+
     def test_public_acls_and_their_blocks(self):
         self.s3.put_object_acl(Bucket=self.bucket, Key="public/a", ACL="public-read")
         self.s3.copy_object(Bucket=self.bucket, Key="copy", CopySource=f"{self.bucket}/public/a")

@@ -66,6 +66,15 @@ static struct bytes tags_of(const char *query, struct buf *out)
     return query != NULL && http_query_pairs(bytes_str(query), out, NULL) == ST_OK ? buf_view(out) : (struct bytes){0};
 }
 
+/* Some requests for versions are only another way to ask for what a plain action gives: the version "null" is the object as it
+ * was put without versioning, and a bucket without versions lists its objects as versions. Returns that action, or NULL. */
+static const char *plain_action_of(const struct s3_target *t, enum s3_action action, const char *version_id)
+{
+    if (action == S3_LIST_VERSIONS) return bucket_has_versions(&t->bucket) ? NULL : s3_actions[S3_LIST].name;
+    return s3_actions[action].version_name != NULL && s3_is(version_id, VERSION_ID_NULL) ? s3_actions[action].name
+                                                                                         : NULL;
+}
+
 static enum s3_verdict ask_policy(struct s3_request *r, const struct s3_target *t, const struct s3_ask *ask)
 {
     const struct s3_action_info *action = &s3_actions[ask->action];
@@ -99,6 +108,9 @@ static enum s3_verdict ask_policy(struct s3_request *r, const struct s3_target *
         facts.request_tags = tags_of(s3_or(ask->tags, s3_header(r, "x-amz-tagging")), &requested);
     }
     enum s3_verdict verdict = s3_policy_judge(t->policy, &facts);
+    facts.action = plain_action_of(t, ask->action, version_id);
+    facts.version_id = NULL;
+    if (facts.action != NULL && s3_policy_judge(t->policy, &facts) == S3_POLICY_DENIES) verdict = S3_POLICY_DENIES;
     arena_release(&r->arena, mark);
     buf_deinit(&existing);
     buf_deinit(&requested);

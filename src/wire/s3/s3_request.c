@@ -31,9 +31,11 @@ void s3_put_etag_header(struct s3_request *r, const char *etag)
     http_transfer_header(r->transfer, "ETag", quoted);
 }
 
+#define OWNER "cairn" /* of every bucket and object */
+
 void s3_put_owner(struct buf *xml, const char *element)
 {
-    buf_printf(xml, "<%s><ID>cairn</ID><DisplayName>cairn</DisplayName></%s>", element, element);
+    buf_printf(xml, "<%s><ID>" OWNER "</ID><DisplayName>" OWNER "</DisplayName></%s>", element, element);
 }
 
 const char *s3_error_code(const struct s3_request *r, enum status st, int *out_status)
@@ -212,6 +214,10 @@ enum status s3_refuse_headers(struct s3_request *r)
     for (struct pair h; pairs_next(&headers, &h);)
         for (size_t i = 0; i < ARRAY_COUNT(rows); i++)
             if (s3_has_prefix(h.name, rows[i].prefix)) return s3_unsupported(r, rows[i].feature);
+    if (!s3_is(s3_or(s3_header(r, "x-amz-expected-bucket-owner"), OWNER), OWNER) ||
+        !s3_is(s3_or(s3_header(r, "x-amz-source-expected-bucket-owner"), OWNER), OWNER))
+        return s3_fail(r, 403, "AccessDenied",
+                       "The expected bucket owner is wrong: all buckets belong to '" OWNER "'.");
     if (!s3_is(s3_or(s3_header(r, "x-amz-storage-class"), "STANDARD"), "STANDARD"))
         return s3_fail(r, 400, "InvalidStorageClass",
                        "The only storage class is STANDARD; redundancy is set per bucket.");
