@@ -89,6 +89,19 @@ class Versions(unittest.TestCase):
         self.assertEqual([self.get("d/a.csv", VersionId=old), self.get("d/b.csv", VersionId=gone)],
                          [b"n\n1\n", b"n\n300\n"])
 
+    def test_a_forced_drop_takes_all_versions(self):
+        self.put("k", b"null")
+        self.versioning("Enabled")
+        self.put("k", content(70003))
+        s3.delete_objects(Bucket=self.bucket, Delete={"Objects": [{"Key": key} for key in "jkl" * 50]})
+        self.put("l")
+        cairn(node, "fs", "rm", "-r", f"/{self.bucket}", code=1)
+        cairn(node, "bucket", "drop", "--force", self.bucket)
+        self.refused("NoSuchBucket", s3.list_object_versions)
+        s3.create_bucket(Bucket=self.bucket)
+        self.put("new")
+        self.assertEqual(self.versions(), [("new", "null", 0)])
+
     def test_a_locked_version_stays(self):
         lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Years": 1}}}
         self.refused("InvalidRequest", s3.put_object, Key="k", ObjectLockLegalHoldStatus="ON")
@@ -107,6 +120,9 @@ class Versions(unittest.TestCase):
         self.refused("AccessDenied", s3.delete_object, BypassGovernanceRetention=True, **version)
         cairn(node, "fs", "rm", f"/{self.bucket}/k")
         cairn(node, "fs", "rm", "-r", f"/{self.bucket}", code=1)
+        self.put("a")
+        self.assertIn(b"object lock", cairn(node, "bucket", "drop", "--force", self.bucket, code=1))
+        self.assertEqual(len(self.versions()), 3)
         self.assertEqual(self.get("k", VersionId=version["VersionId"]), b"kept")
         s3.put_object_legal_hold(Bucket=self.bucket, LegalHold={"Status": "OFF"}, **version)
 

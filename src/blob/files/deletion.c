@@ -1,9 +1,11 @@
 /* deletion.c - deletes files and versions, many in one transaction.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "blob/files/files_internal.h"
+#include "blob/files/lock.h"
 
 enum { DELETE_BATCH = 64 }; /* manifests read at a time */
 
@@ -106,5 +108,85 @@ enum status file_delete(struct blob_client *c, const char *bucket, struct deleti
     qsort(all.sorted, count, sizeof *all.sorted, compare_deletions);
     enum status st = blob_transact(c, BLOB_LATEST, delete_body, &all);
     mem_free(all.sorted);
+    return st;
+}
+
+/* ---- all versions of a bucket ---- */
+
+struct version_page {
+    char paths[DELETE_BATCH][FILE_PATH_MAX + 1];
+    struct version_id ids[DELETE_BATCH];
+    struct deletion deletions[DELETE_BATCH];
+    size_t count;
+    struct version_id last_position;
+};
+
+static void note_version(void *ctx, const struct listed *entry)
+{
+    struct version_page *page = ctx;
+    const struct file_version *version = &entry->file.version;
+    size_t i = page->count++;
+    ASSERT(i < DELETE_BATCH);
+    snprintf(page->paths[i], sizeof page->paths[i], "%s", entry->path);
+    page->ids[i] = version_id_of(version);
+    page->deletions[i] = (struct deletion){page->paths[i], page->ids[i].text};
+    page->last_position = version->stamp != 0 ? version_position(version) : page->ids[i];
+}
+
+static enum status refuse_locked(struct blob_client *c, const char *bucket, const struct deletion *d)
+{
+    return error_set(&c->err, ST_DENIED, "version %s of /%s/%s is protected by object lock", d->version_id, bucket,
+                     d->path);
+}
+
+static enum status check_page(struct blob_client *c, const char *bucket, struct version_page *page)
+{
+    enum status st = ST_OK;
+    for (const struct deletion *d = page->deletions; st == ST_OK && d < page->deletions + page->count; d++) {
+        struct file file;
+        struct bucket owner;
+        st = file_get_version(c, (struct file_name){bucket, d->path}, d->version_id, &file, &owner);
+        if (st == ST_OK && lock_protects(&file.version.lock, blob_wall_ms(c), false)) st = refuse_locked(c, bucket, d);
+        if (st == ST_NOT_FOUND) st = ST_OK; /* a delete marker */
+        file_deinit(&file);
+        file_deinit(&owner.root);
+    }
+    return st;
+}
+
+static enum status delete_page(struct blob_client *c, const char *bucket, struct version_page *page)
+{
+    enum status st = file_delete(c, bucket, page->deletions, page->count);
+    for (size_t i = 0; st == ST_OK && i < page->count; i++)
+        if (page->deletions[i].refusal != ST_OK) st = refuse_locked(c, bucket, &page->deletions[i]);
+    return st;
+}
+
+static enum status each_page(struct blob_client *c, const char *bucket,
+                             enum status (*visit)(struct blob_client *c, const char *bucket, struct version_page *page))
+{
+    struct version_page *page = mem_zalloc(sizeof *page);
+    char after[FILE_PATH_MAX + 1] = "";
+    struct listing listing = {bucket, "", "", after, DELETE_BATCH, note_version, page, .truncated = true};
+    enum status st = ST_OK;
+    while (st == ST_OK && listing.truncated) {
+        struct version_id after_id = page->last_position;
+        st = file_list_versions(c, &listing, after_id.text);
+        if (st != ST_OK || page->count == 0) break;
+        snprintf(after, sizeof after, "%s", page->deletions[page->count - 1].path);
+        st = visit(c, bucket, page);
+        page->count = 0;
+    }
+    mem_free(page);
+    return st;
+}
+
+enum status bucket_delete_versions(struct blob_client *c, const char *bucket)
+{
+    struct bucket found;
+    enum status st = bucket_get(c, bucket, &found);
+    if (st == ST_OK && bucket_has_locks(&found)) st = each_page(c, bucket, check_page);
+    if (st == ST_OK && bucket_has_versions(&found)) st = each_page(c, bucket, delete_page);
+    file_deinit(&found.root);
     return st;
 }

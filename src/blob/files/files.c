@@ -319,7 +319,7 @@ static enum status drop_bucket_body(struct blob_client *c, void *ctx)
     if (st == ST_OK) st = scan_prefix(c, ROW_LISTING, root, "", &files);
     if (st == ST_OK && files.count != 0)
         st = blob_fail(c, ST_EXISTS, BLOB_NOT_EMPTY, "bucket '%s' is not empty%s", root.bucket,
-                       has_versions ? ", and only S3 clients can delete its versions" : "");
+                       has_versions ? "; 'cairn bucket drop --force' also deletes its versions" : "");
     if (st == ST_OK && has_versions) st = scan_prefix(c, ROW_HISTORY_LISTING, root, "", &files);
     if (st == ST_OK && files.count != 0)
         st = blob_fail(c, ST_EXISTS, BLOB_NOT_EMPTY, "bucket '%s' still has old versions or delete markers",

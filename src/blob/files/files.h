@@ -89,6 +89,9 @@ struct deletion {
 };
 /* Makes all that are not refused, in one transaction. A path or a version that does not exist is no error. */
 enum status file_delete(struct blob_client *c, const char *bucket, struct deletion *deletions, size_t count);
+/* Deletes all versions and delete markers of a bucket that has had versioning, in many transactions. ST_DENIED, before anything is
+ * deleted, if object lock protects one. */
+enum status bucket_delete_versions(struct blob_client *c, const char *bucket);
 
 struct listed {
     const char *path;

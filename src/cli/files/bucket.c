@@ -20,7 +20,7 @@ static const struct cli_option bucket_options[] = {
      LAYOUT_REPLICAS_MAX},
     {"erasure", CLI_TEXT, &options.erasure, "K+M", "create: keep K data and M parity pieces instead, on K+M nodes", 0,
      0},
-    {"force", CLI_FLAG, &options.force, NULL, "drop: delete the bucket's files first", 0, 0},
+    {"force", CLI_FLAG, &options.force, NULL, "drop: delete the bucket's files and their versions first", 0, 0},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
 };
 
@@ -43,9 +43,9 @@ static enum status create(struct remote *r, void *unused)
 static enum status drop(struct remote *r, void *unused)
 {
     json_t *removed = NULL;
-    enum status st = options.force
-                         ? remote_hdfs_json(r, "DELETE", options.name, "DELETE&recursive=true", "boolean", &removed)
-                         : remote_s3(r, "DELETE", options.name, "", NULL);
+    enum status st = options.force ? remote_hdfs_json(r, "DELETE", options.name, "DELETE&recursive=true&versions=true",
+                                                      "boolean", &removed)
+                                   : remote_s3(r, "DELETE", options.name, "", NULL);
     if (json_is_false(removed)) st = error_set(&r->err, ST_NOT_FOUND, "bucket '%s' does not exist", options.name);
     json_decref(removed);
     if (st == ST_OK) printf("dropped bucket %s\n", options.name);

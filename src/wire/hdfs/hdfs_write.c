@@ -190,10 +190,20 @@ enum status hdfs_rename(struct hdfs_request *r)
     return st == ST_OK || st == ST_NOT_FOUND || st == ST_EXISTS ? hdfs_answer_boolean(r, st == ST_OK) : st;
 }
 
+/* Cairn's own parameter, so that no recursive deletion by a Hadoop program destroys a bucket's history. */
+static enum status delete_versions(struct hdfs_request *r, bool recursive)
+{
+    if (!recursive || r->name.bucket[0] == 0 || r->name.path[0] != 0)
+        return error_set(&r->client.err, ST_INVALID, "versions=true needs recursive=true, and the path of a bucket");
+    return bucket_delete_versions(&r->client, r->name.bucket);
+}
+
 enum status hdfs_delete(struct hdfs_request *r)
 {
-    bool recursive = false;
+    bool recursive = false, versions = false;
     enum status st = hdfs_flag_param(r, "recursive", &recursive);
+    if (st == ST_OK) st = hdfs_flag_param(r, "versions", &versions);
+    if (st == ST_OK && versions) st = delete_versions(r, recursive);
     if (st == ST_OK) st = r->name.bucket[0] != 0 ? tree_remove(&r->client, r->name, recursive) : ST_NOT_FOUND;
     return st == ST_OK || st == ST_NOT_FOUND ? hdfs_answer_boolean(r, st == ST_OK) : st;
 }
