@@ -87,7 +87,7 @@ def check_monitoring(db):
     assert db.validate_collection("c")["valid"]
     measured = db.c.find({"a": 3, "_id": {"$mod": [20, 3]}}).explain()["executionStats"]
     same([measured[name] for name in ("nReturned", "totalKeysExamined", "totalDocsExamined")], [5, 10, 10])
-    same(admin.command("getParameter", featureCompatibilityVersion=1)["featureCompatibilityVersion"]["version"], "6.0")
+    same(admin.command("getParameter", featureCompatibilityVersion=1)["featureCompatibilityVersion"]["version"], "8.0")
 
     endless = {"input": {"$range": [0, 50000]}, "initialValue": 0, "in": {"$size": {"$range": [0, 50000]}}}
     with ThreadPoolExecutor(1) as pool:

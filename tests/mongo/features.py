@@ -4,7 +4,7 @@ import datetime
 import math
 from typing import Any
 
-from bson import Decimal128
+from bson import Decimal128, Int64
 from language import fails, ids, same
 from pymongo import CursorType
 
@@ -275,6 +275,61 @@ def check_stable_api(db: Any) -> None:
     fails(322, db.command, "ping", apiVersion="2")
 
 
-CHECKS = [check_bounds, check_clustered_collections, check_background_is_kept, check_stable_api,
+def bulk_write(db: Any, operations: list[dict[str, Any]], **options: object) -> Any:
+    namespaces = [{"ns": f"{db.name}.{name}"} for name in "ab"]
+    return db.client.admin.command("bulkWrite", ops=operations, nsInfo=namespaces, **options)
+
+
+def check_bulk_write(db: Any) -> None:
+    def insert(position: int, key: int) -> dict[str, Any]:
+        return {"insert": position, "document": {"_id": key}}
+
+    operations = [insert(0, 1), insert(0, 1), insert(0, 2), insert(1, 1),
+                  {"update": 0, "filter": {}, "updateMods": [{"$set": {"n": "$$n"}}], "sort": {"_id": -1}},
+                  {"update": 1, "filter": {"_id": 7}, "updateMods": {"$set": {"n": 1}}, "upsert": True},
+                  {"update": 1, "filter": {}, "updateMods": {"$bad": {"n": 1}}},
+                  {"delete": 1, "filter": {}, "multi": True}]
+    reply = bulk_write(db, operations, ordered=False, let={"n": 5})
+    results = reply["cursor"]["firstBatch"]
+    same([(result["idx"], result["n"], result.get("code")) for result in results],
+         list(zip(range(8), [1, 0, 1, 1, 1, 1, 0, 2], [None, 11000, None, None, None, None, 9, None])))
+    same(results[5], {"ok": 1, "idx": 5, "n": 1, "nModified": 0, "upserted": {"_id": 7}})
+    same([reply[f"n{name}"] for name in "Errors Inserted Matched Modified Upserted Deleted".split()],
+         [2, 3, 1, 1, 1, 2])
+    same(list(db.a.find()), [{"_id": 1}, {"_id": 2, "n": 5}])
+    reply = bulk_write(db, [insert(1, 1), insert(0, 1), insert(0, 3), insert(1, 2)], errorsOnly=True)
+    same(([result["idx"] for result in reply["cursor"]["firstBatch"]], reply["nInserted"]), ([1], 1))
+    fails(2, bulk_write, db, [insert(1, 2), insert(2, 2)])
+    fails(13, db.command, "bulkWrite", ops=[insert(0, 9)], nsInfo=[{"ns": f"{db.name}.b"}])
+    with db.client.start_session() as session:
+        for _ in ("once", "again"):
+            same(bulk_write(db, [insert(1, 3)], session=session, txnNumber=Int64(1 << 40))["nInserted"], 1)
+        session._server_session._transaction_id = 1 << 40
+        with session.start_transaction():
+            same(bulk_write(db, [insert(1, 4), insert(0, 1)], session=session)["nErrors"], 1)
+            fails(251, db.b.find_one, session=session)
+            session.abort_transaction()
+    same(ids(db.b.find()), [1, 3])
+
+
+def check_orders_of_updates_and_hints(db: Any) -> None:
+    db.c.insert_many([{"_id": 1, "a": 5}, {"_id": 2, "a": 9}, {"_id": 3, "a": 7}])
+    db.c.create_index([("a", -1)])
+    same(ids(db.c.aggregate([{"$match": {}}, {"$limit": 2}], hint="a_-1")), [2, 3])
+    db.command("update", "c", updates=[{"q": {}, "u": {"$set": {"top": 1}}, "sort": {"a": -1}}])
+    same(ids(db.c.find({"top": 1})), [2])
+    fails(40324, db.c.aggregate, [{"$invented": 1}])
+
+
+def check_paths_with_dollars(db: Any) -> None:
+    db.c.update_one({"_id": 1}, {"$set": {"$k": 1, "a": [{}]}}, upsert=True)
+    db.c.update_one({"_id": 1}, {"$set": {"b.$k.z": 2, "a.$[].$k": 3}})
+    same(db.c.find_one(), {"_id": 1, "$k": 1, "a": [{"$k": 3}], "b": {"$k": {"z": 2}}})
+    fails(52, db.c.update_one, {}, {"$set": {"$j": 2}})
+    fails(2, db.c.update_one, {}, {"$set": {"a.$[absent]": 2}})
+
+
+CHECKS = [check_bulk_write, check_orders_of_updates_and_hints, check_paths_with_dollars,
+          check_bounds, check_clustered_collections, check_background_is_kept, check_stable_api,
           check_collations, check_text_search, check_places, check_hashed_and_wildcard_indexes, check_validators,
           check_views, check_capped_collections, check_expressions, check_stages]

@@ -1,9 +1,11 @@
 """Collations, special indexes, validators, views, capped collections and the larger stages, on three nodes."""
 # SPDX-License-Identifier: Apache-2.0
+import socket
+import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from bson import Int64, Timestamp
+from bson import Int64, Timestamp, decode, encode
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
 from features import CHECKS
 from language import fails, ids, same
@@ -108,6 +110,33 @@ def check_sessions(connection):
             session.abort_transaction()
 
 
+def check_messages(db, port):
+    """bulkWrite comes with two sequences, and an exhaust cursor gives all its batches for one request."""
+    def send(body, flags=0, **sequences):
+        message = struct.pack("<IB", flags, 0) + encode(body)
+        for name, documents in sequences.items():
+            section = name.encode() + b"\0" + b"".join(map(encode, documents))
+            message += struct.pack("<BI", 1, len(section) + 4) + section
+        link.sendall(struct.pack("<4I", len(message) + 16, 1, 0, 2013) + message)
+
+    def receive():
+        size, _, _, _, flags = struct.unpack("<5I", replies.read(20))
+        return flags, decode(replies.read(size - 20)[1:])
+
+    with socket.create_connection(("127.0.0.1", port)) as link, link.makefile("rb") as replies:
+        send({"ping": 1, "$db": db})  # a connection's first message must be short
+        receive()
+        send({"bulkWrite": 1, "$db": "admin"}, nsInfo=[{"ns": f"{db}.c"}],
+             ops=[{"insert": 0, "document": {"_id": i}} for i in range(150)])
+        same(len(receive()[1]["cursor"]["firstBatch"]), 150)
+        send({"find": "c", "batchSize": 1, "$db": db})
+        send({"getMore": receive()[1]["cursor"]["id"], "collection": "c", "batchSize": 60, "$db": db}, flags=1 << 16)
+        same([(flags, len(reply["cursor"]["nextBatch"])) for flags, reply in (receive(), receive(), receive())],
+             [(2, 60), (2, 60), (0, 29)])
+        send({"count": "c", "$db": db})
+        same(receive()[1]["n"], 150)
+
+
 with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     connections = [connect(node.port) for node in cluster.nodes]
     for turn, check in enumerate(CHECKS):
@@ -115,6 +144,7 @@ with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as clus
         check(db)
         for name in db.list_collection_names(filter={"type": "collection"}):
             assert db.validate_collection(name)["valid"], name
+    check_messages("messages", cluster.port)
     check_concurrent_tail(connections)
     check_changed_options(connections)
     check_snapshot_reads(connections)

@@ -60,6 +60,11 @@ with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     clerk.shop.items.insert_one({"_id": 2})
     clerk.notes.mine.create_index("a")
     fails(13, clerk.shop.items.delete_one, {})
+    allowed, places = {"insert": 0, "document": {"_id": 3}}, [{"ns": "shop.items"}, {"ns": "private.items"}]
+    for denied in ({"insert": 1, "document": {}}, {"delete": 0, "filter": {}},
+                   {"update": 0, "filter": {}, "updateMods": {}}):
+        fails(13, clerk.admin.command, "bulkWrite", ops=[allowed, denied], nsInfo=places)
+    same(clerk.admin.command("bulkWrite", ops=[allowed], nsInfo=places)["nInserted"], 1)
     for command in ("serverStatus", "currentOp", "usersInfo", {"killAllSessions": []}, {"dropUser": "root"}):
         fails(13, clerk.admin.command, command)
     fails(13, clerk.shop.command, "updateUser", "clerk", pwd="second", roles=[{"role": "root", "db": "admin"}])

@@ -89,9 +89,9 @@ def check_expanded_events(first, second):
     db = first.wide
     start = first.other.command("insert", "c", documents=[{}])["operationTime"]
     db.create_collection("c", changeStreamPreAndPostImages={"enabled": True})
-    db.c.insert_one({"_id": 1})
+    db.c.insert_one({"_id": 1, "b": {}})
     db.c.create_index("a")
-    db.c.update_one({}, {"$set": {"a": 1}})
+    db.c.update_one({}, {"$set": {"a": 1, "b.0": 1}})
     db.command("collMod", "c", changeStreamPreAndPostImages={"enabled": False})
     db.c.update_one({}, {"$set": {"a": 2}})
     db.c.drop_index("a_1")
@@ -100,7 +100,8 @@ def check_expanded_events(first, second):
     events = watch(showExpandedEvents=True, fullDocumentBeforeChange="whenAvailable")
     same([event["operationType"] for event in events],
          "create insert createIndexes update modify update dropIndexes create rename".split())
-    same([events[i]["fullDocumentBeforeChange"] for i in (3, 5)], [{"_id": 1}, None])
+    same([events[i]["fullDocumentBeforeChange"] for i in (3, 5)], [{"_id": 1, "b": {}}, None])
+    same([events[i]["updateDescription"]["disambiguatedPaths"] for i in (3, 5)], [{"b.0": ["b", "0"]}, {}])
     same(events[2]["operationDescription"], {"indexes": [{"v": 2, "key": {"a": 1}, "name": "a_1"}]})
     same(events[8]["operationDescription"]["dropTarget"], events[7]["collectionUUID"])
     same(len(watch()), 4)

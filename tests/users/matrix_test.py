@@ -141,7 +141,7 @@ MONGO = {name: users for users, names in [
     (ANYBODY, "hello isMaster ismaster buildInfo buildinfo ping endSessions saslStart saslContinue"),
     (LOGIN, "killCursors commitTransaction abortTransaction listDatabases"),
     (READ, "find getMore aggregate count distinct explain listIndexes listCollections"),
-    (WRITE, "insert update delete findAndModify findandmodify"),
+    (WRITE, "insert update delete findAndModify findandmodify bulkWrite"),
     (OWN, "create collMod drop dropDatabase renameCollection createIndexes dropIndexes reIndex deleteIndexes"),
     (ANYBODY, "connectionStatus whatsmyuri logout"),
     (LOGIN, "getParameter killOp killSessions killAllSessions startSession refreshSessions fsync"),
@@ -257,9 +257,10 @@ def walk_sql(clients):
 
 def walk_mongo(clients):
     def is_refused(connection):
-        arguments = {"renameCollection": {"value": "cairn.absent", "to": "cairn.other"}}.get(name, {"value": "absent"})
+        on_admin = {"renameCollection": {"value": "cairn.absent", "to": "cairn.other"},
+                    "bulkWrite": {"ops": [{"delete": 0, "filter": {}}], "nsInfo": [{"ns": "cairn.absent"}]}}
         try:
-            connection["admin" if name == "renameCollection" else "cairn"].command(name, **arguments)
+            connection["admin" if name in on_admin else "cairn"].command(name, **on_admin.get(name, {"value": "absent"}))
         except errors.OperationFailure as error:
             return error.code == 13
         return False

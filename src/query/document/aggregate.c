@@ -104,6 +104,7 @@ static struct selection take_selection(struct collection *collection, struct bso
     selection.skip = doc_size(context, take_stage(stages, "$skip"), "$skip");
     selection.limit = doc_size(context, take_stage(stages, "$limit"), "$limit");
     sort_check(context, selection.order);
+    selection.order = collection_hinted_order(collection, selection.filter, selection.order);
     return selection;
 }
 

@@ -230,7 +230,30 @@ static void put_differences(struct doc_context *context, const char *prefix, str
         doc_put(updated, arena_printf(&context->arena, "%s%s", prefix, now.name), now.value);
 }
 
-static struct bson describe_update(struct doc_context *context, struct bson before, struct bson after)
+/* No path of ours leads into an array, so a part that looks like an index is the name of a field. */
+static void disambiguate(struct doc_builder *paths, const char *path)
+{
+    struct doc_builder parts = doc_begin(paths->context, BSON_ARRAY);
+    bool is_ambiguous = false;
+    uint64_t number;
+    for (const char *rest = doc_path_tail(path); rest != NULL; rest = doc_path_tail(rest))
+        is_ambiguous |= bytes_to_u64(doc_path_head(rest), &number);
+    for (const char *rest = path; is_ambiguous && rest != NULL; rest = doc_path_tail(rest))
+        doc_put(&parts, "", doc_string(paths->context, doc_path_head(rest)));
+    if (is_ambiguous) doc_put(paths, path, doc_end(&parts));
+}
+
+static struct bson disambiguated_paths(struct doc_context *context, struct bson description)
+{
+    struct doc_builder paths = doc_begin(context, BSON_DOCUMENT);
+    struct bson_field field = bson_fields(bson_get(description, "updatedFields"));
+    while (bson_next(&field) && doc_poll(context)) disambiguate(&paths, field.name);
+    field = bson_fields(bson_get(description, "removedFields"));
+    while (bson_next(&field) && doc_poll(context)) disambiguate(&paths, bson_text(field.value));
+    return doc_end(&paths);
+}
+
+static struct bson describe_update(struct doc_context *context, struct bson before, struct bson after, bool expands)
 {
     struct doc_builder description = doc_begin(context, BSON_DOCUMENT), updated = doc_begin(context, BSON_DOCUMENT),
                        removed = doc_begin(context, BSON_ARRAY);
@@ -238,7 +261,8 @@ static struct bson describe_update(struct doc_context *context, struct bson befo
     doc_put(&description, "updatedFields", doc_end(&updated));
     doc_put(&description, "removedFields", doc_end(&removed));
     doc_put(&description, "truncatedArrays", doc_array_of(context, (struct doc_list){0}));
-    return doc_end(&description);
+    struct bson plain = doc_end(&description);
+    return expands ? doc_path_set(context, plain, "disambiguatedPaths", disambiguated_paths(context, plain)) : plain;
 }
 
 static struct bson image_of(struct doc_context *context, const struct owner *owner, enum image wanted,
@@ -278,7 +302,7 @@ static struct bson document_event(struct doc_context *context, struct change_str
             namespace_of(context, doc_string(context, bytes_of(owner->name, (size_t)(dot - owner->name))),
                          doc_string(context, bytes_str(dot + 1))));
     doc_put(&event, "documentKey", doc_of(context, "_id", bson_get(v->exists ? after : before, "_id")));
-    if (updates) doc_put(&event, "updateDescription", describe_update(context, before, after));
+    if (updates) doc_put(&event, "updateDescription", describe_update(context, before, after, stream->expands));
     doc_put(&event, "fullDocumentBeforeChange", image_of(context, owner, stream->before, before));
     return doc_end(&event);
 }

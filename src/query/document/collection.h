@@ -127,6 +127,8 @@ void collection_hint(struct collection *collection,
 bool collection_bound(struct collection *collection, struct bson min, struct bson max);
 /* Checks a sort order. One by $natural becomes a hint, and gives a missing order. */
 struct bson collection_order(struct collection *collection, struct bson order);
+/* The order that is given, or without one that of the hinted index. */
+struct bson collection_hinted_order(struct collection *collection, const struct filter *filter, struct bson order);
 
 /* ---- collection_scan.c ---- */
 

@@ -392,3 +392,17 @@ struct bson collection_order(struct collection *collection, struct bson order)
     collection_hint(collection, order);
     return BSON_NONE;
 }
+
+struct bson collection_hinted_order(struct collection *collection, const struct filter *filter, struct bson order)
+{
+    struct doc_context *context = collection->context;
+    const struct collection_index *hint = collection->hint;
+    if (!doc_ok(context) || bson_count(order) != 0 || collection->natural_order != 0 || hint == NULL ||
+        hint->type != INDEX_ORDINARY || filter_near(filter) != NULL ||
+        !collation_equal(hint->collation, &context->collation))
+        return order;
+    struct doc_builder hinted = doc_begin(context, BSON_DOCUMENT);
+    for (struct bson_field field = bson_fields(hint->pattern); bson_next(&field);)
+        doc_put_integer(&hinted, field.name, bson_number(field.value) < 0 ? -1 : 1); /* a pattern may have any number */
+    return doc_end(&hinted);
+}

@@ -121,6 +121,7 @@ struct pipeline_source {
     void *ctx;
 };
 void pipeline_check(struct doc_context *context, struct bson stages);
+void pipeline_refuse_stage(struct doc_context *context, const char *name); /* unless any pipeline can run it */
 void pipeline_check_whole(struct doc_context *context,
                           struct bson stages); /* they may begin with $geoNear or $documents */
 /* Runs the checked stages of an update, each of which makes one document of one. */

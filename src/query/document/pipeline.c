@@ -363,7 +363,7 @@ void pipeline_check(struct doc_context *context, struct bson stages)
     for (struct bson_field element = bson_fields(stages); bson_next(&element) && doc_poll(context);) {
         struct stage stage = stage_of(context, element.value, NULL);
         void (*run)(struct stage * stage) = runner_of(stage.name);
-        if (run == NULL) doc_unsupported(context, "pipeline stage", stage.name);
+        if (run == NULL) pipeline_refuse_stage(context, stage.name);
         else if (bson_first(element.value).rest.n != 0)
             doc_fail(context, DOC_BAD_VALUE, "%s must be its stage's only field", stage.name);
         else run(&stage);
@@ -645,4 +645,15 @@ void pipeline_stream_finish(struct pipeline_stream *stream)
         begin_segment(stream, full.kind == SINK_BUFFER ? stream->end : stream->end + 1, false);
         drain(stream, full);
     }
+}
+
+void pipeline_refuse_stage(struct doc_context *context, const char *name)
+{
+    static const char mongodb_stages[] =
+        "$changeStream $changeStreamSplitLargeEvent $collStats $currentOp $densify $documents $fill $geoNear $indexStats "
+        "$listLocalSessions $listSampledQueries $listSearchIndexes $listSessions $merge $out $planCacheStats "
+        "$querySettings $queryStats $rankFusion $search $searchMeta $shardedDataDistribution $vectorSearch";
+    if (doc_name_in(name, mongodb_stages)) doc_unsupported(context, "pipeline stage", name);
+    else if (runner_of(name) == NULL)
+        doc_fail(context, DOC_UNKNOWN_STAGE, "Unrecognized pipeline stage name: '%s'", name);
 }

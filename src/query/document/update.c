@@ -45,15 +45,22 @@ static struct array_filter *find_array_filter(const struct update *update, struc
     return NULL;
 }
 
+/* "$", "$[]" or "$[name]". Any other part is the name of a field, also if it begins with a dollar. */
+static bool is_positional(struct bytes part)
+{
+    return bytes_equal(part, BYTES_LIT("$")) ||
+           (part.n >= 3 && memcmp(part.p, "$[", 2) == 0 && part.p[part.n - 1] == ']');
+}
+
 static void check_update_path(struct doc_context *context, const struct update *update, const char *path)
 {
     size_t depth = 0;
     for (const char *rest = path; rest != NULL && doc_ok(context); rest = doc_path_tail(rest)) {
         struct bytes part = doc_path_head(rest);
         struct array_filter *filter = find_array_filter(update, part);
-        bool positional = bytes_equal(part, BYTES_LIT("$")) || bytes_equal(part, BYTES_LIT("$[]")) || filter != NULL;
+        bool lacks_filter = part.n > 3 && filter == NULL;
         if (filter != NULL) filter->used = true;
-        if (part.n == 0 || ++depth > BSON_DEPTH_MAX || (*rest == '$' && (!positional || rest == path)))
+        if (part.n == 0 || ++depth > BSON_DEPTH_MAX || (is_positional(part) && (lacks_filter || rest == path)))
             doc_fail(context, DOC_BAD_VALUE, "The update path '%s' is not valid, or lacks its array filter", path);
     }
 }
@@ -372,8 +379,10 @@ static struct bson change_at(struct doc_context *context, const struct update *u
         check_untouched(context, change, root, original);
         return change_value(context, change, root);
     }
-    if (*path != '$') {
+    if (!is_positional(doc_path_head(path))) {
         const char *positional = strstr(path, ".$");
+        while (positional != NULL && !is_positional(doc_path_head(positional + 1)))
+            positional = strstr(positional + 1, ".$");
         if (positional != NULL) path = arena_string(&context->arena, bytes_of(path, (size_t)(positional - path)));
         if (is(change, "$pop $pull $pullAll")) check_viable(context, change, root, path);
         struct bson value = change_at(context, update, change, doc_path_get(root, path), doc_path_get(original, path),
@@ -420,6 +429,9 @@ static struct bson apply_changes(struct doc_context *context, const struct updat
     for (size_t i = 0; i < update->order.count && doc_poll(context); i++) {
         size_t index = update->order.entries[i].position;
         if (index >= update->change_count || (!inserting && is(&update->changes[index], "$setOnInsert"))) continue;
+        if (!inserting && *update->changes[index].path == '$')
+            doc_fail(context, DOC_DOLLAR_FIELD, "Only an insertion can set the top-level field '%s'",
+                     update->changes[index].path);
         document = apply_change(context, update, &update->changes[index], document, original, position);
         void *held = mem_copy(document.data.p, document.data.n);
         arena_release(&context->arena, mark);

@@ -11,7 +11,7 @@
 static void build_info(struct mongo_command *command)
 {
     struct doc_builder version = doc_begin(&command->context, BSON_ARRAY);
-    for (size_t i = 0; i < 4; i++) doc_put_integer(&version, "", i == 0 ? 6 : 0);
+    for (size_t i = 0; i < 4; i++) doc_put_integer(&version, "", i == 0 ? 8 : 0);
     doc_put_text(&command->reply, "version", MONGO_VERSION);
     doc_put(&command->reply, "versionArray", doc_end(&version));
     doc_put_text(&command->reply, "cairnVersion", CAIRN_VERSION);
@@ -54,6 +54,7 @@ static const struct command_kind {
     {"delete", mongo_delete, WRITE, MAY_READ | MAY_DELETE, "deletes ordered let"},
     {"findAndModify findandmodify", mongo_find_and_modify, WRITE, MAY_WRITE,
      "query sort remove update new fields upsert arrayFilters hint bypassDocumentValidation collation let"},
+    {"bulkWrite", mongo_bulk_write, WRITE, 0, "ops nsInfo errorsOnly ordered bypassDocumentValidation let cursor"},
     {"getMore", mongo_get_more, READ, MAY_READ, "collection batchSize"},
     {"killCursors", mongo_kill_cursors, TRANSACTIONAL, 0, "cursors"},
     {"aggregate", mongo_aggregate, READ, MAY_READ, AGGREGATE_FIELDS},
@@ -134,6 +135,7 @@ uint16_t mongo_command_shard(const struct mongo_command *command)
     if (kind == NULL || (kind->traits & TRANSACTIONAL) == 0) return options->shard;
     if (names_transaction(command)) return hash64(command_field(command, "lsid").data, 0) % options->shard_count;
     if (kind->run == mongo_kill_cursors) first = bson_first(command_field(command, "cursors"));
+    else if (kind->run != mongo_get_more) return options->shard;
     return bson_whole(first.value, &cursor_id) ? (uint64_t)cursor_id % options->shard_count : options->shard;
 }
 
@@ -167,8 +169,10 @@ static void check_options(struct mongo_command *command, const struct command_ki
             doc_fail(context, DOC_NOT_IMPLEMENTED, "option '%s' of %s is unknown or not supported", field.name,
                      command->name);
     if (sequence != NULL && (kind->fields == NULL || !doc_name_in(sequence, kind->fields) ||
-                             !doc_name_in(sequence, "documents updates deletes")))
+                             !doc_name_in(sequence, "documents updates deletes ops")))
         doc_unsupported(context, "document sequence", sequence);
+    if (command->message.namespaces.count != 0 && kind->run != mongo_bulk_write)
+        doc_unsupported(context, "document sequence", "nsInfo");
     mongo_check_api_version(command);
     check_read_concern(command, kind);
     mongo_check_write_concern(command);
@@ -235,7 +239,9 @@ void mongo_command_run(struct mongo_command *command)
         struct mongo_transaction *transaction = mongo_transaction_enter(command);
         if (transaction != NULL) {
             run_with_session(command, kind);
-            bool failed = !doc_ok(context) || bson_get(doc_end(&command->reply), "writeErrors").type != BSON_MISSING;
+            struct bson reply = doc_end(&command->reply);
+            bool failed = !doc_ok(context) || bson_get(reply, "writeErrors").type != BSON_MISSING ||
+                          bson_is_true(bson_get(reply, "nErrors"));
             mongo_transaction_leave(command, transaction, failed);
         }
     } else if ((kind->traits & STORED) != 0) {
@@ -345,7 +351,7 @@ void mongo_bypass_validation(struct mongo_command *command, struct collection *c
         collection->validator = NULL;
 }
 
-struct collection *mongo_open_for(struct mongo_command *command, struct bson body, bool writing)
+struct collection *mongo_open_in(struct mongo_command *command, const char *database, struct bson body, bool writing)
 {
     struct doc_context *context = &command->context;
     struct bson target = bson_first(body).value, variables = bson_get(body, "let");
@@ -355,9 +361,9 @@ struct collection *mongo_open_for(struct mongo_command *command, struct bson bod
     if (bson_is_number(target) &&
         strcmp(bson_first(body).name, "aggregate") == 0) { /* its first stage gives the documents */
         collection = ARENA_NEW(&context->arena, struct collection);
-        *collection = (struct collection){context, command->table, command->message.database, ""};
+        *collection = (struct collection){context, command->table, database, ""};
     } else {
-        collection = collection_open(context, command->table, command->message.database, bson_text(target), writing);
+        collection = collection_open(context, command->table, database, bson_text(target), writing);
     }
     collection_use_collation(collection, bson_get(body, "collation"));
     collection_hint(collection, bson_get(body, "hint"));
@@ -365,6 +371,11 @@ struct collection *mongo_open_for(struct mongo_command *command, struct bson bod
         context->variables = expression_bind(context, variables, BSON_EMPTY, NULL);
     mongo_bypass_validation(command, collection);
     return collection;
+}
+
+struct collection *mongo_open_for(struct mongo_command *command, struct bson body, bool writing)
+{
+    return mongo_open_in(command, command->message.database, body, writing);
 }
 
 struct collection *mongo_open_target(struct mongo_command *command, bool writing)

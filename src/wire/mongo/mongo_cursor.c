@@ -123,6 +123,8 @@ static void reply_batch(struct mongo_command *command, struct cursor *cursor, st
         cursor_free(cursor);
         return;
     }
+    command->message.repeats = command->message.allows_repeats && batch->documents.count != 0 &&
+                               strcmp(command->name, "getMore") == 0;
     cursor->used_ns = env_now_ns(server->env);
     server->cursor_bytes += cursor_size(cursor);
     map_set(&server->cursors, cursor->id, cursor);
@@ -155,8 +157,7 @@ static void reply_held(struct mongo_command *command, struct cursor *cursor, str
     reply_batch(command, cursor, &batch, has_more);
 }
 
-/* Takes over the spool. */
-static void reply_results(struct mongo_command *command, struct spool *results, struct bson batch_size)
+void mongo_reply_spool(struct mongo_command *command, struct spool *results, struct bson batch_size)
 {
     struct cursor *cursor = cursor_new(command);
     cursor->results = results;
@@ -168,7 +169,7 @@ void mongo_reply_documents(struct mongo_command *command, struct doc_list docume
     struct spool *results = spool_new(&command->context, 0);
     for (size_t i = 0; i < documents.count && doc_poll(&command->context); i++)
         spool_add(&command->context, results, (struct bytes){0}, documents.entries[i].value.data);
-    reply_results(command, results, batch_size);
+    mongo_reply_spool(command, results, batch_size);
 }
 
 struct result_read {
@@ -188,7 +189,7 @@ void mongo_reply_read(struct mongo_command *command, void (*read)(struct mongo_c
                       struct bson batch_size)
 {
     struct result_read attempt = {read};
-    if (mongo_atomically(command, read_results, &attempt)) reply_results(command, attempt.results, batch_size);
+    if (mongo_atomically(command, read_results, &attempt)) mongo_reply_spool(command, attempt.results, batch_size);
     else spool_free(attempt.results);
 }
 
@@ -306,32 +307,13 @@ static bool reply_page(struct mongo_command *command, struct cursor *cursor)
     return true;
 }
 
-/* Without a sort order, a hinted index gives its own. */
-static bool follows_hint(const struct collection *collection, const struct filter *filter)
-{
-    const struct collection_index *hint = collection->hint;
-    return hint != NULL && hint->type == INDEX_ORDINARY && filter_near(filter) == NULL &&
-           collation_equal(hint->collation, &collection->context->collation);
-}
-
-/* A pattern may have any number for a direction. */
-static struct bson hinted_order(struct doc_context *context, struct bson pattern)
-{
-    struct doc_builder order = doc_begin(context, BSON_DOCUMENT);
-    for (struct bson_field field = bson_fields(pattern); bson_next(&field);)
-        doc_put_integer(&order, field.name, bson_number(field.value) < 0 ? -1 : 1);
-    return doc_end(&order);
-}
-
 struct selection mongo_selection_of(struct collection *collection, struct bson find)
 {
     struct doc_context *context = collection->context;
     const struct filter *filter = filter_parse(context, bson_get(find, "filter"));
     struct bson order = collection_order(collection, bson_get(find, "sort"));
     collection_bound(collection, bson_get(find, "min"), bson_get(find, "max"));
-    if (doc_ok(context) && bson_count(order) == 0 && collection->natural_order == 0 &&
-        !bson_is_true(bson_get(find, "tailable")) && follows_hint(collection, filter))
-        order = hinted_order(context, collection->hint->pattern);
+    if (!bson_is_true(bson_get(find, "tailable"))) order = collection_hinted_order(collection, filter, order);
     return (struct selection){filter, order, doc_size(context, bson_get(find, "skip"), "skip"),
                               doc_size(context, bson_get(find, "limit"), "limit")};
 }

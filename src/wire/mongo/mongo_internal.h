@@ -9,7 +9,7 @@
 #include "wire/mongo/mongo_message.h"
 #include "wire/mongo/mongo_server.h"
 
-#define MONGO_VERSION "6.0.0"
+#define MONGO_VERSION "8.0.0"
 #define MONGO_COMMON_FIELDS                                                                                  \
     "$db lsid $clusterTime $readPreference readConcern writeConcern maxTimeMS comment txnNumber autocommit " \
     "startTransaction apiVersion apiStrict apiDeprecationErrors"
@@ -91,6 +91,7 @@ bool mongo_atomically(struct mongo_command *command, void (*body)(struct mongo_c
 struct collection *mongo_open_target(struct mongo_command *command, bool writing);
 /* The same for the body of another command, which may be one that is explained. It also binds the variables of `let`. */
 struct collection *mongo_open_for(struct mongo_command *command, struct bson body, bool writing);
+struct collection *mongo_open_in(struct mongo_command *command, const char *database, struct bson body, bool writing);
 void mongo_bypass_validation(struct mongo_command *command,
                              struct collection *collection); /* if the command asks for that */
 
@@ -145,6 +146,8 @@ struct doc_list mongo_local_sessions(struct mongo_command *command);
 
 /* Replies with the first batch, and keeps the rest in a cursor. */
 void mongo_reply_documents(struct mongo_command *command, struct doc_list documents, struct bson batch_size);
+void mongo_reply_spool(struct mongo_command *command, struct spool *results,
+                       struct bson batch_size); /* takes it over */
 /* The same for what `read` adds to a spool, in a transaction as for mongo_atomically. */
 void mongo_reply_read(struct mongo_command *command, void (*read)(struct mongo_command *command, struct spool *results),
                       struct bson batch_size);
@@ -188,7 +191,7 @@ void mongo_roles_info(struct mongo_command *command);
 void mongo_change_user(struct mongo_command *command);
 void mongo_change_role(struct mongo_command *command);
 
-/* ---- mongo_read.c, mongo_write.c, mongo_schema.c, mongo_login.c ---- */
+/* ---- mongo_read.c, mongo_write.c, mongo_bulk.c, mongo_schema.c, mongo_login.c ---- */
 
 void mongo_aggregate(struct mongo_command *command);
 bool mongo_pipeline_writes(const struct mongo_command *command); /* whether it ends in $out or $merge */
@@ -201,6 +204,7 @@ void mongo_insert(struct mongo_command *command);
 void mongo_update(struct mongo_command *command);
 void mongo_delete(struct mongo_command *command);
 void mongo_find_and_modify(struct mongo_command *command);
+void mongo_bulk_write(struct mongo_command *command);
 
 bool mongo_require_existing(const struct collection *collection);
 struct bson mongo_index_definition(const struct collection *collection, size_t position); /* as clients see it */

@@ -6,7 +6,7 @@
 #include "query/value/value.h"
 
 enum { OP_REPLY = 1, OP_QUERY = 2004, OP_MSG = 2013 };
-enum { CHECKSUM_PRESENT = 1, MORE_TO_COME = 2, REQUIRED_FLAGS = 0xffff };
+enum { CHECKSUM_PRESENT = 1, MORE_TO_COME = 2, REQUIRED_FLAGS = 0xffff, EXHAUST_ALLOWED = 0x10000 };
 enum { COMMAND_DEPTH_MAX = BSON_DEPTH_MAX + 20 };
 
 /* Reads something that begins with its own size. */
@@ -37,9 +37,12 @@ static void read_sequence(struct doc_context *context, struct reader *in, struct
 {
     struct reader section = reader_of(read_sized(in));
     reader_u32(&section);
-    out->sequence_name = read_name(&section);
-    while (reader_left(&section) != 0 && out->sequence.count <= MONGO_BATCH_MAX)
-        doc_list_add(context, &out->sequence, read_document(&section));
+    const char *name = read_name(&section);
+    struct doc_list *list = strcmp(name, "nsInfo") == 0 ? &out->namespaces : &out->sequence;
+    if (list == &out->namespaces ? list->count != 0 : out->sequence_name != NULL) in->failed = true;
+    if (list == &out->sequence) out->sequence_name = name;
+    while (reader_left(&section) != 0 && list->count <= MONGO_BATCH_MAX)
+        doc_list_add(context, list, read_document(&section));
     if (!reader_done(&section)) in->failed = true;
 }
 
@@ -47,6 +50,7 @@ static void read_sections(struct doc_context *context, struct bytes whole, struc
 {
     uint32_t flags = reader_u32(in);
     out->wants_reply = (flags & MORE_TO_COME) == 0;
+    out->allows_repeats = (flags & (EXHAUST_ALLOWED | MORE_TO_COME | CHECKSUM_PRESENT)) == EXHAUST_ALLOWED;
     if ((flags & REQUIRED_FLAGS & ~(CHECKSUM_PRESENT | MORE_TO_COME)) != 0) in->failed = true;
     if ((flags & CHECKSUM_PRESENT) != 0) {
         if (reader_left(in) >= 4 && crc32c(0, whole.p, whole.n - 4) == get_u32(in->end - 4)) in->end -= 4;
@@ -55,7 +59,7 @@ static void read_sections(struct doc_context *context, struct bytes whole, struc
     while (reader_left(in) != 0) {
         uint8_t kind = reader_u8(in);
         if (kind == 0 && out->body.type == BSON_MISSING) out->body = read_document(in);
-        else if (kind == 1 && out->sequence_name == NULL) read_sequence(context, in, out);
+        else if (kind == 1) read_sequence(context, in, out);
         else in->failed = true;
     }
     out->database = bson_text(bson_get(out->body, "$db"));
@@ -95,7 +99,7 @@ void mongo_reply_put(struct buf *out, const struct mongo_message *request, struc
     buf_put_u64(out, 0); /* the length, and an id that nothing answers to */
     buf_put_u32(out, request->request_id);
     buf_put_u32(out, request->is_legacy ? OP_REPLY : OP_MSG);
-    buf_put_u32(out, 0); /* flags */
+    buf_put_u32(out, request->repeats ? MORE_TO_COME : 0);
     if (request->is_legacy) {
         buf_put_u64(out, 0); /* no cursor */
         buf_put_u32(out, 0); /* its position */

@@ -16,6 +16,9 @@ struct mongo_message {
     const char *database;
     const char *sequence_name; /* of the documents that came beside the body; NULL if none did */
     struct doc_list sequence;
+    struct doc_list namespaces; /* the sequence nsInfo, which may come as a second one */
+    bool allows_repeats;        /* the client takes several replies to it: an exhaust cursor */
+    bool repeats;               /* set by the command: it is to run again after its reply */
 };
 
 /* `whole` has at least a header. The first three fields are set even if it fails. */

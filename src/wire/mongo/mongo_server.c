@@ -56,7 +56,9 @@ static void job_run(struct mongo_job *job)
         return;
     }
     if (doc_ok(&job->command.context)) mongo_command_run(&job->command);
-    mongo_reply_put(&job->output, &job->command.message, mongo_command_reply(&job->command));
+    struct bson reply = mongo_command_reply(&job->command);
+    job->command.message.repeats &= doc_ok(&job->command.context);
+    mongo_reply_put(&job->output, &job->command.message, reply);
 }
 
 static void run_guest(void *ctx)
@@ -155,6 +157,17 @@ static void close_connection(struct connection *connection)
     wake(connection);
 }
 
+/* Makes the message the next input again. Its reply then answers the reply before, whose id is 0. */
+static void repeat(struct connection *connection, struct bytes message)
+{
+    struct buf input = {0};
+    buf_put_bytes(&input, message);
+    put_u32(input.p + 4, 0);
+    buf_put_bytes(&input, buf_view(&connection->input));
+    buf_deinit(&connection->input);
+    connection->input = input;
+}
+
 static void serve(struct connection *connection, size_t size)
 {
     struct mongo_server *server = connection->server;
@@ -173,6 +186,7 @@ static void serve(struct connection *connection, size_t size)
     if (shard == job->home) job_run(job);
     else if (!run_elsewhere(server, job, shard)) close_connection(connection);
     if (connection->stream != NULL && job->output.n != 0) env_stream_write(connection->stream, buf_view(&job->output));
+    if (connection->stream != NULL && command->message.repeats) repeat(connection, whole);
     job_unref(job);
 }
 

@@ -2,9 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/mongo/mongo_internal.h"
 
-#define STABLE_COMMANDS                                                                                         \
-    "abortTransaction aggregate collMod commitTransaction count create createIndexes delete drop dropDatabase " \
-    "dropIndexes endSessions explain find findAndModify getMore hello insert killCursors listCollections "      \
+#define STABLE_COMMANDS                                                                                                   \
+    "abortTransaction aggregate bulkWrite collMod commitTransaction count create createIndexes delete drop dropDatabase " \
+    "dropIndexes endSessions explain find findAndModify getMore hello insert killCursors listCollections "                \
     "listDatabases listIndexes ping refreshSessions saslContinue saslStart update"
 #define UNSTABLE_STAGES "$currentOp $indexStats $listLocalSessions"
 

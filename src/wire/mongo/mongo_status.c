@@ -73,7 +73,7 @@ static struct bson parameters(struct doc_context *context)
     doc_put(&all, "authenticationMechanisms", doc_end(&mechanisms));
     doc_put_integer(&all, "cursorTimeoutMillis", MONGO_CURSOR_IDLE_S * 1000);
     doc_put(&all, "enableTestCommands", bson_bool(false));
-    doc_put(&all, "featureCompatibilityVersion", doc_of(context, "version", text(context, "6.0")));
+    doc_put(&all, "featureCompatibilityVersion", doc_of(context, "version", text(context, "8.0")));
     doc_put(&all, "notablescan", bson_bool(false));
     doc_put(&all, "requireApiVersion", bson_bool(false));
     doc_put(&all, "ttlMonitorEnabled", bson_bool(true));

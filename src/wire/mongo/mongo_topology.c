@@ -8,7 +8,7 @@
 #include "session/gate/gate.h"
 #include "wire/mongo/mongo_internal.h"
 
-enum { WIRE_VERSION = 17 /* MongoDB 6.0 */, MEMBERS_MAX = 50 };
+enum { WIRE_VERSION = 25 /* MongoDB 8.0 */, MEMBERS_MAX = 50 };
 
 /* The node with the lowest id that is up; NULL before this node knows the cluster. */
 static const struct gate_node *first_node(const struct gate_map *map)

@@ -23,6 +23,7 @@ static struct bson later_stages(struct doc_context *context, struct bson aggrega
     struct doc_builder stages = doc_begin(context, BSON_ARRAY);
     for (struct bson_field stage = bson_first(bson_get(aggregate, "pipeline")); bson_next(&stage);) {
         const char *name = bson_first(stage.value).name;
+        if (!doc_name_in(name, "$out $merge")) pipeline_refuse_stage(context, name);
         if (!doc_name_in(name, STAGES))
             doc_fail(context, DOC_ILLEGAL_OPERATION, "%s is not permitted in a $changeStream pipeline", name);
         doc_put(&stages, "", stage.value);

@@ -1,6 +1,6 @@
 /* mongo_write.c - insert, update, delete and findAndModify. Each statement of a batch is atomic.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "wire/mongo/mongo_internal.h"
+#include "wire/mongo/mongo_write_internal.h"
 
 enum { ERRORS_IN_FULL = 1000 }; /* later errors of a batch have no text, so that the reply stays small */
 
@@ -10,36 +10,54 @@ struct batch {
     bool ordered;
 };
 
-static struct batch batch_begin(struct mongo_command *command, const char *name)
+static struct write_target target_of(const struct mongo_command *command)
 {
-    struct doc_context *context = &command->context;
-    struct bson ordered = command_field(command, "ordered");
-    struct batch batch = {command->message.sequence, doc_begin(context, BSON_ARRAY),
-                          ordered.type == BSON_MISSING || bson_is_true(ordered) || command->in_transaction};
-    if (command->message.sequence_name == NULL && doc_expect(context, command_field(command, name), BSON_ARRAY, name))
-        batch.statements = doc_list_of(context, command_field(command, name));
-    if (batch.statements.count == 0 || batch.statements.count > MONGO_BATCH_MAX)
-        doc_fail(context, DOC_BAD_VALUE, "Write batch sizes must be between 1 and %d", MONGO_BATCH_MAX);
-    return batch;
+    return (struct write_target){command->message.database, command->message.body};
 }
 
-/* Moves a statement's error into the reply, and returns whether the batch goes on. An error of the cluster fails the
- * whole command. */
-static bool batch_goes_on(struct batch *batch, size_t index)
+bool mongo_is_ordered(const struct mongo_command *command)
 {
-    struct doc_context *context = batch->errors.context;
-    if (doc_ok(context)) return true;
-    if (context->status != ST_OK || context->code == DOC_MEMORY_EXCEEDED) return false;
+    struct bson ordered = command_field(command, "ordered");
+    return ordered.type == BSON_MISSING || bson_is_true(ordered) || command->in_transaction;
+}
+
+struct doc_list mongo_statements(struct mongo_command *command, const char *name)
+{
+    struct doc_context *context = &command->context;
+    struct doc_list statements = command->message.sequence;
+    if (command->message.sequence_name == NULL && doc_expect(context, command_field(command, name), BSON_ARRAY, name))
+        statements = doc_list_of(context, command_field(command, name));
+    if (statements.count == 0 || statements.count > MONGO_BATCH_MAX)
+        doc_fail(context, DOC_BAD_VALUE, "Write batch sizes must be between 1 and %d", MONGO_BATCH_MAX);
+    return statements;
+}
+
+static struct batch batch_begin(struct mongo_command *command, struct doc_list statements)
+{
+    return (struct batch){statements, doc_begin(&command->context, BSON_ARRAY), mongo_is_ordered(command)};
+}
+
+struct bson mongo_take_write_error(struct doc_context *context, size_t index, size_t errors_before)
+{
+    if (context->status != ST_OK || context->code == DOC_MEMORY_EXCEEDED) return BSON_NONE;
     struct doc_builder error = doc_begin(context, BSON_DOCUMENT);
-    if (batch->errors.count >= ERRORS_IN_FULL) {
+    if (errors_before >= ERRORS_IN_FULL) {
         context->message[0] = 0;
         context->duplicate_pattern = context->duplicate_value = context->error_info = BSON_NONE;
     }
     doc_put_integer(&error, "index", (int64_t)index);
     mongo_put_error(&error, context);
     doc_clear_error(context);
-    doc_put(&batch->errors, "", doc_end(&error));
-    return !batch->ordered;
+    return doc_end(&error);
+}
+
+/* Moves a statement's error into the reply, and returns whether the batch goes on. */
+static bool batch_goes_on(struct batch *batch, size_t index)
+{
+    struct doc_context *context = batch->errors.context;
+    if (doc_ok(context)) return true;
+    doc_put(&batch->errors, "", mongo_take_write_error(context, index, batch->errors.count));
+    return doc_ok(context) && !batch->ordered;
 }
 
 static void batch_end(struct doc_builder *reply, struct batch *batch, size_t count)
@@ -51,6 +69,7 @@ static void batch_end(struct doc_builder *reply, struct batch *batch, size_t cou
 /* ---- insert ---- */
 
 struct insertion {
+    struct write_target target;
     struct batch batch;
     bool deferred;
 };
@@ -59,7 +78,7 @@ static struct bson insert_all(struct mongo_command *command, void *ctx)
 {
     struct insertion *insertion = ctx;
     struct doc_context *context = &command->context;
-    struct collection *collection = mongo_open_target(command, true);
+    struct collection *collection = mongo_open_in(command, insertion->target.database, insertion->target.body, true);
     collection_create(collection);
     insertion->batch.errors = doc_begin(context, BSON_ARRAY);
     size_t count = 0;
@@ -79,32 +98,27 @@ static struct bson insert_all(struct mongo_command *command, void *ctx)
 }
 
 /* The first attempt leaves duplicates for the commit to find. If there is one, the second checks each document. */
-void mongo_insert(struct mongo_command *command)
+struct bson mongo_insert_once(struct mongo_command *command, size_t statement, struct write_target target,
+                              struct doc_list documents)
 {
-    struct insertion insertion = {batch_begin(command, "documents"), !command->in_transaction};
-    struct bson result = mongo_write_once(command, 0, insert_all, &insertion);
+    struct insertion insertion = {target, batch_begin(command, documents), !command->in_transaction};
+    struct bson result = mongo_write_once(command, statement, insert_all, &insertion);
     if (command->context.status == ST_EXISTS && insertion.deferred) {
         doc_clear_error(&command->context);
         insertion.deferred = false;
-        result = mongo_write_once(command, 0, insert_all, &insertion);
+        result = mongo_write_once(command, statement, insert_all, &insertion);
     }
+    return result;
+}
+
+void mongo_insert(struct mongo_command *command)
+{
+    struct bson result = mongo_insert_once(command, 0, target_of(command), mongo_statements(command, "documents"));
     for (struct bson_field field = bson_fields(result); bson_next(&field);)
         doc_put(&command->reply, field.name, field.value);
 }
 
 /* ---- one change to the documents that match ---- */
-
-struct change {
-    struct bson query, order, array_filters, hint, collation;
-    struct bson update; /* missing: delete */
-    struct bson fields; /* of the document that findAndModify returns */
-    bool many, upsert, returns_document, returns_new;
-};
-
-struct effect {
-    size_t matched, modified;
-    struct bson upserted_id, returned;
-};
 
 static struct bson effect_encode(struct doc_context *context, struct effect effect)
 {
@@ -149,7 +163,7 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
 {
     const struct change *change = ctx;
     struct doc_context *context = &command->context;
-    struct collection *collection = mongo_open_target(command, true);
+    struct collection *collection = mongo_open_in(command, change->target.database, change->target.body, true);
     collection_hint(collection, change->hint);
     if (change->collation.type != BSON_MISSING) collection_use_collation(collection, change->collation);
     const struct filter *filter = filter_parse(context, change->query);
@@ -158,6 +172,8 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
     if (change->update.type != BSON_MISSING) update = update_parse(context, change->update, change->array_filters);
     if (update != NULL && change->many && update_is_replacement(update))
         doc_fail(context, DOC_FAILED_TO_PARSE, "multi update is not supported for replacement-style update");
+    if (change->many && change->order.type != BSON_MISSING)
+        doc_fail(context, DOC_FAILED_TO_PARSE, "Cannot specify sort with multi=true");
     struct bson order = collection_order(collection, change->order);
     struct changer changer = {change, collection, filter, update};
     if (change->many) {
@@ -180,16 +196,23 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
     return effect_encode(context, effect);
 }
 
+struct effect mongo_change_once(struct mongo_command *command, size_t statement, struct change *change)
+{
+    return effect_decode(mongo_write_once(command, statement, apply_change, change));
+}
+
 static struct change parse_update(struct mongo_command *command, struct bson statement)
 {
-    struct change change = {.query = bson_get(statement, "q"),
+    struct change change = {.target = target_of(command),
+                            .query = bson_get(statement, "q"),
+                            .order = bson_get(statement, "sort"),
                             .update = bson_or_null(bson_get(statement, "u")),
                             .array_filters = bson_get(statement, "arrayFilters"),
                             .hint = bson_get(statement, "hint"),
                             .collation = bson_get(statement, "collation"),
                             .many = bson_is_true(bson_get(statement, "multi")),
                             .upsert = bson_is_true(bson_get(statement, "upsert"))};
-    doc_check_fields(&command->context, statement, "update", "q u arrayFilters multi upsert hint collation");
+    doc_check_fields(&command->context, statement, "update", "q u arrayFilters multi upsert hint collation sort");
     if (change.upsert) mongo_require(command, command->message.database, MAY_INSERT);
     return change;
 }
@@ -200,7 +223,8 @@ static struct change parse_delete(struct mongo_command *command, struct bson sta
     doc_check_fields(&command->context, statement, "delete", "q limit hint collation");
     if (!bson_whole(bson_get(statement, "limit"), &limit) || limit < 0 || limit > 1)
         doc_fail(&command->context, DOC_FAILED_TO_PARSE, "The limit field in delete objects must be 0 or 1");
-    return (struct change){.query = bson_get(statement, "q"),
+    return (struct change){.target = target_of(command),
+                           .query = bson_get(statement, "q"),
                            .hint = bson_get(statement, "hint"),
                            .collation = bson_get(statement, "collation"),
                            .many = limit == 0};
@@ -209,7 +233,7 @@ static struct change parse_delete(struct mongo_command *command, struct bson sta
 static void run_changes(struct mongo_command *command, bool updates)
 {
     struct doc_context *context = &command->context;
-    struct batch batch = batch_begin(command, updates ? "updates" : "deletes");
+    struct batch batch = batch_begin(command, mongo_statements(command, updates ? "updates" : "deletes"));
     struct doc_builder upserted = doc_begin(context, BSON_ARRAY);
     size_t matched = 0, modified = 0;
     for (size_t i = 0; i < batch.statements.count && doc_poll(context); i++) {
@@ -217,7 +241,7 @@ static void run_changes(struct mongo_command *command, bool updates)
         struct bson statement = batch.statements.entries[i].value;
         struct change change = updates ? parse_update(command, statement) : parse_delete(command, statement);
         doc_expect(context, change.query, BSON_DOCUMENT, "q");
-        struct effect effect = effect_decode(mongo_write_once(command, i, apply_change, &change));
+        struct effect effect = mongo_change_once(command, i, &change);
         if (!doc_ok(context)) {
             if (!batch_goes_on(&batch, i)) break;
             continue;
@@ -247,7 +271,8 @@ void mongo_delete(struct mongo_command *command) { run_changes(command, false); 
 void mongo_find_and_modify(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
-    struct change change = {.query = command_field(command, "query"),
+    struct change change = {.target = target_of(command),
+                            .query = command_field(command, "query"),
                             .order = command_field(command, "sort"),
                             .array_filters = command_field(command, "arrayFilters"),
                             .update = command_field(command, "update"),
@@ -258,7 +283,7 @@ void mongo_find_and_modify(struct mongo_command *command)
     bool removes = bson_is_true(command_field(command, "remove"));
     if (removes != (change.update.type == BSON_MISSING) || (removes && (change.upsert || change.returns_new)))
         doc_fail(context, DOC_FAILED_TO_PARSE, "give either an update, or remove=true without new and upsert");
-    struct effect effect = effect_decode(mongo_write_once(command, 0, apply_change, &change));
+    struct effect effect = mongo_change_once(command, 0, &change);
     if (!doc_ok(context)) return;
     struct doc_builder outcome = doc_begin(context, BSON_DOCUMENT);
     doc_put_integer(&outcome, "n", effect.matched != 0 || effect.upserted_id.type != BSON_MISSING);
