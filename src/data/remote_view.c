@@ -19,6 +19,8 @@
 #define PAGE_ROWS_MAX   1024u
 #define CACHED_BYTES    (16u << 20) /* of elements that were fetched one by one */
 #define LOADED_BYTES    (1u << 30)  /* of all the heads and new elements that a transaction holds */
+#define YIELD_BYTES     (32u << 10) /* of elements that are collected between two turns of the loop */
+#define FREED_AT_ONCE   4096u       /* rows */
 /* An op has used at most this many timestamps after the version of a head. */
 #define TIMESTAMPS_USED 65536u
 
@@ -415,10 +417,17 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
 
 /* ---- the effects ---- */
 
+static void put_element(struct txn_element element, struct buf *out)
+{
+    size_t before = out->n;
+    txn_element_put(&element, out);
+    if (before / YIELD_BYTES != out->n / YIELD_BYTES) fiber_yield();
+}
+
 static bool put_whole_element(void *out, struct bytes row, struct bytes value)
 {
     struct row_parts parts;
-    if (row_parse(row, &parts)) txn_element_put(&(struct txn_element){parts.rest, value}, out);
+    if (row_parse(row, &parts)) put_element((struct txn_element){parts.rest, value}, out);
     return ((struct buf *)out)->n <= DATA_VALUE_MAX; /* beyond that the write is refused */
 }
 
@@ -433,7 +442,7 @@ static enum status put_elements(struct remote_view *v, uint64_t incarnation, boo
     if (whole) st = v->written.view.scan(&v->written, buf_view(&lo), buf_view(&hi), false, put_whole_element, out);
     for (const struct row_node *n = row_tree_from(&v->written.writes, buf_view(&lo));
          !whole && n != NULL && bytes_compare(n->key, buf_view(&hi)) < 0; n = row_tree_next(n))
-        if (row_parse(n->key, &parts)) txn_element_put(&(struct txn_element){parts.rest, n->value, n->deleted}, out);
+        if (row_parse(n->key, &parts)) put_element((struct txn_element){parts.rest, n->value, n->deleted}, out);
     buf_deinit(&lo);
     buf_deinit(&hi);
     return st;
@@ -474,6 +483,24 @@ enum status remote_collect_writes(struct data_session *s, struct error *err)
     return st;
 }
 
+static void free_rows(void *ctx)
+{
+    struct row_tree *rows = ctx;
+    while (rows->count != 0) {
+        row_tree_remove(rows, row_tree_first(rows)->key);
+        if (rows->count % FREED_AT_ONCE == 0) fiber_yield();
+    }
+    mem_free(rows);
+}
+
+/* Empties a large tree, and frees its rows in the background. */
+static void free_later(struct data *d, struct row_tree *rows)
+{
+    if (rows->count <= FREED_AT_ONCE || d->stopping) return;
+    data_spawn(d, free_rows, mem_copy(rows, sizeof *rows));
+    *rows = (struct row_tree){0};
+}
+
 void remote_views_free(struct remote_views *views)
 {
     if (views == NULL) return;
@@ -483,6 +510,8 @@ void remote_views_free(struct remote_views *views)
             buf_deinit(&key_at(v, k)->key);
             buf_deinit(&key_at(v, k)->head);
         }
+        free_later(v->session->data, &v->written.writes);
+        free_later(v->session->data, &v->elements);
         op_overlay_deinit(&v->written);
         row_tree_deinit(&v->by_key);
         row_tree_deinit(&v->elements);
