@@ -262,8 +262,8 @@ enum status kv_op_object(struct kv_run *run)
     int64_t number;
     switch (question) {
     case KV_OBJECT_REFCOUNT: return kv_int(run, 1);
-    case KV_OBJECT_IDLETIME: /* since the last write: reads leave no trace */
-        return kv_int(run, (int64_t)((run->now_ms - MIN(hlc_ms(k.head.version), run->now_ms)) / 1000));
+    case KV_OBJECT_IDLETIME:
+        return kv_error(run, "ERR OBJECT IDLETIME is not supported: the time of the last read is not stored");
     case KV_OBJECT_FREQ:
         return kv_error(run, "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note "
                              "that when switching between policies at runtime LRU and LFU data will take some time to "

@@ -1023,29 +1023,6 @@ static void test_known_answers(void **state)
     bench_deinit(&b);
 }
 
-static const char *idle_s(struct kv_bench *b)
-{
-    kv_build_key_u8(&b->body, BYTES_LIT("h"), KV_OBJECT_IDLETIME);
-    return bench_run(b, KV_OBJECT, OP_READ);
-}
-
-static void test_idle_since_the_last_write(void **state)
-{
-    struct kv_bench b;
-    bench_init(&b, 0, SLOTS);
-    bench_to_ms(&b, 5000000);
-    bench_hset(&b, "h", "f", "v");
-    assert_string_equal(idle_s(&b), "0");
-    bench_to_ms(&b, 5000000 + 41999);
-    assert_string_equal(bench_key_op(&b, KV_HLEN, OP_READ, "h"), "1"); /* a read does not count */
-    assert_string_equal(idle_s(&b), "41");
-    bench_hset(&b, "h", "g", "v");
-    assert_string_equal(idle_s(&b), "0");
-    bench_to_ms(&b, 5000000); /* a copy that is behind is asked as of then */
-    assert_string_equal(idle_s(&b), "0");
-    bench_deinit(&b);
-}
-
 /* SPOP finds some members that still fit into the transaction's answer, and then one that does not. Nor does what HGET finds. */
 static void test_an_answer_too_large_changes_nothing(void **state)
 {
@@ -1083,7 +1060,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_commands_of_an_op),
         cmocka_unit_test(test_known_answers),
-        cmocka_unit_test(test_idle_since_the_last_write),
         cmocka_unit_test(test_inline_set_is_one_row),
         cmocka_unit_test(test_deleting_a_collection_touches_only_its_head),
         cmocka_unit_test(test_clean_refuses_what_lives),

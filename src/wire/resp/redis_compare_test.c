@@ -575,7 +575,6 @@ static void compare_scripts(int proto)
             struct data_command c = {.compare = COMPARE_EXACT};
             c.argv[0] = l->argv[0];
             if (bytes_equal_nocase(l->argv[0], "hgetall")) c.compare = COMPARE_PAIRS;
-            if (l->argc == 3 && bytes_equal_nocase(l->argv[1], "idletime")) c.compare = COMPARE_TIME;
             if (bytes_equal_nocase(l->argv[0], "keys") || is_of_sets(l->argv[0])) c.compare = COMPARE_ELEMENTS;
             if (same(&c, &t->theirs, &t->ours) != l->differs) continue;
             printf("%s line %zu: %s%s\n", names[f], i + 1, l->source, l->differs ? " is the same" : "");
