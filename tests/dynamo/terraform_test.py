@@ -5,7 +5,7 @@ They are sent as plain JSON, because Debian's boto3 is older than these fields."
 # SPDX-License-Identifier: Apache-2.0
 import sys
 
-from cluster import Cluster, wait_until
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
 from dynamo_client import Plain, connect, declared, key_schema, same
 
 
@@ -28,8 +28,8 @@ def warm(reads, writes):
     return {"ReadUnitsPerSecond": reads, "WriteUnitsPerSecond": writes, "Status": "ACTIVE"}
 
 
-with Cluster(sys.argv[1]) as cluster:
-    plain = Plain(cluster.nodes[0].port, keep_alive=False)
+with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    plain = Plain(cluster.port, keep_alive=False)
     call("CreateTable", BillingMode="PAY_PER_REQUEST", KeySchema=key_schema("id"),
          AttributeDefinitions=declared(id="S"),
          SSESpecification={"Enabled": True}, OnDemandThroughput={"MaxReadRequestUnits": 5},

@@ -17,16 +17,21 @@ from cluster import PATIENCE_SECONDS, free_port
 from pymongo import MongoClient
 
 
+def conda_programs(package: str, version: str) -> Path:
+    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve() / package
+    if not (prefix / "bin").exists():
+        if shutil.which("micromamba") is None:
+            print(f"skipped: this needs micromamba, to install {package}")
+            sys.exit(77)
+        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", f"{package}={version}"],
+                       check=True)
+    return prefix / "bin"
+
+
 def program() -> Path:
     if "CAIRN_MONGOD" in os.environ:
         return Path(os.environ["CAIRN_MONGOD"])
-    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve() / "mongodb"
-    if not (prefix / "bin" / "mongod").exists():
-        if shutil.which("micromamba") is None:
-            print("skipped: this needs micromamba, to install mongodb")
-            sys.exit(77)
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", "mongodb=8"], check=True)
-    return prefix / "bin" / "mongod"
+    return conda_programs("mongodb", "8") / "mongod"
 
 
 def connect(port: int, **options: Any) -> Any:

@@ -1,0 +1,68 @@
+#!/usr/bin/python3
+"""A dump of MongoDB goes into three nodes with mongorestore, and comes out of them equal."""
+# SPDX-License-Identifier: Apache-2.0
+import datetime
+import json
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from bson import Decimal128, Int64, Timestamp, decode_all, encode
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+from features import CASELESS, point  # noqa: E402
+from language import same  # noqa: E402
+from mongod import conda_programs, connect, mongod  # noqa: E402
+
+
+def fill(db):
+    db.items.insert_many([{"price": Decimal128(f"{i}.25"), "stock": Int64(i), "name": f"item {i}", "code": bytes(i % 9),
+                           "place": point(i % 90, 1), "seen": datetime.datetime(2020, 1, 1), "tick": Timestamp(1, i)}
+                          for i in range(1500)])
+    db.items.create_index("price", unique=True)
+    db.items.create_index("name", collation=CASELESS)
+    db.items.create_index([("stock", -1), ("seen", 1)], partialFilterExpression={"stock": {"$gt": 5}})
+    db.items.create_index([("name", "text")])
+    db.items.create_index([("stock", "hashed")])
+    db.create_collection("log", capped=True, size=4096, max=5).insert_many([{"_id": -i} for i in range(7)])
+    db.create_collection("checked", validator={"$jsonSchema": {"required": ["a"]}}).insert_one({"a": 1})
+    db.create_collection("sold_out", viewOn="items", pipeline=[{"$match": {"stock": 0}}])
+
+
+def run(tool, port, *arguments):
+    subprocess.run([tools / tool, "--host", "127.0.0.1", "--port", str(port), *arguments], check=True)
+
+
+def dump(port, directory):
+    """What the dump holds, by the name of its file. Only a capped collection's order counts."""
+    run("mongodump", port, "--db", "shop", "--out", directory)
+    contents = {}
+    for path in (directory / "shop").glob("*.bson"):
+        documents = [encode(document) for document in decode_all(path.read_bytes())]
+        contents[path.name] = documents if path.stem == "log" else sorted(documents)
+    for path in (directory / "shop").glob("*.metadata.json"):
+        metadata = json.loads(path.read_text())
+        contents[path.name] = metadata.get("options", {}), {index["name"]: index for index in metadata["indexes"]}
+    return contents
+
+
+def check(found, expected):
+    same(sorted(found), sorted(expected))
+    for name in expected:
+        same(found[name], expected[name], name)
+
+
+tools = conda_programs("mongo-tools", "100")
+with tempfile.TemporaryDirectory() as scratch:
+    first, second, third = (Path(scratch) / name for name in ("first", "second", "third"))
+    with mongod() as (port, _):
+        fill(connect(port).shop)
+        original = dump(port, first)
+    with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+        a, b, c = (node.port for node in cluster.nodes)
+        run("mongorestore", a, first)
+        check(dump(b, second), original)
+        run("mongorestore", c, "--drop", second)
+        check(dump(a, third), original)
