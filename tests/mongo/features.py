@@ -4,7 +4,7 @@ import datetime
 import math
 from typing import Any
 
-from bson import Decimal128, Int64
+from bson import Decimal128, Int64, Timestamp
 from language import fails, ids, same
 from pymongo import CursorType
 
@@ -329,7 +329,17 @@ def check_paths_with_dollars(db: Any) -> None:
     fails(2, db.c.update_one, {}, {"$set": {"a.$[absent]": 2}})
 
 
-CHECKS = [check_bulk_write, check_orders_of_updates_and_hints, check_paths_with_dollars,
+def check_empty_timestamps(db: Any) -> None:
+    empty = {"t": Timestamp(0, 0), "inner": {"t": Timestamp(0, 0)}}
+    db.c.insert_many([{"_id": 1, **empty}, {"_id": 2}, {"_id": 3}])
+    db.c.replace_one({"_id": 2}, empty)
+    db.c.update_one({"_id": 3}, {"$set": empty})
+    db.command("insert", "c", documents=[{"_id": 4, **empty}], bypassEmptyTsReplacement=True)
+    same(ids(db.c.find({"t": Timestamp(0, 0)})), [3, 4])
+    same(db.c.count_documents({"inner": empty["inner"]}), 4)
+
+
+CHECKS = [check_bulk_write, check_empty_timestamps, check_orders_of_updates_and_hints, check_paths_with_dollars,
           check_bounds, check_clustered_collections, check_background_is_kept, check_stable_api,
           check_collations, check_text_search, check_places, check_hashed_and_wildcard_indexes, check_validators,
           check_views, check_capped_collections, check_expressions, check_stages]

@@ -26,6 +26,7 @@ struct mongo_server {
     struct list running; /* the commands that have a data session */
     uint64_t began_ns, counters[COUNTER_COUNT], connections_accepted, connection_count;
     uint32_t operations_begun;
+    uint64_t last_stamp;     /* the last BSON timestamp that has replaced an empty one */
     struct map cursors;      /* by id */
     struct map transactions; /* by a hash of the session's id and the user */
     struct collection_cache cache;

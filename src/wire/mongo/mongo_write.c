@@ -66,6 +66,23 @@ static void batch_end(struct doc_builder *reply, struct batch *batch, size_t cou
     if (batch->errors.count != 0) doc_put(reply, "writeErrors", doc_end(&batch->errors));
 }
 
+/* In a whole document that a client gives, a top-level Timestamp(0, 0) stands for the present. */
+static struct bson fill_timestamps(struct mongo_command *command, struct bson document)
+{
+    struct doc_context *context = &command->context;
+    uint64_t *last = &command->server->last_stamp;
+    struct bson filled = document;
+    for (struct bson_field field = bson_fields(document); document.type == BSON_DOCUMENT && bson_next(&field);) {
+        if (field.value.type != BSON_TIMESTAMP || get_u64(field.value.data.p) != 0 || strcmp(field.name, "_id") == 0)
+            continue;
+        if (bson_is_true(command_field(command, "bypassEmptyTsReplacement"))) break;
+        if (filled.data.p == document.data.p) filled = doc_copy(context, document);
+        *last = MAX(*last + 1, doc_stamp_of_time(hlc_from_ms(context->now_ms)));
+        put_u64((uint8_t *)filled.data.p + (field.value.data.p - document.data.p), *last);
+    }
+    return filled;
+}
+
 /* ---- insert ---- */
 
 struct insertion {
@@ -84,7 +101,8 @@ static struct bson insert_all(struct mongo_command *command, void *ctx)
     size_t count = 0;
     for (size_t i = 0; i < insertion->batch.statements.count && doc_poll(context); i++) {
         struct arena_mark mark = arena_mark(&context->arena);
-        struct bson document = collection_prepare(context, insertion->batch.statements.entries[i].value);
+        struct bson document = collection_prepare(
+            context, fill_timestamps(command, insertion->batch.statements.entries[i].value));
         collection_write(collection, BSON_NONE, document, insertion->deferred);
         if (doc_ok(context)) {
             count++;
@@ -198,6 +216,7 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
 
 struct effect mongo_change_once(struct mongo_command *command, size_t statement, struct change *change)
 {
+    if (*bson_first(change->update).name != '$') change->update = fill_timestamps(command, change->update);
     return effect_decode(mongo_write_once(command, statement, apply_change, change));
 }
 
