@@ -259,8 +259,9 @@ def walk_mongo(clients):
     def is_refused(connection):
         on_admin = {"renameCollection": {"value": "cairn.absent", "to": "cairn.other"},
                     "bulkWrite": {"ops": [{"delete": 0, "filter": {}}], "nsInfo": [{"ns": "cairn.absent"}]}}
+        arguments = on_admin.get(name, {"value": "absent"})
         try:
-            connection["admin" if name in on_admin else "cairn"].command(name, **on_admin.get(name, {"value": "absent"}))
+            connection["admin" if name in on_admin else "cairn"].command(name, **arguments)
         except errors.OperationFailure as error:
             return error.code == 13
         return False
