@@ -1,5 +1,5 @@
-/* continuous_test.c - continuous views and topologies under faults: a view equals its query over the input of its
- * checkpoint, and a topology loses no record. With CAIRN_MUTATIONS, each planted bug must be found.
+/* continuous_test.c - continuous views and topologies under faults, while nodes join: a view equals its query over the input of
+ * its checkpoint, and a topology loses no record. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/format/pg_message.h"
 #include "sim/scenario/rig_test_util.h"
@@ -21,18 +21,26 @@ enum { ACCOUNTS = 12, GROUPS = 4, SEEDS = 1, HUNT_SEEDS = 40, FAULTY_SECONDS = 2
 #define VIEW_CLOCK   "(SELECT members FROM balances WHERE name = 'clock')"
 #define TOLD         "read_topic('counts') AS t (k int, entries bigint, sum bigint, weeks bigint, _weight int)"
 #define VIEW_ENTRIES "(SELECT input_rows FROM cairn.continuous_views WHERE name = 'counts')"
+#define SPREAD       "continuous, checkpoint_interval = '30 ms', spread_rows = 1"
+#define RICHEST(accounts)                                                                                         \
+    "SELECT grp, id, balance FROM (SELECT *, rank() OVER (PARTITION BY grp ORDER BY balance DESC) FROM " accounts \
+    " a) r WHERE rank <= 2"
+#define ACCOUNTS_AT(clock)                                                 \
+    "(SELECT * FROM (SELECT DISTINCT ON (id) * FROM log WHERE t <= " clock \
+    " ORDER BY id, t DESC) AS last WHERE grp IS NOT NULL)"
 
+/* clang-format off */
 static const char schema[] =
-    "CREATE TABLE account (id int PRIMARY KEY, grp int, balance int);"
+    "CREATE TABLE account (id int PRIMARY KEY, grp int, balance int) WITH (partitioning = 'hash', partitions = 2);"
     "CREATE TABLE log (t bigint PRIMARY KEY, id int, grp int, balance int);"
     "CREATE TABLE groups (id int PRIMARY KEY, name text); INSERT INTO groups VALUES (0, 'a'), (1, 'b'), (2, 'c');"
     "CREATE TABLE clock (t bigint); INSERT INTO clock VALUES (0);"
     "CREATE TABLE sunk (n int);"
     "CREATE VIEW events AS SELECT * FROM read_stream('events') AS s (n int);"
-    "CREATE MATERIALIZED VIEW balances WITH (continuous, checkpoint_interval = '30 ms') AS " BALANCES(
-        "account") " UNION ALL SELECT 'clock', t, 0, 0 FROM clock;"
-                   "CREATE MATERIALIZED VIEW counts WITH (continuous, checkpoint_interval = '30 ms', topic = 'counts') AS " COUNTS(
-                       "");
+    "CREATE MATERIALIZED VIEW balances WITH (" SPREAD ") AS " BALANCES("account") " UNION ALL SELECT 'clock', t, 0, 0 FROM clock;"
+    "CREATE MATERIALIZED VIEW counts WITH (" SPREAD ", topic = 'counts') AS " COUNTS("") ";"
+    "CREATE MATERIALIZED VIEW richest WITH (" SPREAD ") AS " RICHEST("account") " UNION ALL SELECT -1, t, 0 FROM clock";
+/* clang-format on */
 
 static const char topology[] =
     "{\"type\": \"topology\", \"topology\": {\"name\": \"copy\", \"stages\": [{\"name\": \"in\", \"stream\": \"events\"},"
@@ -46,8 +54,9 @@ static const char audit[] =
     "BEGIN ISOLATION LEVEL REPEATABLE READ;"
     "SELECT 'the view of tables differs from its query' WHERE "
         DIFFER("SELECT * FROM balances WHERE name IS DISTINCT FROM 'clock'",
-               BALANCES("(SELECT * FROM (SELECT DISTINCT ON (id) * FROM log WHERE t <= " VIEW_CLOCK
-                        " ORDER BY id, t DESC) AS last WHERE grp IS NOT NULL)"))
+               BALANCES(ACCOUNTS_AT(VIEW_CLOCK)))
+    " UNION ALL SELECT 'the view of tables differs from its query' WHERE "
+        DIFFER("SELECT * FROM richest WHERE grp >= 0", RICHEST(ACCOUNTS_AT("(SELECT id FROM richest WHERE grp < 0)")))
     " UNION ALL SELECT 'the view of the stream differs from its query' WHERE "
         DIFFER("TABLE counts", COUNTS("WHERE n <= " VIEW_ENTRIES))
     " UNION ALL SELECT 'the sink has not written each change once' WHERE "
@@ -58,14 +67,18 @@ static const char audit[] =
     " UNION ALL SELECT 'the topology has lost a record' WHERE "
         "EXISTS (TABLE sunk EXCEPT SELECT * FROM read_stream('copied') AS s (n int)); COMMIT";
 
+static const char joined_check[] =
+    "SELECT 'not yet' FROM cairn.continuous_view_nodes WHERE output_rows > 0 HAVING count(DISTINCT node) < 4";
+
 static const char lag_check[] =
-    "SELECT 'behind' WHERE " VIEW_CLOCK " <> (TABLE clock) OR " VIEW_ENTRIES " <> (SELECT count(*) FROM events) OR "
+    "SELECT 'behind' WHERE " VIEW_CLOCK " <> (TABLE clock) OR (SELECT id FROM richest WHERE grp < 0) <> (TABLE clock) OR "
+    VIEW_ENTRIES " <> (SELECT count(*) FROM events) OR "
     "(SELECT sum(entries * _weight) FROM " TOLD ") IS DISTINCT FROM (SELECT count(*) FROM events) OR "
     "(SELECT count(*) FROM sunk) <> (SELECT count(*) FROM events)";
 /* clang-format on */
 
 enum client_role { ROLE_AUDITOR, ROLE_SUBMITTER, ROLE_PRODUCER, ROLE_WRITER, ROLE_SECOND_WRITER, ROLES };
-enum phase { PHASE_SCHEMA, PHASE_SUBMISSION, PHASE_WORK, PHASE_DRAIN, PHASE_LAST_AUDIT, PHASE_DONE };
+enum phase { PHASE_SCHEMA, PHASE_SUBMISSION, PHASE_WORK, PHASE_HEALED, PHASE_DRAIN, PHASE_LAST_AUDIT, PHASE_DONE };
 
 struct workload;
 
@@ -144,6 +157,7 @@ static bool take_message(struct client *client, const struct pg_message *message
     if (client->asked != NULL && !client->failed) {
         client->succeeded++;
         if (client->asked == schema) workload->phase = PHASE_SUBMISSION;
+        if (client->asked == joined_check && !client->got_rows) workload->phase = PHASE_DRAIN;
         if (client->asked == lag_check && !client->got_rows) workload->phase = PHASE_LAST_AUDIT;
         if (client->asked == audit && workload->phase == PHASE_LAST_AUDIT) workload->phase = PHASE_DONE;
     }
@@ -223,6 +237,7 @@ static void put_request(struct client *client, const char *address, struct buf *
     client->asked = "";
     if (client->role == ROLE_AUDITOR) {
         client->asked = workload->phase == PHASE_SCHEMA ? schema : workload->phase == PHASE_DRAIN ? lag_check : audit;
+        if (workload->phase == PHASE_HEALED && client->succeeded % 2 == 0) client->asked = joined_check;
         pg_message_put(out, 'Q', bytes_of(client->asked, strlen(client->asked) + 1));
     } else if (client->role == ROLE_SUBMITTER) {
         buf_printf(
@@ -241,8 +256,9 @@ static void on_timer(struct env_timer *timer)
     static const struct env_stream_events events = {.data = on_data, .closed = on_closed};
     struct client *client = CONTAINER_OF(timer, struct client, timer);
     struct workload *workload = client->workload;
+    bool writes = workload->phase == PHASE_WORK || workload->phase == PHASE_HEALED;
     bool has_work = client->role == ROLE_AUDITOR ||
-                    workload->phase == (client->role == ROLE_SUBMITTER ? PHASE_SUBMISSION : PHASE_WORK);
+                    (client->role == ROLE_SUBMITTER ? workload->phase == PHASE_SUBMISSION : writes);
     if (client->waiting || !has_work) {
         (client->waiting ? disconnect : rest)(client);
         return;
@@ -299,7 +315,8 @@ static void run_seed(uint64_t seed, struct workload *workload)
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_CUT_BOTH | 1u << FAULT_CUT_ONE_WAY |
                             1u << FAULT_ISOLATE | 1u << FAULT_RESET | 1u << FAULT_PAUSE | 1u << FAULT_CLOCK_JUMP |
                             1u << FAULT_DISK_STALL | 1u << FAULT_STOP | 1u << FAULT_FRAME_DROP |
-                            1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT | 1u << FAULT_MERGE;
+                            1u << FAULT_FRAME_REPEAT | 1u << FAULT_FRAME_DELAY | 1u << FAULT_SPLIT | 1u << FAULT_MERGE |
+                            1u << FAULT_ADD_NODE;
     struct world *world = world_new(seed);
     struct sim_cluster_options options = {
         .nodes = 3, .shards = 1 + seed % 2, .partitions = 2, .fault_every_ns = 2 * NS_PER_S, .faults = faults};
@@ -310,9 +327,13 @@ static void run_seed(uint64_t seed, struct workload *workload)
     run_until(world, workload, PHASE_WORK, 60);
     split_database(world, workload->cluster);
     sim_cluster_disturb(workload->cluster, true);
-    run_until(world, workload, PHASE_DONE, FAULTY_SECONDS);
+    run_until(world, workload, PHASE_DONE, FAULTY_SECONDS / 3);
+    if (cluster_members(workload->cluster) == options.nodes) cluster_add(workload->cluster, NULL);
+    run_until(world, workload, PHASE_DONE, FAULTY_SECONDS - FAULTY_SECONDS / 3);
     sim_cluster_heal(workload->cluster);
-    workload->phase = PHASE_DRAIN;
+    workload->phase = PHASE_HEALED;
+    run_until(world, workload, PHASE_DRAIN, 120);
+    if (workload->phase < PHASE_DRAIN) find(workload, "a node that has joined does no work for the views", 100);
     run_until(world, workload, PHASE_DONE, 120);
     if (workload->phase != PHASE_DONE) find(workload, "the jobs have not caught up after the faults", 100);
     if (sim_cluster_finding(workload->cluster) != NULL) find(workload, sim_cluster_finding(workload->cluster), 400);
@@ -344,6 +365,8 @@ static void test_planted_bugs_are_found(void **state)
         const char *name, *finding;
     } bugs[] = {{"view_position_committed_apart", "the view of the stream differs from its query"},
                 {"sink_appends_apart", "the sink has not written each change once"},
+                {"task_commits_apart", "differs from its query"},
+                {"bucket_moved_without_state", "differs from its query"},
                 {"changes_not_awaited", "the view of tables differs from its query"},
                 {"topology_failed_epoch_acknowledged", "the topology has not written each record to its table once"}};
     static struct workload workload;
@@ -352,10 +375,10 @@ static void test_planted_bugs_are_found(void **state)
         mutation_set(bugs[i].name);
         workload.finding[0] = 0;
         /* A bug that loses only the last records shows as a job that never catches up, and the hunt goes on. */
-        for (uint64_t seed = 1; seed <= HUNT_SEEDS && strcmp(workload.finding, bugs[i].finding) != 0; seed++)
+        for (uint64_t seed = 1; seed <= HUNT_SEEDS && strstr(workload.finding, bugs[i].finding) == NULL; seed++)
             run_seed(seed, &workload);
         mutation_set(NULL);
-        assert_string_equal(workload.finding, bugs[i].finding);
+        assert_non_null(strstr(workload.finding, bugs[i].finding));
     }
 }
 #endif

@@ -28,11 +28,18 @@ void txn_feed_changes(struct data_session *s)
     if (s->txn != NULL) s->txn->feeds_changes = true;
 }
 
+static struct point end_of_range(const struct feed_reader *r)
+{
+    struct point first, end;
+    place_all(r->table.by, &first, &end);
+    return r->request->range.hi.n != 0 ? table_point(&r->table, r->request->range.hi) : end;
+}
+
 /* A scan at a snapshot waits for all intents in its range that could commit at or below it, however few rows it takes. */
 static enum status wait_until_applied(struct feed_reader *r)
 {
     const struct data_changes *request = r->request;
-    struct point at = table_point(&r->table, request->range.lo), end = table_point(&r->table, request->range.hi);
+    struct point at = table_point(&r->table, request->range.lo), end = end_of_range(r);
     enum status st = ST_OK;
     while (st == ST_OK && point_compare(&at, &end) < 0 && (st = session_check(r->session, r->err)) == ST_OK) {
         struct txn_address to = table_address(&r->table, &at);
@@ -103,7 +110,7 @@ static enum status read_feeds(struct feed_reader *r)
 {
     struct kv_changes ask = {
         .text = r->request->range.lo, .count_max = PAGE_KEYS, .bytes_max = PAGE_BYTES, .how = KV_CHANGES_NOW};
-    struct point end = table_point(&r->table, r->request->range.hi);
+    struct point end = end_of_range(r);
     enum status st = ST_OK;
     for (place_all(r->table.by, &ask.first, &ask.end); st == ST_OK && point_compare(&ask.first, &end) < 0;
          ask.first = ask.end) {
@@ -116,7 +123,7 @@ static enum status read_feeds(struct feed_reader *r)
 enum status data_changes(struct data_session *s, const struct data_changes *request, struct error *err)
 {
     struct feed_reader r = {.session = s, .request = request, .err = err};
-    ASSERT(request->range.hi.n != 0 && request->after != 0 && request->up_to != 0);
+    ASSERT(request->after != 0 && request->up_to != 0);
     enum status st = table_ref_of(s->data, request->table, &r.table, err);
     if (st == ST_OK) st = session_permit(s, request->table, TABLE_READ, err);
     if (st != ST_OK) return st;

@@ -18,7 +18,7 @@ enum status data_touch(struct data_session *s, uint32_t table, struct bytes key,
 
 struct data_changes {
     uint32_t table;
-    struct data_range range; /* of the keys that begin with range.lo; range.hi is not empty */
+    struct data_range range; /* of the keys that begin with range.lo */
     hlc_t after, up_to;      /* up_to is a snapshot */
     /* It may use the session. The keys are borrowed. Any status but ST_OK ends the reading, and is returned. */
     enum status (*each)(void *ctx, const struct bytes *keys, size_t count);

@@ -17,6 +17,7 @@
 #include "job/sql_job.h"
 #include "job/sql_views.h"
 #include "job/standing/standing.h"
+#include "job/topology/topology.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
@@ -776,6 +777,7 @@ void shard_open_doors(struct shard *s)
                                      .broadcast = signal_sql,
                                      .ctx = s};
     s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});
+    if (s->index == 0 && s->options.job_programs) topology_offer_programs(pg_server_engine(s->postgres), n->dir);
     s->cql = cql_server_new(
         &(struct cql_server_options){s->data, pg_server_engine(s->postgres), s->index == 0, resp.budget, resp_left, s});
     s->kafka = kafka_server_new(&(struct kafka_server_options){s->data, s->index == 0, resp.budget, resp_left, s});

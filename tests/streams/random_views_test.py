@@ -186,7 +186,9 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
     append(20)
     queries = [generator.query(2) for _ in range(VIEWS)]
     for number, query in enumerate(queries):
-        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH (continuous, checkpoint_interval = '200 ms') AS {query}")
+        spread = ", spread_rows = 1" if (number + seed) % 3 != 0 else ""
+        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH (continuous, checkpoint_interval = '200 ms'{spread}) "
+                   f"AS {query}")
     for _ in range(ROUNDS):
         check(client, oracle, queries)
         for _ in range(4):
@@ -199,7 +201,7 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
 
 def main() -> None:
     first, count = map(int, sys.argv[2:4] or (1, 1))
-    with Postgres() as postgres, Cluster(sys.argv[1], options=OPTIONS) as cluster:
+    with Postgres() as postgres, Cluster(sys.argv[1], options=[*OPTIONS, "--shards", "3"]) as cluster:
         oracle = connect(postgres.port).cursor()
         for seed in range(first, first + count):
             run_seed(seed, Client(cluster.nodes[0]), oracle)

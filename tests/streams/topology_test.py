@@ -58,6 +58,7 @@ def test_groupings(client: Client, _: Path) -> None:
     for name in ("shuffle", "fields"):
         assert {n for n, _ in seen[name]} == set(range(90)) and {instance for _, instance in seen[name]} == {0, 1, 2}
     assert len({(n % 20, instance) for n, instance in seen["fields"]}) == 20
+    wait_until(lambda: client.counter(job, "fields.nodes") == 3, "each node runs an instance")
 
 
 def test_from_a_table_into_a_table(client: Client, _: Path) -> None:

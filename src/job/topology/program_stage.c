@@ -12,6 +12,7 @@
 #include "env/program.h"
 #include "job/topology/topology_internal.h"
 #include "query/catalog/txn.h"
+#include "query/distribute/team.h"
 #include "query/value/jsonb.h"
 
 #define RETRY_PAUSE_NS (20 * NS_PER_MS) /* times the number of a record's failures */
@@ -39,12 +40,24 @@ struct program_stage {
     size_t index;
     const struct stage_spec *spec;
     struct instance *instances;
-    struct exchange *exchanges; /* for each instance */
+    struct exchange *exchanges; /* for each instance: see exchange_of */
+    size_t places, place;       /* the nodes that have its instances, and which of them this one is */
     uint64_t shuffled;          /* records, for the shuffle grouping */
     bool has_answered;
     enum status status; /* of the worker's last call */
     struct error failure;
 };
+
+/* Instance i runs at place i modulo `places`. The exchanges of each place lie together. */
+static size_t instances_at(const struct program_stage *stage, size_t place)
+{
+    return (stage->spec->parallelism + stage->places - 1 - place) / stage->places;
+}
+
+static struct exchange *exchange_of(const struct program_stage *stage, size_t instance)
+{
+    return &stage->exchanges[instance % stage->places * instances_at(stage, 0) + instance / stage->places];
+}
 
 /* ---- on the worker ---- */
 
@@ -60,7 +73,7 @@ static enum status start_instance(struct program_stage *stage, struct instance *
 {
     enum status st = ST_OK;
     if (instance->box == NULL) {
-        st = sandbox_open(stage->topology->run->options->dir, &instance->box, &stage->failure);
+        st = sandbox_open(stage->topology->dir, &instance->box, &stage->failure);
         for (struct reader files = reader_of(stage->topology->files); st == ST_OK && reader_left(&files) != 0;) {
             char name[256];
             struct bytes stored = reader_lp(&files);
@@ -76,7 +89,7 @@ static void run_round(void *ctx)
 {
     struct program_stage *stage = ctx;
     stage->status = ST_OK;
-    for (size_t i = 0; i < stage->spec->parallelism && stage->status == ST_OK; i++) {
+    for (size_t i = stage->place; i < stage->spec->parallelism && stage->status == ST_OK; i += stage->places) {
         struct instance *instance = &stage->instances[i];
         if (instance->restarts) {
             coprocess_end(instance->process);
@@ -84,9 +97,10 @@ static void run_round(void *ctx)
             instance->restarts = false;
         }
         if (instance->process == NULL) stage->status = start_instance(stage, instance);
-        stage->exchanges[i].process = instance->process;
+        exchange_of(stage, i)->process = instance->process;
     }
-    if (stage->status == ST_OK) coprocess_exchange(stage->exchanges, stage->spec->parallelism, ROUND_OUTPUT_BYTES);
+    if (stage->status == ST_OK)
+        coprocess_exchange(exchange_of(stage, stage->place), instances_at(stage, stage->place), ROUND_OUTPUT_BYTES);
 }
 
 /* A program that works ends well when its input is empty. */
@@ -115,9 +129,13 @@ static struct program_stage *stage_new(struct topology *topology, size_t index)
 {
     struct program_stage *stage = ARENA_NEW(&topology->arena, struct program_stage);
     const struct stage_spec *spec = &topology->spec.stages[index];
-    *stage = (struct program_stage){topology, index, spec,
+    *stage = (struct program_stage){topology,
+                                    index,
+                                    spec,
                                     ARENA_ARRAY(&topology->arena, struct instance, spec->parallelism),
-                                    ARENA_ARRAY(&topology->arena, struct exchange, spec->parallelism)};
+                                    ARENA_ARRAY(&topology->arena, struct exchange, 2 * spec->parallelism),
+                                    MIN(topology_places(topology), spec->parallelism),
+                                    topology->team != NULL ? team_rank(topology->team) : 0};
     for (size_t i = 0; i < spec->parallelism; i++) {
         struct instance *instance = &stage->instances[i];
         buf_printf(&instance->environment, "CAIRN_STAGE%c%s%cCAIRN_INSTANCE%c%zu%cCAIRN_INSTANCES%c%" PRIu64 "%c", 0,
@@ -127,12 +145,11 @@ static struct program_stage *stage_new(struct topology *topology, size_t index)
                                              .memory_bytes = spec->memory_bytes,
                                              .output_bytes = FILE_BYTES,
                                              .time_ms = spec->timeout_ms,
-                                             .stop = &topology->run->stop,
+                                             .stop = topology->stop,
                                              .on_stderr = keep_error_output,
                                              .ctx = instance};
     }
-    if (topology->worker == NULL)
-        topology->worker = env_worker_new(env_loop_env(data_loop(topology->run->options->data)), "topology", 1);
+    if (topology->worker == NULL) topology->worker = env_worker_new(topology->env, "topology", 1);
     return stage;
 }
 
@@ -146,8 +163,9 @@ void program_stage_end(struct topology *topology, size_t index)
         buf_deinit(&stage->instances[i].error_output);
         buf_deinit(&stage->instances[i].waiting);
         buf_deinit(&stage->instances[i].input);
-        buf_deinit(&stage->exchanges[i].output);
+        buf_deinit(&exchange_of(stage, i)->output);
     }
+    topology->programs[index] = NULL;
 }
 
 static void deal_record(struct program_stage *stage, struct bytes record)
@@ -192,6 +210,99 @@ static bool fail_stage(struct program_stage *stage, const struct instance *insta
     return topology_blame(stage->spec, err);
 }
 
+/* ---- rounds on other nodes ----
+ *
+ * A request is the stage's index (u8), and for each instance of the place: whether it restarts (u8), its number of lines (varint) and its
+ * input (lp). An answer is the round's status (u8) and error (lp), and for each instance its own, its output and its error output (lp). */
+
+static void put_outcome(enum status st, const struct error *err, struct buf *out)
+{
+    buf_put_u8(out, (uint8_t)st);
+    buf_put_lp(out, bytes_str(st != ST_OK ? err->text : ""));
+}
+
+static enum status take_outcome(struct reader *in, struct error *err)
+{
+    enum status st = reader_u8(in);
+    struct bytes text = reader_lp(in);
+    return st == ST_OK ? ST_OK : error_set(err, st, "%.*s", (int)text.n, (const char *)text.p);
+}
+
+static void take_buffer(struct reader *in, struct buf *out)
+{
+    buf_clear(out);
+    buf_put_bytes(out, reader_lp(in));
+}
+
+bool program_stage_serve(struct topology *topology, struct bytes request)
+{
+    struct reader in = reader_of(request);
+    size_t index = reader_u8(&in);
+    if (in.failed || index >= topology->spec.stage_count || topology->spec.stages[index].role != RUNS_PROGRAM ||
+        team_rank(topology->team) >= topology->spec.stages[index].parallelism)
+        return sql_fail(topology->err, "XX000", "a request for a program can't be read");
+    if (topology->programs[index] == NULL) topology->programs[index] = stage_new(topology, index);
+    struct program_stage *stage = topology->programs[index];
+    struct buf answer = {0};
+    for (size_t i = stage->place; i < stage->spec->parallelism; i += stage->places) {
+        stage->instances[i].restarts = reader_u8(&in) != 0;
+        exchange_of(stage, i)->lines = reader_varint(&in);
+        exchange_of(stage, i)->input = reader_lp(&in);
+    }
+    fiber_offload(topology->worker, run_round, stage);
+    put_outcome(stage->status, &stage->failure, &answer);
+    for (size_t i = stage->place; i < stage->spec->parallelism; i += stage->places) {
+        const struct exchange *exchange = exchange_of(stage, i);
+        put_outcome(exchange->status, &exchange->err, &answer);
+        buf_put_lp(&answer, buf_view(&exchange->output));
+        buf_put_lp(&answer, buf_view(&stage->instances[i].error_output));
+    }
+    bool ok = team_send(topology->team, ROUND_CHANNEL, 0, buf_view(&answer), topology->err);
+    buf_deinit(&answer);
+    return ok;
+}
+
+static bool ask_for_round(struct program_stage *stage, size_t place)
+{
+    struct buf request = {0};
+    buf_put_u8(&request, (uint8_t)stage->index);
+    for (size_t i = place; i < stage->spec->parallelism; i += stage->places) {
+        buf_put_u8(&request, stage->instances[i].restarts);
+        buf_put_varint(&request, exchange_of(stage, i)->lines);
+        buf_put_lp(&request, exchange_of(stage, i)->input);
+        stage->instances[i].restarts = false;
+    }
+    bool ok = team_send(stage->topology->team, ROUND_CHANNEL, place, buf_view(&request), stage->topology->err);
+    buf_deinit(&request);
+    return ok;
+}
+
+static bool await_round(struct program_stage *stage, size_t place)
+{
+    struct bytes answer;
+    if (!team_receive(stage->topology->team, ROUND_CHANNEL, place, &answer, stage->topology->err)) return false;
+    struct reader in = reader_of(answer);
+    stage->status = take_outcome(&in, &stage->failure);
+    for (size_t i = place; i < stage->spec->parallelism; i += stage->places) {
+        struct exchange *exchange = exchange_of(stage, i);
+        exchange->status = take_outcome(&in, &exchange->err);
+        take_buffer(&in, &exchange->output);
+        take_buffer(&in, &stage->instances[i].error_output);
+    }
+    return reader_done(&in) || sql_fail(stage->topology->err, "XX000", "the answer of a program's node can't be read");
+}
+
+/* Leaves the first failure of a node in stage->status. */
+static bool run_round_everywhere(struct program_stage *stage)
+{
+    for (size_t place = 1; place < stage->places; place++)
+        if (!ask_for_round(stage, place)) return false;
+    fiber_offload(stage->topology->worker, run_round, stage);
+    for (size_t place = 1; place < stage->places && stage->status == ST_OK; place++)
+        if (!await_round(stage, place)) return false;
+    return true;
+}
+
 enum answer { ANSWER_RECORDS, ANSWER_ERROR, ANSWER_NONSENSE };
 
 static enum answer read_answer(struct bytes line, struct sql_context *context, struct records *out,
@@ -232,7 +343,7 @@ static bool take_answers(struct program_stage *stage, size_t number, struct sql_
                          uint64_t *most_failures)
 {
     struct instance *instance = &stage->instances[number];
-    const struct exchange *exchange = &stage->exchanges[number];
+    const struct exchange *exchange = exchange_of(stage, number);
     struct reader output = reader_of(buf_view(&exchange->output));
     size_t count, kept = 0;
     struct waiting_record *waiting = waiting_of(instance, &count);
@@ -275,8 +386,8 @@ bool program_stage_run(struct topology *topology, size_t index, struct records i
     for (bool some_wait = true; some_wait;) {
         uint64_t most_failures = 0;
         for (size_t i = 0; i < stage->spec->parallelism; i++)
-            if (!prepare_exchange(&stage->instances[i], &stage->exchanges[i], &context)) return false;
-        fiber_offload(topology->worker, run_round, stage);
+            if (!prepare_exchange(&stage->instances[i], exchange_of(stage, i), &context)) return false;
+        if (!run_round_everywhere(stage)) return false;
         if (stage->status != ST_OK) return fail_stage(stage, &stage->instances[0], "the node", stage->failure.text);
         some_wait = false;
         for (size_t i = 0; i < stage->spec->parallelism; i++) {

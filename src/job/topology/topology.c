@@ -308,6 +308,11 @@ static void publish_counters(const struct topology *topology, uint64_t now_ms)
     for (size_t i = 0; i < topology->spec.stage_count; i++) {
         snprintf(name, sizeof name, "%s.records", topology->spec.stages[i].name);
         job_count(counters, name, (int64_t)counters_of(topology, i)->major);
+        size_t nodes = topology->spec.stages[i].role == RUNS_PROGRAM
+                           ? MIN(topology->spec.stages[i].parallelism, topology_places(topology))
+                           : 1;
+        snprintf(name, sizeof name, "%s.nodes", topology->spec.stages[i].name);
+        if (nodes > 1) job_count(counters, name, (int64_t)nodes);
         snprintf(name, sizeof name, "%s.dead_letters", topology->spec.stages[i].name);
         if (counters_of(topology, i)->minor != 0) job_count(counters, name, (int64_t)counters_of(topology, i)->minor);
     }
@@ -316,10 +321,10 @@ static void publish_counters(const struct topology *topology, uint64_t now_ms)
 static bool run_epoch(struct topology *topology, struct arena *arena)
 {
     struct checkpoint *checkpoint = &topology->checkpoint;
-    struct env *env = env_loop_env(data_loop(topology->run->options->data));
+    struct env *env = topology->env;
     struct bytes description;
-    if (!job_session_begin(topology->session, topology->err) || !lock_description(topology, &description) ||
-        !load_checkpoint(topology, arena))
+    if (!job_session_begin(topology->session, topology->err) || !topology_place_programs(topology) ||
+        !lock_description(topology, &description) || !load_checkpoint(topology, arena))
         return false;
     uint64_t rows_before = checkpoint->input_rows, began_ms = checkpoint->complete_ms = env_wall_ms(env);
     uint64_t missed_before = checkpoint->skipped_rows;
@@ -352,9 +357,10 @@ static bool load_topology(struct topology *topology)
     struct job_key files = job_key_of_job(JOB_ROW_FILES, topology->run->task.job);
     struct bytes description, files_key = bytes_of(files.bytes, files.length), *stored;
     if (!job_session_begin(topology->session, topology->err) || !lock_description(topology, &description) ||
-        !topology_parse(description, &topology->arena, &topology->spec, topology->err) ||
-        !state_get(&topology->state, &files_key, 1, &topology->arena, &stored))
+        !topology_parse(description, &topology->arena, &topology->spec, topology->err))
         return false;
+    topology->description = bytes_in_arena(&topology->arena, description);
+    if (!state_get(&topology->state, &files_key, 1, &topology->arena, &stored)) return false;
     topology->files = stored[0];
     job_session_abort(topology->session);
     return follow_tables(topology) && topology_prepare_statements(topology->session, &topology->spec, topology->err);
@@ -369,6 +375,9 @@ static bool step_topology(struct standing_run *run, void **state, struct standin
         topology = *state = mem_zalloc(sizeof *topology);
         topology->run = run;
         topology->session = run->session;
+        topology->env = env_loop_env(data_loop(run->options->data));
+        topology->dir = run->options->dir;
+        topology->stop = &run->stop;
         topology->prefix = job_key_of_job(JOB_ROW_STATE, run->task.job);
     }
     topology->err = err;
@@ -387,8 +396,7 @@ static bool step_topology(struct standing_run *run, void **state, struct standin
 static void end_topology(void *state)
 {
     struct topology *topology = state;
-    for (size_t i = 0; i < topology->spec.stage_count; i++) program_stage_end(topology, i);
-    if (topology->worker != NULL) env_worker_free(topology->worker);
+    topology_end_programs(topology);
     arena_deinit(&topology->arena);
     mem_free(topology);
 }

@@ -24,4 +24,7 @@ enum status topology_submit(struct job_store *s, const struct topology_submissio
 struct json;
 enum status topology_put_graph(struct job_store *s, uint64_t id, struct json *j);
 
+/* Lets this shard run instances of the programs of other nodes' topologies, below the node's directory, which is borrowed. */
+void topology_offer_programs(struct sql_engine *engine, const char *dir);
+
 #endif

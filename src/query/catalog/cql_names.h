@@ -7,4 +7,6 @@
 #define CQL_ROWS_SUFFIX       "$rows"
 #define CQL_INDEX_SUFFIX      "$index"
 
+enum { STORED_POSITION, STORED_MARKER, STORED_EXPIRY, STORED_CELLS }; /* the columns of "t$rows" */
+
 #endif

@@ -559,6 +559,13 @@ static void transfer_shown_settings(struct transfer *transfer, struct relation *
     for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].clustered);
 }
 
+static bool has_spread_rows(const struct relation *view) { return view->continuous.spread_rows != 0; }
+
+static void transfer_spread_rows(struct transfer *transfer, struct relation *view)
+{
+    NUMBER(view->continuous.spread_rows);
+}
+
 static bool has_view_outputs(const struct relation *view)
 {
     return view->continuous.sinks.state_id != 0 || view->continuous.stop_fails_readers;
@@ -601,6 +608,7 @@ static const struct section {
     {'c', has_set_columns, transfer_set_columns},
     {'s', has_shown_settings, transfer_shown_settings},
     {'K', has_view_outputs, transfer_view_outputs},
+    {'Q', has_spread_rows, transfer_spread_rows},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

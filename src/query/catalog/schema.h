@@ -218,6 +218,7 @@ struct continuous_options {
     int32_t zone_offset_s;
     bool stop_fails_readers; /* else they get a warning while an error has stopped the view */
     struct view_sinks sinks;
+    uint64_t spread_rows; /* an epoch with so many rows of input runs on all nodes; 0: the default */
 };
 
 /* As in pg_collation. Either `icu_locale` is NULL, or the two before it are. A database's default may have all three. */

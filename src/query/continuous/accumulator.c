@@ -237,3 +237,38 @@ void accumulator_decode(const struct accumulator *accumulator, struct reader *in
             state[i] = take_untyped(in, arena);
     }
 }
+
+/* ---- changes between tasks ----
+ *
+ * Unlike a total, a change may have no state, and a class whose count is zero but whose sum is not. */
+
+void accumulator_encode_change(const struct accumulator *accumulator, const struct partial *change, struct buf *out)
+{
+    ASSERT(change->removed == NULL);
+    buf_put_varint(out, (uint64_t)change->count);
+    for (const struct sum_class *class = change->classes; class != NULL; class = class->next) {
+        buf_put_u8(out, true);
+        buf_put_varint(out, (uint16_t) class->scale);
+        buf_put_varint(out, (uint64_t) class->count);
+        put_untyped(class->sum, out);
+    }
+    buf_put_u8(out, false);
+    buf_put_u8(out, change->state != NULL);
+    if (change->state != NULL) accumulator_encode(accumulator, change, out);
+}
+
+bool accumulator_add_encoded_change(struct accumulator *accumulator, struct reader *in, struct partial *sum)
+{
+    struct call *call = &accumulator->call;
+    struct partial change;
+    sum->count += (int64_t)reader_varint(in);
+    while (reader_u8(in) != 0) {
+        struct sum_class class = {.scale = (int16_t)reader_varint(in)};
+        class.count = (int64_t)reader_varint(in);
+        class.sum = take_untyped(in, call->state_arena);
+        if (!add_to_class(call->context, sum, class)) return false;
+    }
+    if (reader_u8(in) == 0) return true;
+    accumulator_decode(accumulator, in, &change);
+    return call->function->aggregate->combine(call, state_at(accumulator, &sum->state), change.state);
+}

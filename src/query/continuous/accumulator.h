@@ -51,4 +51,8 @@ bool accumulator_result(struct accumulator *accumulator, struct partial *total, 
 void accumulator_encode(const struct accumulator *accumulator, const struct partial *total, struct buf *out);
 void accumulator_decode(const struct accumulator *accumulator, struct reader *in, struct partial *out);
 
+/* What some rows add, on its way to the task that has their group. Not for a list, nor for values that went from a fold. */
+void accumulator_encode_change(const struct accumulator *accumulator, const struct partial *change, struct buf *out);
+bool accumulator_add_encoded_change(struct accumulator *accumulator, struct reader *in, struct partial *sum);
+
 #endif

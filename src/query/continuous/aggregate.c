@@ -4,12 +4,15 @@
  * An epoch sums its changes by group in memory. At its end, or when that memory is full, it merges them into the stored
  * groups, and gives each group's old row as gone and its new one as come.
  *
+ * With several tasks, each sums the rows that it has, and sends the sums of other tasks' groups to those.
+ *
  * A group is stored under its keys: its number of rows, its keys once more, and its aggregates. An aggregate that has
  * DISTINCT, or that can't subtract, also keeps each of its values with a count, under the group's key, its own number
  * (2 bytes), its sort keys if any, and the value. If a key is a window with a watermark it comes first, so closed windows are one range, which is
  * deleted. The position has the key from which that goes on, and 1 once there is one. */
 #include "query/continuous/accumulator.h"
 #include "query/continuous/dataflow_internal.h"
+#include "query/distribute/team.h"
 
 enum { CHANGES_BYTES_MAX = 32 << 20, EVICTIONS_MAX = 200000 };
 
@@ -25,6 +28,8 @@ struct group_change {
     struct memo_entry memo;
     int64_t rows;
     struct value *keys;
+    struct value_change *values;
+    bool is_sent;
     struct partial partials[];
 };
 
@@ -34,6 +39,7 @@ struct value_change {
     size_t call;
     int64_t weight;
     struct bytes arguments;
+    struct value_change *next; /* of its group */
 };
 
 struct aggregate_operator {
@@ -47,6 +53,7 @@ struct aggregate_operator {
     struct memo groups, values;
     struct buf key, value;
     size_t evicted;
+    struct buf outgoing[TEAM_MEMBERS_MAX];
 };
 
 /* ---- collecting changes ---- */
@@ -75,13 +82,28 @@ static void put_values_prefix(struct buf *key, const struct group_change *group,
     buf_put_be16(key, (uint16_t)call);
 }
 
+/* Its key is in aggregate->key. */
+static void add_value(struct aggregate_operator *aggregate, struct group_change *group, size_t call,
+                      struct bytes arguments, int64_t weight)
+{
+    bool added;
+    struct value_change *change = memo_find(&aggregate->values, &aggregate->arena, buf_view(&aggregate->key),
+                                            sizeof *change, &added);
+    change->weight += weight;
+    if (!added) return;
+    change->group = group;
+    change->call = call;
+    change->arguments = bytes_in_arena(&aggregate->arena, arguments);
+    change->next = group->values;
+    group->values = change;
+}
+
 /* DISTINCT needs equal values to meet, and min and max need them in order. All but DISTINCT tell 1.5 from 1.50. */
 static bool note_value(struct aggregate_operator *aggregate, struct group_change *group, size_t number,
                        const struct value *arguments, int64_t weight)
 {
     const struct running_call *call = &aggregate->calls[number];
     const uint32_t *types = call->plan->resolved.argument_types;
-    bool added;
     put_values_prefix(&aggregate->key, group, number);
     for (size_t k = 0, at = call->plan->argument_count; k < call->plan->order_count; k++, at++)
         value_encode_key(call->plan->args[at].expr->type, arguments[at], flow_key_flags(&call->plan->order[k]),
@@ -98,13 +120,7 @@ static bool note_value(struct aggregate_operator *aggregate, struct group_change
     if (!call->counts_once || (call->is_extreme && !type_key_is_decodable(types[0])))
         buf_put_bytes(&aggregate->key, buf_view(&aggregate->value));
     state_key_shorten(&aggregate->key, start);
-    struct value_change *change = memo_find(&aggregate->values, &aggregate->arena, buf_view(&aggregate->key),
-                                            sizeof *change, &added);
-    change->weight += weight;
-    if (!added) return true;
-    change->group = group;
-    change->call = number;
-    change->arguments = bytes_in_arena(&aggregate->arena, buf_view(&aggregate->value));
+    add_value(aggregate, group, number, buf_view(&aggregate->value), weight);
     return true;
 }
 
@@ -165,6 +181,82 @@ static bool collect_call(struct aggregate_operator *aggregate, size_t number, st
     }
     return true;
 }
+
+/* ---- sending them to the tasks that have their groups ----
+ *
+ * A group travels as its keys, its number of rows, and what changes for each call. Each of its values follows as its call plus one,
+ * the rest of its key (lp), its arguments (lp) and its weight. A zero ends them. */
+
+static void encode_group(const struct aggregate_operator *aggregate, const struct group_change *group, struct buf *out)
+{
+    flow_encode_row(aggregate->base.flow, aggregate->keys, group->keys, out);
+    buf_put_varint(out, (uint64_t)group->rows);
+    for (size_t i = 0; i < aggregate->call_count; i++)
+        accumulator_encode_change(&aggregate->calls[i].accumulator, &group->partials[i], out);
+    for (const struct value_change *change = group->values; change != NULL; change = change->next) {
+        if (change->weight == 0) continue;
+        buf_put_varint(out, change->call + 1);
+        buf_put_lp(out, bytes_of(change->memo.key.p + group->memo.key.n, change->memo.key.n - group->memo.key.n));
+        buf_put_lp(out, change->arguments);
+        buf_put_varint(out, (uint64_t)change->weight);
+    }
+    buf_put_varint(out, 0);
+}
+
+static bool add_encoded_group(struct aggregate_operator *aggregate, struct reader *in)
+{
+    struct flow_operator *op = &aggregate->base;
+    struct value *keys = ARENA_ARRAY(&op->scratch, struct value, aggregate->keys.count);
+    if (!flow_decode_row(op->flow, aggregate->keys, in, &op->scratch, keys)) return false;
+    struct group_change *group = find_group(aggregate, keys);
+    group->rows += (int64_t)reader_varint(in);
+    for (size_t i = 0; i < aggregate->call_count; i++)
+        if (!accumulator_add_encoded_change(&aggregate->calls[i].accumulator, in, &group->partials[i])) return false;
+    for (uint64_t call; (call = reader_varint(in)) != 0;) {
+        if (call > aggregate->call_count) return state_corrupt(&op->flow->state);
+        buf_clear(&aggregate->key);
+        buf_put_bytes(&aggregate->key, group->memo.key);
+        buf_put_bytes(&aggregate->key, reader_lp(in));
+        struct bytes arguments = reader_lp(in);
+        add_value(aggregate, group, call - 1, arguments, (int64_t)reader_varint(in));
+    }
+    op->flow->received_rows++;
+    return (!in->failed || state_corrupt(&op->flow->state)) && evaluator_work(&op->flow->evaluator, 1);
+}
+
+static bool flush_groups(struct aggregate_operator *aggregate, size_t to)
+{
+    struct dataflow *flow = aggregate->base.flow;
+    struct buf *message = &aggregate->outgoing[to];
+    bool ok = message->n == 0 || team_send(flow->team, flow_channel(&aggregate->base, CHANNEL_OWN), to,
+                                           buf_view(message), flow->state.err);
+    buf_clear(message);
+    return ok;
+}
+
+static bool exchanges_groups(const struct flow_operator *op)
+{
+    return op->flow->task_count > 1 && op->place == FLOW_IN_ALL_TASKS;
+}
+
+/* The hash leaves out the key's prefix, so that it is that of an exchange by the same columns. */
+static bool send_groups(struct aggregate_operator *aggregate)
+{
+    struct dataflow *flow = aggregate->base.flow;
+    size_t start = flow->state.prefix.n + 2;
+    for (size_t i = 0; exchanges_groups(&aggregate->base) && i < memo_count(&aggregate->groups); i++) {
+        struct group_change *group = memo_at(&aggregate->groups, i);
+        size_t to = flow_owner(flow, bytes_of(group->memo.key.p + start, group->memo.key.n - start));
+        if (to == flow->task || group->is_sent) continue;
+        group->is_sent = true;
+        encode_group(aggregate, group, &aggregate->outgoing[to]);
+        if (aggregate->outgoing[to].n >= team_message_bytes(flow->team) && !flush_groups(aggregate, to)) return false;
+    }
+    return true;
+}
+
+static bool is_unsent_group(const void *group) { return !((const struct group_change *)group)->is_sent; }
+static bool is_unsent_value(const void *value) { return is_unsent_group(((const struct value_change *)value)->group); }
 
 /* ---- merging them into the state ---- */
 
@@ -309,6 +401,9 @@ static bool merge_changes(struct aggregate_operator *aggregate)
 {
     struct flow_operator *op = &aggregate->base;
     const struct memo *const memos[] = {&aggregate->values, &aggregate->groups};
+    if (!send_groups(aggregate)) return false;
+    memo_keep(&aggregate->values, is_unsent_value);
+    memo_keep(&aggregate->groups, is_unsent_group);
     for (size_t m = 0; m < ARRAY_COUNT(memos); m++) {
         for (size_t first = 0; first < memo_count(memos[m]); first += STATE_BATCH_KEYS) {
             size_t count = MIN(memo_count(memos[m]) - first, (size_t)STATE_BATCH_KEYS);
@@ -381,12 +476,32 @@ static bool push_aggregate(struct flow_operator *op, size_t side, const struct d
     return aggregate->arena.bytes < CHANGES_BYTES_MAX || merge_changes(aggregate);
 }
 
+static bool take_groups(void *ctx, struct bytes message)
+{
+    struct aggregate_operator *aggregate = ctx;
+    arena_reset(&aggregate->base.scratch);
+    for (struct reader in = reader_of(message); reader_left(&in) != 0;)
+        if (!add_encoded_group(aggregate, &in)) return false;
+    return aggregate->arena.bytes < CHANGES_BYTES_MAX || merge_changes(aggregate);
+}
+
+static bool exchange_groups(struct aggregate_operator *aggregate)
+{
+    struct flow_operator *op = &aggregate->base;
+    if (!send_groups(aggregate)) return false;
+    for (size_t to = 0; to < op->flow->task_count; to++)
+        if (!flush_groups(aggregate, to)) return false;
+    return flow_drain(op->flow, flow_channel(op, CHANNEL_OWN), take_groups, aggregate);
+}
+
+/* With several tasks, the watermark is that of the epoch's beginning. So none writes a group that the first deletes. */
 static bool finish_aggregate(struct flow_operator *op)
 {
     struct aggregate_operator *aggregate = (struct aggregate_operator *)op;
     if (op->flow->is_first && aggregate->keys.count == 0) /* it has its one row even without input */
         find_group(aggregate, &(struct value){0});
-    return merge_changes(aggregate) && evict_closed_windows(aggregate);
+    return (!exchanges_groups(op) || exchange_groups(aggregate)) && merge_changes(aggregate) &&
+           (op->flow->task != 0 || evict_closed_windows(aggregate));
 }
 
 static void deinit_aggregate(struct flow_operator *op)
@@ -397,6 +512,7 @@ static void deinit_aggregate(struct flow_operator *op)
     arena_deinit(&aggregate->arena);
     buf_deinit(&aggregate->key);
     buf_deinit(&aggregate->value);
+    for (size_t to = 0; to < op->flow->task_count; to++) buf_deinit(&aggregate->outgoing[to]);
 }
 
 static void order_keys(struct aggregate_operator *aggregate, const struct watermark *window, struct column_list keys)
@@ -423,6 +539,7 @@ struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_
     column_list_add_all(&flow->arena, &op->row_columns, aggregate->keys.ids, keys.count);
     column_list_add_all(&flow->arena, &op->row_columns, results.ids, results.count);
     op->append_only = input->append_only && results.count == 0;
+    op->place = FLOW_IN_ALL_TASKS;
     op->is_unique = true;
     op->unique_columns = aggregate->keys;
     aggregate->context = flow_context(flow, &aggregate->arena);

@@ -45,20 +45,25 @@ bool checkpoint_read(const struct state *state, enum data_lock lock, struct aren
            (!stored.found || checkpoint_decode(stored.value, arena, out) || state_corrupt(state));
 }
 
-bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint)
+void checkpoint_encode(const struct checkpoint *checkpoint, struct buf *out)
 {
     const uint64_t numbers[] = {
         checkpoint->number,       checkpoint->fingerprint,   checkpoint->written_ms,
         checkpoint->complete_ms,  checkpoint->input_rows,    checkpoint->late_rows,
         checkpoint->skipped_rows, checkpoint->has_watermark, (uint64_t)checkpoint->watermark_us};
+    buf_put_u8(out, FORMAT);
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
+    for (size_t i = 0; i < checkpoint->position_count; i++) {
+        buf_put_varint(out, checkpoint->positions[i].major);
+        buf_put_varint(out, checkpoint->positions[i].minor);
+    }
+}
+
+bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint)
+{
     struct buf key = {0}, value = {0};
     state_key_begin(state, SPACE_CHECKPOINT, &key);
-    buf_put_u8(&value, FORMAT);
-    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(&value, numbers[i]);
-    for (size_t i = 0; i < checkpoint->position_count; i++) {
-        buf_put_varint(&value, checkpoint->positions[i].major);
-        buf_put_varint(&value, checkpoint->positions[i].minor);
-    }
+    checkpoint_encode(checkpoint, &value);
     bool ok = state_put(state, buf_view(&key), buf_view(&value));
     buf_deinit(&key);
     buf_deinit(&value);

@@ -9,7 +9,7 @@
 #include "query/continuous/state.h"
 
 /* The spaces of a view's state that belong to no operator. */
-enum { OPERATORS_MAX = 1000, SPACE_CHECKPOINT = 0xf000, SPACE_LATE_ROWS };
+enum { OPERATORS_MAX = 1000, SPACE_CHECKPOINT = 0xf000, SPACE_LATE_ROWS, SPACE_WORK };
 
 struct checkpoint {
     uint64_t number; /* 0: there is none yet */
@@ -23,6 +23,7 @@ struct checkpoint {
     size_t position_count;
 };
 
+void checkpoint_encode(const struct checkpoint *checkpoint, struct buf *out);
 bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoint *out); /* zero it first */
 bool checkpoint_read(const struct state *state, enum data_lock lock, struct arena *arena, struct checkpoint *out);
 bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint);

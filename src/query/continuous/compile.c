@@ -22,6 +22,7 @@ struct compiler {
     struct dataflow *flow;
     struct builder *builder;
     struct arena *arena;
+    const struct rewriting *rewriting;
     bool has_window, drops_order;
     /* The view has a watermark, and no tumble or hop. Beside those, joins have always kept all rows and taken none for late. */
     bool watermark_is_of_rows;
@@ -241,18 +242,46 @@ static struct flow_operator *compile_scan(struct compiler *c, const struct plan 
     const struct relation *table = plan->scan->relation;
     struct column_set wanted = columns_for(c, demand);
     struct column_list positions = {0};
-    if (table->kind != OBJECT_TABLE || table->unpopulated || relation_is_partitioned(table))
+    if (table->kind != OBJECT_TABLE || table->unpopulated)
         return refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
-    if (table->placement.kind != PLACED_IN_DATABASE)
-        return refuse(
-            c, arena_printf(c->arena, "\"%s\" as a source: it has partitioning or replicas of its own", table->name),
-            NULL);
+    if (table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) c->needs_version_3 = true;
     note_number(c, table->oid);
     for (size_t i = 0; i < wanted.count; i++) {
         column_list_add(c->arena, &positions, column_list_find(plan->produces, wanted.ids[i]));
+        if ((size_t)positions.ids[i] >= table->column_count) return refuse(c, "a system column", NULL);
         note_number(c, (uint64_t)table->columns[positions.ids[i]].number);
     }
-    return satisfy(c, flow_table(c->flow, table, list_of(c, wanted), positions), demand);
+    bool of_cql = false;
+    for (size_t i = 0; i < c->rewriting->cql_scan_count; i++)
+        of_cql = of_cql || c->rewriting->cql_scans[i] == plan->scan;
+    return satisfy(c, flow_table(c->flow, table, list_of(c, wanted), positions, of_cql), demand);
+}
+
+static bool reads_collection(const struct plan *plan)
+{
+    return plan->kind == PLAN_EXPAND && plan->call_count == 1 && plan->inputs[0]->kind == PLAN_VALUES &&
+           plan->inputs[0]->row_count == 1 && plan->inputs[0]->produces.count == 0 &&
+           strcmp(plan->calls[0].resolved.function->name, "cairn.documents") == 0;
+}
+
+static struct flow_operator *compile_collection(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    const char *names[2];
+    if (plan->calls[0].argument_count > ARRAY_COUNT(names))
+        return refuse(c, "a filter in cairn.documents", "Write it in WHERE.");
+    if (plan->produces.count != plan->calls[0].result_count) return refuse(c, "a collection WITH ORDINALITY", NULL);
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        const struct expr *name = expr_simplify(c->builder, plan->calls[0].args.items[i]);
+        if (name == NULL || name->kind != EXPR_CONSTANT || name->value.null)
+            return refuse(c, "a collection whose name is not constant", NULL);
+        names[i] = arena_string(c->arena, value_view(name->value));
+        note_bytes(c, value_view(name->value));
+    }
+    c->needs_version_3 = true;
+    struct flow_operator *source = flow_collection(c->flow, names[0], names[1], list_of(c, columns_for(c, demand)),
+                                                   plan->produces.ids[0]);
+    if (source == NULL) c->builder->failed = true;
+    return satisfy(c, source, demand);
 }
 
 static struct flow_operator *compile_source(struct compiler *c, const struct plan *plan, struct demand demand)
@@ -625,7 +654,9 @@ static struct flow_operator *compile_union(struct compiler *c, const struct plan
 /* Functions, and what is computed from them, without any table. */
 static bool is_function_item(const struct plan *plan)
 {
-    while (plan->kind == PLAN_MAP || plan->kind == PLAN_EXPAND || plan->kind == PLAN_FILTER) plan = plan->inputs[0];
+    while (plan->kind == PLAN_MAP || (plan->kind == PLAN_EXPAND && !reads_collection(plan)) ||
+           plan->kind == PLAN_FILTER)
+        plan = plan->inputs[0];
     return plan->kind == PLAN_VALUES && plan->row_count == 1 && plan->produces.count == 0;
 }
 
@@ -725,7 +756,7 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
         expr_split(c->builder, EXPR_AND, plan->filter, &demand.conditions);
         return compile(c, plan->inputs[0], demand);
     case PLAN_MAP: return compile_map(c, plan, demand);
-    case PLAN_EXPAND: return compile_expand(c, plan, demand);
+    case PLAN_EXPAND: return (reads_collection(plan) ? compile_collection : compile_expand)(c, plan, demand);
     case PLAN_JOIN: return compile_join(c, plan, demand);
     case PLAN_AGGREGATE:
     case PLAN_UNIQUE: return compile_groups(c, plan, demand);
@@ -760,6 +791,7 @@ bool flow_compile(struct dataflow *flow)
     statement.plan = flow_rewrite(&rewriting, statement.plan);
     if (statement.plan == NULL) return false;
     c.needs_version_3 = rewriting.changed;
+    c.rewriting = &rewriting;
     c.drops_order = rewriting.drops_order;
     c.watermark_is_of_rows = view->continuous.watermark_us >= 0 && !plan_has_time_window(c.builder, statement.plan);
     c.ordinals = ARENA_ARRAY(c.arena, int, c.builder->column_count);

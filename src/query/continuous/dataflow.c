@@ -1,6 +1,7 @@
 /* dataflow.c - what all operators share: evaluating expressions, and passing rows on.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/continuous/dataflow_internal.h"
+#include "query/distribute/service.h"
 
 enum { HELD_BYTES_MAX = 4 << 20, MESSAGES_MAX = 1000, ORDER_BYTES_MAX = 8192 };
 
@@ -74,16 +75,41 @@ struct deferred_error {
 static bool is_error_of_row(const struct sql_error *error) { return error->sqlstate[0] == '2'; }
 
 /* A committed epoch has no such row, so each that goes has come in this one, and no weight is negative at the end. */
-bool flow_defer_error(struct dataflow *flow, int64_t weight)
+static void add_error(struct dataflow *flow, const struct sql_error *error, int64_t weight)
 {
-    const struct sql_error *error = flow->state.err;
     struct bytes key = bytes_str(error->message);
-    if (!is_error_of_row(error)) return false;
     if (memo_count(&flow->errors) >= MESSAGES_MAX && bytes_map_get(&flow->errors.by_key, key) == NULL) key.n = 0;
     struct deferred_error *deferred = memo_find(&flow->errors, &flow->arena, key, sizeof *deferred, NULL);
     deferred->error = *error;
     deferred->weight += weight;
+}
+
+bool flow_defer_error(struct dataflow *flow, int64_t weight)
+{
+    if (!is_error_of_row(flow->state.err)) return false;
+    add_error(flow, flow->state.err, weight);
     return true;
+}
+
+void flow_encode_errors(const struct dataflow *flow, struct buf *out)
+{
+    for (size_t i = 0; i < memo_count(&flow->errors); i++) {
+        const struct deferred_error *deferred = memo_at(&flow->errors, i);
+        if (deferred->weight == 0) continue;
+        buf_put_varint(out, (uint64_t)deferred->weight);
+        sql_error_encode(&deferred->error, out);
+    }
+}
+
+bool flow_merge_errors(struct dataflow *flow, struct reader *in)
+{
+    while (reader_left(in) != 0 && !in->failed) {
+        int64_t weight = (int64_t)reader_varint(in);
+        struct sql_error error;
+        sql_error_decode(in, &error);
+        add_error(flow, &error, weight);
+    }
+    return !in->failed;
 }
 
 bool flow_check_errors(struct dataflow *flow)

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a dataflow is a tree of operators. Sources push changes up to their parents, and the root writes the view.
+ *            A busy epoch has several tasks, each with a copy of the tree (tasks.h).
  * Ownership: a dataflow lives for one epoch. All that lasts is in the state, or in the operators' positions.
  * Threading: the session's fiber.
  * Errors:    false, with the error in flow->state.err. */
@@ -11,6 +12,7 @@
 #include "query/catalog/schema.h"
 #include "query/catalog/txn.h"
 #include "query/continuous/checkpoint.h"
+#include "query/continuous/row_feed.h"
 #include "query/expr/eval.h"
 #include "query/plan/plan.h"
 
@@ -49,6 +51,23 @@ struct watermark {
     int64_t committed_us; /* closed_us at the last checkpoint; valid once the operator has finished */
 };
 
+/* Where an operator runs in an epoch that has several tasks. */
+enum flow_place {
+    FLOW_IN_FIRST_TASK, /* which gets all its rows, and alone calls its finish */
+    FLOW_ANYWHERE,      /* it takes rows where they are */
+    FLOW_BY_KEY, /* all rows with equal keys meet in one task, and its state for them is apart from that for others */
+    FLOW_IN_ALL_TASKS, /* it divides the work itself */
+};
+
+/* The key of the rows of one input: these expressions, and then these columns. */
+struct flow_routing {
+    const struct flow_expr *exprs;
+    size_t expr_count;
+    struct column_list keys, others; /* the others are all else that the operator reads */
+    bool reads_all;                  /* and so `others` is not set */
+    bool is_by_content;              /* keys count as equal only if they are identical, and may have any type */
+};
+
 struct flow_operator;
 
 struct flow_class {
@@ -56,6 +75,8 @@ struct flow_class {
     /* Once in an epoch, after its inputs: a source reads now, and others pass on what they have held back. May be NULL. */
     bool (*finish)(struct flow_operator *op);
     void (*deinit)(struct flow_operator *op); /* may be NULL */
+    /* In the first task, before the snapshot is taken: adds the stored rows that it will read. May be NULL. */
+    bool (*prepare)(struct flow_operator *op, struct feed_parts *parts);
 };
 
 struct flow_operator {
@@ -65,6 +86,9 @@ struct flow_operator {
     size_t side;     /* which input of its parent it is */
     uint16_t number; /* its space in the state, and the index of its position */
     struct arena scratch;
+    enum flow_place place;
+    struct flow_routing *routing;   /* of each side, for FLOW_BY_KEY */
+    struct flow_operator *exchange; /* its parent, if its rows change tasks there */
 
     /* What is known of the changes that it gives. */
     bool append_only;
@@ -103,6 +127,18 @@ struct dataflow {
     bool has_clock_changes; /* rows or state have come or gone as time has passed */
     uint64_t missed_entries;
     int64_t now_us;
+    int64_t net_rows; /* of the view */
+    uint64_t changed_rows;
+
+    struct feed_parts parts; /* all stored rows that it reads */
+    uint64_t pace_rows;      /* that it takes from each topic, if reading_ns is not 0 */
+    bool is_paced;           /* a topic had more */
+    uint64_t rows_alone;     /* how many more it may read before it is to begin again with several tasks */
+    bool wants_tasks;        /* it has failed for that reason */
+    struct team *team;       /* NULL: this task is the only one */
+    size_t task, task_count;
+    uint64_t received_rows;
+    struct buf late_rows; /* that are yet to be sent to the first task */
 
     const struct flow_operator *failed_on_rows; /* in its expressions, before it has done anything with its delta */
     struct memo errors;                         /* see flow_defer_error */
@@ -138,6 +174,8 @@ bool flow_select(struct flow_operator *op, const struct flow_expr *condition, co
 bool flow_defer_error(struct dataflow *flow, int64_t weight);
 bool flow_check_errors(
     struct dataflow *flow); /* at the end of an epoch: fails with one whose rows have not gone again */
+void flow_encode_errors(const struct dataflow *flow, struct buf *out);
+bool flow_merge_errors(struct dataflow *flow, struct reader *in); /* those of another task; false if they are corrupt */
 bool flow_check_order_key(const struct dataflow *flow, size_t bytes); /* such a key can't be shortened */
 bool flow_values_identical(struct value a, struct value b);
 bool flow_push(struct flow_operator *from, const struct delta *delta);
@@ -149,16 +187,43 @@ bool flow_decode_row(const struct dataflow *flow, struct column_list columns, st
                      struct value *out);
 void flow_read_row(const struct delta *delta, struct column_list columns, size_t row, struct value *out);
 
+/* ---- exchange.c, tasks.c ---- */
+
+enum { CHANNEL_ROWS, CHANNEL_SHARED, CHANNEL_OWN, CHANNEL_OWN_SECOND, CHANNELS };
+static inline uint32_t flow_channel(const struct flow_operator *op, unsigned which)
+{
+    return (uint32_t)op->number * CHANNELS + which;
+}
+
+void flow_route(struct flow_operator *op, size_t side, struct flow_routing routing); /* makes it FLOW_BY_KEY */
+void flow_add_exchanges(struct dataflow *flow);
+size_t flow_owner(const struct dataflow *flow, struct bytes key); /* the task whose bucket has the key */
+/* Each of these three must be called by all tasks. The first closes a channel, and takes all that comes on it. */
+bool flow_drain(struct dataflow *flow, uint32_t channel, bool (*take)(void *ctx, struct bytes message), void *ctx);
+bool flow_share(struct flow_operator *op, struct bytes own, struct bytes **out_all); /* what each task has given */
+bool flow_share_highest(struct flow_operator *op, int64_t *number);
+bool flow_keep_late_row(struct dataflow *flow, struct bytes row); /* counts and stores it */
+
 /* ---- compile.c ---- */
 
 /* Makes the operators for flow->view, or fails with the reason why its query can't be maintained. */
 bool flow_compile(struct dataflow *flow);
 
-/* ---- sources.c ---- */
+/* ---- sources.c, topic_source.c, collection_source.c ---- */
+
+/* A source calls it before it passes rows on. False, without an error, if the epoch turns out to be too much for one task. */
+bool flow_will_read(void *flow, size_t rows);
+/* For a struct row_feed whose images are rows of op->row_columns. */
+bool flow_emit_image(void *op, struct bytes image, int64_t weight);
+struct feed_sharing flow_sharing(const struct flow_operator *op);
+/* Passes on new rows: page[c] has the values of op->row_columns.ids[c]. */
+bool flow_push_page(struct flow_operator *op, const struct value **page, size_t count);
 
 /* The positions in the table of the columns that are given. */
 struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
-                                 struct column_list positions);
+                                 struct column_list positions, bool of_cql);
+struct flow_operator *flow_collection(struct dataflow *flow, const char *database, const char *name,
+                                      struct column_list columns, int id_column);
 struct flow_operator *flow_topic(struct dataflow *flow, struct bytes description, struct column_list columns);
 struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns);
 struct flow_operator *flow_values(struct dataflow *flow, struct column_list columns, const struct flow_expr *exprs,
@@ -187,7 +252,7 @@ const struct watermark *flow_window_watermark(const struct flow_operator *window
  * keys are the partition and the session's start, if one is attached. */
 struct flow_operator *flow_sessions(struct flow_operator *window, struct sort_keys keys, int64_t gap_us);
 void flow_sessions_attach(struct flow_operator *sessions, const struct flow_operator *over,
-                          const struct flow_operator *groups);
+                          struct flow_operator *groups);
 
 struct join_side {
     struct flow_operator *input;

@@ -479,7 +479,10 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
     join->base.append_only = true;
     for (size_t side = 0; side < 2; side++) {
         join->sides[side] = sides[side];
-        join->timers[side] = (struct timers){&join->base, (uint8_t)(2 + side), sides[0].reach_us + sides[1].reach_us};
+        join->timers[side] = (struct timers){&join->base, (uint8_t)(2 + side), sides[0].reach_us + sides[1].reach_us,
+                                             .before_key = 1};
+        flow_route(&join->base, side,
+                   (struct flow_routing){sides[side].keys, key_count, .others = sides[side].columns});
         join->base.append_only = join->base.append_only && inputs[side]->append_only && !sides[side].preserved;
         column_list_add_all(&flow->arena, columns, sides[side].columns.ids, sides[side].columns.count);
     }

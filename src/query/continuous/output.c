@@ -4,7 +4,7 @@
  * A view has no primary key, so the key of a row is chosen to find it again when it goes. After the storage id and the
  * byte 1 it has:
  *   the unique columns   if the view has some, such as all keys of its groups
- *   a number that rises  if rows never go; the position has the last
+ *   a number that rises  if rows never go; the position has the highest. Tasks take the next numbers in turn
  *   the row, and a count otherwise. The state has the number of copies of each row that has several. */
 #include "data/changes.h"
 #include "query/continuous/dataflow_internal.h"
@@ -20,8 +20,7 @@ struct output_operator {
     struct memo contents;
     struct buf key, next_key, value;
     struct entry_scratch entries;
-    int64_t net_rows;
-    uint64_t changed_rows;
+    uint64_t numbered; /* rows, in this task */
 };
 
 static bool remove_entry(void *rows, const struct index_entry *entry) { return state_delete(rows, entry->key); }
@@ -45,8 +44,8 @@ static bool write_index_entries(struct output_operator *output, struct bytes key
 
 static bool add_row(struct output_operator *output, struct bytes key, const struct value *row)
 {
-    output->net_rows++;
-    output->changed_rows++;
+    output->base.flow->net_rows++;
+    output->base.flow->changed_rows++;
     buf_clear(&output->value);
     row_encode(output->base.flow->view, row, &output->value);
     return state_put(&output->rows, key, buf_view(&output->value)) && write_index_entries(output, key, row, true);
@@ -54,7 +53,7 @@ static bool add_row(struct output_operator *output, struct bytes key, const stru
 
 static bool remove_row(struct output_operator *output, struct bytes key, const struct value *row, bool is_replaced)
 {
-    output->net_rows--;
+    output->base.flow->net_rows--;
     return (is_replaced || state_delete(&output->rows, key)) && write_index_entries(output, key, row, false);
 }
 
@@ -85,11 +84,17 @@ static bool write_unique(struct output_operator *output, const struct delta *del
     return remove_row(output, key, row, is_replaced);
 }
 
+static uint64_t number_of(const struct output_operator *output, uint64_t row)
+{
+    const struct dataflow *flow = output->base.flow;
+    return flow_position(&output->base)->major + 1 + row * flow->task_count + flow->task;
+}
+
 static bool write_numbered(struct output_operator *output, const struct value *row, int64_t weight)
 {
     for (; weight > 0; weight--) {
         begin_key(output, &output->key);
-        buf_put_be64(&output->key, ++flow_position(&output->base)->major);
+        buf_put_be64(&output->key, number_of(output, output->numbered++));
         if (!add_row(output, buf_view(&output->key), row) || !evaluator_work(&output->base.flow->evaluator, 1))
             return false;
     }
@@ -184,8 +189,11 @@ static bool push_output(struct flow_operator *op, size_t side, const struct delt
 static bool finish_output(struct flow_operator *op)
 {
     const struct output_operator *output = (struct output_operator *)op;
-    if (output->changed_rows != 0 || output->net_rows != 0)
-        statistics_note_changes(output->rows.txn, op->flow->view, output->net_rows, output->changed_rows);
+    if (output->keying != BY_NUMBER) return true;
+    int64_t highest = (int64_t)(output->numbered != 0 ? number_of(output, output->numbered - 1)
+                                                      : flow_position(op)->major);
+    if (!flow_share_highest(op, &highest)) return false;
+    flow_position(op)->major = (uint64_t)highest;
     return true;
 }
 
@@ -210,6 +218,10 @@ void flow_output(struct flow_operator *input, struct column_list results)
     output->keying = is_unique ? BY_UNIQUE_COLUMNS : input->append_only ? BY_NUMBER : BY_CONTENT;
     output->unique_columns = input->unique_columns;
     output->base.row_columns = results;
+    if (output->keying == BY_NUMBER) output->base.place = FLOW_ANYWHERE;
+    else if (is_unique)
+        flow_route(&output->base, 0, (struct flow_routing){.keys = input->unique_columns, .others = results});
+    else flow_route(&output->base, 0, (struct flow_routing){.keys = results, .is_by_content = true});
     output->contents.seed = flow->hash_seed;
     put_be32(output->prefix, flow->view->storage_id);
     output->prefix[PREFIX_BYTES] = 1;

@@ -533,5 +533,11 @@ struct flow_operator *flow_over(struct flow_operator *input, const struct flow_o
         if (over->calls[i].resolved.function->kind == FUNCTION_AGGREGATE)
             accumulator_init(&op->accumulators[i], &over->calls[i].resolved, over->calls[i].arguments.count, false,
                              &op->context);
+    struct flow_routing routing = {0};
+    column_list_add_all(&flow->arena, &routing.others, over->columns.ids, over->columns.count);
+    for (size_t k = 0; k < over->keys.count; k++)
+        column_list_add(&flow->arena, k < over->partition_count ? &routing.keys : &routing.others,
+                        over->keys.items[k].column->number);
+    flow_route(&op->base, 0, routing);
     return &op->base;
 }

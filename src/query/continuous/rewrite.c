@@ -6,6 +6,8 @@
  * has at most one row for each outer row. */
 #include "query/continuous/rewrite.h"
 
+#include "query/continuous/cql_rows.h"
+
 /* A subquery without its conditions on outer columns, which are `inner = outer` for each key. */
 struct lifted {
     struct plan *plan;
@@ -395,6 +397,13 @@ struct plan *flow_rewrite(struct rewriting *r, struct plan *plan)
     struct builder *builder = r->builder;
     bool has_subquery = false, is_first_of_each = plan->kind == PLAN_UNIQUE && plan->inputs[0]->kind == PLAN_SORT;
     if (!builder_step(builder)) return NULL;
+    struct plan *live_rows = cql_filter_without_clock(builder, plan);
+    if (live_rows != NULL) {
+        r->cql_scans = arena_grow(builder->arena, (void *)r->cql_scans, r->cql_scan_count, sizeof(void *));
+        r->cql_scans[r->cql_scan_count++] = plan->inputs[0]->scan;
+        r->changed = true;
+        return live_rows;
+    }
     plan_each_expr(plan, note_subquery, &has_subquery);
     r->changed |= has_subquery || is_first_of_each || plan->kind == PLAN_LIMIT;
     if (plan->kind == PLAN_LIMIT) return rewrite_limit(r, plan);

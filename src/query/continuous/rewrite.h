@@ -11,7 +11,9 @@
 
 struct rewriting {
     struct builder *builder;
-    bool changed;     /* results */
+    bool changed;                  /* results */
+    const struct scan **cql_scans; /* those that need cql_row_at */
+    size_t cql_scan_count;
     bool drops_order; /* a subquery's rows had an order, which those above it might have relied on */
 };
 

@@ -127,13 +127,18 @@ struct flow_operator *flow_sessions(struct flow_operator *window, struct sort_ke
     sessions->keys = keys;
     sessions->gap_us = gap_us;
     sessions->watermark = flow_window_watermark(window);
-    sessions->timers = (struct timers){.op = &sessions->base, .lifetime_us = gap_us};
+    sessions->timers = (struct timers){.op = &sessions->base, .lifetime_us = gap_us, .after_key = 1};
+    struct flow_routing routing = {.reads_all = true};
+    for (size_t k = 0; k + 1 < keys.count; k++)
+        column_list_add(&window->flow->arena, &routing.keys, keys.items[k].column->number);
+    flow_route(&sessions->base, 0, routing);
     return &sessions->base;
 }
 
 void flow_sessions_attach(struct flow_operator *sessions, const struct flow_operator *over,
-                          const struct flow_operator *groups)
+                          struct flow_operator *groups)
 {
+    if (groups != NULL) groups->place = FLOW_ANYWHERE; /* its groups stay in the task that has their partition */
     ((struct sessions_operator *)sessions)->over = over;
     ((struct sessions_operator *)sessions)->groups = groups;
 }

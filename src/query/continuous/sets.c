@@ -85,6 +85,7 @@ struct flow_operator *flow_sets(struct flow_operator *const inputs[2], const str
     struct sets_operator *sets = flow_add_operator(inputs[0]->flow, &class, sizeof *sets, inputs, 2);
     sets->base.row_columns = produced;
     memcpy(sets->renamed, renamed, sizeof sets->renamed);
+    for (size_t side = 0; side < 2; side++) flow_route(&sets->base, side, (struct flow_routing){.keys = renamed[side]});
     sets->is_except = is_except;
     sets->all = all;
     sets->changes.seed = inputs[0]->flow->hash_seed;

@@ -110,6 +110,14 @@ struct bytes *memo_keys(const struct memo *memo, size_t first, size_t count, str
     return keys;
 }
 
+void memo_keep(struct memo *memo, bool (*is_kept)(const void *entry))
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < memo_count(memo); i++)
+        if (is_kept(memo_at(memo, i))) ((void **)(void *)memo->entries.p)[kept++] = memo_at(memo, i);
+    memo->entries.n = kept * sizeof(void *);
+}
+
 void memo_clear(struct memo *memo)
 {
     bytes_map_deinit(&memo->by_key);

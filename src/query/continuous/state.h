@@ -72,6 +72,8 @@ static inline size_t memo_count(const struct memo *memo) { return memo->entries.
 static inline void *memo_at(const struct memo *memo, size_t index) { return ((void **)(void *)memo->entries.p)[index]; }
 /* The keys of `count` entries from `first` on, in the arena. */
 struct bytes *memo_keys(const struct memo *memo, size_t first, size_t count, struct arena *arena);
+/* Takes entries off the list. They can still be found, so clear the memo before it is used again. */
+void memo_keep(struct memo *memo, bool (*is_kept)(const void *entry));
 void memo_clear(struct memo *memo); /* also frees its memory */
 
 static inline struct bytes bytes_in_arena(struct arena *arena, struct bytes bytes)

@@ -34,6 +34,7 @@ struct flow_operator *flow_filter(struct flow_operator *input, struct flow_expr 
     static const struct flow_class class = {.push = push_filter};
     struct filter_operator *filter = flow_add_operator(input->flow, &class, sizeof *filter, &input, 1);
     flow_inherit(&filter->base, input);
+    filter->base.place = FLOW_ANYWHERE;
     filter->condition = condition;
     filter->kept = kept;
     return &filter->base;
@@ -61,6 +62,7 @@ struct flow_operator *flow_map(struct flow_operator *input, const struct flow_ex
     static const struct flow_class class = {.push = push_map};
     struct map_operator *map = flow_add_operator(input->flow, &class, sizeof *map, &input, 1);
     flow_inherit(&map->base, input);
+    map->base.place = FLOW_ANYWHERE;
     map->exprs = exprs;
     map->produced = produced;
     return &map->base;
@@ -88,6 +90,7 @@ struct flow_operator *flow_union(struct flow_operator *const *inputs, size_t cou
 {
     static const struct flow_class class = {.push = push_union};
     struct union_operator *all = flow_add_operator(inputs[0]->flow, &class, sizeof *all, inputs, count);
+    all->base.place = FLOW_ANYWHERE;
     all->renamed = renamed;
     all->produced = produced;
     all->base.in_stream_order = count == 1 && inputs[0]->in_stream_order;
@@ -169,6 +172,7 @@ struct flow_operator *flow_expand(struct flow_operator *input, const struct flow
     struct dataflow *flow = input->flow;
     struct expand_operator *expand = flow_add_operator(flow, &class, sizeof *expand, &input, 1);
     flow_inherit(&expand->base, input);
+    expand->base.place = FLOW_ANYWHERE;
     expand->base.is_unique = false;
     arena_init(&expand->row_arena, sql_txn_query_settings(flow->state.txn)->memory_bytes_max);
     expand->context = flow_context(flow, &expand->row_arena);

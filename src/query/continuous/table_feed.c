@@ -1,24 +1,45 @@
-/* table_feed.c - compares the rows of a table with their images.
+/* table_feed.c - finds where the rows of a SQL table lie, and what has to be compared of them.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The key of an image is that of its row, with the reader's prefix and space in place of the storage id. A position is a
- * snapshot and the storage id that the table had then. */
+ * A position is a snapshot and the storage id that the table had then, or 0 if all rows are to be compared again. A table with
+ * PARTITION BY has a part for each partition that holds rows, whose oid (4 bytes, big-endian) is the tag of its images. Its position
+ * has OF_PARENT for a storage id, and the state lists each part's oid and storage id (u32 each) under the tag 0. */
 #include "query/continuous/table_feed.h"
 
-#include "data/changes.h"
+#include "data/handover.h"
+#include "query/catalog/partitions.h"
+#include "query/continuous/cql_rows.h"
+#include "query/distribute/team.h"
 #include "query/storage/row.h"
 
-struct comparison_pass {
-    const struct table_feed *feed;
-    struct sql_txn *txn;
-    bool has_images; /* false at the first reading */
-    bool saw_own_write;
-    bool failed; /* in a callback of the data API */
-    struct arena scratch;
-    struct buf key, image;
+#define OF_PARENT (1ull << 32)
+
+struct relation_list {
+    const struct relation **items;
+    size_t count;
 };
 
-bool table_feed_enable(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+/* The table, and all partitions below it. */
+static void list_tree(struct sql_txn *txn, const struct relation *table, struct arena *arena, struct relation_list *out)
+{
+    out->items = arena_grow(arena, (void *)out->items, out->count, sizeof(void *));
+    out->items[out->count++] = table;
+    for (size_t i = 0; i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        if (partition != NULL) list_tree(txn, partition, arena, out);
+    }
+}
+
+bool table_feed_is_enabled(struct sql_txn *txn, const struct relation *table)
+{
+    for (size_t i = 0; table->followed && i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        if (partition != NULL && !table_feed_is_enabled(txn, partition)) return false;
+    }
+    return table->followed;
+}
+
+static bool enable_one(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
     if (table->followed) return catalog_lock(txn, table, DATA_SHARE, err);
     if (!catalog_lock(txn, table, DATA_EXCLUSIVE, err)) return false;
@@ -29,121 +50,171 @@ bool table_feed_enable(struct sql_txn *txn, const struct relation *table, struct
     return ok;
 }
 
-/* The rows have distinct keys, and one that is absent has value.p == NULL. */
-static bool compare_rows(struct comparison_pass *pass, const struct data_row *rows, size_t count)
+bool table_feed_enable(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
-    const struct table_feed *feed = pass->feed;
-    const struct state *state = feed->state;
-    struct bytes *keys = ARENA_ARRAY(&pass->scratch, struct bytes, count), *images = NULL;
-    for (size_t i = 0; i < count; i++) {
-        state_key_begin(state, feed->space, &pass->key);
-        buf_put_bytes(&pass->key, key_without_prefix(rows[i].key));
-        keys[i] = bytes_in_arena(&pass->scratch, buf_view(&pass->key));
+    object_ref(table);
+    bool ok = enable_one(txn, table, err);
+    for (size_t i = 0; ok && i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        ok = partition == NULL || table_feed_enable(txn, partition, err);
     }
-    if (pass->has_images && !state_get(state, keys, count, &pass->scratch, &images)) return false;
-    for (size_t i = 0; i < count; i++) {
-        struct bytes old = images != NULL ? images[i] : (struct bytes){0};
-        struct value *values;
-        bool exists = rows[i].value.p != NULL;
-        pass->saw_own_write = pass->saw_own_write || rows[i].version == DATA_OWN_VERSION;
-        buf_clear(&pass->image);
-        if (exists && !(row_decode(feed->table, rows[i].value, feed->wanted, &pass->scratch, &values, state->err) &&
-                        feed->image(feed->ctx, values, &pass->image)))
-            return false;
-        struct bytes image = bytes_in_arena(&pass->scratch, buf_view(&pass->image));
-        if (exists == (old.p != NULL) && bytes_equal(old, image)) continue;
-        if (!(exists ? state_put(state, keys[i], image) : state_delete(state, keys[i])) ||
-            (old.p != NULL && !feed->change(feed->ctx, old, -1)) || (exists && !feed->change(feed->ctx, image, 1)))
-            return false;
-    }
-    arena_reset(&pass->scratch);
-    return sql_txn_poll(pass->txn, state->err);
-}
-
-static bool compare_keys(struct comparison_pass *pass, const struct bytes *keys, size_t count)
-{
-    struct memo distinct = {0};
-    for (size_t i = 0; i < count; i++) memo_find(&distinct, &pass->scratch, keys[i], sizeof(struct memo_entry), NULL);
-    count = memo_count(&distinct);
-    keys = memo_keys(&distinct, 0, count, &pass->scratch);
-    memo_clear(&distinct);
-    struct data_value *found = ARENA_ARRAY(&pass->scratch, struct data_value, count);
-    struct data_row *rows = ARENA_ARRAY(&pass->scratch, struct data_row, count);
-    if (!storage_get(pass->txn, keys, count, DATA_NO_LOCK, 0, found, pass->feed->state->err)) return false;
-    for (size_t i = 0; i < count; i++) {
-        rows[i] = (struct data_row){.key = keys[i], .version = found[i].version};
-        if (found[i].found) rows[i].value = bytes_in_arena(&pass->scratch, found[i].value);
-    }
-    return compare_rows(pass, rows, count);
-}
-
-static enum status compare_changed(void *ctx, const struct bytes *keys, size_t count)
-{
-    struct comparison_pass *pass = ctx;
-    for (size_t first = 0; first < count && !pass->failed; first += STATE_BATCH_KEYS)
-        pass->failed = !compare_keys(pass, keys + first, MIN(count - first, (size_t)STATE_BATCH_KEYS));
-    return pass->failed ? ST_CANCELLED : ST_OK;
-}
-
-static bool compare_images(struct state_scan *scan, const struct data_row *images, size_t count)
-{
-    struct comparison_pass *pass = scan->ctx;
-    struct bytes *keys = ARENA_ARRAY(&pass->scratch, struct bytes, count);
-    for (size_t i = 0; i < count; i++) {
-        buf_clear(&pass->key);
-        buf_put_be32(&pass->key, pass->feed->table->storage_id);
-        buf_put(&pass->key, images[i].key.p + scan->lo.n, images[i].key.n - scan->lo.n);
-        keys[i] = bytes_in_arena(&pass->scratch, buf_view(&pass->key));
-    }
-    return compare_keys(pass, keys, count);
-}
-
-static bool compare_all(struct comparison_pass *pass, struct data_range range)
-{
-    const struct table_feed *feed = pass->feed;
-    struct sql_txn *txn = pass->txn;
-    struct buf space = {0};
-    state_key_begin(feed->state, feed->space, &space);
-    struct state_scan images = {.lo = buf_view(&space), .flags = DATA_KEYS_ONLY, .page = compare_images, .ctx = pass};
-    bool ok = !pass->has_images || state_scan(feed->state, &images);
-    buf_deinit(&space);
-    /* If this transaction enables the feed, nothing may be written between its snapshot and its commit. */
-    unsigned flags = feed->table->version == DATA_OWN_VERSION ? DATA_VALIDATE : 0;
-    struct data_cursor *cursor = data_scan(txn->data, txn->database->table, range, flags, 0);
-    for (size_t count = 1; ok && count != 0;) {
-        const struct data_row *rows = NULL;
-        ok = sql_txn_ok(txn, data_next(cursor, &rows, &count, &txn->data_error), feed->state->err);
-        for (size_t first = 0; ok && first < count; first += STATE_BATCH_KEYS)
-            ok = compare_rows(pass, rows + first, MIN(count - first, (size_t)STATE_BATCH_KEYS));
-    }
-    data_cursor_close(cursor);
+    object_unref(table);
     return ok;
+}
+
+/* ---- parts ---- */
+
+static struct bytes big_endian(struct arena *arena, uint32_t number)
+{
+    uint8_t *bytes = arena_alloc(arena, 4);
+    put_be32(bytes, number);
+    return bytes_of(bytes, 4);
+}
+
+bool table_feed_parts(struct sql_txn *txn, const struct relation *table, struct arena *arena, struct feed_parts *out,
+                      struct sql_error *err)
+{
+    struct relation_list tree = {0};
+    list_tree(txn, table, arena, &tree);
+    for (size_t i = 0; i < tree.count; i++) {
+        const struct relation *holder = tree.items[i];
+        struct feed_part part = {.source = holder};
+        catalog_guard(txn, holder);
+        if (relation_is_partitioned(holder)) continue;
+        if (!table_attach(txn, holder, &part.table, err)) return false;
+        *(holder->placement.kind == PLACED_IN_DATABASE ? &part.prefix : &part.suffix) = big_endian(arena,
+                                                                                                   holder->storage_id);
+        if (holder != table) part.tag = big_endian(arena, holder->oid);
+        feed_parts_add(out, arena, part);
+    }
+    return true;
+}
+
+bool feed_parts_snapshot(struct sql_txn *txn, struct feed_parts parts, struct arena *arena, struct sql_error *err)
+{
+    uint32_t *tables = ARENA_ARRAY(arena, uint32_t, parts.count + 1);
+    size_t count = 1;
+    tables[0] = txn->database->table;
+    for (size_t i = 0; i < parts.count; i++)
+        if (parts.items[i].table != tables[0]) tables[count++] = parts.items[i].table;
+    return sql_txn_ok(txn, txn_snapshot(txn->data, tables, count, &txn->data_error), err);
+}
+
+static void put_list_key(const struct table_feed *feed, struct buf *key)
+{
+    state_key_begin(feed->state, feed->space, key);
+    buf_put_be32(key, 0);
+}
+
+/* Sets how each part is read, by the list of the last reading, and adds those that are gone. */
+static void compare_lists(struct feed_parts *parts, struct bytes list, struct arena *arena)
+{
+    struct map by_oid = {0};
+    size_t present = parts->count;
+    for (size_t i = 0; i < present; i++) {
+        parts->items[i].reading = PART_NEW;
+        map_set(&by_oid, ((const struct relation *)parts->items[i].source)->oid, (void *)(i + 1));
+    }
+    for (struct reader in = reader_of(list); reader_left(&in) != 0 && !in.failed;) {
+        uint32_t oid = reader_u32(&in), storage_id = reader_u32(&in);
+        size_t found = (size_t)map_get(&by_oid, oid);
+        struct feed_part *part = found != 0 ? &parts->items[found - 1] : NULL;
+        if (part == NULL) feed_parts_add(parts, arena, (struct feed_part){PART_GONE, .tag = big_endian(arena, oid)});
+        else
+            part->reading = ((const struct relation *)part->source)->storage_id == storage_id ? PART_CHANGED
+                                                                                              : PART_WHOLE;
+    }
+    map_deinit(&by_oid);
+}
+
+static bool store_list(const struct table_feed *feed, struct feed_parts parts, struct bytes old, bool saw_own_write)
+{
+    struct buf key = {0}, list = {0};
+    put_list_key(feed, &key);
+    for (size_t i = 0; i < parts.count; i++) {
+        const struct relation *holder = parts.items[i].source;
+        if (holder == NULL) continue;
+        buf_put_u32(&list, holder->oid);
+        buf_put_u32(&list, saw_own_write ? 0 : holder->storage_id);
+    }
+    bool ok = bytes_equal(old, buf_view(&list)) || state_put(feed->state, buf_view(&key), buf_view(&list));
+    buf_deinit(&key);
+    buf_deinit(&list);
+    return ok;
+}
+
+/* ---- reading ---- */
+
+static bool make_image(void *ctx, const struct feed_part *part, struct bytes stored, struct arena *scratch,
+                       struct row_image *out)
+{
+    const struct table_feed *feed = ctx;
+    struct value *values;
+    if (!row_decode(part->source, stored, feed->wanted, scratch, &values, feed->state->err)) return false;
+    out->is_left_out = feed->of_cql &&
+                       !cql_row_at(feed->table, feed->wanted, values, out->now_s, scratch, &out->until_s);
+    return out->is_left_out || feed->image(feed->ctx, values, out->bytes);
+}
+
+static bool tell_change(void *ctx, struct bytes image, int64_t weight)
+{
+    const struct table_feed *feed = ctx;
+    return feed->change(feed->ctx, image, weight);
+}
+
+/* If this transaction enables the feed, nothing may be written between its snapshot and its commit. */
+static bool validate_unfed_parts(struct sql_txn *txn, struct feed_parts parts, struct arena *arena,
+                                 struct sql_error *err)
+{
+    enum status st = ST_OK;
+    for (const struct feed_part *part = parts.items; st == ST_OK && part < parts.items + parts.count; part++)
+        if (((const struct relation *)part->source)->version == DATA_OWN_VERSION)
+            st = txn_validate_range(txn->data, part->table, feed_part_range(part, arena), &txn->data_error);
+    return sql_txn_ok(txn, st, err);
+}
+
+static bool read_parts(const struct table_feed *feed, struct position *position, struct arena *arena)
+{
+    const struct state *state = feed->state;
+    struct sql_txn *txn = state->txn;
+    struct feed_parts parts = {0};
+    struct bytes *list = &(struct bytes){0};
+    bool is_leader = feed->sharing.team == NULL || team_rank(feed->sharing.team) == 0;
+    bool is_parent = relation_is_partitioned(feed->table), was_parent = position->minor == OF_PARENT;
+    if (is_leader && !table_feed_is_enabled(txn, feed->table)) /* the job enables the feed when it starts again */
+        return sql_fail(state->err, "40001", "table \"%s\" has been replaced", feed->table->name);
+    if (position->major != 0 && is_parent != was_parent)
+        return sql_fail(state->err, "55000", "only one of table \"%s\" and the one that it replaces has PARTITION BY",
+                        feed->table->name);
+    if (!table_feed_parts(txn, feed->table, arena, &parts, state->err) ||
+        !feed_parts_snapshot(txn, parts, arena, state->err) || !validate_unfed_parts(txn, parts, arena, state->err))
+        return false;
+    if (is_parent) {
+        struct buf key = {0};
+        put_list_key(feed, &key);
+        bool ok = !was_parent || state_get(state, (struct bytes[]){buf_view(&key)}, 1, arena, &list);
+        buf_deinit(&key);
+        if (!ok) return false;
+        compare_lists(&parts, *list, arena);
+    } else {
+        parts.items[0].reading = position->major == 0                         ? PART_NEW
+                                 : position->minor == feed->table->storage_id ? PART_CHANGED
+                                                                              : PART_WHOLE;
+    }
+    struct row_feed rows = {state,      feed->space, parts.items,  parts.count,   position->major,
+                            make_image, tell_change, (void *)feed, feed->sharing, feed->of_cql};
+    if (!row_feed_read(&rows) || (is_parent && is_leader && !store_list(feed, parts, *list, rows.saw_own_write)))
+        return false;
+    *position = (struct position){txn_snapshot_time(txn->data), is_parent            ? OF_PARENT
+                                                                : rows.saw_own_write ? 0
+                                                                                     : feed->table->storage_id};
+    return true;
 }
 
 bool table_feed_read(const struct table_feed *feed, struct position *position)
 {
-    struct sql_txn *txn = feed->state->txn;
-    struct comparison_pass pass = {.feed = feed, .txn = txn, .has_images = position->major != 0};
-    struct catalog_key key;
-    if (!feed->table->followed) /* the job enables the feed when it starts again */
-        return sql_fail(feed->state->err, "40001", "table \"%s\" has been replaced", feed->table->name);
-    catalog_guard(txn, feed->table);
-    enum status st = txn_snapshot(txn->data, &txn->database->table, 1, &txn->data_error);
-    if (!sql_txn_ok(txn, st, feed->state->err)) return false;
-    struct data_changes changes = {.table = txn->database->table,
-                                   .range = catalog_range(&key, feed->table->storage_id),
-                                   .after = position->major,
-                                   .up_to = txn_snapshot_time(txn->data),
-                                   .each = compare_changed,
-                                   .ctx = &pass};
-    bool continues = pass.has_images && position->minor == feed->table->storage_id;
-    st = continues ? data_changes(txn->data, &changes, &txn->data_error) : ST_TOO_OLD;
-    bool ok = !pass.failed &&
-              (st == ST_TOO_OLD ? compare_all(&pass, changes.range) : sql_txn_ok(txn, st, feed->state->err));
-    /* A row that this transaction inserts and later deletes never reaches the feed, so all are compared once more. */
-    if (ok) *position = (struct position){changes.up_to, pass.saw_own_write ? 0 : feed->table->storage_id};
-    arena_deinit(&pass.scratch);
-    buf_deinit(&pass.key);
-    buf_deinit(&pass.image);
+    struct arena arena = {0};
+    bool ok = read_parts(feed, position, &arena);
+    arena_deinit(&arena);
     return ok;
 }

@@ -12,8 +12,9 @@
 
 struct timers {
     struct flow_operator *op;
-    uint8_t tag;         /* no other key of the operator begins with it */
-    int64_t lifetime_us; /* about how long rows are kept; timers are late by up to half of it */
+    uint8_t tag;                  /* no other key of the operator begins with it */
+    int64_t lifetime_us;          /* about how long rows are kept; timers are late by up to half of it */
+    size_t before_key, after_key; /* so many bytes of a name are not the key by which the operator's rows are routed */
     struct buf key;
 };
 
@@ -21,7 +22,7 @@ struct timers {
 bool timers_set(struct timers *timers, int64_t time_us, struct bytes name);
 
 /* Deletes the timers that are before `until_us`, or very many of them, and calls `fire` with their names, which may repeat from
- * call to call. *position belongs to the checkpoint, and is 0 at first. */
+ * call to call. *position belongs to the checkpoint, and is 0 at first. All tasks call it, and each gets its own keys. */
 bool timers_fire(struct timers *timers, uint64_t *position, int64_t until_us,
                  bool (*fire)(void *ctx, const struct bytes *names, size_t count), void *ctx);
 

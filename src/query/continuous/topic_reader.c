@@ -93,15 +93,3 @@ bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bo
     }
     return topic_status_ok(txn, st, err);
 }
-
-bool topic_reader_next_round(struct topic_reader *reader, uint64_t span_ms)
-{
-    uint64_t oldest_ms = UINT64_MAX;
-    for (const struct topic_place *place = reader->places; place < reader->places + reader->topic.partition_count;
-         place++)
-        if (place->next < place->end) oldest_ms = MIN(oldest_ms, place->next_ms);
-    if (oldest_ms == UINT64_MAX) return false;
-    reader->round_ms = oldest_ms + span_ms;
-    reader->partition = 0;
-    return true;
-}

@@ -1,8 +1,8 @@
 /* topic_reader.h - reads the records of all partitions of a Kafka topic, for SQL.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   reads up to the ends that the partitions had when it was opened, outside any transaction. It reads in rounds: a
- *            round takes from every partition what had arrived by one time, so no partition runs ahead of the others.
+ * Purpose:   reads up to the ends that the partitions had when it was opened, outside any transaction. It takes from every
+ *            partition what had arrived by one time, so no partition runs ahead of the others.
  * Threading: the session's fiber.
  * Errors:    false, with the error in err. */
 #ifndef CAIRN_QUERY_CONTINUOUS_TOPIC_READER_H
@@ -24,7 +24,7 @@ struct topic_reader {
     struct topic_place *places; /* one for each partition; they begin at its start */
     uint64_t missed;            /* offsets that retention took before they were read */
 
-    uint64_t round_ms; /* this round takes what had arrived by then; the caller sets it */
+    uint64_t round_ms; /* it takes what had arrived by then; the caller sets it */
     uint32_t partition;
     struct buf page; /* batches of that partition, each lp */
     struct reader page_rest;
@@ -38,10 +38,8 @@ bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err);
 void topic_reader_close(struct topic_reader *reader);
 
-/* The next record of this round, which is in reader->partition and valid until the next call. At the round's end, *out_found is
+/* The next record, which is in reader->partition and valid until the next call. At the end, *out_found is
  * false. */
 bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bool *out_found, struct sql_error *err);
-/* Begins a round that takes what arrived within span_ms of the oldest record that is left. False if none is left. */
-bool topic_reader_next_round(struct topic_reader *reader, uint64_t span_ms);
 
 #endif

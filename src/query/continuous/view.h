@@ -12,6 +12,10 @@
 #include "query/catalog/schema.h"
 #include "query/continuous/checkpoint.h"
 
+/* For a statement that runs alone, before it stores a view that it will fill. Making a table tell its changes holds up its writers
+ * until the commit. So for a large table this commits just that, and fails in a way that has the statement run again. */
+bool continuous_view_follow_early(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+
 /* For DDL, after the view is stored: checks that its query can be maintained, and makes its tables tell their changes.
  * With `fill` it also runs the first epoch, in the statement's transaction. */
 bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct sql_error *err);
@@ -26,6 +30,11 @@ struct view_progress {
 /* Runs one epoch in a job's open transaction, and commits that if the epoch has done anything. */
 bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, struct view_progress *out,
                            struct sql_error *err);
+
+/* Runs one of the other tasks of an epoch, in an open transaction in the order's database. Abort that afterwards. */
+struct team;
+bool continuous_task_database(struct bytes order, char out[NAME_BYTES_MAX + 1], struct sql_error *err);
+bool continuous_view_task(struct sql_txn *txn, struct team *team, struct bytes order, struct sql_error *err);
 
 /* The view's state, for reading. `prefix` must outlive the result. */
 struct state continuous_view_state(struct sql_txn *txn, const struct relation *view, uint8_t prefix[4],

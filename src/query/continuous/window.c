@@ -18,7 +18,7 @@ struct window_operator {
     bool loaded;
     int64_t reached_us; /* what the watermark is to become */
     struct record_writer writer;
-    struct buf key, value;
+    struct buf value;
 };
 
 static void load_watermark(struct window_operator *window)
@@ -46,11 +46,8 @@ static bool keep_late_row(struct window_operator *window, const struct delta *de
     buf_clear(&window->value);
     buf_put_u8(&window->value, delta->weights[row] > 0);
     buf_put_bytes(&window->value, record);
-    for (int64_t copy = MAX(delta->weights[row], -delta->weights[row]); copy > 0; copy--) {
-        state_key_begin(&flow->state, SPACE_LATE_ROWS, &window->key);
-        buf_put_be64(&window->key, ++flow->checkpoint.late_rows);
-        if (!state_put(&flow->state, buf_view(&window->key), buf_view(&window->value))) return false;
-    }
+    for (int64_t copy = MAX(delta->weights[row], -delta->weights[row]); copy > 0; copy--)
+        if (!flow_keep_late_row(flow, buf_view(&window->value))) return false;
     return true;
 }
 
@@ -65,7 +62,8 @@ static bool push_timely_rows(struct flow_operator *op, const struct delta *delta
     return flow_emit_rest(op);
 }
 
-/* The watermark that parents see moves only when they have all the rows that came before it. */
+/* The watermark that parents see moves only when they have all the rows that came before it. With several tasks
+ * some may still be on their way, so it moves only with the next epoch. */
 static bool push_window(struct flow_operator *op, size_t side, const struct delta *delta)
 {
     struct window_operator *window = (struct window_operator *)op;
@@ -84,7 +82,7 @@ static bool push_window(struct flow_operator *op, size_t side, const struct delt
             window->reached_us = MAX(window->reached_us, MIN(times[r].i, op->flow->now_us) - delay_us);
     }
     if (!(any_late ? push_timely_rows(op, delta, late) : flow_push(op, delta))) return false;
-    if (op->in_stream_order) window->watermark.closed_us = window->reached_us;
+    if (op->in_stream_order && op->flow->task_count == 1) window->watermark.closed_us = window->reached_us;
     return true;
 }
 
@@ -93,7 +91,8 @@ static bool finish_window(struct flow_operator *op)
     struct window_operator *window = (struct window_operator *)op;
     struct checkpoint *checkpoint = &op->flow->checkpoint;
     load_watermark(window);
-    window->watermark.closed_us = window->reached_us;
+    if (!flow_share_highest(op, &window->reached_us)) return false;
+    if (op->flow->task_count == 1) window->watermark.closed_us = window->reached_us;
     if (window->reached_us == INT64_MIN) return true;
     *flow_position(op) = (struct position){(uint64_t)window->reached_us, 1};
     if (!checkpoint->has_watermark || window->reached_us < checkpoint->watermark_us)
@@ -102,11 +101,7 @@ static bool finish_window(struct flow_operator *op)
     return true;
 }
 
-static void deinit_window(struct flow_operator *op)
-{
-    buf_deinit(&((struct window_operator *)op)->key);
-    buf_deinit(&((struct window_operator *)op)->value);
-}
+static void deinit_window(struct flow_operator *op) { buf_deinit(&((struct window_operator *)op)->value); }
 
 struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr event_time, struct watermark model,
                                   struct column_list shown)
@@ -114,6 +109,7 @@ struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr 
     static const struct flow_class class = {push_window, finish_window, deinit_window};
     struct window_operator *window = flow_add_operator(input->flow, &class, sizeof *window, &input, 1);
     flow_inherit(&window->base, input);
+    window->base.place = FLOW_ANYWHERE;
     window->base.row_columns = shown;
     if (!model.of_instants) window->base.watermark = &window->watermark;
     window->event_time = event_time;

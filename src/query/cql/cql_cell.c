@@ -7,7 +7,7 @@
 #include "base/status.h"
 #include "query/cql/cql_value.h"
 
-enum { EXPIRIES_DIFFER = 1, STAMPED };
+enum { EXPIRIES_DIFFER = 1, STAMPED, LONG_AGO };
 
 struct cql_cell cql_cell_of_items(struct arena *arena, const struct cql_type *type, struct cql_items items,
                                   int64_t *expiries)
@@ -58,6 +58,31 @@ struct cql_cell cql_cell_read(struct arena *arena, const struct cql_type *type, 
     else if (cql_is_live(expiry, now)) cell = (struct cql_cell){reader_bytes(&in, reader_left(&in)), expiry};
     cell.stamps = stamps;
     return cell;
+}
+
+bool cql_note_expiry(int64_t expiry, int64_t now, int64_t *until)
+{
+    if (expiry > now && (*until == 0 || expiry < *until)) *until = expiry;
+    return cql_is_live(expiry, now);
+}
+
+struct value cql_cell_at(struct arena *arena, struct value stored, int64_t now, int64_t *until)
+{
+    if (stored.null) return stored;
+    struct reader in = reader_of(value_view(stored));
+    int64_t expiry = (int64_t)reader_varint(&in);
+    if (expiry == STAMPED) {
+        reader_lp(&in);
+        expiry = (int64_t)reader_varint(&in);
+    }
+    if (in.failed || (expiry != EXPIRIES_DIFFER && !cql_note_expiry(expiry, now, until))) return value_null();
+    uint8_t *fixed = arena_alloc(arena, stored.n + 2 * VARINT_MAX), *at = put_varint(fixed, expiry == EXPIRIES_DIFFER);
+    uint64_t count = expiry == EXPIRIES_DIFFER ? reader_varint(&in) : 0;
+    if (expiry == EXPIRIES_DIFFER) at = put_varint(at, count);
+    for (; count != 0 && reader_left(&in) != 0; count--)
+        *at++ = cql_note_expiry((int64_t)reader_varint(&in), now, until) ? 0 : LONG_AGO;
+    if (reader_left(&in) != 0) memcpy(at, in.p, reader_left(&in));
+    return value_bytes(bytes_of(fixed, (size_t)(at - fixed) + reader_left(&in)));
 }
 
 struct value cql_cell_store(struct arena *arena, const struct cql_type *type, struct cql_cell cell)

@@ -78,6 +78,10 @@ static inline int64_t cql_later_expiry(int64_t a, int64_t b) { return a == 0 || 
 /* Leaves out what has expired. */
 struct cql_cell cql_cell_read(struct arena *arena, const struct cql_type *type, struct value stored, int64_t now);
 struct value cql_cell_store(struct arena *arena, const struct cql_type *type, struct cql_cell cell);
+/* The stored cell without its stamps, and with each part either expired for ever or lasting for ever, as it is now. Both lower
+ * *until, unless that is earlier and not 0, to the next expiry. The second is cql_is_live. */
+struct value cql_cell_at(struct arena *arena, struct value stored, int64_t now, int64_t *until);
+bool cql_note_expiry(int64_t expiry, int64_t now, int64_t *until);
 /* Of a column that is not frozen; without any element or field it is null. */
 struct cql_cell cql_cell_of_items(struct arena *arena, const struct cql_type *type, struct cql_items items,
                                   int64_t *expiries);

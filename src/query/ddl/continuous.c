@@ -41,6 +41,13 @@ static bool read_when_stopped(struct ddl *ddl, const PgQuery__DefElem *option, b
     return *out_fails || strcmp(text, "warn") == 0 || sql_fail(ddl->err, "22023", "when_stopped must be warn or fail");
 }
 
+static bool read_spread_rows(struct ddl *ddl, const PgQuery__DefElem *option, uint64_t *out)
+{
+    const char *text;
+    return read_text(ddl, option, &text) && ((bytes_to_u64(bytes_str(text), out) && *out >= 1 && *out <= INT64_MAX) ||
+                                             sql_fail(ddl->err, "22023", "spread_rows must be a positive integer"));
+}
+
 bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, struct view_request *out)
 {
     struct view_sinks *sinks = &out->options.sinks;
@@ -57,6 +64,8 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
             ok = read_duration(ddl, option, INTERVAL_MIN_US, HOUR_US, "10 ms to 1 hour", &out->options.interval_us);
         } else if (strcmp(name, "watermark") == 0) {
             ok = read_duration(ddl, option, 0, WATERMARK_MAX_US, "0 to 3650 days", &out->options.watermark_us);
+        } else if (strcmp(name, "spread_rows") == 0) {
+            ok = read_spread_rows(ddl, option, &out->options.spread_rows);
         } else if (strcmp(name, "when_stopped") == 0) {
             ok = read_when_stopped(ddl, option, &out->options.stop_fails_readers);
         } else if (strcmp(name, "topic") == 0) {
@@ -106,11 +115,13 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill)
     struct continuous_options *options = &view->continuous;
     const struct time_zone *zone = &txn->settings->time_zone;
     if (!ddl_check_administrator(ddl)) return false; /* its job reads with the rights of the node */
-    if (options->state_id == 0) {
+    bool is_new = options->state_id == 0;
+    if (is_new) {
         options->created_us = txn->context.transaction_time_us;
         options->zone_name = zone->rules.n != 0 ? object_text(view, zone->name) : NULL;
         options->zone_offset_s = zone->offset_s;
     }
+    if (is_new && fill && txn->run->alone && !continuous_view_follow_early(txn, view, ddl->err)) return false;
     if (!catalog_new_oid(txn, &options->state_id, ddl->err)) return false;
     const char *name = ddl_qualified(ddl, schema_namespace_name(&txn->names, view->namespace_oid), view->name);
     enum status st = txn->engine->options.start_view(txn->data, txn->names.database_name, view->oid, name,

@@ -7,6 +7,7 @@
 #include "data/data.h"
 #include "query/distribute/plan_bytes.h"
 #include "query/distribute/service.h"
+#include "query/distribute/team.h"
 #include "query/exec/distribution.h"
 #include "query/exec/spill.h"
 
@@ -39,6 +40,17 @@ enum message_kind {
     MESSAGE_BUSY,
     MESSAGE_FAILED, /* SQLSTATE, message, detail, hint and context, each lp */
     MESSAGE_SURVEY, /* a request to any shard: see survey.c */
+    /* See team.c, and for the last three team_links.c. */
+    MESSAGE_TEAM_INVITE,
+    MESSAGE_TEAM_ACCEPT,
+    MESSAGE_TEAM_ORDER,
+    MESSAGE_TEAM_ALIVE,
+    MESSAGE_TEAM_WELL,
+    MESSAGE_TEAM_FAILED, /* as MESSAGE_FAILED */
+    MESSAGE_TEAM_END,
+    MESSAGE_TEAM_FRAME,
+    MESSAGE_TEAM_TAKEN,
+    MESSAGE_TEAM_MISSING,
     MESSAGE_KINDS
 };
 
@@ -64,13 +76,19 @@ struct listener {
     void (*receive)(struct listener *listener, const struct message *message);
 };
 
+struct team_offer {
+    bool (*run)(void *ctx, struct team *team, struct bytes order, struct sql_error *err); /* NULL: there is none */
+    void *ctx;
+};
+
 struct query_service {
     struct sql_engine *engine;
     struct data *data;
     struct mesh *mesh;
     uint16_t shard_count;
     uint64_t version; /* plan_bytes_version */
-    struct map tasks, listeners;
+    struct map tasks, listeners, teams;
+    struct team_offer team_offers[TEAM_WORKS];
     void (*respond)(struct sql_engine *engine, struct bytes question, struct buf *answer); /* to a survey */
 };
 
@@ -82,9 +100,12 @@ void service_answer(struct query_service *service, const struct message *request
                     struct bytes body);
 void service_answer_failure(struct query_service *service, const struct message *request,
                             const struct sql_error *error);
+void service_answer_error(struct query_service *service, const struct message *request, enum message_kind kind,
+                          const struct sql_error *error);
 void service_listen(struct query_service *service, struct listener *listener);
 void service_stop_listening(struct query_service *service, const struct listener *listener);
 void survey_deliver(struct query_service *service, const struct message *request);
+void team_deliver(struct query_service *service, const struct message *message);
 /* Fills the error from a MESSAGE_FAILED. */
 void failure_of(const struct message *message, struct sql_error *out);
 bool fail_node_lost(uint64_t node_id, struct sql_error *err);

@@ -20,9 +20,11 @@ struct query_service *query_service_new(struct sql_engine *engine, struct data *
 void query_service_free(struct query_service *service)
 {
     uint64_t query_id;
-    void *task;
+    void *task, *team;
     for (size_t at = 0; map_each(&service->tasks, &at, &query_id, &task); at = 0) task_stop(task);
+    for (size_t at = 0; map_each(&service->teams, &at, &query_id, &team); at = 0) team_end(team);
     ASSERT(service->listeners.count == 0);
+    map_deinit(&service->teams);
     map_deinit(&service->tasks);
     map_deinit(&service->listeners);
     mem_free(service);
@@ -69,10 +71,15 @@ void service_answer(struct query_service *service, const struct message *request
 
 void service_answer_failure(struct query_service *service, const struct message *request, const struct sql_error *error)
 {
-    const char *const fields[] = {error->sqlstate, error->message, error->detail, error->hint, error->context};
+    service_answer_error(service, request, MESSAGE_FAILED, error);
+}
+
+void service_answer_error(struct query_service *service, const struct message *request, enum message_kind kind,
+                          const struct sql_error *error)
+{
     struct buf body = {0};
-    for (size_t i = 0; i < ARRAY_COUNT(fields); i++) buf_put_lp(&body, bytes_str(fields[i]));
-    service_answer(service, request, MESSAGE_FAILED, buf_view(&body));
+    sql_error_encode(error, &body);
+    service_answer(service, request, kind, buf_view(&body));
     buf_deinit(&body);
 }
 
@@ -82,15 +89,26 @@ static void get_text(struct reader *in, char *out, size_t size)
     snprintf(out, size, "%.*s", (int)MIN(text.n, size), text.n != 0 ? (const char *)text.p : "");
 }
 
+void sql_error_encode(const struct sql_error *error, struct buf *out)
+{
+    const char *const fields[] = {error->sqlstate, error->message, error->detail, error->hint, error->context};
+    for (size_t i = 0; i < ARRAY_COUNT(fields); i++) buf_put_lp(out, bytes_str(fields[i]));
+}
+
+void sql_error_decode(struct reader *in, struct sql_error *out)
+{
+    *out = (struct sql_error){0};
+    get_text(in, out->sqlstate, sizeof out->sqlstate);
+    get_text(in, out->message, sizeof out->message);
+    get_text(in, out->detail, sizeof out->detail);
+    get_text(in, out->hint, sizeof out->hint);
+    get_text(in, out->context, sizeof out->context);
+}
+
 void failure_of(const struct message *message, struct sql_error *out)
 {
     struct reader in = reader_of(message->body);
-    *out = (struct sql_error){0};
-    get_text(&in, out->sqlstate, sizeof out->sqlstate);
-    get_text(&in, out->message, sizeof out->message);
-    get_text(&in, out->detail, sizeof out->detail);
-    get_text(&in, out->hint, sizeof out->hint);
-    get_text(&in, out->context, sizeof out->context);
+    sql_error_decode(&in, out);
     if (in.failed || strcmp(out->sqlstate, "57P01") == 0 || strcmp(out->sqlstate, "57014") == 0)
         fail_node_lost(message->peer.node_id, out); /* it was not the client's session that was ended */
 }
@@ -131,6 +149,8 @@ void query_service_deliver(struct query_service *service, const struct mesh_fram
         service_answer(service, &message, MESSAGE_DONE, bytes_of(offer, sizeof offer));
     } else if (message.kind == MESSAGE_SURVEY) {
         survey_deliver(service, &message);
+    } else if (message.kind >= MESSAGE_TEAM_INVITE) {
+        team_deliver(service, &message);
     } else if (message.kind < MESSAGE_DONE) {
         task_deliver(service, &message);
     } else {

@@ -22,6 +22,10 @@ void query_service_deliver(struct query_service *service, const struct mesh_fram
 
 extern const struct distribution distributed_execution; /* for struct sql_callbacks */
 
+/* An error as it travels between nodes. */
+void sql_error_encode(const struct sql_error *error, struct buf *out);
+void sql_error_decode(struct reader *in, struct sql_error *out);
+
 /* ---- worker.c ---- */
 
 /* What a worker has to know of the client's session. */

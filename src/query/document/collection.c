@@ -167,6 +167,7 @@ struct collection *collection_open(struct doc_context *context, uint32_t table, 
     collection->exists = true;
     struct bson descriptor = doc_copy(context, (struct bson){BSON_DOCUMENT, stored.value}),
                 indexes = bson_get(descriptor, "indexes");
+    collection->feed_id = (uint64_t)(int64_t)bson_number(bson_get(descriptor, "feed"));
     collection_take_options(collection, bson_get(descriptor, "options"), writing);
     for (struct bson_field field = bson_fields(indexes); bson_next(&field);) {
         ASSERT(collection->index_count < COLLECTION_INDEXES_MAX);
@@ -195,6 +196,8 @@ void collection_save(struct collection *collection)
     doc_put_text(&descriptor, "database", collection->database);
     doc_put_text(&descriptor, "name", collection->name);
     doc_put(&descriptor, "indexes", doc_end(&indexes));
+    if (collection->feed_id != 0)
+        doc_put(&descriptor, "feed", doc_wide(context, BSON_INT64, (int64_t)collection->feed_id));
     if (bson_count(collection->options) != 0) doc_put(&descriptor, "options", collection->options);
     struct bytes key = descriptor_key(context, collection->database, collection->name);
     struct data_value old;
@@ -453,11 +456,24 @@ void collection_purge(struct doc_context *context, uint32_t table, struct doc_li
     }
 }
 
+void collection_enable_feed(struct collection *collection)
+{
+    if (collection->feed_id != 0) return;
+    collection->feed_id = collection_new_index_id(collection->context) >> 12 | 1;
+    collection_save(collection);
+}
+
+struct bytes collection_documents_prefix(const struct collection *collection)
+{
+    return stored_key(collection->context, collection->indexes, INDEX_ENTRIES, BYTES_LIT(""));
+}
+
 void collection_rename(struct collection *from, struct collection *to)
 {
     memcpy(to->indexes, from->indexes, sizeof to->indexes);
     to->index_count = from->index_count;
     to->options = from->options;
+    to->feed_id = 0;
     to->exists = true;
     from->exists = false;
     collection_save(from);

@@ -56,6 +56,7 @@ struct collection {
     struct bson min, max;                /* of the hinted index's keys; without fields: no bound */
     struct collection_index indexes[COLLECTION_INDEXES_MAX]; /* the first is on _id, and holds the documents */
     size_t index_count;
+    uint64_t feed_id; /* not 0: its writers put their changes into the change feed, and have since it got this number */
     uint64_t keys_examined, documents_examined; /* by its scans so far */
 };
 
@@ -88,6 +89,8 @@ void collection_drop(struct collection *collection, const char *command, struct 
 void collection_truncate(struct collection *collection, struct doc_list *garbage);
 void collection_reindex(struct collection *collection, struct doc_list *garbage); /* all indexes but that on _id */
 void collection_purge(struct doc_context *context, uint32_t table, struct doc_list garbage);
+void collection_enable_feed(struct collection *collection);                    /* unless it is */
+struct bytes collection_documents_prefix(const struct collection *collection); /* of their keys in the table */
 void collection_rename(struct collection *from, struct collection *to);
 
 /* ---- collection_options.c ---- */

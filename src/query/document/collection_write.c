@@ -1,6 +1,7 @@
 /* collection_write.c - writes documents, and keeps their index entries.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/bulk.h"
+#include "data/changes.h"
 #include "query/document/collection_internal.h"
 
 enum { ENTRIES_PER_DOCUMENT_MAX = 100000, INDEX_KEY_BYTES_MAX = 16 << 10, LOCK_BATCH = 256, BULK_DOCUMENTS_MIN = 5000 };
@@ -220,6 +221,7 @@ void collection_write(struct collection *collection, struct bson before, struct 
 {
     struct doc_context *context = collection->context;
     if (!collection_require_stored(collection)) return;
+    if (collection->feed_id != 0) txn_feed_changes(context->session);
     collection_validate(collection, before, after);
     struct bson id = bson_get(after.type != BSON_MISSING ? after : before, "_id");
     struct bytes id_key = index_key(context, collection->indexes, id);

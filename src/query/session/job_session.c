@@ -2,10 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/session/job_session.h"
 
+#include "data/snapshot.h"
+#include "query/catalog/partitions.h"
 #include "query/continuous/record.h"
 #include "query/continuous/sink.h"
 #include "query/continuous/stopped.h"
 #include "query/ddl/ddl.h"
+#include "query/distribute/team.h"
 #include "query/session/session_internal.h"
 #include "query/sql/print.h"
 
@@ -135,6 +138,21 @@ bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sq
     return (!files_are_due || run_sink_step(session, oid, SINK_FILES, due, ok ? err : &second)) && ok;
 }
 
+static void abandon_session(void *session) { sql_session_abandon(session); }
+
+bool job_session_view_task(void *engine, struct team *team, struct bytes order, struct sql_error *err)
+{
+    char database[NAME_BYTES_MAX + 1];
+    struct sql_session *session = job_session_new(engine);
+    team_on_end(team, abandon_session, session);
+    bool ok = continuous_task_database(order, database, err) && job_session_start(session, database, err) &&
+              job_session_begin(session, err) && continuous_view_task(session->txn, team, order, err);
+    team_on_end(team, NULL, NULL);
+    job_session_abort(session);
+    sql_session_free(session);
+    return ok;
+}
+
 bool job_session_find_table(struct sql_session *session, const char *name, const struct relation **out,
                             struct sql_error *err)
 {
@@ -144,8 +162,9 @@ bool job_session_find_table(struct sql_session *session, const char *name, const
     const struct relation *table = schema_object(&session->txn->names, (uint32_t)oid.i);
     if (table == NULL || table->kind != OBJECT_TABLE || table->temporary)
         return sql_fail(err, "42809", "\"%s\" is not a table", name);
-    if (table->placement.kind != PLACED_IN_DATABASE)
-        return sql_unsupported(err, "reading the changes of a table with partitioning or replicas of its own");
+    if ((table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) &&
+        !data_snapshots_cover_all_tables(data_of(session->txn->data)))
+        return sql_fail(err, "0A000", "reading the changes of a partitioned table: not until all nodes are upgraded");
     *out = object_ref(table);
     return true;
 }

@@ -35,6 +35,9 @@ void job_session_view_stopped(struct sql_session *session, uint32_t oid, uint64_
 /* Writes the view's changes to its topic and files, in transactions of its own. */
 bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sql_error *err);
 
+/* For team_offer: runs a task of a view's epoch, in a session of its own. */
+bool job_session_view_task(void *engine, struct team *team, struct bytes order, struct sql_error *err);
+
 /* A stored table, by its name as SQL writes it. Release it with object_unref. */
 bool job_session_find_table(struct sql_session *session, const char *name, const struct relation **out,
                             struct sql_error *err);

@@ -6,11 +6,13 @@
 #include "query/catalog/routine.h"
 #include "query/ddl/ddl.h"
 #include "query/distribute/service.h"
+#include "query/distribute/team.h"
 #include "query/expr/heavy.h"
 #include "query/files/column_cache.h"
 #include "query/session/activity.h"
 #include "query/session/blocking.h"
 #include "query/session/home_keeper.h"
+#include "query/session/job_session.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
 #include "query/session/stored_settings.h"
@@ -32,6 +34,7 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
     survey_set_responder(engine->service, activity_respond);
     home_keeper_start(engine);
+    team_offer(engine->service, TEAM_VIEW, job_session_view_task, engine);
     return engine;
 }
 

@@ -1,8 +1,9 @@
-/* continuous_views.c - the view cairn.continuous_views, and the functions cairn.state_rows and cairn.late_rows.
+/* continuous_views.c - cairn.continuous_views and cairn.continuous_view_nodes; the functions cairn.state_rows and cairn.late_rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/continuous/view.h"
+#include "query/continuous/work.h"
 #include "query/func/support.h"
 #include "query/system/system_internal.h"
 #include "query/value/datetime.h"
@@ -38,6 +39,35 @@ bool cluster_continuous_views_rows(struct system_scan *scan)
         struct state state = continuous_view_state(scan->txn, view, prefix, scan->context.error);
         if (!checkpoint_read(&state, DATA_NO_LOCK, scan->context.arena, &checkpoint)) return false;
         add_view(scan, view, &checkpoint);
+    }
+    return !scan->failed;
+}
+
+static void add_node(struct system_scan *scan, const struct relation *view, const struct node_work *node)
+{
+    row_begin(scan);
+    row_text(scan, "schema_name", schema_namespace_name(&scan->txn->names, view->namespace_oid));
+    row_text(scan, "name", view->name);
+    row_int(scan, "node", (int64_t)node->node_id);
+    row_int(scan, "checkpoints", (int64_t)node->epochs);
+    row_int(scan, "last_checkpoint", (int64_t)node->last_checkpoint);
+    row_int(scan, "tasks", (int64_t)node->last_tasks);
+    row_int(scan, "input_rows", (int64_t)node->counts.input_rows);
+    row_int(scan, "received_rows", (int64_t)node->counts.received_rows);
+    row_int(scan, "output_rows", (int64_t)node->counts.output_rows);
+    row_end(scan);
+}
+
+bool cluster_continuous_view_nodes_rows(struct system_scan *scan)
+{
+    for (size_t i = 0; i < scan->object_count; i++) {
+        const struct relation *view = scan->objects[i];
+        struct view_work work;
+        uint8_t prefix[4];
+        if (view->continuous.state_id == 0) continue;
+        struct state state = continuous_view_state(scan->txn, view, prefix, scan->context.error);
+        if (!view_work_read(&state, &work)) return false;
+        for (size_t n = 0; n < work.node_count; n++) add_node(scan, view, &work.nodes[n]);
     }
     return !scan->failed;
 }

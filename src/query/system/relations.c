@@ -806,6 +806,16 @@ static struct column cluster_continuous_views_columns[] = {NULLABLE(1, schema_na
                                                            NULLABLE(9, late_rows, INT8),
                                                            NULLABLE(10, skipped_rows, INT8)};
 
+static struct column cluster_continuous_view_nodes_columns[] = {NULLABLE(1, schema_name, TEXT),
+                                                                NULLABLE(2, name, TEXT),
+                                                                NULLABLE(3, node, INT8),
+                                                                NULLABLE(4, checkpoints, INT8),
+                                                                NULLABLE(5, last_checkpoint, INT8),
+                                                                NULLABLE(6, tasks, INT8),
+                                                                NULLABLE(7, input_rows, INT8),
+                                                                NULLABLE(8, received_rows, INT8),
+                                                                NULLABLE(9, output_rows, INT8)};
+
 static struct column cluster_locks_columns[] = {
     NULLABLE(1, table_name, TEXT), NULLABLE(2, key, BYTEA),    NULLABLE(3, range_end, BYTEA),
     NULLABLE(4, mode, TEXT),       NULLABLE(5, granted, BOOL), NULLABLE(6, transaction, NUMERIC),

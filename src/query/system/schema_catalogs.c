@@ -75,12 +75,14 @@ static void set_continuous_options(struct system_scan *scan, const struct relati
     const struct continuous_options *options = &view->continuous;
     const struct view_sinks *sinks = &options->sinks;
     struct arena *arena = scan->context.arena;
-    struct value texts[8] = {
+    struct value texts[9] = {
         value_string("continuous=true"),
         value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000))};
     size_t count = 2;
     if (options->watermark_us >= 0)
         texts[count++] = value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000));
+    if (options->spread_rows != 0)
+        texts[count++] = value_string(arena_printf(arena, "spread_rows=%lld", (long long)options->spread_rows));
     if (options->stop_fails_readers) texts[count++] = value_string("when_stopped=fail");
     if (sinks->topic != NULL) texts[count++] = value_string(arena_printf(arena, "topic=%s", sinks->topic));
     if (sinks->key_number != 0)

@@ -16,7 +16,6 @@
 enum { CQL_OBJECT_NAME_MAX = 48, CQL_COLUMNS_MAX = 1500, CQL_VIEWS_MAX = 100, CQL_TTL_MAX = 630720000 };
 /* Up to this replication factor a write at QUORUM reaches all of Cassandra's replicas, so applications count on reading it at ONE. */
 enum { CQL_FACTOR_OF_QUORUM = 2 };
-enum { STORED_POSITION, STORED_MARKER, STORED_EXPIRY, STORED_CELLS }; /* the columns of "t$rows" */
 
 struct cql_keyspace {
     const char *name;

@@ -61,7 +61,7 @@ def run_seed(seed, client, oracle):
     oracle.execute("CREATE TABLE s (LIKE a)")
     client.sql(f"CREATE VIEW s AS SELECT * FROM read_stream('s{seed}') AS s (k int, n int, at timestamp)")
     for number, query in enumerate(queries(SESSIONS)):
-        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH ({OPTIONS_OF_VIEWS}) AS {query}")
+        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH ({OPTIONS_OF_VIEWS}, spread_rows = 6) AS {query}")
     add([(0, 3, None)])
     for now in range(0, ROUNDS * ROUND_SECONDS, ROUND_SECONDS // 2):  # no row is later than the watermark allows
         add([(rng.choice([0, 0, 0, 1, 2, None]), rng.randrange(9), time(now - rng.randrange(21)))
@@ -96,7 +96,7 @@ def check_refusals(client):
 
 
 first, count = map(int, sys.argv[2:4] or (1, 4))
-with Postgres() as postgres, Cluster(sys.argv[1], options=OPTIONS) as cluster:
+with Postgres() as postgres, Cluster(sys.argv[1], options=[*OPTIONS, "--shards", "2"]) as cluster:
     for seed in range(first, first + count):
         run_seed(seed, Client(cluster.nodes[0]), connect(postgres.port).cursor())
     check_refusals(Client(cluster.nodes[0]))
