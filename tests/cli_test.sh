@@ -4,9 +4,9 @@
 # SPDX-License-Identifier: Apache-2.0
 set -uo pipefail
 cairn=$(realpath "$1")
+port=$("$(dirname "$0")/lib/first_port.sh" 40)
 work=$(mktemp -d)
 cd "$work" || exit 1
-port=$((20000 + RANDOM % 12000)) # below the ports that the kernel gives to outgoing connections
 passed=0 failed=0 node=
 
 finish() {

@@ -5,7 +5,7 @@
 set -euo pipefail
 cairn=$(realpath "$1")
 work=$(mktemp -d)
-base=$((20000 + RANDOM % 12000)) # below the ports that the kernel gives to outgoing connections
+base=$("$(dirname "$0")/lib/first_port.sh" 4)
 pids=() askers=()
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1:abort_on_error=1}
 # io_sync=0: else every socket counts as ordering the threads that use it, which hides most races between shards.

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "base/tier_test_util.h"
 #include "sim/scenario/console_test_util.h"
 #include "sim/world/net.h"
 
@@ -182,7 +183,7 @@ static bool atomic_during_repartitions(uint64_t seed)
 
 static void test_repartition(void **state)
 {
-    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(atomic_during_repartitions(seed));
+    for (uint64_t seed = 1; seed <= by_tier(2, 4); seed++) assert_true(atomic_during_repartitions(seed));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("commit_not_noted", atomic_during_repartitions, 3));
     assert_true(caught("giver_closes_with_records", atomic_during_repartitions, 1));

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/tier_test_util.h"
 #include "replica/serve/disk_view.h"
 #include "sim/scenario/pg_client_test_util.h"
 
@@ -301,7 +302,7 @@ static bool load_outwaits_compaction(uint64_t seed)
 
 static void a_long_compaction_fails_no_load(void **state)
 {
-    for (uint64_t seed = 1; seed <= 4; seed++) assert_true(load_outwaits_compaction(seed));
+    for (uint64_t seed = 1; seed <= by_tier(1, 4); seed++) assert_true(load_outwaits_compaction(seed));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("waiting_run_times_out", load_outwaits_compaction, 1));
 #endif
@@ -309,7 +310,7 @@ static void a_long_compaction_fails_no_load(void **state)
 
 static void loads_are_whole_or_absent(void **state)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) assert_true(run_seed(seed));
+    for (uint64_t seed = 1; seed <= by_tier(1, SEEDS); seed++) assert_true(run_seed(seed));
 }
 
 static void planted_bugs_are_caught(void **state)

@@ -3,6 +3,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdarg.h>
 
+#include "base/tier_test_util.h"
 #include "model/catalog/catalog.h"
 #include "sim/scenario/rig_test_util.h"
 #include "sim/world/net.h"
@@ -33,7 +34,7 @@ static struct {
     char finding[700];
 } run;
 
-static uint64_t seed_count = 2;
+static uint64_t seed_count;
 
 static uint64_t now_ns(void) { return world_now_ns(run.rig.w); }
 static unsigned any_node(void) { return (unsigned)rng_below(&run.rng, NODES); }
@@ -360,6 +361,7 @@ static void test_planted_bugs_are_found(void **state)
 /* The optional argument is the number of seeds. */
 int main(int argc, char **argv)
 {
+    seed_count = by_tier(1, 2);
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_levels_and_timestamps_hold),

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/tier_test_util.h"
 #include "data/bulk.h"
 #include "data/holds.h"
 #include "data/versions.h"
@@ -229,7 +230,7 @@ static bool run_seed(uint64_t seed)
 
 static void replaying_the_versions_gives_the_tables(void **state)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) assert_true(run_seed(seed));
+    for (uint64_t seed = 1; seed <= by_tier(1, SEEDS); seed++) assert_true(run_seed(seed));
 }
 
 static void planted_bugs_are_caught(void **state)

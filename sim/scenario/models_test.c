@@ -2,6 +2,7 @@
  * early. In the end everything expires, and no row or index entry may be left. With CAIRN_MUTATIONS, each planted bug must be
  * found.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "data/clock.h"
 #include "env/clock_guard.h"
 #include "model/catalog/catalog.h"
@@ -22,7 +23,7 @@ enum clock_fault {
 
 static struct sim_models models;
 static size_t keys_left;
-static uint64_t seed_count = CLOCK_FAULT_COUNT;
+static uint64_t seed_count;
 
 static void run_for(struct rig *g, unsigned seconds)
 {
@@ -216,6 +217,7 @@ static void test_planted_bugs_are_found(void **state)
 /* The optional argument is the number of seeds. */
 int main(int argc, char **argv)
 {
+    seed_count = by_tier(2, CLOCK_FAULT_COUNT);
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nothing_expires_early_and_everything_in_the_end),

@@ -1,5 +1,6 @@
 /* move_rate_test.c - `cairn moves rate` bounds what all nodes copy together, however many partitions move and wherever they are led.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "cluster/control/move.h"
 #include "sim/scenario/console_test_util.h"
 #include "sim/scenario/propose_test_util.h"
@@ -80,7 +81,7 @@ static bool keeps_the_rate(uint64_t seed)
 
 static void test_one_rate_for_the_cluster(void **state)
 {
-    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(keeps_the_rate(seed));
+    for (uint64_t seed = 1; seed <= by_tier(1, 3); seed++) assert_true(keeps_the_rate(seed));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("rate_for_each_partition", keeps_the_rate, 1));
 #endif

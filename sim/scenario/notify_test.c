@@ -3,6 +3,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each transaction sends a number and inserts it into a table, which at the end says what has committed. */
+#include "base/tier_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
 
 enum { SENDERS = 3, CLIENTS = 7, NUMBERS_MAX = 8192, CONNECTIONS_MAX = 512, SEEDS = 2, HUNT_SEEDS = 10 };
@@ -178,7 +179,7 @@ static void run_seed(uint64_t seed)
     world_free(world);
 }
 
-static uint64_t seed_count = SEEDS;
+static uint64_t seed_count;
 
 static void test_a_notification_arrives_exactly_if_it_committed(void **state)
 {
@@ -205,6 +206,7 @@ static void test_planted_bugs_are_found(void **state)
 /* The optional argument is the number of seeds. */
 int main(int argc, char **argv)
 {
+    seed_count = by_tier(1, SEEDS);
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_notification_arrives_exactly_if_it_committed),

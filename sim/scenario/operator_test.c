@@ -1,5 +1,6 @@
 /* operator_test.c - full disks, a lost replica of a multi table, an orderly stop, and the first watch of a table.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "model/catalog/catalog_loss.h"
 #include "sim/scenario/console_test_util.h"
 #include "sim/world/disk.h"
@@ -105,7 +106,7 @@ static bool drop_waits_for_room(uint64_t seed)
 
 static void test_drop_without_room_for_a_flush(void **state)
 {
-    for (uint64_t seed = 1; seed <= 3; seed++) assert_true(drop_waits_for_room(seed));
+    for (uint64_t seed = 1; seed <= by_tier(1, 3); seed++) assert_true(drop_waits_for_room(seed));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("full_disk_fails_drop", drop_waits_for_room, 1));
 #endif
@@ -172,7 +173,7 @@ static bool orderly_stop_loses_nothing(uint64_t seed)
 
 static void test_orderly_stop_raises_no_alarm(void **state)
 {
-    for (uint64_t seed = 1; seed <= 16; seed++)
+    for (uint64_t seed = 1; seed <= by_tier(4, 16); seed++)
         if (!orderly_stop_loses_nothing(seed)) fail_msg("seed %llu", (unsigned long long)seed);
 #ifdef CAIRN_MUTATIONS
     uint64_t seed = 1;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "base/tier_test_util.h"
 #include "session/admin/repartition.h"
 #include "sim/scenario/console_test_util.h"
 #include "sim/scenario/talk_test_util.h"
@@ -160,14 +161,14 @@ static bool outlives_its_driver(uint64_t seed, bool noted)
 
 static void test_deposed_in_the_first_pass(void **state)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) assert_true(outlives_its_driver(seed, false));
+    for (uint64_t seed = 1; seed <= by_tier(2, SEEDS); seed++) assert_true(outlives_its_driver(seed, false));
 }
 
 /* Not with caught(): a run that misses the moment must not count as one that has lost entries. */
 static void test_deposed_with_notes(void **state)
 {
     unsigned lossy = 0;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) assert_true(outlives_its_driver(seed, true));
+    for (uint64_t seed = 1; seed <= by_tier(2, SEEDS); seed++) assert_true(outlives_its_driver(seed, true));
     if (!mutations_compiled) return;
     mutation_set("partly_taken_counts_as_given");
     for (uint64_t seed = 1; seed <= SEEDS; seed++) lossy += !outlives_its_driver(seed, true);

@@ -1,5 +1,6 @@
 /* segments_test.c - a scan through column segments equals a scan of rows at the same snapshot, under writes and faults.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
 
 enum { CLIENTS = 7, READERS = 3, KEYS = 150, SEEDS = 2, HUNT_SEEDS = 20 };
@@ -142,7 +143,7 @@ static void run_seed(uint64_t seed)
     world_free(world);
 }
 
-static uint64_t seed_count = SEEDS;
+static uint64_t seed_count;
 
 static void test_segments_equal_rows(void **state)
 {
@@ -171,6 +172,7 @@ static void test_the_planted_bugs_are_found(void **state)
 /* The optional argument is the number of seeds. */
 int main(int argc, char **argv)
 {
+    seed_count = by_tier(1, SEEDS);
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_segments_equal_rows),

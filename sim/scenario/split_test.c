@@ -1,5 +1,6 @@
 /* split_test.c - partitions that are split at bad moments: before their rows are durable, and with a leader that does not apply.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "sim/scenario/rig_test_util.h"
 
 enum { PARENT = 2, CHILD = 3, SLOT = 8192 };
@@ -49,7 +50,7 @@ static bool some_come_back(uint64_t seed) { return comes_back(seed, false); }
 static void test_power_lost_before_it_is_durable(void **state)
 {
     unsigned found = 0;
-    for (uint64_t seed = 1; seed <= 3; seed++) {
+    for (uint64_t seed = 1; seed <= by_tier(1, 3); seed++) {
         assert_true(comes_back(seed, true));
         assert_true(some_come_back(seed));
 #ifdef CAIRN_MUTATIONS
@@ -115,7 +116,7 @@ static bool nothing_old_is_read(uint64_t seed)
 
 static void test_leader_that_does_not_apply(void **state)
 {
-    for (uint64_t seed = 11; seed <= 13; seed++) assert_true(nothing_old_is_read(seed));
+    for (uint64_t seed = 11; seed <= by_tier(11, 13); seed++) assert_true(nothing_old_is_read(seed));
 }
 
 #ifdef CAIRN_MUTATIONS

@@ -2,6 +2,7 @@
  * also while indexes are built and rebuilt and tables are altered. A second workload does the same with partitioned tables and distributed
  * queries, whose answers must be whole. A third moves a table between partitionings, with hashed and local indexes. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
 
 #include "model/catalog/catalog.h"
@@ -290,7 +291,7 @@ static void run_seed(uint64_t seed, enum workload_kind kind, struct workload *wo
     world_free(world);
 }
 
-static uint64_t seed_count = SEEDS;
+static uint64_t seed_count;
 
 static void test_the_rules_hold_under_faults(void **state)
 {
@@ -380,6 +381,7 @@ static void test_planted_bugs_are_found(void **state)
 /* The optional arguments are the number of seeds, and a pattern for the names of the tests to run. */
 int main(int argc, char **argv)
 {
+    seed_count = by_tier(1, SEEDS);
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     if (argc > 2) cmocka_set_test_filter(argv[2]);
     const struct CMUnitTest tests[] = {

@@ -2,6 +2,7 @@
  * a handler undoes its block; and no transaction commits with a function that has been replaced. With CAIRN_MUTATIONS, each
  * planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
 
 enum { CLIENTS = 6, ACCOUNTS = 8, SEEDS = 2, HUNT_SEEDS = 20 };
@@ -181,7 +182,7 @@ static void run_seed(uint64_t seed, struct workload *workload)
     world_free(world);
 }
 
-static uint64_t seed_count = SEEDS;
+static uint64_t seed_count;
 
 static void test_triggers_commit_with_their_statements(void **state)
 {
@@ -212,6 +213,7 @@ static void test_planted_bugs_are_found(void **state)
 /* The optional argument is the number of seeds. */
 int main(int argc, char **argv)
 {
+    seed_count = by_tier(1, SEEDS);
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_triggers_commit_with_their_statements),

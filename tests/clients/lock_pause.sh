@@ -5,7 +5,7 @@
 # Exits with 0 if Redis loses a deposit and Cairn does not: docs/guides/coordination.md has what it prints.
 set -euo pipefail
 cairn=$(realpath "${1:-build/cairn}")
-redis_port=${REDIS_PORT:-$((20000 + RANDOM % 12000))} # below the ports that the kernel gives to outgoing connections
+redis_port=${REDIS_PORT:-$("$(dirname "$0")/../lib/first_port.sh" 2)}
 cairn_port=${CAIRN_PORT:-$((redis_port + 1))}
 dir=$(mktemp -d)
 redis-server --port "$redis_port" --dir "$dir" --save '' --appendonly no >/dev/null &

@@ -18,7 +18,7 @@ load_pid=0 name=
 begin() { # NAME
     name=$1
     work=$(mktemp -d "${TMPDIR:-/tmp}/cairn-faults-$name.XXXXXX")
-    base=${FAULTS_PORT:-$((15000 + RANDOM % 15000))}
+    base=${FAULTS_PORT:-$("$here/../lib/first_port.sh" 100)}
     trap finish EXIT
     trap 'exit 130' INT TERM
 }

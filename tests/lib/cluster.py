@@ -65,6 +65,11 @@ def is_quick_test() -> bool:
     return not runs_from("bench") and not runs_from("full")
 
 
+def by_tier(quick: T, full: T) -> T:
+    """Lets a test do less in the quick tier than in the full one."""
+    return quick if "CAIRN_TEST_QUICK" in os.environ else full
+
+
 def free_port() -> int:
     first, last = map(int, os.environ.get("CAIRN_TEST_PORTS", "20000-32000").split("-"))
     for port in random.SystemRandom().sample(range(first, last + 1), last + 1 - first):

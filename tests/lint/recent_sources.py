@@ -11,7 +11,7 @@ import subprocess
 from pathlib import Path
 from typing import Iterator
 
-FILES_MAX = 50
+FILES_MAX = 10
 COMMITS_MAX = 30
 PATCH = ["--patch", "--unified=0", "--find-renames", "--no-color", "--no-ext-diff", "--no-prefix"]
 SOURCES = ["--", "*.c", "*.h", ":!cmake"]

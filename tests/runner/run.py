@@ -1,12 +1,14 @@
 """Runs the tests: installs what they need, builds what they need, and prints a line for each.
 
 Tests that only compute run side by side at the lowest priority, and so do the builds. Tests that wait for real clocks
-run one at a time beside them, at normal priority. The last line of the output counts the results.
+run beside them at normal priority: one a core in the quick tier, else one at a time. The last line of the output counts
+the results.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
 import contextlib
 import os
+import queue
 import re
 import signal
 import subprocess
@@ -20,6 +22,7 @@ from discover import BINARY, BUILD_DIR, ROOT, Test, all_tests, select
 
 LOGS = ROOT / "build" / "test-logs"
 CORES = len(os.sched_getaffinity(0))
+REAL_TIME_TESTS_MAX = 4  # at a time; they share one disk
 PRESET_ORDER = ["none", "release", "asan", "tsan", "mutations", "fuzz"]
 LOWEST_PRIORITY = ["nice", "-n", "19"]
 EXIT_SKIPPED = 77
@@ -32,8 +35,16 @@ def log_of(name: str) -> Path:
     return LOGS / f"{name}.log"
 
 
-def passed_mark(test: Test) -> Path:
-    return LOGS / f"{test.name}.passed"
+def passed_mark(test: Test, quick: bool) -> Path:
+    """A test may do less in the quick tier, so a pass there does not count for the full one."""
+    return LOGS / f"{test.name}.passed{'-quick' if quick else ''}"
+
+
+def port_ranges(count: int) -> list[str]:
+    """One for each test that runs at a time, so that none takes the port of a node that another is restarting."""
+    first, last = map(int, os.environ.get("CAIRN_TEST_PORTS", "20000-32000").split("-"))
+    size = (last + 1 - first) // count
+    return [f"{first + i * size}-{first + (i + 1) * size - 1}" for i in range(count)]
 
 
 def end_process_group(process: subprocess.Popen[bytes]) -> None:
@@ -52,8 +63,12 @@ def excerpt(lines: list[str]) -> list[str]:
 
 
 class Runner:
-    def __init__(self, prebuilt: Path | None) -> None:
+    def __init__(self, prebuilt: Path | None, quick: bool) -> None:
         self.prebuilt = prebuilt
+        self.quick = quick
+        self.free_ports: queue.Queue[str] = queue.Queue()
+        for ports in port_ranges(min(CORES, REAL_TIME_TESTS_MAX) if quick else 1):
+            self.free_ports.put(ports)
         self.lock = threading.Lock()
         self.running: set[subprocess.Popen[bytes]] = set()
         self.stopping = False
@@ -64,7 +79,7 @@ class Runner:
             "PYTHONPATH": str(ROOT / "tests" / "lib"),
             "PYTHONDONTWRITEBYTECODE": "1",
             "TSAN_OPTIONS": f"suppressions={ROOT}/tests/tsan.supp",
-        }
+        } | ({"CAIRN_TEST_QUICK": "yes"} if quick else {})
 
     def build_dir(self, preset: str) -> Path:
         return self.prebuilt or (ROOT / "build" if preset == "release" else ROOT / "build" / preset)
@@ -124,11 +139,18 @@ class Runner:
         directory = str(self.build_dir(test.preset))
         command = [word.replace(BINARY, f"{directory}/cairn").replace(BUILD_DIR, directory) for word in test.command]
         began = time.monotonic()
-        code = self.execute(test.name, command if test.real_time else LOWEST_PRIORITY + command, test.directory,
-                            HANG_SECONDS)
+        if test.real_time:
+            ports = self.free_ports.get()
+            try:
+                code = self.execute(test.name, ["env", f"CAIRN_TEST_PORTS={ports}", *command], test.directory,
+                                    HANG_SECONDS)
+            finally:
+                self.free_ports.put(ports)
+        else:
+            code = self.execute(test.name, LOWEST_PRIORITY + command, test.directory, HANG_SECONDS)
         self.report(test.name, code, time.monotonic() - began)
         if code == 0:
-            passed_mark(test).touch()
+            passed_mark(test, self.quick).touch()
 
     def stop(self) -> None:
         with self.lock:
@@ -140,7 +162,7 @@ class Runner:
     def run_all(self, tests: list[Test]) -> None:
         """The tests of one build run while the next build is made."""
         futures: list[Future[None]] = []
-        with ThreadPoolExecutor(CORES) as computing, ThreadPoolExecutor(1) as real_time:
+        with ThreadPoolExecutor(CORES) as computing, ThreadPoolExecutor(self.free_ports.qsize()) as real_time:
             try:
                 for preset in sorted({test.preset for test in tests}, key=PRESET_ORDER.index):
                     batch = [test for test in tests if test.preset == preset]
@@ -166,7 +188,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="NAME", help="an area, or part of a test's name, of either tier")
     tier = parser.add_mutually_exclusive_group()
     tier.add_argument("--full", action="store_true", help="run the long suites too")
-    tier.add_argument("--quick", action="store_true", help="with NAME: leave out the long suites")
+    tier.add_argument("--quick", action="store_true", help="with NAME: only what the quick tier does")
     parser.add_argument("--resume", action="store_true", help="leave out the tests that passed when they last ran")
     parser.add_argument("--list", action="store_true", help="list the tests instead of running them")
     parser.add_argument("--prebuilt", type=Path, metavar="DIR", help="use the programs in DIR; build nothing")
@@ -176,11 +198,12 @@ def parse_arguments() -> argparse.Namespace:
 def main() -> int:
     arguments = parse_arguments()
     tests = select(all_tests(), arguments.names) if arguments.names else all_tests()
-    if arguments.quick or not (arguments.full or arguments.names):
+    quick = arguments.quick or not (arguments.full or arguments.names)
+    if quick:
         tests = [test for test in tests if test.quick]
     if not tests:
         sys.exit("none of these tests is in the quick tier")
-    earlier = {test for test in tests if arguments.resume and passed_mark(test).exists()}
+    earlier = {test for test in tests if arguments.resume and passed_mark(test, quick).exists()}
     tests = [test for test in tests if test not in earlier]
     if arguments.list:
         for test in tests:
@@ -190,10 +213,10 @@ def main() -> int:
     if tests and subprocess.run(["./dev", "deps", *sorted({test.area for test in tests})], cwd=ROOT).returncode != 0:
         sys.exit("the packages that these tests need could not be installed")
     for test in tests:
-        passed_mark(test).unlink(missing_ok=True)
+        passed_mark(test, quick).unlink(missing_ok=True)
     if earlier:
         print(f"left out: {len(earlier)} tests that passed when they last ran")
-    runner = Runner(arguments.prebuilt.resolve() if arguments.prebuilt else None)
+    runner = Runner(arguments.prebuilt.resolve() if arguments.prebuilt else None, quick)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         runner.run_all(tests)

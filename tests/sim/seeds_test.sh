@@ -4,8 +4,9 @@
 # test-kind: compute
 set -euo pipefail
 cairn=$1
-"$cairn" sim --seeds 48
-"$cairn" sim --profile transactions --seeds 6 # each isolation level twice
+if [[ -v CAIRN_TEST_QUICK ]]; then seeds=16 rounds=1; else seeds=48 rounds=2; fi
+"$cairn" sim --seeds $seeds
+"$cairn" sim --profile transactions --seeds $((3 * rounds)) # each isolation level
 "$cairn" sim --profile tables --seed 74 # rows of a dropped table are swept while a worker has the engine
 "$cairn" sim --profile paxos --seed 5   # a replica moves for its zone while another of its set is about to leave
 "$cairn" sim --profile levels --seed 79 # a write error is planted just before a node is lost

@@ -17,6 +17,7 @@ from bson import ObjectId, Timestamp
 from pymongo import IndexModel, MongoClient
 from pymongo.errors import OperationFailure
 from watched import watched_node
+from cluster import by_tier  # after watched, which finds it
 
 SOURCE = "".join(path.read_text() for path in (Path(__file__).parents[2] / "src/query/document").glob("*.c"))
 OPERATORS = sorted(set(re.findall(r"\$[a-z][a-zA-Z]+", SOURCE)))
@@ -150,7 +151,7 @@ def restore(database, command):
         database.changed.replace_one({}, {"numbers": NUMBERS}, upsert=True)
 
 
-def main(binary, calls="2", milliseconds="150", names=""):
+def main(binary, calls=by_tier("1", "2"), milliseconds="150", names=""):
     with watched_node(binary) as watched, MongoClient(watched.node.address, connectTimeoutMS=120000) as client:
         database = client.test
         watched.request("insert", lambda: database.large.insert_one(DOCUMENT), prepare=database.large.drop)

@@ -14,6 +14,7 @@ import sys
 
 import psycopg2
 from watched import watched_node
+from cluster import by_tier  # after watched, which finds it
 
 # The first size is computed on the loop, where a quadratic function must yield. The second goes to a worker.
 SIZES = (60000, 3000000)
@@ -180,7 +181,7 @@ def notices_are_not_hoarded(watched, cursor):
     assert grown < 100 << 10, f"the node grew by {grown >> 10} MiB"
 
 
-def main(binary, calls="2", cpu_seconds="0.05", names=""):
+def main(binary, calls=by_tier("1", "2"), cpu_seconds="0.05", names=""):
     with watched_node(binary) as watched:
         connection = psycopg2.connect(host="127.0.0.1", port=watched.node.port, dbname="cairn", user="test")
         connection.autocommit = True

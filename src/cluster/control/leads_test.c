@@ -1,5 +1,6 @@
 /* leads_test.c - a list of leaders is followed by its changes, whatever the network does to them.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/tier_test_util.h"
 #include "cluster/control/leads.h"
 
 #include <setjmp.h>
@@ -117,7 +118,7 @@ static void test_another_run(void **state)
 /* Messages are lost, repeated and late; answers too. The follower ends with the same list, in pieces of bounded size. */
 static void test_bad_network(void **state)
 {
-    for (uint64_t seed = 1; seed <= 200; seed++) {
+    for (uint64_t seed = 1; seed <= by_tier(40, 200); seed++) {
         struct rng rng;
         struct leads list, copy;
         struct leads_place place = {0}, told = {0};

@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/tier_test_util.h"
 #include "consensus/raft/testing/raft_cluster.h"
 
 static uint64_t the_seed;
@@ -29,7 +30,7 @@ static void test_random(void **state)
 {
     uint64_t one = from_environment("CAIRN_RAFT_SEED", 0);
     uint64_t first = one != 0 ? one : from_environment("CAIRN_RAFT_FIRST", 1);
-    uint64_t last = one != 0 ? one : first + from_environment("CAIRN_RAFT_SEEDS", 150) - 1;
+    uint64_t last = one != 0 ? one : first + from_environment("CAIRN_RAFT_SEEDS", by_tier(50, 150)) - 1;
     unsigned failed = 0;
     assert_hook = on_assert;
     for (the_seed = first; the_seed <= last; the_seed++) {

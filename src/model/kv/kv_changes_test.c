@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/tier_test_util.h"
 #include "model/kv/kv_changes.h"
 #include "model/kv/kv_internal.h"
 #include "model/kv/kv_test_util.h"
@@ -313,7 +314,7 @@ static void run_seed(uint64_t seed, struct partitioner by)
 static void changes_are_what_has_happened_to_heads(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 6; seed++) {
+    for (uint64_t seed = 1; seed <= by_tier(2, 6); seed++) {
         run_seed(seed, (struct partitioner){HASH_TAG, 0});
         run_seed(seed, (struct partitioner){ORDERED, 0});
     }

@@ -5,6 +5,7 @@
  * that it really had, nothing counts as damaged, and the suspects are exactly those of the torn batch: none if it is
  * whole or left no trace, those it concerns if its header can be read, else all. */
 #include "base/mutation.h"
+#include "base/tier_test_util.h"
 #include "store/log/log_test_util.h"
 
 /* With a planted bug more than one batch may be in doubt: then only the state is judged, not whom is suspected. */
@@ -294,7 +295,7 @@ static struct sweep sweep_all(uint64_t seeds, int steps, uint64_t stride, bool q
 
 static void test_power_loss(void **state)
 {
-    struct sweep s = sweep_all(3, 150, 1, false);
+    struct sweep s = sweep_all(by_tier(1, 3), 150, by_tier(2, 1), false);
     print_message("runs %lu, whole %lu, torn %lu, header gone %lu\n", s.runs, s.whole, s.torn, s.all);
     assert_int_equal(s.problems, 0);
     assert_true(s.torn > 100 && s.all > 100 && s.whole > 100); /* the sweep does reach what it is for */
@@ -341,7 +342,7 @@ static void test_power_loss_while_opening(void **state)
 {
     struct sweep s = {0};
     uint64_t checked = 0;
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= by_tier(4, 12); seed++) {
         struct rig g;
         rig_init(&g, NULL);
         g.limits = tiny_limits();
@@ -404,7 +405,7 @@ static void test_power_loss_while_opening(void **state)
         rig_deinit(&g);
     }
     assert_int_equal(s.problems, 0);
-    assert_true(checked > 200);
+    assert_true(checked > by_tier(60, 200));
 }
 
 #ifdef CAIRN_MUTATIONS

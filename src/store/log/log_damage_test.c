@@ -1,6 +1,7 @@
 /* log_damage_test.c - what was durable goes bad on disk: it is noticed, blamed on the right replicas, and never taken.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
+#include "base/tier_test_util.h"
 #include "store/log/log_test_util.h"
 
 enum { SEGMENTS_MAX = 16, ALL = (1 << (REPLICAS + 1)) - 1 };
@@ -214,10 +215,10 @@ static struct count flip_all(uint64_t seeds, uint64_t stride, bool quiet)
 
 static void test_flipped_bytes(void **state)
 {
-    struct count c = flip_all(2, 7, false);
+    struct count c = flip_all(by_tier(1, 2), 7, false);
     print_message("%lu bytes, %lu noticed\n", c.runs, c.noticed);
     assert_int_equal(c.problems, 0);
-    assert_true(c.runs > 1000);
+    assert_true(c.runs > by_tier(500, 1000));
 }
 
 /* Every byte of the segment header, of the first and of the last batch. */

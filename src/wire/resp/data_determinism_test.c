@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/tier_test_util.h"
 #include "model/kv/kv_check.h"
 #include "wire/resp/data_random_test_util.h"
 
@@ -132,7 +133,7 @@ static void run_seed(uint64_t seed, int count)
 
 static void test_replicas_agree(void **state)
 {
-    for (uint64_t seed = 1; seed <= 8; seed++) run_seed(seed, 1500);
+    for (uint64_t seed = 1; seed <= by_tier(2, 8); seed++) run_seed(seed, 1500);
 }
 
 int main(void)

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/tier_test_util.h"
 #include "model/kv/kv_check.h"
 #include "wire/resp/data_random_test_util.h"
 #include "wire/resp/data_script_test_util.h"
@@ -607,13 +608,13 @@ static void test_scripts_resp3(void **state)
 static void test_resp2(void **state)
 {
     if (redis.fd < 0) skip();
-    compare_run(2, setting("REDIS_COMPARE_SEED", 1), setting("REDIS_COMPARE_COUNT", 5000));
+    compare_run(2, setting("REDIS_COMPARE_SEED", 1), setting("REDIS_COMPARE_COUNT", by_tier(1500, 5000)));
 }
 
 static void test_resp3(void **state)
 {
     if (redis.fd < 0) skip();
-    compare_run(3, setting("REDIS_COMPARE_SEED", 2), setting("REDIS_COMPARE_COUNT", 5000));
+    compare_run(3, setting("REDIS_COMPARE_SEED", 2), setting("REDIS_COMPARE_COUNT", by_tier(1500, 5000)));
 }
 
 int main(void)

@@ -121,39 +121,47 @@ static inline void send_command(int fd, const struct bytes *argv, size_t argc)
     buf_deinit(&out);
 }
 
-/* The length of the reply at the front; 0: incomplete. */
-static inline size_t reply_length(struct bytes b)
+/* The length of a string, a number or an aggregate's header, whose elements it adds to *items_left. 0: it is not whole yet. */
+static inline size_t item_length(struct bytes b, int64_t *items_left)
 {
     const uint8_t *end = b.n != 0 ? memchr(b.p, '\n', b.n) : NULL;
     if (end == NULL) return 0;
-    size_t line = (size_t)(end - b.p) + 1;
-    int64_t count = 0;
-    if (strchr("$=*%~", b.p[0]) != NULL) assert_true(bytes_to_i64(bytes_of(b.p + 1, line - 3), &count));
-    if (b.p[0] == '$' || b.p[0] == '=') {
-        if (count < 0) return line;
-        return line + (size_t)count + 2 <= b.n ? line + (size_t)count + 2 : 0;
-    }
-    if (b.p[0] == '%') count *= 2;
-    for (int64_t i = 0; strchr("*%~", b.p[0]) != NULL && i < count; i++) {
-        size_t n = reply_length(bytes_of(b.p + line, b.n - line));
-        if (n == 0) return 0;
-        line += n;
-    }
-    return line;
+    size_t length = (size_t)(end - b.p) + 1;
+    int64_t count = -1;
+    if (strchr("$=*%~", b.p[0]) != NULL) assert_true(bytes_to_i64(bytes_of(b.p + 1, length - 3), &count));
+    if (count >= 0 && (b.p[0] == '$' || b.p[0] == '=')) length += (size_t)count + 2;
+    else if (count >= 0) *items_left += b.p[0] == '%' ? 2 * count : count;
+    return length <= b.n ? length : 0;
 }
 
+/* The length of the reply at the front; 0: incomplete. */
+static inline size_t reply_length(struct bytes b)
+{
+    size_t parsed = 0;
+    for (int64_t items_left = 1; items_left > 0; items_left--) {
+        size_t length = parsed < b.n ? item_length(bytes_of(b.p + parsed, b.n - parsed), &items_left) : 0;
+        if (length == 0) return 0;
+        parsed += length;
+    }
+    return parsed;
+}
+
+/* It parses each part once, as some replies have millions of elements. */
 static inline void read_reply(int fd, struct buf *out)
 {
+    size_t parsed = 0;
     buf_clear(out);
-    size_t want = 0;
-    while (want == 0 || out->n < want) {
+    for (int64_t items_left = 1; items_left > 0;) {
         buf_reserve(out, 65536);
+        size_t length = item_length(bytes_of(out->p + parsed, out->n - parsed), &items_left);
+        parsed += length;
+        items_left -= length != 0;
+        if (length != 0) continue;
         ssize_t n = read(fd, out->p + out->n, 65536);
         if (n <= 0) fail_msg("redis-server is gone: %s", strerror(errno));
         out->n += (size_t)n;
-        want = reply_length(buf_view(out));
     }
-    assert_int_equal(out->n, want);
+    assert_int_equal(out->n, parsed);
 }
 
 static inline void ask(int fd, const struct bytes *argv, size_t argc, struct buf *out)
