@@ -211,6 +211,52 @@ def check_subscription(cluster, postgres):
     assert run(source, "SELECT * FROM pg_replication_slots") == []
 
 
+SEATS = """
+CREATE FUNCTION negated(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN -n; END';
+CREATE TABLE seats (id int PRIMARY KEY, place int UNIQUE, name text, chosen bool, rank int, span int4range, note text,
+                    EXCLUDE USING gist (span WITH &&));
+CREATE UNIQUE INDEX ON seats (lower(name));
+CREATE UNIQUE INDEX ON seats (chosen) WHERE chosen;
+CREATE UNIQUE INDEX ON seats (public.negated(rank));
+"""
+FIRST_TWO = "UPDATE seats SET {0} = NULL WHERE id < 3; UPDATE seats SET {0} = {1} WHERE id < 3"
+MOVES = [  # and the messages that they give
+    ("UPDATE seats SET place = place + 1000, name = name || 'x' WHERE id < 4", "UUU"),
+    ("UPDATE seats SET rank = 0 WHERE id = 5", "U"),
+    (FIRST_TWO.format("place", "1003 - id") + "; UPDATE seats SET place = 0 WHERE id = 3", "DDUII"),
+    (FIRST_TWO.format("name", "'N' || 3 - id || 'X'"), "DDII"),
+    (FIRST_TWO.format("rank", "3 - id"), "DDII"),
+    (FIRST_TWO.format("span", "int4range(3 - id, 4 - id)"), "DDII"),
+    ("UPDATE seats SET chosen = false WHERE id = 9; UPDATE seats SET chosen = true WHERE id = 1", "DUI"),
+    ("UPDATE seats SET place = -1 WHERE id = 7; INSERT INTO seats (id, place) VALUES (0, 7)", "UI"),
+    ("UPDATE seats SET place = NULL WHERE id > 10; UPDATE seats SET place = 311 - id WHERE id > 10",
+     "D" * 290 + "I" * 290)]
+
+
+def check_unique_values_move(cluster, postgres):
+    """A subscriber gets a transaction's net effect, which lacks the steps by which rows have swapped values."""
+    for port in cluster.port, postgres.port:
+        run(connect(port), "CREATE DATABASE hall")
+        run(connect(port, "hall"), SEATS)
+    source, target = connect(cluster.port, "hall"), connect(postgres.port, "hall")
+    run(source, "CREATE PUBLICATION p FOR ALL TABLES")
+    run(target, f"CREATE SUBSCRIPTION hall CONNECTION 'host=127.0.0.1 port={cluster.port} user=cairn dbname=hall' "
+                "PUBLICATION p WITH (copy_data = false)")
+    run(source, "INSERT INTO seats SELECT g, g, 'n' || g, g = 9, g, int4range(g, g + 1), repeat('x', 4000) "
+                "FROM generate_series(1, 300) g")  # more than is held in memory
+    run(source, "SELECT pg_create_logical_replication_slot('moves', 'pgoutput')")
+    for statements, _ in MOVES:
+        run(source, statements)
+    cursor = follow(cluster.port, "moves", "p", "hall")
+    found = bytes(message[0] if message == b"C" else message[0][0] for message in messages(cursor, len(MOVES)))
+    assert found.decode() == "".join(kinds + "C" for _, kinds in MOVES), found
+    cursor.connection.close()
+    rows = "SELECT t::text FROM seats t ORDER BY id"
+    wait_until(lambda: run(source, rows) == run(target, rows), "the seats are equal")
+    run(target, "DROP SUBSCRIPTION hall")
+    wait_until(lambda: not fails(source, "SELECT pg_drop_replication_slot('moves')"), "the slot is dropped")
+
+
 def check_a_reader_that_never_reads(cluster):
     sql = connect(cluster.port)
     run(sql, "SELECT pg_create_logical_replication_slot('idle', 'pgoutput')")
@@ -239,6 +285,7 @@ def main():
         with Postgres(settings) as postgres:
             check_messages(cluster, postgres)
             check_recvlogical(cluster)
+            check_unique_values_move(cluster, postgres)
             check_subscription(cluster, postgres)
         check_a_reader_that_never_reads(cluster)
 

@@ -12,6 +12,7 @@
 #include "query/catalog/slots.h"
 #include "query/catalog/user_types.h"
 #include "query/expr/heavy.h"
+#include "query/replication/unique_updates.h"
 #include "query/storage/row.h"
 #include "query/value/datetime.h"
 
@@ -33,6 +34,7 @@ struct pgoutput {
     struct map described; /* oid → the definition that the client was last sent */
     struct arena schema_arena, row_arena;
     struct buf message;
+    struct unique_updates held;
     bool began;
 };
 
@@ -157,9 +159,8 @@ static bool begin(struct pgoutput *p, hlc_t ts, struct sql_error *err)
     return send_message(p, ts, err);
 }
 
-static bool committed(void *ctx, hlc_t ts, struct sql_error *err)
+static bool commit(struct pgoutput *p, hlc_t ts, struct sql_error *err)
 {
-    struct pgoutput *p = ctx;
     if (!p->began) return true;
     p->began = false;
     buf_put_u8(&p->message, 'C');
@@ -280,8 +281,8 @@ static bool put_old_row(struct pgoutput *p, const struct relation *table, struct
     return true;
 }
 
-static bool row(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
-                struct sql_error *err)
+static bool send_row(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
+                     struct sql_error *err)
 {
     struct pgoutput *p = ctx;
     const struct sent_table *sent = sent_table(p, table);
@@ -297,11 +298,35 @@ static bool row(void *ctx, hlc_t ts, const struct relation *table, struct bytes 
            (after.p == NULL || put_row(p, 'N', table, after, NULL, err)) && send_message(p, ts, err);
 }
 
+static bool send_held(struct pgoutput *p, hlc_t ts, struct sql_error *err)
+{
+    return unique_updates_release(&p->held, ts, (struct row_change_sink){p, .row = send_row}, err);
+}
+
+/* A transaction's deletions come first, and its insertions last. */
+static bool row(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
+                struct sql_error *err)
+{
+    enum { ROW_ACTIONS = PUBLISH_INSERT | PUBLISH_UPDATE | PUBLISH_DELETE };
+    struct pgoutput *p = ctx;
+    bool held = false;
+    if (before.p == NULL && !send_held(p, ts, err)) return false;
+    if (before.p != NULL && after.p != NULL && (sent_table(p, table)->actions & ROW_ACTIONS) == ROW_ACTIONS &&
+        !unique_updates_hold(&p->held, table, before, after, &held, err))
+        return false;
+    return held || send_row(p, ts, table, before, after, err);
+}
+
+static bool committed(void *ctx, hlc_t ts, struct sql_error *err)
+{
+    return send_held(ctx, ts, err) && commit(ctx, ts, err);
+}
+
 static bool truncated(void *ctx, hlc_t ts, const struct relation *const *tables, size_t count, struct sql_error *err)
 {
     struct pgoutput *p = ctx;
     struct buf oids = {0};
-    bool ok = true;
+    bool ok = send_held(p, ts, err);
     for (size_t i = 0; ok && i < count; i++) {
         const struct sent_table *sent = sent_table(p, tables[i]);
         if (sent->as != tables[i] || !(sent->actions & PUBLISH_TRUNCATE)) continue;
@@ -328,7 +353,7 @@ bool pgoutput_new(struct sql_txn *txn, const struct pgoutput_option *options, si
                   struct pgoutput_client client, struct pgoutput **out, struct sql_error *err)
 {
     struct pgoutput *p = mem_alloc(sizeof *p);
-    *p = (struct pgoutput){.txn = txn, .client = client};
+    *p = (struct pgoutput){.txn = txn, .client = client, .held.txn = txn};
     if (!read_options(p, options, count, err)) {
         pgoutput_free(p);
         return false;
@@ -340,6 +365,7 @@ bool pgoutput_new(struct sql_txn *txn, const struct pgoutput_option *options, si
 void pgoutput_free(struct pgoutput *p)
 {
     if (p == NULL) return;
+    unique_updates_clear(&p->held);
     map_deinit(&p->tables);
     map_deinit(&p->described);
     arena_deinit(&p->schema_arena);

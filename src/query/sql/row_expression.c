@@ -37,6 +37,19 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
     return !builder.failed;
 }
 
+static bool needs_session(const struct expr *expr)
+{
+    bool needs = expr->function != NULL && (expr->function->flags & (FUNCTION_ROUTINE | FUNCTION_SESSION)) != 0;
+    for (size_t i = 0; !needs && i < expr->arg_count; i++)
+        needs = expr->args[i] != NULL && needs_session(expr->args[i]);
+    return needs;
+}
+
+bool row_expression_needs_session(const struct row_expression *expression)
+{
+    return expression != NULL && needs_session(expression->expr);
+}
+
 bool row_expression_parse(struct sql_txn *txn, const char *text, const struct row_expression_options *options,
                           struct arena *arena, const struct row_expression **out, struct sql_error *err)
 {

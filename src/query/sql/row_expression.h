@@ -34,6 +34,8 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
 bool row_expression_parse(struct sql_txn *txn, const char *text, const struct row_expression_options *options,
                           struct arena *arena, const struct row_expression **out, struct sql_error *err);
 const struct row_expression_description *row_expression_describe(const struct row_expression *expression);
+bool row_expression_needs_session(
+    const struct row_expression *expression); /* as a user's function does; NULL does not */
 /* `row` has a value for each column of the relation. The result may point into the row, the expression or `scratch`. */
 bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
                          struct arena *scratch, struct value *out, struct sql_error *err);
