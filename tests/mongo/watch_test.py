@@ -54,6 +54,26 @@ def check_events(first, second):
     fails(280, lambda: take(c.watch([{"$project": {"_id": 0}}], resume_after=events[0]["_id"]), 1))
 
 
+def check_replacements(first, second):
+    """A replacement is told as one, also where an update could have had the same effect."""
+    c = first.swapped.c
+    c.insert_many({"_id": i, "a": 0} for i in range(4))
+    stream = second.swapped.c.watch(max_await_time_ms=100)
+    for a in 1, 2:
+        c.replace_one({"_id": 0}, {"a": a})
+    c.update_one({"_id": 0}, {"$set": {"a": 3}})
+    with first.start_session() as session, session.start_transaction():
+        c.update_one({"_id": 1}, {"$set": {"a": 1}}, session=session)
+        c.find_one_and_replace({"_id": 2}, {"a": 1}, session=session)
+    c.aggregate([{"$match": {"_id": 3}}, {"$set": {"a": 1}}, {"$merge": {"into": "c", "whenMatched": "replace"}}])
+    events = take(stream, 6)
+    kinds = ["replace", "replace", "update", "update", "replace", "replace"]
+    same(brief(events), [(kind, "c", key) for kind, key in zip(kinds, (0, 0, 0, 1, 2, 3))])
+    same((events[1]["fullDocument"], "updateDescription" in events[1]), ({"_id": 0, "a": 2}, False))
+    for i, event in enumerate(events[:-1]):
+        same(take(c.watch(resume_after=event["_id"]), 5 - i), events[i + 1:])
+
+
 def check_operation_times(first, second):
     c = first.timed.c
     writes = {"insert": lambda s: c.insert_one({"_id": 1}, session=s),
@@ -123,6 +143,7 @@ def check_a_death(cluster, clients):
 with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as nodes:
     direct = [MongoClient(node.address, directConnection=True) for node in nodes.nodes]
     check_events(direct[0], direct[1])
+    check_replacements(direct[2], direct[1])
     check_operation_times(direct[1], direct[0])
     check_scopes(direct[1], direct[2])
     check_expanded_events(direct[2], direct[0])

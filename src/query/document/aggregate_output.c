@@ -3,6 +3,7 @@
 #include "query/document/aggregate.h"
 #include "query/document/collation.h"
 #include "query/document/lost_collections.h"
+#include "query/document/replacements.h"
 #include "query/document/spool.h"
 
 static const char *mode_of(struct bson merge, const char *name, const char *usual)
@@ -125,7 +126,9 @@ static void merge_document(const struct output *output, struct bson document)
         doc_fail(context, DOC_NO_MERGE_MATCH, "$merge could not find a matching document");
     if (!doc_ok(context) || doc_name_in(mode, "keepExisting discard")) return;
     document = collection_prepare(context, old.type != BSON_MISSING ? merged(output, old, document) : document);
-    if (!bytes_equal(old.data, document.data)) collection_write(output->target, old, document, false);
+    if (bytes_equal(old.data, document.data)) return;
+    collection_write(output->target, old, document, false);
+    if (strcmp(mode, "replace") == 0) replacement_mark(output->target, document);
 }
 
 static bool write_document(void *ctx, struct bson document)

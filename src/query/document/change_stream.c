@@ -14,6 +14,7 @@
 #include "data/holds.h"
 #include "data/versions.h"
 #include "query/document/collection_internal.h"
+#include "query/document/replacements.h"
 
 #define HOLD_NAME            "change-streams"
 #define WINDOW_MS            (UINT64_C(3600) * 1000)
@@ -43,6 +44,8 @@ struct change_stream {
     enum image updated, before; /* of an update's new document, and of any old one */
     bool expands;               /* showExpandedEvents */
     struct version_reader *reader;
+    const struct data_version *waiting; /* its latest, while the replacements of that commit are being read */
+    struct replacements replacements;
     struct place place, start;
     struct map owners; /* struct owner, by the id of an index */
 };
@@ -284,16 +287,20 @@ static void put_uuid(struct doc_builder *event, const char *name, const struct c
     if (stream->expands) doc_put(event, name, (struct bson){BSON_BINARY, {uuid, sizeof uuid}});
 }
 
+static bool is_index_entry(struct bytes key)
+{
+    return key.n >= STORED_PREFIX_BYTES && key.p[0] == INDEX && key.p[STORED_PREFIX_BYTES - 1] == INDEX_ENTRIES;
+}
+
 static struct bson document_event(struct doc_context *context, struct change_stream *stream,
                                   const struct data_version *v, struct bson before, struct bson after)
 {
-    if (v->key.n < STORED_PREFIX_BYTES || v->key.p[STORED_PREFIX_BYTES - 1] != INDEX_ENTRIES ||
-        bytes_equal(v->before, v->after))
-        return BSON_NONE;
+    if (!is_index_entry(v->key) || bytes_equal(v->before, v->after)) return BSON_NONE;
     const struct owner *owner = owner_of(context, stream, get_be64(v->key.p + 1), v->ts);
     const char *dot = strchr(owner->name, '.');
     if (dot == NULL) return BSON_NONE;
-    bool updates = v->existed && v->exists && differs_by_fields(before, after);
+    bool updates = v->existed && v->exists && !replacements_have(&stream->replacements, v->key) &&
+                   differs_by_fields(before, after);
     const char *type = !v->existed ? "insert" : !v->exists ? "delete" : updates ? "update" : "replace";
     struct doc_builder event = begin_event(context, stream, type);
     put_uuid(&event, "collectionUUID", stream, get_be64(v->key.p + 1));
@@ -474,6 +481,21 @@ static void note_caught_up(struct change_stream *stream)
     stream->start.ts = 0;
 }
 
+/* Gives no version, and a pause, until it is known whether a changed document was replaced. */
+static enum status next_version(struct doc_context *context, struct change_stream *stream,
+                                const struct data_version **out, uint64_t *out_pause_ns, struct error *err)
+{
+    enum status st = stream->waiting == NULL ? versions_next(stream->reader, &stream->waiting, err) : ST_OK;
+    const struct data_version *v = stream->waiting;
+    if (v == NULL) *out_pause_ns = versions_pause_ns(stream->reader);
+    else if (v->existed && v->exists && is_index_entry(v->key) &&
+             *owner_of(context, stream, get_be64(v->key.p + 1), v->ts)->name != 0)
+        st = replacements_read(&stream->replacements, stream->session, stream->table, v->ts, out_pause_ns, err);
+    *out = st == ST_OK && *out_pause_ns == 0 ? v : NULL;
+    if (*out != NULL) stream->waiting = NULL;
+    return st;
+}
+
 struct bson change_stream_next(struct doc_context *context, struct change_stream *stream, uint64_t *out_pause_ns)
 {
     struct bson event = BSON_NONE;
@@ -492,15 +514,15 @@ struct bson change_stream_next(struct doc_context *context, struct change_stream
     for (int i = 0; i < VERSIONS_PER_CALL && event.type == BSON_MISSING && doc_ok(context); i++) {
         const struct data_version *v;
         arena_release(&context->arena, mark);
-        enum status st = versions_next(stream->reader, &v, &err);
+        enum status st = next_version(context, stream, &v, out_pause_ns, &err);
         if (v != NULL) {
             event = event_of(context, stream, v);
             continue;
         }
         if (st == ST_TOO_OLD) doc_fail(context, DOC_HISTORY_LOST, "the changes since that time are no longer kept");
         if (st != ST_UNAVAILABLE && st != ST_OVERLOADED) doc_check_status(context, st, &err);
-        note_caught_up(stream);
-        *out_pause_ns = st == ST_OK ? versions_pause_ns(stream->reader) : UNAVAILABLE_PAUSE_NS;
+        if (stream->waiting == NULL) note_caught_up(stream);
+        if (st != ST_OK) *out_pause_ns = UNAVAILABLE_PAUSE_NS;
         break;
     }
     return doc_ok(context) ? event : BSON_NONE;
@@ -579,6 +601,7 @@ void change_stream_close(struct change_stream *stream)
 {
     if (stream == NULL) return;
     versions_close(stream->reader);
+    replacements_deinit(&stream->replacements);
     data_session_close(stream->session);
     forget_owners(stream);
     mem_free(stream->database);

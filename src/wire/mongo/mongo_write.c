@@ -1,5 +1,6 @@
 /* mongo_write.c - insert, update, delete and findAndModify. Each statement of a batch is atomic.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "query/document/replacements.h"
 #include "wire/mongo/mongo_write_internal.h"
 
 enum { ERRORS_IN_FULL = 1000 }; /* later errors of a batch have no text, so that the reply stays small */
@@ -172,6 +173,8 @@ static void change_document(void *ctx, struct bson before)
     changer->effect.matched++;
     if (!bytes_equal(before.data, after.data)) {
         collection_write(changer->collection, before, after, false);
+        if (changer->update != NULL && update_is_replacement(changer->update))
+            replacement_mark(changer->collection, after);
         changer->effect.modified++;
     }
     if (changer->change->returns_document) changer->effect.returned = changer->change->returns_new ? after : before;
