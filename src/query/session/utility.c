@@ -192,6 +192,7 @@ bool utility_resolve_execute(struct sql_session *session, struct portal *portal,
             !row_expression_eval(session->txn, expression, NULL, &portal->arena, &values[i], err))
             return false;
     }
+    portal->variables = NULL; /* inside a routine too, a prepared statement has only its own parameters */
     portal->parameters = values;
     portal->parameter_count = count;
     if (count > 0)

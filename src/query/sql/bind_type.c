@@ -106,6 +106,11 @@ static bool looks_like_tid(struct binder *binder, struct bytes text)
     return inside >= 3 && at[1 + inside] == ')';
 }
 
+static bool may_be_ctid(const struct binder *binder, uint32_t type)
+{
+    return binder->names_ctid && (type == TYPE_BYTEA || type_element(type) == TYPE_BYTEA);
+}
+
 static struct expr *type_literal(struct binder *binder, struct expr *literal, uint32_t type, int32_t typmod)
 {
     /* The fields of an interval decide how it is read: INTERVAL '1' DAY. */
@@ -119,7 +124,7 @@ static struct expr *type_literal(struct binder *binder, struct expr *literal, ui
     if (literal->value.null) return expr_make(binder->builder, &model, NULL, 0);
     struct bytes text = value_view(literal->value);
     if (binder->builder->failed) return NULL;
-    if (binder->names_ctid && (type == TYPE_BYTEA || type_element(type) == TYPE_BYTEA) && looks_like_tid(binder, text))
+    if (may_be_ctid(binder, type) && looks_like_tid(binder, text))
         return bind_unsupported(binder, literal->location, "a ctid as a page and an item");
     if (!heavy_value_from(&binder->builder->context, type, model.typmod, false, text, &model.value))
         return bind_failed_at(binder, literal->location);
@@ -140,7 +145,9 @@ static struct expr *type_parameter(struct binder *binder, const struct expr *par
     *known = type;
     struct expr model = *parameter;
     model.type = type;
-    return expr_make(binder->builder, &model, NULL, 0);
+    struct expr *typed = expr_make(binder->builder, &model, NULL, 0);
+    return may_be_ctid(binder, type) ? bind_plain_call(binder, "pg_checked_ctid", &typed, 1, parameter->location)
+                                     : typed;
 }
 
 struct expr *bind_coerce(struct binder *binder, struct expr *expr, uint32_t type, int32_t typmod,

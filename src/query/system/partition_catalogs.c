@@ -179,12 +179,37 @@ static bool is_sampled(struct call *call, const struct value *args, struct value
     return give(out, value_bool((double)(hash64(value_view(args[0]), seed) >> 11) < args[1].f / 100 * 0x1p53));
 }
 
+static bool is_page_and_item(struct bytes text)
+{
+    enum { TID_TEXT_MAX = 32 };
+    if (text.n < 5 || text.n > TID_TEXT_MAX || text.p[0] != '(' || text.p[text.n - 1] != ')') return false;
+    for (size_t i = 1; i + 1 < text.n; i++)
+        if (text.p[i] == 0 || strchr("0123456789, ", text.p[i]) == NULL) return false;
+    return true;
+}
+
+/* A parameter beside ctid. One that is written as PostgreSQL's `(page,item)` would find no row. */
+static bool checked_ctid(struct call *call, const struct value *args, struct value *out)
+{
+    if (is_page_and_item(value_view(args[0])))
+        return sql_unsupported(call->context->error, "a ctid as a page and an item");
+    return give(out, args[0]);
+}
+
+static bool checked_ctids(struct call *call, const struct value *args, struct value *out)
+{
+    struct value first = array_count(args[0]) != 0 ? array_at(args[0], 0) : value_null();
+    return (first.null || checked_ctid(call, &first, out)) && give(out, args[0]);
+}
+
 static const struct function_column tree_columns[] = {
     {"relid", TYPE_REGCLASS}, {"parentrelid", TYPE_REGCLASS}, {"isleaf", TYPE_BOOL}, {"level", TYPE_INT4}, {0}};
 static const struct function_column ancestor_columns[] = {{"relid", TYPE_REGCLASS}, {0}};
-enum { STABLE = FUNCTION_STABLE | FUNCTION_SESSION };
+enum { STABLE = FUNCTION_STABLE | FUNCTION_SESSION, TYPE_BYTEA_ARRAY = 1001 };
 
 const struct function partition_functions[] = {
+    SQL_FUNCTION("pg_checked_ctid", checked_ctid, TYPE_BYTEA, (TYPE_BYTEA)),
+    SQL_FUNCTION("pg_checked_ctid", checked_ctids, TYPE_BYTEA_ARRAY, (TYPE_BYTEA_ARRAY)),
     SQL_FUNCTION("pg_get_partkeydef", key_definition, TYPE_TEXT, (TYPE_OID), .flags = STABLE),
     SQL_SET("pg_partition_ancestors", ancestors, TYPE_REGCLASS, (TYPE_REGCLASS), .flags = STABLE,
             .columns = ancestor_columns),

@@ -31,6 +31,11 @@ UPDATE twins SET n = 4 WHERE ctid = ANY (ARRAY(SELECT ctid FROM twins ORDER BY n
 INSERT INTO twins SELECT * FROM twins;
 DELETE FROM twins WHERE ctid NOT IN (SELECT DISTINCT ON (n) ctid FROM twins);
 SELECT * FROM twins ORDER BY 1;
+DO $$ DECLARE place record; BEGIN
+    SELECT ctid AS id INTO place FROM twins WHERE n = 4;
+    EXECUTE format('PREPARE by_ctid AS UPDATE twins SET n = 5 WHERE ctid = $1; EXECUTE by_ctid(%L)', place.id);
+END $$;
+SELECT * FROM twins ORDER BY 1;
 -- What Rails and PostGraphile ask.
 SELECT typname, typinput::regprocedure::text FROM pg_type WHERE typinput = 'array_in(cstring,oid,integer)'::regprocedure AND oid IN (23, 1007);
 CREATE INDEX ordered ON batches (id DESC, (id + 1) NULLS FIRST) INCLUDE (items);

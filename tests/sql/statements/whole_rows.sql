@@ -42,3 +42,6 @@ ALTER TABLE items ADD COLUMN yet_more int;
 SELECT * FROM items WHERE ctid = '(0,1)';
 DELETE FROM items WHERE ctid = ANY ('{"(0,1)"}');
 SELECT * FROM items WHERE '(0,1)'::tid < ctid;
+PREPARE at_place AS SELECT * FROM items WHERE ctid = $1; EXECUTE at_place('(0,1)');
+PREPARE at_places AS DELETE FROM items WHERE ctid = ANY ($1); EXECUTE at_places('{"(0,1)"}');
+PREPARE at_typed_place (tid) AS SELECT * FROM items WHERE ctid = $1;
