@@ -153,6 +153,10 @@ def check_secrecy(pair, cluster):
     views = ["pg_subscription", "pg_stat_activity", "pg_stat_statements", "cairn.subscriptions", "cairn.jobs",
              "cairn.job_attempts"]
     shown = str([run(pair.target, f"TABLE {view}") for view in views])
+    shown += str(run(idle, f"PREPARE p AS SELECT 1; DECLARE c CURSOR WITH HOLD FOR SELECT 1; ALTER SUBSCRIPTION sub "
+                           f"CONNECTION '{pair.address}'; SELECT statement FROM pg_prepared_statements "
+                           "UNION ALL SELECT statement FROM pg_cursors"))
+    shown += str([cluster.nodes[0].http("GET", path) for path in ("/status.json", "/api/jobs", "/api/settings")])
     shown += "".join(node.log.read_text() for node in cluster.nodes)
     assert "user=mover" in shown and PASSWORD not in shown
 

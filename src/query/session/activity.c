@@ -8,6 +8,7 @@
 #include "query/session/answers.h"
 #include "query/session/blocking.h"
 #include "query/session/session_internal.h"
+#include "query/sql/tokens.h"
 
 enum { SESSION_PID = 2, SESSION_USER, SESSION_FIRST_PRIVATE = 5, SESSION_QUERY = 14 };
 const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
@@ -187,6 +188,15 @@ bool activity_locks(struct call *call, const struct value *arguments, struct set
 const struct function_column activity_prepared_columns[] = {
     {"name", TYPE_TEXT}, {"statement", TYPE_TEXT}, {"parameter_types", TYPE_TEXT}, {0}};
 
+static void put_source(struct buf *rows, const struct source *source)
+{
+    struct buf masked = {0};
+    struct bytes text = utf8_clip(source->text, rows->n < ANSWER_BYTES_MAX ? ANSWER_BYTES_MAX : 0);
+    if (source->has_secret) sql_normalize(text, text.n, &masked);
+    answer_put_text(rows, source->has_secret ? buf_view(&masked) : text);
+    buf_deinit(&masked);
+}
+
 bool activity_prepared(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
     struct sql_session *session = session_of_txn(call->context->txn);
@@ -197,8 +207,7 @@ bool activity_prepared(struct call *call, const struct value *arguments, struct 
         const struct prepared *prepared = found;
         if (prepared->name[0] == 0) continue;
         answer_put_text(&rows, bytes_str(prepared->name));
-        answer_put_text(&rows,
-                        utf8_clip(prepared->statement->source->text, rows.n < ANSWER_BYTES_MAX ? ANSWER_BYTES_MAX : 0));
+        put_source(&rows, prepared->statement->source);
         struct buf types = {0};
         for (size_t i = 0; i < prepared->parameter_count && rows.n < ANSWER_BYTES_MAX; i++)
             buf_printf(&types, "%s%u", i > 0 ? "," : "", prepared->parameter_types[i]);
@@ -222,8 +231,7 @@ bool activity_cursors(struct call *call, const struct value *arguments, struct s
         const struct portal *portal = CONTAINER_OF(link, struct portal, link);
         if (portal->name[0] == 0) continue;
         answer_put_text(&rows, bytes_str(portal->name));
-        answer_put_text(&rows,
-                        utf8_clip(portal->statement->source->text, rows.n < ANSWER_BYTES_MAX ? ANSWER_BYTES_MAX : 0));
+        put_source(&rows, portal->statement->source);
         answer_put_number(&rows, portal->hold);
         answer_put_number(&rows, portal->binary);
         answer_put_number(&rows, portal->scroll);
