@@ -123,6 +123,14 @@ enum restore_scope {
     RESTORE_COLLECTION,
     RESTORE_SQL_TABLE
 };
+/* What a role could do with a restored SQL table, or with one of its partitions or sequences. */
+struct restored_grant {
+    uint32_t oid;
+    int16_t column;      /* its number; 0: the whole object */
+    const char *role;    /* "": PUBLIC */
+    unsigned privileges; /* as in query/catalog/privileges.h. MAY_OWN: the role was the owner */
+};
+
 struct restore_options {
     enum restore_scope scope;
     const char *name, *new_name; /* unless RESTORE_ALL */
@@ -130,6 +138,9 @@ struct restore_options {
     bool resume;                 /* finish the same restore, which was interrupted */
     const char *schema,
         *table; /* RESTORE_SQL_TABLE: the names above are of databases, and only this table has its rows in the new one */
+    void (*take_grant)(void *ctx,
+                       const struct restored_grant *grant); /* RESTORE_SQL_TABLE: for the caller to give again */
+    void *ctx;
 };
 /* Writes nothing unless all that it needs is undamaged, and all that it would fill is empty. */
 enum status backup_restore(struct backup_run *run, const struct backup_manifest *manifest,

@@ -39,8 +39,9 @@ static void sort_ids(struct buf *ids)
 typedef struct relation *object_pointer;
 
 struct object_survey {
-    struct buf objects; /* object_pointer: schemas and tables */
+    struct buf objects; /* object_pointer: schemas, tables and sequences */
     struct buf long_value;
+    struct policy users;
 };
 
 static enum status take_object(struct restore *r, void *ctx, const struct key_record *record, bool *stop)
@@ -53,7 +54,8 @@ static enum status take_object(struct restore *r, void *ctx, const struct key_re
         return ST_OK;
     struct relation *object = object_decode(stored);
     if (object == NULL) return error_set(&r->run->err, ST_CORRUPT, "the backup has a definition that can't be decoded");
-    if (object->kind == OBJECT_NAMESPACE || relation_shown_kind(object) == OBJECT_TABLE)
+    if (object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_SEQUENCE ||
+        relation_shown_kind(object) == OBJECT_TABLE)
         buf_put(&survey->objects, &object, sizeof(object_pointer));
     else object_unref(object);
     return ST_OK;
@@ -64,10 +66,31 @@ static const struct relation *find_object(const struct object_survey *survey, ui
 {
     for (size_t i = 0; i < BUF_COUNT(survey->objects, object_pointer); i++) {
         const struct relation *object = BUF_ITEMS(survey->objects, object_pointer)[i];
-        if (object->namespace_oid == namespace_oid && strcmp(object->name, name) == 0 && !object->temporary)
+        if (object->namespace_oid == namespace_oid && strcmp(object->name, name) == 0 && !object->temporary &&
+            object->kind != OBJECT_SEQUENCE)
             return object;
     }
     return NULL;
+}
+
+/* Some grants are part of the definition, and the others of the cluster's policy. */
+static void report_grants(struct restore *r, const struct policy *users, const struct relation *object)
+{
+    const struct restore_options *options = r->options;
+    for (size_t i = 0; i < object->grant_count; i++) {
+        const struct stored_grant *grant = &object->grants[i];
+        const struct role *role = policy_role(users, grant->role_id);
+        if (grant->role_id == 0 || (role != NULL && strcmp(role->name, grant->role_name) == 0))
+            options->take_grant(options->ctx, &(struct restored_grant){object->oid, grant->column, grant->role_name,
+                                                                       grant->privileges});
+    }
+    for (size_t i = 0; i < users->grant_count; i++) {
+        const struct grant *grant = &users->grants[i];
+        const struct role *role = policy_role(users, grant->role_id);
+        if (role != NULL && grant->type == ON_RELATION &&
+            grant->object_id == ((uint64_t)r->source_oid << 32 | object->oid))
+            options->take_grant(options->ctx, &(struct restored_grant){object->oid, 0, role->name, grant->privileges});
+    }
 }
 
 static void choose_with_partitions(struct restore *r, const struct object_survey *survey, const struct relation *table,
@@ -75,11 +98,13 @@ static void choose_with_partitions(struct restore *r, const struct object_survey
 {
     add_id(&r->ids, table->storage_id);
     if (table->placement.kind != PLACED_IN_DATABASE) restore_choose_placed(r, table->placement.home_oid);
-    for (size_t i = 0; level < PARTITION_LEVELS_MAX && relation_is_partitioned(table) &&
-                       i < BUF_COUNT(survey->objects, object_pointer);
-         i++) {
+    report_grants(r, &survey->users, table);
+    for (size_t i = 0; i < BUF_COUNT(survey->objects, object_pointer); i++) {
         const struct relation *other = BUF_ITEMS(survey->objects, object_pointer)[i];
-        if (partition_parent_oid(other) == table->oid) choose_with_partitions(r, survey, other, level + 1);
+        if (other->kind == OBJECT_SEQUENCE && other->sequence.owner_oid == table->oid)
+            report_grants(r, &survey->users, other);
+        if (level < PARTITION_LEVELS_MAX && partition_parent_oid(other) == table->oid)
+            choose_with_partitions(r, survey, other, level + 1);
     }
 }
 
@@ -94,12 +119,15 @@ enum status alone_choose_sql_table(struct restore *r, const char *database_table
     if (st == ST_OK && table == NULL)
         st = error_set(&r->run->err, ST_NOT_FOUND, "the backup has no table '%.80s.%.80s' in the database '%.80s'",
                        options->schema, options->table, options->name);
+    if (st == ST_OK && !policy_decode(r->manifest->inventory.policy, &survey.users))
+        st = error_set(&r->run->err, ST_CORRUPT, "the users can't be decoded");
     if (st == ST_OK) choose_with_partitions(r, &survey, table, 0);
     sort_ids(&r->ids);
     for (size_t i = 0; i < BUF_COUNT(survey.objects, object_pointer); i++)
         object_unref(BUF_ITEMS(survey.objects, object_pointer)[i]);
     buf_deinit(&survey.objects);
     buf_deinit(&survey.long_value);
+    policy_deinit(&survey.users);
     return st;
 }
 

@@ -310,8 +310,10 @@ static enum status restore(struct backup_run *run, const char *wanted)
     what.name = names[what.scope];
     what.new_name = options.as != NULL ? options.as : what.name;
     if (sql_table.database != NULL)
-        what = (struct restore_options){RESTORE_SQL_TABLE, options.database, sql_table.scratch,
-                                        .schema = sql_table.schema, .table = sql_table.name};
+        what = (struct restore_options){RESTORE_SQL_TABLE,       options.database,
+                                        sql_table.scratch,       .schema = sql_table.schema,
+                                        .table = sql_table.name, .take_grant = table_restore_take_grant,
+                                        .ctx = &sql_table};
 
     char name[BACKUP_NAME_BYTES], keys[32], bytes[32], took[32];
     uint64_t began_ns = now_ns(run);
@@ -476,6 +478,7 @@ static void restore_sql_table(struct command *c)
         run_in_loop(c);
         if (c->status == ST_OK) c->status = table_restore_copy(&sql_table, &err);
         table_restore_end(&sql_table);
+        buf_deinit(&sql_table.grants);
     }
     if (c->status == ST_OK) printf("restored the table %s.%s\n", sql_table.schema, sql_table.new_name);
     else if (err.status != ST_OK) print_note(err.text);

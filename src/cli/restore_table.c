@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "cli/cli.h"
 #include "cli/sql_client.h"
+#include "query/catalog/privileges.h"
 #include "query/value/value.h"
 
 enum { COPY_BYTES = 256 << 10 };
@@ -112,6 +113,23 @@ static const char FOREIGN_KEYS[] =
     "SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s', path, conname, pg_get_constraintdef(c.oid)), conname "
     "  FROM pg_constraint c JOIN t ON t.oid = conrelid WHERE contype = 'f' AND (conparentid = 0 OR level = 0) AND NOT is_copy";
 
+/* These read `given`, what the backup says of roles. The owner comes first, as it decides where grants are kept. */
+static const char *const RIGHTS[] = {
+    "SELECT DISTINCT format('ALTER TABLE %s OWNER TO %I', path, role) FROM t JOIN given USING (oid) "
+    "  WHERE privilege = 'OWNER' AND role IN (SELECT rolname FROM pg_roles)",
+
+    "SELECT DISTINCT format('GRANT %s%s ON %s %s TO %s%s', CASE WHEN relkind = 'S' AND privilege = 'INSERT' THEN 'USAGE' ELSE privilege END, "
+    "  ' (' || quote_ident(attname) || ')', CASE relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, path, "
+    "  CASE role WHEN '' THEN 'PUBLIC' ELSE quote_ident(role) END, CASE WHEN grantable THEN ' WITH GRANT OPTION' END) "
+    "  FROM given JOIN named USING (oid) JOIN pg_class USING (oid) "
+    "  LEFT JOIN pg_attribute a ON (attrelid, a.attnum) = (oid, given.attnum) AND NOT attisdropped "
+    "  WHERE privilege <> 'OWNER' AND (given.attnum = 0 OR attname IS NOT NULL) AND (relkind <> 'S' OR privilege IN ('SELECT', 'INSERT', 'UPDATE')) "
+    "  AND (role = '' OR role IN (SELECT rolname FROM pg_roles))",
+};
+
+static const char MISSING_ROLES[] =
+    "SELECT DISTINCT role FROM given WHERE role <> '' AND role NOT IN (SELECT rolname FROM pg_roles) ORDER BY 1";
+
 /* Both sessions write and read values in one way, whatever their databases and roles have as defaults. */
 static const char SETTINGS[] =
     "SET search_path = pg_catalog; SET TimeZone = 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'postgres'; "
@@ -170,7 +188,9 @@ static void put_prefix(const struct table_restore *t, struct buf *out)
     sql_quote_literal(bytes_str(t->name), out);
     buf_printf(out, "::text, ");
     sql_quote_literal(bytes_str(t->new_name), out);
-    buf_printf(out, "::text)%s", PARTS);
+    buf_printf(out, "::text), given(oid, attnum, role, privilege, grantable) AS (VALUES (0::oid, 0, '', '', false)");
+    buf_put_bytes(out, buf_view(&t->grants));
+    buf_printf(out, ")%s", PARTS);
     buf_deinit(&path);
 }
 
@@ -222,6 +242,35 @@ static enum status add_foreign_keys(struct copier *c)
     return st;
 }
 
+/* ---- owners and grants ---- */
+
+void table_restore_take_grant(void *t, const struct restored_grant *grant)
+{
+    static const struct {
+        unsigned privilege;
+        const char *word;
+    } words[] = {
+        {MAY_OWN, "OWNER"},     {MAY_READ, "SELECT"},       {MAY_INSERT, "INSERT"},        {MAY_UPDATE, "UPDATE"},
+        {MAY_DELETE, "DELETE"}, {MAY_TRUNCATE, "TRUNCATE"}, {MAY_REFERENCE, "REFERENCES"}, {MAY_TRIGGER, "TRIGGER"}};
+    struct buf *out = &((struct table_restore *)t)->grants;
+    unsigned privileges = grant->privileges & MAY_OWN ? MAY_OWN : grant->privileges; /* an owner gets the rest */
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++) {
+        if ((privileges & words[i].privilege) == 0) continue;
+        buf_printf(out, ", (%" PRIu32 "::oid, %d, ", grant->oid, grant->column);
+        sql_quote_literal(bytes_str(grant->role), out);
+        buf_printf(out, ", '%s', %s)", words[i].word,
+                   privileges & grant_options_for(words[i].privilege) ? "true" : "false");
+    }
+}
+
+static enum status give_rights(struct copier *c)
+{
+    enum status st = ask_catalogs(c, MISSING_ROLES);
+    for (const char *role; st == ST_OK && (role = next_value(c)) != NULL;)
+        cli_error("the role '%s' does not exist, so its rights are left out", role);
+    return st == ST_OK ? run_statements(c, RIGHTS, ARRAY_COUNT(RIGHTS)) : st;
+}
+
 /* ---- rows ---- */
 
 static void send_rows(struct copier *c)
@@ -264,6 +313,7 @@ enum status table_restore_copy(const struct table_restore *t, struct error *err)
     if (st == ST_OK) st = copy_rows(&c);
     if (st == ST_OK) st = run_statements(&c, AFTER_ROWS, ARRAY_COUNT(AFTER_ROWS));
     if (st == ST_OK) st = add_foreign_keys(&c);
+    if (st == ST_OK) st = give_rights(&c);
     if (st == ST_OK) st = sql_client_query(c.target, "COMMIT", NULL, err);
     else error_prefix(err, st, "nothing was restored: ");
     sql_client_close(c.source);

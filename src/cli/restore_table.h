@@ -7,7 +7,7 @@
 #ifndef CAIRN_CLI_RESTORE_TABLE_H
 #define CAIRN_CLI_RESTORE_TABLE_H
 
-#include "base/status.h"
+#include "backup/backup.h"
 
 enum { SQL_NAME_BYTES = 64 };
 
@@ -15,10 +15,12 @@ struct table_restore {
     const char *address, *database;
     char schema[SQL_NAME_BYTES], name[SQL_NAME_BYTES], new_name[SQL_NAME_BYTES];
     char scratch[SQL_NAME_BYTES]; /* the name of that database */
+    struct buf grants;            /* rows of a VALUES list; the caller frees it */
 };
 
 /* Set the address and the database first. `table` may begin with a schema; `new_name` may be NULL. ST_EXISTS: the name is taken. */
 enum status table_restore_begin(struct table_restore *t, const char *table, const char *new_name, struct error *err);
+void table_restore_take_grant(void *t, const struct restored_grant *grant);
 enum status table_restore_copy(const struct table_restore *t, struct error *err);
 void table_restore_end(const struct table_restore *t); /* drops the scratch database */
 

@@ -36,6 +36,13 @@ INSERT INTO "Odd shop"."a.b" (n, v) SELECT i, repeat('x', (i = 3)::int * 300000)
 CREATE TABLE spread (k int PRIMARY KEY, v float8) WITH (partitioning = 'hash', partitions = 2);
 CREATE INDEX ON spread (v) WITH (local);
 INSERT INTO spread SELECT i, 1.0 / i FROM generate_series(1, 100) i;
+ALTER TABLE orders OWNER TO keeper;
+ALTER TABLE "Odd shop".rest OWNER TO clerk;
+GRANT SELECT, TRUNCATE ON orders TO clerk WITH GRANT OPTION;
+GRANT UPDATE (code) ON orders TO clerk;
+GRANT USAGE ON SEQUENCE orders_id_seq TO clerk;
+GRANT SELECT ON "Odd shop"."a.b" TO PUBLIC;
+GRANT INSERT, DELETE ON spread TO clerk;
 """
 TABLES = {"orders": "orders", "Odd shop.a.b": '"Odd shop"."a.b"', "public.spread": "spread"}
 OURS = "(SELECT oid FROM pg_class WHERE oid >= 16384 AND relname NOT LIKE 'customers%')"
@@ -48,6 +55,8 @@ DEFINITIONS = [
     "SELECT table_name, column_name, udt_name, is_nullable, column_default, collation_name, identity_generation, "
     "generation_expression FROM information_schema.columns WHERE table_schema IN ('public', 'Odd shop')",
     "SELECT sequencename, start_value, data_type FROM pg_sequences", "SELECT name, options FROM cairn.placements",
+    f"SELECT relname, relowner::regrole::text, relacl::text FROM pg_class WHERE oid IN {OURS}",
+    f"SELECT attname, attacl::text FROM pg_attribute WHERE attacl IS NOT NULL AND attrelid IN {OURS}",
     "SELECT * FROM cairn.index_placements", "SELECT description FROM pg_description WHERE objsubid <> 0"]
 
 
@@ -73,8 +82,10 @@ def check_tables(old, new, restore):
     sql(new, "CREATE DATABASE shop")
     refused('type "mood" does not exist', new, *one, "orders")
     shop(new, *NEEDS, "CREATE TABLE customers (id int PRIMARY KEY)", "INSERT INTO customers VALUES (1)")
-    assert "orders_customer_fkey is left out" in cairn(new, *one, "orders")
-    shop(new, "DROP TABLE orders", "INSERT INTO customers VALUES (2)")
+    shop(new, "CREATE ROLE keeper")  # its id differs from that in the backup
+    warnings = cairn(new, *one, "orders")
+    assert "orders_customer_fkey is left out" in warnings and "role 'clerk' does not exist" in warnings, warnings
+    shop(new, "DROP TABLE orders", "CREATE ROLE clerk", "INSERT INTO customers VALUES (2)")
     for name, table in TABLES.items():
         cairn(new, *one, name)
         assert rows(new, table) == rows(old, table)
@@ -117,7 +128,7 @@ def check_collections(old, new, restore):
 
 with Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as target:
     node, place = source.nodes[0], source.directory / "backups"
-    sql(node, "CREATE DATABASE shop")
+    sql(node, "CREATE DATABASE shop", "CREATE ROLE clerk", "CREATE ROLE keeper")
     shop(node, *NEEDS, *SCHEMA.split(";\n")[:-1])
     collection(node, "carts").database.create_collection("carts", validator={"tags": {"$exists": True}})
     collection(node, "carts").create_index("tags", unique=True)
