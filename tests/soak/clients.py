@@ -7,17 +7,20 @@ that, and for nothing else.
 import io
 import random
 import threading
-from typing import Any, Callable
+import time
+from contextlib import closing
+from typing import Any, Callable, Iterator
 
 from cluster import Node
-from protocols import S3, Cql, Dynamo, Http, Mongo, Pair, Redis, Shelf, Sql, WebHdfs, is_conflict
+from protocols import S3, TIMEOUT_SECONDS, Cql, Dynamo, Http, Mongo, Pair, Redis, Shelf, Sql, WebHdfs, is_conflict
 
 ACCOUNT_BYTES = 1024
 BRANCHES = 1000
 SHELF_ITEMS = 40
 BULK_ROWS = 20_000
+SCHEMA_LOCK = threading.Lock()  # held while tables and indexes come and go
 
-Check = Callable[[Any], None]  # takes a connection
+Check = Callable[[Any], object]  # takes a connection
 
 
 class Broken(Exception):
@@ -33,18 +36,38 @@ def same(found: object, expected: object, what: str) -> None:
     require(found == expected, f"{what}: found {found}, expected {expected}")
 
 
+def patiently(what: str) -> Iterator[None]:
+    """For a loop that polls. Its end is an ordinary error, which a fault excuses."""
+    deadline = time.monotonic() + 2 * TIMEOUT_SECONDS
+    while time.monotonic() < deadline:
+        yield
+        time.sleep(0.1)
+    raise TimeoutError(f"waited in vain until {what}")
+
+
 class Client:
     timed = True  # its steps are short and alike, so their latency tells something
 
     def __init__(self, name: str, connect: Callable[[Node], Any], pause_seconds: float) -> None:
         self.name, self.connect, self.pause_seconds = name, connect, pause_seconds
 
+    def prepare(self, node: Node) -> None:
+        """Called once, before any client's first step."""
+        with closing(self.connect(node)) as connection:
+            self.create(connection)
+
+    def create(self, connection: Any) -> None:
+        pass
+
     def step(self, connection: Any) -> None:
         raise NotImplementedError
 
-    def backup_check(self) -> Check:
+    def backup_check(self) -> Check | None:
         """Called before a backup begins. Returns the check of the cluster that is restored from it."""
-        return lambda connection: None
+        return None
+
+    def check_at_end(self) -> None:
+        pass
 
 
 class Tally:
@@ -53,7 +76,7 @@ class Tally:
     def __init__(self) -> None:
         self.least = self.tried = 0
 
-    def add(self, increment: Callable[[], None]) -> None:
+    def add(self, increment: Callable[[], object]) -> None:
         self.tried += 1
         try:
             increment()
@@ -198,14 +221,13 @@ class SchemaChanges(Client):
                "DROP INDEX IF EXISTS by_balance",
                "DROP INDEX IF EXISTS by_balance; CREATE INDEX by_balance ON accounts (balance)")
 
-    def __init__(self, schema: threading.Lock) -> None:
+    def __init__(self) -> None:
         super().__init__("schema changes", Sql, 10)
-        self.schema = schema
         self.done = 0
         self.unfinished = False  # a failed build may have left an index that is not valid
 
     def step(self, sql: Sql) -> None:
-        with self.schema:
+        with SCHEMA_LOCK:
             self.unfinished = True
             for statement in self.CHANGES[self.done % len(self.CHANGES)].split("; "):
                 sql(statement)
@@ -217,9 +239,8 @@ class BulkLoads(Client):
     """A load is there whole or not at all, also after a failure."""
     timed = False
 
-    def __init__(self, schema: threading.Lock) -> None:
+    def __init__(self) -> None:
         super().__init__("bulk loads", Sql, 15)
-        self.schema = schema
 
     def check_whole(self, sql: Sql) -> None:
         if sql("SELECT to_regclass('loaded')") != [(None,)]:
@@ -229,7 +250,8 @@ class BulkLoads(Client):
     def step(self, sql: Sql) -> None:
         self.check_whole(sql)
         numbers = random.sample(range(BULK_ROWS), BULK_ROWS)
-        with self.schema:
+        sql("SET cairn.bulk_threshold = '64kB'")
+        with SCHEMA_LOCK:
             sql("DROP TABLE IF EXISTS loaded, copied")
             sql("CREATE TABLE loaded (id int PRIMARY KEY, note text)")
             sql.cursor.copy_expert("COPY loaded FROM STDIN", io.StringIO("".join(f"{n}\tnote {n}\n" for n in numbers)))

@@ -6,11 +6,17 @@ request by itself, so that every error is seen.
 # SPDX-License-Identifier: Apache-2.0
 import logging
 import os
+import select
+import struct
+import sys
+import time
+from pathlib import Path
 from typing import Any, Protocol
 
 import boto3
 import botocore.config
 import psycopg2
+import psycopg2.extras
 import pymongo
 import redis  # type: ignore[import]
 import requests  # type: ignore[import]
@@ -20,6 +26,10 @@ from cassandra.cluster import Cluster as CassandraDriver
 from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy
 from cassandra.query import tuple_factory
 from cluster import Node
+from kafka.protocol.fetch import FetchRequest
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "kafka"))
+import kafka_client  # type: ignore[import]  # noqa: E402
 
 TIMEOUT_SECONDS = 60
 
@@ -96,6 +106,92 @@ class Sql:
 
     def numbers(self) -> list[int]:
         return [number for number, in self("SELECT number FROM shelf")]
+
+
+class Slot:
+    """Reads the updates that a publication sends through the slot of the same name, from a position on."""
+
+    def __init__(self, node: Node, name: str, position: int) -> None:
+        self.connection = psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname="cairn",
+                                           connection_factory=psycopg2.extras.LogicalReplicationConnection)
+        self.cursor = self.connection.cursor()
+        self.tables: dict[bytes, str] = {}
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while True:
+            try:
+                self.cursor.start_replication(name, start_lsn=position,
+                                              options={"proto_version": "1", "publication_names": name})
+                return
+            except psycopg2.Error as error:
+                if error.pgcode != "55006" or time.monotonic() > deadline:  # the last reader has not let go yet
+                    self.close()
+                    raise
+                time.sleep(0.2)
+
+    def close(self) -> None:
+        self.connection.close()
+
+    def next_message(self) -> bytes:
+        deadline = time.monotonic() + 2 * TIMEOUT_SECONDS
+        while (message := self.cursor.read_message()) is None:
+            if time.monotonic() > deadline:
+                raise TimeoutError("the slot sends nothing")
+            select.select([self.cursor], [], [], 1)
+        return bytes(message.payload)
+
+    def next_transaction(self) -> tuple[int, list[list[str]]]:
+        """The position after it, and for each row its table's name and its values."""
+        rows = []
+        while (message := self.next_message())[:1] != b"C":
+            kind, oid = message[:1], message[1:5]
+            if kind == b"R":
+                self.tables[oid] = message[5:].split(b"\0")[1].decode()
+            elif kind != b"B":
+                rows.append([self.tables[oid], *self.values(message[8:])] if kind == b"U" else [repr(message)])
+        position, = struct.unpack_from("!Q", message, 10)
+        self.cursor.send_feedback(flush_lsn=position)
+        return position, rows
+
+    def values(self, texts: bytes) -> list[str]:
+        end = 5 + int.from_bytes(texts[1:5], "big")
+        return [texts[5:end].decode(), *self.values(texts[end:])] if texts else []
+
+
+class Kafka:
+    TOPIC = "events"
+    INIT_PRODUCER_ID = 22
+
+    def __init__(self, node: Node) -> None:
+        self.client = kafka_client.Connection(node.port)
+
+    def close(self) -> None:
+        self.client.input.close()
+        self.client.socket.close()
+
+    def create(self) -> None:
+        self.client.create(self.TOPIC, settings={"retention.ms": "600000"})
+
+    def new_producer(self) -> tuple[int, int]:
+        """Its id and epoch."""
+        self.client.send_body(self.INIT_PRODUCER_ID, 0, struct.pack(">hi", -1, 0))
+        _, error, producer, epoch = struct.unpack(">ihqh", self.client.receive_body() or b"")
+        assert error == 0, error
+        return producer, epoch
+
+    def append(self, producer: tuple[int, int], sequence: int, value: bytes) -> int:
+        records = kafka_client.batch([(None, value)], producer=(*producer, sequence))
+        error, offset = self.client.produce(self.TOPIC, records)
+        assert error == 0, error
+        return int(offset)
+
+    def end(self) -> int:
+        return int(self.client.offset(self.TOPIC, -1))
+
+    def read(self, offsets: range) -> list[tuple[int, bytes]]:
+        request = FetchRequest[4](-1, 0, 0, 1 << 20, 0, [(self.TOPIC, [(0, offsets.start, 1 << 20)])])
+        error, *_, batches = self.client.partition_of(request)
+        assert error == 0, error
+        return [(record.offset, record.value) for record in kafka_client.records_in(batches)]
 
 
 class Redis:

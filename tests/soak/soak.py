@@ -1,12 +1,17 @@
 #!/usr/bin/python3
 """Runs four nodes for a long time under clients of every protocol, with faults, backups, DDL and bulk loads.
 
+Three of the nodes are encrypted. Beside the clients run triggers, reports, continuous views, readers of changes,
+undo and an archiver.
+
 It fails on a broken invariant, an error outside a fault, a client that gets nowhere, a node that ends by itself, a
 failed `cairn check`, or memory, disk or latency that keep growing. Growth is judged only in runs of ten minutes or
 more. Every kind of fault happens at least once, even if that takes longer than MINUTES.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
+import math
+import os
 import random
 import shutil
 import signal
@@ -17,22 +22,26 @@ import threading
 import time
 import traceback
 from collections import Counter, defaultdict
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, Sequence
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
-from clients import (ACCOUNT_BYTES, Audit, Broken, BulkLoads, Client, SchemaChanges, create_data,  # noqa: E402
-                     require, short_clients)
+from archiver import TIME_FORMAT, Archiver  # noqa: E402
+from clients import (ACCOUNT_BYTES, SCHEMA_LOCK, Audit, Broken, BulkLoads, Check, Client,  # noqa: E402
+                     SchemaChanges, create_data, require, short_clients)
 from cluster import Cluster, Node  # noqa: E402
 from growth import floors, keeps_growing  # noqa: E402
 from protocols import is_conflict  # noqa: E402
+from stock import MARKER, ContinuousView, Moves, Replication, Reports, Undo  # noqa: E402
+from streams import ChangeStream, Topic, TopicView  # noqa: E402
 
 MEMORY_MIB = 32
 # Small sizes and short times, so that half an hour holds many flushes, splits and collections.
 SETTINGS = ("--shards", "2", "--stores", "1", "--partitions", "4", "--memory", f"{MEMORY_MIB}MiB",
             "--engine-write-buffer", "8MiB", "--log-max", "64MiB", "--log-segment", "8MiB", "--split-bytes", "32MiB",
-            "--free-deleted-after", "20s", "--scrub-interval", "3m", "--move-spread", "10s", "--request-timeout", "20s")
+            "--free-deleted-after", "20s", "--scrub-interval", "3m", "--move-spread", "10s", "--request-timeout", "20s",
+            "--undo-retention", "2m")
 RESIDENT_MIB_MAX = 1024
 GRACE_SECONDS = 5  # after a fault, for clients to notice that their node had gone
 STUCK_SECONDS = 300
@@ -42,14 +51,18 @@ JUDGED_MINUTES = 10
 GROWTH_FACTORS = {"memory": 1.5, "disk": 2, "latency": 2}
 
 
-class Soak:
-    def __init__(self, cluster: Cluster, accounts: int) -> None:
+class Run:
+    """Clients work and are watched, while `operate` disturbs the cluster."""
+
+    def __init__(self, cluster: Cluster, accounts: int, more_clients: Sequence[Client] = ()) -> None:
         self.cluster = cluster
         self.members = list(cluster.nodes)  # also one that is killed or paused just now
         self.survivor = cluster.nodes[1]  # is never restarted, so that a leak shows
-        self.schema = threading.Lock()  # held while tables and indexes come and go
-        self.schema_changes = SchemaChanges(self.schema)
-        self.clients = [*short_clients(accounts), Audit(accounts), self.schema_changes, BulkLoads(self.schema)]
+        self.schema_changes = SchemaChanges()
+        self.clients = [*short_clients(accounts), Audit(accounts), self.schema_changes, BulkLoads(), *more_clients]
+        create_data(cluster.nodes[0], accounts)
+        for client in more_clients:
+            client.prepare(cluster.nodes[0])
         self.began = time.monotonic()
         self.ending = threading.Event()
         self.failures: list[str] = []
@@ -182,12 +195,72 @@ class Soak:
     def settled_schema(self) -> Iterator[None]:
         while True:
             self.wait_until(lambda: not self.schema_changes.unfinished)
-            with self.schema:
+            with SCHEMA_LOCK:
                 if not self.schema_changes.unfinished or self.ending.is_set():
                     self.schema_freed_at = float("inf")
                     yield
                     self.schema_freed_at = time.monotonic()
                     return
+
+    def check(self) -> None:
+        with self.settled_schema():
+            self.command(random.choice(self.members), "check")
+
+    def operate(self, minutes: float) -> None:
+        raise NotImplementedError
+
+    def finish(self) -> None:
+        ended = time.monotonic()
+        self.wait_until(lambda: min(self.succeeded_at.values()) > ended)
+        if not self.failures:
+            self.check()
+            for client in self.clients:
+                client.check_at_end()
+
+    def run(self, minutes: float) -> None:
+        def start(target: Callable[..., None], *arguments: Any) -> threading.Thread:
+            def guarded() -> None:
+                try:
+                    target(*arguments)
+                except Exception:
+                    self.fail(traceback.format_exc())
+
+            thread = threading.Thread(target=guarded, daemon=True)
+            thread.start()
+            return thread
+
+        threads = [start(self.watch), *(start(self.run_client, client) for client in self.clients)]
+        try:
+            self.operate(minutes)
+            self.finish()
+        except Broken as broken:
+            self.fail(f"broken invariant: {broken}")
+        except Exception:
+            self.fail(traceback.format_exc())
+        finally:
+            self.ending.set()
+        deadline = time.monotonic() + 30
+        for thread in threads:
+            thread.join(max(deadline - time.monotonic(), 0))
+        print(*(f"{name}: {count:,}" for name, count in sorted(self.counts.items())), sep="; ")
+        if minutes >= JUDGED_MINUTES and not self.failures:
+            self.judge_growth()
+
+
+def holds_marker(node: Node) -> bool:
+    for path in node.directory.rglob("*"):
+        with suppress(FileNotFoundError):
+            if path.is_file() and MARKER.encode() in path.read_bytes():
+                return True
+    return False
+
+
+class Soak(Run):
+    def __init__(self, cluster: Cluster, accounts: int, key_file: Path) -> None:
+        moves, topic = Moves(), Topic()
+        self.archiver = Archiver(cluster.binary, cluster.directory / "backups", key_file)
+        super().__init__(cluster, accounts, [moves, Reports(), ContinuousView(), Replication(moves), Undo(), topic,
+                                             TopicView(topic), ChangeStream(), self.archiver])
 
     def kill(self) -> None:
         node = random.choice([node for node in self.members if node is not self.survivor])
@@ -219,30 +292,56 @@ class Soak:
             # It is refused while the partitions that the lost node led are electing.
             self.command(self.survivor, "node", "decommission", lost_id, again_after="has no leader now")
 
-    def backup(self) -> None:
-        place = self.cluster.directory / "backups"
-        with self.settled_schema():
-            checks = [(client, client.backup_check()) for client in self.clients]
-            self.command(random.choice(self.members), "backup", "create", "--to", place, "--keep", 1, "--quiet")
+    def backup_checks(self) -> list[tuple[Client, Check]]:
+        return [(client, check) for client in self.clients if (check := client.backup_check())]
+
+    def restore(self, checks: list[tuple[Client, Check]], *options: str) -> None:
         with Cluster(self.cluster.binary, 1, SETTINGS, aged=False) as restored:
-            self.command(restored.nodes[0], "backup", "restore", "--from", place, "--quiet")
+            node = restored.nodes[0]
+            self.command(node, "backup", "restore", *self.archiver.source, *options, "--quiet")
             for client, check in checks:
-                with closing(client.connect(restored.nodes[0])) as connection:
+                with closing(client.connect(node)) as connection:
                     try:
                         check(connection)
                     except Broken as broken:
                         raise Broken(f"{client.name} in the restored backup: {broken}") from None
-            self.command(restored.nodes[0], "check")
+            self.command(node, "check")
+            require(holds_marker(node), "the search for plain text finds none in a node without a key")
+
+    def backup(self) -> None:
+        with self.settled_schema():
+            checks = self.backup_checks()
+            self.command(random.choice(self.members), "backup", "create", *self.archiver.target, "--keep", 1, "--quiet")
+        self.restore(checks)
+
+    def wait_for_archive(self, second: int) -> None:
+        deadline = time.monotonic() + STUCK_SECONDS
+        while self.archiver.last_second() <= second and not self.ending.wait(1):
+            require(time.monotonic() < deadline, f"the archive is {STUCK_SECONDS} s behind")
+
+    def archive(self) -> None:
+        with self.settled_schema():
+            checks, second = self.backup_checks(), math.ceil(time.time()) + 1
+            self.ending.wait(second + 1 - time.time())
+        self.wait_for_archive(second)
+        if not self.ending.is_set():
+            self.restore(checks, "--at", time.strftime(TIME_FORMAT, time.gmtime(second)))
+
+    def finish(self) -> None:
+        super().finish()
+        require(sum(node.metric("cairn_bulk_rows_total") for node in self.members) > 0, "no load was a bulk load")
 
     def check(self) -> None:
-        with self.settled_schema():
-            self.command(random.choice(self.members), "check")
+        super().check()
+        for node in self.members[1:]:
+            require(not holds_marker(node), f"the encrypted node at {node.address} has plain text on its disk")
 
     def operate(self, minutes: float) -> None:
-        once = [self.kill, self.pause, self.backup, self.replace, self.check]
+        once = [self.kill, self.pause, self.backup, self.replace, self.archive, self.check]
         again = [self.kill, self.pause, self.kill, self.pause, *once]
         rest_seconds = min(20, minutes * 3)
         due = list(once)
+        self.wait_for_archive(0)  # its first backup excludes ours
         while not self.ending.wait(rest_seconds):
             if not due and time.monotonic() > self.began + minutes * 60:
                 break
@@ -251,38 +350,6 @@ class Soak:
             action()
             self.counts[action.__name__] += 1
             self.actions.append(f"{action.__name__} {time.monotonic() - began:.0f} s")
-        ended = time.monotonic()
-        self.wait_until(lambda: min(self.succeeded_at.values()) > ended)
-        if not self.failures:
-            self.check()
-
-    def run(self, minutes: float) -> None:
-        def start(target: Callable[..., None], *arguments: Any) -> threading.Thread:
-            def guarded() -> None:
-                try:
-                    target(*arguments)
-                except Exception:
-                    self.fail(traceback.format_exc())
-
-            thread = threading.Thread(target=guarded, daemon=True)
-            thread.start()
-            return thread
-
-        threads = [start(self.watch), *(start(self.run_client, client) for client in self.clients)]
-        try:
-            self.operate(minutes)
-        except Broken as broken:
-            self.fail(f"broken invariant: {broken}")
-        except Exception:
-            self.fail(traceback.format_exc())
-        finally:
-            self.ending.set()
-        deadline = time.monotonic() + 30
-        for thread in threads:
-            thread.join(max(deadline - time.monotonic(), 0))
-        print(*(f"{name}: {count:,}" for name, count in sorted(self.counts.items())), sep="; ")
-        if minutes >= JUDGED_MINUTES and not self.failures:
-            self.judge_growth()
 
 
 def keep_logs(cluster: Cluster, place: Path) -> None:
@@ -301,13 +368,23 @@ def main() -> None:
     options = parser.parse_args()
     accounts = options.data_mib * 2**20 // ACCOUNT_BYTES
 
-    with Cluster(options.cairn, 4, SETTINGS, aged=False) as cluster:
+    with Cluster(options.cairn, 1, SETTINGS, aged=False) as cluster:
         passed = False
         try:
             print(f"Loading {options.data_mib} MiB into four nodes with --memory {MEMORY_MIB}MiB.", flush=True)
-            create_data(cluster.nodes[0], accounts)
-            soak = Soak(cluster, accounts)
-            soak.run(options.minutes)
+            key_file = cluster.directory / "key"
+            key_file.write_text(os.urandom(32).hex())
+            cluster.options += ["--encryption-key-file", str(key_file)]
+            for _ in range(3):
+                node = cluster.new_node()
+                node.start()
+                node.wait_ready()
+            cluster.wait_healthy()
+            soak = Soak(cluster, accounts, key_file)
+            try:
+                soak.run(options.minutes)
+            finally:
+                soak.archiver.stop()
             passed = not soak.failures
         finally:
             if not passed:
