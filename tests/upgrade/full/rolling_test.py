@@ -1,12 +1,7 @@
-"""Three nodes of each release are upgraded one by one under a checked load, and no acknowledged write is lost.
-
-The release is built from this repository's history, unless CAIRN_RELEASED names the binary of the case
-that is run.
-"""
+"""Three nodes of each release are upgraded one by one under a checked load, and no acknowledged write is lost."""
 # SPDX-License-Identifier: Apache-2.0
 # test-build: release faults_load
 # test-cases: yes
-import os
 import signal
 import subprocess
 import sys
@@ -16,26 +11,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
 from fixture import answer_of  # noqa: E402
+from released import RELEASE_COMMITS, released_binary  # noqa: E402
 from steps import must_run, run_step  # noqa: E402
 from workload import all_workloads  # noqa: E402
-
-RELEASE_COMMITS = {1: "c9b2dbe4", 2: "07b2f0bd"}  # by cluster version
-
-
-def released_binary(commit):
-    if "CAIRN_RELEASED" in os.environ:
-        return Path(os.environ["CAIRN_RELEASED"]).resolve()
-    tree = Path("build", f"release-{commit}").resolve()
-    if not (tree / "build" / "cairn").exists():
-        archive = subprocess.run(["git", "archive", commit], stdout=subprocess.PIPE)
-        if archive.returncode != 0:
-            print(f"this clone lacks commit {commit}: run 'git fetch --unshallow', or set CAIRN_RELEASED")
-            sys.exit(77)
-        tree.mkdir(parents=True, exist_ok=True)
-        subprocess.run(["tar", "-x"], cwd=tree, input=archive.stdout, check=True)
-        subprocess.run(["cmake", "--preset", "release", "-DCAIRN_LTO=OFF"], cwd=tree, check=True)
-        subprocess.run(["ninja", "--quiet", "-C", "build", "cairn"], cwd=tree, check=True)
-    return tree / "build" / "cairn"
 
 
 class Load:

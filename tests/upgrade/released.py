@@ -1,0 +1,24 @@
+"""Builds an earlier release from this repository's history, unless CAIRN_RELEASED names its binary."""
+# SPDX-License-Identifier: Apache-2.0
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+RELEASE_COMMITS = {1: "c9b2dbe4", 2: "07b2f0bd"}  # by cluster version
+
+
+def released_binary(commit: str) -> Path:
+    if "CAIRN_RELEASED" in os.environ:
+        return Path(os.environ["CAIRN_RELEASED"]).resolve()
+    tree = Path("build", f"release-{commit}").resolve()
+    if not (tree / "build" / "cairn").exists():
+        archive = subprocess.run(["git", "archive", commit], stdout=subprocess.PIPE)
+        if archive.returncode != 0:
+            print(f"this clone lacks commit {commit}: run 'git fetch --unshallow', or set CAIRN_RELEASED")
+            sys.exit(77)
+        tree.mkdir(parents=True, exist_ok=True)
+        subprocess.run(["tar", "-x"], cwd=tree, input=archive.stdout, check=True)
+        subprocess.run(["cmake", "--preset", "release", "-DCAIRN_LTO=OFF"], cwd=tree, check=True)
+        subprocess.run(["ninja", "--quiet", "-C", "build", "cairn"], cwd=tree, check=True)
+    return tree / "build" / "cairn"
