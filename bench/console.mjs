@@ -23,6 +23,6 @@ async function time(action, text) {
 const first = await time(() => page.goto(`http://${process.argv[2]}/console/#partitions`), '1–50 of');
 const next = await time(() => page.getByRole('button', { name: 'Next' }).click(), '51–100 of');
 await page.waitForResponse('**/status.json');
-await page.waitForResponse('**/metrics');
+await page.waitForResponse('**/history/*');
 console.log(first, next, await page.evaluate(() => window.longestTask));
 await browser.close();

@@ -21,9 +21,12 @@ export const post = async (name, body) => (await request(`/api/console/${name}`,
   method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body),
 })).json();
 
-/** Runs one SQL statement. Gives its first rows as objects of texts, and how many there are in all. */
-export async function query(sql) {
-  const { results: [result], error } = await post('sql', { sql });
+export const OWN_MARK = 'WITH console_page'; // not a comment, which pg_stat_statements would drop
+export const literal = text => `'${text.replaceAll("'", "''")}'`;
+
+/** Runs a SELECT of the console's own, and marks it as such. Gives its first rows as objects of texts, and how many there are in all. */
+export async function query(sql, database) {
+  const { results: [result], error } = await post('sql', { sql: `${OWN_MARK} AS (SELECT) ${sql}`, database });
   if (error) throw new Error(error.message);
   const rows = result.rows.map(row => Object.fromEntries(row.map((value, index) => [result.columns[index].name, value])));
   return { rows, total: result.row_count };

@@ -1,57 +1,94 @@
-// Line charts of the samples that the console has taken, drawn by Chart.js.
+// Line charts of the cluster's samples, drawn by Chart.js.
 // SPDX-License-Identifier: Apache-2.0
 /* global Chart */
 import { cluster } from './cluster.js';
 import { h } from './dom.js';
+import { bytes, count, decimal, duration } from './format.js';
+import { STEP_MS } from './history.js';
 
-const SHORTEST_SPAN_MS = 30000;
+const TICKS = 4;
+const LINES_MAX = 6;
+const TIME_STEPS_MS = [15000, 30000, 60000, 120000, 300000, 600000, 900000];
 const color = name => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
-const clock = time => new Date(time).toLocaleTimeString([], { hourCycle: 'h23' });
+const clock = (time, timeStyle) => new Date(time).toLocaleTimeString([], { hourCycle: 'h23', timeStyle });
+
+const decimalStep = least => [1, 2, 5, 10].map(digit => digit * 10 ** Math.floor(Math.log10(least))).find(step => step >= least);
+
+/** `step` gives a round distance between ticks that is at least its argument, and that `format` can show. */
+export const UNITS = {
+  count: { format: count, step: least => decimalStep(Math.max(least, 1)) },
+  cores: { format: decimal, step: least => decimalStep(Math.max(least, 0.01)) },
+  milliseconds: { format: duration, step: least => decimalStep(Math.max(least, 0.01)) },
+  bytes: { format: bytes, step: least => 2 ** Math.ceil(Math.log2(Math.max(least, 1))) },
+};
 
 function options(format) {
   return {
     animation: false,
     maintainAspectRatio: false,
+    spanGaps: 1.5 * STEP_MS,
     interaction: { mode: 'index', intersect: false },
-    elements: { point: { radius: 0 }, line: { borderWidth: 2, cubicInterpolationMode: 'monotone' } },
+    elements: { point: { radius: 0 }, line: { borderWidth: 1.5 } },
     color: () => color('muted'),
     scales: {
-      x: { type: 'linear', grid: { display: false, drawBorder: false },
-        ticks: { callback: clock, color: () => color('muted'), maxTicksLimit: 5, maxRotation: 0, includeBounds: false } },
-      y: { beginAtZero: true, grid: { color: () => color('line'), drawBorder: false },
-        ticks: { callback: format, color: () => color('muted'), maxTicksLimit: 5 } },
+      x: { type: 'linear', grid: { display: false, drawBorder: false }, ticks: { color: () => color('muted'), maxRotation: 0 } },
+      y: { min: 0, grid: { color: () => color('line'), drawBorder: false }, ticks: { callback: value => format(value), color: () => color('muted') } },
     },
     plugins: {
       legend: { align: 'end', labels: { boxWidth: 10, boxHeight: 2 } },
-      tooltip: { callbacks: { title: ([item]) => clock(item.parsed.x), label: item => `${item.dataset.label}: ${format(item.parsed.y)}` } },
+      tooltip: { callbacks: { title: ([item]) => clock(item.parsed.x, 'medium'), label: item => `${item.dataset.label}: ${format(item.parsed.y)}` } },
     },
   };
 }
 
-/** `series` maps a field of the samples to its label. Call `update` once the element is in the document. */
-export function lineChart(series, format) {
+// A line is { label, color: its index, value: from a sample to a number or null }. The next two give functions that list lines.
+
+/** `labels` maps fields of the samples to their labels. */
+export const clusterLines = labels => () =>
+  Object.entries(labels).map(([field, label], index) => ({ label, color: index, filled: true, value: sample => sample[field] }));
+
+/** One for each node, or if they are many, for the extremes. */
+export const nodeLines = field => () => cluster.nodes.length <= LINES_MAX
+  ? cluster.nodes.map(({ id }) => ({ label: `Node ${id}`, color: id - 1, value: sample => sample.nodes.get(id)?.[field] ?? null }))
+  : [['Highest', Math.max], ['Lowest', Math.min]].map(([label, extreme], index) =>
+    ({ label, color: index, value: sample => extreme(...[...sample.nodes.values()].map(node => node[field])) }));
+
+function setScales({ x, y }, datasets, unit) {
+  x.max = cluster.samples.at(-1)?.time ?? Date.now();
+  x.min = Math.min(cluster.samples[0]?.time ?? x.max, x.max - 2 * TIME_STEPS_MS[0]);
+  const step = TIME_STEPS_MS.find(each => TICKS * each >= x.max - x.min) ?? TIME_STEPS_MS.at(-1);
+  x.afterBuildTicks = axis => { // at round times
+    axis.ticks = [];
+    for (let value = Math.ceil(axis.min / step) * step; value <= axis.max; value += step) axis.ticks.push({ value });
+  };
+  x.ticks.callback = time => clock(time, step < 60000 ? 'medium' : 'short');
+  const highest = Math.max(0, ...datasets.flatMap(dataset => dataset.data.map(point => point.y)));
+  y.ticks.stepSize = unit.step(highest / TICKS);
+  y.max = (Math.floor(highest / y.ticks.stepSize) + 1) * y.ticks.stepSize;
+}
+
+/** Call `update` once the element is in the document. */
+export function lineChart(listLines, unit) {
   const canvas = h('canvas', { role: 'img' });
-  const fields = Object.keys(series);
   let chart;
   for (const old of Object.values(Chart.instances)) if (!old.canvas.isConnected) old.destroy();
   Chart.defaults.font.family = getComputedStyle(document.body).fontFamily;
   Chart.defaults.font.size = 11;
 
   function update() {
-    const datasets = () => fields.map(field => ({ label: series[field], fill: 'origin' }));
-    chart ??= new Chart(canvas, { type: 'line', data: { datasets: datasets() }, options: options(format) });
-    const last = cluster.samples.at(-1), end = last?.time ?? Date.now();
-    chart.data.datasets.forEach((dataset, index) => {
-      dataset.data = cluster.samples.map(sample => ({ x: sample.time, y: sample[fields[index]] }));
-      dataset.borderColor = color(`series-${index}`);
-      dataset.backgroundColor = `${dataset.borderColor}18`;
+    chart ??= new Chart(canvas, { type: 'line', data: { datasets: [] }, options: options(unit.format) });
+    chart.data.datasets = listLines().map((line, index) => {
+      const borderColor = color(`series-${line.color % 6}`);
+      const data = cluster.samples.map(sample => ({ x: sample.time, y: line.value(sample) }));
+      // The same object, so that a line that the user has hidden stays hidden.
+      return Object.assign(chart.data.datasets[index] ?? {},
+        { label: line.label, data, borderColor, backgroundColor: `${borderColor}18`, fill: line.filled ? 'origin' : false });
     });
     chart.options.plugins.legend.labels.color = color('muted');
-    chart.options.scales.x.min = Math.min(cluster.samples[1]?.time ?? end, end - SHORTEST_SPAN_MS);
-    chart.options.scales.x.max = end;
+    setScales(chart.options.scales, chart.data.datasets, unit);
     chart.update();
-    const spoken = fields.map(field => `${series[field]}: ${last?.[field] == null ? 'not measured' : format(last[field])}`);
-    canvas.setAttribute('aria-label', spoken.join(', '));
+    const spoken = ({ label, data }) => `${label}: ${data.at(-1)?.y == null ? 'not measured' : unit.format(data.at(-1).y)}`;
+    canvas.setAttribute('aria-label', chart.data.datasets.map(spoken).join(', '));
   }
 
   return { element: h('div.chart', {}, canvas), update };

@@ -1,9 +1,10 @@
 // A preview of a network cut: what each table would do on either side. Nothing is cut.
 // SPDX-License-Identifier: Apache-2.0
 import { OUTCOMES, outcomes } from './availability.js';
-import { cluster, isDown, isInternal } from './cluster.js';
+import { cluster, isDown } from './cluster.js';
 import { badge, card, empty, fill, h, table } from './dom.js';
 import { count } from './format.js';
+import { isSystem, tableTitle } from './names.js';
 import { nodeName, nodeState, zones } from './nodes.js';
 
 const MEANINGS = {
@@ -28,10 +29,10 @@ function preview() {
   const sides = [running.filter(id => picked.has(id)), running.filter(id => !picked.has(id))];
   if (sides.some(side => side.length === 0)) return empty('Pick some of the nodes that are up, but not all.');
   const regions = new Map(cluster.nodes.map(node => [node.id, node.region]));
-  const tables = [...cluster.tables.values()].sort((a, b) => isInternal(a) - isInternal(b));
+  const tables = [...cluster.tables.values()].sort((a, b) => isSystem(a) - isSystem(b));
   const title = (side, index) => `${index ? 'The rest' : 'Cut off'}: node${side.length > 1 ? 's' : ''} ${side.join(', ')}`;
   return table(['Table', 'Replication', 'Consistency', ...sides.map(title)], tables.map(each => [
-    isInternal(each) ? h('span.muted', {}, each.name) : h('strong', {}, each.name), each.replication, each.consistency,
+    h(isSystem(each) ? 'span.muted' : 'strong', {}, tableTitle(each)), each.replication, each.consistency,
     ...sides.map(side => cell(outcomes(each, new Set(side), cluster.tables.get(0), id => regions.get(id))))]));
 }
 

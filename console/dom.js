@@ -11,7 +11,7 @@ function complete(element, properties, children) {
   return element;
 }
 
-const present = children => children.flat(Infinity).filter(child => child != null && child !== false);
+const present = children => children.flat(Infinity).filter(child => child != null && child !== false && child !== '');
 
 /** `tag` may carry classes, as in 'div.card'. A property that is a function listens for the event of that name. */
 export function h(tag, properties = {}, ...children) {
@@ -35,6 +35,9 @@ export function fill(parent, ...children) {
 
 export const card = (title, remark, ...children) =>
   h('section.card', {}, h('header', {}, h('h2', {}, title), h('span.muted', {}, remark)), children);
+
+export const figure = (label, value, remark, tone) =>
+  h('div.card', {}, h('span.muted', {}, label), h('strong', { class: tone }, value), h('small', {}, remark));
 
 /** A tone is 'good', 'warn', 'bad' or 'plain'. */
 export const badge = (tone, text) => h(`span.badge.${tone}`, {}, text);

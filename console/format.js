@@ -5,13 +5,15 @@ const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 
 export const count = number => whole.format(number);
+export const decimal = number => short.format(number);
 export const counted = (number, noun) => `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
 export const moment = time => new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'medium' });
 
 export function bytes(number) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
   const power = Math.min(Math.floor(Math.log2(Math.max(number, 1)) / 10), units.length - 1);
-  return `${short.format(number / 1024 ** power)} ${units[power]}`;
+  const scaled = number / 1024 ** power;
+  return `${(scaled < 1000 ? short : whole).format(scaled)} ${units[power]}`;
 }
 
 export function duration(milliseconds) {

@@ -1,8 +1,9 @@
 // The busiest keys and partitions, summed over the nodes.
 // SPDX-License-Identifier: Apache-2.0
-import { coverage, fromEachNode, tableName } from './cluster.js';
+import { coverage, fromEachNode } from './cluster.js';
 import { bar, card, h, loader, table } from './dom.js';
 import { count } from './format.js';
+import { describeKey, tableName } from './names.js';
 
 const ROWS = 20;
 const RATES = ['reads_per_s', 'writes_per_s', 'load_per_s'];
@@ -18,6 +19,11 @@ function busiest(entries, identity) {
   return [...sums.values()].filter(sum => sum.load_per_s > 0).sort((a, b) => b.load_per_s - a.load_per_s).slice(0, ROWS);
 }
 
+function keyAndPlace({ table: id, key: text }) {
+  const { object, key } = describeKey(id, text), place = tableName(id);
+  return [key || h('span.muted', {}, '–'), !object ? place : place.startsWith('database') ? `${object} in ${place}` : object];
+}
+
 async function report() {
   const pages = (await fromEachNode('hot.json')).map(([, page]) => page);
   const load = pages.reduce((sum, page) => sum + page.load_per_s, 0);
@@ -29,8 +35,8 @@ async function report() {
   const partitions = busiest(pages.flatMap(page => page.partitions), each => each.partition);
   const remark = `about the last ten seconds · ${coverage(pages.length)}`;
   return [
-    card('Keys', remark, table([['Key', 'mono'], 'Table', 'Partition', ...RATE_COLUMNS],
-      keys.map(key => [key.key, tableName(key.table), key.partition, ...rates(key)]), 'No key stands out.')),
+    card('Keys', remark, table([['Key', 'mono'], 'Of', 'Partition', ...RATE_COLUMNS],
+      keys.map(key => [...keyAndPlace(key), key.partition, ...rates(key)]), 'No key stands out.')),
     card('Partitions', remark, table(['Partition', 'Table', ...RATE_COLUMNS],
       partitions.map(each => [each.partition, tableName(each.table), ...rates(each)]), 'The cluster is idle.')),
   ];

@@ -2,6 +2,7 @@
 // A page is a function that fills an element, and may return a function to be called when the cluster's state changes.
 // SPDX-License-Identifier: Apache-2.0
 import { alertsPage, firingAlerts } from './alerts.js';
+import { backupsPage } from './backups.js';
 import { cluster, isDown, watchCluster } from './cluster.js';
 import { cutPage } from './cut.js';
 import { badge, fill, h, notice, svg } from './dom.js';
@@ -10,11 +11,14 @@ import { counted } from './format.js';
 import { hotPage } from './hot.js';
 import { jobsPage } from './jobs.js';
 import { keysPage } from './keys.js';
+import { onNewNames } from './names.js';
 import { overviewPage } from './overview.js';
 import { partitionsPage } from './partitions.js';
 import { sessionsPage } from './sessions.js';
 import { sqlPage } from './sql.js';
 import { statementsPage } from './statements.js';
+import { tablesPage } from './tables.js';
+import { usersPage } from './users.js';
 
 const PAGES = new Map(Object.entries({
   overview: { title: 'Overview', show: overviewPage, icon: 'M3 12h4l3-8 4 16 3-8h4' },
@@ -25,8 +29,11 @@ const PAGES = new Map(Object.entries({
   sql: { title: 'SQL', show: sqlPage, icon: 'm4 6 6 6-6 6M13 18h7' },
   sessions: { title: 'Sessions', show: sessionsPage, icon: 'M16 8a4 4 0 1 1-8 0 4 4 0 0 1 8 0M4 21a8 6 0 0 1 16 0' },
   statements: { title: 'Statements', show: statementsPage, icon: 'M4 6h16M4 12h11M4 18h6' },
+  tables: { title: 'Tables', show: tablesPage, icon: 'M4 5h16v14H4zM4 10h16M10 10v9' },
   keys: { title: 'Keys', show: keysPage, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
   files: { title: 'Files', show: filesPage, icon: 'M3 5h6l2 3h10v11H3z' },
+  users: { title: 'Users', show: usersPage, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
+  backups: { title: 'Backups', show: backupsPage, icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
   cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },
 }));
 
@@ -107,4 +114,5 @@ addEventListener('hashchange', () => {
 });
 applyTheme();
 navigate();
+onNewNames(update);
 watchCluster(update);

@@ -1,8 +1,9 @@
 // Tables, their partitions, and the replicas that are moving. Only one page of partitions is ever drawn.
 // SPDX-License-Identifier: Apache-2.0
-import { cluster, coverage, fromEachNode, isDown, isInternal, tableName } from './cluster.js';
+import { cluster, coverage, fromEachNode, isDown, isInternal } from './cluster.js';
 import { badge, bar, card, fill, h, loader, setOptions, swatch, table } from './dom.js';
 import { bytes, count, counted, duration } from './format.js';
+import { describeKey, isSystem, tableName, tableTitle } from './names.js';
 
 const PAGE_ROWS = 50;
 const TABLES_SHOWN = 200;
@@ -23,8 +24,16 @@ function replicaChip(partition, replica, down) {
   return h('span', { class: kinds.filter(Boolean).join(' '), title, role: 'img', 'aria-label': title }, replica.node);
 }
 
+/** The node gives a boundary in quotes, unless it hides it. */
+function boundary(partition, text) {
+  if (!text || text === '""') return '';
+  const { object, key } = text.startsWith('"') ? describeKey(partition.table, text.slice(1, -1)) : {};
+  if (!object) return text;
+  return tableName(partition.table).startsWith(object) && key ? key : [object, key].filter(Boolean).join(': ');
+}
+
 const keyRange = partition => partition.slot_first != null
-  ? `slots ${partition.slot_first}–${partition.slot_last}` : `${partition.from || 'first'} … ${partition.to || 'last'}`;
+  ? `slots ${partition.slot_first}–${partition.slot_last}` : `${boundary(partition, partition.from) || 'first'} … ${boundary(partition, partition.to) || 'last'}`;
 
 function leaderBar(partitions) {
   const leads = new Map(cluster.nodes.map(node => [node.id, 0]));
@@ -35,10 +44,10 @@ function leaderBar(partitions) {
 }
 
 function tableList() {
-  const all = [...cluster.tables.values()].sort((a, b) => isInternal(a) - isInternal(b));
+  const all = [...cluster.tables.values()].sort((a, b) => isSystem(a) - isSystem(b));
   return [table(['Table', 'Partitioning', 'Replication', 'Consistency', ['Partitions', 'number'], 'Leaders by node'],
-    all.slice(0, TABLES_SHOWN).map(each => [isInternal(each) ? h('span.muted', {}, each.name) : h('strong', {}, each.name),
-      each.partitioning, each.replication, each.consistency, count(each.partitions ?? each.parts.length), leaderBar(each.parts)])),
+    all.slice(0, TABLES_SHOWN).map(each => [h(isSystem(each) ? 'span.muted' : 'strong', { title: each.name }, tableTitle(each)),
+      !isInternal(each) && each.partitioning, each.replication, each.consistency, count(each.partitions ?? each.parts.length), leaderBar(each.parts)])),
   h('div.row.muted', {}, cluster.nodes.map(node => h('small', {}, swatch(node.id - 1), `Node ${node.id}`))),
   all.length > TABLES_SHOWN && h('p.muted', {}, `And ${count(all.length - TABLES_SHOWN)} more, which the list below can show.`)];
 }
@@ -64,7 +73,7 @@ export function partitionsPage(root) {
   const next = h('button', { click: () => showFrom(first + PAGE_ROWS) }, 'Next');
   const [tables, moves, list, position] = [h('div.stack'), h('div'), h('div'), h('span.muted.grow.number')];
   const loadMoves = loader(moves);
-  root.append(card('Tables', 'names that begin with _ hold SQL databases, documents, files and jobs', tables), moves,
+  root.append(card('Tables', "a database's tables share its partitions, unless they have their own", tables), moves,
     card('Partitions', 'the filled replica leads', h('div.row', {}, h('label', {}, 'Table', tableChoice), h('label', {}, 'Node', nodeChoice),
       h('label', {}, onlyTroubled, 'Only those that are not healthy'), position, previous, next), list));
 
@@ -86,7 +95,7 @@ export function partitionsPage(root) {
   }
 
   return () => {
-    setOptions(tableChoice, [['', 'All'], ...[...cluster.tables.values()].map(each => [each.id, each.name])]);
+    setOptions(tableChoice, [['', 'All'], ...[...cluster.tables.values()].map(each => [each.id, tableTitle(each)])]);
     setOptions(nodeChoice, [['', 'All'], ...cluster.nodes.map(node => [node.id, `Node ${node.id}`])]);
     fill(tables, tableList());
     showPartitions();

@@ -1,6 +1,6 @@
 // The SQL sessions of all nodes, those that block others first.
 // SPDX-License-Identifier: Apache-2.0
-import { query } from './api.js';
+import { OWN_MARK, query } from './api.js';
 import { badge, card, failure, fill, h, loader, notice, table } from './dom.js';
 import { counted, duration } from './format.js';
 
@@ -8,7 +8,7 @@ const ROWS = 200;
 const SESSIONS = `SELECT pid, usename, datname, host(client_addr) AS client, application_name, state, query,
     extract(epoch FROM clock_timestamp() - coalesce(xact_start, query_start)) * 1000 AS ms,
     array_to_string(pg_blocking_pids(pid), ' ') AS blockers
-  FROM pg_stat_activity WHERE pid <> pg_backend_pid() ORDER BY state = 'idle', xact_start, pid`;
+  FROM pg_stat_activity WHERE application_name <> 'console' OR NOT starts_with(query, '${OWN_MARK}') ORDER BY state = 'idle', xact_start, pid`;
 
 /** How many sessions wait for this one, directly or behind others. */
 function heldUp(pid, waitersOf) {

@@ -1,8 +1,10 @@
 // An SQL editor. Each run is a session of its own, as the user who has logged in.
 // SPDX-License-Identifier: Apache-2.0
-import { post } from './api.js';
+import { post, query } from './api.js';
+import { downloadCsv } from './csv.js';
 import { card, failure, fill, h, notice, setOptions, table } from './dom.js';
 import { count, counted, duration } from './format.js';
+import { planCard } from './plan.js';
 
 const LIST_TABLES = `SELECT table_schema, table_name FROM information_schema.tables
   WHERE table_schema NOT IN ('pg_catalog', 'information_schema') ORDER BY 1, 2`;
@@ -10,16 +12,30 @@ const NUMBER_TYPES = new Set([20, 21, 23, 700, 701, 1700]);
 
 const draft = { database: 'cairn', text: 'SELECT version()' }; // kept while the user looks at other pages
 const quoted = name => /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`;
-const rowsOf = async sql => (await post('sql', { database: draft.database, sql })).results[0]?.rows ?? [];
+const rowsOf = async sql => (await query(sql, draft.database)).rows.map(Object.values);
+
+/** The plan, if the result is that of EXPLAIN (FORMAT JSON). */
+function planOf(columns, rows) {
+  try {
+    const [whole] = columns[0].name === 'QUERY PLAN' ? JSON.parse(rows[0][0]) : [];
+    return whole.Plan['Node Type'] && whole;
+  } catch {
+    return null;
+  }
+}
 
 function resultCard({ tag, columns, rows, row_count: total }) {
   if (!columns) return notice('good', tag);
+  const plan = planOf(columns, rows);
+  if (plan) return planCard(plan);
+  const download = h('button.link', { click: () => downloadCsv('result.csv', [columns.map(column => column.name), ...rows]) }, 'Download these as CSV');
   const remark = total > rows.length ? `the first ${count(rows.length)} of ${counted(total, 'row')}` : counted(total, 'row');
-  return card('Result', remark, table(columns.map(column => [column.name, NUMBER_TYPES.has(column.type) ? 'number' : 'mono']),
+  return card('Result', [remark, rows.length > 0 && [' · ', download]], table(columns.map(column => [column.name, NUMBER_TYPES.has(column.type) ? 'number' : 'mono']),
     rows.map(row => row.map(value => value ?? h('i.muted', {}, 'null'))), 'No rows.'));
 }
 
-function outcome({ results, notices, error, left_open: leftOpen }) {
+function outcome({ results, notices, error, left_open: leftOpen }, isTrial) {
+  if (isTrial) [results, leftOpen] = [results.slice(1), false]; // without the node's BEGIN
   return [
     error && notice('bad', `Error ${error.code}.`, [error.message, error.detail, error.hint].filter(Boolean).join(' — ')),
     error && results.length > 0 && notice('warn', 'Rolled back,', 'as far as the statements below were not committed explicitly.'),
@@ -37,9 +53,11 @@ export function sqlPage(root) {
   const tables = h('select', { change: () => {
     if (tables.value) editor.value = draft.text = `SELECT * FROM ${tables.value} LIMIT 100`;
   } });
-  const button = h('button.primary', { click: run }, 'Run');
+  const button = h('button.primary', { click: () => run() }, 'Run');
+  const explain = h('button', { click: () => run('EXPLAIN (FORMAT JSON)') }, 'Plan');
+  const analyze = h('button', { click: () => run('EXPLAIN (ANALYZE, FORMAT JSON)'), title: 'Runs the statement, and rolls it back' }, 'Plan with times');
   const [state, results] = [h('span.muted.grow.number', { role: 'status' }, 'Ctrl+Enter runs the text, or the selection'), h('div.stack')];
-  root.append(h('section.card', {}, editor, h('div.row', {}, button, h('label', {}, 'Database', database), h('label', {}, 'Table', tables), state)), results);
+  root.append(h('section.card', {}, editor, h('div.row', {}, button, explain, analyze, h('label', {}, 'Database', database), h('label', {}, 'Table', tables), state)), results);
 
   async function listTables() {
     const names = (await rowsOf(LIST_TABLES).catch(() => [])).map(parts => parts.map(quoted).join('.'));
@@ -51,13 +69,15 @@ export function sqlPage(root) {
     setOptions(database, [...new Set([draft.database, ...names])].map(name => [name, name]));
   }
 
-  async function run() {
+  /** With a prefix, the text must be one statement, and changes nothing. */
+  async function run(prefix) {
     if (button.ariaDisabled) return; // not `disabled`, which would lose the keyboard's focus
     const sql = editor.value.slice(editor.selectionStart, editor.selectionEnd) || editor.value;
     const began = performance.now();
     button.ariaDisabled = 'true';
     fill(state, 'Running');
-    fill(results, await post('sql', { database: draft.database, sql }).then(outcome, error =>
+    const body = prefix ? { sql: `${prefix} ${sql}`, trial: true } : { sql };
+    fill(results, await post('sql', { database: draft.database, ...body }).then(answer => outcome(answer, body.trial), error =>
       error.status ? failure(error) : notice('bad', 'No answer.', 'The statements may or may not have run.')));
     fill(state, `Took ${duration(performance.now() - began)}`);
     button.ariaDisabled = null;

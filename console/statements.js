@@ -1,14 +1,14 @@
 // The kinds of SQL statement that have taken the most time, on all nodes.
 // SPDX-License-Identifier: Apache-2.0
-import { query } from './api.js';
+import { OWN_MARK, query } from './api.js';
 import { bar, card, h, loader, table } from './dom.js';
 import { count, duration } from './format.js';
 
-// Without the statements by which these pages watch, which would soon lead the list of a quiet cluster.
+// Without the statements of the console's own pages, which would soon lead the list of a quiet cluster.
 const STATEMENTS = `SELECT query, datname, calls, rows, total_exec_time AS total, mean_exec_time AS mean, max_exec_time AS longest,
     total_exec_time / nullif(sum(total_exec_time) OVER (), 0) AS share
   FROM pg_stat_statements LEFT JOIN pg_database d ON d.oid = dbid
-  WHERE query !~ 'FROM pg_stat_(statements|activity)' ORDER BY total_exec_time DESC LIMIT 50`;
+  WHERE NOT starts_with(query, '${OWN_MARK}') ORDER BY total_exec_time DESC LIMIT 50`;
 
 async function report() {
   const { rows } = await query(STATEMENTS);

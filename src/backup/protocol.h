@@ -52,6 +52,8 @@
 #define BACKUP_LAST_SETTING    "backup-last-ms"
 #define BACKUP_MAX_AGE_SETTING "backup-max-age-ms"
 
+#define ARCHIVE_HOLD           "archive" /* keeps the changes that are not archived yet */
+
 /* NULL stands for a text that is absent. */
 static inline void protocol_put_text(const char *text, struct buf *out)
 {

@@ -13,8 +13,6 @@
 #include "data/transfer_changes.h"
 #include "table/place.h"
 
-#define ARCHIVE_HOLD "archive"
-
 static enum status take_hold(struct served *r, struct catalog_hold *hold)
 {
     struct catalog_hold found;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "node/alert/alert.h"
 #include "node/anti_entropy.h"
+#include "node/console/console.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
 #include "session/admin/repartition.h"
@@ -399,6 +400,7 @@ enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t 
         env_timer_start(&n->ready_timer, NS_PER_MS);
         node_found_or_join(n);
         if (options->alerts) alerts_start(&n->shards[0]);
+        if (options->alerts) console_start_history(&n->shards[0]);
         *out = n;
     } else {
         n->shard_count = made;

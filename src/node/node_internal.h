@@ -122,18 +122,19 @@ struct node {
     struct budget *budget; /* of the memory that clients hold, on all shards */
     struct query_budget query_budget;
     struct node_time time;
-    struct quota results;                /* of large results between the stores and the doors */
-    struct quota building;               /* of large results of writes, while their ops run */
-    struct shard_stats *heard;           /* shard 0's: the latest of each shard */
-    unsigned heard_count;                /* … reports since they were last passed on */
-    struct control *control;             /* shard 0's */
-    struct repartitioner *repartitioner; /* likewise */
-    struct salter *salter;               /* likewise */
-    struct anti_entropy *anti_entropy;   /* likewise */
-    bool jobs_failing;                   /* likewise */
-    struct alerts *alerts;               /* likewise; NULL while they are not watched for */
-    struct upgrade upgrade;              /* likewise */
-    struct peers *peers;                 /* likewise */
+    struct quota results;                    /* of large results between the stores and the doors */
+    struct quota building;                   /* of large results of writes, while their ops run */
+    struct shard_stats *heard;               /* shard 0's: the latest of each shard */
+    unsigned heard_count;                    /* … reports since they were last passed on */
+    struct control *control;                 /* shard 0's */
+    struct repartitioner *repartitioner;     /* likewise */
+    struct salter *salter;                   /* likewise */
+    struct anti_entropy *anti_entropy;       /* likewise */
+    bool jobs_failing;                       /* likewise */
+    struct alerts *alerts;                   /* likewise; NULL while they are not watched for */
+    struct console_history *console_history; /* likewise; NULL while none is kept */
+    struct upgrade upgrade;                  /* likewise */
+    struct peers *peers;                     /* likewise */
     uint16_t port;
     uint64_t started_ns;
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /* global document, window, Chart */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { launch } from './browser.mjs';
 
@@ -37,7 +38,7 @@ async function done(name) {
   assert.equal(await page.locator('main img').count(), 0);
   assert.equal(await page.evaluate(() => window.injected), undefined);
   assert.deepEqual(problems, []);
-  if (screenshots) await page.screenshot({ path: `${screenshots}/${name}.png` });
+  if (screenshots) await page.screenshot({ path: `${screenshots}/${name}.png`, fullPage: true });
 }
 
 async function overview() {
@@ -46,7 +47,11 @@ async function overview() {
   assert.deepEqual(await page.locator('.zone h3').allTextContents(), ['rack-a', 'rack-b', 'rack-c']);
   await sees('operations a second · all nodes');
   await page.waitForFunction(points => Object.values(Chart.instances).every(chart =>
-    chart.data.datasets.every(line => line.data.filter(point => point.y > 0).length >= points)), screenshots ? 16 : 2);
+    chart.data.datasets.every(line => line.data.filter(point => point.y > 0).length >= points)), screenshots ? 8 : 2);
+  await page.reload(); // the charts begin before the page does
+  await page.waitForFunction(() => Object.values(Chart.instances).filter(chart =>
+    chart.data.datasets[0]?.data[0]?.x < performance.timeOrigin).length === 5);
+  await page.getByRole('img', { name: /^Node 1: [\d.,]+ MiB, Node 2: .*, Node 3: / }).first().waitFor();
   await done('overview');
   await page.getByRole('button', { name: 'Dark theme' }).click();
   assert.equal(await page.evaluate(() => window.getComputedStyle(document.body).colorScheme), 'dark');
@@ -54,12 +59,18 @@ async function overview() {
   await page.getByRole('button', { name: 'Light theme' }).click();
   await go('Hot keys');
   await sees(MARKUP);
+  await sees('table customer in database shop', row('id = 42'));
+  await sees('collection crm.notes', row("_id = 'first'"));
   await done('hot');
   await ask('stop the load');
 }
 
 async function partitions() {
   await go('Partitions');
+  await page.getByLabel('Table').selectOption({ label: 'table visit in database shop' });
+  await sees('first … hash 32768');
+  assert.doesNotMatch(await page.locator('main').innerText(), /_sql|_documents|_files/);
+  await done('partitions-sql');
   await page.getByLabel('Table').selectOption({ label: 'default' });
   await sees('1–4 of 4 partitions');
   await ask('split');
@@ -101,6 +112,62 @@ async function sqlByKeyboard() {
   await done('sql-error');
 }
 
+async function csvAndPlans() {
+  async function run(button, sql) {
+    await page.getByLabel('SQL statements').fill(sql);
+    await page.getByRole('button', { name: button, exact: true }).click();
+  }
+  await run('Run', `SELECT '=1+1' AS "@name", ' +x' AS b, '-2+3' AS c, -1.5 AS d, 'a,"b"' AS e, NULL AS f, E'\\tx' AS g`);
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download these as CSV' }).click()]);
+  assert.equal(await readFile(await download.path(), 'utf8'),
+    `\ufeff"'@name","b","c","d","e","f","g"\r\n"'=1+1","' +x","'-2+3",-1.5,"a,""b""",,"'\tx"\r\n`);
+  await page.getByLabel('Database').selectOption('shop');
+  await run('Plan with times', `SELECT name, sum(total) FROM sale JOIN customer c ON c.id = customer
+WHERE name <> '${MARKUP}' GROUP BY name ORDER BY 2 DESC LIMIT 5`);
+  await sees(/^5 rows · /, page.locator('.step').first());
+  await sees(MARKUP, page.locator('.plan'));
+  await done('plan');
+  await run('Plan with times', 'DELETE FROM sale');
+  await sees('Delete', page.locator('.plan'));
+  await run('Plan', 'SELECT count(*) FROM sale');
+  await sees('about 1 row');
+  await run('Run', 'SELECT count(*) FROM sale');
+  await row('5000').waitFor();
+}
+
+async function tables() {
+  await go('Tables');
+  await sees('crm', row('notes'));
+  await page.getByLabel('Database').selectOption('shop');
+  await sees(/^[\d.]+ KiB$/, row('sale'));
+  await done('tables');
+  await page.getByLabel('Names that contain').fill("it's");
+  await page.keyboard.press('Enter');
+  await sees('No name matches.');
+  await page.getByLabel('Names that contain').fill('SAL');
+  await page.keyboard.press('Enter');
+  await page.getByRole('link', { name: 'sale', exact: true }).click();
+  await sees('identity', row('id'));
+  await sees('CHECK', row('sale_total_check'));
+  await done('schema');
+  await row('sale_customer_fkey').getByRole('link', { name: 'customer' }).click();
+  await sees('2020-01-01', row(`${MARKUP}`));
+  await done('schema-parent');
+}
+
+async function backups() {
+  await go('Backups');
+  await sees('None', page.locator('.figures'));
+  await ask('back up');
+  await page.reload();
+  await sees(/ ago$/);
+  await sees('24 h');
+  await row(/\d{13}/).waitFor();
+  await done('backups');
+  await go('Users');
+  await sees('The cluster has no users.');
+}
+
 async function keysAndFiles() {
   await go('Keys');
   await page.getByLabel('Keys that begin with').fill('sample:');
@@ -132,6 +199,7 @@ async function sessions() {
   await ask('wait for that session');
   await go('Statements');
   await row('UPDATE stock SET n = $1 WHERE id = $2').waitFor();
+  assert.doesNotMatch(await page.locator('main').innerText(), /pg_stat_activity|describe_key/);
   await done('statements');
 }
 
@@ -181,6 +249,11 @@ async function logins() {
   await go('Files');
   await sees('texts/');
   await done('logged-in');
+  await go('Users');
+  await sees('admin on cluster', row('root'));
+  await sees('analysts', row('ann'));
+  await sees(/sale in database shop/);
+  await done('users');
   await open({ httpCredentials: { username: 'guest', password: 'a password' }, viewport: { width: 420, height: 800 } });
   await sees('The state of the cluster is not shown.');
   await go('SQL');
@@ -191,7 +264,7 @@ async function logins() {
 
 try {
   await open();
-  for (const step of [overview, partitions, sqlByKeyboard, sessions, keysAndFiles, jobs, cut, logins]) await step();
+  for (const step of [overview, partitions, sqlByKeyboard, csvAndPlans, tables, sessions, keysAndFiles, jobs, backups, cut, logins]) await step();
 } catch (error) {
   console.error(problems, await page?.locator('main').innerText());
   throw error;

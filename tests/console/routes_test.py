@@ -69,6 +69,30 @@ def sql_runs():
     assert post("sql", sql="SELECT 1", database="none")["error"]["code"] == "3D000"
 
 
+def a_trial_changes_nothing():
+    assert post("sql", sql="DELETE FROM t", trial=True)["results"][-1]["tag"] == "DELETE 1500"
+    assert post("sql", sql="DELETE FROM t; COMMIT", trial=True)["error"]["code"] == "42601"
+    assert post("sql", sql="SELECT count(*) FROM t")["results"][0]["rows"] == [["1500"]]
+
+
+def backups_are_reported():
+    assert post("backups")["last_ms"] == 0
+    cairn("backup", "expect", "1h")
+    wait_until(lambda: post("backups")["overdue"], "the backup is overdue")
+    cairn("backup", "create", "--to", cluster.directory / "backups")
+    wait_until(lambda: (state := post("backups"))["last_ms"] > 0 and not state["overdue"], "the backup is known")
+
+
+def history_is_kept(user):
+    def samples(after):
+        status, _, body = request("GET", f"/api/console/nodes/2/api/console/history/{after}", user=user)
+        return json.loads(body)["samples"] if status == 200 else []
+
+    time, memory, free_disk, elapsed, *_ = wait_until(lambda: samples(0), "node 2 has taken a sample")[0]
+    assert time % 5000 == 0 and memory > 0 and free_disk > 0 and elapsed > 0
+    assert all(later[0] > time for later in samples(time))
+
+
 def keys_are_listed():
     def all_keys(table, prefix):
         page, keys = {"next": ""}, []
@@ -106,7 +130,7 @@ def other_nodes_report(user=None):
     page = wait_until(lambda: json.loads(request("GET", "/api/console/nodes/2/hot.json", user=user)[2]).get("node"),
                       "node 2 reports")
     assert page == 2
-    for path in ("2/api/users", "9/metrics", "x", ""):
+    for path in ("2/api/users", "9/hot.json", "2/api/console/history/x", "x", ""):
         assert request("GET", f"/api/console/nodes/{path}", user=user)[0] == 404, path
 
 
@@ -123,7 +147,10 @@ def grants_apply():
     assert post("sql", user="root", sql="SELECT current_user")["results"][0]["rows"] == [["root"]]
     post("keys", 403, "guest", table="default")
     post("value", 403, "guest", table="default", key=b"key:1".hex())
-    assert request("GET", "/api/console/nodes/2/metrics", user="guest")[0] == 403
+    post("backups", 403, "guest")
+    for path in ("nodes/2/hot.json", "history/0"):
+        assert request("GET", f"/api/console/{path}", user="guest")[0] == 403
+    history_is_kept("root")
     other_nodes_report("root")
 
 
@@ -131,6 +158,8 @@ with Cluster(sys.argv[1], 2, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     node = cluster.nodes[0]
     every_file_is_served()
     sql_runs()
+    a_trial_changes_nothing()
+    backups_are_reported()
     keys_are_listed()
     other_sites_are_refused()
     other_nodes_report()

@@ -112,6 +112,7 @@ SQL = {
                      "ALTER TABLE t SET SCHEMA public", "BEGIN; CREATE TEMPORARY TABLE scratch ()", "CLUSTER t",
                      "ALTER TABLE t OWNER TO gone", "CREATE DATABASE cairn"], OWN),
     "SELECT * FROM cairn.entries('default')": READ,
+    "SELECT * FROM cairn.describe_key('_sql.1', '')": READ,
     "SELECT * FROM read_text('/bucket/kept')": READ,
     "BEGIN; COPY t TO '/bucket/exported'": WRITE,
     "BEGIN; COPY t TO '/private/exported'": CLUSTER_WRITE,

@@ -26,5 +26,9 @@ static inline const char *console_field(const struct console_request *r, const c
 enum status console_sql(struct console_request *r);
 enum status console_keys(struct console_request *r);
 enum status console_value(struct console_request *r);
+enum status console_backups(struct console_request *r);
+
+/* Appends the samples that were taken after this time, as JSON. */
+enum status console_history(struct shard *s, uint64_t after_ms, struct buf *out, struct error *err);
 
 #endif

@@ -2,17 +2,26 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The answer has `results`, each with `tag` and, if it has rows, `columns`, `rows` and `row_count`; `notices`; and `error` or
- * `left_open`. Rows beyond the limits are counted but not kept, so a statement has the same effect as anywhere else. */
+ * `left_open`. Rows beyond the limits are counted but not kept, so a statement has the same effect as anywhere else.
+ *
+ * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so. */
 #include "node/console/console_internal.h"
 #include "query/session/session.h"
 #include "wire/pg/pg_server.h"
 
 #define STATEMENT_TIMEOUT "60s"
-enum { ROWS_MAX = 1000, NOTICES_MAX = 100, CELL_BYTES_MAX = 16 << 10, ANSWER_BYTES_MAX = 8 << 20 };
+enum {
+    ROWS_MAX = 1000,
+    NOTICES_MAX = 100,
+    CELL_BYTES_MAX = 16 << 10,
+    PLAN_BYTES_MAX = 256 << 10,
+    ANSWER_BYTES_MAX = 8 << 20
+};
 
 struct editor {
     struct sql_session *session;
     struct json *json;
+    size_t cell_bytes_max;
     bool in_rows; /* a result has been begun */
     uint64_t row_count;
     struct buf text;
@@ -38,10 +47,10 @@ static void on_describe(void *ctx, const struct sql_result_shape *shape)
     e->row_count = 0;
 }
 
-static void shorten(struct buf *text)
+static void shorten(struct buf *text, size_t bytes_max)
 {
-    if (text->n <= CELL_BYTES_MAX) return;
-    text->n = CELL_BYTES_MAX;
+    if (text->n <= bytes_max) return;
+    text->n = bytes_max;
     while (text->n > 0 && (text->p[text->n] & 0xc0) == 0x80) text->n--;
     buf_printf(text, "…");
 }
@@ -59,7 +68,7 @@ static bool on_row(void *ctx, const struct sql_result_shape *shape, const struct
     for (size_t i = 0; i < shape->column_count; i++) {
         buf_clear(&e->text);
         ok = ok && (values[i].null || value_to_text(&context, shape->columns[i].type, values[i], &e->text));
-        shorten(&e->text);
+        shorten(&e->text, e->cell_bytes_max);
         if (values[i].null || !ok) json_put_null(e->json, NULL);
         else json_put_bytes(e->json, NULL, buf_view(&e->text));
     }
@@ -126,10 +135,19 @@ static void put_error(struct json *j, const struct sql_error *error)
     json_end_object(j);
 }
 
+/* Preparing refuses a text of several statements, of which one could be COMMIT. */
+static bool run_text(struct sql_session *session, struct bytes text, bool is_trial, struct sql_error *error)
+{
+    return (!is_trial || (sql_session_query(session, BYTES_LIT("BEGIN"), error) &&
+                          sql_session_prepare(session, "", text, NULL, 0, error))) &&
+           sql_session_query(session, text, error);
+}
+
 enum status console_sql(struct console_request *r)
 {
     const char *database = console_field(r, "database"), *user = access_name(r->shard->access, r->principal);
-    struct editor e = {.json = &r->answer};
+    bool is_trial = json_is_true(json_object_get(r->body, "trial"));
+    struct editor e = {.json = &r->answer, .cell_bytes_max = is_trial ? PLAN_BYTES_MAX : CELL_BYTES_MAX};
     struct sql_error error;
     if (r->shard->postgres == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
     e.session = sql_session_new(pg_server_engine(r->shard->postgres), &editor_frontend, &e);
@@ -139,7 +157,7 @@ enum status console_sql(struct console_request *r)
                    sql_session_start(e.session, user != NULL ? user : "cairn",
                                      database[0] != 0 ? database : SQL_DEFAULT_DATABASE, &error);
     json_begin_array(e.json, "results");
-    bool ok = started && sql_session_query(e.session, bytes_str(console_field(r, "sql")), &error);
+    bool ok = started && run_text(e.session, bytes_str(console_field(r, "sql")), is_trial, &error);
     on_complete(&e, NULL);
     json_end_array(e.json);
     if (started && !ok) sql_session_fail(e.session);

@@ -9,6 +9,7 @@
 #include "query/sql/qualified.h"
 #include "query/storage/table.h"
 #include "query/system/bucket_functions.h"
+#include "query/system/key_descriptions.h"
 #include "query/system/past_functions.h"
 #include "query/system/replication_catalogs.h"
 #include "query/system/routine_catalogs.h"
@@ -554,6 +555,8 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = finding_columns),
     SQL_SET("cairn.check_collection", check_collection_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = finding_columns),
+    SQL_SET("cairn.describe_key", describe_key_next, TYPE_RECORD, (TYPE_TEXT, TYPE_BYTEA),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = key_description_columns),
     SQL_SET("cairn.collections", collections_next, TYPE_RECORD, (TYPE_NONE),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_columns),
     {0},

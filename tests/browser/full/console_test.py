@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg2
+import pymongo
 import redis
 from cluster import DEFAULT_OPTIONS, Cluster
 
@@ -33,7 +34,42 @@ def client(table="default", at=None):
     return keys
 
 
+def sql(text, database="cairn"):
+    connection = psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname=database)
+    connection.autocommit = True
+    connection.cursor().execute(text)
+    return connection
+
+
+def fill_shop():
+    sql("CREATE DATABASE shop")
+    sql(f"""CREATE TABLE customer (id int PRIMARY KEY, name text NOT NULL, "{MARKUP}" date DEFAULT '2020-01-01');
+        CREATE TABLE sale (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer int REFERENCES customer,
+            total numeric CHECK (total >= 0));
+        CREATE INDEX ON sale (customer);
+        CREATE VIEW large_sale AS SELECT * FROM sale WHERE total > 90;
+        CREATE TABLE visit (page text, at int, PRIMARY KEY (page, at)) WITH (partitioning = 'hash', partitions = 2);
+        COMMENT ON TABLE customer IS '{MARKUP}'""", "shop")
+    sql("""INSERT INTO customer SELECT g, 'Customer ' || g FROM generate_series(1, 500) g;
+        INSERT INTO sale (customer, total) SELECT 1 + g % 500, g % 100 FROM generate_series(1, 5000) g""", "shop")
+    pymongo.MongoClient(node.host, node.port).crm.notes.insert_one({"_id": "first", "n": 0})
+
+
+def make_shop_load():
+    cursor, notes = sql("SELECT 1", "shop").cursor(), pymongo.MongoClient(node.host, node.port).crm.notes
+    while not load_stops.wait(0.01):
+        cursor.execute("SELECT name FROM customer WHERE id = 42")
+        notes.find_one("first")
+
+
+def back_up():
+    cairn("backup", "create", "--to", cluster.directory / "backups")
+    cairn("backup", "expect", "24h")
+    cairn("checkpoint")
+
+
 def fill():
+    fill_shop()
     for name, options in TABLES.items():
         cairn("table", "create", name, *options)
     keys = client()
@@ -106,9 +142,13 @@ def create_users():
     cairn("user", "create", "root", "--role", "admin", "--password-stdin", stdin="a password")
     cairn("user", "create", "guest", "--password-stdin", stdin="a password", CAIRN_USER="root",
           CAIRN_PASSWORD="a password")
+    root = psycopg2.connect(host=node.host, port=node.port, user="root", password="a password", dbname="shop")
+    root.cursor().execute(
+        "CREATE ROLE analysts; GRANT SELECT ON sale TO analysts; CREATE USER ann IN ROLE analysts; COMMIT")
 
 
 ACTIONS = {"stop the load": load_stops.set, "split": split, "try the tables": try_tables, "create users": create_users,
+           "back up": back_up,
            "block a session": block_a_session, "wait for that session": lambda: blocked.pop().result(),
            "pause the other nodes": lambda: send(signal.SIGSTOP, cluster.nodes[1:]),
            "pause this node": lambda: send(signal.SIGSTOP, [node]),
@@ -125,6 +165,7 @@ with Cluster(sys.argv[1], 0, [*DEFAULT_OPTIONS, "--job-programs"]) as cluster:
     fill()
     for each in cluster.nodes:
         threading.Thread(target=make_load, args=[each], daemon=True).start()
+    threading.Thread(target=make_shop_load, daemon=True).start()
     with subprocess.Popen(["node", Path(__file__).parent.parent / "console.mjs", node.address, *sys.argv[2:]],
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as browser:
         for action in browser.stdout:

@@ -1,0 +1,42 @@
+// How well the cluster's data is backed up, and this node's checkpoints. It only reads.
+// SPDX-License-Identifier: Apache-2.0
+import { get, post } from './api.js';
+import { card, figure, h, loader, notice, table } from './dom.js';
+import { duration, moment } from './format.js';
+
+const command = text => h('code', {}, text);
+
+function archiveFigure(archive, ago) {
+  if (!archive) return figure('Archive', 'Off', ['see ', command('cairn backup archive')]);
+  if (archive.lost) return figure('Archive', 'Broken', 'the archiver fell too far behind: start it again', 'bad');
+  return figure('Archive', `${ago(archive.until_ms)} behind`, `has all changes until ${moment(archive.until_ms)}`);
+}
+
+async function state() {
+  const { now_ms: now, last_ms: last, max_age_ms: maxAge, overdue, running, restoring, archive } = await post('backups', {});
+  const ago = time => duration(Math.max(now - time, 0));
+  return [
+    overdue && notice('bad', 'A backup is overdue.', 'Look at the output of the command that makes them.'),
+    running && notice('plain', 'A backup is running.', 'Meanwhile tables keep their history, and deleted files their space.'),
+    restoring && notice('warn', 'A restore is not finished.', 'If it was interrupted, run it again with ', command('--resume'), '.'),
+    h('div.figures', {},
+      last ? figure('Last good backup', `${ago(last)} ago`, moment(last), overdue && 'bad')
+        : figure('Last good backup', 'None', ['see ', command('cairn backup create')], 'warn'),
+      maxAge ? figure('Expected every', duration(maxAge), 'or an alert fires') : figure('Expected every', 'Not set', ['see ', command('cairn backup expect')]),
+      archiveFigure(archive, ago)),
+    h('p.muted', {}, 'The cluster does not know where its backups are kept. ', command('cairn backup list --from PLACE'), ' lists those of a place.'),
+  ];
+}
+
+async function checkpoints() {
+  const { checkpoints: paths } = await get('/api/checkpoints');
+  const made = path => /\d{13}$/.test(path) && moment(Number(path.slice(-13)));
+  return card('Checkpoints of this node', 'on its own disk, so they are no backups', table([['Name', 'mono'], 'Made'],
+    paths.toSorted().toReversed().map(path => [path, made(path)]), 'None.'));
+}
+
+export function backupsPage(root) {
+  const [loadState, loadCheckpoints] = [loader(root.appendChild(h('div.stack'))), loader(root.appendChild(h('div')))];
+  loadCheckpoints(checkpoints);
+  return () => loadState(state);
+}

@@ -1,0 +1,97 @@
+// The tables of a SQL database with their sizes, the definition of one of them, and the cluster's collections.
+// SPDX-License-Identifier: Apache-2.0
+import { literal, query } from './api.js';
+import { cluster } from './cluster.js';
+import { badge, bar, card, empty, h, loader, setOptions, table } from './dom.js';
+import { bytes, count, counted } from './format.js';
+
+const TABLES_SHOWN = 200;
+const KINDS = { r: 'table', p: 'partitioned table', m: 'materialized view', v: 'view' };
+
+// Sizes are estimated from samples, so only those of the tables that are shown are asked for.
+const listTables = search => `SELECT t.*, n_live_tup AS rows, pg_table_size(t.oid) AS size, pg_indexes_size(t.oid) AS index_size
+  FROM (SELECT c.oid, nspname, relname, relkind, count(*) OVER () AS total FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relkind IN ('r', 'p', 'm', 'v') AND nspname NOT IN ('pg_catalog', 'information_schema')
+      AND strpos(lower(nspname || '.' || relname), lower(${literal(search)})) > 0 ORDER BY 2, 3 LIMIT ${TABLES_SHOWN}) t
+  LEFT JOIN pg_stat_all_tables ON relid = t.oid ORDER BY nspname, relname`;
+
+const definitionQueries = oid => [
+  `SELECT oid::regclass AS name, relkind, obj_description(oid, 'pg_class') AS comment,
+    CASE WHEN relkind IN ('v', 'm') THEN pg_get_viewdef(oid, true) END AS view FROM pg_class WHERE oid = ${oid}`,
+  `SELECT attname, format_type(atttypid, atttypmod) AS type, attnotnull, attidentity, attgenerated, pg_get_expr(adbin, adrelid) AS default,
+    col_description(attrelid, attnum) AS comment FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+    WHERE attrelid = ${oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
+  `SELECT indexrelid::regclass AS name, pg_get_indexdef(indexrelid) AS definition, indisvalid, indisprimary,
+    pg_relation_size(indexrelid) AS size FROM pg_index WHERE indrelid = ${oid} ORDER BY indisprimary DESC, indexrelid`,
+  `SELECT conname, pg_get_constraintdef(oid) AS definition, conrelid, conrelid::regclass AS owner, confrelid, confrelid::regclass AS parent
+    FROM pg_constraint WHERE conrelid = ${oid} OR confrelid = ${oid} ORDER BY conrelid <> ${oid}, conname`,
+];
+
+const link = (database, oid, text) => h('a', { href: `#tables/${encodeURIComponent(database)}/${oid}` }, text);
+
+async function tableList(database, search) {
+  const { rows } = await query(listTables(search), database);
+  const whole = row => Number(row.size) + Number(row.index_size);
+  const largest = Math.max(1, ...rows.map(whole)), total = Number(rows[0]?.total ?? 0);
+  const sizes = row => row.relkind === 'v' ? ['', '', '', ''] : [row.rows && count(row.rows), bytes(row.size), bytes(row.index_size),
+    bar(bytes(whole(row)), [[row.size / largest, 0], [row.index_size / largest, 2]])];
+  const shown = total > rows.length ? `the first ${count(rows.length)} by name, of ${count(total)}` : counted(total, 'table');
+  return card('Tables and views', `${shown} · sizes are estimates, of one replica`, table(
+    ['Name', 'Schema', 'Kind', ...['Rows', 'Size', 'Indexes'].map(title => [title, 'number']), 'Beside the largest'],
+    rows.sort((a, b) => whole(b) - whole(a)).map(row => [link(database, row.oid, row.relname), row.nspname, KINDS[row.relkind], ...sizes(row)]),
+    search ? 'No name matches.' : 'This database has no tables.'));
+}
+
+async function collectionList() {
+  const { rows, total } = await query('SELECT database, name FROM cairn.collections() ORDER BY 1, 2');
+  return card('Collections', `${counted(total, 'collection')} in the databases that you administer`,
+    table(['Name', 'Database'], rows.map(row => [row.name, row.database]), 'None.'));
+}
+
+const defaultOf = column => column.attidentity ? 'identity' : column.attgenerated ? `generated as ${column.default}` : column.default;
+
+async function definition(database, oid) {
+  const [[relation], columns, indexes, constraints] =
+    (await Promise.all(definitionQueries(oid).map(sql => query(sql, database)))).map(result => result.rows);
+  const trail = [h('a', { href: `#tables/${encodeURIComponent(database)}` }, database), ' / ', relation?.name];
+  if (!relation) return card(trail, '', empty('There is no such table.'));
+  const other = each => Number(each.conrelid) !== oid ? ['from ', link(database, each.conrelid, each.owner)]
+    : each.confrelid !== '0' && ['to ', link(database, each.confrelid, each.parent)];
+  return [
+    card(trail, KINDS[relation.relkind], relation.comment && h('p', {}, relation.comment),
+      table([['Column', 'mono'], ['Type', 'mono'], 'Nulls', ['Default', 'mono'], 'Comment'],
+        columns.map(each => [each.attname, each.type, each.attnotnull === 't' ? 'not null' : '', defaultOf(each), each.comment]), 'No columns.')),
+    relation.view && card('Query', '', h('pre', {}, relation.view)),
+    indexes.length > 0 && card('Indexes', '', table(['Name', ['Definition', 'mono'], ['Size', 'number']], indexes.map(each => [
+      [each.name, ' ', each.indisvalid !== 't' && badge('warn', 'not valid')], each.definition,
+      each.indisprimary === 't' ? 'orders the rows' : bytes(each.size)]))),
+    constraints.length > 0 && card('Constraints', '', table(['Name', ['Definition', 'mono'], 'Reference'],
+      constraints.map(each => [each.conname, each.definition, other(each)]))),
+  ];
+}
+
+/** The argument is "DATABASE" or "DATABASE/OID". */
+export function tablesPage(root, argument) {
+  const [encoded, oid] = argument.split('/');
+  const database = new URLSearchParams(`name=${encoded}`).get('name') || 'cairn';
+  const [list, collections] = [h('div.stack'), h('div')];
+  const load = loader(list);
+  if (/^\d{1,10}$/.test(oid)) {
+    root.append(list);
+    load(() => definition(database, Number(oid)));
+    return undefined;
+  }
+  const choice = h('select', { change: () => { location.hash = `tables/${encodeURIComponent(choice.value)}`; } }, h('option', {}, database));
+  const search = h('input', { type: 'search', spellcheck: 'false' });
+  const show = () => load(() => tableList(database, search.value));
+  root.append(h('form.card', { submit: event => { event.preventDefault(); show(); } }, h('div.row', {},
+    h('label', {}, 'Database', choice), h('label.grow', {}, 'Names that contain', search), h('button.primary', {}, 'List'))), list, collections);
+  show();
+  query('SELECT datname FROM pg_database ORDER BY 1', database).then(({ rows }) => setOptions(choice, rows.map(row => [row.datname, row.datname])), () => {});
+  let hasCollections = false;
+  return () => {
+    if (hasCollections || !cluster.status.tables.some(each => each.name === '_documents')) return;
+    hasCollections = true;
+    loader(collections)(collectionList);
+  };
+}
