@@ -100,6 +100,12 @@ foreach(layer IN LISTS LAYERS)
   list(APPEND ALL_FUZZERS ${fuzzers})
 endforeach()
 
+# Below -O3, gcc uses vector instructions only for loops whose count it knows.
+if(NOT CAIRN_SANITIZE)
+  set_source_files_properties(src/query/column/packed_filter.c src/query/column/segment.c src/query/format/parquet/packing.c
+                              PROPERTIES COMPILE_OPTIONS -O3)
+endif()
+
 include(cmake/time_zones.cmake)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)

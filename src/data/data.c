@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "data/data_internal.h"
 #include "data/rounds.h"
+#include "env/fiber_away.h"
 #include "replica/txn/node_time.h"
 
 #define COMPUTE_THREADS  2u
@@ -155,6 +156,7 @@ void data_see(struct data_session *s, hlc_t token) { s->token = MAX(s->token, to
 
 enum status session_check(const struct data_session *s, struct error *err)
 {
+    ASSERT(!fiber_is_away(fiber_current()));
     if (s->data->stopping) return error_set(err, ST_STOPPED, "the node is stopping");
     if (s->cancelled) return error_set(err, ST_CANCELLED, "the request was cancelled");
     if (s->deadline_ns != 0 && env_now_ns(s->data->env) >= s->deadline_ns)
@@ -164,8 +166,12 @@ enum status session_check(const struct data_session *s, struct error *err)
 
 enum status data_yield(struct data_session *s, struct error *err)
 {
+    if (fiber_is_away(fiber_current()) && !fiber_away_is_due()) return ST_OK;
+    struct env_worker *worker = fiber_return_to_loop();
     fiber_yield();
-    return session_check(s, err);
+    enum status st = session_check(s, err);
+    if (st == ST_OK) fiber_leave_loop(worker);
+    return st;
 }
 
 enum status data_sleep(struct data_session *s, uint64_t ns, struct error *err)

@@ -6,10 +6,13 @@
 
 #include "base/mem.h"
 #include "env/coroutine.h"
+#include "env/fiber_away.h"
 #include "env/stall.h"
 
-#define IDLE_MAX    256u            /* fibers kept for reuse */
-#define SLICE_NS    (1 * NS_PER_MS) /* of computing, after which fiber_yield yields */
+#define IDLE_MAX    256u             /* fibers kept for reuse */
+#define SLICE_NS    (1 * NS_PER_MS)  /* of computing, after which fiber_yield yields */
+#define AWAY_NS     (10 * NS_PER_MS) /* after which a fiber that is away is due back */
+#define GIVE_WAY_NS (100 * NS_PER_US)
 #define LONG_RUN_NS (5 * NS_PER_MS) /* a shorter run is never blamed for a stall */
 
 struct fiber_pool {
@@ -30,6 +33,8 @@ struct fiber {
     uint64_t resumed_ns;
     uint64_t slice_began_ns; /* 0: fiber_yield has not been called since the fiber last yielded */
     bool mapped;             /* its stack has a guard page; otherwise it comes from the heap */
+    struct env_worker *away; /* it runs there, or waits to. The loop clears this */
+    struct env_job job;
 };
 
 static __thread struct fiber *current;
@@ -37,11 +42,16 @@ static __thread struct fiber *current;
 static __thread uint64_t longest_run_ns;
 static __thread const char *longest_run_label;
 
-struct fiber *fiber_current(void) { return current; }
+/* Never inlined, as the compiler would take the thread to be the same before and after a switch. */
+__attribute__((noinline)) struct fiber *fiber_current(void)
+{
+    __asm__ volatile("" ::: "memory");
+    return current;
+}
 
 void stall_label(const char *kind)
 {
-    if (current != NULL) current->label = kind;
+    if (fiber_current() != NULL) fiber_current()->label = kind;
 }
 
 const char *stall_take_label(void)
@@ -86,9 +96,14 @@ static void on_resume(struct env_task *task)
     struct fiber *f = CONTAINER_OF(task, struct fiber, resume);
     struct fiber_pool *pool = f->pool;
     ASSERT(current == NULL);
+    if (f->away != NULL) return;
     current = f;
     run_timed(f);
     current = NULL;
+    if (f->away != NULL) { /* only now, as its stack was in use until here */
+        env_worker_submit(f->away, pool->loop, &f->job);
+        return;
+    }
     if (f->run != NULL) return;
     pool->running--;
     if (pool->idle_count == IDLE_MAX) {
@@ -148,19 +163,20 @@ void fiber_start(struct fiber_pool *pool, void (*run)(void *ctx), void *ctx)
 
 void fiber_wake(struct fiber *f)
 {
-    if (f != current && f->run != NULL) env_defer(f->pool->loop, &f->resume);
+    if (f != fiber_current() && f->run != NULL) env_defer(f->pool->loop, &f->resume);
 }
 
 void fiber_suspend(void)
 {
-    ASSERT(current != NULL);
-    coroutine_suspend(&current->coroutine);
+    struct fiber *f = fiber_current();
+    ASSERT(f != NULL && f->away == NULL);
+    coroutine_suspend(&f->coroutine);
 }
 
 void fiber_suspend_for(uint64_t timeout_ns)
 {
-    struct fiber *f = current;
-    ASSERT(f != NULL);
+    struct fiber *f = fiber_current();
+    ASSERT(f != NULL && f->away == NULL);
     env_timer_start(&f->timer, timeout_ns);
     coroutine_suspend(&f->coroutine);
     env_timer_stop(&f->timer);
@@ -168,8 +184,8 @@ void fiber_suspend_for(uint64_t timeout_ns)
 
 void fiber_sleep(uint64_t ns)
 {
-    struct fiber *f = current;
-    ASSERT(f != NULL);
+    struct fiber *f = fiber_current();
+    ASSERT(f != NULL && f->away == NULL);
     env_timer_start(&f->timer, ns);
     while (f->timer.due_ns != 0) fiber_suspend();
 }
@@ -190,8 +206,9 @@ static void on_turn_over(struct env_task *task)
 /* The slice does not restart when the fiber suspends: it may be resumed within the same loop iteration. */
 void fiber_yield(void)
 {
-    struct fiber *f = current;
+    struct fiber *f = fiber_current();
     ASSERT(f != NULL);
+    if (f->away != NULL) return;
     uint64_t now = env_now_ns(env_loop_env(f->pool->loop));
     if (f->slice_began_ns == 0) f->slice_began_ns = f->resumed_ns;
     if (now - f->slice_began_ns < SLICE_NS) return;
@@ -228,8 +245,8 @@ static void offload_done(struct env_job *job)
 
 bool fiber_offload(struct env_worker *worker, void (*run)(void *ctx), void *ctx)
 {
-    struct fiber *f = current;
-    ASSERT(f != NULL);
+    struct fiber *f = fiber_current();
+    ASSERT(f != NULL && f->away == NULL);
     struct offload o = {.job = {.run = offload_run, .done = offload_done}, .fiber = f, .run = run, .ctx = ctx};
     env_worker_submit(worker, f->pool->loop, &o.job);
     while (!o.done) fiber_suspend();
@@ -238,7 +255,61 @@ bool fiber_offload(struct env_worker *worker, void (*run)(void *ctx), void *ctx)
 
 size_t fiber_stack_left(void)
 {
-    if (current == NULL) return SIZE_MAX;
-    uintptr_t here = (uintptr_t)__builtin_frame_address(0), bottom = (uintptr_t)current->coroutine.stack;
+    const struct fiber *f = fiber_current();
+    if (f == NULL) return SIZE_MAX;
+    uintptr_t here = (uintptr_t)__builtin_frame_address(0), bottom = (uintptr_t)f->coroutine.stack;
     return here > bottom && here - bottom <= FIBER_STACK_BYTES ? here - bottom : SIZE_MAX;
+}
+
+/* ---- away from the loop ---- */
+
+static void run_away(struct env_job *job)
+{
+    struct fiber *f = CONTAINER_OF(job, struct fiber, job);
+    f->resumed_ns = f->slice_began_ns = env_now_ns(env_loop_env(f->pool->loop));
+    current = f;
+    coroutine_resume(&f->coroutine);
+    current = NULL;
+    ASSERT(f->run != NULL); /* a fiber ends on its loop */
+}
+
+/* If the worker was freed before the job ran, the fiber just goes on on its loop. */
+static void on_return(struct env_job *job)
+{
+    struct fiber *f = CONTAINER_OF(job, struct fiber, job);
+    f->away = NULL;
+    f->slice_began_ns = 0;
+    fiber_wake(f);
+}
+
+void fiber_leave_loop(struct env_worker *worker)
+{
+    struct fiber *f = worker != NULL ? fiber_current() : NULL;
+    if (f == NULL || f->away != NULL) return;
+    f->away = worker;
+    f->job = (struct env_job){.run = run_away, .done = on_return};
+    coroutine_suspend(&f->coroutine);
+}
+
+struct env_worker *fiber_return_to_loop(void)
+{
+    struct fiber *f = fiber_current();
+    struct env_worker *worker = f != NULL ? f->away : NULL;
+    if (worker != NULL) coroutine_suspend(&f->coroutine);
+    return worker;
+}
+
+bool fiber_is_away(const struct fiber *f) { return f != NULL && f->away != NULL; }
+
+bool fiber_away_is_due(void)
+{
+    struct fiber *f = fiber_current();
+    ASSERT(fiber_is_away(f));
+    struct env *env = env_loop_env(f->pool->loop);
+    uint64_t now = env_now_ns(env);
+    if (now - f->slice_began_ns >= GIVE_WAY_NS) {
+        env_rest(env, 0);
+        f->slice_began_ns = env_now_ns(env);
+    }
+    return now - f->resumed_ns >= AWAY_NS;
 }

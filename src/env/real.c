@@ -3,6 +3,7 @@
 #include "env/real.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/random.h>
@@ -31,6 +32,10 @@ static uint64_t real_wall_ms(struct env *env) { return clock_ns(CLOCK_REALTIME) 
 static void real_rest(struct env *env, unsigned factor)
 {
     static _Thread_local uint64_t rested_at; /* by the thread's processor time, which stands still between jobs */
+    if (factor == 0) {
+        sched_yield();
+        return;
+    }
     uint64_t now = clock_ns(CLOCK_THREAD_CPUTIME_ID), worked = now - rested_at;
     if (worked < PIECE_MIN_NS) return;
     rested_at = now;

@@ -28,7 +28,7 @@ REPORTS = [
     (CHEAP + "(i.size < 2 AND s.amount > 50) OR (i.size > 45 AND s.amount < 40)", 2000),
     (CHEAP + "i.size < 9 AND s.amount < (SELECT 0.5 * avg(amount) FROM sale WHERE item = i.id)", 12000),
     (f"SELECT count(*) FROM item i WHERE {FEW} AND NOT EXISTS (SELECT FROM sale s WHERE s.item = i.id "
-     "AND s.shop <> i.size AND s.amount > 5)", 30000),
+     "AND s.shop <> i.size AND s.amount > 5)", 1500),
     ("SELECT i.id, count(s.amount), avg(s.amount) FROM item i LEFT JOIN sale s ON s.item = i.id GROUP BY 1", 22000),
     (CHEAP + f"{FEW} AND s.shop NOT IN (SELECT id FROM shop WHERE land = 3)", 1000),
     (CHEAP + "s.day < date '2021-01-01' + interval '1 month' AND timestamp '2020-03-01' <= s.day", None),

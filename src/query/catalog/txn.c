@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "data/clock.h"
+#include "env/fiber_away.h"
 #include "session/gate/gate.h"
 
 uint64_t engine_node_id(const struct sql_engine *engine) { return gate_self(data_gate(engine->options.data)); }
@@ -207,5 +208,6 @@ void sql_txn_notice(struct sql_txn *txn, const char *severity, const char *sqlst
     vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
     sql_error_set(&notice, sqlstate, "%s", message);
+    fiber_return_to_loop();
     txn->notice(txn, severity, &notice);
 }

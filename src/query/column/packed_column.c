@@ -4,12 +4,12 @@
  * The loops take the width as an argument and are inlined, so the compiler makes one loop for each width. */
 #include "query/column/packed_column.h"
 
+#include <stdlib.h>
+
 #include "base/buf_array.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/status.h"
-
-#define ALWAYS_INLINE __attribute__((always_inline)) static inline
 
 enum {
     DICTIONARY_MAX = 4096,
@@ -50,12 +50,7 @@ void column_draft_deinit(struct column_draft *draft)
 
 ALWAYS_INLINE int64_t number_at(const struct packed_numbers *numbers, unsigned width, size_t row)
 {
-    uint64_t offset = width == 0   ? 0
-                      : width == 1 ? ((const uint8_t *)numbers->offsets)[row]
-                      : width == 2 ? ((const uint16_t *)numbers->offsets)[row]
-                      : width == 4 ? ((const uint32_t *)numbers->offsets)[row]
-                                   : ((const uint64_t *)numbers->offsets)[row];
-    return (int64_t)((uint64_t)numbers->low + offset);
+    return (int64_t)((uint64_t)numbers->low + packed_offset_at(numbers, width, row));
 }
 
 /* Returns the bytes that it takes. */
@@ -120,6 +115,28 @@ static size_t find_codes(const struct column_draft *draft, size_t count_max, int
     return count;
 }
 
+static int compare_codes(const void *a, const void *b, void *distinct)
+{
+    struct value x = ((const struct value *)distinct)[*(const uint16_t *)a];
+    struct value y = ((const struct value *)distinct)[*(const uint16_t *)b];
+    return x.null != y.null ? x.null - y.null : (x.i > y.i) - (x.i < y.i);
+}
+
+/* Orders the dictionary by .i. That is the order of integers, and of numerics with one scale. No result depends on it. */
+static void sort_dictionary(struct value *distinct, size_t count, int64_t *codes, size_t rows)
+{
+    uint16_t order[DICTIONARY_MAX], ranks[DICTIONARY_MAX];
+    struct value *unsorted = memcpy(mem_alloc(count * sizeof *distinct), distinct, count * sizeof *distinct);
+    for (size_t i = 0; i < count; i++) order[i] = (uint16_t)i;
+    qsort_r(order, count, sizeof *order, compare_codes, unsorted);
+    for (size_t i = 0; i < count; i++) {
+        distinct[i] = unsorted[order[i]];
+        ranks[order[i]] = (uint16_t)i;
+    }
+    for (size_t row = 0; row < rows; row++) codes[row] = ranks[codes[row]];
+    mem_free(unsorted);
+}
+
 static bool pack_dictionary(struct packed_column *column, const struct column_draft *draft, int64_t *codes, size_t rows)
 {
     size_t count_max = MIN(rows / 2, (size_t)DICTIONARY_MAX), text_bytes = 1;
@@ -129,6 +146,7 @@ static bool pack_dictionary(struct packed_column *column, const struct column_dr
         mem_free(distinct);
         return false;
     }
+    if (!draft->by_reference) sort_dictionary(distinct, count, codes, rows);
     column->dictionary = mem_realloc(distinct, count * sizeof *distinct);
     column->dictionary_count = count;
     for (size_t i = 0; i < count; i++) text_bytes += column->dictionary[i].n;
@@ -196,7 +214,7 @@ ALWAYS_INLINE void read_codes(const struct packed_column *column, unsigned width
     const struct packed_numbers codes = column->numbers;
     const struct value *dictionary = column->dictionary;
     for (size_t i = 0; i < r.count; i++)
-        r.out[i] = r.rows[i] < PACKED_ROWS_MAX ? dictionary[number_at(&codes, width, r.rows[i])]
+        r.out[i] = r.rows[i] < PACKED_ROWS_MAX ? dictionary[packed_offset_at(&codes, width, r.rows[i])]
                                                : r.others[r.rows[i] - PACKED_ROWS_MAX];
 }
 
@@ -204,19 +222,30 @@ ALWAYS_INLINE void read_codes(const struct packed_column *column, unsigned width
 ALWAYS_INLINE void read_numbers(const struct packed_column *column, unsigned width, struct reading r)
 {
     const struct packed_numbers numbers = column->numbers;
-    const struct value model = {.scale = (int16_t)(column->scales.low / 2)};
+    uint64_t tag = value_tag(&(struct value){.scale = (int16_t)(column->scales.low / 2)});
     for (size_t i = 0; i < r.count; i++) {
         if (r.rows[i] >= PACKED_ROWS_MAX) {
             r.out[i] = r.others[r.rows[i] - PACKED_ROWS_MAX];
             continue;
         }
-        r.out[i] = model;
-        r.out[i].i = number_at(&numbers, width, r.rows[i]);
+        value_set(&r.out[i], number_at(&numbers, width, r.rows[i]), tag);
     }
 }
 
-static inline struct value value_at(const struct packed_column *column, size_t row)
+/* No value is NULL, and all have bytes. */
+ALWAYS_INLINE void read_texts(const struct packed_column *column, unsigned size_width, struct reading r)
 {
+    const struct packed_numbers starts = column->numbers, sizes = column->sizes;
+    const uint8_t *text = column->text;
+    for (size_t i = 0; i < r.count; i++)
+        r.out[i] = r.rows[i] < PACKED_ROWS_MAX ? (struct value){.p = text + number_at(&starts, 4, r.rows[i]),
+                                                                .n = (uint32_t)number_at(&sizes, size_width, r.rows[i])}
+                                               : r.others[r.rows[i] - PACKED_ROWS_MAX];
+}
+
+ALWAYS_INLINE struct value value_at(const struct packed_column *column, size_t row)
+{
+    if (column->values != NULL) return column->values[row];
     int64_t number = number_at(&column->numbers, column->numbers.width, row);
     if (column->dictionary != NULL) return column->dictionary[number];
     int64_t scale = number_at(&column->scales, column->scales.width, row);
@@ -227,92 +256,26 @@ static inline struct value value_at(const struct packed_column *column, size_t r
     return value;
 }
 
-static bool has_only_numbers(const struct packed_column *column)
-{
-    return column->dictionary == NULL && !column->by_reference && column->sizes.high == 0 &&
-           column->scales.width == 0 && column->scales.low % 2 == 0;
-}
+struct value packed_value_at(const struct packed_column *column, size_t row) { return value_at(column, row); }
 
 void packed_column_read(const struct packed_column *column, const struct value *others, const uint32_t *rows,
                         size_t count, struct value *out)
 {
     struct reading r = {others, rows, count, out};
     unsigned width = column->numbers.width;
-    bool has_codes = column->dictionary != NULL, is_plain = has_only_numbers(column);
-    if (has_codes && width == 1) read_codes(column, 1, r);
+    bool has_codes = column->dictionary != NULL, is_plain = packed_column_is_plain(column);
+    bool is_text = !has_codes && column->by_reference && width == 4 && column->scales.low == 0 &&
+                   column->scales.high == 0;
+    if (has_codes && width == 0) read_codes(column, 0, r);
+    else if (has_codes && width == 1) read_codes(column, 1, r);
     else if (has_codes && width == 2) read_codes(column, 2, r);
     else if (is_plain && width == 2) read_numbers(column, 2, r);
     else if (is_plain && width == 4) read_numbers(column, 4, r);
     else if (is_plain && width == 8) read_numbers(column, 8, r);
+    else if (is_text && column->sizes.width == 1) read_texts(column, 1, r);
+    else if (is_text && column->sizes.width == 2) read_texts(column, 2, r);
+    else if (is_text && column->sizes.width == 4) read_texts(column, 4, r);
     else
         for (size_t i = 0; i < count; i++)
             out[i] = rows[i] < PACKED_ROWS_MAX ? value_at(column, rows[i]) : others[rows[i] - PACKED_ROWS_MAX];
-}
-
-/* ---- filtering ---- */
-
-ALWAYS_INLINE size_t keep_codes(const struct packed_column *column, unsigned width, const bool *passes, uint32_t *rows,
-                                size_t count)
-{
-    const struct packed_numbers codes = column->numbers;
-    const bool *other_passes = passes + column->dictionary_count;
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++) {
-        uint32_t row = rows[kept] = rows[i];
-        kept += __builtin_expect(row < PACKED_ROWS_MAX, 1) ? passes[number_at(&codes, width, row)]
-                                                           : other_passes[row - PACKED_ROWS_MAX];
-    }
-    return kept;
-}
-
-size_t packed_column_keep_codes(const struct packed_column *column, const bool *passes, uint32_t *rows, size_t count)
-{
-    ASSERT(column->dictionary != NULL);
-    switch (column->numbers.width) {
-    case 0: return keep_codes(column, 0, passes, rows, count);
-    case 1: return keep_codes(column, 1, passes, rows, count);
-    default: return keep_codes(column, 2, passes, rows, count);
-    }
-}
-
-static bool value_is_in(const struct integer_set *set, struct value value)
-{
-    return !value.null && integer_set_has(set, value.i);
-}
-
-ALWAYS_INLINE size_t keep_numbers(const struct packed_column *column, unsigned width, const struct value *others,
-                                  const struct integer_set *set, uint32_t *rows, size_t count)
-{
-    static const uint64_t all_bits = UINT64_MAX;
-    const struct packed_numbers numbers = column->numbers;
-    const uint64_t *bits = set->bits != NULL ? set->bits : &all_bits;
-    uint64_t low = (uint64_t)set->low, range = (uint64_t)set->high - low, mask = set->bits != NULL ? set->mask : 0;
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++) {
-        uint32_t row = rows[kept] = rows[i];
-        if (__builtin_expect(row >= PACKED_ROWS_MAX, 0)) {
-            kept += value_is_in(set, others[row - PACKED_ROWS_MAX]);
-            continue;
-        }
-        uint64_t offset = (uint64_t)number_at(&numbers, width, row) - low, bit = offset & mask;
-        kept += (offset <= range) & bits[bit / 64] >> bit % 64;
-    }
-    return kept;
-}
-
-size_t packed_column_keep_integers(const struct packed_column *column, const struct value *others,
-                                   const struct integer_set *set, uint32_t *rows, size_t count)
-{
-    const struct packed_numbers *numbers = &column->numbers;
-    bool has_none = column->dictionary == NULL && (numbers->high < set->low || numbers->low > set->high);
-    if (set->low > set->high || (has_none && others == NULL)) return 0;
-    if (has_only_numbers(column) && numbers->width == 2) return keep_numbers(column, 2, others, set, rows, count);
-    if (has_only_numbers(column) && numbers->width == 4) return keep_numbers(column, 4, others, set, rows, count);
-    if (has_only_numbers(column) && numbers->width == 8) return keep_numbers(column, 8, others, set, rows, count);
-    size_t kept = 0;
-    for (size_t i = 0; i < count; i++) {
-        uint32_t row = rows[kept] = rows[i];
-        kept += value_is_in(set, row < PACKED_ROWS_MAX ? value_at(column, row) : others[row - PACKED_ROWS_MAX]);
-    }
-    return kept;
 }

@@ -3,12 +3,13 @@
  *
  * Purpose:    a column with few distinct values is a dictionary and a code for each row. Any other is three arrays, for the
  *             three fields of struct value. Each array has 0, 1, 2, 4 or 8 bytes for a row, above a common base.
+ *             A reader of files may also build one in place, from memory of its own, and then does not deinit it.
  * Ownership:  the caller owns the structs; zero is empty. Values that are read point into the column.
  * Threading:  pure. */
 #ifndef CAIRN_QUERY_COLUMN_PACKED_COLUMN_H
 #define CAIRN_QUERY_COLUMN_PACKED_COLUMN_H
 
-#include "query/value/value.h"
+#include "query/value/loops.h"
 
 /* Row numbers from here on stand for values outside the column: number PACKED_ROWS_MAX + i is others[i]. */
 #define PACKED_ROWS_MAX 65536u
@@ -25,9 +26,19 @@ struct packed_column {
     struct value *dictionary; /* or NULL */
     size_t dictionary_count;
     uint8_t *text;
-    bool by_reference; /* also an empty value points at bytes */
-    size_t bytes;      /* of memory */
+    bool by_reference;          /* also an empty value points at bytes */
+    size_t bytes;               /* of memory */
+    const struct value *values; /* if it is not NULL, the column is not packed at all: these are its rows */
 };
+
+static inline struct packed_column packed_column_of(const struct value *values)
+{
+    return (struct packed_column){.values = values};
+}
+static inline struct packed_column packed_column_repeating(struct value *value)
+{
+    return (struct packed_column){.dictionary = value, .dictionary_count = 1};
+}
 
 /* A column while it is filled. */
 struct column_draft {
@@ -45,23 +56,25 @@ void packed_column_deinit(struct packed_column *column);
 
 void packed_column_read(const struct packed_column *column, const struct value *others, const uint32_t *rows,
                         size_t count, struct value *out);
-/* These two keep some of the rows, in place, and return how many. `passes` is by code, and goes on with the others. */
-size_t packed_column_keep_codes(const struct packed_column *column, const bool *passes, uint32_t *rows, size_t count);
 
-/* The integers from low to high; with `bits`, only those whose bit (number - low) & mask is set. Never NULL. */
-struct integer_set {
-    int64_t low, high;
-    const uint64_t *bits;
-    uint64_t mask;
-};
-static inline bool integer_set_has(const struct integer_set *set, int64_t number)
+/* ---- for loops over a column ---- */
+
+ALWAYS_INLINE uint64_t packed_offset_at(const struct packed_numbers *numbers, unsigned width, size_t row)
 {
-    uint64_t bit = ((uint64_t)number - (uint64_t)set->low) & set->mask;
-    return number >= set->low && number <= set->high &&
-           (set->bits == NULL || (set->bits[bit / 64] >> bit % 64 & 1) != 0);
+    return width == 0   ? 0
+           : width == 1 ? ((const uint8_t *)numbers->offsets)[row]
+           : width == 2 ? ((const uint16_t *)numbers->offsets)[row]
+           : width == 4 ? ((const uint32_t *)numbers->offsets)[row]
+                        : ((const uint64_t *)numbers->offsets)[row];
 }
-/* For a column of REPR_INTEGER. */
-size_t packed_column_keep_integers(const struct packed_column *column, const struct value *others,
-                                   const struct integer_set *set, uint32_t *rows, size_t count);
+
+/* No value is NULL or has bytes, and all have one scale. So `numbers` says it all. */
+static inline bool packed_column_is_plain(const struct packed_column *column)
+{
+    return column->values == NULL && column->dictionary == NULL && !column->by_reference && column->sizes.high == 0 &&
+           column->scales.width == 0 && column->scales.low % 2 == 0;
+}
+
+struct value packed_value_at(const struct packed_column *column, size_t row);
 
 #endif

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
-#include "query/column/packed_column.h"
+#include "query/column/packed_filter.h"
 
 enum { ROWS_MAX = 700, ROUNDS = 2000 };
 enum kind { INTEGERS, NUMERICS, TEXTS, KINDS };
@@ -61,8 +61,22 @@ static void values_come_back(void **state)
     }
 }
 
+static void check_marks(const struct packed_test *test, const struct value *values, size_t first, size_t end)
+{
+    uint8_t marks[ROWS_MAX];
+    uint32_t rows[ROWS_MAX];
+    memset(marks, 1, sizeof marks);
+    packed_test_mark(test, first, end - first, marks);
+    size_t count = marks_list(marks, first, end - first, rows), expected = 0;
+    for (size_t r = first; r < end; r++)
+        if (!values[r].null && integer_set_has(&test->set, values[r].i)) assert_int_equal(rows[expected++], r);
+    assert_int_equal(count, expected);
+    assert_int_equal(marks_count(marks, end - first), expected);
+}
+
 static void integers_are_filtered(void **state)
 {
+    static bool passes[ROWS_MAX + 1];
     static struct sample sample;
     struct rng rng;
     rng_init(&rng, 2);
@@ -73,8 +87,13 @@ static void integers_are_filtered(void **state)
         struct integer_set set = {rng_chance(&rng, 4) ? INT64_MIN : values[rng_below(&rng, sample.count)].i,
                                   rng_chance(&rng, 4) ? INT64_MAX : values[rng_below(&rng, sample.count)].i,
                                   rng_chance(&rng, 2) ? bits : NULL, 127};
-        size_t kept = packed_column_keep_integers(&sample.column, &values[sample.count - 1], &set, sample.rows,
-                                                  sample.count);
+        struct packed_test test = {&sample.column, &values[sample.count - 1], passes, set};
+        for (size_t code = 0; code <= sample.column.dictionary_count; code++) {
+            struct value value = code < sample.column.dictionary_count ? sample.column.dictionary[code] : *test.others;
+            passes[code] = !value.null && integer_set_has(&set, value.i);
+        }
+        check_marks(&test, values, rng_below(&rng, sample.count), sample.count - 1);
+        size_t kept = packed_test_keep(&test, sample.rows, sample.count);
         size_t expected = 0;
         for (size_t r = 0; r < sample.count; r++)
             if (!values[r].null && integer_set_has(&set, values[r].i))

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "base/status.h"
+#include "query/column/packed_filter.h"
 
 enum { SHORT_VALUE_BYTES = 64, SLACK_BYTES = 4096 }; /* a column that nobody needs may have so much, on average */
 
@@ -146,7 +147,7 @@ struct segment_view segment_view_of(const struct column_segment *segment, struct
                                  hi.n != 0 ? position_of(segment, hi) : segment->row_count};
 }
 
-static size_t list_from(uint32_t first, uint32_t end, uint32_t *out)
+VECTOR_LOOPS static size_t list_from(uint32_t first, uint32_t end, uint32_t *out)
 {
     for (uint32_t row = first; row < end; row++) out[row - first] = row;
     return end - first;
@@ -165,6 +166,21 @@ size_t segment_view_list(const struct segment_view *view, uint32_t *out_rows)
     }
     ASSERT(next <= view->end_row);
     return count + list_from(next, (uint32_t)view->end_row, out_rows + count);
+}
+
+size_t segment_view_list_marked(const struct segment_view *view, const uint8_t *marks, const uint32_t *kept,
+                                size_t kept_count, uint32_t *out_rows)
+{
+    size_t next = view->first_row, count = 0;
+    for (size_t i = 0; i < kept_count; i++) {
+        size_t position = view->changes.items[kept[i] - PACKED_ROWS_MAX]->position;
+        ASSERT(position >= next);
+        count += marks_list(marks + (next - view->first_row), next, position - next, out_rows + count);
+        next = position;
+        out_rows[count++] = kept[i];
+    }
+    ASSERT(next <= view->end_row);
+    return count + marks_list(marks + (next - view->first_row), next, view->end_row - next, out_rows + count);
 }
 
 const struct value *segment_view_others(const struct segment_view *view, size_t column, struct arena *arena)

@@ -74,6 +74,9 @@ static inline size_t segment_view_rows_max(const struct segment_view *view)
     return view->end_row - view->first_row + view->changes.count;
 }
 size_t segment_view_list(const struct segment_view *view, uint32_t *out_rows); /* in the order of their keys */
+/* The same for the segment's rows that have a mark (packed_filter.h), and for those changes that `kept` lists in ascending order. */
+size_t segment_view_list_marked(const struct segment_view *view, const uint8_t *marks, const uint32_t *kept,
+                                size_t kept_count, uint32_t *out_rows);
 /* What the changes have in a column: the `others` of packed_column.h. NULL if there are no changes. */
 const struct value *segment_view_others(const struct segment_view *view, size_t column, struct arena *arena);
 

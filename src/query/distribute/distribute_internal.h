@@ -89,6 +89,7 @@ struct query_service {
     uint64_t version; /* plan_bytes_version */
     struct map tasks, listeners, teams;
     struct team_offer team_offers[TEAM_WORKS];
+    struct env_worker *worker; /* on which the stages compute */
     void (*respond)(struct sql_engine *engine, struct bytes question, struct buf *answer); /* to a survey */
 };
 

@@ -12,6 +12,7 @@ struct exchange_state {
 static void end_run(struct exec_operator *op)
 {
     struct exchange_state *state = (struct exchange_state *)op;
+    exec_return_to_loop(op->execution);
     inbox_close(state->inbox);
     gather_stop(state->gather);
     state->inbox = NULL;
@@ -53,7 +54,11 @@ static bool exchange_start(struct exec_operator *op)
 static bool exchange_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct inbox *inbox = ((struct exchange_state *)op)->inbox;
-    if (inbox != NULL) return inbox_next(inbox, wanted, out) && (out->count != 0 || finish(op));
+    if (inbox != NULL) {
+        bool ok = inbox_next(inbox, wanted, out) && (out->count != 0 || finish(op));
+        if (ok) exec_leave_loop(op->execution);
+        return ok;
+    }
     struct batch in;
     if (!exec_input(op, 0, wanted, &in)) return false;
     for (size_t c = 0; c < op->plan->width; c++) out->columns[c] = in.columns[c];

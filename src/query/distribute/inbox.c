@@ -89,6 +89,7 @@ static bool ask_again(struct inbox *inbox, struct stream *stream)
 static bool wait_for_rows(struct inbox *inbox, struct stream *streams, size_t count, struct stream **out)
 {
     uint64_t patience_ns = FIRST_PATIENCE_NS, due_ns = 0;
+    exec_return_to_loop(inbox->op->execution);
     while (!inbox->failed) {
         bool ended = true;
         for (size_t i = 0; i < count; i++) {
@@ -157,8 +158,13 @@ bool inbox_next(struct inbox *inbox, size_t wanted, struct batch *out)
     struct exec_operator *op = inbox->op;
     struct stream *stream = NULL;
     if (op->plan->keys.count != 0) return row_merger_give(&inbox->merger, wanted, &op->scratch, out);
-    inbox->turn++;
-    if (!wait_for_rows(inbox, inbox->streams, inbox->stream_count, &stream)) return false;
+    for (size_t i = 0; i < inbox->stream_count; i++) /* the loop does not touch a frame that is being read */
+        if (reader_left(&inbox->streams[i].unread) != 0) stream = &inbox->streams[i];
+    if (stream == NULL) {
+        inbox->turn++;
+        if (!wait_for_rows(inbox, inbox->streams, inbox->stream_count, &stream)) return false;
+        for (size_t i = 0; i < inbox->stream_count; i++) is_ready(inbox, &inbox->streams[i]);
+    }
     return stream == NULL || row_bytes_get_batch(&stream->unread, op->plan->width, wanted, &op->scratch, out) ||
            rows_malformed(inbox);
 }

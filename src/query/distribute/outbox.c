@@ -2,8 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The fiber waits while a consumer's queue is full. But that consumer may be waiting for the worker of another one, who
- * is waiting for us. So while any consumer starves the fiber goes on, and full queues overflow to disk. */
+ * is waiting for us. So while any consumer starves the fiber goes on, and full queues overflow to disk.
+ *
+ * The fiber computes away from the loop. Then the queues' `filling` is its own, and all else of them is the loop's. */
 #include "base/mem.h"
+#include "env/fiber_away.h"
 #include "env/stall.h"
 #include "query/catalog/txn.h"
 #include "query/distribute/distribute_internal.h"
@@ -41,6 +44,7 @@ struct outbox {
     size_t queue_count, open_count, frame_bytes;
     bool started, cancelled;
     struct sql_txn *txn; /* while the fiber runs */
+    struct fiber *fiber; /* the same */
     struct fiber *waiter;
     uint64_t overflow_until_ns;
     struct spill_file file;
@@ -142,7 +146,9 @@ static void send_if_asked(struct queue *queue)
     struct task *task = outbox->task;
     if (queue->asked && task->failed) service_answer_failure(task->service, &queue->request, &task->error);
     if (!queue->asked || queue->loading || task->failed || outbox->cancelled) return;
-    if (queue->frame_count == 0 && queue->filling.n >= (queue->starving ? 1 : FRAME_BYTES_MIN)) add_frame(queue);
+    if (queue->frame_count == 0 && !fiber_is_away(outbox->fiber) &&
+        queue->filling.n >= (queue->starving ? 1 : FRAME_BYTES_MIN))
+        add_frame(queue);
     struct queued_frame *frame = first_frame(queue);
     if (frame == NULL) return;
     if (frame->block.bytes != 0) {
@@ -169,7 +175,16 @@ struct producer {
     struct sql_error error;
     uint8_t *worker_of_hash; /* of a shuffle */
     struct buf encoded;      /* rows that go to every consumer */
+    bool is_wanted;          /* by any consumer, when the fiber was last on the loop */
 };
+
+static void send_what_is_asked(struct execution *execution)
+{
+    struct producer *producer = CONTAINER_OF(execution, struct producer, execution);
+    struct outbox *outbox = producer->outbox;
+    for (size_t i = 0; i < outbox->queue_count; i++) send_if_asked(&outbox->queues[i]);
+    producer->is_wanted = outbox->open_count != 0;
+}
 
 static bool may_overflow(const struct outbox *outbox)
 {
@@ -195,6 +210,7 @@ static bool overflow(struct producer *producer, struct queue *queue)
 static bool pass_on(struct producer *producer, struct queue *queue)
 {
     struct outbox *outbox = producer->outbox;
+    struct env_worker *worker = fiber_return_to_loop();
     while (queue->filling.n >= outbox->frame_bytes && !queue->closed) {
         if (queue->frame_count < FRAMES_IN_MEMORY) {
             add_frame(queue);
@@ -208,7 +224,8 @@ static bool pass_on(struct producer *producer, struct queue *queue)
         }
     }
     if (queue->closed) buf_clear(&queue->filling);
-    send_if_asked(queue);
+    send_what_is_asked(&producer->execution);
+    fiber_leave_loop(worker);
     return true;
 }
 
@@ -271,9 +288,8 @@ static bool send_rows_to_all(struct producer *producer, const struct batch *batc
 
 static bool queue_rows(struct producer *producer, const struct batch *batch)
 {
-    struct outbox *outbox = producer->outbox;
     if (!(producer->worker_of_hash != NULL ? shuffle_rows : send_rows_to_all)(producer, batch)) return false;
-    for (size_t i = 0; i < outbox->queue_count; i++) send_if_asked(&outbox->queues[i]);
+    if (!fiber_is_away(producer->outbox->fiber)) send_what_is_asked(&producer->execution);
     return true;
 }
 
@@ -314,10 +330,11 @@ static bool run_input(struct producer *producer)
     struct outbox *outbox = producer->outbox;
     if (!filter_input(producer)) return false;
     if (outbox->plan->exchange == EXCHANGE_SHUFFLE) map_hashes(producer);
-    for (struct batch batch = {.count = 1}; batch.count != 0 && outbox->open_count != 0;)
+    for (struct batch batch = {.count = 1}; batch.count != 0 && producer->is_wanted;)
         if (!exec_pull(&producer->execution, outbox->plan->inputs[0], BATCH_ROWS, &batch) ||
             (batch.count != 0 && !queue_rows(producer, &batch)))
             return false;
+    fiber_return_to_loop();
     for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
         add_frame(queue)->last = true;
         send_if_asked(queue);
@@ -342,7 +359,7 @@ static void produce(void *context)
     stall_label("sql-stage");
     struct outbox *outbox = context;
     struct task *task = outbox->task;
-    struct producer producer = {outbox};
+    struct producer producer = {outbox, .is_wanted = outbox->open_count != 0};
     struct execution *execution = &producer.execution;
     outbox->txn = worker_txn_new(task->service->engine, &task->setup, &task->notices);
     execution_init(execution, outbox->txn, &task->shipped.plan, 0, &producer.arena);
@@ -351,14 +368,21 @@ static void produce(void *context)
     execution->evaluator.context = *sql_txn_context(outbox->txn);
     execution->evaluator.context.arena = NULL;
     execution->evaluator.context.error = &producer.error;
-    if (!outbox->cancelled && run_input(&producer)) close_inputs(task, outbox->plan);
+    execution->worker = task->counts == NULL ? task->service->worker : NULL; /* the loop reads the counts */
+    execution->on_return = send_what_is_asked;
+    outbox->fiber = fiber_current();
+    bool ok = !outbox->cancelled && run_input(&producer);
+    fiber_return_to_loop();
+    if (ok) close_inputs(task, outbox->plan);
     else if (!outbox->cancelled) fail_task(task, &producer.error);
+    execution->worker = NULL;
     execution_deinit(execution);
     buf_deinit(&producer.encoded);
     arena_deinit(&producer.scratch);
     arena_deinit(&producer.arena);
     worker_txn_free(outbox->txn);
     outbox->txn = NULL;
+    outbox->fiber = NULL;
     task_unref(task);
 }
 

@@ -10,10 +10,13 @@
 #include "query/distribute/distribute_internal.h"
 #include "session/gate/gate.h"
 
+enum { STAGE_THREADS = 2 }; /* of one shard, so that a producer and its consumer can overlap */
+
 struct query_service *query_service_new(struct sql_engine *engine, struct data *data, struct mesh *mesh,
                                         uint16_t shard_count)
 {
     struct query_service service = {engine, data, mesh, shard_count, plan_bytes_version()};
+    service.worker = env_worker_new(env_loop_env(data_loop(data)), "stages", STAGE_THREADS);
     return mem_copy(&service, sizeof service);
 }
 
@@ -25,6 +28,7 @@ void query_service_free(struct query_service *service)
     for (size_t at = 0; map_each(&service->teams, &at, &query_id, &team); at = 0) team_end(team);
     ASSERT(service->listeners.count == 0);
     map_deinit(&service->teams);
+    env_worker_free(service->worker);
     map_deinit(&service->tasks);
     map_deinit(&service->listeners);
     mem_free(service);

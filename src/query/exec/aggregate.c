@@ -5,9 +5,12 @@
  * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended.
  * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass.
  * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
+#include "query/exec/key_repeats.h"
 #include "query/exec/segments.h"
 #include "query/exec/spill.h"
 #include "query/expr/heavy.h"
+
+enum { RUNS_MAX = 32 };
 
 struct running_aggregate {
     const struct plan_call *plan;
@@ -24,6 +27,7 @@ struct aggregate_state {
     size_t position;
     struct spill_parts parts;
     struct segment_reader segments;
+    struct key_repeats repeats;
     bool full;
 };
 
@@ -110,8 +114,10 @@ static bool step(struct aggregate_state *state, struct running_aggregate *aggreg
 /* The group of each row of a batch in each set. */
 struct batch_groups {
     size_t count;
-    uint32_t *numbers;         /* at set * count + row; NO_ROW if the row belongs to another pass */
-    struct value **first_rows; /* those of the first set as rows of the table, which most aggregates share */
+    uint32_t *numbers;                    /* at set * count + row; NO_ROW if the row belongs to another pass */
+    struct value **first_rows;            /* those of the first set as rows of the table, which most aggregates share */
+    size_t run_count, run_ends[RUNS_MAX]; /* as in struct aggregate_batch */
+    const uint16_t *run_rows;
 };
 
 /* `selected` has the rows of the batch that are wanted; NULL: the first `count`. */
@@ -135,8 +141,9 @@ static bool step_all(struct aggregate_state *state, struct running_aggregate *ag
             if (rows == NULL) rows = arena_alloc(&op->scratch, args->count * sizeof *rows);
             find_group_rows(state, groups->numbers + set * groups->count, selected, args->count, rows);
         }
-        struct aggregate_batch batch = {rows != NULL ? rows : groups->first_rows, aggregate->state_slot, args->columns,
-                                        args->count};
+        struct aggregate_batch batch = {
+            rows != NULL ? rows : groups->first_rows, aggregate->state_slot, args->columns,   args->count,
+            rows == NULL ? groups->run_count : 0,     groups->run_ends,      groups->run_rows};
         if (!aggregate->call.function->aggregate->step_all(&aggregate->call, batch)) return false;
     }
     return true;
@@ -169,13 +176,30 @@ static bool step_each(struct aggregate_state *state, struct running_aggregate *a
     return collected == NULL || row_sorter_make_room(&aggregate->collected);
 }
 
+/* The final phase has neither filters nor grouping sets. */
+static bool combine_each(struct aggregate_state *state, struct running_aggregate *aggregate,
+                         const struct batch_groups *groups, const struct batch *args)
+{
+    const struct aggregate *class = aggregate->call.function->aggregate;
+    struct value *other = ARENA_ARRAY(&state->base.scratch, struct value, class->state_count);
+    for (size_t r = 0; r < args->count; r++) {
+        batch_read_row(args->columns, class->state_count, r, other);
+        if (groups->first_rows[r] != NULL &&
+            !class->combine(&aggregate->call, groups->first_rows[r] + aggregate->state_slot, other))
+            return false;
+    }
+    return true;
+}
+
 /* Whether the arguments are too large to be taken without a break. */
 static bool are_large(const struct plan_call *call, const struct batch *args)
 {
     size_t bytes = 0;
     for (size_t a = 0; a < call->args.count; a++) {
-        if (type_representation(call->args.items[a]->type) <= REPR_FLOAT) continue;
-        for (size_t r = 0; r < args->count; r++) bytes += args->columns[a][r].n;
+        if (call->args.items[a]->type != TYPE_VOID && type_representation(call->args.items[a]->type) <= REPR_FLOAT)
+            continue;
+        const struct value *column = args->columns[a];
+        for (size_t r = 0, count = args->count; r < count; r++) bytes += column[r].n;
     }
     return bytes > 8 * HEAVY_INPUT_BYTES;
 }
@@ -197,6 +221,8 @@ static bool accumulate(struct aggregate_state *state, struct running_aggregate *
     struct batch args = {ARENA_ARRAY(&op->scratch, const struct value *, call->args.count), rows.count};
     if (!expr_eval_all(exec_evaluator(op), call->args.items, call->args.count, &rows, &op->scratch, args.columns))
         return false;
+    if (op->plan->phase == AGGREGATE_FINAL && !are_large(call, &args))
+        return combine_each(state, aggregate, groups, &args) && evaluator_work(exec_evaluator(op), rows.count);
     bool at_once = call->resolved.function->aggregate->step_all != NULL && op->plan->phase != AGGREGATE_FINAL &&
                    aggregate->collected.table == NULL && !are_large(call, &args);
     return (at_once ? step_all : step_each)(state, aggregate, groups, selected, &args) &&
@@ -242,38 +268,45 @@ static bool find_groups(struct aggregate_state *state, size_t set, const struct 
 {
     struct exec_operator *op = &state->base;
     size_t width = op->plan->inputs[0]->layout.count;
-    struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
     struct value *aside = ARENA_ARRAY(&op->scratch, struct value, width + 1);
     const struct value *sets = state->parts.current.depth != 0 ? in->columns[width] : NULL;
     struct arena_mark mark = arena_mark(&op->scratch); /* there may be thousands of sets */
     const struct value **keys = key_columns(state, set, in);
     const uint32_t *hashes = row_table_find_all(state->groups, keys, in->count, &op->scratch, groups);
-    bool is_integer = state->groups->index.key_count == 1 && state->groups->index.representations[0] == REPR_INTEGER;
     for (size_t r = 0, count = in->count; r < count; r++) {
         if (sets != NULL && (size_t)sets[r].i != set) {
             groups[r] = NO_ROW;
-            continue;
-        }
-        if (groups[r] != NO_ROW) continue;
-        if (state->full) {
+        } else if (groups[r] == NO_ROW && !state->full) {
+            groups[r] = row_table_intern_keys(state->groups, keys, r, hashes[r]);
+        } else if (groups[r] == NO_ROW) {
             batch_read_row(in->columns, width, r, aside);
             aside[width] = value_int((int64_t)set);
             if (!spill_parts_add(op, &state->parts, 0, hashes[r], aside, width + 1)) return false;
-            continue;
         }
-        if (is_integer && r != 0 && groups[r - 1] != NO_ROW && !keys[0][r].null && !keys[0][r - 1].null &&
-            keys[0][r].i == keys[0][r - 1].i) { /* rows often come in the order of their key */
-            groups[r] = groups[r - 1];
-            continue;
-        }
-        batch_read_row(keys, state->groups->index.key_count, r, row);
-        groups[r] = row_table_find(state->groups, row, hashes[r]); /* an earlier row of this batch may have added it */
-        if (groups[r] != NO_ROW) continue;
-        groups[r] = (uint32_t)state->groups->count;
-        row_table_add(state->groups, row, hashes[r]);
     }
     if (op->plan->grouping_sets != NULL) arena_release(&op->scratch, mark);
     return evaluator_work(exec_evaluator(op), in->count) && row_table_check_memory(state->groups);
+}
+
+/* Searches only for the rows that repeat no other. False if that is not possible, or not worth it. */
+static bool find_repeating_groups(struct aggregate_state *state, const struct batch *in, struct batch_groups *out)
+{
+    struct exec_operator *op = &state->base;
+    struct key_repeats *repeats = &state->repeats;
+    size_t key_count = op->plan->keys.count;
+    if (op->plan->grouping_sets != NULL || state->full) return false;
+    const struct value **keys = key_columns(state, 0, in);
+    if (!key_repeats_find(repeats, keys, key_count, in->count, &op->scratch)) return false;
+    uint32_t *groups = arena_alloc(&op->scratch, repeats->first_count * sizeof *groups);
+    batch_gather(&op->scratch, keys, key_count, repeats->firsts, repeats->first_count, keys);
+    const uint32_t *hashes = row_table_find_all(state->groups, keys, repeats->first_count, &op->scratch, groups);
+    for (size_t i = 0; i < repeats->first_count; i++)
+        if (groups[i] == NO_ROW) groups[i] = row_table_intern_keys(state->groups, keys, i, hashes[i]);
+    for (size_t r = 0, count = in->count; r < count; r++) out->numbers[r] = groups[repeats->first_of[r]];
+    if (repeats->first_count > RUNS_MAX || op->plan->call_count < 2) return true;
+    out->run_count = repeats->first_count;
+    out->run_rows = key_repeats_sort(repeats, in->count, &op->scratch, out->run_ends);
+    return true;
 }
 
 static bool consume(struct aggregate_state *state, const struct batch *in)
@@ -282,8 +315,12 @@ static bool consume(struct aggregate_state *state, const struct batch *in)
     const struct plan *plan = op->plan;
     struct batch_groups groups = {in->count, ARENA_ARRAY(&op->scratch, uint32_t, plan->set_count * in->count),
                                   arena_alloc(&op->scratch, in->count * sizeof *groups.first_rows)};
-    for (size_t set = 0; set < plan->set_count && state->groups->index.key_count != 0; set++)
-        if (!find_groups(state, set, in, groups.numbers + set * in->count)) return false;
+    if (state->groups->index.key_count == 0) {
+        groups.run_ends[groups.run_count++] = in->count;
+    } else if (!find_repeating_groups(state, in, &groups)) {
+        for (size_t set = 0; set < plan->set_count; set++)
+            if (!find_groups(state, set, in, groups.numbers + set * in->count)) return false;
+    }
     find_group_rows(state, groups.numbers, NULL, in->count, groups.first_rows);
     for (size_t i = 0; i < plan->call_count; i++)
         if (!accumulate(state, &state->aggregates[i], in, &groups)) return false;

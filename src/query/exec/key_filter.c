@@ -6,7 +6,7 @@
 
 #include "query/exec/distribution.h"
 
-enum { BITS_MIN = 1 << 16, BITS_PER_KEY = 32, KEYS_MAX = 1 << 21 };
+enum { BITS_MIN = 1 << 16, EXACT_BITS_MAX = 1 << 23, BITS_PER_KEY = 32, KEYS_MAX = 1 << 21 };
 
 /* Follows a column of an operator's result one step down. Returns the input, or NULL. */
 static const struct plan *input_with_column(const struct plan *plan, size_t *slot)
@@ -41,7 +41,7 @@ bool key_filter_find_column(const struct execution *execution, const struct plan
 {
     *out = (struct key_filter){0};
     for (; plan != NULL; plan = input_with_column(plan, &slot)) {
-        bool is_leaf = plan->kind == PLAN_SCAN;
+        bool is_leaf = plan->kind == PLAN_SCAN || plan->kind == PLAN_SOURCE;
         bool is_remote = plan->kind == PLAN_EXCHANGE && execution->task != NULL;
         if (out->scan == NULL && (is_leaf || is_remote))
             *out = (struct key_filter){.scan = plan, .column = (size_t)plan->picks[slot]};
@@ -77,7 +77,9 @@ bool key_filter_push(struct exec_operator *join, struct key_filter filter, struc
         set->high = MAX(set->high, key.i);
     }
     uint64_t range = set->low <= set->high ? (uint64_t)set->high - (uint64_t)set->low : 0, bit_count = 64;
-    while (bit_count <= range && bit_count < MAX(keys.count * BITS_PER_KEY, (size_t)BITS_MIN)) bit_count *= 2;
+    size_t bits_max = MAX(keys.count * BITS_PER_KEY, (size_t)BITS_MIN);
+    if (range < EXACT_BITS_MAX && range / 8 < bits_max) bits_max = EXACT_BITS_MAX;
+    while (bit_count <= range && bit_count < bits_max) bit_count *= 2;
     uint64_t *bits = ARENA_ARRAY(join->execution->arena, uint64_t, bit_count / 64);
     set->bits = bits;
     set->mask = bit_count - 1;
@@ -87,6 +89,6 @@ bool key_filter_push(struct exec_operator *join, struct key_filter filter, struc
         if (row % BATCH_ROWS == 0 && !evaluator_work(exec_evaluator(join), BATCH_ROWS / 4)) return false;
         bits[bit / 64] |= (uint64_t)!key.null << bit % 64;
     }
-    scan_add_key_filter(join->execution, arena_copy(join->execution->arena, &filter, sizeof filter));
+    scan_add_key_filter(join->execution, &filter);
     return true;
 }

@@ -1,17 +1,16 @@
 /* key_filter.h - a hash join tells the scan below one side which keys the other side has.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a scan of column segments then drops most rows without a partner before it unpacks them. It may keep any row.
+ * Purpose:    a scan of column segments or of a source then drops most rows without a partner before it unpacks them. It may keep any row.
  * Ownership:  a filter lives as long as the execution, so the other side must give the same keys in each run.
  * Errors:     false, with the evaluator's error filled. */
 #ifndef CAIRN_QUERY_EXEC_KEY_FILTER_H
 #define CAIRN_QUERY_EXEC_KEY_FILTER_H
 
-#include "query/column/packed_column.h"
+#include "query/column/packed_filter.h"
 #include "query/exec/operator.h"
 
 struct key_filter {
-    struct key_filter *next; /* of the same scan */
     const struct plan *scan; /* on a worker, it may be an exchange above the scan */
     size_t column;
     struct integer_set keys;
@@ -38,6 +37,6 @@ static inline struct value filter_key_at(const struct filter_keys *keys, size_t 
 /* Completes a copy of the filter, and gives it to its scan. */
 bool key_filter_push(struct exec_operator *join, struct key_filter filter, struct filter_keys keys);
 
-void scan_add_key_filter(struct execution *execution, struct key_filter *filter); /* scan.c */
+void scan_add_key_filter(struct execution *execution, const struct key_filter *filter); /* segment_rows.c */
 
 #endif

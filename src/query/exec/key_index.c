@@ -28,9 +28,9 @@ static inline struct bytes text_of(enum representation representation, struct va
 /* A text of up to SHORT_KEY_BYTES, with its length. */
 static inline uint64_t word_of(struct bytes text)
 {
-    uint64_t word = text.n;
-    for (size_t i = 0; i < text.n; i++) word = word << 8 | text.p[i];
-    return word;
+    uint64_t n = text.n, word = n << 56;
+    if (n >= 4) return word | get_u32(text.p) | (uint64_t)get_u32(text.p + n - 4) << 8 * (n - 4);
+    return n != 0 ? word | text.p[0] | (uint64_t)text.p[n / 2] << 8 | (uint64_t)text.p[n - 1] << 16 : 0;
 }
 
 __attribute__((always_inline)) static inline uint64_t hash_key(enum representation representation, struct value key,
@@ -163,6 +163,25 @@ uint32_t key_index_find(const struct key_index *index, struct stored_keys stored
                         uint32_t hash)
 {
     return index->used_count != 0 ? slot_of(index, stored, keys, hash)->row : NO_ROW;
+}
+
+uint32_t key_index_intern(struct key_index *index, struct stored_keys stored, const struct value *const *keys,
+                          size_t row, uint32_t hash, uint32_t new_row)
+{
+    if (index->used_count >= rows_that_fit(index->slot_count)) key_index_reserve(index, index->used_count + 1);
+    for (size_t at = hash;; at++) {
+        struct key_slot *slot = &index->slots[at & (index->slot_count - 1)];
+        if (slot->row == NO_ROW) {
+            *slot = (struct key_slot){hash, new_row};
+            index->used_count++;
+            return new_row;
+        }
+        if (slot->hash != hash) continue;
+        const struct value *found = keys_of(stored, index->key_count, slot->row);
+        size_t k = 0;
+        while (k < index->key_count && same_key(index->representations[k], found[k], keys[k][row])) k++;
+        if (k == index->key_count) return slot->row;
+    }
 }
 
 uint32_t key_index_replace(struct key_index *index, struct stored_keys stored, uint32_t hash, uint32_t row)

@@ -52,6 +52,9 @@ const uint32_t *key_index_find_all(const struct key_index *index, struct stored_
 
 /* Adds a row whose keys the index does not have yet. */
 void key_index_add(struct key_index *index, uint32_t hash, uint32_t row);
+/* The row with the keys keys[key][row]. If there is none, that is `new_row` from now on, which the caller then stores. */
+uint32_t key_index_intern(struct key_index *index, struct stored_keys stored, const struct value *const *keys,
+                          size_t row, uint32_t hash, uint32_t new_row);
 /* Makes a stored row the one for its keys, and returns the row that it replaces, or NO_ROW. */
 uint32_t key_index_replace(struct key_index *index, struct stored_keys stored, uint32_t hash, uint32_t row);
 

@@ -1,5 +1,6 @@
 /* operator.c - starts operators, and passes batches between them.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "env/fiber_away.h"
 #include "query/catalog/txn.h"
 #include "query/exec/distribution.h"
 
@@ -83,6 +84,15 @@ void exec_rewind(struct execution *execution, const struct plan *plan)
 {
     struct exec_operator *op = execution->operators[plan->number];
     if (op != NULL) op->started = false;
+}
+
+void exec_leave_loop(struct execution *execution) { fiber_leave_loop(execution->worker); }
+
+void exec_return_to_loop(struct execution *execution)
+{
+    if (execution->worker == NULL) return;
+    fiber_return_to_loop();
+    execution->on_return(execution);
 }
 
 static bool start(struct exec_operator *op)

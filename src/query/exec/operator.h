@@ -13,6 +13,7 @@
 
 #define BATCH_ROWS 1024
 
+struct env_worker;
 struct exec_operator;
 struct row_table;
 struct task;
@@ -39,6 +40,9 @@ struct execution {
     uint64_t rows_changed;
     bool row_by_row;                   /* a volatile routine must see the rows that the statement has written so far */
     const struct plan *counted_change; /* the operator whose rows those are */
+    /* Of a fragment: where it computes (invariant 7), or NULL; and what it has to do whenever it is back on the loop. */
+    struct env_worker *worker;
+    void (*on_return)(struct execution *execution);
 };
 
 struct operator_class {
@@ -78,6 +82,8 @@ struct exec_operator *exec_operator_of(struct execution *execution, const struct
 /* At most `wanted` rows, with the columns of plan->layout; none at the end. */
 bool exec_pull(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out);
 void exec_rewind(struct execution *execution, const struct plan *plan); /* the next pull starts a new run */
+void exec_leave_loop(struct execution *execution);                      /* if it may */
+void exec_return_to_loop(struct execution *execution);
 
 static inline bool exec_input(struct exec_operator *op, size_t input, size_t wanted, struct batch *out)
 {
@@ -168,6 +174,8 @@ const uint32_t *row_table_find_all(const struct row_table *table, const struct v
                                    struct arena *arena, uint32_t *out_rows);
 /* The row with the keys of `row`, which is added if there is none. */
 struct value *row_table_intern(struct row_table *table, const struct value *row, bool *out_added);
+/* The number of the row with the keys keys[key][row]. If there is none, it is added, with zeros in its other columns. */
+uint32_t row_table_intern_keys(struct row_table *table, const struct value *const *keys, size_t row, uint32_t hash);
 /* Gives up to BATCH_ROWS rows from *position on, with their first `width` columns, and advances it. */
 void row_table_give(const struct row_table *table, size_t width, size_t *position, size_t wanted, struct arena *arena,
                     struct batch *out);

@@ -35,14 +35,12 @@ void scan_set_join_keys(struct execution *execution, const struct plan *scan, co
     exec_rewind(execution, scan);
 }
 
-void scan_add_key_filter(struct execution *execution, struct key_filter *filter)
-{
-    segment_rows_add_filter(&((struct scan_state *)exec_operator_of(execution, filter->scan))->segment, filter);
-}
+struct segment_rows *scan_segment_rows(struct exec_operator *op) { return &((struct scan_state *)op)->segment; }
 
 static void end_run(struct exec_operator *op)
 {
     struct scan_state *state = (struct scan_state *)op;
+    if (state->scan != NULL || state->cached != NULL) exec_return_to_loop(op->execution);
     table_scan_close(state->scan);
     segment_rows_clear(&state->segment);
     segment_scan_close(state->cached);
@@ -240,12 +238,14 @@ static void take_rows(struct scan_state *state, size_t count, struct batch *out)
 static bool read_rows(struct scan_state *state, bool *out_ended)
 {
     struct exec_operator *op = &state->base;
+    exec_return_to_loop(op->execution);
     struct data_session *data = sql_txn_data(exec_evaluator(op)->txn);
     uint64_t before = data_remote_bytes(data);
     struct scan_stretch stretch = {0};
     size_t segment_rows = 0;
     bool ok = state->cached != NULL ? segment_scan_next(state->cached, &stretch, exec_error(op))
                                     : table_scan_next(state->scan, &stretch.rows, &stretch.row_count, exec_error(op));
+    if (ok && stretch.view.segment != NULL) exec_leave_loop(op->execution);
     if (!ok || (stretch.view.segment != NULL && !segment_rows_begin(op, &state->segment, stretch.view, &segment_rows)))
         return false;
     state->rows = stretch.rows;
@@ -262,13 +262,16 @@ static bool read_rows(struct scan_state *state, bool *out_ended)
 static bool scan_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct scan_state *state = (struct scan_state *)op;
+    if (!state->opened) exec_return_to_loop(op->execution);
     if (!state->opened && !lookahead_open(op, &state->ahead, open_scan, wanted, &state->scan)) return false;
     state->opened = true;
     for (; state->scan != NULL || state->cached != NULL; wanted = exec_ask_more(op->plan, wanted)) {
         bool ended = false;
         if (state->row_count == 0 && state->segment.count == 0 && !read_rows(state, &ended)) return false;
         if (ended) {
+            bool was_cached = state->cached != NULL;
             end_run(op);
+            if (was_cached) exec_leave_loop(op->execution);
             break;
         }
         if (state->row_count != 0) {

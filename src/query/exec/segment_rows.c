@@ -15,6 +15,16 @@ struct scan_condition {
     bool is_done; /* for this view */
 };
 
+/* One test on a packed column: all pure conditions on that column alone, or the keys of a join. */
+struct scan_step {
+    size_t column;
+    const struct key_filter *keys; /* NULL for conditions */
+    double passed;                 /* the fraction of the rows that passed it the last time */
+    unsigned skips;                /* for so many views more it is not worth its time */
+};
+
+enum { MARKED_ONE_IN = 6, USELESS_SKIPS = 7 }; /* with fewer than one row in so many, a list costs less than marks */
+
 /* ---- conditions ---- */
 
 static bool survey(struct exec_operator *op, const struct expr *expr, struct scan_condition *condition)
@@ -33,6 +43,19 @@ static bool survey(struct exec_operator *op, const struct expr *expr, struct sca
     return true;
 }
 
+static void add_step(struct execution *execution, struct segment_rows *state, struct scan_step step)
+{
+    for (size_t i = 0; i < state->step_count && step.keys == NULL; i++)
+        if (state->steps[i].keys == NULL && state->steps[i].column == step.column) return;
+    state->steps = arena_grow(execution->arena, state->steps, state->step_count, sizeof step);
+    state->steps[state->step_count++] = step;
+}
+
+static bool is_about(const struct scan_condition *condition, size_t column)
+{
+    return condition->is_pure && condition->column_count == 1 && condition->columns[0] == column;
+}
+
 static bool find_conditions(struct exec_operator *op, struct segment_rows *state)
 {
     const struct expr *filter = op->plan->filter;
@@ -42,7 +65,10 @@ static bool find_conditions(struct exec_operator *op, struct segment_rows *state
         const struct expr *expr = filter->kind == EXPR_AND ? filter->args[i] : filter;
         state->conditions[i] = (struct scan_condition){expr, .is_pure = (filter->flags & EXPR_VOLATILE) == 0 &&
                                                                         (expr->flags & EXPR_HAS_SUBQUERY) == 0};
+        const struct scan_condition *condition = &state->conditions[i];
         if (!survey(op, expr, &state->conditions[i])) return false;
+        if (condition->is_pure && condition->column_count == 1)
+            add_step(op->execution, state, (struct scan_step){condition->columns[0]});
     }
     return true;
 }
@@ -60,36 +86,41 @@ static const struct value *others_of(struct segment_rows *state, size_t column)
     return state->others[column];
 }
 
+/* Clears the entries of `passes` for the values that fail, a batch at a time. */
 static bool test_values(struct exec_operator *op, const struct scan_condition *condition, const struct value *values,
-                        size_t count, bool *out_passes)
+                        size_t count, bool *passes)
 {
     struct batch batch = {ARENA_ARRAY(&op->scratch, const struct value *, op->plan->width)};
     for (size_t first = 0; first < count; first += batch.count) {
         struct arena_mark mark = arena_mark(&op->scratch);
+        bool holds[BATCH_ROWS] = {0};
         uint32_t *passing;
         size_t passing_count;
         batch.columns[condition->columns[0]] = values + first;
         batch.count = MIN(count - first, BATCH_ROWS);
         if (!expr_select(exec_evaluator(op), condition->expr, &batch, &op->scratch, &passing, &passing_count))
             return false;
-        for (size_t i = 0; i < passing_count; i++) out_passes[first + passing[i]] = true;
+        for (size_t i = 0; i < passing_count; i++) holds[passing[i]] = true;
+        for (size_t i = 0; i < batch.count; i++) passes[first + i] &= holds[i];
         arena_release(&op->scratch, mark);
     }
     return true;
 }
 
-static bool apply_to_dictionary(struct exec_operator *op, struct segment_rows *state, struct scan_condition *condition)
+static size_t rows_left(const struct segment_rows *state) { return state->count + state->marked_count; }
+
+/* If it fails, it has still cleared only entries of values that fail the condition. */
+static bool add_to_codes(struct exec_operator *op, struct segment_rows *state, struct scan_condition *condition,
+                         struct packed_test *test)
 {
-    size_t c = condition->columns[0], other_count = state->view.changes.count;
-    const struct packed_column *column = column_of(state, c);
-    if (column->dictionary_count + other_count > 2 * state->count) return true;
-    bool *passes = ARENA_ARRAY(&state->arena, bool, column->dictionary_count + other_count);
-    if (!test_values(op, condition, column->dictionary, column->dictionary_count, passes) ||
-        !test_values(op, condition, others_of(state, c), other_count, passes + column->dictionary_count))
-        return false;
-    state->count = packed_column_keep_codes(column, passes, state->rows, state->count);
-    condition->is_done = true;
-    return true;
+    size_t own_count = test->column->dictionary_count, other_count = state->view.changes.count;
+    if (own_count + other_count > 2 * rows_left(state)) return true;
+    if (test->passes == NULL)
+        test->passes = memset(arena_alloc(&state->arena, own_count + other_count), true, own_count + other_count);
+    bool *passes = (bool *)test->passes;
+    condition->is_done = test_values(op, condition, test->column->dictionary, own_count, passes) &&
+                         test_values(op, condition, test->others, other_count, passes + own_count);
+    return condition->is_done;
 }
 
 static struct integer_set integers_that(enum comparison comparison, struct value bound)
@@ -106,7 +137,7 @@ static struct integer_set integers_that(enum comparison comparison, struct value
 }
 
 /* For `column comparison value` of integers. */
-static bool apply_to_integers(struct exec_operator *op, struct segment_rows *state, struct scan_condition *condition)
+static bool add_to_integers(struct exec_operator *op, struct scan_condition *condition, struct packed_test *test)
 {
     static const enum comparison mirrored[] = {[COMPARE_EQ] = COMPARE_EQ,
                                                [COMPARE_LT] = COMPARE_GT,
@@ -118,56 +149,132 @@ static bool apply_to_integers(struct exec_operator *op, struct segment_rows *sta
     if (comparison == COMPARE_NONE || comparison == COMPARE_NE ||
         type_representation(expr->argument_types[0]) != REPR_INTEGER)
         return true;
-    size_t side = expr_strip_casts(expr->args[0])->kind == EXPR_INPUT ? 0 : 1, c = condition->columns[0];
+    size_t side = expr_strip_casts(expr->args[0])->kind == EXPR_INPUT ? 0 : 1;
     struct value bound;
     if (expr_strip_casts(expr->args[side])->kind != EXPR_INPUT || (expr->args[1 - side]->flags & EXPR_HAS_INPUT) != 0)
         return true;
     if (!expr_eval_once(exec_evaluator(op), expr->args[1 - side], &op->scratch, &bound)) return false;
     struct integer_set set = integers_that(side == 0 ? comparison : mirrored[comparison], bound);
-    state->count = packed_column_keep_integers(column_of(state, c), others_of(state, c), &set, state->rows,
-                                               state->count);
+    test->set = (struct integer_set){MAX(test->set.low, set.low), MIN(test->set.high, set.high)};
     condition->is_done = true;
     return true;
 }
 
-static bool apply_if_possible(struct exec_operator *op, struct segment_rows *state, struct scan_condition *condition)
+/* *out_any is whether the test stands for any condition. */
+static bool test_of_conditions(struct exec_operator *op, struct segment_rows *state, size_t column,
+                               struct packed_test *test, bool *out_any)
 {
     struct evaluator *evaluator = exec_evaluator(op);
     struct sql_error *error = evaluator->context.error, own_error;
-    size_t count = state->count;
-    if (!condition->is_pure || condition->column_count != 1 || count == 0) return true;
-    evaluator->context.error = &own_error;
-    bool ok = column_of(state, condition->columns[0])->dictionary != NULL ? apply_to_dictionary(op, state, condition)
-                                                                          : apply_to_integers(op, state, condition);
-    evaluator->context.error = error;
-    if (ok || sql_error_is_of_values(&own_error)) return evaluator_work(evaluator, count / 16);
-    *error = own_error;
-    return false;
+    *out_any = false;
+    test->set = (struct integer_set){INT64_MIN, INT64_MAX};
+    for (struct scan_condition *at = state->conditions; at < state->conditions + state->condition_count; at++) {
+        if (!is_about(at, column)) continue;
+        evaluator->context.error = &own_error;
+        bool ok = test->column->dictionary != NULL ? add_to_codes(op, state, at, test) : add_to_integers(op, at, test);
+        evaluator->context.error = error;
+        *out_any |= at->is_done;
+        if (ok || sql_error_is_of_values(&own_error)) continue;
+        *error = own_error;
+        return false;
+    }
+    return true;
 }
 
-static void apply_key_filter(struct segment_rows *state, const struct key_filter *filter)
+/* False if it is not worth its time. */
+static bool test_of_keys(struct segment_rows *state, const struct key_filter *filter, struct packed_test *test)
 {
-    if (state->count == 0) return;
-    const struct packed_column *column = column_of(state, filter->column);
-    const struct value *others = others_of(state, filter->column);
+    const struct packed_column *column = test->column;
     size_t own_count = column->dictionary_count, count = own_count + state->view.changes.count;
-    if (column->dictionary == NULL) {
-        state->count = packed_column_keep_integers(column, others, &filter->keys, state->rows, state->count);
-        return;
-    }
+    test->set = filter->keys;
+    if (column->dictionary == NULL) return true;
+    if (own_count > 8 * rows_left(state)) return false;
     bool *passes = arena_alloc(&state->arena, count);
     for (size_t i = 0; i < count; i++) {
-        struct value value = i < own_count ? column->dictionary[i] : others[i - own_count];
+        struct value value = i < own_count ? column->dictionary[i] : test->others[i - own_count];
         passes[i] = !value.null && integer_set_has(&filter->keys, value.i);
     }
-    state->count = packed_column_keep_codes(column, passes, state->rows, state->count);
+    test->passes = passes;
+    return true;
 }
 
-void segment_rows_add_filter(struct segment_rows *state, struct key_filter *filter)
+static struct packed_test test_of_column(struct segment_rows *state, size_t column)
 {
-    filter->next = state->key_filters;
-    state->key_filters = filter;
-    apply_key_filter(state, filter);
+    return (struct packed_test){column_of(state, column), others_of(state, column)};
+}
+
+static void begin_marks(struct segment_rows *state)
+{
+    const struct segment_view *view = &state->view;
+    state->marked_count = view->end_row - view->first_row;
+    state->marks = memset(arena_alloc(&state->arena, state->marked_count), 1, state->marked_count);
+    state->rows = arena_alloc(&state->arena, view->changes.count * sizeof *state->rows);
+    state->count = 0;
+    for (size_t i = 0; i < view->changes.count; i++) {
+        change_pointer change = view->changes.items[i];
+        if (change->masks) state->marks[change->position - view->first_row] = 0;
+        state->marked_count -= change->masks;
+        if (change->values != NULL) state->rows[state->count++] = PACKED_ROWS_MAX + (uint32_t)i;
+    }
+}
+
+static void end_marks(struct segment_rows *state)
+{
+    if (state->marks == NULL) return;
+    uint32_t *rows = arena_alloc(&state->arena, (rows_left(state) + 1) * sizeof *rows);
+    state->count = segment_view_list_marked(&state->view, state->marks, state->rows, state->count, rows);
+    state->rows = rows;
+    state->marks = NULL;
+    state->marked_count = 0;
+}
+
+static void apply_test(struct segment_rows *state, const struct packed_test *test)
+{
+    size_t first = state->view.first_row, count = state->view.end_row - first;
+    if (state->marked_count < count / MARKED_ONE_IN) end_marks(state);
+    if (state->count != 0) state->count = packed_test_keep(test, state->rows, state->count);
+    if (state->marks == NULL) return;
+    packed_test_mark(test, first, count, state->marks);
+    state->marked_count = marks_count(state->marks, count);
+}
+
+static bool take_step(struct exec_operator *op, struct segment_rows *state, struct scan_step *step)
+{
+    size_t before = rows_left(state);
+    if (step->skips != 0) {
+        step->skips--;
+        return true;
+    }
+    struct packed_test test = test_of_column(state, step->column);
+    bool applies = step->keys != NULL && test_of_keys(state, step->keys, &test);
+    if (step->keys == NULL && !test_of_conditions(op, state, step->column, &test, &applies)) return false;
+    if (applies) apply_test(state, &test);
+    step->passed = (double)rows_left(state) / (double)before;
+    if (step->keys != NULL && before >= BATCH_ROWS && step->passed > 0.9) step->skips = USELESS_SKIPS;
+    return evaluator_work(exec_evaluator(op), before / 16);
+}
+
+/* A step moves forward if it has left fewer rows than the one before it. Looking up keys costs more than a condition. */
+static void order_steps(struct segment_rows *state)
+{
+    for (struct scan_step *step = state->steps + 1; step < state->steps + state->step_count; step++) {
+        struct scan_step earlier = step[-1];
+        if ((1 - step->passed) * (step->keys != NULL ? 1 : 2) <= (1 - earlier.passed) * (earlier.keys != NULL ? 1 : 2))
+            continue;
+        step[-1] = *step;
+        *step = earlier;
+    }
+}
+
+void scan_add_key_filter(struct execution *execution, const struct key_filter *filter)
+{
+    struct exec_operator *op = exec_operator_of(execution, filter->scan);
+    struct segment_rows *state = filter->scan->kind == PLAN_SCAN ? scan_segment_rows(op) : source_segment_rows(op);
+    add_step(execution, state,
+             (struct scan_step){filter->column, arena_copy(execution->arena, filter, sizeof *filter)});
+    if (state->count == 0) return;
+    struct packed_test test = test_of_column(state, filter->column);
+    if (test_of_keys(state, filter, &test)) apply_test(state, &test);
 }
 
 bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, struct segment_view view,
@@ -177,14 +284,13 @@ bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, st
     arena_reset(&state->arena);
     state->view = view;
     state->others = ARENA_ARRAY(&state->arena, const struct value *, op->plan->width);
-    state->rows = arena_alloc(&state->arena, (segment_view_rows_max(&view) + 1) * sizeof *state->rows);
-    *out_read = state->count = segment_view_list(&view, state->rows);
-    for (const struct key_filter *filter = state->key_filters; filter != NULL; filter = filter->next)
-        apply_key_filter(state, filter);
-    for (size_t i = 0; i < state->condition_count; i++) {
-        state->conditions[i].is_done = false;
-        if (!apply_if_possible(op, state, &state->conditions[i])) return false;
-    }
+    begin_marks(state);
+    *out_read = rows_left(state);
+    for (size_t i = 0; i < state->condition_count; i++) state->conditions[i].is_done = false;
+    for (size_t i = 0; i < state->step_count && rows_left(state) != 0; i++)
+        if (!take_step(op, state, &state->steps[i])) return false;
+    end_marks(state);
+    if (state->step_count > 1) order_steps(state);
     return evaluator_work(exec_evaluator(op), *out_read / 16);
 }
 
@@ -193,7 +299,12 @@ bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, st
 static void unpack(struct exec_operator *op, struct segment_rows *state, size_t column, const uint32_t *rows,
                    struct batch *batch)
 {
+    const struct value *unpacked = column_of(state, column)->values;
     if (batch->columns[column] != NULL) return;
+    if (unpacked != NULL && rows[batch->count - 1] - rows[0] == batch->count - 1) { /* it has no changes */
+        batch->columns[column] = unpacked + rows[0];
+        return;
+    }
     struct value *values = arena_alloc(&op->scratch, batch->count * sizeof *values);
     packed_column_read(column_of(state, column), others_of(state, column), rows, batch->count, values);
     batch->columns[column] = values;
@@ -252,5 +363,6 @@ bool segment_rows_next(struct exec_operator *op, struct segment_rows *state, siz
 void segment_rows_clear(struct segment_rows *state)
 {
     arena_deinit(&state->arena);
-    state->count = 0;
+    state->count = state->marked_count = 0;
+    state->marks = NULL;
 }

@@ -13,20 +13,27 @@
 struct segment_rows {
     struct scan_condition *conditions; /* the parts of the filter; NULL until the first segment */
     size_t condition_count;
-    struct key_filter *key_filters; /* of the joins above */
+    struct scan_step
+        *steps; /* what may be tested on packed columns: of these conditions, and the keys of the joins above */
+    size_t step_count;
     struct segment_view view;
     struct arena arena;          /* for this view */
     const struct value **others; /* by column: segment_view_others, once it was needed */
     uint32_t *rows;              /* those that have not been given */
     size_t count;
+    /* While many rows pass, those of the segment are marks, and `rows` has only the changes. */
+    uint8_t *marks;
+    size_t marked_count;
 };
 
-/* `op` is a scan. *out_read is how many rows the view has. */
+struct segment_rows *scan_segment_rows(struct exec_operator *op);   /* scan.c */
+struct segment_rows *source_segment_rows(struct exec_operator *op); /* source.c */
+
+/* `op` is a scan or a source. *out_read is how many rows the view has. */
 bool segment_rows_begin(struct exec_operator *op, struct segment_rows *state, struct segment_view view,
                         size_t *out_read);
 /* Takes up to `wanted` of state->count rows. The batch may be empty. */
 bool segment_rows_next(struct exec_operator *op, struct segment_rows *state, size_t wanted, struct batch *out);
-void segment_rows_add_filter(struct segment_rows *state, struct key_filter *filter);
 void segment_rows_clear(struct segment_rows *state);
 
 #endif

@@ -40,16 +40,13 @@ static bool keep_new_rows(struct unique_state *state, const struct batch *in, st
     const uint32_t *hashes = row_table_find_all(state->seen, columns, in->count, &op->scratch, found);
     for (uint32_t r = 0; r < in->count; r++) {
         if (found[r] != NO_ROW) continue;
-        batch_read_row(columns, keys.count, r, row);
-        uint32_t hash = hashes[r];
-        if (row_table_find(state->seen, row, hash) != NO_ROW) continue; /* an earlier row of this batch */
+        size_t seen_count = state->seen->count;
         if (state->full) {
             batch_read_row(in->columns, op->plan->width, r, row);
-            if (!spill_parts_add(op, &state->parts, 0, hash, row, op->plan->width)) return false;
-            continue;
+            if (!spill_parts_add(op, &state->parts, 0, hashes[r], row, op->plan->width)) return false;
+        } else if (row_table_intern_keys(state->seen, columns, r, hashes[r]) == seen_count) {
+            kept[out->count++] = r;
         }
-        row_table_add(state->seen, row, hash);
-        kept[out->count++] = r;
     }
     batch_gather_picked(op, in->columns, op->plan->width, kept, out->count, out->columns);
     if (op->plan->adjacent) { /* only the last row's keys can come again */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "data/data.h"
+#include "env/fiber_away.h"
 #include "query/catalog/txn.h"
 #include "query/exec/spill.h"
 
@@ -25,7 +26,10 @@ bool spill_write(struct data *data, struct spill_file *file, struct bytes bytes,
     if (bytes.n > UINT32_MAX) return sql_fail(err, "54000", "a row is too large for a temporary file");
     *out = (struct spill_block){file->bytes, (uint32_t)bytes.n, crc32c(0, bytes.p, bytes.n)};
     file->bytes += bytes.n;
-    return file_ok(data_temporary_write(data, &file->file, out->offset, bytes, &cause), &cause, err);
+    struct env_worker *worker = fiber_return_to_loop();
+    enum status st = data_temporary_write(data, &file->file, out->offset, bytes, &cause);
+    fiber_leave_loop(worker);
+    return file_ok(st, &cause, err);
 }
 
 bool spill_read(struct data *data, const struct spill_file *file, struct spill_block block, struct buf *out,
@@ -34,15 +38,21 @@ bool spill_read(struct data *data, const struct spill_file *file, struct spill_b
     struct error cause;
     buf_clear(out);
     buf_reserve(out, block.bytes);
-    if (!file_ok(data_temporary_read(data, file->file, block.offset, out->p, block.bytes, &cause), &cause, err))
-        return false;
+    struct env_worker *worker = fiber_return_to_loop();
+    enum status st = data_temporary_read(data, file->file, block.offset, out->p, block.bytes, &cause);
+    fiber_leave_loop(worker);
+    if (!file_ok(st, &cause, err)) return false;
     out->n = block.bytes;
     return crc32c(0, out->p, out->n) == block.crc || sql_fail(err, "XX001", "a temporary file is damaged");
 }
 
 void spill_file_clear(struct data *data, struct spill_file *file)
 {
-    if (file->file != NULL) data_temporary_close(data, file->file);
+    if (file->file != NULL) {
+        struct env_worker *worker = fiber_return_to_loop();
+        data_temporary_close(data, file->file);
+        fiber_leave_loop(worker);
+    }
     *file = (struct spill_file){0};
 }
 

@@ -5,12 +5,15 @@
 #include <stdlib.h>
 
 #include "query/expr/heavy.h"
+#include "query/expr/select.h"
 #include "query/value/array.h"
 #include "query/value/row_types.h"
+#include "query/value/scalar.h"
 
-#define BYTES_PER_WORK   64 /* of arguments or results, which count as much as one row */
-#define SMALL_EXPR_MAX   16 /* nodes: it needs no check of the stack, and no poll */
-#define SORTED_ARRAY_MIN 8  /* from this many elements on, a fixed IN list is sorted and searched */
+#define BYTES_PER_WORK    64 /* of arguments or results, which count as much as one row */
+#define SMALL_EXPR_MAX    16 /* nodes: it needs no check of the stack, and no poll */
+#define SELECTED_ROWS_MIN 16 /* a smaller batch gains nothing from comparison_select */
+#define SORTED_ARRAY_MIN  8  /* from this many elements on, a fixed IN list is sorted and searched */
 
 /* Some rows of a batch. A result has one value for each of them, without gaps. */
 struct rows {
@@ -39,7 +42,8 @@ static const struct value *repeat(struct evaluator *evaluator, const struct valu
 {
     if (count == 1) return value;
     struct value *column = new_column(evaluator, count);
-    for (size_t i = 0; i < count; i++) column[i] = *value;
+    struct value copy = *value;
+    for (size_t i = 0; i < count; i++) memcpy(&column[i], &copy, sizeof copy);
     return column;
 }
 
@@ -191,7 +195,6 @@ static bool compute_row(struct evaluator *evaluator, const struct expr *expr, st
 {
     struct sql_context *context = &evaluator->context;
     switch (expr->kind) {
-    case EXPR_CALL: return function_call(call, args, out);
     case EXPR_CAST:
         return value_cast(context, expr->args[0]->type, expr->type, expr->typmod, (enum cast_context)expr->number,
                           args[0], out);
@@ -292,11 +295,14 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
                         .result_type = expr->type,
                         .cache_arena = keeps_state ? evaluator->site_arena : NULL,
                         .cache = keeps_state ? evaluator->sites[expr->slot] : NULL};
+    if (expr->kind == EXPR_CALL && expr->function->prefix != NULL && c->next == 0)
+        c->next = expr->function->prefix(&call, c->args, c->count, c->out);
     if (expr->kind == EXPR_CALL && expr->function->batch != NULL && c->next == 0) {
         ok = expr->function->batch(&call, c->args, c->count, c->out);
         c->next = c->count;
     }
     struct value *row = new_column(evaluator, expr->arg_count);
+    bool is_call = expr->kind == EXPR_CALL;
     evaluator->context.too_heavy = may_stop ? &too_heavy : NULL;
     const struct outer_rows *enclosing = evaluator->outer_rows;
     struct outer_rows outer = {.count = c->count};
@@ -314,7 +320,8 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
             bytes += row[a].n;
         }
         if (may_stop && bytes > HEAVY_INPUT_BYTES) break;
-        ok = compute_row(evaluator, expr, &call, row, &c->out[c->next]);
+        ok = is_call ? function_call(&call, row, &c->out[c->next])
+                     : compute_row(evaluator, expr, &call, row, &c->out[c->next]);
         if (too_heavy) break;
         if (ok && (bytes += c->out[c->next].n) >= 256) ok = evaluator_work(evaluator, bytes / BYTES_PER_WORK);
     }
@@ -343,7 +350,9 @@ __attribute__((noinline)) static bool compute(struct evaluator *evaluator, const
 
 static bool is_free_cast(const struct expr *cast)
 {
-    return cast->typmod == -1 && cast_is_free(cast->args[0]->type, cast->type);
+    uint32_t from = cast->args[0]->type; /* an integer is a numeric as it stands */
+    return cast->typmod == -1 &&
+           (cast_is_free(from, cast->type) || (cast->type == TYPE_NUMERIC && type_is_integer(from)));
 }
 
 static bool eval_arguments_first(struct evaluator *evaluator, const struct expr *expr, const struct rows *rows,
@@ -390,9 +399,8 @@ static void subset_resize(struct subset *subset, size_t count)
     subset->rows.count = count;
 }
 
-/* With `only_true`, the caller takes NULL for false, so an AND need not go on after a NULL. */
 static bool eval_connective(struct evaluator *evaluator, const struct expr *expr, const struct rows *rows,
-                            bool only_true, const struct value **out)
+                            const struct value **out)
 {
     bool deciding = expr->kind == EXPR_OR;
     struct value *result = new_column(evaluator, rows->count);
@@ -404,7 +412,7 @@ static bool eval_connective(struct evaluator *evaluator, const struct expr *expr
         if (!eval(evaluator, expr->args[a], &open.rows, &values)) return false;
         size_t kept = 0;
         for (size_t i = 0; i < open.rows.count; i++) {
-            bool decides = values[i].null ? only_true : (values[i].i != 0) == deciding;
+            bool decides = !values[i].null && (values[i].i != 0) == deciding;
             if (decides || values[i].null) result[open.places[i]] = values[i];
             if (!decides) subset_set(&open, kept++, &open, i);
         }
@@ -484,6 +492,11 @@ static bool eval_let(struct evaluator *evaluator, const struct expr *expr, const
     return ok;
 }
 
+static bool is_same_for_all_rows(const struct expr *expr)
+{
+    return (expr->flags & (EXPR_VOLATILE | EXPR_HAS_INPUT | EXPR_HAS_LOCAL)) == 0;
+}
+
 static bool eval(struct evaluator *evaluator, const struct expr *expr, const struct rows *rows,
                  const struct value **out)
 {
@@ -500,14 +513,14 @@ static bool eval(struct evaluator *evaluator, const struct expr *expr, const str
     }
     if (expr->size > 8 && !sql_check_stack(evaluator->context.error)) return false;
     if (!evaluator_work(evaluator, rows->count)) return false;
-    if (rows->count > 1 && (expr->flags & (EXPR_VOLATILE | EXPR_HAS_INPUT | EXPR_HAS_LOCAL)) == 0) {
+    if (rows->count > 1 && is_same_for_all_rows(expr)) {
         if (!eval(evaluator, expr, &(struct rows){.count = 1}, out)) return false;
         *out = repeat(evaluator, *out, rows->count);
         return true;
     }
     switch (expr->kind) {
     case EXPR_AND:
-    case EXPR_OR: return eval_connective(evaluator, expr, rows, false, out);
+    case EXPR_OR: return eval_connective(evaluator, expr, rows, out);
     case EXPR_CASE: return eval_case(evaluator, expr, rows, out);
     case EXPR_COALESCE: return eval_coalesce(evaluator, expr, rows, out);
     case EXPR_LET: return eval_let(evaluator, expr, rows, out);
@@ -515,14 +528,13 @@ static bool eval(struct evaluator *evaluator, const struct expr *expr, const str
     }
 }
 
-static bool eval_in(struct evaluator *evaluator, const struct expr *expr, const struct rows *rows, bool only_true,
-                    struct arena *arena, const struct value **out)
+static bool eval_in(struct evaluator *evaluator, const struct expr *expr, const struct rows *rows, struct arena *arena,
+                    const struct value **out)
 {
     struct arena *enclosing = evaluator->context.arena;
     evaluator->context.arena = arena;
     heavy_charge(&evaluator->context, arena);
-    bool ok = only_true && expr->kind == EXPR_AND ? eval_connective(evaluator, expr, rows, true, out)
-                                                  : eval(evaluator, expr, rows, out);
+    bool ok = eval(evaluator, expr, rows, out);
     evaluator->context.arena = enclosing;
     return ok;
 }
@@ -531,7 +543,7 @@ bool expr_eval(struct evaluator *evaluator, const struct expr *expr, const struc
                const struct value **out)
 {
     ASSERT(batch->count != 0);
-    return eval_in(evaluator, expr, &(struct rows){batch->columns, NULL, batch->count}, false, arena, out);
+    return eval_in(evaluator, expr, &(struct rows){batch->columns, NULL, batch->count}, arena, out);
 }
 
 /* Small arithmetic and comparisons, of which the loops of routines are made, need no columns. */
@@ -583,8 +595,7 @@ bool expr_eval_all(struct evaluator *evaluator, struct expr *const *exprs, size_
     for (uint32_t row = 0; row < batch->count; row++) {
         for (size_t e = 0; e < count; e++) {
             const struct value *result;
-            if (!eval_in(evaluator, exprs[e], &(struct rows){batch->columns, &row, 1}, false, arena, &result))
-                return false;
+            if (!eval_in(evaluator, exprs[e], &(struct rows){batch->columns, &row, 1}, arena, &result)) return false;
             results[e * batch->count + row] = *result;
         }
     }
@@ -592,20 +603,67 @@ bool expr_eval_all(struct evaluator *evaluator, struct expr *const *exprs, size_
     return true;
 }
 
+/* Gives the places among `rows` of those for which the condition is true. */
+static bool select_places(struct evaluator *evaluator, const struct expr *condition, const struct rows *rows,
+                          uint32_t *out_places, size_t *out_count)
+{
+    const struct value *values;
+    if (expr_comparison(condition) != COMPARE_NONE && rows->count >= SELECTED_ROWS_MIN) {
+        struct column_comparison c = {expr_comparison(condition), type_representation(condition->argument_types[0]),
+                                      .right_is_one = is_same_for_all_rows(condition->args[1])};
+        if (!eval(evaluator, condition->args[0], rows, &c.left) ||
+            !eval(evaluator, condition->args[1], c.right_is_one ? &(struct rows){.count = 1} : rows, &c.right))
+            return false;
+        *out_count = comparison_select(c, rows->count, out_places);
+        if (*out_count != SIZE_MAX) return evaluator_work(evaluator, rows->count);
+        const struct value *args[] = {c.left, c.right_is_one ? repeat(evaluator, c.right, rows->count) : c.right};
+        struct value *result = new_column(evaluator, rows->count);
+        if (!evaluator_work(evaluator, rows->count) || !compute(evaluator, condition, args, rows->count, result))
+            return false;
+        values = result;
+    } else if (!eval(evaluator, condition, rows, &values)) {
+        return false;
+    }
+    size_t count = 0;
+    for (size_t i = 0; i < rows->count; i++) {
+        out_places[count] = (uint32_t)i;
+        count += value_is_true(values[i]);
+    }
+    *out_count = count;
+    return true;
+}
+
+/* Each part of an AND is computed for the rows that the parts before it have left. */
+static bool select_rows(struct evaluator *evaluator, const struct expr *condition, struct rows *rows,
+                        uint32_t *selection)
+{
+    struct arena *arena = evaluator->context.arena;
+    size_t part_count = condition->kind == EXPR_AND ? condition->arg_count : 1;
+    uint32_t *places = part_count > 1 ? arena_alloc(arena, rows->count * sizeof *places) : NULL;
+    for (size_t i = 0; i < part_count && rows->count != 0; i++) {
+        struct arena_mark mark = arena_mark(arena);
+        size_t count;
+        if (!select_places(evaluator, condition->kind == EXPR_AND ? condition->args[i] : condition, rows,
+                           rows->selection != NULL ? places : selection, &count))
+            return false;
+        for (size_t r = 0; rows->selection != NULL && r < count; r++) selection[r] = selection[places[r]];
+        if (count != rows->count) *rows = (struct rows){rows->columns, selection, count};
+        if (part_count > 8) arena_release(arena, mark);
+    }
+    return true;
+}
+
 bool expr_select(struct evaluator *evaluator, const struct expr *condition, const struct batch *batch,
                  struct arena *arena, uint32_t **out_rows, size_t *out_count)
 {
-    const struct value *values;
-    ASSERT(batch->count != 0);
-    if (!eval_in(evaluator, condition, &(struct rows){batch->columns, NULL, batch->count}, true, arena, &values))
-        return false;
-    uint32_t *selected = arena_alloc(arena, batch->count * sizeof *selected);
-    size_t count = 0;
-    for (size_t i = 0; i < batch->count; i++) {
-        selected[count] = (uint32_t)i;
-        count += value_is_true(values[i]);
-    }
-    *out_rows = selected;
-    *out_count = count;
-    return true;
+    struct arena *enclosing = evaluator->context.arena;
+    struct rows rows = {batch->columns, NULL, batch->count};
+    ASSERT(batch->count != 0 && (condition->kind != EXPR_AND || condition->arg_count != 0));
+    evaluator->context.arena = arena;
+    heavy_charge(&evaluator->context, arena);
+    *out_rows = arena_alloc(arena, batch->count * sizeof **out_rows);
+    bool ok = select_rows(evaluator, condition, &rows, *out_rows);
+    evaluator->context.arena = enclosing;
+    *out_count = rows.count;
+    return ok;
 }

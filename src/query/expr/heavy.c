@@ -13,7 +13,7 @@
 #include <stdatomic.h>
 
 #include "base/mem_thread.h"
-#include "env/fiber.h"
+#include "env/fiber_away.h"
 #include "query/value/scalar.h"
 
 #define THREADS_MAX    8u /* of one pool; further computations wait */
@@ -272,6 +272,7 @@ static bool run_on_worker(struct sql_context *context, bool charged,
 {
     ASSERT(context->too_heavy == NULL);
     if (context->heavy == NULL || fiber_current() == NULL) return run(context, ctx);
+    fiber_return_to_loop();
     struct arena_budget own = {.bytes_max = OWN_BYTES_MAX};
     struct heavy_job job = {.fiber = fiber_current(), .run = run, .ctx = ctx};
     job.budget = charged && context->heavy->budget != NULL ? context->heavy->budget : &own;

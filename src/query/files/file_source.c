@@ -53,8 +53,8 @@ static bool list_splits(struct sql_txn *txn, struct bytes description, struct ar
     return ok;
 }
 
-const struct split_source file_source = {"File Scan", list_splits, split_reader_open, split_reader_next,
-                                         split_reader_close};
+const struct split_source file_source = {"File Scan",       list_splits,        split_reader_open,
+                                         split_reader_next, split_reader_close, split_reader_next_packed};
 
 /* A split names the version of its file, so what is cached under it is never out of date. The conditions are left out, as
  * all columns of a split must have the same rows. The time zone decides what a timestamp without one means. */

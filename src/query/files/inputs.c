@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "blob/files/tree.h"
+#include "env/fiber_away.h"
 #include "query/catalog/txn.h"
 
 #define NULL_DIRECTORY "__HIVE_DEFAULT_PARTITION__"
@@ -374,9 +375,9 @@ static enum status append(void *ctx, struct bytes data)
     return ST_OK;
 }
 
-bool input_read(void *reader, uint64_t offset, uint64_t length, struct buf *out, struct sql_error *err)
+static bool read_range(struct input_reader *input, uint64_t offset, uint64_t length, struct buf *out,
+                       struct sql_error *err)
 {
-    struct input_reader *input = reader;
     ASSERT(offset <= input->file.size && length <= input->file.size - offset);
     buf_reserve(out, length);
     struct input_client *client = input->client;
@@ -388,6 +389,14 @@ bool input_read(void *reader, uint64_t offset, uint64_t length, struct buf *out,
     struct outside_request request;
     return begin_request(client, name.bucket, &request, err) &&
            outside_ok(client, outside->read(outside, request, name.path, input->file.etag, offset, length, out), err);
+}
+
+bool input_read(void *reader, uint64_t offset, uint64_t length, struct buf *out, struct sql_error *err)
+{
+    struct env_worker *worker = fiber_return_to_loop();
+    bool ok = read_range(reader, offset, length, out, err);
+    fiber_leave_loop(worker);
+    return ok;
 }
 
 bool input_blame(const struct input *input, uint64_t line, struct sql_error *err)

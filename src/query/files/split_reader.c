@@ -390,7 +390,9 @@ static bool cast_column(struct split_reader *reader, struct sql_context *context
     return true;
 }
 
-static bool read_parquet(struct split_reader *reader, struct sql_context *context, size_t *out_count)
+/* With `packed`, which has a column for each target, it fills those and not reader->outputs. */
+static bool read_parquet(struct split_reader *reader, struct sql_context *context, struct packed_column *const *packed,
+                         size_t *out_count)
 {
     for (*out_count = 0; *out_count == 0;) {
         if (reader->group == NULL && reader->next_group == reader->parquet.group_count) return true;
@@ -398,12 +400,14 @@ static bool read_parquet(struct split_reader *reader, struct sql_context *contex
         if (reader->group == NULL)
             reader->group = parquet_reader_new(&reader->parquet, reader->next_group - 1, reader->sources,
                                                reader->count);
-        if (!parquet_read(reader->group, context, reader->outputs, ROWS_MAX, out_count)) return false;
+        if (!(packed != NULL ? parquet_read_packed(reader->group, context, packed, out_count)
+                             : parquet_read(reader->group, context, reader->outputs, ROWS_MAX, out_count)))
+            return false;
         if (*out_count != 0) break;
         parquet_reader_free(reader->group);
         reader->group = NULL;
     }
-    for (size_t i = 0; i < reader->count; i++)
+    for (size_t i = 0; packed == NULL && i < reader->count; i++)
         if (needs_cast(reader, i) && !cast_column(reader, context, i, *out_count)) return false;
     return true;
 }
@@ -453,15 +457,33 @@ bool split_reader_open(struct sql_txn *txn, struct bytes description, struct byt
     return ok;
 }
 
+static bool read_rows(struct split_reader *reader, bool packs, struct packed_column *columns, size_t *out_count,
+                      struct sql_error *err)
+{
+    struct sql_context context = sql_txn_local_context(reader->txn, &reader->batch_arena, err);
+    arena_reset(&reader->batch_arena);
+    if (!sql_txn_poll(reader->txn, err)) return false;
+    if (reader->scan.format != FILE_PARQUET) return read_records(reader, &context, out_count);
+    struct packed_column **packed = packs ? ARENA_ARRAY(context.arena, struct packed_column *, reader->count) : NULL;
+    for (size_t i = 0; packs && i < reader->count; i++) packed[i] = &columns[reader->targets[i]];
+    return read_parquet(reader, &context, packed, out_count) || input_blame(&reader->split.input, 0, err);
+}
+
 bool split_reader_next(void *state, const struct value **columns, size_t *out_count, struct sql_error *err)
 {
     struct split_reader *reader = state;
-    struct sql_context context = sql_txn_local_context(reader->txn, &reader->batch_arena, err);
-    arena_reset(&reader->batch_arena);
     for (size_t i = 0; i < reader->scan.column_count; i++) columns[i] = reader->values[i];
-    if (!sql_txn_poll(reader->txn, err)) return false;
-    if (reader->scan.format != FILE_PARQUET) return read_records(reader, &context, out_count);
-    return read_parquet(reader, &context, out_count) || input_blame(&reader->split.input, 0, err);
+    return read_rows(reader, false, NULL, out_count, err);
+}
+
+bool split_reader_next_packed(void *state, struct packed_column *columns, size_t *out_count, struct sql_error *err)
+{
+    struct split_reader *reader = state;
+    bool packs = reader->scan.format == FILE_PARQUET;
+    for (size_t i = 0; packs && i < reader->count; i++) packs = !needs_cast(reader, i);
+    for (size_t i = 0; i < reader->scan.column_count; i++) /* what the file lacks is the same in each row */
+        columns[i] = packs ? packed_column_repeating(reader->values[i]) : packed_column_of(reader->values[i]);
+    return read_rows(reader, packs, columns, out_count, err);
 }
 
 void split_reader_close(void *state)

@@ -22,6 +22,7 @@ bool file_path_values(struct sql_context *context, const struct file_scan *scan,
 bool split_reader_open(struct sql_txn *txn, struct bytes description, struct bytes split, const bool *wanted,
                        void **out_reader, struct sql_error *err);
 bool split_reader_next(void *state, const struct value **columns, size_t *out_count, struct sql_error *err);
+bool split_reader_next_packed(void *state, struct packed_column *columns, size_t *out_count, struct sql_error *err);
 void split_reader_close(void *state);
 
 #endif

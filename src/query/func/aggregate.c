@@ -4,6 +4,7 @@
 
 #include "query/func/type_functions.h"
 #include "query/value/datetime.h"
+#include "query/value/loops.h"
 #include "query/value/numeric.h"
 
 /* Most states start with the number of rows, and a result so far. */
@@ -22,9 +23,21 @@ static bool count_step(struct call *call, struct value *state, const struct valu
     return true;
 }
 
+static size_t run_start(struct aggregate_batch batch, size_t run) { return run != 0 ? batch.run_ends[run - 1] : 0; }
+
+static struct value *run_state(struct aggregate_batch batch, size_t run)
+{
+    return batch.groups[batch.run_rows != NULL ? batch.run_rows[run_start(batch, run)] : 0] + batch.state_slot;
+}
+
 static bool count_step_all(struct call *call, struct aggregate_batch batch)
 {
     size_t argument_count = call->argument_count;
+    if (argument_count == 0 && batch.run_count != 0) {
+        for (size_t run = 0; run < batch.run_count; run++)
+            run_state(batch, run)[ROWS].i += (int64_t)(batch.run_ends[run] - run_start(batch, run));
+        return true;
+    }
     for (size_t r = 0; r < batch.count; r++) {
         bool counts = true;
         for (size_t a = 0; a < argument_count; a++) counts &= !batch.arguments[a][r].null;
@@ -95,6 +108,7 @@ static inline bool exact_sum_step(struct call *call, struct value *state, const 
 {
     struct value *sum = &state[RESULT];
     int64_t result;
+    if (state[ROWS].i == 0 && args[0].n == 0) *sum = numeric_short(0, args[0].scale);
     if ((sum->n | args[0].n) != 0 || sum->scale != args[0].scale || __builtin_add_overflow(sum->i, args[0].i, &result))
         return fold_in(call, state, 1, args[0]);
     sum->i = result;
@@ -113,9 +127,8 @@ static inline bool double_sum_step(struct call *call, struct value *state, const
 }
 
 /* It is always inlined, so that each caller gets a loop with its own step inside. */
-__attribute__((always_inline)) static inline bool step_rows(struct call *call, struct aggregate_batch batch,
-                                                            bool (*step)(struct call *call, struct value *state,
-                                                                         const struct value *args))
+ALWAYS_INLINE bool step_rows(struct call *call, struct aggregate_batch batch,
+                             bool (*step)(struct call *call, struct value *state, const struct value *args))
 {
     const struct value *column = batch.arguments[0];
     for (size_t r = 0; r < batch.count; r++)
@@ -124,21 +137,70 @@ __attribute__((always_inline)) static inline bool step_rows(struct call *call, s
     return true;
 }
 
+static inline bool integer_extreme_step(struct call *call, struct value *state, const struct value *args)
+{
+    bool is_better = call->function->variant == FOLD_MIN ? args[0].i < state[RESULT].i : args[0].i > state[RESULT].i;
+    if (state[ROWS].i++ == 0 || is_better) state[RESULT] = args[0];
+    return true;
+}
+
 static bool fold_step_all(struct call *call, struct aggregate_batch batch)
 {
+    if ((call->function->variant == FOLD_MIN || call->function->variant == FOLD_MAX) &&
+        type_representation(call->result_type) == REPR_INTEGER)
+        return step_rows(call, batch, integer_extreme_step);
     if (call->function->variant == FOLD_SUM && call->result_type == TYPE_FLOAT8)
         return step_rows(call, batch, double_sum_step);
     return step_rows(call, batch, fold_step);
 }
 
+/* Adds up one run in registers. False if its values differ in scale, are NULL or long, or overflow. */
+ALWAYS_INLINE bool sum_run(const struct value *column, const uint16_t *rows, size_t start, size_t end,
+                           struct value *out)
+{
+    const struct value *first = &column[rows != NULL ? rows[start] : start];
+    uint64_t tag = value_tag(first), differences = 0;
+    __int128 sum = 0;
+    for (size_t i = start; i < end; i++) {
+        const struct value *value = &column[rows != NULL ? rows[i] : i];
+        differences |= value_tag(value) ^ tag;
+        sum += value->i;
+    }
+    *out = numeric_short((int64_t)sum, first->scale);
+    return differences == 0 && !first->null && first->n == 0 && numeric_is_finite(*first) && sum == out->i;
+}
+
 static bool exact_sum_step_all(struct call *call, struct aggregate_batch batch)
 {
-    return step_rows(call, batch, exact_sum_step);
+    const struct value *column = batch.arguments[0];
+    for (size_t run = 0; run < batch.run_count; run++) {
+        size_t start = run_start(batch, run), end = batch.run_ends[run];
+        struct value *state = run_state(batch, run), sum;
+        if (batch.run_rows != NULL ? sum_run(column, batch.run_rows, start, end, &sum)
+                                   : sum_run(column, NULL, start, end, &sum)) {
+            if (!exact_sum_step(call, state, &sum)) return false;
+            state[ROWS].i += (int64_t)(end - start) - 1;
+            continue;
+        }
+        for (size_t i = start; i < end; i++) {
+            const struct value *value = &column[batch.run_rows != NULL ? batch.run_rows[i] : i];
+            if (!value->null && !exact_sum_step(call, state, value)) return false;
+        }
+    }
+    return batch.run_count != 0 || step_rows(call, batch, exact_sum_step);
 }
 
 static bool fold_combine(struct call *call, struct value *state, const struct value *other)
 {
     return other[ROWS].i == 0 || fold_in(call, state, other[ROWS].i, other[RESULT]);
+}
+
+static bool exact_sum_combine(struct call *call, struct value *state, const struct value *other)
+{
+    if (other[ROWS].i == 0) return true;
+    bool ok = exact_sum_step(call, state, &other[RESULT]);
+    state[ROWS].i += other[ROWS].i - 1;
+    return ok;
 }
 
 static bool fold_finish(struct call *call, const struct value *state, struct value *out)
@@ -156,9 +218,10 @@ static bool average_finish(struct call *call, const struct value *state, struct 
 }
 
 const struct aggregate folding = {2, fold_step, fold_combine, fold_finish, fold_step_all};
-static const struct aggregate exact_sum = {2, exact_sum_step, fold_combine, fold_finish, exact_sum_step_all};
+static const struct aggregate exact_sum = {2, exact_sum_step, exact_sum_combine, fold_finish, exact_sum_step_all};
 static const struct aggregate average = {2, fold_step, fold_combine, average_finish, fold_step_all};
-static const struct aggregate exact_average = {2, exact_sum_step, fold_combine, average_finish, exact_sum_step_all};
+static const struct aggregate exact_average = {2, exact_sum_step, exact_sum_combine, average_finish,
+                                               exact_sum_step_all};
 
 /* ---- aggregates that gather bytes ---- */
 

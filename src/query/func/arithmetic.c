@@ -4,7 +4,10 @@
 
 #include "base/status.h"
 #include "query/func/func_internal.h"
+#include "query/value/loops.h"
 #include "query/value/numeric.h"
+
+enum { ALIKE_ROWS_MIN = 8 };
 
 /* A binary operator's variant is its symbol. */
 static inline bool integer_operation(struct sql_context *context, int symbol, uint32_t type, int64_t a, int64_t b,
@@ -37,11 +40,41 @@ static bool integer_binary(struct call *call, const struct value *args, struct v
     return integer_operation(call->context, call->function->variant, call->result_type, args[0].i, args[1].i, out);
 }
 
+/* The usual batch: no NULL, and in each column short numbers of one scale. Any other is found out only at the end, so that the
+ * loop has no branch. False if it is not such a batch, or if a result does not fit `bits`. */
+ALWAYS_INLINE bool alike_rows(int symbol, const struct value *const *columns, const int64_t factors[2], int scale,
+                              unsigned bits, size_t count, struct value *restrict out)
+{
+    const struct value *left = columns[0], *right = columns[1];
+    uint64_t left_tag = value_tag(left), right_tag = value_tag(right), problems = 0;
+    uint64_t half = (uint64_t)1 << (bits - 1), sizes = 0, tag = (uint64_t)scale << 32;
+    if (left->null || right->null || (left->n | right->n) != 0) return false;
+    for (size_t i = 0; i < count; i++) {
+        int64_t a = left[i].i, b = right[i].i, result;
+        problems |= (value_tag(&left[i]) ^ left_tag) | (value_tag(&right[i]) ^ right_tag);
+        if (factors != NULL && (__builtin_mul_overflow(a, factors[0], &a) || __builtin_mul_overflow(b, factors[1], &b)))
+            return false;
+        if (symbol == '+'   ? __builtin_add_overflow(a, b, &result)
+            : symbol == '-' ? __builtin_sub_overflow(a, b, &result)
+                            : __builtin_mul_overflow(a, b, &result))
+            return false;
+        sizes |= (uint64_t)result + half;
+        value_set(&out[i], result, tag);
+    }
+    return problems == 0 && (bits == 64 || sizes >> bits == 0);
+}
+
 static bool integer_batch(struct call *call, const struct value *const *columns, size_t count, struct value *out)
 {
     const struct value *left = columns[0], *right = columns[1];
     int symbol = call->function->variant;
     uint32_t type = call->result_type;
+    unsigned bits = type == TYPE_INT8 ? 64 : type == TYPE_INT4 ? 32 : 16;
+    if (count >= ALIKE_ROWS_MIN &&
+        (symbol == '+'   ? alike_rows('+', columns, NULL, 0, bits, count, out)
+         : symbol == '-' ? alike_rows('-', columns, NULL, 0, bits, count, out)
+                         : symbol == '*' && alike_rows('*', columns, NULL, 0, bits, count, out)))
+        return true;
     for (size_t i = 0; i < count; i++) {
         if (left[i].null || right[i].null) out[i] = value_null();
         else if (!integer_operation(call->context, symbol, type, left[i].i, right[i].i, &out[i])) return false;
@@ -110,11 +143,11 @@ static bool numeric_binary(struct call *call, const struct value *args, struct v
     }
 }
 
+static const int64_t powers[] = {1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000};
+
 /* Without a call, for finite numbers while 64 bits are enough. */
-__attribute__((always_inline)) static inline bool short_operation(int symbol, struct value a, struct value b,
-                                                                  struct value *out)
+ALWAYS_INLINE bool short_operation(int symbol, struct value a, struct value b, struct value *out)
 {
-    static const int64_t powers[] = {1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000};
     int64_t result;
     if ((a.n | b.n) != 0 || a.null || b.null || (size_t)(a.scale | b.scale) >= 2 * ARRAY_COUNT(powers)) return false;
     if (symbol == '*') {
@@ -133,10 +166,19 @@ __attribute__((always_inline)) static inline bool short_operation(int symbol, st
 }
 
 /* `symbol` is a constant, or 0 for an operator that always needs a call. */
-__attribute__((always_inline)) static inline bool
-numeric_rows(struct call *call, int symbol, const struct value *const *columns, size_t count, struct value *out)
+ALWAYS_INLINE bool numeric_rows(struct call *call, int symbol, const struct value *const *columns, size_t count,
+                                struct value *out)
 {
     const struct value *left = columns[0], *right = columns[1];
+    if (symbol != 0 && count >= ALIKE_ROWS_MIN && (size_t)MAX(left->scale, right->scale) < ARRAY_COUNT(powers) &&
+        MIN(left->scale, right->scale) >= 0) {
+        int scale = symbol == '*' ? left->scale + right->scale : MAX(left->scale, right->scale);
+        if (symbol == '*'
+                ? alike_rows(symbol, columns, NULL, scale, 64, count, out)
+                : alike_rows(symbol, columns, (int64_t[]){powers[scale - left->scale], powers[scale - right->scale]},
+                             scale, 64, count, out))
+            return true;
+    }
     for (size_t i = 0; i < count; i++) {
         if (symbol != 0 && short_operation(symbol, left[i], right[i], &out[i])) continue;
         if (left[i].null || right[i].null) out[i] = value_null();

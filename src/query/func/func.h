@@ -70,6 +70,11 @@ struct aggregate_batch {
     size_t state_slot;
     const struct value *const *arguments; /* arguments[argument][row] */
     size_t count;
+    /* If the rows have few states, there may also be runs. Run i has rows of one state: their numbers lie in run_rows, from
+     * run_ends[i - 1], or 0, up to run_ends[i]. One state may have several runs, so they do not keep its rows in order. */
+    size_t run_count;
+    const size_t *run_ends;
+    const uint16_t *run_rows; /* NULL: one run of all rows */
 };
 
 /* An aggregate's state is `state_count` values, zeroed at first. Like all values they can be copied or sent to
@@ -117,6 +122,8 @@ struct function {
     const struct function_column *columns;
     const uint32_t *routine_parameters; /* of FUNCTION_ROUTINE, in place of `parameters`: one for each argument */
     uint32_t collation;                 /* of FUNCTION_ROUTINE: that of the call's arguments, which its variables get */
+    /* Optional: as `batch` for the first rows, as long as they are quick and can't fail. Returns how many it has computed. */
+    size_t (*prefix)(struct call *call, const struct value *const *columns, size_t count, struct value *out);
 };
 
 static inline bool function_same(const struct function *a, const struct function *b)

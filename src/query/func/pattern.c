@@ -1,5 +1,6 @@
 /* pattern.c - LIKE, SIMILAR TO, and the functions of regular expressions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/status.h"
 #include "query/func/collator.h"
 #include "query/func/func_internal.h"
 #include "query/func/regex.h"
@@ -49,6 +50,65 @@ static bool like(struct call *call, const struct value *args, struct value *out)
     }
     while (next < pattern.n && pattern.p[next] == '%') next++;
     return give(out, value_bool((at == text.n && next == pattern.n) != ((call->function->variant & NEGATED) != 0)));
+}
+
+enum { LIKE_PIECES_MAX = 8, LIKE_BYTES_MAX = 256, LIKE_BATCH_BYTES_MAX = 1 << 20 };
+
+/* Two bytes, the first and the last, rule out most places, and the compiler compares 16 of each at once. */
+static const uint8_t *find_piece(const uint8_t *at, const uint8_t *end, struct bytes piece)
+{
+    typedef uint8_t lanes __attribute__((vector_size(16)));
+    const uint8_t *last = end - piece.n; /* where it can begin */
+    if (last - at < 15) return memmem(at, (size_t)(end - at), piece.p, piece.n);
+    for (;; at = MIN(at + 16, last - 15)) {
+        lanes heads, tails;
+        uint64_t words[2];
+        memcpy(&heads, at, sizeof heads);
+        memcpy(&tails, at + piece.n - 1, sizeof tails);
+        lanes hits = (lanes)((heads == piece.p[0]) & (tails == piece.p[piece.n - 1])) & 1;
+        memcpy(words, &hits, sizeof words);
+        for (size_t w = 0; w < 2; w++)
+            for (uint64_t word = words[w]; word != 0; word &= word - 1) {
+                const uint8_t *place = at + 8 * w + __builtin_ctzll(word) / 8;
+                if (memcmp(place, piece.p, piece.n) == 0) return place;
+            }
+        if (at == last - 15) return NULL;
+    }
+}
+
+/* The first piece must begin the text and the last must end it; these two may be empty. */
+static bool has_pieces(struct bytes text, const struct bytes *pieces, size_t count)
+{
+    struct bytes first = pieces[0], last = pieces[count - 1];
+    if (text.n < first.n + last.n || (first.n != 0 && memcmp(text.p, first.p, first.n) != 0) ||
+        (last.n != 0 && memcmp(text.p + text.n - last.n, last.p, last.n) != 0))
+        return false;
+    const uint8_t *at = text.p + first.n, *end = text.p + text.n - last.n;
+    for (size_t i = 1; i + 1 < count; at += pieces[i++].n)
+        if ((size_t)(end - at) < pieces[i].n || (at = find_piece(at, end, pieces[i])) == NULL) return false;
+    return true;
+}
+
+/* For a pattern that is the same in all rows, and is plain text between percent signs. */
+static size_t like_prefix(struct call *call, const struct value *const *columns, size_t count, struct value *out)
+{
+    struct bytes pattern = value_view(columns[1][0]), pieces[LIKE_PIECES_MAX] = {{pattern.p}};
+    size_t piece_count = 1, bytes = 0;
+    if (count == 1 || (call->function->variant & ~NEGATED) != 0 || pattern.n > LIKE_BYTES_MAX) return 0;
+    for (size_t i = 0; i < pattern.n; i++) {
+        if (pattern.p[i] == '_' || pattern.p[i] == '\\' || piece_count == LIKE_PIECES_MAX) return 0;
+        if (pattern.p[i] != '%') pieces[piece_count - 1].n++;
+        else if (piece_count > 1 && pieces[piece_count - 1].n == 0) pieces[piece_count - 1].p++;
+        else pieces[piece_count++].p = pattern.p + i + 1;
+    }
+    if (piece_count == 1) return 0;
+    bool negated = (call->function->variant & NEGATED) != 0;
+    for (size_t r = 0; r < count; r++) {
+        struct value text = columns[0][r], own = columns[1][r];
+        if (own.p != pattern.p || own.n != pattern.n || (bytes += text.n) > LIKE_BATCH_BYTES_MAX) return r;
+        out[r] = text.null ? text : value_bool(has_pieces(value_view(text), pieces, piece_count) != negated);
+    }
+    return count;
 }
 
 static bool check_escape(struct call *call, struct bytes escape)
@@ -361,6 +421,9 @@ static bool split_to_table(struct call *call, const struct value *args, struct s
     SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT), FORM(how)),       \
         SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_BPCHAR, TYPE_TEXT), FORM(how)), \
         SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_NAME, TYPE_TEXT), FORM(how))
+#define LIKE_OPERATORS(type)                                                       \
+    SQL_OPERATOR("~~", like, TYPE_BOOL, (type, TYPE_TEXT), .prefix = like_prefix), \
+        SQL_OPERATOR("!~~", like, TYPE_BOOL, (type, TYPE_TEXT), .variant = NEGATED, .prefix = like_prefix)
 /* The functions that must know what a letter is. `how` is 0 or BY_UNICODE. */
 #define OF_LETTERS(how)                                                                                                \
     MATCHING("~~*", like, IGNORE_CASE | (how)), MATCHING("!~~*", like, IGNORE_CASE | NEGATED | (how)),                 \
@@ -411,8 +474,9 @@ static bool split_to_table(struct call *call, const struct value *args, struct s
         SQL_SET("regexp_split_to_table", split_to_table, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT), FORM(how))
 
 const struct function pattern_functions[] = {
-    MATCHING("~~", like, 0),
-    MATCHING("!~~", like, NEGATED),
+    LIKE_OPERATORS(TYPE_TEXT),
+    LIKE_OPERATORS(TYPE_BPCHAR),
+    LIKE_OPERATORS(TYPE_NAME),
     SQL_OPERATOR("~~", like, TYPE_BOOL, (TYPE_BYTEA, TYPE_BYTEA)),
     SQL_OPERATOR("!~~", like, TYPE_BOOL, (TYPE_BYTEA, TYPE_BYTEA), .variant = NEGATED),
     SQL_FUNCTION("like_escape", like_escape, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT)),

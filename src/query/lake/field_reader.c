@@ -93,7 +93,8 @@ static bool cast_field(const struct field_reader *reader, struct sql_context *co
     return true;
 }
 
-bool field_reader_next(struct field_reader *reader, struct sql_context *context, size_t *out_count)
+static bool read_rows(struct field_reader *reader, struct sql_context *context, struct packed_column *const *packed,
+                      size_t *out_count)
 {
     for (*out_count = 0; *out_count == 0;) {
         if (reader->group == NULL) {
@@ -104,7 +105,9 @@ bool field_reader_next(struct field_reader *reader, struct sql_context *context,
             if (!wants_group(reader, context, group)) continue;
             reader->group = parquet_reader_new(&reader->file, group, reader->sources, reader->count);
         }
-        if (!parquet_read(reader->group, context, reader->outputs, LAKE_BATCH_ROWS, out_count)) return false;
+        if (!(packed != NULL ? parquet_read_packed(reader->group, context, packed, out_count)
+                             : parquet_read(reader->group, context, reader->outputs, LAKE_BATCH_ROWS, out_count)))
+            return false;
         if (*out_count == 0) field_reader_close(reader);
     }
     reader->row = reader->next_row;
@@ -113,6 +116,26 @@ bool field_reader_next(struct field_reader *reader, struct sql_context *context,
         if (needs_cast(reader, reader->targets[i]) && !cast_field(reader, context, reader->targets[i], *out_count))
             return false;
     return sql_keep_going(context);
+}
+
+bool field_reader_next(struct field_reader *reader, struct sql_context *context, size_t *out_count)
+{
+    return read_rows(reader, context, NULL, out_count);
+}
+
+bool field_reader_can_pack(const struct field_reader *reader)
+{
+    for (size_t i = 0; i < reader->count; i++)
+        if (needs_cast(reader, reader->targets[i])) return false;
+    return true;
+}
+
+bool field_reader_next_packed(struct field_reader *reader, struct sql_context *context, struct packed_column *columns,
+                              size_t *out_count)
+{
+    struct packed_column **packed = ARENA_ARRAY(context->arena, struct packed_column *, reader->count + 1);
+    for (size_t i = 0; i < reader->count; i++) packed[i] = &columns[reader->targets[i]];
+    return read_rows(reader, context, packed, out_count);
 }
 
 void field_reader_close(struct field_reader *reader)

@@ -97,6 +97,10 @@ struct field_reader {
 bool field_reader_open(struct field_reader *reader, struct lake_store *store, struct sql_context *context,
                        const char *path, int64_t size);
 bool field_reader_next(struct field_reader *reader, struct sql_context *context, size_t *out_count); /* 0 at the end */
+bool field_reader_can_pack(const struct field_reader *reader);
+/* Fills columns[field] for each field that it reads from the file, in place of `values`. */
+bool field_reader_next_packed(struct field_reader *reader, struct sql_context *context, struct packed_column *columns,
+                              size_t *out_count);
 void field_reader_close(struct field_reader *reader);
 struct bit_window field_reader_rows(const struct field_reader *reader); /* that it may give; without the bits */
 
@@ -193,6 +197,8 @@ struct lake_reader;
 bool lake_reader_open(struct sql_context *context, struct lake_store *store, const struct lake_scan *scan,
                       const struct lake_file *file, uint64_t start, uint64_t end, const bool *wanted,
                       struct lake_reader **out);
+bool lake_reader_next_packed(struct lake_reader *reader, struct sql_context *context, struct packed_column *columns,
+                             size_t *out_count);
 bool lake_reader_next(struct lake_reader *reader, struct sql_context *context, const struct value **columns,
                       size_t *out_count);
 void lake_reader_close(struct lake_reader *reader); /* NULL is fine */

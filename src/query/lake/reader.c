@@ -107,6 +107,23 @@ bool lake_reader_next(struct lake_reader *reader, struct sql_context *context, c
     }
 }
 
+/* A file with deletes or with values to cast is read unpacked. Only deletes ask for fields that are not shown. */
+bool lake_reader_next_packed(struct lake_reader *reader, struct sql_context *context, struct packed_column *columns,
+                             size_t *out_count)
+{
+    const struct lake_schema *schema = &reader->scan->schema;
+    bool packs = reader->file->deletes.n == 0 && field_reader_can_pack(&reader->fields);
+    for (size_t i = 0; i < schema->shown_count + reader->scan->filename; i++) {
+        struct value *values = reader->columns[i < schema->shown_count ? i : schema->count];
+        columns[i] = packs ? packed_column_repeating(values) : packed_column_of(values);
+    }
+    if (!packs)
+        return lake_reader_next(reader, context,
+                                ARENA_ARRAY(context->arena, const struct value *, schema->shown_count + 1), out_count);
+    return field_reader_next_packed(&reader->fields, context, columns, out_count) ||
+           lake_blame(context, reader->file->path);
+}
+
 void lake_reader_close(struct lake_reader *reader)
 {
     if (reader == NULL) return;

@@ -208,6 +208,18 @@ static void note_scan(struct finisher *finisher, struct plan *plan, struct colum
     finisher->has_point_scan |= plan->kind == PLAN_SCAN && plan->scan->point;
 }
 
+/* A source checks conditions before it unpacks its columns. */
+static struct plan *source_with_filter(struct builder *builder, const struct plan *filter)
+{
+    struct plan *source = plan_copy(builder, filter->inputs[0]);
+    ASSERT(source->filter == NULL);
+    source->filter = filter->filter;
+    source->rows = filter->rows;
+    source->cost = filter->cost;
+    plan_derive(builder, source);
+    return source;
+}
+
 static struct plan *finish(struct finisher *finisher, struct plan *plan, struct column_set required)
 {
     struct builder *builder = finisher->builder;
@@ -216,6 +228,8 @@ static struct plan *finish(struct finisher *finisher, struct plan *plan, struct 
         required = column_set_union(builder->arena, required, key_columns(builder, plan->keys, plan->keys.count));
     if (plan->kind == PLAN_MAP || plan->kind == PLAN_APPEND) drop_unused_columns(builder, plan, required);
     if (plan->kind == PLAN_MAP && plan->exprs.count == 0) return finish(finisher, plan->inputs[0], required);
+    if (plan->kind == PLAN_FILTER && !plan->once && plan->inputs[0]->kind == PLAN_SOURCE)
+        plan = source_with_filter(builder, plan);
     if (plan->kind == PLAN_CTE_SCAN) finish_cte(finisher, plan->cte);
     struct column_set needed = needed_of_inputs(finisher, plan, required);
     for (size_t i = 0; i < plan->input_count; i++) plan->inputs[i] = finish(finisher, plan->inputs[i], needed);

@@ -11,6 +11,7 @@
 
 #include "query/value/value.h"
 
+struct packed_column;
 struct sql_txn;
 
 struct split {
@@ -31,6 +32,9 @@ struct split_source {
      * size, and is 0 at the end. */
     bool (*next)(void *reader, const struct value **columns, size_t *out_count, struct sql_error *err);
     void (*close)(void *reader);
+    /* In place of `next`, or beside it: the same, but sets columns[c], for at most PACKED_ROWS_MAX rows. A reader is given to only one of the two.
+     * It may be called away from the loop (env/fiber_away.h). */
+    bool (*next_packed)(void *reader, struct packed_column *columns, size_t *out_count, struct sql_error *err);
 };
 
 #endif

@@ -160,7 +160,8 @@ static bool load_dictionary(struct sql_context *context, struct page_reader *pag
     if (!decompress(context, pages, header->plain_bytes, &data)) return false;
     if (pages->values.dictionary != NULL || header->entries > data.n * 8 || header->entries > DICTIONARY_VALUES_MAX)
         return parquet_damaged(context, "a dictionary is repeated or too large");
-    struct value *dictionary = arena_alloc(lasting.arena, header->entries * sizeof *dictionary);
+    struct value *dictionary = arena_alloc(lasting.arena, (header->entries + 1) * sizeof *dictionary);
+    dictionary[header->entries] = value_null();
     if (!values_begin(&lasting, &pages->values, PAGE_PLAIN, bytes_of(arena_string(lasting.arena, data), data.n)) ||
         !values_read(&lasting, &pages->values, dictionary, header->entries))
         return false;
@@ -215,6 +216,7 @@ void pages_deinit(struct page_reader *pages)
 {
     buf_deinit(&pages->input);
     buf_deinit(&pages->page);
+    buf_deinit(&pages->numbers);
     buf_deinit(&pages->values.previous);
     arena_deinit(&pages->dictionary_arena);
 }

@@ -9,7 +9,7 @@
 #ifndef CAIRN_QUERY_FORMAT_PARQUET_PARQUET_H
 #define CAIRN_QUERY_FORMAT_PARQUET_PARQUET_H
 
-#include "query/value/value.h"
+#include "query/column/packed_column.h"
 
 struct parquet_source {
     /* Appends exactly these bytes of the file. */
@@ -79,6 +79,9 @@ struct parquet_reader *parquet_reader_new(const struct parquet_file *file, size_
 /* Fills out[c][r] with up to rows_max rows; none at the end. They lie in the reader until the next call, or in the arena. */
 bool parquet_read(struct parquet_reader *reader, struct sql_context *context, struct value *const *out, size_t rows_max,
                   size_t *out_rows);
+/* The same for up to PACKED_ROWS_MAX rows, as the packed columns *out[c]. */
+bool parquet_read_packed(struct parquet_reader *reader, struct sql_context *context, struct packed_column *const *out,
+                         size_t *out_rows);
 void parquet_reader_free(struct parquet_reader *reader); /* NULL is fine */
 
 struct parquet_writer;

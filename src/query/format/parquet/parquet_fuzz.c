@@ -13,6 +13,23 @@ static bool read_bytes(void *ctx, uint64_t offset, uint64_t length, struct buf *
     return true;
 }
 
+/* Where both ways of reading succeed, they give the same values. */
+static void check_packed(struct sql_context *context, const struct parquet_file *file, size_t group,
+                         const size_t *positions, size_t count, struct value *const *columns, size_t row_count)
+{
+    struct packed_column packed[COLUMNS_MAX], *out[COLUMNS_MAX];
+    struct parquet_reader *reader = parquet_reader_new(file, group, positions, count);
+    size_t rows = 0;
+    for (size_t i = 0; i < count; i++) out[i] = &packed[i];
+    if (!parquet_read_packed(reader, context, out, &rows)) rows = 0;
+    for (size_t i = 0; i < count; i++)
+        for (size_t r = 0; r < rows; r++) {
+            struct value value = packed_value_at(&packed[i], r);
+            ASSERT(r >= row_count || value_compare(file->columns[i].type, value, columns[i][r]) == 0);
+        }
+    parquet_reader_free(reader);
+}
+
 /* Writes the first rows of the first row groups to `copy`. Returns their number, or -1. */
 static int64_t rewrite(struct sql_context *context, struct bytes data, struct buf *copy)
 {
@@ -35,6 +52,7 @@ static int64_t rewrite(struct sql_context *context, struct bytes data, struct bu
         size_t rows = 0;
         for (size_t i = 0; i < count; i++) (void)parquet_bounds(context, &file, group, i, &min, &max);
         ok = parquet_read(reader, context, columns, ROWS_MAX, &rows);
+        check_packed(context, &file, group, positions, count, columns, ok ? rows : 0);
         for (size_t r = 0; ok && r < rows; r++, total++) {
             for (size_t i = 0; i < count; i++) row[i] = values[i][r];
             ok = parquet_write(writer, context, row, copy);

@@ -143,6 +143,7 @@ struct value_decoder {
     size_t dictionary_count;
 };
 
+bool runs_next(struct run_decoder *runs); /* once `left` is 0 */
 bool runs_read(struct run_decoder *runs, uint32_t *out, size_t count);
 /* `leaf` and the dictionary are set by the caller. */
 bool values_begin(struct sql_context *context, struct value_decoder *decoder, uint64_t encoding, struct bytes data);
@@ -157,6 +158,7 @@ struct page_reader {
     struct value_decoder values;
     uint64_t fetched;
     struct buf input, page;
+    struct buf numbers; /* of the last packed column */
     size_t input_at;
     struct arena dictionary_arena;
     uint64_t left; /* entries of the current page; an entry is a value or a NULL */
@@ -166,5 +168,12 @@ struct page_reader {
 /* Moves to the next page if the current one is used up, which ends the life of its values. `left` stays 0 at the end. */
 bool pages_advance(struct sql_context *context, struct page_reader *pages);
 void pages_deinit(struct page_reader *pages);
+
+/* ---- packing.c ---- */
+
+/* Whether the values of the current page need hardly more memory than the page. */
+bool page_is_compact(const struct page_reader *pages);
+/* Takes the next rows of the current page of a column that is not nested. They stay valid until the next call. */
+bool page_pack(struct sql_context *context, struct page_reader *pages, size_t rows, struct packed_column *out);
 
 #endif

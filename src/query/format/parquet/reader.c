@@ -317,6 +317,39 @@ bool parquet_read(struct parquet_reader *reader, struct sql_context *context, st
     return true;
 }
 
+static bool read_unpacked(struct parquet_reader *reader, struct sql_context *context, struct packed_column *const *out,
+                          size_t *out_rows)
+{
+    struct value **values = ARENA_ARRAY(context->arena, struct value *, reader->column_count);
+    for (size_t i = 0; i < reader->column_count; i++) {
+        values[i] = arena_alloc(context->arena, PARQUET_BATCH_ROWS * sizeof(struct value));
+        *out[i] = packed_column_of(values[i]);
+    }
+    return parquet_read(reader, context, values, PARQUET_BATCH_ROWS, out_rows);
+}
+
+bool parquet_read_packed(struct parquet_reader *reader, struct sql_context *context, struct packed_column *const *out,
+                         size_t *out_rows)
+{
+    size_t rows = MAX(BATCH_BYTES / sizeof(struct value) / (reader->column_count + 1), (size_t)PARQUET_BATCH_ROWS);
+    rows = MIN(MIN(rows, (size_t)PACKED_ROWS_MAX) / 8 * 8, reader->rows_left);
+    reader->context = context;
+    for (size_t i = 0; i < reader->column_count && rows != 0; i++) {
+        struct page_reader *pages = &reader->leaves[column_node(reader, i)->first_leaf]->pages;
+        if (is_nested(column_node(reader, i))) return read_unpacked(reader, context, out, out_rows);
+        if (!advance(reader, pages) || !sql_keep_going(context)) return false;
+        if (pages->left == 0) return short_column(context);
+        rows = MIN(page_is_compact(pages) ? rows : MIN(rows, (size_t)PARQUET_BATCH_ROWS), pages->left);
+    }
+    for (size_t i = 0; i < reader->column_count && rows != 0; i++)
+        if (!page_pack(context, &reader->leaves[column_node(reader, i)->first_leaf]->pages, rows, out[i]) ||
+            !sql_keep_going(context))
+            return false;
+    reader->rows_left -= rows;
+    *out_rows = rows;
+    return true;
+}
+
 void parquet_reader_free(struct parquet_reader *reader)
 {
     if (reader == NULL) return;

@@ -18,7 +18,7 @@ static inline uint64_t bits_at(struct bytes data, uint64_t bit, unsigned count)
     return word >> bit % 8 & ((UINT64_C(1) << count) - 1);
 }
 
-static bool next_run(struct run_decoder *runs)
+bool runs_next(struct run_decoder *runs)
 {
     uint64_t header = reader_varint(&runs->in);
     if (header >> 1 == 0 || header > UINT32_MAX) return false;
@@ -38,7 +38,7 @@ static bool next_run(struct run_decoder *runs)
 bool runs_read(struct run_decoder *runs, uint32_t *out, size_t count)
 {
     while (count > 0) {
-        if (runs->left == 0 && !next_run(runs)) return false;
+        if (runs->left == 0 && !runs_next(runs)) return false;
         size_t taken = MIN(count, runs->left);
         if (runs->packed) {
             struct bytes group = runs->group;
