@@ -6,7 +6,7 @@
 
 #include "model/catalog/catalog.h"
 
-enum { ACCOUNTS = 12, GROUPS = 4, SEEDS = 1, HUNT_SEEDS = 40, FAULTY_SECONDS = 20 };
+enum { ACCOUNTS = 12, GROUPS = 4, SEEDS = 1, HUNT_SEEDS = 150, FAULTY_SECONDS = 20 };
 #define PATIENCE_NS (15 * NS_PER_S)
 
 /* Each change of an account advances the clock, and is logged. A view that shows the clock thereby says which input it

@@ -6,6 +6,7 @@
  * to the present. */
 #include "data/changes.h"
 
+#include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "model/kv/kv_build.h"
@@ -120,6 +121,40 @@ static enum status read_feeds(struct feed_reader *r)
     return st;
 }
 
+struct feed_keeper {
+    struct data_session *session;
+    uint64_t linger_ns;
+};
+
+struct feed_keeper *feed_keeper_open(struct data_session *s, hlc_t from)
+{
+    struct feed_keeper keeper = {data_session_fork(s)};
+    txn_begin(keeper.session, (struct txn_options){.as_of = from});
+    return mem_copy(&keeper, sizeof keeper);
+}
+
+void feed_keeper_add(struct feed_keeper *keeper, uint32_t table) { heartbeat_add_pin(keeper->session->txn, table); }
+
+static void end_keeper(void *ctx)
+{
+    struct feed_keeper *keeper = ctx;
+    struct error ignored;
+    if (keeper->linger_ns != 0) (void)data_sleep(keeper->session, keeper->linger_ns, &ignored);
+    txn_end(keeper->session);
+    data_session_close(keeper->session);
+    mem_free(keeper);
+}
+
+void feed_keeper_close(struct feed_keeper *keeper, hlc_t from, uint64_t linger_ns)
+{
+    if (keeper == NULL) return;
+    struct data_session *s = keeper->session;
+    s->txn->snapshot = MAX(s->txn->snapshot, from);
+    keeper->linger_ns = s->data->stopping ? 0 : linger_ns;
+    if (keeper->linger_ns != 0) data_spawn(s->data, end_keeper, keeper);
+    else end_keeper(keeper);
+}
+
 enum status data_changes(struct data_session *s, const struct data_changes *request, struct error *err)
 {
     struct feed_reader r = {.session = s, .request = request, .err = err};
@@ -127,13 +162,11 @@ enum status data_changes(struct data_session *s, const struct data_changes *requ
     enum status st = table_ref_of(s->data, request->table, &r.table, err);
     if (st == ST_OK) st = session_permit(s, request->table, TABLE_READ, err);
     if (st != ST_OK) return st;
-    struct data_session *pin = data_session_fork(s); /* keeps the feed for as long as reading it takes */
-    txn_begin(pin, (struct txn_options){.as_of = request->after});
-    heartbeat_add_pin(pin->txn, request->table);
+    struct feed_keeper *keeper = feed_keeper_open(s, request->after);
+    feed_keeper_add(keeper, request->table);
     if (!MUTATION("changes_not_awaited")) st = wait_until_applied(&r);
     if (st == ST_OK) st = read_feeds(&r);
-    txn_end(pin);
-    data_session_close(pin);
+    feed_keeper_close(keeper, 0, 0);
     buf_deinit(&r.answer);
     buf_deinit(&r.keys);
     return st;

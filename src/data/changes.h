@@ -29,4 +29,11 @@ struct data_changes {
  * order, may come twice, and others may come too. ST_TOO_OLD: the feed does not reach back that far. */
 enum status data_changes(struct data_session *s, const struct data_changes *request, struct error *err);
 
+/* Keeps the feeds of some tables, and their history, from a time on, as a reader at that time would. None of these blocks. */
+struct feed_keeper;
+struct feed_keeper *feed_keeper_open(struct data_session *s, hlc_t from);
+void feed_keeper_add(struct feed_keeper *keeper, uint32_t table);
+/* It goes on for linger_ns, from a later time on. NULL is fine. */
+void feed_keeper_close(struct feed_keeper *keeper, hlc_t from, uint64_t linger_ns);
+
 #endif

@@ -75,7 +75,7 @@ struct flow_class {
     /* Once in an epoch, after its inputs: a source reads now, and others pass on what they have held back. May be NULL. */
     bool (*finish)(struct flow_operator *op);
     void (*deinit)(struct flow_operator *op); /* may be NULL */
-    /* In the first task, before the snapshot is taken: adds the stored rows that it will read. May be NULL. */
+    /* In the first task, before the snapshot is taken: adds the stored rows that it will read. Its position then begins with a snapshot. May be NULL. */
     bool (*prepare)(struct flow_operator *op, struct feed_parts *parts);
 };
 

@@ -3,6 +3,7 @@
 #include "query/continuous/view.h"
 
 #include "base/mutation.h"
+#include "data/changes.h"
 #include "data/handover.h"
 #include "query/catalog/object.h"
 #include "query/catalog/txn.h"
@@ -21,6 +22,8 @@ enum {
     PACE_STEP_MAX = 4,
     LOST_TEAMS_MAX = 2
 };
+enum { LINGER_TIMES = 8 };
+#define LONG_EPOCH_NS NS_PER_S
 #define PACED_NS_MIN \
     (200 * NS_PER_MS) /* an epoch with a backlog aims to take at least so long, which pays for its commit */
 
@@ -115,7 +118,30 @@ struct epoch {
     bool is_known_busy;   /* an attempt in one task has found too many rows */
     struct dataflow flow; /* of the last attempt */
     bool is_worth_committing;
+    struct feed_keeper *keeper;
+    hlc_t snapshot;
 };
+
+/* If the feed ended before the last snapshot, the epoch would compare whole tables, and so take long enough to do the same to the next. */
+static void keep_feeds(struct epoch *epoch)
+{
+    const struct dataflow *flow = &epoch->flow;
+    hlc_t oldest = epoch->snapshot = txn_snapshot_time(epoch->txn->data);
+    if (epoch->keeper != NULL || flow->parts.count == 0) return;
+    for (size_t i = 0; i < flow->operator_count; i++) {
+        hlc_t last = flow->operators[i]->class->prepare != NULL ? flow_position(flow->operators[i])->major : 0;
+        if (last != 0) oldest = MIN(oldest, last);
+    }
+    epoch->keeper = feed_keeper_open(epoch->txn->data, oldest);
+    for (size_t i = 0; i < flow->parts.count; i++) feed_keeper_add(epoch->keeper, flow->parts.items[i].table);
+}
+
+/* The next epoch can begin only when this one's commit has been written, which takes some times as long as its work. */
+static void release_feeds(struct epoch *epoch, bool succeeded, uint64_t taken_ns)
+{
+    feed_keeper_close(epoch->keeper, epoch->snapshot,
+                      succeeded && taken_ns > LONG_EPOCH_NS ? LINGER_TIMES * taken_ns : 0);
+}
 
 /* The checkpoint is locked before the snapshot is taken, so snapshots rise from one checkpoint to the next. */
 static bool take_snapshot(struct dataflow *flow)
@@ -162,7 +188,9 @@ static bool attempt_epoch(struct epoch *epoch)
     checkpoint->has_watermark = false;
     flow->reading_ns = epoch->reading_ns / MAX(flow->stream_count, (size_t)1);
     flow->pace_rows = work.pace_rows != 0 ? work.pace_rows : PACE_ROWS_FIRST;
-    if (!take_snapshot(flow) || !choose_tasks(epoch, &work) || !run_operators(flow) ||
+    if (!take_snapshot(flow)) return false;
+    keep_feeds(epoch);
+    if (!choose_tasks(epoch, &work) || !run_operators(flow) ||
         !tasks_collect(flow, checkpoint->input_rows - input_before, &work))
         return false;
     if (flow->changed_rows != 0 || flow->net_rows != 0)
@@ -237,11 +265,13 @@ bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct 
     bool ok = open_flow(flow, txn, epoch.view, sql_txn_clock_us(txn), err) && follow_sources(flow);
     close_flow(flow);
     if (!ok) return false;
+    uint64_t began_ns = sql_txn_clock_ns(txn);
     epoch.view = schema_object(&txn->names, oid);
     /* The fingerprint is stored in any case, so the job reads only the streams that this user was allowed to. */
     ok = fill ? work_epoch(&epoch)
               : open_flow(flow, txn, epoch.view, sql_txn_clock_us(txn), err) && load_checkpoint(flow) &&
                     checkpoint_write(&flow->state, &flow->checkpoint);
+    release_feeds(&epoch, ok, sql_txn_clock_ns(txn) - began_ns);
     close_flow(flow);
     return ok;
 }
@@ -270,6 +300,7 @@ static bool run_epoch(struct sql_txn *txn, const struct relation *view, struct v
     if (ok && epoch.is_worth_committing && MUTATION("view_position_committed_apart"))
         ok = checkpoint_write(&flow->state, &flow->checkpoint);
     uint64_t taken_ns = sql_txn_clock_ns(txn) - began_ns;
+    release_feeds(&epoch, ok, taken_ns);
     out->pause_ns = flow->has_backlog ? 0 : interval_ns - MIN(taken_ns, interval_ns);
     out->missed_entries = flow->missed_entries;
     out->checkpoint = flow->checkpoint;
