@@ -1,42 +1,60 @@
 #!/usr/bin/python3
-"""Measures a windowed aggregate of a stored backlog in a continuous view and in Flink, with a checkpoint each second.
+"""Measures queries in the manner of Nexmark over a stored backlog, in continuous views and in Flink.
 
-    bench/streams.py build/cairn [--events 3000000] [--keys 10000] [--nodes 1] [--flink CONDA_ENVIRONMENT]
+    bench/streams.py build/cairn [--events 1000000] [--auctions 10000] [--nodes 1] [--flink CONDA_ENVIRONMENT] [WORK …]
 
-Both count and sum the same events by key, in ten tumbling windows with a watermark. Cairn reads a stream and writes the
-view; Flink reads a CSV file and writes CSV files, with its state on the heap and one task for each core. Start-up is
-not counted: Flink's is the time of the same job over ten events, in a process that has run it before. Both results
-are checked.
+The events are bids. The works are their count and sum for each auction in ten tumbling windows, their join with the
+auctions of one category in five, and the three highest of each auction. Both systems checkpoint each second. Cairn
+reads streams and writes a view. Flink reads CSV files, with its state in RocksDB and one task for each core; it writes
+CSV files, but discards the highest bids, as files take no updates. Start-up is not counted: Flink's is the time of the
+same job over ten events, in a process that has run it before. The stored results are checked.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
+import heapq
 import os
 import socket
 import subprocess
 import sys
 import time
+from collections import defaultdict
 from datetime import datetime, timedelta
+from itertools import islice
 from pathlib import Path
 from typing import Iterator
 
 sys.path.insert(0, str(Path(__file__).parent.parent / "tests/lib"))
 from cluster import PATIENT, Cluster, Node  # noqa: E402
 
-SECONDS, PIPELINE = 600, 5000
+SECONDS, PIPELINE, CATEGORIES = 600, 5000, 5
 TIMES = [str(datetime(2025, 1, 1) + timedelta(seconds=second)) for second in range(SECONDS)]
-VIEW = """CREATE MATERIALIZED VIEW totals WITH (continuous, checkpoint_interval = '1 s', watermark = '5 s') AS
-          SELECT window_start, k, count(*) AS events, sum(v) AS total
-          FROM read_stream('events') AS e (k int, v int, t timestamp), tumble(t, '1 minute')
-          GROUP BY window_start, k WITH NO DATA"""
-Event = tuple[int, int, str]
+SOURCES = """CREATE VIEW bids AS SELECT * FROM read_stream('bids') AS b (auction int, bidder int, price int, t timestamp);
+             CREATE VIEW auctions AS SELECT * FROM read_stream('auctions') AS a (id int, seller int, category int)"""
+# The last column of each is summed for the check.
+WORKS = {
+    "window": "SELECT window_start, auction, count(*), sum(price) AS price FROM bids, tumble(t, '1 minute') "
+              "GROUP BY window_start, auction",
+    "join": "SELECT auction, bidder, seller, price FROM auctions JOIN bids ON auction = id WHERE category = 0",
+    "top": "SELECT auction, bidder, price FROM (SELECT *, row_number() OVER (PARTITION BY auction ORDER BY price DESC) "
+           "AS place FROM bids) AS ranked WHERE place <= 3",
+}
 
 
-def events(count: int, keys: int) -> Iterator[Event]:
-    return ((number * 7919 % keys, number % 100, TIMES[number * SECONDS // count]) for number in range(count))
+def bids(count: int, auction_count: int) -> Iterator[tuple[int, int, int, str]]:
+    return ((number * 7919 % auction_count, number, number * number % 99991, TIMES[number * SECONDS // count])
+            for number in range(count))
 
 
-def expected(count: int) -> tuple[int, int]:
-    return count, sum(number % 100 for number in range(count))
+def auctions(count: int) -> Iterator[tuple[int, int, int]]:
+    return ((number, number % 1000, number % CATEGORIES) for number in range(count))
+
+
+def expected_sum(work: str, count: int, auction_count: int) -> int:
+    prices = defaultdict(list)
+    for auction, _, price, _ in bids(count, auction_count):
+        if work != "join" or auction % CATEGORIES == 0:
+            prices[auction].append(price)
+    return sum(sum(heapq.nlargest(3, each) if work == "top" else each) for each in prices.values())
 
 
 def sql(node: Node, text: str) -> list[str]:
@@ -45,9 +63,9 @@ def sql(node: Node, text: str) -> list[str]:
     return subprocess.check_output(command, text=True).strip().split("\n")[-1].split(",")
 
 
-def load(node: Node, backlog: Iterator[Event]) -> None:
+def load(node: Node, commands: Iterator[str]) -> None:
     with socket.create_connection((node.host, node.port)) as connection, connection.makefile("rb") as replies:
-        while batch := [f"XADD events * k {k} v {v} t '{t}'\r\n" for _, (k, v, t) in zip(range(PIPELINE), backlog)]:
+        while batch := list(islice(commands, PIPELINE)):
             connection.sendall("".join(batch).encode())
             for _ in batch:
                 assert replies.readline().startswith(b"$") and replies.readline()
@@ -58,48 +76,69 @@ def cpu_seconds(cluster: Cluster) -> float:
     return sum(int(fields[13]) + int(fields[14]) for fields in stats) / os.sysconf("SC_CLK_TCK")
 
 
-def run_cairn(cluster: Cluster, count: int, keys: int) -> tuple[float, float]:
+def prepare_cairn(node: Node, count: int, auction_count: int) -> None:
+    load(node, ("XADD bids * auction %d bidder %d price %d t '%s'\r\n" % bid for bid in bids(count, auction_count)))
+    load(node, ("XADD auctions * id %d seller %d category %d\r\n" % auction for auction in auctions(auction_count)))
+    sql(node, SOURCES)
+    sql(node, "CREATE MATERIALIZED VIEW first_job WITH (continuous) AS SELECT 1; DROP MATERIALIZED VIEW first_job")
+
+
+def run_cairn(cluster: Cluster, work: str, input_rows: int, wanted: int) -> tuple[float, float]:
     """Returns the seconds that it took, and the nodes' processor time."""
     node = cluster.nodes[0]
-    load(node, events(count, keys))
-    sql(node, "CREATE MATERIALIZED VIEW first_job WITH (continuous) AS SELECT 1; DROP MATERIALIZED VIEW first_job")
-    sql(node, VIEW)
+    options = "continuous, checkpoint_interval = '1 s'" + (", watermark = '5 s'" if work == "window" else "")
+    sql(node, f'CREATE MATERIALIZED VIEW "{work}" WITH ({options}) AS {WORKS[work]} WITH NO DATA')
     began, cpu_before = time.monotonic(), cpu_seconds(cluster)
-    while int(sql(node, "SELECT input_rows FROM cairn.continuous_views")[0]) < count:
+    while int(sql(node, f"SELECT input_rows FROM cairn.continuous_views WHERE name = '{work}'")[0]) < input_rows:
         time.sleep(0.1)
     taken = time.monotonic() - began, cpu_seconds(cluster) - cpu_before
-    assert tuple(map(int, sql(node, "SELECT sum(events), sum(total) FROM totals"))) == expected(count)
+    assert int(sql(node, f'SELECT sum(price) FROM "{work}"')[0]) == wanted
     return taken
 
 
-def run_flink(prefix: Path, directory: Path, count: int, keys: int) -> float:
-    for name, size in (("few", 10), ("all", count)):
+def prepare_flink(directory: Path, count: int, auction_count: int) -> None:
+    for name, rows in {"few-bids": bids(10, 10), "few-auctions": auctions(10), "all-bids": bids(count, auction_count),
+                       "all-auctions": auctions(auction_count)}.items():
         with (directory / f"{name}.csv").open("w") as file:
-            file.writelines(f"{k},{v},{t}\n" for k, v, t in events(size, keys))
-    printed = subprocess.check_output([prefix / "bin/python", Path(__file__).with_name("streams_flink.py"), directory],
-                                      env=os.environ | {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "PYTHONPATH": ""})
-    rows = [line.split(",") for part in (directory / "out-2").glob("part-*") for line in part.read_text().splitlines()]
-    assert (sum(int(row[2]) for row in rows), sum(int(row[3]) for row in rows)) == expected(count)
+            file.writelines(",".join(map(str, row)) + "\n" for row in rows)
+
+
+def run_flink(prefix: Path, directory: Path, work: str, wanted: int) -> float:
+    command = [str(prefix / "bin/python"), str(Path(__file__).with_name("streams_flink.py")), str(directory), work]
+    printed = subprocess.check_output(
+        command, env=os.environ | {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "PYTHONPATH": ""})
+    lines = (line for part in (directory / f"{work}-2").glob("part-*") for line in part.read_text().splitlines())
+    assert work == "top" or sum(int(line.split(",")[-1]) for line in lines) == wanted
     return float(printed.split()[-1])
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cairn")
-    parser.add_argument("--events", type=int, default=3_000_000)
-    parser.add_argument("--keys", type=int, default=10_000)
+    parser.add_argument("works", nargs="*", default=list(WORKS), help=", ".join(WORKS))
+    parser.add_argument("--events", type=int, default=1_000_000)
+    parser.add_argument("--auctions", type=int, default=10_000)
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--flink", type=Path, help="a conda environment with apache-flink")
-    arguments = parser.parse_args()
-    count = arguments.events
+    arguments = parser.parse_intermixed_args()
+    count, auction_count = arguments.events, arguments.auctions
+    wanted = {work: expected_sum(work, count, auction_count) for work in arguments.works}
+    seconds = {}
     with Cluster(arguments.cairn, arguments.nodes, PATIENT) as cluster:
-        seconds, cpu = run_cairn(cluster, count, arguments.keys)
-        print(f"Cairn  {count / seconds:12,.0f} events/s  {cpu / count * 1e6:.2f} µs of CPU time each", flush=True)
+        prepare_cairn(cluster.nodes[0], count, auction_count)
+        for work in arguments.works:
+            seconds[work], cpu = run_cairn(cluster, work, count + auction_count * (work == "join"), wanted[work])
+            print(f"{work:6}  Cairn  {count / seconds[work]:12,.0f} events/s  {cpu / count * 1e6:.2f} µs of CPU time each",
+                  flush=True)
         for node in cluster.nodes:
             node.kill()
-        if arguments.flink:
-            flink = run_flink(arguments.flink.resolve(), cluster.directory, count, arguments.keys)
-            print(f"Flink  {count / flink:12,.0f} events/s  Cairn has {flink / seconds:.2f} times that")
+        if not arguments.flink:
+            return
+        prepare_flink(cluster.directory, count, auction_count)
+        for work in arguments.works:
+            flink = run_flink(arguments.flink.resolve(), cluster.directory, work, wanted[work])
+            print(f"{work:6}  Flink  {count / flink:12,.0f} events/s  Cairn has {flink / seconds[work]:.2f} times that",
+                  flush=True)
 
 
 if __name__ == "__main__":
