@@ -28,8 +28,9 @@ from cluster import PATIENT, Cluster, Node  # noqa: E402
 
 SECONDS, PIPELINE, CATEGORIES = 600, 5000, 5
 TIMES = [str(datetime(2025, 1, 1) + timedelta(seconds=second)) for second in range(SECONDS)]
-SOURCES = """CREATE VIEW bids AS SELECT * FROM read_stream('bids') AS b (auction int, bidder int, price int, t timestamp);
-             CREATE VIEW auctions AS SELECT * FROM read_stream('auctions') AS a (id int, seller int, category int)"""
+SOURCES = """
+    CREATE VIEW bids AS SELECT * FROM read_stream('bids') AS b (auction int, bidder int, price int, t timestamp);
+    CREATE VIEW auctions AS SELECT * FROM read_stream('auctions') AS a (id int, seller int, category int)"""
 # The last column of each is summed for the check.
 WORKS = {
     "window": "SELECT window_start, auction, count(*), sum(price) AS price FROM bids, tumble(t, '1 minute') "
@@ -128,8 +129,8 @@ def main() -> None:
         prepare_cairn(cluster.nodes[0], count, auction_count)
         for work in arguments.works:
             seconds[work], cpu = run_cairn(cluster, work, count + auction_count * (work == "join"), wanted[work])
-            print(f"{work:6}  Cairn  {count / seconds[work]:12,.0f} events/s  {cpu / count * 1e6:.2f} µs of CPU time each",
-                  flush=True)
+            print(f"{work:6}  Cairn  {count / seconds[work]:12,.0f} events/s  "
+                  f"{cpu / count * 1e6:.2f} µs of CPU time each", flush=True)
         for node in cluster.nodes:
             node.kill()
         if not arguments.flink:

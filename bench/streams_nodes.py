@@ -25,7 +25,7 @@ from typing import Iterator
 sys.path[:0] = [str(Path(__file__).parent.parent / folder) for folder in ("tests/lib", "tests/kafka")]
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
 from kafka_client import Connection  # noqa: E402
-from streams import events, expected, sql  # noqa: E402
+from streams import bids, expected_sum, sql  # noqa: E402
 
 PARTITIONS, SAVED_SECONDS, TICK_SECONDS = 12, 0.005, 0.002
 VIEW = """CREATE MATERIALIZED VIEW totals WITH (continuous, checkpoint_interval = '2 s', watermark = '5 minutes') AS
@@ -73,7 +73,7 @@ def load(cluster: Cluster, count: int, keys: int) -> None:
     command = ["kcat", "-b", cluster.nodes[0].address, "-P", "-t", "events", "-K|", "-Xenable.idempotence=true"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, text=True) as kcat:
         assert kcat.stdin is not None
-        kcat.stdin.writelines(f'{k}|{{"k": {k}, "v": {v}, "t": "{t}"}}\n' for k, v, t in events(count, keys))
+        kcat.stdin.writelines(f'{k}|{{"k": {k}, "v": {v}, "t": "{t}"}}\n' for k, _, v, t in bids(count, keys))
     assert kcat.returncode == 0
     sql(cluster.nodes[0], "CREATE MATERIALIZED VIEW first_job WITH (continuous) AS SELECT 1")
     sql(cluster.nodes[0], "DROP MATERIALIZED VIEW first_job")
@@ -98,7 +98,8 @@ def measure(cluster: Cluster, count: int, cap: float) -> tuple[float, list[float
         while int(sql(node, "SELECT input_rows FROM cairn.continuous_views")[0]) < count:
             time.sleep(0.25)
         taken = time.monotonic() - began, [cpu_seconds(pid) - used for pid, used in zip(pids, before)]
-    assert tuple(map(int, sql(node, "SELECT sum(events), sum(total) FROM totals"))) == expected(count)
+    found = tuple(map(int, sql(node, "SELECT sum(events), sum(total) FROM totals")))
+    assert found == (count, expected_sum("window", count, 1))
     return taken
 
 

@@ -3,9 +3,10 @@
 
     bench/view_delay.py build/cairn [--records 1000000] [--seconds 20] [--interval '500 ms' …]
 
-The view counts JSON records by one of 1,000 keys. Full load is the rate at which the records get through kcat, the topic
-and the view when they are offered all at once. Then they are offered at half that rate, and another node is asked for
-the view's total every 10 ms. A record's delay runs from when it was due to the first answer whose total reaches its number.
+The view counts JSON records by one of 1,000 keys. Full load is the rate at which the records get through kcat, the
+topic and the view when they are offered all at once. Then they are offered at half that rate, and another node is
+asked for the view's total every 10 ms. A record's delay runs from when it was due to the first answer whose total
+reaches its number.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
@@ -43,7 +44,8 @@ def delays(cluster: Cluster, cursor: Any, topic: str, interval: str, blocks: int
     """Of each block of records, sorted."""
     Connection(cluster.port).create(topic, 4)
     cursor.execute(f"""CREATE MATERIALIZED VIEW {topic} WITH (continuous, checkpoint_interval = '{interval}') AS
-                       SELECT page, count(*), max(ms) FROM read_topic('{topic}') AS t (page text, ms int) GROUP BY page""")
+                       SELECT page, count(*), max(ms) FROM read_topic('{topic}') AS t (page text, ms int)
+                       GROUP BY page""")
     time.sleep(2)  # until a node has claimed its job
     began, times, totals = time.monotonic(), [0.0], [0]
     with ThreadPoolExecutor() as pool:
@@ -75,8 +77,9 @@ def main() -> None:
             found = delays(cluster, cursor, f"half_{number}", interval, int(arguments.seconds * full_rate / 2),
                            2 / full_rate)
             median, p99, largest = (1000 * found[int(share * (len(found) - 1))] for share in (0.5, 0.99, 1))
-            print(f"checkpoints each {interval}: full load is {full_rate * BLOCK_RECORDS:,.0f} records/s; at half of it the "
-                  f"median is {median:.0f} ms, p99 {p99:.0f} ms, the largest {largest:.0f} ms", flush=True)
+            print(f"checkpoints each {interval}: full load is {full_rate * BLOCK_RECORDS:,.0f} records/s; "
+                  f"at half of it the median is {median:.0f} ms, p99 {p99:.0f} ms, the largest {largest:.0f} ms",
+                  flush=True)
 
 
 main()
