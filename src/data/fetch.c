@@ -131,7 +131,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
     if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
     call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
-    c->request.consistency.after = MAX(MAX(f->read_ts, f->above), f->loose ? s->token : 0);
+    c->request.consistency.after = MAX(MAX(f->read_ts, f->above), f->loose ? loose_read_floor(s) : 0);
     if (f->loose) c->request.consistency.level = s->level;
     else if (f->table->global && f->lock == LOCK_NONE && txn_reads_nearby(t, f->table))
         c->request.consistency.level = LEVEL_OF_GLOBAL_READ;

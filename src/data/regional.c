@@ -45,6 +45,11 @@ void txn_expect_repeat(struct data_session *s) { s->txn->may_repeat = true; }
 
 void txn_outwait_leases(struct data_session *s) { s->txn->outwaits_leases = true; }
 
+hlc_t loose_read_floor(const struct data_session *s)
+{
+    return s->level.kind == LEVEL_BOUNDED && data_own_region(s->data)[0] != 0 ? 0 : s->token;
+}
+
 /* A transaction that is changing the table may have sent it bulk runs, which only the leader is sure to have. */
 bool txn_reads_nearby(const struct txn *t, const struct table_ref *table)
 {

@@ -23,5 +23,8 @@ enum status regional_snapshot(struct data_session *s, struct regional_snapshot *
 
 /* Whether a strong read without a lock goes to the nearest replica, at LEVEL_OF_GLOBAL_READ. */
 bool txn_reads_nearby(const struct txn *t, const struct table_ref *table);
+/* What a read below `strong` must have seen. A bounded read promises nothing of the session's past, and between regions it
+ * would seldom find it nearby. */
+hlc_t loose_read_floor(const struct data_session *s);
 
 #endif

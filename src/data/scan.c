@@ -248,7 +248,7 @@ static void build_request(const struct data_session *s, const struct data_cursor
     if (read_ts != 0 && snapshot_has_gap(c->txn, read_ts, &c->table, keys_left(c))) flags |= TXN_FLAG_UNCERTAIN;
     call_init(&call, &to, TXN_OP_SCAN, txn_header_for(c->txn, c->table.id, flags));
     if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
-    call.request.consistency = (struct consistency){.after = loose ? s->token : read_ts};
+    call.request.consistency = (struct consistency){.after = loose ? loose_read_floor(s) : read_ts};
     if (loose) call.request.consistency.level = s->level;
     if (read_ts != 0 && c->flags & DATA_NEARBY && !(flags & TXN_FLAG_UNCERTAIN))
         call.request.consistency.level.kind = LEVEL_SESSION;
