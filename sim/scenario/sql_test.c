@@ -1,6 +1,7 @@
 /* sql_test.c - SQL under faults: transfers keep their total, indexes equal their tables, and unique and foreign keys hold,
  * also while indexes are built and rebuilt and tables are altered. A second workload does the same with partitioned tables and distributed
- * queries, whose answers must be whole. A third moves a table between partitionings, with hashed and local indexes. With CAIRN_MUTATIONS, each planted bug must be found.
+ * queries, whose answers must be whole. A third moves a table between partitionings, with hashed and local indexes. A fourth has three
+ * regions, between which rows and tables move. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
@@ -89,7 +90,33 @@ static const char moves_schema[] =
     "CREATE OR REPLACE VIEW one AS SELECT 0 n; CREATE OR REPLACE VIEW other AS SELECT 0 n;";
 static const char moves_audit[] = "SELECT 'half a commit of DDL is seen' FROM one, other WHERE one.n <> other.n;";
 
-enum workload_kind { WORKLOAD_PLAIN, WORKLOAD_DISTRIBUTED, WORKLOAD_MOVES };
+/* For the fourth workload, before `schema`. */
+static const char regions_schema[] =
+    "CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int NOT NULL, tag int NOT NULL) "
+    "  WITH (home_column = 'crdb_region', survive = 'region');"
+    "CREATE TABLE IF NOT EXISTS parent (id int PRIMARY KEY, name int UNIQUE) "
+    "  WITH (home_column = 'crdb_region', survive = 'region');"
+    "CREATE TABLE IF NOT EXISTS child (id int PRIMARY KEY, parent int NOT NULL REFERENCES parent) LOCALITY GLOBAL;";
+static const char *const region_changes[] = {
+    "CREATE INDEX IF NOT EXISTS by_tag ON account (tag)",
+    "ALTER TABLE child SET (home = 'uk', survive = 'region')",
+    "ALTER TABLE account ADD IF NOT EXISTS note int DEFAULT 7",
+    "ALTER TABLE parent SET LOCALITY GLOBAL",
+    "DROP INDEX IF EXISTS by_tag",
+    "ALTER TABLE child SET LOCALITY GLOBAL",
+    "ALTER TABLE parent SET LOCALITY REGIONAL BY ROW",
+    "ALTER TABLE account DROP IF EXISTS note",
+};
+/* Above READ COMMITTED, and with a system relation, a snapshot would ask all nodes. */
+static const char regions_audit[] =
+    "SELECT 'the total is wrong' FROM account HAVING sum(balance) <> 1200 OR count(DISTINCT id) <> 12 OR count(*) <> 12;"
+    "SELECT 'a name is there twice' FROM parent GROUP BY name + 0 HAVING count(*) > 1;"
+    "SELECT 'a child has no parent' FROM child WHERE parent + 0 NOT IN (SELECT id + 0 FROM parent);"
+    "SELECT 'a child has no parent by key' FROM child c WHERE NOT EXISTS (SELECT FROM parent WHERE id = c.parent);"
+    "SELECT 'an account is not found' FROM generate_series(0, 11) g WHERE (SELECT id FROM account WHERE id = g) IS NULL;"
+    "SELECT 'account 3 is not found' WHERE (SELECT count(*) FROM account WHERE id = 3) <> 1";
+
+enum workload_kind { WORKLOAD_PLAIN, WORKLOAD_DISTRIBUTED, WORKLOAD_MOVES, WORKLOAD_REGIONS };
 enum client_role { ROLE_AUDITOR, ROLE_SCHEMA, ROLE_WRITER };
 
 struct workload;
@@ -104,7 +131,7 @@ struct workload {
     struct sim_cluster *cluster;
     struct rng rng;
     struct client clients[CLIENTS];
-    bool distributed, moves, schema_made, stopping;
+    bool distributed, moves, regions, schema_made, stopping;
     bool large; /* statements and commits take the way of large ones */
     uint64_t succeeded[ROLE_WRITER + 1];
     char finding[2100];
@@ -125,6 +152,10 @@ static void choose_write(struct client *client)
     int parent = (int)rng_below(rng, PARENTS), other = (int)rng_below(rng, PARENTS);
     char *text = client->pg.request;
     size_t size = sizeof client->pg.request;
+    if (client->workload->regions && rng_chance(rng, 6)) {
+        snprintf(text, size, "UPDATE account SET crdb_region = gateway_region() WHERE id = %d", from);
+        return;
+    }
     switch (rng_below(rng, client->workload->large ? 10 : 9)) {
     case 0: snprintf(text, size, "INSERT INTO parent VALUES (%d, %d)", parent, other); break;
     case 1: snprintf(text, size, "UPDATE parent SET name = %d WHERE id = %d", other, parent); break;
@@ -180,7 +211,7 @@ static void on_error(struct pg_client *pg, const char *sqlstate, const char *mes
 {
     struct client *client = client_of(pg);
     /* A change whose client has given up may still run, and overtake a later one. */
-    bool overtaken = client->workload->moves && client->role == ROLE_SCHEMA &&
+    bool overtaken = (client->workload->moves || client->workload->regions) && client->role == ROLE_SCHEMA &&
                      (strcmp(sqlstate, "55006") == 0 || strcmp(sqlstate, "42P16") == 0);
     if (!is_expected(sqlstate) && !overtaken) find(client, message, 400);
 }
@@ -200,6 +231,16 @@ static bool is_wanted(struct pg_client *pg)
            (client->role == ROLE_AUDITOR || !workload->stopping);
 }
 
+static void choose_in_regions(struct client *client)
+{
+    struct workload *workload = client->workload;
+    const char *text = rng_chance(&workload->rng, 4) ? audit : regions_audit;
+    if (client->role == ROLE_SCHEMA)
+        text = region_changes[workload->succeeded[ROLE_SCHEMA] % ARRAY_COUNT(region_changes)];
+    snprintf(client->pg.request, sizeof client->pg.request, "%s%s", workload->schema_made ? text : regions_schema,
+             workload->schema_made ? "" : schema);
+}
+
 static void choose(struct pg_client *pg)
 {
     struct client *client = client_of(pg);
@@ -216,6 +257,7 @@ static void choose(struct pg_client *pg)
                                          : schema);
     if (client->role == ROLE_AUDITOR && workload->distributed && workload->schema_made)
         choose_distributed_audit(client);
+    if (workload->regions) choose_in_regions(client);
     if (client->role == ROLE_WRITER) choose_write(client);
 }
 
@@ -260,9 +302,11 @@ static void run_seed(uint64_t seed, enum workload_kind kind, struct workload *wo
     struct sim_cluster_options options = {
         .nodes = 3, .shards = 1 + seed % 2, .partitions = 2, .fault_every_ns = 2 * NS_PER_S, .faults = faults};
     options.large_transactions = seed >= FIRST_LARGE_SEED;
+    options.far_regions = kind == WORKLOAD_REGIONS;
     *workload = (struct workload){
         .cluster = sim_cluster_new(world, &options), .distributed = distributed, .moves = kind == WORKLOAD_MOVES};
     workload->large = options.large_transactions;
+    workload->regions = options.far_regions;
     rng_init(&workload->rng, seed);
     world_run(world, 5 * NS_PER_S);
     world_start(world_node_new(world, "10.9.0.1"), 1, clients_main, workload);
@@ -272,7 +316,7 @@ static void run_seed(uint64_t seed, enum workload_kind kind, struct workload *wo
         world_run(world, NS_PER_S);
     }
     sim_cluster_disturb(workload->cluster, true);
-    for (size_t second = 0; second < 20 && workload->finding[0] == 0; second++) {
+    for (size_t second = 0; second < (workload->regions ? 60 : 20) && workload->finding[0] == 0; second++) {
         if (distributed && second % 4 == 0) split_newest_table(workload->cluster, second / 4);
         world_run(world, NS_PER_S);
     }
@@ -333,6 +377,16 @@ static void test_tables_move_under_faults(void **state)
     }
 }
 
+static void test_regions_under_faults(void **state)
+{
+    static struct workload workload;
+    for (uint64_t seed = 1; seed <= seed_count / 3; seed++) {
+        run_seed(seed, WORKLOAD_REGIONS, &workload);
+        assert_string_equal(workload.finding, "");
+        assert_true(workload.succeeded[ROLE_WRITER] > 5);
+    }
+}
+
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_of_large_transactions_are_found(void **state)
 {
@@ -389,6 +443,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_distributed_answers_are_whole),
         cmocka_unit_test(test_the_rules_hold_for_large_transactions),
         cmocka_unit_test(test_tables_move_under_faults),
+        cmocka_unit_test(test_regions_under_faults),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_of_large_transactions_are_found),
         cmocka_unit_test(test_planted_bugs_of_moves_are_found),

@@ -376,7 +376,9 @@ static bool drop_dependents(struct ddl *ddl, const struct relation *object)
         if (!drop_dependent_parts(ddl, object, other->oid) || !drop_routine_users(ddl, object, other->oid))
             return false;
     }
-    for (const struct relation *table = object; table != NULL; table = partition_parent(&ddl->txn->names, table))
+    /* A parent that ceases to be REGIONAL BY ROW has taken the rows already, and keeps its references. */
+    for (const struct relation *table = object; table == object || (table != NULL && relation_is_partitioned(table));
+         table = partition_parent(&ddl->txn->names, table))
         if (!drop_references(ddl, table, 0, describe(ddl, object))) return false;
     return true;
 }
