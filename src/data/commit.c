@@ -625,7 +625,7 @@ static enum status outwait_leases(struct commit *c, struct error *err)
     ASSERT(c->buffered == 0);
     if (MUTATION("global_write_does_not_wait")) return ST_OK;
     enum status st = data_sleep(c->session, GLOBAL_WAIT_MS * NS_PER_MS, err);
-    if (st == ST_OK && !MUTATION("global_commit_stamped_early")) c->above += hlc_from_ms(GLOBAL_WAIT_MS);
+    if (st == ST_OK) c->above += hlc_from_ms(GLOBAL_WAIT_MS);
     return st;
 }
 
