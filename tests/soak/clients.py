@@ -6,6 +6,7 @@ that, and for nothing else.
 # SPDX-License-Identifier: Apache-2.0
 import io
 import random
+import subprocess
 import threading
 import time
 from contextlib import closing
@@ -250,7 +251,8 @@ class BulkLoads(Client):
     def step(self, sql: Sql) -> None:
         self.check_whole(sql)
         numbers = random.sample(range(BULK_ROWS), BULK_ROWS)
-        sql("SET cairn.bulk_threshold = '64kB'")
+        # The release before lacks this setting.
+        sql("SELECT set_config(name, '64kB', false) FROM pg_settings WHERE name = 'cairn.bulk_threshold'")
         with SCHEMA_LOCK:
             sql("DROP TABLE IF EXISTS loaded, copied")
             sql("CREATE TABLE loaded (id int PRIMARY KEY, note text)")
@@ -267,6 +269,8 @@ class BulkLoads(Client):
 
 
 def create_data(node: Node, accounts: int) -> None:
+    subprocess.run([node.binary, "table", "create", "soak", "--db", str(Redis.DB), "--address", node.address],
+                   check=True, capture_output=True)
     for protocol in (Sql, Mongo, Cql, Dynamo, S3):
         connection: Any = protocol(node)
         connection.create()

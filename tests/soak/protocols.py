@@ -195,8 +195,10 @@ class Kafka:
 
 
 class Redis:
+    DB = 5  # a table of its own, as the release before has no transactions in one where a test has salted a key
+
     def __init__(self, node: Node) -> None:
-        self.client = redis.Redis(node.host, node.port, socket_timeout=TIMEOUT_SECONDS)
+        self.client = redis.Redis(node.host, node.port, self.DB, socket_timeout=TIMEOUT_SECONDS)
 
     def close(self) -> None:
         self.client.connection_pool.disconnect()
@@ -224,6 +226,7 @@ class Redis:
 
 class Http(Redis):
     """The HTTP API only reads keys, so Redis writes the one that it reads."""
+    DB = 0
 
     def __init__(self, node: Node) -> None:
         super().__init__(node)

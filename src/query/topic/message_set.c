@@ -81,7 +81,7 @@ enum status message_set_to_batch(struct bytes messages, struct buf *out, struct 
 static void put_nullable(struct bytes bytes, struct buf *out)
 {
     buf_put_be32(out, bytes.p != NULL ? (uint32_t)bytes.n : UINT32_MAX);
-    buf_put_bytes(out, bytes);
+    if (bytes.p != NULL) buf_put_bytes(out, bytes);
 }
 
 static void put_message(const struct topic_record *record, int magic, bool has_append_time, struct buf *out)

@@ -83,7 +83,7 @@ static struct bytes take_nullable(struct reader *in)
 static void put_nullable(struct bytes bytes, struct buf *out)
 {
     put_number(bytes.p != NULL ? (int64_t)bytes.n : -1, out);
-    buf_put_bytes(out, bytes);
+    if (bytes.p != NULL) buf_put_bytes(out, bytes);
 }
 
 bool topic_record_next_header(struct reader *headers, struct bytes *out_name, struct bytes *out_value)

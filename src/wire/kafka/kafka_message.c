@@ -159,7 +159,7 @@ static void put_length(const struct encoder *e, int64_t length, bool is_wide)
 static void put_bytes(const struct encoder *e, const struct kafka_field *field, struct bytes bytes)
 {
     put_length(e, bytes.p == NULL && field->nullable ? -1 : (int64_t)bytes.n, field->is_blob);
-    buf_put_bytes(e->out, bytes);
+    if (bytes.p != NULL) buf_put_bytes(e->out, bytes);
 }
 
 static void put_tags(const struct encoder *e)

@@ -62,6 +62,8 @@ class Upgrade(Run):
                    "the cluster version has risen")
         self.write_round(second, "upgraded")
         self.check_answers(third)
+        # It has a time without a zone, so docs/operations/upgrade.md asks for this. `cairn check` must find no more.
+        must_run(first, "cairn sql --address $address 'REINDEX INDEX CONCURRENTLY flagged_round_idx'")
 
 
 with Cluster(released_binary(RELEASE_COMMITS[VERSION]), 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
