@@ -10,7 +10,7 @@ const votersOf = partition => partition.replicas.filter(replica => replica.role.
 const reached = (nodes, side) => nodes.filter(node => side.has(node)).length;
 const hasMajority = (nodes, side) => reached(nodes, side) >= majorityOf(nodes.length);
 
-function withLeader(table, nodes, side, hasMetadata) {
+function withLeader(table, nodes, side, hasMetadata, readers) {
   const [, mode = 'raft', number = 0] = table.replication.split(':');
   const here = reached(nodes, side);
   // With the catalog's consent, replicas that are in sync go on without a majority.
@@ -19,7 +19,7 @@ function withLeader(table, nodes, side, hasMetadata) {
   if ((hasMajority(nodes, side) || takesOver) && !waitsForAll) {
     return here >= Number(number) + (mode === 'semi-sync') ? 'accepts' : 'read-only';
   }
-  return here > 0 && LEVELS_WITHOUT_A_LEADER.has(table.consistency) ? 'stale' : 'refuses';
+  return here + reached(readers, side) > 0 && LEVELS_WITHOUT_A_LEADER.has(table.consistency) ? 'stale' : 'refuses';
 }
 
 function hasQuorum(level, nodes, side, regionOf) {
@@ -58,6 +58,7 @@ function groupsOf(table) {
  */
 export function outcomes(table, side, metadata, regionOf) {
   const hasMetadata = groupsOf(metadata).every(nodes => hasMajority(nodes, side));
-  return groupsOf(table).map(nodes =>
-    table.replication === 'multi' ? withoutLeader(table, nodes, side, regionOf) : withLeader(table, nodes, side, hasMetadata));
+  const readersOf = index => table.parts[index].replicas.filter(replica => replica.role === 'learner').map(replica => replica.node);
+  return groupsOf(table).map((nodes, index) =>
+    table.replication === 'multi' ? withoutLeader(table, nodes, side, regionOf) : withLeader(table, nodes, side, hasMetadata, readersOf(index)));
 }

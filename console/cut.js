@@ -6,6 +6,7 @@ import { badge, card, empty, fill, h, table } from './dom.js';
 import { count } from './format.js';
 import { isSystem, tableTitle } from './names.js';
 import { nodeName, nodeState, zones } from './nodes.js';
+import { regions } from './regions.js';
 
 const MEANINGS = {
   accepts: ['good', 'Accepts', 'Reads and writes go on.'],
@@ -28,22 +29,28 @@ function preview() {
   const running = cluster.nodes.filter(node => !isDown(node)).map(node => node.id);
   const sides = [running.filter(id => picked.has(id)), running.filter(id => !picked.has(id))];
   if (sides.some(side => side.length === 0)) return empty('Pick some of the nodes that are up, but not all.');
-  const regions = new Map(cluster.nodes.map(node => [node.id, node.region]));
+  const regionOf = new Map(cluster.nodes.map(node => [node.id, node.region]));
   const tables = [...cluster.tables.values()].sort((a, b) => isSystem(a) - isSystem(b));
   const title = (side, index) => `${index ? 'The rest' : 'Cut off'}: node${side.length > 1 ? 's' : ''} ${side.join(', ')}`;
   return table(['Table', 'Replication', 'Consistency', ...sides.map(title)], tables.map(each => [
     h(isSystem(each) ? 'span.muted' : 'strong', {}, tableTitle(each)), each.replication, each.consistency,
-    ...sides.map(side => cell(outcomes(each, new Set(side), cluster.tables.get(0), id => regions.get(id))))]));
+    ...sides.map(side => cell(outcomes(each, new Set(side), cluster.tables.get(0), id => regionOf.get(id))))]));
 }
 
 export function cutPage(root) {
-  const [nodes, result] = [h('div'), h('div')];
-  root.append(card('Pick the nodes to cut off', 'only a preview: nothing is changed', nodes),
+  const [wholeRegions, nodes, result] = [h('div.row'), h('div'), h('div')];
+  root.append(card('Pick the nodes to cut off', 'only a preview: nothing is changed', h('div.stack', {}, wholeRegions, nodes)),
     card('What clients on each side would get', "once failover is over, at each table's own consistency level", result),
     card('Legend', '', table(['Outcome', 'Meaning'], Object.values(MEANINGS).map(([tone, label, meaning]) => [badge(tone, label), meaning]))));
 
   function update() {
     const toggle = node => () => { if (!picked.delete(node.id)) picked.add(node.id); update(); };
+    const pickRegion = name => () => {
+      picked.clear();
+      for (const node of cluster.nodes) if (node.region === name) picked.add(node.id);
+      update();
+    };
+    fill(wholeRegions, regions().map(({ name }) => h('button', { type: 'button', click: pickRegion(name) }, `Cut off ${name}`)));
     fill(nodes, zones(node => h('label.node', {}, h('span.row', {},
       h('span.row', {}, h('input', { type: 'checkbox', id: `cut-${node.id}`, checked: picked.has(node.id), change: toggle(node) }), nodeName(node)),
       nodeState(node)))));

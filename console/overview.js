@@ -6,6 +6,7 @@ import { cluster, coverage, isDown, isInternal } from './cluster.js';
 import { card, figure, fill, h, notice } from './dom.js';
 import { bytes, count, counted, duration } from './format.js';
 import { nodeName, nodeState, zones } from './nodes.js';
+import { regionCards } from './regions.js';
 
 function figures() {
   const { nodes, status: { health, partitions, files } } = cluster;
@@ -38,16 +39,17 @@ export function overviewPage(root) {
   const throughput = lineChart(clusterLines({ reads: 'Reads', writes: 'Writes' }), UNITS.count);
   const latency = lineChart(clusterLines({ median: 'Median', slow: '99th percentile' }), UNITS.milliseconds);
   const [cpu, memory, disk] = [lineChart(nodeLines('cores'), UNITS.cores), lineChart(nodeLines('memory'), UNITS.bytes), lineChart(nodeLines('freeDisk'), UNITS.bytes)];
-  const [troubles, summary, nodes] = [h('div.stack'), h('div.figures'), h('div')];
+  const [troubles, summary, regions, nodes] = [h('div.stack'), h('div.figures'), h('div.stack'), h('div')];
   const [throughputRemark, latencyRemark] = [h('span'), h('span')];
   root.append(troubles, summary,
     h('div.columns', {}, card('Throughput', throughputRemark, throughput.element), card('Latency', latencyRemark, latency.element)),
     h('div.columns.narrow', {}, card('CPU', 'cores in use', cpu.element), card('Memory', 'resident', memory.element), card('Disk', 'free space', disk.element)),
-    card('Nodes', 'as this node sees them', nodes));
+    regions, card('Nodes', 'as this node sees them', nodes));
   return () => {
     const covered = cluster.samples.length ? coverage(cluster.reporting) : 'measuring';
     fill(troubles, firingAlerts().map(alertNotice), cluster.status.health.warnings.map(text => notice('warn', 'Warning.', text)));
     fill(summary, figures());
+    fill(regions, regionCards());
     fill(nodes, nodeCards());
     fill(throughputRemark, `operations a second · ${covered}`);
     fill(latencyRemark, `of clients' requests · ${covered}`);

@@ -183,6 +183,7 @@ static struct member member_of(struct blob_service *s, const struct catalog_node
     struct peer *peer = peer_of(s, node->id);
     struct member m = {.id = node->id,
                        .zone = hash64(bytes_str(node->site.zone), hash64(bytes_str(node->site.region), 0)),
+                       .region = layout_region(node->site.region),
                        .capacity = MAX(node->site.capacity, 1),
                        .state = node->state == NODE_UP         ? MEMBER_ACTIVE
                                 : node->state == NODE_DRAINING ? MEMBER_DRAINING
@@ -200,7 +201,7 @@ static struct member member_of(struct blob_service *s, const struct catalog_node
 void service_members(struct blob_service *s, struct members *out)
 {
     uint64_t now_ns = service_now_ns(s);
-    out->count = s->catalog != NULL ? s->catalog->node_count : 0;
+    *out = (struct members){.count = s->catalog != NULL ? s->catalog->node_count : 0};
     out->nodes = mem_alloc((out->count + 1) * sizeof *out->nodes);
     for (size_t i = 0; i < out->count; i++) out->nodes[i] = member_of(s, &s->catalog->nodes[i], now_ns);
 }

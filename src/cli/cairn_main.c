@@ -137,7 +137,7 @@ static const struct cli_command commands[] = {
      "lists, copies, prints, removes, moves and measures files",
      "A path is /BUCKET/NAME. In cp, a path in the cluster begins with cairn: and any other is local; - is standard input.",
      fs_main, fs_help},
-    {"bucket", "create NAME [--replicas N | --erasure K+M] | list | show NAME | drop NAME [--force]",
+    {"bucket", "create NAME [--replicas N | --erasure K+M] | alter NAME | list | show NAME | drop NAME [--force]",
      "creates, lists, shows and drops buckets of files", NULL, bucket_main, bucket_help},
     {"job",
      "mapreduce --input PATH --output PATH --mapper COMMAND … | sql STATEMENTS | run FILE | list | show ID | logs ID | cancel ID",

@@ -68,7 +68,7 @@ struct local {
 
 static struct {
     uint64_t nodes, port;
-    const char *dir;
+    const char *dir, *regions;
     bool fresh;
 } options;
 static const struct cli_option option_table[] = {
@@ -76,6 +76,8 @@ static const struct cli_option option_table[] = {
     {"port", CLI_NUMBER, &options.port, "P", "port of the first node; the others use the following ports [7000]", 1,
      65535},
     {"dir", CLI_TEXT, &options.dir, "D", "directory that holds the nodes' data directories [cairn-data-local]", 0, 0},
+    {"regions", CLI_TEXT, &options.regions, "A,B,C",
+     "puts the nodes into these regions in turn, each in a zone of its own", 0, 0},
     {"fresh", CLI_FLAG, &options.fresh, NULL, "removes the data of earlier runs first", 0, 0},
 };
 
@@ -271,10 +273,21 @@ static bool spawn(struct child *c, char **argv)
     return rc == 0;
 }
 
+/* The region whose turn it is, and there the next zone. */
+static void choose_site(unsigned number, char region[64], char zone[16])
+{
+    const char *name = options.regions;
+    unsigned count = 1;
+    for (const char *c = name; *c != 0; c++) count += *c == ',';
+    for (unsigned i = 0; i < (number - 1) % count; i++) name = strchr(name, ',') + 1;
+    snprintf(region, 64, "%.*s", (int)strcspn(name, ","), name);
+    snprintf(zone, 16, "z%u", (number - 1) / count + 1);
+}
+
 static bool start(struct child *c)
 {
     struct local *l = c->local;
-    char shards[16], memory[32], *argv[ARGS_MAX + 16];
+    char shards[16], memory[32], region[64], zone[16], *argv[ARGS_MAX + 20];
     struct error err = {0};
     int n = 0;
     if (env_dir_create(l->env, c->dir, &err) != ST_OK) {
@@ -287,6 +300,11 @@ static bool start(struct child *c)
     char *fixed[] = {"cairn", "serve",    "--listen", c->address, "--data",
                      c->dir,  "--shards", shards,     "--memory", memory};
     for (size_t i = 0; i < ARRAY_COUNT(fixed); i++) argv[n++] = fixed[i];
+    if (options.regions != NULL) {
+        choose_site(c->number, region, zone);
+        char *site[] = {"--region", region, "--zone", zone};
+        for (size_t i = 0; i < ARRAY_COUNT(site); i++) argv[n++] = site[i];
+    }
     if (c->number != 1) {
         argv[n++] = "--join";
         argv[n++] = l->children[first_member(l) != c ? first_member(l)->number - 1 : 0].address;
@@ -558,6 +576,7 @@ int local_main(int argc, char **argv)
     int own = settings_at;
     options.nodes = 3;
     options.port = 7000;
+    options.regions = NULL;
     options.dir = "cairn-data-local";
     if (!cli_options(option_table, ARRAY_COUNT(option_table), &own, argv, 0)) code = EXIT_USAGE;
     if (code == EXIT_OK && options.port + options.nodes > 65536) {

@@ -14,6 +14,7 @@
 #include "cli/escape.h"
 #include "cli/files/status_files.h"
 #include "cli/status.h"
+#include "cli/status_regions.h"
 #include "env/real.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/settings.h"
@@ -506,10 +507,25 @@ static size_t print_leaving(const struct cluster *c, size_t n)
     return n;
 }
 
+static size_t print_missed_goals(const struct cluster *c, size_t n)
+{
+    uint64_t count = 0;
+    json_t *goal;
+    size_t i;
+    json_array_foreach(json_object_get(c->seen, "goals"), i, goal)
+    {
+        if (text(goal, "reason")[0] == 0 || ++count > SAME_MAX) continue;
+        n = problem(n);
+        printf("the goal of table '%s' is %s: %s\n", text(goal, "table"), text(goal, "state"), text(goal, "reason"));
+    }
+    return and_more(n, count, "goals are at risk or unmet");
+}
+
 static size_t print_table_problems(const struct cluster *c, size_t n)
 {
     json_t *t;
     size_t i;
+    n = print_missed_goals(c, n);
     json_array_foreach(json_object_get(c->seen, "tables"), i, t)
     {
         const char *limit = text(t, "full");
@@ -848,6 +864,7 @@ void print_status(struct cluster *c)
     print_cluster_version(c);
     index_copies(c);
     print_nodes(c);
+    status_print_regions(c->seen);
     print_tables(c);
     print_partitions(c);
     status_print_files(json_object_get(c->seen, "files"));

@@ -20,7 +20,8 @@ static enum status check_home(const struct catalog *c, uint32_t table, struct ho
     struct home inherited = catalog_table_home(c, t);
     home_inherit(&home, &inherited);
     catalog_regions(c, 0, &regions);
-    return home_check(&regions, &home, like != NULL ? MIN(like->is.replicas, TABLE_REPLICAS_MAX) : 1, err);
+    unsigned replicas = like != NULL ? MIN(like->is.replicas, TABLE_REPLICAS_MAX) : 1;
+    return home_check(&regions, &home, t != NULL ? home_range_replicas(&regions, &home, replicas) : replicas, err);
 }
 
 enum status data_check_home(struct data_session *s, uint32_t table, const struct home *home, struct error *err)

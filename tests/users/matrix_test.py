@@ -87,7 +87,7 @@ S3 = {name: users for users, names in [
     (OWN, """BUCKET:PUT:acl BUCKET:PUT:tagging BUCKET:DELETE:tagging BUCKET:DELETE: BUCKET:PUT:versioning
         BUCKET:PUT:policy BUCKET:DELETE:policy BUCKET:PUT:cors BUCKET:DELETE:cors BUCKET:PUT:publicAccessBlock
         BUCKET:DELETE:publicAccessBlock BUCKET:PUT:ownershipControls BUCKET:DELETE:ownershipControls
-        BUCKET:PUT:lifecycle BUCKET:DELETE:lifecycle BUCKET:PUT:object-lock"""),
+        BUCKET:PUT:lifecycle BUCKET:DELETE:lifecycle BUCKET:PUT:object-lock BUCKET:PUT:home"""),
 ] for name in names.split()}
 
 WEBHDFS = {name: users for users, names in [
@@ -110,7 +110,8 @@ SQL = {
                      "CREATE SCHEMA public", "CREATE TYPE t AS ENUM ()", "COMMENT ON COLUMN t.gone IS ''",
                      "DROP TABLE t", "ALTER TABLE t ADD x int", "ALTER TABLE t RENAME TO v", "BEGIN; TRUNCATE t",
                      "ALTER TABLE t SET SCHEMA public", "BEGIN; CREATE TEMPORARY TABLE scratch ()", "CLUSTER t",
-                     "ALTER TABLE t OWNER TO gone", "CREATE DATABASE cairn"], OWN),
+                     "ALTER TABLE t OWNER TO gone", "CREATE DATABASE cairn",
+                     "ALTER DATABASE cairn SET PRIMARY REGION nowhere"], OWN),
     "SELECT * FROM cairn.entries('default')": READ,
     "SELECT * FROM cairn.describe_key('_sql.1', '')": READ,
     "SELECT * FROM read_text('/bucket/kept')": READ,

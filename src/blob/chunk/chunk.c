@@ -59,13 +59,24 @@ struct storing {
     struct fragment_call calls[LAYOUT_SLOTS_MAX];
 };
 
-/* Sends a slot's fragment to the best node that has not been tried. One that has lately been slow or full is a last resort. */
+static bool has_its_share(const struct storing *s, uint32_t region)
+{
+    size_t count = 0;
+    for (size_t slot = 0; slot < layout_slots(s->row.layout); slot++)
+        count += s->row.holders[slot].node != 0 &&
+                 members_find(&s->members, s->row.holders[slot].node)->region == region;
+    return count >= members_region_share(&s->members, s->row.layout);
+}
+
+/* Sends a slot's fragment to the best node that has not been tried. One that has lately been slow or full is a last resort, and so is
+ * one whose region has its share. */
 static bool try_next_node(struct storing *s, size_t slot, bool last_resort)
 {
     for (size_t i = 0; i < s->ranked_count; i++) {
         const struct member *node = s->ranked[i];
         uint64_t distance = service_distance(s->service, node->id);
-        if (s->tried[i] || distance == UINT64_MAX || (!last_resort && (node->full || distance == DISTANCE_SHUNNED)))
+        if (s->tried[i] || distance == UINT64_MAX ||
+            (!last_resort && (node->full || distance == DISTANCE_SHUNNED || has_its_share(s, node->region))))
             continue;
         s->tried[i] = true;
         s->row.holders[slot] = (struct holder){node->id, env_random_u64(s->service->env)};
@@ -109,6 +120,7 @@ enum status chunk_store(struct blob_service *service, struct chunk_id id, struct
     turns_take(&service->storing);
     s.row.crc = chunk_encode(service, layout, stripe, chunk_bytes);
     service_members(service, &s.members);
+    members_follow_layout(&s.members, layout);
     s.ranked_count = placement_rank(&s.members, id, s.ranked);
     size_t quorum = layout_write_quorum(layout, members_active(&s.members)), stored = fill_slots(&s, false, &failure);
     if (stored < quorum) stored += fill_slots(&s, true, &failure);

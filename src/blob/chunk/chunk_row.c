@@ -55,7 +55,8 @@ static struct holder take_holder(struct reader *r)
  *   2   1   parity slots
  *   3   4   bytes of the chunk
  *   7   4   their CRC32C
- *   11  …   a holder for each slot, then the pending one: the node as a varint and, unless that is 0, 8 bytes of fragment id */
+ *   11  …   a holder for each slot, then the pending one: the node as a varint and, unless that is 0, 8 bytes of fragment id
+ *       5   if the layout has a home: layout_put_home */
 void chunk_row_encode(const struct chunk_row *row, struct buf *out)
 {
     buf_put_u8(out, CHUNK_ROW_FORMAT);
@@ -65,6 +66,7 @@ void chunk_row_encode(const struct chunk_row *row, struct buf *out)
     buf_put_u32(out, row->crc);
     for (size_t slot = 0; slot < layout_slots(row->layout); slot++) put_holder(out, row->holders[slot]);
     put_holder(out, row->pending);
+    if (layout_has_home(row->layout)) layout_put_home(row->layout, out);
 }
 
 bool chunk_row_decode(struct bytes value, struct chunk_row *out)
@@ -79,6 +81,7 @@ bool chunk_row_decode(struct bytes value, struct chunk_row *out)
     if (!layout_valid(row.layout) || row.size == 0 || row.size > CHUNK_BYTES_MAX) return false;
     for (size_t slot = 0; slot < layout_slots(row.layout); slot++) row.holders[slot] = take_holder(&r);
     row.pending = take_holder(&r);
+    if (reader_left(&r) != 0) layout_take_home(&r, &row.layout);
     if (!reader_done(&r)) return false;
     *out = row;
     return true;
@@ -136,19 +139,23 @@ void conversion_key(struct blob_id id, uint8_t out[CONVERSION_KEY_BYTES])
 
 /*   0   1   data slots
  *   1   1   parity slots
- *   2   8   a random id, which tells this row from an earlier or later one of the same blob */
-void conversion_encode(struct layout wanted, uint64_t random_id, uint8_t out[CONVERSION_VALUE_BYTES])
+ *   2   8   a random id, which tells this row from an earlier or later one of the same blob
+ *   10  5   if the layout has a home: layout_put_home */
+void conversion_encode(struct layout wanted, uint64_t random_id, struct buf *out)
 {
-    out[0] = wanted.data;
-    out[1] = wanted.parity;
-    put_u64(out + 2, random_id);
+    buf_put_u8(out, wanted.data);
+    buf_put_u8(out, wanted.parity);
+    buf_put_u64(out, random_id);
+    if (layout_has_home(wanted)) layout_put_home(wanted, out);
 }
 
 bool conversion_decode(struct bytes key, struct bytes value, struct blob_id *out_blob, struct layout *out_wanted)
 {
-    if (key.n != CONVERSION_KEY_BYTES || key.p[0] != ROW_CONVERSION || value.n != CONVERSION_VALUE_BYTES) return false;
+    if (key.n != CONVERSION_KEY_BYTES || key.p[0] != ROW_CONVERSION || value.n < CONVERSION_VALUE_BYTES) return false;
     struct layout wanted = {value.p[0], value.p[1]};
-    if (!layout_valid(wanted)) return false;
+    struct reader rest = reader_of(bytes_of(value.p + CONVERSION_VALUE_BYTES, value.n - CONVERSION_VALUE_BYTES));
+    if (reader_left(&rest) != 0) layout_take_home(&rest, &wanted);
+    if (!layout_valid(wanted) || !reader_done(&rest)) return false;
     memcpy(out_blob->bytes, key.p + 1, sizeof out_blob->bytes);
     *out_wanted = wanted;
     return true;

@@ -75,9 +75,9 @@ bool ticket_decode(struct bytes value, struct ticket *out);
 
 /* A blob whose file was moved to a bucket with another layout has a conversion row until all its chunks have that layout. */
 #define CONVERSION_KEY_BYTES   17u
-#define CONVERSION_VALUE_BYTES 10u
+#define CONVERSION_VALUE_BYTES 10u /* without a home */
 void conversion_key(struct blob_id id, uint8_t out[CONVERSION_KEY_BYTES]);
-void conversion_encode(struct layout wanted, uint64_t random_id, uint8_t out[CONVERSION_VALUE_BYTES]);
+void conversion_encode(struct layout wanted, uint64_t random_id, struct buf *out);
 bool conversion_decode(struct bytes key, struct bytes value, struct blob_id *out_blob, struct layout *out_wanted);
 
 #endif

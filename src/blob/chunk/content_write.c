@@ -91,16 +91,19 @@ enum status content_release(struct blob_client *c, struct bytes extents)
 
 enum status content_convert(struct blob_client *c, struct bytes extents, struct layout wanted)
 {
-    uint8_t key[CONVERSION_KEY_BYTES], value[CONVERSION_VALUE_BYTES];
+    uint8_t key[CONVERSION_KEY_BYTES];
+    struct buf value = {0};
     enum status st = ST_OK;
     ASSERT(txn_active(c->session));
     if (!service_converts(c->service) || MUTATION("moved_file_keeps_layout")) return ST_OK;
     for (struct extent e; st == ST_OK && extent_next(&extents, &e);) {
         if (e.chunk_bytes == 0) continue;
         conversion_key(e.blob, key);
-        conversion_encode(wanted, env_random_u64(c->service->env), value);
-        st = blob_put(c, bytes_of(key, sizeof key), bytes_of(value, sizeof value));
+        buf_clear(&value);
+        conversion_encode(wanted, env_random_u64(c->service->env), &value);
+        st = blob_put(c, bytes_of(key, sizeof key), buf_view(&value));
     }
+    buf_deinit(&value);
     return st;
 }
 

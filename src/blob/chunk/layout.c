@@ -5,6 +5,8 @@
 #include <isa-l/erasure_code.h>
 #include <stdio.h>
 
+#include "base/hash.h"
+
 enum {
     DATA_MAX = 16,
     PARITY_MAX = LAYOUT_SLOTS_MAX - DATA_MAX,
@@ -14,6 +16,22 @@ enum {
 bool layout_valid(struct layout l)
 {
     return l.data >= 1 && l.data <= DATA_MAX && l.parity <= PARITY_MAX && (l.data == 1 || l.parity >= 1);
+}
+
+uint32_t layout_region(const char *name) { return name[0] != 0 ? MAX(crc32c(0, name, strlen(name)), 1) : 0; }
+
+void layout_put_home(struct layout l, struct buf *out)
+{
+    buf_put_u8(out, l.survives_region);
+    buf_put_u32(out, l.home);
+}
+
+void layout_take_home(struct reader *r, struct layout *l)
+{
+    uint8_t survives_region = reader_u8(r);
+    l->survives_region = survives_region != 0;
+    l->home = reader_u32(r);
+    r->failed = r->failed || survives_region > 1 || !layout_has_home(*l);
 }
 
 /* Takes a number of one or two digits; 0 if there is none. */

@@ -17,13 +17,24 @@
 
 struct layout {
     uint8_t data, parity;
+    /* Of a bucket with a home, from cluster version 3: */
+    bool survives_region; /* else all fragments are at home */
+    uint32_t home;        /* layout_region; 0: none */
 };
 
 #define LAYOUT_DEFAULT ((struct layout){1, 2})
 
 static inline size_t layout_slots(struct layout l) { return (size_t)l.data + l.parity; }
 static inline bool layout_is_coded(struct layout l) { return l.data > 1; }
-static inline bool layout_equal(struct layout a, struct layout b) { return a.data == b.data && a.parity == b.parity; }
+static inline bool layout_equal(struct layout a, struct layout b)
+{
+    return a.data == b.data && a.parity == b.parity && a.survives_region == b.survives_region && a.home == b.home;
+}
+static inline bool layout_has_home(struct layout l) { return l.survives_region || l.home != 0; }
+uint32_t layout_region(const char *name); /* a hash of it, which is stored; 0 for the empty name alone */
+/* survives_region u8 | home u32 */
+void layout_put_home(struct layout l, struct buf *out);
+void layout_take_home(struct reader *r, struct layout *l);
 bool layout_valid(struct layout l);
 
 /* "replicas 3" or "erasure 4+2"; ':' or '=' may stand for the blank. */

@@ -25,11 +25,35 @@ size_t members_active(const struct members *m)
     return count;
 }
 
+void members_follow_layout(struct members *m, struct layout layout)
+{
+    bool home_has_nodes = false;
+    m->by_region = layout.survives_region;
+    m->home = layout.home;
+    for (size_t i = 0; layout.home != 0 && i < m->count; i++)
+        home_has_nodes = home_has_nodes || (m->nodes[i].region == layout.home && m->nodes[i].state == MEMBER_ACTIVE);
+    for (size_t i = 0; home_has_nodes && !layout.survives_region && i < m->count; i++)
+        if (m->nodes[i].region != layout.home && m->nodes[i].state == MEMBER_ACTIVE)
+            m->nodes[i].state = MEMBER_DRAINING;
+}
+
+size_t members_region_share(const struct members *m, struct layout layout)
+{
+    return !m->by_region ? layout_slots(layout) : layout_is_coded(layout) ? layout.parity : MAX(layout.parity / 2, 1);
+}
+
 struct candidate {
     const struct member *member;
     double score;
-    size_t zone_uses; /* how many nodes of its zone are ranked already */
+    size_t zone_uses;   /* how many nodes of its zone are ranked already */
+    size_t region_cost; /* twice as many as of its region, and 1 if that is not the home; 0 if regions do not count */
 };
+
+static bool is_better(const struct candidate *a, const struct candidate *b)
+{
+    if (a->region_cost != b->region_cost) return a->region_cost < b->region_cost;
+    return a->zone_uses != b->zone_uses ? a->zone_uses < b->zone_uses : a->score > b->score;
+}
 
 /* With this score a node comes first in proportion to its capacity. */
 static double score_of(const struct member *m, uint64_t block)
@@ -45,14 +69,18 @@ size_t placement_rank(const struct members *m, struct chunk_id id, const struct 
     size_t left = 0, ranked = 0;
     for (const struct member *node = m->nodes; node < m->nodes + m->count; node++)
         if (node->state == MEMBER_ACTIVE && !node->lost)
-            candidates[left++] = (struct candidate){node, score_of(node, block), 0};
+            candidates[left++] = (struct candidate){node, score_of(node, block), 0,
+                                                    m->by_region && node->region != m->home};
     while (left > 0 && ranked < PLACEMENT_RANKED_MAX) {
         struct candidate *best = candidates;
         for (struct candidate *c = candidates + 1; c < candidates + left; c++)
-            if (c->zone_uses != best->zone_uses ? c->zone_uses < best->zone_uses : c->score > best->score) best = c;
+            if (is_better(c, best)) best = c;
         const struct member *chosen = out[ranked++] = best->member;
         *best = candidates[--left];
-        for (size_t i = 0; i < left; i++) candidates[i].zone_uses += candidates[i].member->zone == chosen->zone;
+        for (struct candidate *c = candidates; c < candidates + left; c++) {
+            c->zone_uses += c->member->zone == chosen->zone;
+            if (m->by_region && c->member->region == chosen->region) c->region_cost += 2;
+        }
     }
     mem_free(candidates);
     return ranked;

@@ -21,7 +21,8 @@ enum member_state {
 
 struct member {
     uint64_t id;
-    uint64_t zone; /* a hash of its region and zone */
+    uint64_t zone;   /* a hash of its region and zone */
+    uint32_t region; /* layout_region */
     uint32_t capacity;
     enum member_state state;
     bool reachable;
@@ -32,9 +33,17 @@ struct member {
 struct members {
     struct member *nodes; /* by id */
     size_t count;
+    /* Set by members_follow_layout: */
+    bool by_region;
+    uint32_t home;
 };
 
 struct member *members_find(const struct members *m, uint64_t id); /* NULL: there is none */
+/* Before a chunk with a home is placed. With the goal `zone`, the nodes of other regions then count as draining, unless there are no
+ * others. With the goal `region`, the ranking takes turns among regions, and begins at home. */
+void members_follow_layout(struct members *m, struct layout layout);
+/* How many of a chunk's fragments one region should have at most. */
+size_t members_region_share(const struct members *m, struct layout layout);
 size_t members_active(const struct members *m);
 static inline bool member_takes_writes(const struct member *m)
 {

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "blob/files/files_internal.h"
+#include "blob/files/homes.h"
 #include "blob/service_internal.h"
 #include "data/audited.h"
 
@@ -130,7 +131,11 @@ static enum status bucket_decode(struct blob_client *c, struct bytes key, struct
 {
     if (value.n < 2 || !layout_valid((struct layout){value.p[0], value.p[1]})) return blob_corrupt(c, key);
     out->layout = (struct layout){value.p[0], value.p[1]};
-    return manifest_keep(c, key, bytes_of(value.p + 2, value.n - 2), &out->root);
+    enum status st = manifest_keep(c, key, bytes_of(value.p + 2, value.n - 2), &out->root);
+    struct home home = bucket_home(out);
+    out->layout.survives_region = home.survive == SURVIVE_REGION;
+    out->layout.home = layout_region(home.region);
+    return st;
 }
 
 static enum status no_such_bucket(struct blob_client *c, const char *name)
@@ -209,6 +214,8 @@ enum status bucket_create(struct blob_client *c, const char *name, const struct 
                                                                      : ST_OK;
     if (st == ST_OK) st = blob_transact(c, BLOB_LATEST, create_bucket_body, &change);
     audit_object(data_audited_user(c->session), st, "create", "bucket", name);
+    if (st == ST_OK && pairs_get(bucket->root.attributes, BUCKET_REHOMED) != NULL)
+        (void)buckets_follow_homes(c); /* else the keeper does it */
     return st;
 }
 

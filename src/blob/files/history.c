@@ -13,6 +13,7 @@
  * candidates, and the transaction that removes one reads it and the rules again. */
 #include "base/mutation.h"
 #include "blob/files/files_internal.h"
+#include "blob/files/homes.h"
 #include "blob/files/lock.h"
 
 static bool is_in_history(const struct file *f) { return f->version.is_deletion || f->version.replaced_ms != 0; }
@@ -167,6 +168,7 @@ enum status history_put(struct blob_client *c, const struct bucket *bucket, stru
     if (st != ST_OK) return st;
     if (bucket_has_versions(bucket)) st = make_way(c, bucket, name, current, &file->version);
     else if (current != NULL) st = content_release(c, current->extents);
+    if (st == ST_OK) st = bucket_convert_late(c, bucket, file->extents);
     struct file stored = *file; /* a transaction that runs again must find the lock that was asked for */
     lock_apply_default(bucket, blob_wall_ms(c), &stored.version.lock);
     return st == ST_OK ? file_write_rows(c, name, &stored) : st;

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/files/restored.h"
 
+#include "blob/files/homes.h"
 #include "blob/files/lifecycle.h"
 
 enum { LAYOUT_BYTES = 2 }; /* before the manifest */
@@ -33,7 +34,8 @@ const char *bucket_row_for_restore(struct buf *value, bool is_renamed)
     struct bytes old = bucket.root.attributes;
     bool drops_policy = is_renamed && pairs_get(old, BUCKET_POLICY) != NULL;
     for (struct pair a; pairs_next(&old, &a);)
-        if (strcmp(a.name, BUCKET_LIFECYCLE) != 0 && !(drops_policy && strcmp(a.name, BUCKET_POLICY) == 0))
+        if (strcmp(a.name, BUCKET_LIFECYCLE) != 0 && strcmp(a.name, BUCKET_CONVERTED) != 0 &&
+            !(drops_policy && strcmp(a.name, BUCKET_POLICY) == 0))
             pairs_put(&attributes, a.name, a.value);
     bool disables = put_disabled_rules(&bucket, &attributes);
     bucket.root.attributes = buf_view(&attributes);

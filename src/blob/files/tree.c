@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "blob/files/files_internal.h"
+#include "blob/files/homes.h"
 #include "blob/files/lock.h"
 #include "blob/service_internal.h"
 
@@ -341,6 +342,15 @@ struct appending {
     struct file after;
 };
 
+static enum status convert_added(struct blob_client *c, const struct appending *a)
+{
+    struct bucket bucket;
+    enum status st = bucket_get(c, a->name.bucket, &bucket);
+    if (st == ST_OK) st = bucket_convert_late(c, &bucket, a->added);
+    file_deinit(&bucket.root);
+    return st;
+}
+
 static enum status append_body(struct blob_client *c, void *ctx)
 {
     struct appending *a = ctx;
@@ -355,6 +365,7 @@ static enum status append_body(struct blob_client *c, void *ctx)
     a->after.modified_ms = blob_wall_ms(c);
     if (st == ST_OK) st = refuse_versions(c, a->name.bucket, "appended to");
     if (st == ST_OK) st = content_adopt(c, a->added);
+    if (st == ST_OK) st = convert_added(c, a);
     if (st == ST_OK) st = content_release(c, a->replaced);
     return st == ST_OK ? file_write_rows(c, a->name, &a->after) : st;
 }

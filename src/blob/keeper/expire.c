@@ -1,9 +1,12 @@
-/* expire.c - has the lifecycle rules of this node's share of the buckets carried out.
+/* expire.c - goes through this node's share of the buckets: for their lifecycle rules, and for their homes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
 #include "blob/files/expiry.h"
+#include "blob/files/homes.h"
 #include "blob/keeper/keeper_internal.h"
+#include "model/catalog/catalog_home.h"
+#include "session/gate/gate.h"
 
 enum { PASSES_PER_DAY_MIN = 24 };
 
@@ -36,5 +39,32 @@ enum status keeper_expire(struct task *task)
     } while (st == ST_OK && page.count == PAGE_ROWS);
     page_end(&page);
     task->rest_ns = MIN(seen * 10 * REST_PER_ROW_NS, s->options.limits.day_ns / PASSES_PER_DAY_MIN);
+    return st != ST_OK ? st : failure;
+}
+
+enum status keeper_rehome(struct task *task)
+{
+    struct blob_client *c = &task->client;
+    const struct blob_service *service = task->keeper->service;
+    struct page page;
+    bool any = false;
+    enum status st, failure = ST_OK;
+    if (!service_converts(c->service)) return ST_OK;
+    page_begin(&page, ROW_BUCKET, (struct share){0, SHARES});
+    do {
+        st = page_next(c, &page);
+        for (const struct data_row *row = page.rows; st == ST_OK && row < page.rows + page.count; row++) {
+            char name[BUCKET_NAME_MAX + 1];
+            if (memmem(row->value.p, row->value.n, BUCKET_REHOMED, sizeof BUCKET_REHOMED) == NULL) continue;
+            any = true;
+            snprintf(name, sizeof name, "%.*s", (int)row->key.n - 1, (const char *)row->key.p + 1);
+            enum status converted = is_own(c->service, row->key) ? bucket_convert_content(c, name) : ST_OK;
+            if (converted != ST_OK) failure = converted;
+        }
+        task->rest_ns += page.count * 10 * REST_PER_ROW_NS;
+    } while (st == ST_OK && page.count == PAGE_ROWS);
+    page_end(&page);
+    any = any || (st == ST_OK && catalog_home_ranges(gate_catalog(data_gate(service->options.data)), c->table).n != 0);
+    if (st == ST_OK && any && is_own(c->service, BYTES_LIT(""))) st = buckets_follow_homes(c);
     return st != ST_OK ? st : failure;
 }

@@ -224,6 +224,7 @@ static const struct {
     [TASK_SCRUB] = {"scrub", keeper_scrub, HOUR_NS * 24 * 7},
     [TASK_REPORT] = {"report", exchange_reports, 0},
     [TASK_EXPIRE] = {"expire", keeper_expire, HOUR_NS},
+    [TASK_REHOME] = {"rehome", keeper_rehome, 60 * NS_PER_S},
 };
 
 enum status task_throttle(struct task *task, uint64_t bytes, uint64_t bytes_per_s)

@@ -16,6 +16,7 @@ enum task_kind {
     TASK_SCRUB,
     TASK_REPORT,
     TASK_EXPIRE,
+    TASK_REHOME,
     TASK_COUNT
 };
 
@@ -78,6 +79,7 @@ enum status keeper_sweep(struct task *task);
 enum status keeper_compact(struct task *task);
 enum status keeper_scrub(struct task *task);
 enum status keeper_expire(struct task *task);
+enum status keeper_rehome(struct task *task);
 /* Looks at one chunk now, whichever share it is in. */
 enum status keeper_repair_chunk(struct task *task, struct chunk_id id);
 

@@ -147,6 +147,7 @@ static struct placement_step next_step(struct blob_service *s, const struct pati
 {
     struct members members;
     service_members(s, &members);
+    members_follow_layout(&members, p->row.layout);
     struct placement_step step = placement_next(&members, p->id, &p->row, p->health);
     mem_free(members.nodes);
     return step;

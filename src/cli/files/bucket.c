@@ -1,4 +1,4 @@
-/* bucket.c - cairn bucket: creates, lists, shows and drops buckets.
+/* bucket.c - cairn bucket: creates, alters, lists, shows and drops buckets.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 
@@ -8,7 +8,7 @@
 #include "wire/s3/s3_xml.h"
 
 static struct {
-    const char *address, *erasure;
+    const char *address, *erasure, *home, *survive;
     uint64_t replicas;
     bool force;
     const char *name;
@@ -20,6 +20,8 @@ static const struct cli_option bucket_options[] = {
      LAYOUT_REPLICAS_MAX},
     {"erasure", CLI_TEXT, &options.erasure, "K+M", "create: keep K data and M parity pieces instead, on K+M nodes", 0,
      0},
+    {"home", CLI_TEXT, &options.home, "REGION", "create, alter: where its files live, or default", 0, 0},
+    {"survive", CLI_TEXT, &options.survive, "GOAL", "create, alter: zone (all at home), region or default", 0, 0},
     {"force", CLI_FLAG, &options.force, NULL, "drop: delete the bucket's files and their versions first", 0, 0},
     {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "of any node [" DEFAULT_ADDRESS "]", 0, 0},
 };
@@ -30,12 +32,31 @@ void bucket_help(void)
     printf("\nExample: cairn bucket create archive --erasure 4+2\n");
 }
 
+static enum status put(struct remote *r, const char *query, const char *redundancy)
+{
+    const char *const fields[][2] = {{"redundancy", redundancy}, {"home", options.home}, {"survive", options.survive}};
+    struct buf headers = {0};
+    for (size_t i = 0; i < ARRAY_COUNT(fields); i++)
+        if (fields[i][1] != NULL)
+            buf_printf(&headers, "%sx-cairn-%s: %s", headers.n != 0 ? "\r\n" : "", fields[i][0], fields[i][1]);
+    buf_put_u8(&headers, 0);
+    enum status st = remote_s3(r, "PUT", options.name, query, (const char *)headers.p, NULL);
+    buf_deinit(&headers);
+    return st;
+}
+
+static enum status alter(struct remote *r, void *unused)
+{
+    enum status st = put(r, "?home", NULL);
+    if (st == ST_OK) printf("altered bucket %s; its files move in the background\n", options.name);
+    return st;
+}
+
 static enum status create(struct remote *r, void *unused)
 {
-    char redundancy[LAYOUT_TEXT_MAX], header[64];
+    char redundancy[LAYOUT_TEXT_MAX];
     layout_format(options.layout, redundancy);
-    snprintf(header, sizeof header, "x-cairn-redundancy: %s", redundancy);
-    enum status st = remote_s3(r, "PUT", options.name, header, NULL);
+    enum status st = put(r, "", redundancy);
     if (st == ST_OK) printf("created bucket %s with %s\n", options.name, redundancy);
     return st;
 }
@@ -45,7 +66,7 @@ static enum status drop(struct remote *r, void *unused)
     json_t *removed = NULL;
     enum status st = options.force ? remote_hdfs_json(r, "DELETE", options.name, "DELETE&recursive=true&versions=true",
                                                       "boolean", &removed)
-                                   : remote_s3(r, "DELETE", options.name, "", NULL);
+                                   : remote_s3(r, "DELETE", options.name, "", "", NULL);
     if (json_is_false(removed)) st = error_set(&r->err, ST_NOT_FOUND, "bucket '%s' does not exist", options.name);
     json_decref(removed);
     if (st == ST_OK) printf("dropped bucket %s\n", options.name);
@@ -68,6 +89,8 @@ static enum status show_one(struct remote *r, const struct s3_element *bucket)
            options.name, field(bucket, "Redundancy"), field(bucket, "CreationDate"),
            cli_thousands(remote_number(summary, "fileCount"), files), cli_bytes(remote_number(summary, "length"), size),
            cli_bytes(remote_number(summary, "spaceConsumed"), space));
+    if (*field(bucket, "Home") != 0) printf("home        %s\n", field(bucket, "Home"));
+    if (*field(bucket, "Survive") != 0) printf("survive     %s\n", field(bucket, "Survive"));
     json_decref(summary);
     return ST_OK;
 }
@@ -77,7 +100,7 @@ static enum status list(struct remote *r, void *unused)
 {
     struct buf answer = {0};
     struct s3_element *root = NULL;
-    enum status st = remote_s3(r, "GET", "/", "", &answer);
+    enum status st = remote_s3(r, "GET", "/", "", "", &answer);
     if (st == ST_OK) st = s3_xml_parse(buf_view(&answer), "ListAllMyBucketsResult", 0, &root, &r->err);
     buf_deinit(&answer);
     if (st != ST_OK) return st;
@@ -102,6 +125,13 @@ static enum status check_options(const char *verb, struct error *err)
                          "'cairn bucket create' takes either --replicas or --erasure, and other verbs neither");
     if (options.force && strcmp(verb, "drop") != 0)
         return error_set(err, ST_INVALID, "--force belongs to 'cairn bucket drop'");
+    bool places = options.home != NULL || options.survive != NULL;
+    if (!creates && places != (strcmp(verb, "alter") == 0))
+        return error_set(err, ST_INVALID,
+                         "--home and --survive belong to 'cairn bucket create' and 'alter', which needs one of them");
+    if ((options.home != NULL && strpbrk(options.home, "\r\n") != NULL) ||
+        (options.survive != NULL && strpbrk(options.survive, "\r\n") != NULL))
+        return error_set(err, ST_INVALID, "--home and --survive take one line");
     if (options.erasure != NULL) snprintf(text, sizeof text, "erasure %s", options.erasure);
     else
         snprintf(text, sizeof text, "replicas %" PRIu64,
@@ -116,7 +146,7 @@ int bucket_main(int argc, char **argv)
         const char *name;
         int argc;
         enum status (*run)(struct remote *r, void *ctx);
-    } verbs[] = {{"create", 3, create}, {"list", 2, list}, {"show", 3, list}, {"drop", 3, drop}};
+    } verbs[] = {{"create", 3, create}, {"alter", 3, alter}, {"list", 2, list}, {"show", 3, list}, {"drop", 3, drop}};
     struct error err = {0};
     if (!cli_options(bucket_options, ARRAY_COUNT(bucket_options), &argc, argv, 2)) return EXIT_USAGE;
     options.name = argc == 3 ? argv[2] : NULL;
@@ -126,6 +156,6 @@ int bucket_main(int argc, char **argv)
         cli_error("%s", err.text);
         return EXIT_USAGE;
     }
-    cli_error("say what to do: cairn bucket create NAME, list, show NAME or drop NAME");
+    cli_error("say what to do: cairn bucket create NAME, alter NAME, list, show NAME or drop NAME");
     return EXIT_USAGE;
 }

@@ -108,7 +108,7 @@ static enum status copy_within(struct remote *r, const struct item *item)
     buf_printf(&header, "x-amz-copy-source: ");
     http_escape(remote_path(item->from), true, &header);
     buf_put_u8(&header, 0);
-    enum status st = remote_s3(r, "PUT", remote_path(item->to), (const char *)header.p, NULL);
+    enum status st = remote_s3(r, "PUT", remote_path(item->to), "", (const char *)header.p, NULL);
     buf_deinit(&header);
     return st;
 }

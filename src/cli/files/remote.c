@@ -126,11 +126,13 @@ enum status remote_list(struct remote *r, const char *path, json_t **out, bool *
     return st;
 }
 
-enum status remote_s3(struct remote *r, const char *method, const char *path, const char *header, struct buf *answer)
+enum status remote_s3(struct remote *r, const char *method, const char *path, const char *query, const char *header,
+                      struct buf *answer)
 {
     struct buf target = {0}, headers = {0};
     struct s3_element *error = NULL;
     put_path(&target, path);
+    buf_put_bytes(&target, bytes_str(query));
     buf_put_u8(&target, 0);
     buf_printf(&headers, "%sx-amz-content-sha256: UNSIGNED-PAYLOAD\r\n%s%s", connection_http_header(), header,
                header[0] != 0 ? "\r\n" : "");

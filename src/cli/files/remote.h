@@ -35,8 +35,9 @@ enum status remote_hdfs_json(struct remote *r, const char *method, const char *p
 enum status remote_is_directory(struct remote *r, const char *path, bool *out);
 /* An array of FileStatus objects. *out_complete is false if the directory also has S3 keys that no path names. */
 enum status remote_list(struct remote *r, const char *path, json_t **out, bool *out_complete);
-/* `answer` may be NULL. */
-enum status remote_s3(struct remote *r, const char *method, const char *path, const char *header, struct buf *answer);
+/* `query` is empty or begins with '?'. `answer` may be NULL. */
+enum status remote_s3(struct remote *r, const char *method, const char *path, const char *query, const char *header,
+                      struct buf *answer);
 
 const char *remote_path(const char *argument);              /* without REMOTE_PREFIX */
 char *remote_join(const char *directory, const char *name); /* mem_free it */

@@ -25,7 +25,9 @@ struct home_goal home_goal_of(const struct catalog *c, const struct catalog_regi
     if (regions->count == 0 || t == NULL || t->is.by.kind == EVERYWHERE || catalog_tenant_on(c, t, q)[0] != 0)
         return (struct home_goal){0};
     struct home home = catalog_home_at(c, t, &q->lo);
-    struct home_goal goal = {.voters = home_voters(regions, &home, t->is.replicas),
+    unsigned replicas = t->is.replicas;
+    if (catalog_home_ranges(c, t->id).n != 0) replicas = home_range_replicas(regions, &home, replicas);
+    struct home_goal goal = {.voters = home_voters(regions, &home, replicas),
                              .region = catalog_region_index(regions, home.region),
                              .every_region = home_in_every_region(&home),
                              .mixed = catalog_home_border_within(c, t, q, &border)};

@@ -245,7 +245,7 @@ static enum status check_ranges(const struct catalog_regions *regions, const str
     enum status st = home_check(regions, of_table, replicas, err);
     for (struct reader in = reader_of(list); st == ST_OK && home_range_next(&in, &range);) {
         home_inherit(&range.home, of_table);
-        st = home_check(regions, &range.home, replicas, err);
+        st = home_check(regions, &range.home, home_range_replicas(regions, &range.home, replicas), err);
     }
     return st;
 }

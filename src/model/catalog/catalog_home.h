@@ -46,6 +46,9 @@ unsigned home_voters(const struct catalog_regions *regions, const struct home *h
 enum status home_check(const struct catalog_regions *regions, const struct home *home, unsigned replicas,
                        struct error *err);
 
+/* A table with ranges is shared, and may have been given more replicas for the sake of other keys. A range gets as many if its
+ * regions have the nodes, and else three. */
+unsigned home_range_replicas(const struct catalog_regions *regions, const struct home *home, unsigned of_table);
 /* home_check of the table and of each of its ranges. */
 enum status catalog_check_homes(const struct catalog *c, const struct catalog_table *t,
                                 const struct catalog_regions *regions, struct error *err);

@@ -118,6 +118,13 @@ enum status home_check(const struct catalog_regions *regions, const struct home 
                      region->zones);
 }
 
+unsigned home_range_replicas(const struct catalog_regions *regions, const struct home *home, unsigned of_table)
+{
+    return of_table <= 3 || of_table == TABLE_ON_ALL_NODES || home_check(regions, home, of_table, NULL) == ST_OK
+               ? of_table
+               : 3;
+}
+
 /* ---- round trips ---- */
 
 static void name_round_trip(const char *a, const char *b, char out[40])

@@ -55,6 +55,13 @@ uint32_t catalog_common_version(const struct catalog *c)
     return common != UINT32_MAX ? common : c->cluster_version;
 }
 
+bool catalog_predates_version_3(const struct catalog *c)
+{
+    size_t at = catalog_setting_place(c, "binary-");
+    return c->cluster_version < CLUSTER_VERSION_3 ||
+           (at < c->setting_count && strncmp(c->settings[at].name, "binary-", 7) == 0);
+}
+
 void catalog_op_announce_version(struct buf *out, uint64_t node_id, struct incarnation start, uint32_t version)
 {
     char name[ANNOUNCEMENT_TEXT_MAX], value[ANNOUNCEMENT_TEXT_MAX];

@@ -17,6 +17,9 @@ uint32_t catalog_node_version(const struct catalog *c, const struct catalog_node
 /* The newest version that all nodes support. A removed node counts for as long as it is a member of some partition. */
 uint32_t catalog_common_version(const struct catalog *c);
 
+/* Was the cluster founded at an earlier version? Only then has a node ever announced one. */
+bool catalog_predates_version_3(const struct catalog *c);
+
 /* A body of CATALOG_SETTING. */
 void catalog_op_announce_version(struct buf *out, uint64_t node_id, struct incarnation start, uint32_t version);
 /* The body of CATALOG_RAISE_VERSION: version u32. The result is the cluster version afterwards, or a STALE error. */

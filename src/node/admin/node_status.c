@@ -9,6 +9,7 @@
 #include "model/catalog/catalog_loss.h"
 #include "model/catalog/catalog_version.h"
 #include "node/admin/node_pages.h"
+#include "node/admin/node_regions.h"
 #include "table/place.h"
 #include "table/replica_sets.h"
 
@@ -528,6 +529,7 @@ void page_status(struct shard *s, const struct node_report *r, struct buf *out)
         json_end_object(&j);
     }
     put_nodes(&j, s, r);
+    put_regions(&j, s, r);
     put_losses(&j, s->catalog);
     put_tables(&j, s->catalog);
     put_partitions(&j, s, r, &leaders);

@@ -51,6 +51,9 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
          "The changes that are kept for a reader have reached half of hold-limit, or have been given up; or a node's disk is too "
          "full for the retentions.",
          "The SQL relation cairn.holds names it. Start the reader or the archiver, drop its replication slot, or free some space."},
+    [ALERT_GOAL_UNMET] = {"GoalUnmet", "warning", 5,
+                          "The cluster lacks the nodes for some table's home region or survival goal.",
+                          "'cairn status' names the table and what it needs. Add nodes, or change the goal."},
 };
 
 /* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */
@@ -97,6 +100,7 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
     }
     if (facts->backup_overdue) add(out_findings, ALERT_BACKUP_OVERDUE, 0, 0);
     if (facts->hold_growing) add(out_findings, ALERT_HOLD_GROWING, 0, 0);
+    if (facts->goal_unmet) add(out_findings, ALERT_GOAL_UNMET, 0, 0);
     if (facts->without_majority != 0) add(out_findings, ALERT_MAJORITY_LOST, 0, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
     if (anywhere & ALERT_BIT(ALERT_NODE_DOWN)) return;
     if (facts->lost_writes) add(out_findings, ALERT_ASYNCHRONOUS_LOSS, 0, 0);

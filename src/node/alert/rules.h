@@ -26,6 +26,7 @@ enum alert_kind {
     ALERT_BACKUP_OVERDUE,
     ALERT_JOB_FAILING,
     ALERT_HOLD_GROWING,
+    ALERT_GOAL_UNMET,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))
@@ -50,6 +51,7 @@ struct cluster_facts {
     bool backup_overdue;
     bool jobs_failing;
     bool hold_growing;
+    bool goal_unmet;
 };
 
 struct finding {

@@ -11,12 +11,14 @@
 #include "data/data.h"
 #include "data/holds.h"
 #include "env/tls.h"
+#include "model/catalog/catalog_home.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/admin/node_pages.h"
+#include "node/admin/node_regions.h"
 #include "node/alert/alert.h"
 
 enum { HISTORY_MAX = 256, HOT_KEY_RATE_MIN = 1000, HOT_KEY_PERMILLE = 500, RESERVES_WANTED = 4 };
-enum { RESERVES_FOR_RETENTION = 16 };
+enum { RESERVES_FOR_RETENTION = 16, ROUND_TRIPS_EVERY = 3 };
 #define SHORTEN_EVERY_NS    (10 * NS_PER_S)
 #define LAG_NS              (8 * NS_PER_S)
 #define REMEMBERED_NS       (20 * NS_PER_S) /* of a fault that is over as soon as it is found, or that comes and goes */
@@ -42,6 +44,7 @@ struct alerts {
     } events[ALERT_KINDS];
     struct fiber *fiber;
     bool reported;
+    unsigned rounds;
 };
 
 /* ---- this node ---- */
@@ -226,6 +229,15 @@ static void gather_partitions(const struct shard *s, struct node_facts *nodes, s
         if (loss.at_ms + CATALOG_LOSS_RECENT_MS > env_wall_ms(s->node->env)) facts->lost_writes = true;
 }
 
+static bool has_unmet_goal(const struct catalog *catalog)
+{
+    struct catalog_regions regions;
+    catalog_regions(catalog, 0, &regions);
+    for (size_t i = 0; i < catalog->table_count; i++)
+        if (catalog_check_homes(catalog, &catalog->tables[i], &regions, NULL) != ST_OK) return true;
+    return false;
+}
+
 /* ---- the alerts ---- */
 
 void alert_silence_setting(enum alert_kind kind, uint64_t node, char out[ALERT_SETTING_NAME_BYTES])
@@ -295,6 +307,7 @@ static void evaluate(struct alerts *alerts)
     gather_partitions(s, nodes, &facts);
     facts.backup_overdue = backup_is_overdue(catalog, env_wall_ms(s->node->env));
     facts.hold_growing = data_holds_need_attention(s->data);
+    facts.goal_unmet = has_unmet_goal(catalog);
     alert_evaluate(&facts, &findings);
     size_t first = 0;
     while (first < catalog->node_count && (is_down(&nodes[first]) || catalog->nodes[first].state == NODE_REMOVED))
@@ -319,6 +332,7 @@ static void watch(void *ctx)
         if (s->catalog == NULL || s->node->control == NULL || !s->opened) continue;
         if (!inspect_node(alerts)) break;
         publish(alerts);
+        if (++alerts->rounds % ROUND_TRIPS_EVERY == 0) note_round_trips(s);
         evaluate(alerts);
         snprintf(url, sizeof url, "%s", catalog_setting(s->catalog, ALERT_WEBHOOK_SETTING));
         webhook_step(alerts->webhook, url, alerts->session);

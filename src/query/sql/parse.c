@@ -76,12 +76,26 @@ static bool parse_plain(struct bytes text, struct arena *arena, PgQuery__ParseRe
     return ok;
 }
 
+static bool expand_show_regions(PgQuery__ParseResult *tree, struct arena *arena, struct sql_error *err)
+{
+    for (size_t i = 0; i < tree->n_stmts; i++) {
+        const PgQuery__Node *node = tree->stmts[i]->stmt;
+        PgQuery__ParseResult *query;
+        if (node->node_case != PG_QUERY__NODE__NODE_VARIABLE_SHOW_STMT ||
+            strcmp(node->variable_show_stmt->name, "regions") != 0)
+            continue;
+        if (!parse_plain(BYTES_LIT("TABLE cairn.regions"), arena, &query, err)) return false;
+        tree->stmts[i]->stmt = query->stmts[0]->stmt;
+    }
+    return true;
+}
+
 /* Only a text that PostgreSQL's grammar refuses can have clauses about regions. */
 bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **out, struct sql_error *err)
 {
     struct locality *localities;
     PgQuery__ParseResult *tree, *options;
-    if (parse_plain(text, arena, out, err)) return true;
+    if (parse_plain(text, arena, out, err)) return expand_show_regions(*out, arena, err);
     size_t count = strcmp(err->sqlstate, "42601") == 0 ? locality_take(text, arena, &text, &localities) : 0;
     if (count == 0 || !parse_plain(text, arena, &tree, err)) return false;
     for (size_t i = 0, at = 0; i < count; i++) {
@@ -93,7 +107,7 @@ bool sql_parse(struct bytes text, struct arena *arena, PgQuery__ParseResult **ou
     }
     *err = (struct sql_error){0};
     *out = tree;
-    return true;
+    return expand_show_regions(tree, arena, err);
 }
 
 bool sql_parse_expression(const char *text, struct arena *arena, PgQuery__Node **out, struct sql_error *err)

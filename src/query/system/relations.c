@@ -779,6 +779,14 @@ static struct column cluster_nodes_columns[] = {NULLABLE(1, id, INT8),         N
                                                 NULLABLE(3, membership, TEXT), NULLABLE(4, zone, TEXT),
                                                 NULLABLE(5, region, TEXT),     NULLABLE(6, is_local, BOOL)};
 
+static struct column cluster_regions_columns[] = {NULLABLE(1, region, TEXT), NULLABLE(2, zones, INT8),
+                                                  NULLABLE(3, nodes, INT8), NULLABLE(4, nodes_up, INT8)};
+
+static struct column cluster_homes_columns[] = {NULLABLE(1, table_name, TEXT), NULLABLE(2, database, TEXT),
+                                                NULLABLE(3, some_keys, BOOL),  NULLABLE(4, home, TEXT),
+                                                NULLABLE(5, survive, TEXT),    NULLABLE(6, every_region, BOOL),
+                                                NULLABLE(7, state, TEXT),      NULLABLE(8, reason, TEXT)};
+
 static struct column cluster_tables_columns[] = {NULLABLE(1, id, INT8), NULLABLE(2, name, TEXT),
                                                  NULLABLE(3, internal, BOOL), NULLABLE(4, partitions, INT8)};
 

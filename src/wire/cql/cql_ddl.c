@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "query/value/scalar.h"
+#include "wire/cql/cql_homes.h"
 #include "wire/cql/cql_internal.h"
 
 enum { VIEW_TEXT_MAX = 64 << 10 };
@@ -226,6 +227,7 @@ static bool define_keyspace(struct definer *definer)
         !cql_check_keyspace_options(definer->context, keyspace.name, &keyspace.options, &replicas))
         return false;
     if (creates && definer->keyspace != NULL) return already_exists(definer, "");
+    if (!cql_check_home(definer->request->txn, &keyspace, definer->err)) return false;
     if (creates && !RUN_SQL(definer, "CREATE SCHEMA %s; CREATE TABLE %s ()", schema,
                             qualified(definer, CQL_KEYSPACE_RELATION, "")))
         return false;
@@ -627,6 +629,7 @@ bool cql_define(struct cql_request *request, const struct cql_statement *stateme
         if (statement->if_exists) return unchanged(&definer);
         return cql_invalid(definer.err, "Keyspace %s does not exist", keyspace);
     }
+    if (definer.keyspace != NULL && cql_has_home(definer.keyspace)) request->changes_factors = true;
     switch (target) {
     case TARGET_KEYSPACE: return define_keyspace(&definer);
     case TARGET_TABLE: return define_table(&definer);

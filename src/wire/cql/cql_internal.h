@@ -50,7 +50,7 @@ struct cql_request {
     struct sql_context context; /* has `arena` */
     enum cql_write write;
     bool needs_majority;
-    bool changes_factors;  /* it creates, alters or drops a keyspace */
+    bool changes_factors;  /* it creates, alters or drops a keyspace, or something in one with a home */
     int64_t former_factor; /* of that; 0: none */
     struct buf plans;      /* the prepared plans that it holds */
 };

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "data/data.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_version.h"
 #include "query/cql/cql_value.h"
 #include "session/gate/gate.h"
 
@@ -116,16 +116,24 @@ static struct cql_peer find_peer(struct data *data, struct list *names, struct a
     return name->peer.address_size != 0 ? name->peer : peer;
 }
 
+/* The drivers of a cluster that an earlier release founded name its one data center, and would find no node in another. */
+static bool regions_are_data_centers(const struct catalog *catalog)
+{
+    return !catalog_predates_version_3(catalog) || catalog_setting(catalog, CQL_REGIONS_SETTING)[0] != 0;
+}
+
 static struct cql_node *list_nodes(struct data *data, struct list *names, struct arena *arena, size_t *out_count)
 {
     const struct catalog *catalog = gate_catalog(data_gate(data));
     struct cql_node *nodes = ARENA_ARRAY(arena, struct cql_node, catalog->node_count);
+    bool by_region = regions_are_data_centers(catalog);
     *out_count = 0;
     for (const struct catalog_node *node = catalog->nodes; node < catalog->nodes + catalog->node_count; node++) {
         bool is_self = node->id == gate_self(data_gate(data));
         if (node->state != NODE_UP && node->state != NODE_DRAINING && !is_self) continue;
         nodes[(*out_count)++] = (struct cql_node){
             find_peer(data, names, arena, node->address), cql_copy(arena, bytes_of(node->uuid, sizeof node->uuid)),
+            by_region && node->site.region[0] != 0 ? arena_strdup(arena, node->site.region) : CQL_DATA_CENTER,
             node->site.zone[0] != 0 ? arena_strdup(arena, node->site.zone) : "rack1", is_self};
     }
     return nodes;

@@ -10,6 +10,16 @@
 
 struct data;
 
+/* Of the cluster; set once a keyspace has named a region as its data center. */
+#define CQL_REGIONS_SETTING "cql-regions"
+
+#define CQL_DATA_CENTER     "datacenter1" /* stands for the whole cluster */
+static inline bool cql_names_region(const char *replication_key)
+{
+    return strcmp(replication_key, "class") != 0 && strcmp(replication_key, "replication_factor") != 0 &&
+           strcmp(replication_key, CQL_DATA_CENTER) != 0;
+}
+
 /* It has no padding, so two can be compared as bytes. */
 struct cql_peer {
     uint8_t address[16];
@@ -19,7 +29,7 @@ struct cql_peer {
 struct cql_node {
     struct cql_peer peer;
     struct bytes uuid;
-    const char *rack;
+    const char *data_center, *rack;
     bool is_self;
 };
 

@@ -1,6 +1,7 @@
 /* cql_options.c - the options of keyspaces and tables.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
+#include "wire/cql/cql_nodes.h"
 #include "wire/cql/cql_schema.h"
 
 #define STRATEGY_PACKAGE            "org.apache.cassandra.locator."
@@ -78,25 +79,36 @@ static bool check_replication(struct sql_context *context, const char *keyspace,
     bool simple = strcmp(strategy, "SimpleStrategy") == 0;
     if (!simple && strcmp(strategy, "NetworkTopologyStrategy") != 0)
         return misconfigured(context, "The replication strategy class '%s' is not supported", named->value);
-    struct cql_option *entries = ARENA_ARRAY(context->arena, struct cql_option, 2);
+    struct cql_option *entries = ARENA_ARRAY(context->arena, struct cql_option, option->entry_count);
+    size_t count = 1, regions = 0;
     entries[0] = (struct cql_option){"class", arena_printf(context->arena, STRATEGY_PACKAGE "%s", strategy)};
     for (size_t i = 0; i < option->entry_count; i++) {
         const struct cql_option *entry = &option->entries[i];
+        bool is_region = cql_names_region(entry->name);
+        int64_t factor;
         if (entry == named) continue;
-        if (strcmp(entry->name, "replication_factor") != 0 && (simple || strcmp(entry->name, CQL_DATA_CENTER) != 0))
-            return misconfigured(
-                context,
-                "Unrecognized strategy option {%s} passed to %s for keyspace %s. The cluster is one data "
-                "center, '" CQL_DATA_CENTER "'",
-                entry->name, strategy, keyspace);
-        if (!bytes_to_i64(bytes_str(entry->value), out_replicas) || *out_replicas < 0)
+        if (simple && strcmp(entry->name, "replication_factor") != 0)
+            return misconfigured(context, "Unrecognized strategy option {%s} passed to %s for keyspace %s", entry->name,
+                                 strategy, keyspace);
+        if (!bytes_to_i64(bytes_str(entry->value), &factor) || factor < 0)
             return misconfigured(context, "The replication factor must be a non-negative number, not '%s'",
                                  entry->value);
-        entries[1] = (struct cql_option){simple ? "replication_factor" : CQL_DATA_CENTER, entry->value};
+        if (count > 1 && is_region != (regions != 0))
+            return misconfigured(context, "Give a factor for the whole cluster or for regions, not both");
+        if (is_region && cql_find_option(entries, count, entry->name) != NULL)
+            return misconfigured(context, "The data center %s is given twice", entry->name);
+        regions += is_region;
+        count = 1 + MAX(regions, 1);
+        entries[count - 1] = (struct cql_option){is_region ? entry->name
+                                                 : simple  ? "replication_factor"
+                                                           : CQL_DATA_CENTER,
+                                                 entry->value};
+        *out_replicas = is_region ? MAX(*out_replicas, factor) : factor;
     }
-    if (entries[1].name == NULL) return misconfigured(context, "%s requires a replication_factor", strategy);
+    if (count == 1) return misconfigured(context, "%s requires a replication_factor", strategy);
+    if (regions != 0 && *out_replicas == 0) return misconfigured(context, "No data center has a replica");
     option->entries = entries;
-    option->entry_count = 2;
+    option->entry_count = count;
     return true;
 }
 
@@ -108,8 +120,14 @@ bool cql_check_keyspace_options(struct sql_context *context, const char *keyspac
     for (size_t i = 0; i < options->count; i++) {
         struct cql_option *option = &options->at[i];
         bool replication = strcmp(option->name, "replication") == 0;
-        if (!replication && strcmp(option->name, "durable_writes") != 0) return unknown_option(context, option);
-        if (!read_value(context, option, replication ? CQL_MAP : CQL_BOOLEAN, &value) ||
+        bool places = strcmp(option->name, "home") == 0 || strcmp(option->name, "survive") == 0;
+        if (!replication && !places && strcmp(option->name, "durable_writes") != 0)
+            return unknown_option(context, option);
+        if (!read_value(context, option,
+                        replication ? CQL_MAP
+                        : places    ? CQL_TEXT
+                                    : CQL_BOOLEAN,
+                        &value) ||
             (replication && !check_replication(context, keyspace, option, out_replicas)))
             return false;
     }
@@ -119,10 +137,10 @@ bool cql_check_keyspace_options(struct sql_context *context, const char *keyspac
 int64_t cql_replication_factor(const struct cql_keyspace *keyspace)
 {
     const struct cql_option *option = cql_find_option(keyspace->options.at, keyspace->options.count, "replication");
-    int64_t factor;
+    int64_t factor, highest = 0;
     for (size_t i = 0; option != NULL && i < option->entry_count; i++)
-        if (bytes_to_i64(bytes_str(option->entries[i].value), &factor)) return factor;
-    return 0;
+        if (bytes_to_i64(bytes_str(option->entries[i].value), &factor)) highest = MAX(highest, factor);
+    return highest;
 }
 
 bool cql_check_table_options(struct sql_context *context, struct cql_table *table)

@@ -12,6 +12,7 @@
 #include "data/sweeper.h"
 #include "session/gate/gate.h"
 #include "table/definition.h"
+#include "wire/cql/cql_homes.h"
 #include "wire/cql/cql_internal.h"
 
 #define FACTOR_PERIOD_NS (20 * NS_PER_S)
@@ -87,6 +88,7 @@ void cql_follow_factors(struct cql_server *server, int64_t former_factor)
                                             (unsigned)MIN(former_factor, (int64_t)TABLE_REPLICAS_MAX),
                                             &txn->data_error);
         (void)st; /* if they are too few after a failure or a race, the sweep adds more */
+        cql_follow_homes(txn);
     }
     embedded_give(&server->sessions, txn);
 }

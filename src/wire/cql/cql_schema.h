@@ -116,8 +116,6 @@ bool cql_check_keyspace_options(struct sql_context *context, const char *keyspac
 int64_t cql_replication_factor(const struct cql_keyspace *keyspace);                /* 0 if it has none */
 bool cql_check_table_options(struct sql_context *context, struct cql_table *table); /* and sets its fields by them */
 
-#define CQL_DATA_CENTER "datacenter1"
-
 /* ---- in the catalog (cql_catalog.c) ---- */
 
 void cql_put_keyspace_text(const struct cql_keyspace *keyspace, struct buf *out);

@@ -109,7 +109,7 @@ static void add_node(struct system_rows *rows, const struct cql_node *node, size
     set_number(rows, "peer_port", peer.port);
     set_number(rows, "native_port", peer.port);
     if (peer.port != 0) set_number(rows, "rpc_port", peer.port);
-    set_text(rows, "data_center", CQL_DATA_CENTER);
+    set_text(rows, "data_center", node->data_center);
     set_text(rows, "rack", node->rack);
     set_value(rows, "host_id", node->uuid);
     set_text(rows, "release_version", CASSANDRA_RELEASE);

@@ -18,6 +18,7 @@ const struct s3_action_info s3_actions[S3_ACTION_COUNT] = {
     [S3_GET_BUCKET_TAGS] = {"s3:GetBucketTagging", NULL, MAY_READ},
     [S3_PUT_BUCKET_TAGS] = {"s3:PutBucketTagging", NULL, MAY_ADMINISTER},
     [S3_GET_VERSIONING] = {"s3:GetBucketVersioning", NULL, MAY_READ},
+    [S3_PUT_HOME] = {NULL, NULL, MAY_ADMINISTER},
     [S3_PUT_VERSIONING] = {"s3:PutBucketVersioning", NULL, MAY_ADMINISTER},
     [S3_GET_CORS] = {"s3:GetBucketCORS", NULL, MAY_READ},
     [S3_PUT_CORS] = {"s3:PutBucketCORS", NULL, MAY_ADMINISTER},

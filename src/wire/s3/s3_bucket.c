@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "blob/files/homes.h"
 #include "wire/s3/s3_internal.h"
 
 struct bucket_page {
@@ -29,6 +30,8 @@ static void add_bucket(void *ctx, const char *name, const struct bucket *bucket)
     s3_xml_text(&page->xml, "Name", name);
     s3_xml_time(&page->xml, "CreationDate", bucket->root.modified_ms);
     s3_xml_text(&page->xml, "Redundancy", redundancy); /* Cairn's own; SDKs skip elements that they do not know */
+    s3_xml_text(&page->xml, "Home", pairs_get(bucket->root.attributes, BUCKET_HOME));
+    s3_xml_text(&page->xml, "Survive", pairs_get(bucket->root.attributes, BUCKET_SURVIVE));
     s3_xml_close(&page->xml, "Bucket");
 }
 
@@ -72,6 +75,7 @@ static enum status take_settings(struct s3_request *r, struct buf *attributes, b
 enum status s3_create_bucket(struct s3_request *r)
 {
     const char *redundancy = s3_header(r, S3_REDUNDANCY);
+    const char *home = s3_header(r, S3_HOME), *survive = s3_header(r, S3_SURVIVE);
     struct bucket bucket = {.layout = LAYOUT_DEFAULT};
     struct s3_element *configuration = NULL;
     char location[BUCKET_NAME_MAX + 2];
@@ -79,8 +83,13 @@ enum status s3_create_bucket(struct s3_request *r)
     bool particular = false;
     enum status st = s3_coded(r, name_check_bucket(r->name.bucket, &r->client.err), "InvalidBucketName");
     if (st == ST_OK) st = take_settings(r, &attributes, &particular);
-    bucket.root.attributes = buf_view(&attributes);
     if (st == ST_OK && redundancy != NULL) st = layout_parse(redundancy, &bucket.layout, &r->client.err);
+    if (st == ST_OK && (home != NULL || survive != NULL)) {
+        particular = true;
+        st = s3_permit(r, &r->target, (struct s3_ask){S3_PUT_HOME});
+        if (st == ST_OK) st = bucket_plan_home(&r->client, bucket.layout, home, survive, &attributes);
+    }
+    bucket.root.attributes = buf_view(&attributes);
     if (st == ST_OK) st = s3_receive_xml(r, "CreateBucketConfiguration", true, &configuration);
     if (st == ST_OK && configuration != NULL && s3_xml_child(configuration, "Tags") != NULL)
         st = s3_unsupported(r, "tags in CreateBucket (use PutBucketTagging)");
@@ -94,6 +103,15 @@ enum status s3_create_bucket(struct s3_request *r)
     snprintf(location, sizeof location, "/%s", r->name.bucket);
     http_transfer_header(r->transfer, "Location", location);
     return s3_answer_empty(r, 200);
+}
+
+enum status s3_put_home(struct s3_request *r)
+{
+    const char *home = s3_header(r, S3_HOME), *survive = s3_header(r, S3_SURVIVE);
+    if (home == NULL && survive == NULL)
+        return error_set(&r->client.err, ST_INVALID, "give the header " S3_HOME ", " S3_SURVIVE " or both");
+    enum status st = bucket_set_home(&r->client, r->name.bucket, home, survive);
+    return st == ST_OK ? s3_answer_empty(r, 200) : st;
 }
 
 enum status s3_head_bucket(struct s3_request *r)

@@ -14,6 +14,8 @@
 
 #define S3_OBJECT_BYTES_MAX     ((uint64_t)5 << 30) /* in one request; larger objects are uploaded in parts */
 #define S3_PAGE_MAX             1000u
+#define S3_HOME                 "x-cairn-home"
+#define S3_SURVIVE              "x-cairn-survive"
 #define S3_REDUNDANCY           "x-cairn-redundancy"
 
 /* A file's attributes are the headers that GET returns with it, its tags, and these, which no header can be named. */
@@ -199,6 +201,7 @@ enum status s3_delete_ownership(struct s3_request *r);
 enum status s3_get_cors(struct s3_request *r);
 enum status s3_put_cors(struct s3_request *r);
 enum status s3_delete_cors(struct s3_request *r);
+enum status s3_put_home(struct s3_request *r);
 enum status s3_get_versioning(struct s3_request *r);
 enum status s3_put_versioning(struct s3_request *r);
 enum status s3_get_lifecycle(struct s3_request *r);

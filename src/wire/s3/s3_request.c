@@ -268,6 +268,7 @@ static const struct route routes[] = {
     {ON_BUCKET, "GET", "uploads", S3_LIST_UPLOADS, s3_list_uploads},
     {ON_BUCKET, "GET", "versioning", S3_GET_VERSIONING, s3_get_versioning},
     {ON_BUCKET, "PUT", "versioning", S3_PUT_VERSIONING, s3_put_versioning},
+    {ON_BUCKET, "PUT", "home", S3_PUT_HOME, s3_put_home},
     {ON_BUCKET, "GET", "acl", S3_GET_BUCKET_ACL, s3_get_acl},
     {ON_BUCKET, "PUT", "acl", S3_PUT_BUCKET_ACL, s3_put_acl, PERMIT_WITH_BODY},
     {ON_BUCKET, "GET", "tagging", S3_GET_BUCKET_TAGS, s3_get_tagging},
