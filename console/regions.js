@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { cluster } from './cluster.js';
 import { badge, card, h, table } from './dom.js';
+import { tableTitle } from './names.js';
 
 const TONES = { met: 'good', moving: 'warn', 'at risk': 'bad', unmet: 'bad' };
 const NAMES_SHOWN = 6;
@@ -10,7 +11,7 @@ const NAMES_SHOWN = 6;
 export const regions = () => cluster.status.regions?.length > 1 ? cluster.status.regions : [];
 
 function loss(region) {
-  const names = [...region.loss_stops_catalog ? ['the catalog'] : [], ...region.loss_stops_tables];
+  const names = [...region.loss_stops_catalog ? ['the catalog'] : [], ...region.loss_stops_tables.map(name => tableTitle({ name }))];
   if (names.length === 0) return badge('good', 'Nothing');
   const more = names.length > NAMES_SHOWN ? ` and ${names.length - NAMES_SHOWN} more` : '';
   return badge('warn', names.slice(0, NAMES_SHOWN).join(', ') + more);
@@ -19,7 +20,7 @@ function loss(region) {
 const regionRow = region => [h('strong', {}, region.name), `${region.nodes_up} of ${region.nodes}`, String(region.zones),
   region.round_trips.map(trip => `${trip.to} ${Math.round(trip.us / 1000)} ms`).join(', ') || '–', loss(region)];
 
-const goalRow = goal => [goal.table + (goal.some_keys ? ' (some keys)' : ''), goal.home || '–', goal.survive,
+const goalRow = goal => [(goal.some_keys ? 'part of ' : '') + tableTitle({ name: goal.table }), goal.home || '–', goal.survive,
   goal.every_region ? 'every region' : '–', h('div.row', {}, badge(TONES[goal.state], goal.state), goal.reason)];
 
 export function regionCards() {

@@ -516,6 +516,7 @@ fi
 expect 2 'cairn demo cap, cairn demo distance' demo
 says 'GET balance +UNAVAILABLE not executed.*SMEMBERS cart +apples pears plums.*CONFLICTS address .*Oslo' demo cap
 says 'classic.* = 2\.0 round trips.*fast.* = 1\.0 round trips' demo distance
+says 'goal zone .* 0 messages.*nothing lost; writes after' demo regions
 
 # ---- splits and merges ----
 expect 2 'usage: cairn' partition

@@ -66,6 +66,8 @@ replicas_share_a_node       members
 never_balanced              members
 balance_overshoots          members
 successor_on_fullest        members
+leaders_ignore_home         regions
+home_has_the_majority       regions
 split_without_child         splits
 handover_without_notes      repartitions
 handover_without_closing    repartitions

@@ -135,12 +135,12 @@ static void create(struct trial *t, struct subject *s)
     expect(t, &s->clients[0], text, s->model == SQL ? "INSERT" : "OK");
 }
 
-/* Every client has used its table once, so its node knows the definition and the leader. */
-static void warm_up(struct trial *t, struct subject *s)
+/* Every client, or every third, which are those in eu, connects and uses its table once. */
+static void warm_up(struct trial *t, struct subject *s, unsigned every)
 {
     char text[40];
     snprintf(text, sizeof text, "TABLE USE %s", settings[s->setting].name);
-    for (unsigned node = 0; node < NODES; node++) {
+    for (unsigned node = 0; node < NODES; node += every) {
         s->clients[node].reconnects = true;
         if (s->model == KEY_VALUE) expect(t, &s->clients[node], text, "OK");
         t->broken += ask(s, node, true) != ANSWER_RIGHT || ask(s, node, false) != ANSWER_RIGHT;
@@ -196,7 +196,8 @@ static void show_loss(struct trial *t)
         world_run(t->world, 5 * NS_PER_S);
         sim_cluster_heal(t->cluster);
         if (!settle(t)) break;
-        for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++) warm_up(t, &t->subjects[i / SETTINGS][i % SETTINGS]);
+        for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++)
+            warm_up(t, &t->subjects[i / SETTINGS][i % SETTINGS], 1);
     }
     fprintf(t->out, "\n");
 }
@@ -212,8 +213,9 @@ static void show_all(struct trial *t)
     sim_region_cut(t->cluster, SIM_EU);
     show_local(t, "eu is cut off: write there, goal zone", ZONE_IN_EU, SIM_EU, true);
     world_run(t->world, 40 * NS_PER_S);
-    show_local(t, "40 s later: read there", ZONE_IN_EU, SIM_EU, false);
-    show_local(t, "40 s later: write there", ZONE_IN_EU, SIM_EU, true);
+    for (enum model m = 0; m < MODELS; m++) warm_up(t, &t->subjects[m][ZONE_IN_EU], SIM_REGIONS);
+    show_local(t, "40 s later, on new connections: read there", ZONE_IN_EU, SIM_EU, false);
+    show_local(t, "write there", ZONE_IN_EU, SIM_EU, true);
     show_local(t, "meanwhile: write in us, at home there", ZONE_IN_US, SIM_US, true);
     net_heal_all(t->world);
     if (settle(t)) show_loss(t);
@@ -240,7 +242,8 @@ unsigned distances_check(uint64_t seed, FILE *out)
     if (settle(&t))
         for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++) create(&t, &t.subjects[i / SETTINGS][i % SETTINGS]);
     if (t.broken == 0 && settle(&t))
-        for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++) warm_up(&t, &t.subjects[i / SETTINGS][i % SETTINGS]);
+        for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++)
+            warm_up(&t, &t.subjects[i / SETTINGS][i % SETTINGS], 1);
     if (t.broken == 0) show_all(&t);
     t.broken += sim_cluster_finding(t.cluster) != NULL || !sim_cluster_agrees(t.cluster, out);
     sim_cluster_free(t.cluster);

@@ -68,6 +68,25 @@ static void test_refusals(void **state)
     rig_deinit(&d.g);
 }
 
+/* Of five nodes three are in eu, each in its own zone, so the catalog's five voters would have their majority there. */
+static void test_catalog_survives_too(void **state)
+{
+    struct desk d;
+    begin(&d, 4, 7);
+    assert_true(admin_drain_node(d.g.c, d.g.c->servers[4].node_id, true));
+    desk_run(&d, 20);
+    assert_true(admin_drain_node(d.g.c, d.g.c->servers[5].node_id, true));
+    desk_run(&d, 20);
+    desk_expect(&d, SIM_UK, "TABLE CREATE t HOME eu SURVIVE region", "OK");
+    desk_run(&d, 20);
+    sim_region_lose(d.g.c, SIM_EU);
+    desk_run(&d, 5);
+    desk_expect(&d, SIM_UK, "TABLE USE t\r\nSET k v", "OK");
+    desk_expect(&d, SIM_UK, "GET k", "v");
+    desk_expect(&d, SIM_UK, "TABLE ALTER t HOME uk", "OK");
+    rig_deinit(&d.g);
+}
+
 /* The counter is written all the time, so the new home is never quite up to date. */
 static void test_changes_online(void **state)
 {
@@ -129,7 +148,8 @@ static void test_lost_nodes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_refusals), cmocka_unit_test(test_changes_online),
-                                       cmocka_unit_test(test_lost_nodes), cmocka_unit_test(test_promises)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_refusals), cmocka_unit_test(test_catalog_survives_too),
+                                       cmocka_unit_test(test_changes_online), cmocka_unit_test(test_lost_nodes),
+                                       cmocka_unit_test(test_promises)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,7 +83,7 @@ static struct home_goal goal_of(const struct catalog *c, const struct catalog_pa
     struct catalog_regions regions;
     const struct catalog_table *t = catalog_table_of_rows(c, p->table);
     struct home home = catalog_home_at(c, t, &p->lo);
-    if (!home_is_set(&home)) return (struct home_goal){0};
+    if (!home_is_set(&home) && p->id != PARTITION_META) return (struct home_goal){0};
     catalog_regions(c, 0, &regions);
     return home_goal_of(c, &regions, t, p);
 }

@@ -18,10 +18,30 @@ struct layout {
     unsigned all_voters;                 /* also those on nodes that leave or are lost */
 };
 
+static bool any_must_survive_a_region(const struct catalog *c)
+{
+    struct home_range range;
+    for (size_t i = 0; i < c->table_count; i++) {
+        if (c->tables[i].is.home.survive == SURVIVE_REGION) return true;
+        for (struct reader in = reader_of(catalog_home_ranges(c, c->tables[i].id)); home_range_next(&in, &range);)
+            if (range.home.survive == SURVIVE_REGION) return true;
+    }
+    return false;
+}
+
+/* What must survive a region needs the catalog to. Spreading over zones alone could give one region most of its voters. */
+static struct home_goal goal_of_catalog(const struct catalog *c, const struct catalog_regions *regions)
+{
+    const struct home anywhere = {.survive = SURVIVE_REGION};
+    unsigned voters = regions->count >= 3 && any_must_survive_a_region(c) ? home_voters(regions, &anywhere, 3) : 0;
+    return (struct home_goal){.voters = voters, .replicas = voters, .region = -1};
+}
+
 struct home_goal home_goal_of(const struct catalog *c, const struct catalog_regions *regions,
                               const struct catalog_table *t, const struct catalog_partition *q)
 {
     struct point border;
+    if (q->id == PARTITION_META) return goal_of_catalog(c, regions);
     if (regions->count == 0 || t == NULL || t->is.by.kind == EVERYWHERE || catalog_tenant_on(c, t, q)[0] != 0)
         return (struct home_goal){0};
     struct home home = catalog_home_at(c, t, &q->lo);

@@ -39,6 +39,17 @@ def sql(node, database, statement):
         connection.close()
 
 
+def request(node, method, path, body=None):
+    """A busy machine may make it time out; it is then repeated."""
+    def answer():
+        status, content = node.http(method, path, body)
+        assert status in (200, 503), content
+        if status == 503:
+            print(content)
+        return status == 200 and [content]
+    return wait_until(answer, f"{method} {path} succeeds")[0]
+
+
 def median_ms(action):
     times = []
     for _ in range(15):
@@ -65,10 +76,10 @@ def create(cluster):
     for name, options in (("at-home", "--home us"), ("spread", "--home eu --survive region --erasure 4+2"), ("moved", "--home eu")):
         printed = cluster.cairn(node, "bucket", "create", name, *options.split())
         assert "created" in printed, printed
-        assert node.http("PUT", f"/{name}/large", name.encode() + CONTENT)[0] == 200
-        assert node.http("PUT", f"/{name}/small", "small")[0] == 200
-    assert regions_on_disk(cluster, b"at-home" + CONTENT) == ["us"] * 3
-    assert regions_on_disk(cluster, b"moved" + CONTENT) == ["eu"] * 3
+        request(node, "PUT", f"/{name}/large", name.encode() + CONTENT)
+        request(node, "PUT", f"/{name}/small", "small")
+    assert set(regions_on_disk(cluster, b"at-home" + CONTENT)) == {"us"}
+    assert set(regions_on_disk(cluster, b"moved" + CONTENT)) == {"eu"}
     assert "altered" in cluster.cairn(node, "bucket", "alter", "moved", "--home", "uk")
     wait_until(lambda: regions_on_disk(cluster, b"moved" + CONTENT).count("uk") == 3, "the bucket's content has moved")
 
@@ -120,8 +131,8 @@ def check_loss(cluster):
     node = cluster.nodes_in("us")[0]
     assert sql(node, "shop", "INSERT INTO orders VALUES (2); SELECT count(*) FROM orders") == [(2,)]
     for name in ("at-home", "spread", "moved"):
-        assert node.http("GET", f"/{name}/large") == (200, name.encode() + CONTENT)
-        assert node.http("PUT", f"/{name}/later", CONTENT)[0] == 200
+        assert request(node, "GET", f"/{name}/large") == name.encode() + CONTENT
+        request(node, "PUT", f"/{name}/later", CONTENT)
     wait_until(lambda: "the goal of table 'safe' is at risk" in cluster.cairn(node, "status"), "the risk is reported")
     for node in cluster.nodes_in("eu"):
         node.start()

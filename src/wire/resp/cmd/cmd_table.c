@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_home.h"
 #include "session/admin/table_change.h"
 #include "wire/resp/cmd/cmd_door.h"
 
@@ -124,13 +124,20 @@ static bool serves_a_minority(const struct table_definition *d)
     return d->by.kind == EVERYWHERE || level == LEVEL_AVAILABLE || level == LEVEL_EVENTUAL || level == LEVEL_WEAK;
 }
 
-/* A table that answers on each side of a cut is chosen as this node knows it, without asking meta. If it was dropped, its first command says so. */
+static bool is_at_home_here(struct gate *g, const struct catalog_table *t)
+{
+    const struct catalog_node *self = catalog_node(gate_catalog(g), gate_self(g));
+    struct home home = catalog_table_home(gate_catalog(g), t);
+    return self != NULL && home.region[0] != 0 && strcmp(home.region, self->site.region) == 0;
+}
+
+/* A table that answers on each side of a cut, or whose home is this node's region, is chosen as this node knows it, without asking meta. If it was dropped, its first command says so. */
 static const struct catalog_table *known_here(struct resp_conn *c, struct bytes name, int64_t db)
 {
     const struct catalog_table *t;
     for (size_t i = 0; (t = gate_each_table(c->door->gate, &i)) != NULL;)
-        if (serves_a_minority(&t->is) &&
-            (name.n != 0 ? bytes_equal(name, bytes_str(t->is.name)) : t->is.database == db))
+        if ((name.n != 0 ? bytes_equal(name, bytes_str(t->is.name)) : t->is.database == db) &&
+            (serves_a_minority(&t->is) || is_at_home_here(c->door->gate, t)))
             return t;
     return NULL;
 }
