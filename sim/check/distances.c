@@ -14,7 +14,6 @@
 enum { NODES = 9, REPEATS = 4, RESUME_MS_MAX = 5000 };
 enum { LOCAL_MS_MAX = 14 }; /* less than one way to the nearest region */
 enum model { KEY_VALUE, SQL, MODELS };
-#define MODELS_CHECKED 2u
 enum setting { ZONE_IN_EU, REGION_IN_EU, ZONE_IN_US, SETTINGS };
 
 static const struct {
@@ -158,7 +157,7 @@ static void end_cell(struct trial *t, bool kept)
 static void show_local(struct trial *t, const char *what, enum setting setting, enum sim_region region, bool writes)
 {
     fprintf(t->out, "| %s | no message between regions |", what);
-    for (enum model m = 0; m < MODELS_CHECKED; m++) {
+    for (enum model m = 0; m < MODELS; m++) {
         struct cost cost = measure(t, &t->subjects[m][setting], region, writes);
         fprintf(t->out, " %.1f ms, %" PRIu64 " messages", cost.ms, cost.crossings);
         end_cell(t, cost.right && cost.crossings == 0 && cost.ms <= LOCAL_MS_MAX);
@@ -170,7 +169,7 @@ static void show_write_to_neighbour(struct trial *t)
 {
     double nearest_ms = (double)sim_round_trip_ns(SIM_EU, SIM_UK) / 1e6;
     fprintf(t->out, "| write at home, goal region | one round trip to the nearest region |");
-    for (enum model m = 0; m < MODELS_CHECKED; m++) {
+    for (enum model m = 0; m < MODELS; m++) {
         struct cost cost = measure(t, &t->subjects[m][REGION_IN_EU], SIM_EU, true);
         fprintf(t->out, " %.1f ms", cost.ms);
         end_cell(t, cost.right && cost.crossings != 0 && cost.ms >= nearest_ms && cost.ms <= nearest_ms + LOCAL_MS_MAX);
@@ -182,7 +181,7 @@ static void show_write_to_neighbour(struct trial *t)
 static void show_loss(struct trial *t)
 {
     fprintf(t->out, "| the home region is lost, goal region | nothing lost; writes within 5 s |");
-    for (enum model m = 0; m < MODELS_CHECKED; m++) {
+    for (enum model m = 0; m < MODELS; m++) {
         struct subject *s = &t->subjects[m][REGION_IN_EU];
         bool right = ask(s, SIM_EU, true) == ANSWER_RIGHT;
         uint64_t lost_ns = world_now_ns(t->world);
@@ -196,16 +195,14 @@ static void show_loss(struct trial *t)
         world_run(t->world, 5 * NS_PER_S);
         sim_cluster_heal(t->cluster);
         if (!settle(t)) break;
-        for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++)
-            warm_up(t, &t->subjects[i / SETTINGS][i % SETTINGS], 1);
+        for (unsigned i = 0; i < MODELS * SETTINGS; i++) warm_up(t, &t->subjects[i / SETTINGS][i % SETTINGS], 1);
     }
     fprintf(t->out, "\n");
 }
 
 static void show_all(struct trial *t)
 {
-    fprintf(t->out, "| | must | key-value table |%s\n| --- | --- | --- |%s\n", MODELS_CHECKED > 1 ? " SQL table |" : "",
-            MODELS_CHECKED > 1 ? " --- |" : "");
+    fprintf(t->out, "| | must | key-value table | SQL table |\n| --- | --- | --- | --- |\n");
     show_local(t, "read at home, goal zone", ZONE_IN_EU, SIM_EU, false);
     show_local(t, "write at home, goal zone", ZONE_IN_EU, SIM_EU, true);
     show_local(t, "read at home, goal region", REGION_IN_EU, SIM_EU, false);
@@ -228,7 +225,7 @@ unsigned distances_check(uint64_t seed, FILE *out)
     struct sim_cluster_options options = {.nodes = NODES, .shards = 1, .partitions = 1, .far_regions = true};
     t = (struct trial){.world = world_new(seed), .out = out};
     t.cluster = sim_cluster_new(t.world, &options);
-    for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++) {
+    for (unsigned i = 0; i < MODELS * SETTINGS; i++) {
         struct subject *s = &t.subjects[i / SETTINGS][i % SETTINGS];
         s->model = (enum model)(i / SETTINGS);
         s->setting = (enum setting)(i % SETTINGS);
@@ -240,10 +237,9 @@ unsigned distances_check(uint64_t seed, FILE *out)
         }
     }
     if (settle(&t))
-        for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++) create(&t, &t.subjects[i / SETTINGS][i % SETTINGS]);
+        for (unsigned i = 0; i < MODELS * SETTINGS; i++) create(&t, &t.subjects[i / SETTINGS][i % SETTINGS]);
     if (t.broken == 0 && settle(&t))
-        for (unsigned i = 0; i < MODELS_CHECKED * SETTINGS; i++)
-            warm_up(&t, &t.subjects[i / SETTINGS][i % SETTINGS], 1);
+        for (unsigned i = 0; i < MODELS * SETTINGS; i++) warm_up(&t, &t.subjects[i / SETTINGS][i % SETTINGS], 1);
     if (t.broken == 0) show_all(&t);
     t.broken += sim_cluster_finding(t.cluster) != NULL || !sim_cluster_agrees(t.cluster, out);
     sim_cluster_free(t.cluster);

@@ -5,13 +5,14 @@
 # test-cases: yes
 set -euo pipefail
 if [[ $1 == --cases ]]; then
-    echo default losses deals matrix
+    echo default losses deals regions matrix
     exit
 fi
 case $2 in
 default) options=(--seeds "${CAIRN_SIM_SEEDS:-300}") ;;
 losses) options=(--profile losses --seeds 100) ;;
 deals) options=(--profile deals --seeds 40) ;;
+regions) options=(--profile regions --seeds 60) ;;
 matrix) options=(--matrix --seeds 88) ;;
 esac
 exec "$1" sim "${options[@]}" --jobs "$(nproc)"
