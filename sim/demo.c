@@ -205,7 +205,7 @@ static int tell_regions(void)
 {
     printf(
         "Nine nodes in three regions. Round trips: eu to uk 30 ms, uk to us 60 ms, eu to us 80 ms. Counters at home in eu\n"
-        "are read and incremented through each node there, SQL at READ COMMITTED. The slowest of 12, in simulated time:\n\n");
+        "are read and incremented through each node there, SQL at READ COMMITTED. The slowest, in simulated time:\n\n");
     return distances_check(1, stdout) != 0;
 }
 

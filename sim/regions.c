@@ -105,7 +105,12 @@ void sim_region_count(struct sim_server *to, const struct mesh_frame *f)
     if (from == c->servers + c->count || sim_region_of(from) == sim_region_of(to)) return;
     uint64_t partition = 0;
     if (f->kind == MESH_RAFT && f->body.n >= 8) partition = get_u64(f->body.p);
-    if (f->kind == MESH_REQUEST && request_decode(f->body, &request)) partition = request.partition_id;
+    if (f->kind == MESH_REQUEST && request_decode(f->body, &request)) {
+        const struct catalog *catalog = cluster_catalog(c);
+        const struct catalog_table *t = catalog != NULL ? catalog_table(catalog, request.table) : NULL;
+        partition = request.partition_id;
+        c->crossings.of_homed_requests += t != NULL && home_is_set(&t->is.home);
+    }
     if (partition != 0) c->crossings.of_partition[MIN(partition, SIM_COUNTED_PARTITIONS - 1)]++;
     if (f->kind < MESH_KIND_COUNT) c->crossings.of_kind[f->kind]++;
     c->crossings.of_statements += f->kind == MESH_TIME || f->kind == MESH_QUERY;

@@ -30,6 +30,7 @@ struct sim_crossings {
     uint64_t
         of_partition[SIM_COUNTED_PARTITIONS]; /* requests and Raft's messages, by its id; the last has all beyond */
     uint64_t of_kind[MESH_KIND_COUNT];        /* all of them */
+    uint64_t of_homed_requests;               /* requests of any table with a home */
     uint64_t of_statements;                   /* rounds of snapshots, and work of distributed queries */
 };
 void sim_region_count(struct sim_server *to, const struct mesh_frame *f);

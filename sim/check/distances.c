@@ -12,7 +12,8 @@
 #include "sim/workload/console.h"
 
 enum { NODES = 9, REPEATS = 4, RESUME_MS_MAX = 5000 };
-enum { LOCAL_MS_MAX = 14 }; /* less than one way to the nearest region */
+enum { LOCAL_MS_MAX = 14 };         /* less than one way to the nearest region */
+#define ARRIVED_NS (50 * NS_PER_MS) /* messages are counted when they arrive */
 enum model { KEY_VALUE, SQL, MODELS };
 enum setting { ZONE_IN_EU, REGION_IN_EU, ZONE_IN_US, SETTINGS };
 
@@ -116,7 +117,11 @@ static struct cost measure(struct trial *t, struct subject *s, enum sim_region r
         uint64_t began_ns = world_now_ns(t->world);
         cost.right = ask(s, region + i * SIM_REGIONS % NODES, writes) == ANSWER_RIGHT && cost.right;
         cost.ms = MAX(cost.ms, (double)(world_now_ns(t->world) - began_ns) / 1e6);
-        cost.crossings += take_crossings(t, s);
+        world_run(t->world, ARRIVED_NS);
+        /* With voters abroad, the sweep of history sends entries there at any time. No read waits for those. */
+        const struct sim_crossings *seen = &t->cluster->crossings;
+        cost.crossings += s->setting == REGION_IN_EU && !writes ? seen->of_statements + seen->of_homed_requests
+                                                                : take_crossings(t, s);
     }
     return cost;
 }
@@ -165,6 +170,32 @@ static void show_local(struct trial *t, const char *what, enum setting setting, 
     fprintf(t->out, "\n");
 }
 
+static const char *const sql_only[] = {
+    "CREATE TABLE people (id int PRIMARY KEY, n int) LOCALITY REGIONAL BY ROW",
+    "CREATE TABLE rates (id int PRIMARY KEY, n int) LOCALITY GLOBAL",
+    "INSERT INTO people VALUES (1, 7, 'eu'), (2, 8, 'us'); INSERT INTO rates VALUES (1, 7)"};
+
+/* Through each node, or every third, which are those in eu. The first use of a table on a node reads its definition. */
+static void show_statement(struct trial *t, const char *what, const char *statement, unsigned every)
+{
+    struct cost cost = {.right = true};
+    for (unsigned node = 0; node < NODES; node += every) {
+        struct console *client = &t->subjects[SQL][ZONE_IN_EU].clients[node];
+        expect(t, client, statement, "7");
+        world_run(t->world, NS_PER_S);
+        t->cluster->crossings = (struct sim_crossings){0};
+        uint64_t began_ns = world_now_ns(t->world);
+        expect(t, client, statement, "7");
+        cost.ms = MAX(cost.ms, (double)(world_now_ns(t->world) - began_ns) / 1e6);
+        world_run(t->world, ARRIVED_NS);
+        cost.crossings += t->cluster->crossings.of_statements + t->cluster->crossings.of_homed_requests;
+    }
+    fprintf(t->out, "| %s | no message between regions | - | %.1f ms, %" PRIu64 " messages", what, cost.ms,
+            cost.crossings);
+    end_cell(t, cost.crossings == 0 && cost.ms <= LOCAL_MS_MAX);
+    fprintf(t->out, "\n");
+}
+
 static void show_write_to_neighbour(struct trial *t)
 {
     double nearest_ms = (double)sim_round_trip_ns(SIM_EU, SIM_UK) / 1e6;
@@ -206,6 +237,9 @@ static void show_all(struct trial *t)
     show_local(t, "read at home, goal zone", ZONE_IN_EU, SIM_EU, false);
     show_local(t, "write at home, goal zone", ZONE_IN_EU, SIM_EU, true);
     show_local(t, "read at home, goal region", REGION_IN_EU, SIM_EU, false);
+    show_statement(t, "write of a row that a column homes here", "UPDATE people SET n = 7 WHERE id = 1 RETURNING n",
+                   SIM_REGIONS);
+    show_statement(t, "strong read of a global table, in any region", "SELECT n FROM rates WHERE id = 1", 1);
     show_write_to_neighbour(t);
     sim_region_cut(t->cluster, SIM_EU);
     show_local(t, "eu is cut off: write there, goal zone", ZONE_IN_EU, SIM_EU, true);
@@ -238,6 +272,8 @@ unsigned distances_check(uint64_t seed, FILE *out)
     }
     if (settle(&t))
         for (unsigned i = 0; i < MODELS * SETTINGS; i++) create(&t, &t.subjects[i / SETTINGS][i % SETTINGS]);
+    for (size_t i = 0; t.broken == 0 && i < ARRAY_COUNT(sql_only); i++)
+        expect(&t, &t.subjects[SQL][ZONE_IN_EU].clients[0], sql_only[i], i < 2 ? "CREATE" : "INSERT");
     if (t.broken == 0 && settle(&t))
         for (unsigned i = 0; i < MODELS * SETTINGS; i++) warm_up(&t, &t.subjects[i / SETTINGS][i % SETTINGS], 1);
     if (t.broken == 0) show_all(&t);

@@ -1,4 +1,4 @@
-"""Real nodes in three regions. Each is reached through a relay, which delays what comes from another region, or holds it back."""
+"""Real nodes in three regions. A relay before each delays what comes from another region, or holds it back."""
 # SPDX-License-Identifier: Apache-2.0
 import asyncio
 import contextlib
@@ -17,7 +17,7 @@ SENDER_AT = len(MESH_MAGIC) + 12 + 24  # of the node's id in the hello: see src/
 
 
 class FarCluster(Cluster):
-    """Node i, from 0, has the id i + 1 and is in region i % 3. Clients that connect to a node's own port are not delayed."""
+    """Node i, from 0, has the id i + 1 and is in region i % 3. Clients of a node's own port are not delayed."""
 
     def __init__(self, binary: str, nodes: int, options: tuple[str, ...] = (), delays: bool = True) -> None:
         super().__init__(binary, nodes, (*DEFAULT_OPTIONS, *PATIENT, *options))
@@ -79,11 +79,12 @@ class FarCluster(Cluster):
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE_SECONDS).stdout
 
     def wait_for_goals(self, count: int) -> None:
-        """Until there are at least so many, all are met, and every partition is led by the replica that should lead it."""
+        """Until there are at least so many, all are met, and every partition has its preferred leader."""
         def met(status: dict[str, Any]) -> bool:
             goals = status.get("goals", [])
             return len(goals) >= count and all(goal["state"] == "met" for goal in goals) and all(
-                replica["node"] == partition["leader_node"] for partition in status["partitions"] if partition["table"] != 0
+                replica["node"] == partition["leader_node"]
+                for partition in status["partitions"] if partition["table"] != 0
                 for replica in partition["replicas"] if replica["preferred"])
 
         wait_until(lambda: all(met(node.status()) for node in self.nodes if node.process), "all goals are met")

@@ -73,7 +73,8 @@ def check_keyspaces(cluster):
 def check_buckets(cluster):
     node = cluster.nodes[0]
     assert "needs 3 nodes" in cluster.cairn(node, "bucket", "create", "photos", "--home", "eu")
-    assert "can't survive" in cluster.cairn(node, "bucket", "create", "photos", "--survive", "region", "--replicas", "1")
+    assert "can't survive" in cluster.cairn(node, "bucket", "create", "photos", "--survive", "region",
+                                            "--replicas", "1")
     assert "created" in cluster.cairn(node, "bucket", "create", "photos")
     assert "altered" in cluster.cairn(node, "bucket", "alter", "photos", "--home", "eu", "--survive", "region")
     assert "home        eu\nsurvive     region" in cluster.cairn(node, "bucket", "show", "photos")

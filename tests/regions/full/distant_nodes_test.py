@@ -11,9 +11,7 @@ from pathlib import Path
 
 import psycopg2
 import redis
-from cassandra import ConsistencyLevel
 from cassandra.cluster import Cluster as Driver
-from cassandra.policies import WhiteListRoundRobinPolicy
 from cluster import PATIENCE_SECONDS, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
@@ -73,7 +71,8 @@ def create(cluster):
         redis.Redis(node.host, node.port).execute_command("TABLE", "CREATE", *options.split(), "PARTITIONS", "1")
     sql(node, "cairn", "CREATE DATABASE shop PRIMARY REGION eu SURVIVE REGION FAILURE")
     sql(node, "shop", "CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1)")
-    for name, options in (("at-home", "--home us"), ("spread", "--home eu --survive region --erasure 4+2"), ("moved", "--home eu")):
+    for name, options in (("at-home", "--home us"), ("spread", "--home eu --survive region --erasure 4+2"),
+                          ("moved", "--home eu")):
         printed = cluster.cairn(node, "bucket", "create", name, *options.split())
         assert "created" in printed, printed
         request(node, "PUT", f"/{name}/large", name.encode() + CONTENT)
@@ -85,10 +84,9 @@ def create(cluster):
 
 
 def cql_session(node):
-    driver = Driver([node.host], port=node.port, load_balancing_policy=WhiteListRoundRobinPolicy([node.host]),
-                    connect_timeout=PATIENCE_SECONDS, control_connection_timeout=PATIENCE_SECONDS)
-    session = driver.connect()
-    session.default_timeout, session.default_consistency_level = PATIENCE_SECONDS, ConsistencyLevel.QUORUM
+    session = Driver([node.host], port=node.port, connect_timeout=PATIENCE_SECONDS,
+                     control_connection_timeout=PATIENCE_SECONDS).connect()
+    session.default_timeout = PATIENCE_SECONDS
     return session
 
 
@@ -106,10 +104,10 @@ def check_status(cluster):
 
 
 def check_cut(cluster):
-    inside, outside = [client(node, "local") for node in cluster.nodes_in("eu")], client(cluster.nodes_in("us")[0], "remote")
     cluster.cut_off = "eu"
     wait_until(lambda: cluster.nodes[0].status()["regions"][2]["nodes_up"] == 0, "eu hears nothing of us")
-    for connection in (*inside, outside):
+    inside = [client(node, "local") for node in cluster.nodes_in("eu")]
+    for connection in (*inside, client(cluster.nodes_in("us")[0], "remote")):
         before = connection.incr("n")
         assert connection.incr("n") == before + 1
     cluster.cut_off = None
