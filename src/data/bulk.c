@@ -228,7 +228,7 @@ static enum status await_runs(struct data_bulk *b, unsigned count, struct error 
     enum status st;
     b->waiter = fiber_current();
     while ((st = session_check(b->session, err)) == ST_OK && b->status == ST_OK && b->in_flight > count)
-        fiber_suspend_for(RETRY_PAUSE_NS); /* a cancel wakes nobody */
+        fiber_suspend_as(TIME_CONSENSUS, RETRY_PAUSE_NS); /* a cancel wakes nobody */
     b->waiter = NULL;
     return b->status == ST_OK ? st : error_set(err, b->status, "%s", b->err.text);
 }

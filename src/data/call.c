@@ -8,6 +8,7 @@
 struct call_group {
     struct fiber *fiber;
     size_t pending;
+    const struct call *last; /* to be answered, which the wait is charged to; NULL: none had to wait */
 };
 
 void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, struct txn_header header)
@@ -43,6 +44,7 @@ static void on_answered(struct request *r)
     struct call *c = CONTAINER_OF(r, struct call, request);
     c->status = r->status;
     if (r->status == ST_OK || r->status == ST_LOCKED) buf_put_bytes(&c->result, r->result);
+    c->group->last = c;
     if (--c->group->pending == 0) fiber_wake(c->group->fiber);
 }
 
@@ -88,8 +90,19 @@ static void decode_answer(struct call *c)
     }
 }
 
+enum time_kind call_time_kind(struct data *d, const struct call *c)
+{
+    const struct request *r = &c->request;
+    if (r->opcode == TXN_OP_LOCK || r->opcode == TXN_OP_LOCK_RANGE || c->answer.verdict == VERDICT_BLOCKED)
+        return TIME_LOCKS;
+    if (r->kind == REQUEST_WRITE) return TIME_CONSENSUS;
+    const struct gate_partition *p = gate_partition_of(d->gate, r->table, &r->at);
+    return p != NULL && p->leader_node == gate_self(d->gate) ? TIME_DISK : TIME_NODES;
+}
+
 void calls_run(struct data *d, struct call *calls, size_t count)
 {
+    uint64_t mark = fiber_wait_begin();
     struct call_group group = {.fiber = fiber_current()};
     ASSERT(group.fiber != NULL);
     for (struct call *c = calls; c < calls + count; c++) {
@@ -99,6 +112,7 @@ void calls_run(struct data *d, struct call *calls, size_t count)
     }
     wait_for_group(&group);
     for (struct call *c = calls; c < calls + count; c++) decode_answer(c);
+    if (group.last != NULL) fiber_wait_end(mark, call_time_kind(d, group.last));
 }
 
 struct sent_call {
@@ -164,8 +178,10 @@ enum status request_run(struct data *d, struct request *r, struct buf *out_resul
 {
     struct call_group group = {.fiber = fiber_current()};
     struct call c = {.request = *r};
+    uint64_t mark = fiber_wait_begin();
     submit(d, &c, &group);
     wait_for_group(&group);
+    if (group.last != NULL) fiber_wait_end(mark, call_time_kind(d, &c));
     *r = c.request;
     buf_put_bytes(out_result, buf_view(&c.result));
     buf_deinit(&c.result);

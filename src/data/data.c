@@ -198,5 +198,8 @@ enum status data_offload(struct data_session *s, void (*run)(void *ctx), void *c
 {
     enum status st = session_check(s, err);
     if (st != ST_OK) return st;
-    return fiber_offload(s->data->compute, run, ctx) ? ST_OK : error_set(err, ST_STOPPED, "the node is stopping");
+    uint64_t mark = fiber_wait_begin();
+    bool ran = fiber_offload(s->data->compute, run, ctx);
+    fiber_wait_end(mark, TIME_CPU);
+    return ran ? ST_OK : error_set(err, ST_STOPPED, "the node is stopping");
 }

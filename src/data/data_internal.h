@@ -8,6 +8,7 @@
 #include "base/map.h"
 #include "data/data_node.h"
 #include "data/write_set.h"
+#include "env/fiber_times.h"
 #include "session/gate/gate.h"
 
 /* A struct buf used as an array. */
@@ -204,6 +205,7 @@ void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, st
 void call_deinit(struct call *c);
 /* Sends the calls in parallel, and waits for all. ST_NOT_FOUND: the table was dropped or repartitioned. */
 void calls_run(struct data *d, struct call *calls, size_t count);
+enum time_kind call_time_kind(struct data *d, const struct call *c); /* of the wait for its answer */
 /* Sends a call without waiting for its answer, and deinits it. Needs no fiber. */
 void call_send(struct data *d, struct call *c);
 /* The same, for the partition that it is addressed to and those that follow, up to `end`. */

@@ -303,7 +303,7 @@ static enum status wait_for_answers(struct data_session *s, struct waiter *w, st
         if ((st = session_check(s, err)) != ST_OK) break;
         uint64_t now_ns = env_now_ns(d->env);
         if (now_ns < tick_ns) {
-            fiber_suspend_for(tick_ns - now_ns);
+            fiber_suspend_as(TIME_NODES, tick_ns - now_ns);
             continue;
         }
         if (may_end_early(rounds, w)) break;

@@ -287,7 +287,9 @@ static bool take_ahead(struct data_cursor *c, struct call *call)
     if (ahead == NULL) return false;
     c->ahead = NULL;
     ahead->waiter = fiber_current();
+    uint64_t mark = fiber_wait_begin();
     while (!ahead->done) fiber_suspend();
+    fiber_wait_end(mark, call_time_kind(c->session->data, &ahead->call));
     bool fits = ahead->call.status == ST_OK && ahead->call.answer.verdict == VERDICT_OK &&
                 bytes_equal(buf_view(&ahead->asked), buf_view(&call->request.body));
     if (fits) {

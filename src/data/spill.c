@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "env/fiber.h"
+#include "env/fiber_times.h"
 
 #define BLOCK_BYTES        (32u << 10)
 #define WRITE_BYTES        (1u << 20)
@@ -85,7 +86,10 @@ static enum status run_job(struct spill *s, void (*job)(void *ctx), uint64_t off
                            struct error *err)
 {
     struct file_job j = {.spill = s, .offset = offset, .text = text, .err = err};
-    if (!fiber_offload(s->worker, job, &j)) return error_set(err, ST_STOPPED, "the node is stopping");
+    uint64_t mark = fiber_wait_begin();
+    bool ran = fiber_offload(s->worker, job, &j);
+    fiber_wait_end(mark, TIME_DISK);
+    if (!ran) return error_set(err, ST_STOPPED, "the node is stopping");
     return j.status == ST_OK ? ST_OK : error_prefix(err, j.status, "the temporary file of a large transaction: ");
 }
 

@@ -43,7 +43,10 @@ static void read_job(void *ctx)
 
 static enum status run_job(void (*run)(void *ctx), struct file_job *job)
 {
-    if (!fiber_offload(job->data->files, run, job)) return error_set(job->err, ST_STOPPED, "the node is stopping");
+    uint64_t mark = fiber_wait_begin();
+    bool ran = fiber_offload(job->data->files, run, job);
+    fiber_wait_end(mark, TIME_DISK);
+    if (!ran) return error_set(job->err, ST_STOPPED, "the node is stopping");
     return job->status == ST_OK ? ST_OK : error_prefix(job->err, job->status, "a temporary file: ");
 }
 

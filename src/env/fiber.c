@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "env/coroutine.h"
 #include "env/fiber_away.h"
+#include "env/fiber_times.h"
 #include "env/stall.h"
 
 #define IDLE_MAX    256u             /* fibers kept for reuse */
@@ -30,10 +31,11 @@ struct fiber {
     void (*run)(void *ctx); /* NULL: it is idle */
     void *ctx;
     const char *label;
-    uint64_t resumed_ns;
-    uint64_t slice_began_ns; /* 0: fiber_yield has not been called since the fiber last yielded */
-    bool mapped;             /* its stack has a guard page; otherwise it comes from the heap */
-    struct env_worker *away; /* it runs there, or waits to. The loop clears this */
+    uint64_t resumed_ns, suspended_ns;
+    struct fiber_times times; /* until resumed_ns */
+    uint64_t slice_began_ns;  /* 0: fiber_yield has not been called since the fiber last yielded */
+    bool mapped;              /* its stack has a guard page; otherwise it comes from the heap */
+    struct env_worker *away;  /* it runs there, or waits to. The loop clears this */
     struct env_job job;
 };
 
@@ -62,12 +64,22 @@ const char *stall_take_label(void)
     return label;
 }
 
-static void run_timed(struct fiber *f)
+/* Returns how long it ran. */
+static uint64_t resume_and_count(struct fiber *f)
 {
     struct env *env = env_loop_env(f->pool->loop);
     uint64_t began_ns = f->resumed_ns = env_now_ns(env);
+    f->times.ns[TIME_OTHER] += began_ns - f->suspended_ns;
     coroutine_resume(&f->coroutine);
-    uint64_t took_ns = env_now_ns(env) - began_ns;
+    f->suspended_ns = env_now_ns(env);
+    uint64_t took_ns = f->suspended_ns - began_ns;
+    f->times.ns[TIME_CPU] += took_ns;
+    return took_ns;
+}
+
+static void run_timed(struct fiber *f)
+{
+    uint64_t took_ns = resume_and_count(f);
     if (took_ns <= MAX(longest_run_ns, LONG_RUN_NS)) return;
     longest_run_ns = took_ns;
     longest_run_label = f->label;
@@ -253,6 +265,58 @@ bool fiber_offload(struct env_worker *worker, void (*run)(void *ctx), void *ctx)
     return o.ran;
 }
 
+/* ---- where the time goes ---- */
+
+const char *time_kind_name(enum time_kind kind)
+{
+    static const char *const names[TIME_KINDS] = {"locks", "consensus", "disk", "nodes", "cpu", "other"};
+    return names[kind];
+}
+
+struct fiber_times fiber_times(uint64_t now_ns)
+{
+    const struct fiber *f = fiber_current();
+    ASSERT(f != NULL);
+    struct fiber_times times = f->times;
+    times.ns[TIME_CPU] += now_ns - MIN(f->resumed_ns, now_ns);
+    return times;
+}
+
+struct fiber_times fiber_times_since(const struct fiber_times *before, uint64_t now_ns)
+{
+    struct fiber_times times = fiber_times(now_ns);
+    for (int kind = 0; kind < TIME_KINDS; kind++) times.ns[kind] -= before->ns[kind];
+    return times;
+}
+
+void fiber_times_describe(const struct fiber_times *times, struct buf *out)
+{
+    for (enum time_kind kind = 0; kind < TIME_KINDS; kind++)
+        buf_printf(out, " %s_ms=%llu", time_kind_name(kind), (unsigned long long)(times->ns[kind] / NS_PER_MS));
+}
+
+uint64_t fiber_wait_begin(void)
+{
+    const struct fiber *f = fiber_current();
+    ASSERT(f != NULL);
+    return f->times.ns[TIME_OTHER];
+}
+
+void fiber_wait_end(uint64_t mark, enum time_kind kind)
+{
+    struct fiber *f = fiber_current();
+    uint64_t waited_ns = f->times.ns[TIME_OTHER] - mark;
+    f->times.ns[TIME_OTHER] = mark;
+    f->times.ns[kind] += waited_ns;
+}
+
+void fiber_suspend_as(enum time_kind kind, uint64_t timeout_ns)
+{
+    uint64_t mark = fiber_wait_begin();
+    fiber_suspend_for(timeout_ns);
+    fiber_wait_end(mark, kind);
+}
+
 size_t fiber_stack_left(void)
 {
     const struct fiber *f = fiber_current();
@@ -266,9 +330,9 @@ size_t fiber_stack_left(void)
 static void run_away(struct env_job *job)
 {
     struct fiber *f = CONTAINER_OF(job, struct fiber, job);
-    f->resumed_ns = f->slice_began_ns = env_now_ns(env_loop_env(f->pool->loop));
+    f->slice_began_ns = env_now_ns(env_loop_env(f->pool->loop));
     current = f;
-    coroutine_resume(&f->coroutine);
+    resume_and_count(f);
     current = NULL;
     ASSERT(f->run != NULL); /* a fiber ends on its loop */
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """From any node, an operator sees who blocks whom and which statements take the time."""
 # SPDX-License-Identifier: Apache-2.0
+import re
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -110,6 +111,19 @@ def check_statements(cluster):
     slow = wait_until(logged, "the slow statement is logged")
     assert slow.endswith(r'user="cairn" database="cairn" statement="SELECT pg_sleep($1), $2 AS \"two\x0alines\""'), slow
     assert f" pid={sessions[1].pid} client=127.0.0.1:" in slow
+    assert re.search(r" locks_ms=\d+ consensus_ms=\d+ disk_ms=\d+ nodes_ms=\d+ cpu_ms=\d+ other_ms=[1-9]", slow), slow
+
+
+def check_time_spent(cluster):
+    holder, waiter, watcher = (Session(node.port) for node in cluster.nodes)
+    holder("BEGIN; UPDATE stock SET n = 1")
+    with ThreadPoolExecutor() as pool:
+        explained = pool.submit(waiter, "EXPLAIN (ANALYZE, FORMAT JSON) UPDATE stock SET n = 2 WHERE id = 1")
+        wait_until(lambda: watcher.blockers_of(waiter), "the update waits")
+        holder("ROLLBACK")
+        (((plan,),),) = explained.result()
+    spent = plan["Time Spent"]
+    assert spent["locks"] > 0 and spent["cpu"] > 0 and sum(spent.values()) <= plan["Execution Time"] + 0.01, plan
 
 
 with Postgres() as postgres:
@@ -117,3 +131,4 @@ with Postgres() as postgres:
 with Cluster(sys.argv[1], 3, (*DEFAULT_OPTIONS, *PATIENT)) as cluster:
     check_blocking([node.port for node in cluster.nodes])
     check_statements(cluster)
+    check_time_spent(cluster)

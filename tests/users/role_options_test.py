@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""CREATEDB and CREATEROLE: what an application's user may do with them, and what it still may not."""
+"""CREATEDB, CREATEROLE and CONNECTION LIMIT: what an application's user may do with them, and what it still may not."""
 # SPDX-License-Identifier: Apache-2.0
 import os
 import subprocess
@@ -10,7 +10,7 @@ import psycopg2
 import pymongo
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 
 PASSWORD = "a long password"
 
@@ -89,7 +89,50 @@ def roles():
     check(None, "maker", "REVOKE team FROM clerk", "DROP ROLE clerk, team")
 
 
+def connect(user):
+    """A connection, or why it was refused."""
+    try:
+        return psycopg2.connect(host="127.0.0.1", port=cluster.port, user=user, password=PASSWORD, dbname="postgres")
+    except psycopg2.OperationalError as error:
+        return str(error)
+
+
+def admitted(user):
+    """A session that has just ended may still be counted."""
+    return wait_until(lambda: not isinstance(connection := connect(user), str) and connection, f"{user} is let in")
+
+
+def limits():
+    check(None, "root", f"CREATE USER one CONNECTION LIMIT 1 PASSWORD '{PASSWORD}'",
+          "GRANT CONNECT ON DATABASE postgres TO one", "ALTER ROLE one SET lock_timeout = '3s'")
+    check([(1, ["lock_timeout=3s"])], "root",
+          "SELECT rolconnlimit, setconfig FROM pg_roles JOIN pg_db_role_setting ON setrole = oid WHERE rolname = 'one'")
+    first = admitted("one")
+    first.autocommit = True
+    first.cursor().execute("ALTER ROLE one RESET ALL")
+    try:
+        first.cursor().execute("ALTER ROLE one CONNECTION LIMIT -1")
+        raise AssertionError("a user has lifted its own limit")
+    except psycopg2.errors.InsufficientPrivilege:
+        pass
+    assert 'too many connections for role "one"' in connect("one")
+    first.close()
+    admitted("one").close()
+    check("42501", "maker", "CREATE ROLE x CONNECTION LIMIT 1")
+    check("42501", "maker", "ALTER DATABASE postgres CONNECTION LIMIT 1")
+    check("22023", "root", "ALTER ROLE one CONNECTION LIMIT -2")
+    check([(0,)], "root", "ALTER ROLE one CONNECTION LIMIT -1", "ALTER DATABASE postgres CONNECTION LIMIT 0",
+          "SELECT datconnlimit FROM pg_database WHERE datname = 'postgres'")
+    assert 'too many connections for database "postgres"' in connect("one")
+    check(None, "root", "ALTER DATABASE postgres CONNECTION LIMIT -1", "ALTER SYSTEM SET statement_timeout = '9min'")
+    check([("9min",)], "one", "SHOW statement_timeout")
+    check("42501", "one", "ALTER SYSTEM RESET statement_timeout")
+    check(None, "root", "ALTER SYSTEM RESET statement_timeout")
+    check([("0",)], "one", "SHOW statement_timeout")
+
+
 with Cluster(sys.argv[1]) as cluster:
     check(None, "root", f"CREATE USER root SUPERUSER PASSWORD '{PASSWORD}'")
     databases()
     roles()
+    limits()

@@ -102,3 +102,15 @@ struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *l
     list->entries[list->count] = like;
     return &list->entries[list->count++];
 }
+
+int32_t defaults_connection_limit(struct default_list settings, uint32_t scope, const struct stored_grant *role)
+{
+    for (size_t i = 0; i < settings.count; i++) {
+        const struct default_entry *entry = &settings.entries[i];
+        int64_t limit;
+        if (default_is_connection_limit(entry) && entry->scope == scope && entry->grant.role_id == role->role_id &&
+            strcmp(entry->grant.role_name, role->role_name) == 0 && bytes_to_i64(bytes_str(entry->value), &limit))
+            return (int32_t)limit;
+    }
+    return NO_CONNECTION_LIMIT;
+}

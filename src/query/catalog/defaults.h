@@ -39,4 +39,13 @@ bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_
 /* Finds the entry that differs at most in its privileges and value, or adds one without either. */
 struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *list, struct default_entry like);
 
+/* The connection limit of a role or of a database is among the settings, under a name that no setting can have. */
+#define CONNECTION_LIMIT_ENTRY "connection limit"
+enum { NO_CONNECTION_LIMIT = -1 };
+static inline bool default_is_connection_limit(const struct default_entry *entry)
+{
+    return entry->object_kind == 0 && strcmp(entry->name, CONNECTION_LIMIT_ENTRY) == 0;
+}
+int32_t defaults_connection_limit(struct default_list settings, uint32_t scope, const struct stored_grant *role);
+
 #endif

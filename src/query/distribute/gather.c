@@ -1,6 +1,7 @@
 /* gather.c - the client's side of a distributed query: finds workers, starts them, keeps them alive and stops them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "env/fiber_times.h"
 #include "query/catalog/txn.h"
 #include "query/distribute/distribute_internal.h"
 
@@ -76,7 +77,7 @@ static bool run_trip(struct gather *gather, unsigned rounds)
         for (size_t i = 0; i < trip->count; i++)
             if (!trip->answered[i]) service_send(gather->service, &trip->requests[i]);
         trip->waiter = fiber_current();
-        fiber_suspend_for(REPEAT_NS);
+        fiber_suspend_as(TIME_NODES, REPEAT_NS);
         ok = evaluator_poll(evaluator);
     }
     trip->waiter = NULL;

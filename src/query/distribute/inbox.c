@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/fiber_times.h"
 #include "query/catalog/txn.h"
 #include "query/distribute/distribute_internal.h"
 
@@ -107,7 +108,7 @@ static bool wait_for_rows(struct inbox *inbox, struct stream *streams, size_t co
             patience_ns = MIN(2 * patience_ns, PATIENCE_MAX_NS);
         }
         inbox->waiter = fiber_current();
-        fiber_suspend_for(due_ns - now_ns);
+        fiber_suspend_as(TIME_NODES, due_ns - now_ns);
         inbox->waiter = NULL;
         if (!evaluator_poll(exec_evaluator(inbox->op))) return false;
     }

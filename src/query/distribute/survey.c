@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "env/fiber_times.h"
 #include "query/catalog/txn.h"
 #include "query/distribute/distribute_internal.h"
 #include "session/gate/gate.h"
@@ -99,7 +100,7 @@ bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, str
             break;
         }
         survey.waiting = fiber_current();
-        fiber_suspend_for(ASK_AGAIN_NS);
+        fiber_suspend_as(TIME_NODES, ASK_AGAIN_NS);
         survey.waiting = NULL;
     }
     service_stop_listening(service, &survey.listener);

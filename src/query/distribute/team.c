@@ -8,6 +8,7 @@
  *   TEAM_ALIVE   follows the order, and keeps the member. Both are answered by TEAM_WELL or TEAM_FAILED.
  *   TEAM_END     is sent once. */
 #include "base/mem.h"
+#include "env/fiber_times.h"
 #include "query/catalog/txn.h"
 #include "query/distribute/team_internal.h"
 #include "session/gate/gate.h"
@@ -53,7 +54,7 @@ void team_wake(struct team *team)
 void team_wait(struct team *team)
 {
     team->waiting = fiber_current();
-    fiber_suspend_for(WAIT_NS);
+    fiber_suspend_as(TIME_NODES, WAIT_NS);
     team->waiting = NULL;
 }
 

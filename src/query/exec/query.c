@@ -3,6 +3,8 @@
 #include "query/exec/query.h"
 
 #include "base/mem.h"
+#include "env/fiber.h"
+#include "env/fiber_times.h"
 #include "query/catalog/txn.h"
 #include "query/exec/distribution.h"
 #include "query/exec/operator.h"
@@ -255,9 +257,13 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     struct sql_txn *txn = execution->evaluator.txn;
     const struct query *query = cursor->query;
     uint64_t began_ns = sql_txn_clock_ns(txn);
+    struct fiber_times times = {0};
     if (query->explain.analyze) {
+        bool is_timed = fiber_current() != NULL; /* unit tests run plans without one */
+        if (is_timed) times = fiber_times(began_ns);
         execution->counts = ARENA_ARRAY(&cursor->arena, struct operator_counts, query->plan.operator_count);
         if (!run_to_end(cursor, NULL) || !exec_distribution(execution)->report(execution)) return false;
+        if (is_timed) times = fiber_times_since(&times, sql_txn_clock_ns(txn));
     }
     struct builder builder;
     builder_init(&builder, &txn->context, &cursor->arena, err);
@@ -268,6 +274,7 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     reach_explain(txn, (struct planned_run){&query->description, &query->plan, execution->evaluator.parameters},
                   &reach);
     options.leaves_region = buf_view(&reach);
+    options.times = &times;
     bool ok = plan_explain(&builder, &query->plan, &options, execution->counts, sql_txn_clock_ns(txn) - began_ns,
                            &text);
     for (size_t start = 0, end = 0; ok && end < text.n; end++) {

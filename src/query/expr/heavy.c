@@ -14,6 +14,7 @@
 
 #include "base/mem_thread.h"
 #include "env/fiber_away.h"
+#include "env/fiber_times.h"
 #include "query/value/scalar.h"
 
 #define THREADS_MAX    8u /* of one pool; further computations wait */
@@ -248,7 +249,7 @@ static void attempt(struct sql_context *context, struct heavy_job *job)
     env_worker_submit(pool->worker, pool->loop, &job->base);
     bool wanted = true;
     while (!job->done) {
-        fiber_suspend_for(POLL_NS);
+        fiber_suspend_as(TIME_CPU, POLL_NS);
         wanted = wanted && sql_keep_going(context);
         if (!wanted) atomic_store_explicit(&job->cancelled, true, memory_order_relaxed);
     }

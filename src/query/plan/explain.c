@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <math.h>
 
+#include "env/fiber_times.h"
 #include "query/catalog/covering.h"
 #include "query/catalog/system_keys.h"
 #include "query/plan/split_source.h"
@@ -329,6 +330,17 @@ static void print_operator(struct printer *printer, const struct plan *plan, con
     if (printer->options->json) buf_printf(printer->out, "%s}", printed != 0 ? "]" : "");
 }
 
+static void print_times(const struct fiber_times *times, bool json, struct buf *out)
+{
+    buf_printf(out, "%s", json ? ", \"Time Spent\": {" : "Time Spent:");
+    for (enum time_kind kind = 0; kind < TIME_KINDS; kind++) {
+        double ms = (double)times->ns[kind] / 1e6;
+        if (json) buf_printf(out, "%s\"%s\": %.3f", kind != 0 ? ", " : "", time_kind_name(kind), ms);
+        else buf_printf(out, " %s=%.3f", time_kind_name(kind), ms);
+    }
+    buf_printf(out, "%s", json ? "}" : " ms\n");
+}
+
 bool plan_explain(struct builder *builder, const struct finished_plan *plan, const struct explain_options *options,
                   const struct operator_counts *counts, uint64_t total_ns, struct buf *out)
 {
@@ -339,6 +351,7 @@ bool plan_explain(struct builder *builder, const struct finished_plan *plan, con
     buf_put_bytes(&printer.text, options->leaves_region);
     end_property(&printer, "Leaves Region");
     bool summary = options->analyze && options->summary;
+    if (summary && options->times != NULL) print_times(options->times, options->json, out);
     if (summary && options->json) buf_printf(out, ", \"Execution Time\": %.3f", (double)total_ns / 1e6);
     else if (summary) buf_printf(out, "Execution Time: %.3f ms\n", (double)total_ns / 1e6);
     if (options->json) buf_printf(out, "}]\n");

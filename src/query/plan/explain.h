@@ -5,9 +5,12 @@
 
 #include "query/plan/planner.h"
 
+struct fiber_times;
+
 struct explain_options {
     bool analyze, costs, timing, summary, verbose, json;
-    struct bytes leaves_region; /* see exec/reach.h; empty: it is not shown */
+    struct bytes leaves_region;      /* see exec/reach.h; empty: it is not shown */
+    const struct fiber_times *times; /* of the run, for the summary; may be NULL */
 };
 
 /* What one operator did while the statement ran, in all its runs together. */

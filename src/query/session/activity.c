@@ -7,6 +7,7 @@
 #include "query/func/support.h"
 #include "query/session/answers.h"
 #include "query/session/blocking.h"
+#include "query/session/connection_limits.h"
 #include "query/session/session_internal.h"
 #include "query/sql/tokens.h"
 
@@ -136,6 +137,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session
                                                             : kind == ASK_LOCKS        ? put_locks
                                                             : kind == ASK_TRANSACTIONS ? blocking_put_transactions
+                                                            : kind == ASK_CLIENTS      ? connection_limits_put_client
                                                                                        : NULL;
     for (size_t at = 0;
          put != NULL && answer->n < ANSWER_BYTES_MAX && map_each(&engine->registry->sessions, &at, &id, &session);)

@@ -20,6 +20,7 @@ enum question {
     ASK_TRANSACTIONS,
     ASK_STATEMENTS,
     ASK_TO_RESET_STATEMENTS,
+    ASK_CLIENTS,
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

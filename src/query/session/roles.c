@@ -10,6 +10,7 @@
 #include "query/ddl/ddl.h"
 #include "query/ddl/grants.h"
 #include "query/document/collection.h"
+#include "query/session/connection_limits.h"
 #include "query/session/session_internal.h"
 #include "session/gate/gate.h"
 
@@ -22,6 +23,8 @@ struct role_statement {
     const char *tag;
     bool is_authorized; /* the changes follow from CREATEDB, which access_change does not know of */
     struct sql_error *err;
+    const char *limited_role; /* not NULL: it gets this connection limit, once it exists */
+    int32_t connection_limit;
 };
 
 static bool add(struct role_statement *statement, struct policy_change change)
@@ -124,16 +127,22 @@ static bool add_option(struct role_statement *statement, const char *role, const
         return add(statement, role_option_change(role, name, on));
     if (strcmp(name, "inherit") == 0)
         return add(statement, (struct policy_change){on ? POLICY_INHERIT : POLICY_INHERIT_NOTHING, role});
-    const char *text = option_text(option, &statement->session->txn->arena);
-    if (text != NULL && strcmp(text, strcmp(name, "validUntil") == 0 ? "infinity" : "-1") == 0)
-        return true; /* no limit */
+    struct sql_txn *txn = statement->session->txn;
+    if (strcmp(name, "connectionlimit") == 0) {
+        statement->limited_role = role;
+        return connection_limit_read(txn, option, &statement->connection_limit, statement->err) &&
+               (statement->connection_limit == NO_CONNECTION_LIMIT ||
+                privileges_check_cluster(txn, MAY_ADMINISTER, statement->err));
+    }
+    const char *text = option_text(option, &txn->arena);
+    if (text != NULL && strcmp(name, "validUntil") == 0 && strcmp(text, "infinity") == 0) return true;
     bool is_replication = strcmp(name, "isreplication") == 0;
     if (is_replication && !on) return true;
     sql_error_set(statement->err, "0A000", "the role option %s is not supported",
                   is_replication ? "replication" : name);
     return sql_hint(
         statement->err,
-        "A role can have LOGIN, PASSWORD, SUPERUSER, CREATEDB, CREATEROLE, BYPASSRLS, NOINHERIT, IN ROLE and ROLE.");
+        "A role can have LOGIN, PASSWORD, SUPERUSER, CREATEDB, CREATEROLE, BYPASSRLS, NOINHERIT, CONNECTION LIMIT, IN ROLE and ROLE.");
 }
 
 static bool add_options(struct role_statement *statement, const char *role, PgQuery__Node *const *options, size_t count,
@@ -910,6 +919,8 @@ bool roles_run(struct sql_session *session, struct portal *portal, struct sql_er
                                        BUF_ITEMS(statement.changes, struct policy_change), count, &cause);
         ok = st == ST_OK || failed(&statement, st, &cause);
     }
+    if (ok && statement.limited_role != NULL)
+        ok = connection_limit_set_role(session->txn, statement.limited_role, statement.connection_limit, err);
     if (ok && count != 0 && session->transaction.block != BLOCK_NONE)
         sql_txn_notice(session->txn, "WARNING", "01000", "%s takes effect at once, and ROLLBACK does not undo it",
                        statement.tag);

@@ -3,6 +3,7 @@
 #include "query/session/stored_settings.h"
 
 #include "query/catalog/defaults.h"
+#include "query/session/connection_limits.h"
 
 /* Tries the value on fresh settings, and gives the setting's usual spelling. */
 static bool check_value(struct arena *arena, const char **name, const char *value, struct sql_error *err)
@@ -46,7 +47,7 @@ bool stored_settings_alter(struct sql_session *session, const char *database, co
         return false;
     if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL) {
         for (size_t i = 0; i < list.count; i++)
-            if (list.entries[i].scope == target.scope &&
+            if (list.entries[i].scope == target.scope && !default_is_connection_limit(&list.entries[i]) &&
                 strcmp(list.entries[i].grant.role_name, target.grant.role_name) == 0)
                 list.entries[i].grant.privileges = 0;
         return defaults_write(txn, DEFAULT_SETTINGS, list, err);
@@ -66,14 +67,15 @@ bool stored_settings_apply(struct sql_session *session, struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
     struct default_list list;
-    if (!defaults_read(txn, DEFAULT_SETTINGS, false, &list, err)) return false;
+    if (!defaults_read(txn, DEFAULT_SETTINGS, false, &list, err) || !connection_limits_check(session, list, err))
+        return false;
     for (int rank = 0; rank < 4; rank++) {
         const char *role = rank < 2 ? sql_settings_get(txn->settings, "session_authorization", NULL) : "";
         for (size_t i = 0; i < list.count; i++) {
             const struct default_entry *entry = &list.entries[i];
             struct sql_error refusal;
             if (entry->scope != (rank % 2 == 0 ? txn->database->oid : 0) || strcmp(entry->grant.role_name, role) != 0 ||
-                !privileges_role_exists(txn, &entry->grant) ||
+                default_is_connection_limit(entry) || !privileges_role_exists(txn, &entry->grant) ||
                 sql_settings_has_startup_value(txn->settings, entry->name))
                 continue;
             if (!sql_session_configure(session, entry->name, entry->value, &refusal))

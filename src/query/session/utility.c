@@ -9,6 +9,7 @@
 #include "query/catalog/partitions.h"
 #include "query/catalog/routine.h"
 #include "query/ddl/ddl.h"
+#include "query/session/connection_limits.h"
 #include "query/session/listen.h"
 #include "query/session/session_internal.h"
 #include "query/session/stored_settings.h"
@@ -574,6 +575,9 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
     const PgQuery__Node *node = portal->statement->node;
     if (!privileges_check_utility(session, node, err)) return false;
     if (roles_handles(node)) return roles_run(session, portal, err);
+    if (connection_limit_is_altered(node))
+        return connection_limit_alter_database(session->txn, node->alter_database_stmt, err) &&
+               set_tag(portal, "ALTER DATABASE");
     switch (node->node_case) {
     case PG_QUERY__NODE__NODE_TRANSACTION_STMT:
         return transaction_control(session, node->transaction_stmt, portal->tag, err);
@@ -611,6 +615,9 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
         return stored_settings_alter(session, node->alter_role_set_stmt->database, node->alter_role_set_stmt->role,
                                      node->alter_role_set_stmt->setstmt, err) &&
                set_tag(portal, "ALTER ROLE");
+    case PG_QUERY__NODE__NODE_ALTER_SYSTEM_STMT: /* as ALTER ROLE ALL */
+        return stored_settings_alter(session, "", NULL, node->alter_system_stmt->setstmt, err) &&
+               set_tag(portal, "ALTER SYSTEM");
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
         return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */
     default: return run_ddl(session, portal, err);

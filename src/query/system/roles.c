@@ -232,7 +232,7 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
         enum object_kind object_kind = (enum object_kind)first->object_kind;
         bool routine = object_kind == OBJECT_ROUTINE;
         size_t count = 0;
-        if (done[i] || !is_shown(scan, &first->grant)) continue;
+        if (done[i] || !is_shown(scan, &first->grant) || default_is_connection_limit(first)) continue;
         bool is_public = routine && first->scope == 0;
         unsigned own = privileges_all_on(object_kind);
         for (size_t k = i; k < list.count; k++) {
@@ -247,7 +247,9 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
             const struct default_entry *entry = &list.entries[k];
             if (!share_row(first, entry) || !is_shown(scan, &entry->grant)) continue;
             done[k] = true;
-            if ((routine && *entry->grant.role_name == 0) || default_is_of_owner(entry)) continue;
+            if ((routine && *entry->grant.role_name == 0) || default_is_of_owner(entry) ||
+                default_is_connection_limit(entry))
+                continue;
             items[count++] = kind == DEFAULT_SETTINGS
                                  ? value_string(arena_printf(arena, "%s=%s", entry->name, entry->value))
                                  : acl_item(arena, entry->grant.role_name, entry->grant.privileges, object_kind,
@@ -339,6 +341,8 @@ static bool has_option(const struct system_scan *scan, const struct shown_role *
 
 bool pg_roles_rows(struct system_scan *scan)
 {
+    struct default_list settings;
+    if (!defaults_read(scan->txn, DEFAULT_SETTINGS, false, &settings, scan->context.error)) return false;
     struct shown_roles roles = shown_roles(scan->txn, scan->context.arena);
     for (const struct shown_role *role = roles.items; role < roles.items + roles.count; role++) {
         row_begin(scan);
@@ -349,7 +353,8 @@ bool pg_roles_rows(struct system_scan *scan)
         row_int(scan, "rolcreatedb", has_option(scan, role, ROLE_OPTION_CREATEDB));
         row_int(scan, "rolcanlogin", role->can_log_in);
         row_int(scan, "rolreplication", false);
-        row_int(scan, "rolconnlimit", -1);
+        row_int(scan, "rolconnlimit",
+                defaults_connection_limit(settings, 0, &(struct stored_grant){role->id, role->name}));
         row_text(scan, "rolpassword", "********");
         row_int(scan, "rolbypassrls", role->is_administrator || role->bypasses_row_security);
         row_int(scan, "oid", role->oid);

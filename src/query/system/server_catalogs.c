@@ -178,8 +178,9 @@ bool pg_database_rows(struct system_scan *scan)
 {
     struct database_entry *databases;
     size_t count;
-    struct default_list grants;
+    struct default_list grants, settings;
     if (!database_list(scan->txn, scan->context.arena, &databases, &count, scan->context.error) ||
+        !defaults_read(scan->txn, DEFAULT_SETTINGS, false, &settings, scan->context.error) ||
         !defaults_read(scan->txn, DEFAULT_DATABASE_GRANTS, false, &grants, scan->context.error))
         return false;
     for (size_t i = 0; i < count; i++) {
@@ -190,7 +191,8 @@ bool pg_database_rows(struct system_scan *scan)
         row_int(scan, "encoding", ENCODING_UTF8);
         row_int(scan, "datistemplate", databases[i].oid == OID_TEMPLATE_DATABASE);
         row_int(scan, "datallowconn", true);
-        row_int(scan, "datconnlimit", -1);
+        row_int(scan, "datconnlimit",
+                defaults_connection_limit(settings, databases[i].oid, &(struct stored_grant){0, ""}));
         row_int(scan, "dattablespace", OID_DEFAULT_TABLESPACE);
         row_locale(scan, databases[i].oid);
         row_end(scan);

@@ -7,6 +7,7 @@
 #include "query/expr/heavy.h"
 #include "query/value/scalar.h"
 #include "wire/cql/cql_internal.h"
+#include "wire/timed_request.h"
 
 enum {
     REQUESTS_MAX = 256, /* under way on one connection; further ones wait in its input */
@@ -216,6 +217,14 @@ static bool read_request(struct job *job, struct sql_error *err)
 
 static void take_frames(struct connection *connection);
 
+static const char *timed_operation(enum cql_opcode opcode)
+{
+    return opcode == OPCODE_QUERY     ? "QUERY"
+           : opcode == OPCODE_EXECUTE ? "EXECUTE"
+           : opcode == OPCODE_BATCH   ? "BATCH"
+                                      : NULL;
+}
+
 static void run_job(void *ctx)
 {
     stall_label("cql");
@@ -223,12 +232,17 @@ static void run_job(void *ctx)
     struct connection *connection = job->connection;
     struct cql_request *request = &job->request;
     struct sql_error err;
+    struct timed_request timed = timed_request_begin(connection->server->options.data);
     if (connection->stream != NULL) {
         if (read_request(job, &err) && answer(connection, request, &err)) cql_frame_end(&request->output);
         else cql_frame_error(&request->output, &request->message, request->write, &err);
         if (job->compression != COMPRESSION_NONE && request->output.n >= COMPRESSED_BYTES_MIN)
             run_on_frame(job, request->output.n, compress_response); /* else it goes as it is */
     }
+    const char *operation = timed_operation(request->message.opcode);
+    if (operation != NULL)
+        timed_request_end(&timed, PROTOCOL_CQL, operation, connection->principal,
+                          connection->stream != NULL ? env_stream_peer(connection->stream) : NULL);
     if (connection->stream != NULL) env_stream_write(connection->stream, buf_view(&request->output));
     link_remove(&job->link);
     connection->job_bytes -= job->size;

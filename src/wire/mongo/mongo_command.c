@@ -218,6 +218,12 @@ static void run_with_session(struct mongo_command *command, const struct command
     if ((kind->traits & AUDITED) != 0) audit_command(command);
 }
 
+bool mongo_command_is_timed(const struct mongo_command *command)
+{
+    const struct command_kind *kind = command->name != NULL ? find_kind(command->name) : NULL;
+    return kind != NULL && (kind->traits & STORED) != 0 && kind->run != mongo_get_more;
+}
+
 void mongo_command_run(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;

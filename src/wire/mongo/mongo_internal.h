@@ -82,6 +82,8 @@ struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*as
 
 /* ---- mongo_command.c ---- */
 
+/* After it has run: whether it counts among the latencies. Those on data do, but for getMore, which may wait for changes. */
+bool mongo_command_is_timed(const struct mongo_command *command);
 uint16_t mongo_command_shard(const struct mongo_command *command); /* where it has to run */
 void mongo_command_run(struct mongo_command *command);
 struct bson mongo_command_reply(struct mongo_command *command);

@@ -7,6 +7,7 @@
 #include "env/stall.h"
 #include "query/document/upkeep.h"
 #include "wire/mongo/mongo_internal.h"
+#include "wire/timed_request.h"
 
 enum {
     READ_AHEAD_BYTES = 1 << 20,
@@ -55,7 +56,10 @@ static void job_run(struct mongo_job *job)
         job->answer = job->ask(&job->command);
         return;
     }
+    struct timed_request timed = timed_request_begin(job->command.server->options.data);
     if (doc_ok(&job->command.context)) mongo_command_run(&job->command);
+    if (mongo_command_is_timed(&job->command))
+        timed_request_end(&timed, PROTOCOL_MONGODB, job->command.name, job->command.principal, job->command.peer);
     struct bson reply = mongo_command_reply(&job->command);
     job->command.message.repeats &= doc_ok(&job->command.context);
     mongo_reply_put(&job->output, &job->command.message, reply);

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/latency.h"
 #include "base/mem.h"
+#include "env/fiber_times.h"
 #include "env/stall.h"
 #include "query/catalog/catalog.h"
 #include "query/catalog/txn.h"
@@ -165,11 +166,14 @@ static void handle_and_time(struct pg_connection *connection, const struct pg_me
     struct env *env = env_loop_env(connection->server->options.engine.loop);
     const char *operation = message->type == 'Q' ? "Query" : message->type == 'E' ? "Execute" : NULL;
     uint64_t began_ns = env_now_ns(env);
+    struct fiber_times before = fiber_times(began_ns);
     pg_handle_message(connection, message);
     if (operation == NULL) return;
     uint64_t now = env_now_ns(env), took_us = (now - began_ns) / NS_PER_US;
     struct buf fields = {0};
     if (took_us >= LATENCY_SLOW_US) {
+        struct fiber_times times = fiber_times_since(&before, now);
+        fiber_times_describe(&times, &fields);
         sql_session_describe_last(connection->session, &fields);
         buf_put_u8(&fields, 0);
     }
