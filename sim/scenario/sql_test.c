@@ -187,8 +187,9 @@ static void choose_distributed_audit(struct client *client)
     const char *query = distributed_audits[rng_below(rng, ARRAY_COUNT(distributed_audits))];
     if (rng_below(rng, 8) == 0) query = audit;
     snprintf(client->pg.request, sizeof client->pg.request,
-             "SET cairn.distribute = always; SET cairn.distributed_joins = %s; SET cairn.statement_memory = '%s'; %s",
-             join, memory, query);
+             "SET cairn.distribute = always; SET cairn.distributed_joins = %s; SET cairn.statement_memory = '%s';"
+             "SET cairn.repeat_lost_tasks = %s; %s",
+             join, memory, join == joins[2] && strcmp(memory, "64MB") == 0 ? "on" : "off", query);
 }
 
 /* Conflicts, broken constraints, and a cluster that can't answer are expected. */

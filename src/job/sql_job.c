@@ -185,7 +185,7 @@ static bool execute(struct execution *execution, struct sql_error *err)
     const char *user = access_name(data_access(data_of(store->client.session)), principal);
     sql_session_set_principal(session, principal);
     if (!sql_session_start(session, user != NULL ? user : "cairn", job->spec.input, err) ||
-        !sql_session_query(session, BYTES_LIT("BEGIN"), err))
+        !sql_session_query(session, BYTES_LIT("BEGIN; SET cairn.repeat_lost_tasks = on"), err))
         return false;
     execution->logs = true;
     bool ok = sql_session_query(session, text.value, err);

@@ -8,9 +8,11 @@ import json
 import random
 import sys
 from decimal import Decimal
+from typing import Callable
 
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
 from job_client import Client
+from parquet_builder import INT32, Leaf, int32s, parquet
 from sql_client import Sql
 
 
@@ -268,49 +270,23 @@ def parquet_splits_have_row_groups(sessions: list[Sql]) -> None:
     assert len(cached) > 1 and min(cached) > 0, cached
 
 
-def parquet_with_page(stored: bytes, count: int) -> bytes:
-    """A file with one page of `count` integers in the column n, under the number of Hadoop's LZ4."""
-    def number(value: int) -> bytes:
-        def varint(rest: int) -> bytes:
-            return bytes([rest]) if rest < 128 else bytes([rest & 127 | 128]) + varint(rest >> 7)
-        return varint(2 * value)
-
-    def record(*fields: tuple[int, int, bytes]) -> bytes:
-        """In Thrift's compact protocol, from each field's id, type and encoding."""
-        ids = [0] + [field[0] for field in fields]
-        return b"".join(bytes([at - last << 4 | kind]) + data for last, (at, kind, data) in zip(ids, fields)) + b"\0"
-
-    i32, i64, text, items, struct, plain = 5, 6, 8, 9, 12, number(0)
-    page = record((1, i32, number(0)), (2, i32, number(4 * count)), (3, i32, number(len(stored))),
-                  (5, struct, record((1, i32, number(count)), (2, i32, plain), (3, i32, number(3)),
-                                     (4, i32, number(3))))) + stored
-    chunk = record((1, i32, number(1)), (2, items, b"\x15" + plain), (3, items, b"\x18\x01n"), (4, i32, number(5)),
-                   (5, i64, number(count)), (6, i64, number(4 * count)), (7, i64, number(len(page))),
-                   (9, i64, number(4)))
-    group = record((1, items, b"\x1c" + record((2, i64, number(4)), (3, struct, chunk))), (2, i64, number(len(page))),
-                   (3, i64, number(count)))
-    schema = (record((4, text, b"\x01t"), (5, i32, number(1)))
-              + record((1, i32, number(1)), (3, i32, number(0)), (4, text, b"\x01n")))
-    footer = record((1, i32, number(1)), (2, items, b"\x2c" + schema), (3, i64, number(count)),
-                    (4, items, b"\x1c" + group))
-    return b"PAR1" + page + footer + len(footer).to_bytes(4, "little") + b"PAR1"
-
-
 def hadoop_lz4(sql: Sql) -> None:
-    def block(n: int) -> bytes:
-        """Eight times n: four literal bytes, a match of 16 at distance 4, and 12 literal bytes."""
-        return b"\x4c" + n.to_bytes(4, "little") + b"\x04\x00\xc0" + n.to_bytes(4, "little") * 3
+    def block(plain: bytes) -> bytes:
+        """The bytes as literals, if they are 15 to 269."""
+        return bytes([0xf0, len(plain) - 15]) + plain
 
-    def framed(n: int, plain_bytes: int = 32) -> bytes:
-        return plain_bytes.to_bytes(4, "big") + len(block(n)).to_bytes(4, "big") + block(n)
+    def framed(plain: bytes, excess: int = 0) -> bytes:
+        return (len(plain) + excess).to_bytes(4, "big") + len(block(plain)).to_bytes(4, "big") + block(plain)
 
-    query = "SELECT n FROM read_parquet('/data/lz4.parquet')"
-    for stored, values in [(framed(7), [7]), (framed(7) + framed(300), [7, 300]), (block(9), [9])]:
-        sql.put("/data/lz4.parquet", parquet_with_page(stored, 8 * len(values)))
-        assert sql.rows(query) == [(n,) for n in values for _ in range(8)]
-    for stored in [framed(7), framed(7) + framed(8)[:-1], framed(7) + framed(8, 36), framed(7) * 3]:
-        sql.put("/data/lz4.parquet", parquet_with_page(stored, 16))
-        sql.fails(query, "22P04", "damaged")
+    def query(compress: Callable[[bytes], bytes]) -> str:
+        sql.put("/data/lz4.parquet", parquet(Leaf(INT32, int32s(*range(20))), codec=5, compress=compress))
+        return "SELECT v FROM read_parquet('/data/lz4.parquet')"
+
+    for compress in [framed, lambda page: framed(page[:50]) + framed(page[50:]), block]:  # early Arrow wrote the last
+        assert sql.rows(query(compress)) == [(n,) for n in range(20)]
+    for damage in [lambda page: framed(page[:50]), lambda page: framed(page)[:-1], lambda page: framed(page, 4),
+                   lambda page: framed(page) * 2]:
+        sql.fails(query(damage), "22P04", "damaged")
 
 
 def sql_jobs(sql: Sql) -> None:

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import struct
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Callable
 
 INT32, INT64, INT96, BYTES, FIXED = 1, 2, 3, 6, 7
 OPTIONAL, REPEATED = 1, 2
@@ -57,14 +57,16 @@ def runs(levels: list[int]) -> bytes:
     return struct.pack("<i", 2 * len(levels)) + b"".join(bytes([2, level]) for level in levels)
 
 
-def parquet(leaf: Leaf, groups: list[dict] | None = None, keys: dict[str, str] | None = None) -> bytes:
+def parquet(leaf: Leaf, groups: list[dict] | None = None, keys: dict[str, str] | None = None,
+            codec: int = 0, compress: Callable[[bytes], bytes] = bytes) -> bytes:
     """`groups` are the schema's elements above the leaf. The footer has no column orders."""
     levels = leaf.levels or [(0, int(value is not None)) for value in leaf.values]
     rows = sum(repetition == 0 for repetition, _ in levels)
     data = ((runs([repetition for repetition, _ in levels]) if groups else b"")
             + runs([definition for _, definition in levels]) + b"".join(filter(None, leaf.values)))
-    page = thrift({1: 0, 2: len(data), 3: len(data), 5: {1: len(levels), 2: 0, 3: 3, 4: 3}}) + data
-    chunk = {1: leaf.physical, 4: 0, 5: len(levels), 6: len(page), 7: len(page), 9: 4,
+    stored = compress(data)
+    page = thrift({1: 0, 2: len(data), 3: len(stored), 5: {1: len(levels), 2: 0, 3: 3, 4: 3}}) + stored
+    chunk = {1: leaf.physical, 4: codec, 5: len(levels), 6: len(page), 7: len(page), 9: 4,
              12: {5: leaf.bounds[1], 6: leaf.bounds[0]} if leaf.bounds else None}
     last: dict = element(leaf.name, leaf.repetition, converted=leaf.converted) | {
         1: leaf.physical, 2: len(leaf.values[0]) if leaf.physical == FIXED else None,

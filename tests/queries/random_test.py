@@ -37,6 +37,7 @@ def random_settings(generator, distributed):
         settings["cairn.distribute"] = generator.pick("always", "always", "always", "auto")
         settings["cairn.distributed_joins"] = generator.pick("auto", "broadcast", "shuffle")
         settings["cairn.statement_memory"] = generator.pick("64kB", "512MB")
+        settings["cairn.repeat_lost_tasks"] = not settings["enable_hashjoin"] or not settings["enable_nestloop"]
     return ";".join(f"SET {name} = '{value}'" for name, value in settings.items())
 
 

@@ -57,6 +57,7 @@ static const struct definition definitions[] = {
     {"cairn.distribute", KIND_CHOICE, "auto", "auto|always|never"},
     {"cairn.distributed_joins", KIND_CHOICE, "auto", "auto|broadcast|shuffle"},
     {"cairn.login", KIND_FIXED, ""},
+    {"cairn.repeat_lost_tasks", KIND_BOOL, "off"},
     {"cairn.show_own_schema", KIND_BOOL, "off"},
     {"cairn.statement_memory", KIND_MEMORY, "512MB", .min = 64, .max = INT32_MAX},
     {"check_function_bodies", KIND_BOOL, "on"},

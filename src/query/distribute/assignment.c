@@ -180,13 +180,20 @@ void assignment_deal(struct assignment *assignment, const struct node_offer *nod
 
 /* ---- as bytes ---- */
 
-void assignment_put(const struct assignment *assignment, size_t worker, struct buf *out)
+void assignment_put_workers(const struct assignment *assignment, struct buf *out)
 {
+    buf_put_u32(out, assignment->moves);
     buf_put_varint(out, assignment->worker_count);
     for (size_t i = 0; i < assignment->worker_count; i++) {
         buf_put_varint(out, assignment->workers[i].node_id);
         buf_put_u16(out, assignment->workers[i].shard);
     }
+}
+
+void assignment_put(const struct assignment *assignment, size_t worker, struct buf *out)
+{
+    buf_put_u8(out, assignment->is_repeatable);
+    assignment_put_workers(assignment, out);
     buf_put_varint(out, assignment->share_count);
     for (size_t s = 0; s < assignment->share_count; s++) {
         const struct share *share = &assignment->shares[s];
@@ -201,20 +208,28 @@ void assignment_put(const struct assignment *assignment, size_t worker, struct b
     }
 }
 
-bool assignment_get(struct reader *in, struct arena *arena, struct assignment *out)
+bool assignment_get_workers(struct reader *in, struct assignment *out)
 {
-    struct listing listing = {.arena = arena, .assignment = out};
+    out->moves = reader_u32(in);
     uint64_t worker_count = reader_varint(in);
     if (worker_count == 0 || worker_count > WORKERS_MAX) return false;
     for (; out->worker_count < worker_count; out->worker_count++) {
         out->workers[out->worker_count].node_id = reader_varint(in);
         out->workers[out->worker_count].shard = reader_u16(in);
     }
+    return !in->failed;
+}
+
+bool assignment_get(struct reader *in, struct arena *arena, struct assignment *out)
+{
+    struct listing listing = {.arena = arena, .assignment = out};
+    out->is_repeatable = reader_u8(in) != 0;
+    if (!assignment_get_workers(in, out)) return false;
     for (uint64_t left = reader_varint(in); left != 0 && !in->failed; left--) {
         bool of_source = reader_u8(in) != 0;
         add_share(&listing, of_source, reader_u32(in));
         for (uint64_t worker; (worker = reader_varint(in)) != 0;) {
-            if (worker > worker_count) return false;
+            if (worker > out->worker_count) return false;
             add_piece(&listing, (struct piece){reader_lp(in), .worker = (uint16_t)(worker - 1)});
         }
     }

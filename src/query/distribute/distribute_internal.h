@@ -27,7 +27,7 @@ enum message_kind {
     MESSAGE_HELLO,  /* answer: plan_bytes_version u64, shards u16 */
     MESSAGE_START,  /* see task.c */
     MESSAGE_REPORT, /* answer: notices lp, and for each operator struct operator_counts as varints */
-    MESSAGE_ALIVE,
+    MESSAGE_ALIVE,  /* after a worker has moved, the body has the addresses of all */
     MESSAGE_STOP,
     /* From the consumer of an exchange to a producer. */
     MESSAGE_PULL,    /* asks for frame `sequence`, and so acknowledges the one before; see also wanted_keys.c */
@@ -38,7 +38,7 @@ enum message_kind {
     MESSAGE_ROWS,
     MESSAGE_LAST_ROWS,
     MESSAGE_BUSY,
-    MESSAGE_FAILED, /* SQLSTATE, message, detail, hint and context, each lp */
+    MESSAGE_FAILED, /* SQLSTATE, message, detail, hint and context, each lp; empty: there is no such task */
     MESSAGE_SURVEY, /* a request to any shard: see survey.c */
     /* See team.c, and for the last three team_links.c. */
     MESSAGE_TEAM_INVITE,
@@ -59,6 +59,11 @@ struct worker_address {
     uint16_t shard;
 };
 
+static inline bool worker_address_equal(struct worker_address a, struct worker_address b)
+{
+    return a.node_id == b.node_id && a.shard == b.shard;
+}
+
 struct message {
     enum message_kind kind;
     uint64_t query_id;
@@ -74,6 +79,7 @@ struct listener {
     uint64_t query_id;
     uint32_t exchange;
     void (*receive)(struct listener *listener, const struct message *message);
+    uint16_t consumer;
 };
 
 struct team_offer {
@@ -137,6 +143,8 @@ struct assignment {
     struct share *shares;
     size_t share_count;
     bool has_sources;
+    bool is_repeatable; /* a lost worker starts again elsewhere: see repeat.c */
+    uint32_t moves;
     struct worker_address workers[WORKERS_MAX];
     size_t worker_count;
 };
@@ -151,6 +159,15 @@ void assignment_deal(struct assignment *assignment, const struct node_offer *nod
 void assignment_put(const struct assignment *assignment, size_t worker, struct buf *out); /* of splits, only its own */
 bool assignment_get(struct reader *in, struct arena *arena, struct assignment *out);      /* points into the input */
 const struct share *assignment_share(const struct assignment *assignment, bool of_source, uint32_t id);
+
+void assignment_put_workers(const struct assignment *assignment, struct buf *out);
+bool assignment_get_workers(struct reader *in, struct assignment *out);
+
+/* ---- repeat.c: lost workers ---- */
+
+bool plan_is_repeatable(const struct plan *gather);
+/* Gives a worker the address of another one that is not lost. False if there is none. */
+bool assignment_move_worker(struct assignment *assignment, size_t worker, const bool *is_lost);
 
 /* ---- task.c: one worker's part of a query ---- */
 
@@ -179,6 +196,7 @@ void task_unref(struct task *task);
 
 struct outbox *outbox_new(struct task *task, const struct plan *exchange);
 void outbox_receive(struct outbox *outbox, const struct message *message);
+void outbox_rewind(struct outbox *outbox, size_t consumer); /* which has started again */
 void outbox_cancel(struct outbox *outbox);
 void outbox_free(struct outbox *outbox);
 

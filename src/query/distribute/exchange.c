@@ -28,7 +28,8 @@ static void exchange_close(struct exec_operator *op)
 static bool want_keys(struct exec_operator *op, size_t column, struct filter_keys keys)
 {
     struct exchange_state *state = (struct exchange_state *)op;
-    return state->inbox != NULL || wanted_keys_put(op, column, keys, &state->wanted_keys);
+    return state->inbox != NULL || op->execution->task->assignment.is_repeatable ||
+           wanted_keys_put(op, column, keys, &state->wanted_keys);
 }
 
 static bool finish(struct exec_operator *op)

@@ -1,5 +1,7 @@
 /* gather.c - the client's side of a distributed query: finds workers, starts them, keeps them alive and stops them.
  * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
 #include "base/mem.h"
 #include "env/fiber_times.h"
 #include "query/catalog/txn.h"
@@ -31,6 +33,10 @@ struct gather {
     struct assignment assignment;
     struct round_trip trip;
     struct env_timer alive;
+    struct buf start;                /* what MESSAGE_START has for all workers */
+    bool has_started;                /* all of them */
+    bool has_forgotten[WORKERS_MAX]; /* its node has restarted */
+    uint64_t lost_node[WORKERS_MAX]; /* of a worker that has moved; else 0 */
 };
 
 static void on_answer(struct listener *listener, const struct message *message)
@@ -38,12 +44,16 @@ static void on_answer(struct listener *listener, const struct message *message)
     struct gather *gather = CONTAINER_OF(listener, struct gather, listener);
     struct round_trip *trip = &gather->trip;
     size_t from = message->producer;
+    bool is_spared = gather->has_started && gather->assignment.is_repeatable && message->kind == MESSAGE_FAILED &&
+                     message->body.n == 0;
+    if (is_spared && from < gather->assignment.worker_count && gather->lost_node[from] == 0)
+        gather->has_forgotten[from] = true;
     if (trip->waiter == NULL || message->sequence != trip->sequence || from >= trip->count || trip->answered[from])
         return;
     trip->answered[from] = true;
     trip->answers[from] = value_view(value_copy(&gather->arena, value_bytes(message->body)));
     if (message->kind == MESSAGE_FAILED) failure_of(message, &trip->error);
-    trip->failed |= message->kind == MESSAGE_FAILED;
+    trip->failed |= message->kind == MESSAGE_FAILED && !is_spared;
     if (--trip->missing == 0 || trip->failed) fiber_wake(trip->waiter);
 }
 
@@ -63,6 +73,7 @@ static void add_request(struct gather *gather, enum message_kind kind, struct wo
                                                    .sequence = trip->sequence,
                                                    .body = body,
                                                    .peer = to};
+    trip->answers[trip->count] = (struct bytes){0};
     trip->answered[trip->count++] = false;
     trip->missing++;
 }
@@ -116,16 +127,48 @@ static bool find_workers(struct gather *gather, bool all_nodes)
     return true;
 }
 
-static void tell_workers(struct gather *gather, enum message_kind kind)
+static void tell_worker(struct gather *gather, size_t worker, enum message_kind kind, struct bytes body)
 {
-    for (size_t i = 0; i < gather->assignment.worker_count; i++)
-        service_send(gather->service, &(struct message){kind, gather->listener.query_id, NO_EXCHANGE,
-                                                        .peer = gather->assignment.workers[i]});
+    service_send(gather->service,
+                 &(struct message){kind, gather->listener.query_id, NO_EXCHANGE, .producer = (uint16_t)worker,
+                                   .body = body, .peer = gather->assignment.workers[worker]});
 }
 
+static void put_start(const struct gather *gather, size_t worker, struct buf *out)
+{
+    buf_put_bytes(out, buf_view(&gather->start));
+    assignment_put(&gather->assignment, worker, out);
+}
+
+static void move_lost_workers(struct gather *gather)
+{
+    struct assignment *assignment = &gather->assignment;
+    bool is_lost[WORKERS_MAX];
+    for (size_t i = 0; i < assignment->worker_count; i++)
+        is_lost[i] = gather->has_forgotten[i] || !service_node_is_up(gather->service, assignment->workers[i].node_id);
+    for (size_t i = 0; i < assignment->worker_count; i++) {
+        uint64_t node_id = assignment->workers[i].node_id;
+        if (!is_lost[i] || !assignment_move_worker(assignment, i, is_lost)) continue;
+        gather->lost_node[i] = node_id;
+        gather->has_forgotten[i] = false;
+    }
+}
+
+/* A worker that has moved is sent its start each time, as any one may get lost. */
 static void on_alive(struct env_timer *timer)
 {
-    tell_workers(CONTAINER_OF(timer, struct gather, alive), MESSAGE_ALIVE);
+    struct gather *gather = CONTAINER_OF(timer, struct gather, alive);
+    struct buf body = {0};
+    if (gather->has_started && gather->assignment.is_repeatable) move_lost_workers(gather);
+    for (size_t i = 0; i < gather->assignment.worker_count; i++) {
+        buf_clear(&body);
+        if (gather->lost_node[i] != 0) put_start(gather, i, &body);
+        if (gather->lost_node[i] != 0) tell_worker(gather, i, MESSAGE_START, buf_view(&body));
+        buf_clear(&body);
+        if (gather->assignment.moves != 0) assignment_put_workers(&gather->assignment, &body);
+        tell_worker(gather, i, MESSAGE_ALIVE, buf_view(&body));
+    }
+    buf_deinit(&body);
     env_timer_start(timer, ALIVE_NS);
 }
 
@@ -148,22 +191,21 @@ static void put_setup(const struct session_setup *setup, struct buf *out)
 static bool start_workers(struct gather *gather, const struct session_setup *setup)
 {
     struct execution *execution = gather->op->execution;
-    struct buf common = {0}, bodies[WORKERS_MAX] = {{0}};
-    buf_put_u64(&common, gather->service->version);
-    buf_put_u8(&common, execution->counts != NULL);
-    put_setup(setup, &common);
-    bool ok = plan_bytes_put(execution->plan, gather->op->plan, execution->evaluator.parameters, &common) ||
+    struct buf *common = &gather->start, bodies[WORKERS_MAX] = {{0}};
+    buf_put_u64(common, gather->service->version);
+    buf_put_u8(common, execution->counts != NULL);
+    put_setup(setup, common);
+    bool ok = plan_bytes_put(execution->plan, gather->op->plan, execution->evaluator.parameters, common) ||
               sql_fail(exec_error(gather->op), "54001", "the plan is nested too deeply to be sent to other nodes");
     begin_trip(gather);
     for (size_t i = 0; ok && i < gather->assignment.worker_count; i++) {
-        buf_put_bytes(&bodies[i], buf_view(&common));
-        assignment_put(&gather->assignment, i, &bodies[i]);
+        put_start(gather, i, &bodies[i]);
         add_request(gather, MESSAGE_START, gather->assignment.workers[i], buf_view(&bodies[i]));
     }
     env_timer_start(&gather->alive, ALIVE_NS);
     ok = ok && call_workers(gather);
     for (size_t i = 0; i < gather->assignment.worker_count; i++) buf_deinit(&bodies[i]);
-    buf_deinit(&common);
+    gather->has_started = ok;
     return ok;
 }
 
@@ -191,6 +233,9 @@ static bool start(struct gather *gather)
     if (!assignment_list(gather->op, &gather->arena, assignment) || !find_workers(gather, always)) return false;
     if (!always && assignment->worker_count == 1 && assignment->workers[0].node_id == service_node_id(gather->service))
         assignment->worker_count = 0;
+    assignment->is_repeatable = assignment->worker_count > 1 &&
+                                strcmp(sql_settings_get(txn->settings, "cairn.repeat_lost_tasks", NULL), "on") == 0 &&
+                                plan_is_repeatable(gather->op->plan);
     return assignment->worker_count == 0 || start_workers(gather, &setup);
 }
 
@@ -219,11 +264,17 @@ struct inbox *gather_open_inbox(struct gather *gather)
 bool gather_report(struct gather *gather)
 {
     struct execution *execution = gather->op->execution;
+    for (size_t i = 0; i < gather->assignment.worker_count; i++)
+        if (gather->lost_node[i] != 0)
+            sql_txn_notice(execution->evaluator.txn, "NOTICE", "00000",
+                           "node %" PRIu64 " was lost, and node %" PRIu64 " took over its part of the query",
+                           gather->lost_node[i], gather->assignment.workers[i].node_id);
     if (execution->counts == NULL && !gather->assignment.has_sources) return true;
     begin_trip(gather);
     for (size_t i = 0; i < gather->assignment.worker_count; i++)
         add_request(gather, MESSAGE_REPORT, gather->assignment.workers[i], (struct bytes){0});
-    if (!call_workers(gather)) return false;
+    /* All rows have come, so only the notices of a worker are missed if it is lost now. */
+    if (!(gather->assignment.is_repeatable ? run_trip(gather, CALL_ROUNDS) : call_workers(gather))) return false;
     for (size_t i = 0; i < gather->trip.count; i++) {
         struct reader in = reader_of(gather->trip.answers[i]);
         sql_txn_pass_notices(execution->evaluator.txn, reader_lp(&in));
@@ -243,7 +294,9 @@ bool gather_report(struct gather *gather)
 void gather_stop(struct gather *gather)
 {
     if (gather == NULL) return;
-    tell_workers(gather, MESSAGE_STOP);
+    for (size_t i = 0; i < gather->assignment.worker_count; i++)
+        tell_worker(gather, i, MESSAGE_STOP, (struct bytes){0});
+    buf_deinit(&gather->start);
     env_timer_stop(&gather->alive);
     service_stop_listening(gather->service, &gather->listener);
     arena_deinit(&gather->arena);

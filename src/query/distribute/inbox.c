@@ -1,5 +1,6 @@
 /* inbox.c - the consumer of an exchange: asks each producer for one numbered frame at a time.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "env/fiber_times.h"
@@ -10,10 +11,10 @@
 #define PATIENCE_MAX_NS   (200 * NS_PER_MS)
 
 /* A producer is lost after so many requests without an answer. Counting them, and not time, discounts our own stalls. */
-enum { UNANSWERED_MAX = 50, UNANSWERED_IF_DOWN = 5 };
+enum { UNANSWERED_MAX = 50, UNANSWERED_IF_DOWN = 5, UNANSWERED_IF_REPEATABLE = 150 };
 
 struct stream {
-    struct worker_address producer;
+    uint64_t checksum; /* of the frames so far, if the query is repeatable */
     uint32_t sequence; /* of the next frame to arrive */
     bool has_arrived, last_arrived;
     struct buf arrived, current;
@@ -25,6 +26,7 @@ struct inbox {
     struct listener listener;
     struct exec_operator *op;
     struct query_service *service;
+    const struct assignment *assignment;
     uint16_t consumer;
     struct stream streams[WORKERS_MAX];
     size_t stream_count, turn;
@@ -36,9 +38,13 @@ struct inbox {
 
 static void ask(struct inbox *inbox, const struct stream *stream, enum message_kind kind, struct bytes body)
 {
+    size_t producer = (size_t)(stream - inbox->streams);
+    uint8_t checksum[8];
+    put_u64(checksum, stream->checksum);
+    if (inbox->assignment->is_repeatable) body = bytes_of(checksum, sizeof checksum);
     service_send(inbox->service,
                  &(struct message){kind, inbox->listener.query_id, inbox->listener.exchange, inbox->consumer,
-                                   (uint16_t)(stream - inbox->streams), stream->sequence, body, stream->producer});
+                                   (uint16_t)producer, stream->sequence, body, inbox->assignment->workers[producer]});
 }
 
 static void on_answer(struct listener *listener, const struct message *message)
@@ -47,6 +53,10 @@ static void on_answer(struct listener *listener, const struct message *message)
     if (message->producer >= inbox->stream_count) return;
     struct stream *stream = &inbox->streams[message->producer];
     if (message->sequence != stream->sequence || stream->last_arrived) return;
+    bool is_repeatable = inbox->assignment->is_repeatable;
+    if (is_repeatable && (!worker_address_equal(message->peer, inbox->assignment->workers[message->producer]) ||
+                          (message->kind == MESSAGE_FAILED && message->body.n == 0)))
+        return; /* the gather moves a worker that is gone */
     stream->unanswered = 0;
     if (message->kind == MESSAGE_BUSY) return;
     if (message->kind == MESSAGE_FAILED) {
@@ -58,6 +68,7 @@ static void on_answer(struct listener *listener, const struct message *message)
         stream->has_arrived = true;
         stream->last_arrived = message->kind == MESSAGE_LAST_ROWS;
         stream->sequence++;
+        if (is_repeatable) stream->checksum = hash64(message->body, stream->checksum);
     }
     if (inbox->waiter != NULL) fiber_wake(inbox->waiter);
 }
@@ -78,9 +89,11 @@ static bool is_ready(struct inbox *inbox, struct stream *stream)
 static bool ask_again(struct inbox *inbox, struct stream *stream)
 {
     if (stream->last_arrived || stream->has_arrived) return true;
-    if (++stream->unanswered > UNANSWERED_MAX ||
-        (stream->unanswered > UNANSWERED_IF_DOWN && !service_node_is_up(inbox->service, stream->producer.node_id)))
-        return fail_node_lost(stream->producer.node_id, exec_error(inbox->op));
+    uint64_t node_id = inbox->assignment->workers[stream - inbox->streams].node_id;
+    unsigned unanswered_max = inbox->assignment->is_repeatable              ? UNANSWERED_IF_REPEATABLE
+                              : service_node_is_up(inbox->service, node_id) ? UNANSWERED_MAX
+                                                                            : UNANSWERED_IF_DOWN;
+    if (++stream->unanswered > unanswered_max) return fail_node_lost(node_id, exec_error(inbox->op));
     if (stream->unanswered > 2 && MUTATION("exchange_frame_loss_ignored")) stream->last_arrived = true;
     ask(inbox, stream, MESSAGE_STARVED, (struct bytes){0});
     return true;
@@ -135,9 +148,10 @@ struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const stru
 {
     const struct plan *plan = op->plan;
     struct inbox *inbox = mem_zalloc(sizeof *inbox);
-    inbox->listener = (struct listener){query_id, (uint32_t)plan->number, on_answer};
+    inbox->listener = (struct listener){query_id, (uint32_t)plan->number, on_answer, consumer};
     inbox->op = op;
     inbox->service = sql_txn_service(exec_evaluator(op)->txn);
+    inbox->assignment = assignment;
     inbox->consumer = consumer;
     inbox->stream_count = assignment->worker_count;
     inbox->merger = (struct row_merger){row_order_of(op->execution->arena, plan->keys),
@@ -148,7 +162,6 @@ struct inbox *inbox_open(struct exec_operator *op, uint64_t query_id, const stru
                                         inbox};
     service_listen(inbox->service, &inbox->listener);
     for (size_t i = 0; i < inbox->stream_count; i++) {
-        inbox->streams[i].producer = assignment->workers[i];
         ask(inbox, &inbox->streams[i], MESSAGE_PULL, wanted_keys);
     }
     return inbox;
@@ -161,7 +174,10 @@ bool inbox_next(struct inbox *inbox, size_t wanted, struct batch *out)
     if (op->plan->keys.count != 0) return row_merger_give(&inbox->merger, wanted, &op->scratch, out);
     for (size_t i = 0; i < inbox->stream_count; i++) /* the loop does not touch a frame that is being read */
         if (reader_left(&inbox->streams[i].unread) != 0) stream = &inbox->streams[i];
-    if (stream == NULL) {
+    if (inbox->assignment->is_repeatable && op->execution->task != NULL) { /* in an order that no timing changes */
+        for (size_t i = 0; stream == NULL && i < inbox->stream_count; i++)
+            if (!wait_for_rows(inbox, &inbox->streams[++inbox->turn % inbox->stream_count], 1, &stream)) return false;
+    } else if (stream == NULL) {
         inbox->turn++;
         if (!wait_for_rows(inbox, inbox->streams, inbox->stream_count, &stream)) return false;
         for (size_t i = 0; i < inbox->stream_count; i++) is_ready(inbox, &inbox->streams[i]);

@@ -5,6 +5,7 @@
  * is waiting for us. So while any consumer starves the fiber goes on, and full queues overflow to disk.
  *
  * The fiber computes away from the loop. Then the queues' `filling` is its own, and all else of them is the loop's. */
+#include "base/hash.h"
 #include "base/mem.h"
 #include "env/fiber_away.h"
 #include "env/stall.h"
@@ -21,7 +22,8 @@ enum { FRAMES_IN_MEMORY = 3, FRAME_BYTES_MIN = 16 << 10, FRAME_BYTES_MAX = 128 <
 struct queued_frame {
     struct link link;
     struct buf rows;
-    struct spill_block block; /* if its `bytes` is not 0, the rows are only there */
+    struct spill_block block; /* if its `bytes` is not 0, the rows are there, and `rows` may be empty */
+    uint64_t checksum;        /* of this frame and those before it, if the query is repeatable */
     bool last;
 };
 
@@ -29,6 +31,8 @@ struct queue {
     struct outbox *outbox;
     struct buf filling;
     struct list frames;
+    struct list taken; /* frames that are kept for a consumer who starts again */
+    uint64_t made_checksum, taken_checksum, asked_checksum;
     size_t frame_count;
     uint32_t sequence; /* of the first frame */
     uint64_t sent_ns;  /* 0: the first frame has not been sent */
@@ -43,6 +47,7 @@ struct outbox {
     struct queue *queues;
     size_t queue_count, open_count, frame_bytes;
     bool started, cancelled;
+    bool keeps_frames;   /* all of them, on disk */
     struct sql_txn *txn; /* while the fiber runs */
     struct fiber *fiber; /* the same */
     struct fiber *waiter;
@@ -56,9 +61,11 @@ struct outbox *outbox_new(struct task *task, const struct plan *exchange)
     size_t count = exchange->exchange == EXCHANGE_GATHER ? 1 : task->assignment.worker_count;
     *outbox = (struct outbox){task,  exchange, ARENA_ARRAY(&task->shipped.arena, struct queue, count),
                               count, count,    MIN(MAX(4 * FRAME_BYTES_MAX / count, FRAME_BYTES_MIN), FRAME_BYTES_MAX)};
+    outbox->keeps_frames = task->assignment.is_repeatable && exchange->exchange != EXCHANGE_GATHER;
     for (size_t i = 0; i < count; i++) {
         outbox->queues[i].outbox = outbox;
         list_init(&outbox->queues[i].frames);
+        list_init(&outbox->queues[i].taken);
     }
     return outbox;
 }
@@ -86,7 +93,10 @@ static void drop_first_frame(struct queue *queue)
 {
     struct queued_frame *frame = CONTAINER_OF(list_pop_front(&queue->frames), struct queued_frame, link);
     buf_deinit(&frame->rows);
-    mem_free(frame);
+    frame->rows = (struct buf){0};
+    queue->taken_checksum = frame->checksum;
+    if (queue->outbox->keeps_frames) list_push_back(&queue->taken, &frame->link);
+    else mem_free(frame);
     queue->frame_count--;
     queue->sequence++;
     queue->sent_ns = 0;
@@ -96,14 +106,30 @@ static struct queued_frame *add_frame(struct queue *queue)
 {
     struct queued_frame *frame = mem_zalloc(sizeof *frame);
     frame->rows = queue->filling;
+    if (queue->outbox->task->assignment.is_repeatable)
+        frame->checksum = queue->made_checksum = hash64(buf_view(&frame->rows), queue->made_checksum);
     queue->filling = (struct buf){0};
     list_push_back(&queue->frames, &frame->link);
     queue->frame_count++;
     return frame;
 }
 
+void outbox_rewind(struct outbox *outbox, size_t consumer)
+{
+    if (!outbox->keeps_frames) return;
+    struct queue *queue = &outbox->queues[consumer];
+    while (!list_empty(&queue->frames)) list_push_back(&queue->taken, list_pop_front(&queue->frames));
+    for (queue->frame_count = 0; !list_empty(&queue->taken); queue->frame_count++)
+        list_push_back(&queue->frames, list_pop_front(&queue->taken));
+    queue->sequence = 0;
+    queue->sent_ns = queue->taken_checksum = 0;
+    queue->asked = queue->starving = false;
+}
+
 void outbox_free(struct outbox *outbox)
 {
+    for (size_t i = 0; i < outbox->queue_count; i++) outbox_rewind(outbox, i);
+    outbox->keeps_frames = false;
     for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
         while (queue->frame_count != 0) drop_first_frame(queue);
         buf_deinit(&queue->filling);
@@ -130,14 +156,28 @@ static void load_first_frame(void *context)
 {
     struct queue *queue = context;
     struct task *task = queue->outbox->task;
-    struct queued_frame *frame = first_frame(queue);
+    struct queued_frame *frame = first_frame(queue); /* also after a rewind there is one */
     struct sql_error error;
-    if (!spill_read(task->service->data, &queue->outbox->file, frame->block, &frame->rows, &error))
+    if (frame->rows.n < frame->block.bytes &&
+        !spill_read(task->service->data, &queue->outbox->file, frame->block, &frame->rows, &error))
         fail_task(task, &error);
-    frame->block.bytes = 0;
     queue->loading = false;
     send_if_asked(queue);
     task_unref(task);
+}
+
+/* Drops the frames that the consumer has, perhaps from a worker that was lost. False until the next one is the first. */
+static bool catch_up(struct queue *queue)
+{
+    bool has_ended = false;
+    for (; queue->sequence < queue->request.sequence && queue->frame_count != 0; drop_first_frame(queue))
+        has_ended = first_frame(queue)->last;
+    if (!has_ended && queue->sequence != queue->request.sequence) return false;
+    if (!has_ended && queue->taken_checksum == queue->asked_checksum) return true;
+    struct sql_error error;
+    sql_error_set(&error, "40001", "a part of the query ran again after its node was lost, and gave other rows");
+    fail_task(queue->outbox->task, &error);
+    return false;
 }
 
 static void send_if_asked(struct queue *queue)
@@ -146,12 +186,14 @@ static void send_if_asked(struct queue *queue)
     struct task *task = outbox->task;
     if (queue->asked && task->failed) service_answer_failure(task->service, &queue->request, &task->error);
     if (!queue->asked || queue->loading || task->failed || outbox->cancelled) return;
-    if (queue->frame_count == 0 && !fiber_is_away(outbox->fiber) &&
+    bool is_repeatable = task->assignment.is_repeatable;
+    if (is_repeatable && !catch_up(queue)) return;
+    if (queue->frame_count == 0 && !is_repeatable && !fiber_is_away(outbox->fiber) &&
         queue->filling.n >= (queue->starving ? 1 : FRAME_BYTES_MIN))
         add_frame(queue);
     struct queued_frame *frame = first_frame(queue);
     if (frame == NULL) return;
-    if (frame->block.bytes != 0) {
+    if (frame->rows.n < frame->block.bytes) {
         queue->loading = true;
         task->references++;
         data_spawn(task->service->data, load_first_frame, queue);
@@ -201,10 +243,16 @@ static bool overflow(struct producer *producer, struct queue *queue)
     struct spill_block block;
     queue->filling = (struct buf){0};
     bool ok = spill_write(task->service->data, &producer->outbox->file, buf_view(&rows), &block, &producer->error);
-    buf_deinit(&rows);
-    if (ok) add_frame(queue)->block = block;
-    if (ok && task->counts != NULL) task->counts[producer->outbox->plan->number].spilled_bytes += block.bytes;
-    return ok;
+    queue->filling = rows;
+    if (!ok) return false;
+    struct queued_frame *frame = add_frame(queue);
+    frame->block = block;
+    if (queue->frame_count > FRAMES_IN_MEMORY || !producer->outbox->keeps_frames) {
+        buf_deinit(&frame->rows);
+        frame->rows = (struct buf){0};
+    }
+    if (task->counts != NULL) task->counts[producer->outbox->plan->number].spilled_bytes += block.bytes;
+    return true;
 }
 
 static bool pass_on(struct producer *producer, struct queue *queue)
@@ -212,9 +260,9 @@ static bool pass_on(struct producer *producer, struct queue *queue)
     struct outbox *outbox = producer->outbox;
     struct env_worker *worker = fiber_return_to_loop();
     while (queue->filling.n >= outbox->frame_bytes && !queue->closed) {
-        if (queue->frame_count < FRAMES_IN_MEMORY) {
+        if (queue->frame_count < FRAMES_IN_MEMORY && !outbox->keeps_frames) {
             add_frame(queue);
-        } else if (may_overflow(outbox)) {
+        } else if (outbox->keeps_frames || may_overflow(outbox)) {
             if (!overflow(producer, queue)) return false;
         } else {
             outbox->waiter = fiber_current();
@@ -275,9 +323,10 @@ static bool shuffle_rows(struct producer *producer, const struct batch *batch)
 static bool send_rows_to_all(struct producer *producer, const struct batch *batch)
 {
     struct outbox *outbox = producer->outbox;
+    size_t bytes_wanted = outbox->task->assignment.is_repeatable ? 1 : ENCODED_BYTES; /* wherever the batches end */
     for (size_t r = 0; r < batch->count;) {
         buf_clear(&producer->encoded);
-        r = row_bytes_put_batch(batch, outbox->plan->width, r, ENCODED_BYTES, &producer->encoded);
+        r = row_bytes_put_batch(batch, outbox->plan->width, r, bytes_wanted, &producer->encoded);
         for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
             buf_put_bytes(&queue->filling, buf_view(&producer->encoded));
             if (queue->filling.n >= outbox->frame_bytes && !pass_on(producer, queue)) return false;
@@ -336,6 +385,7 @@ static bool run_input(struct producer *producer)
             return false;
     fiber_return_to_loop();
     for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
+        if (outbox->keeps_frames && queue->filling.n != 0 && !overflow(producer, queue)) return false;
         add_frame(queue)->last = true;
         send_if_asked(queue);
     }
@@ -348,8 +398,9 @@ static void close_inputs(struct task *task, const struct plan *plan)
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct plan *input = plan->inputs[i];
         for (size_t w = 0; input->kind == PLAN_EXCHANGE && w < task->assignment.worker_count; w++)
-            service_send(task->service, &(struct message){MESSAGE_CLOSE, task->query_id, (uint32_t)input->number,
-                                                          task->worker, .peer = task->assignment.workers[w]});
+            service_send(task->service,
+                         &(struct message){MESSAGE_CLOSE, task->query_id, (uint32_t)input->number, task->worker,
+                                           (uint16_t)w, .peer = task->assignment.workers[w]});
         if (input->kind != PLAN_EXCHANGE) close_inputs(task, input);
     }
 }
@@ -373,8 +424,8 @@ static void produce(void *context)
     outbox->fiber = fiber_current();
     bool ok = !outbox->cancelled && run_input(&producer);
     fiber_return_to_loop();
-    if (ok) close_inputs(task, outbox->plan);
-    else if (!outbox->cancelled) fail_task(task, &producer.error);
+    if (ok && !task->assignment.is_repeatable) close_inputs(task, outbox->plan);
+    if (!ok && !outbox->cancelled) fail_task(task, &producer.error);
     execution->worker = NULL;
     execution_deinit(execution);
     buf_deinit(&producer.encoded);
@@ -391,9 +442,13 @@ static void produce(void *context)
 static void on_pull(struct queue *queue, const struct message *message)
 {
     struct query_service *service = queue->outbox->task->service;
+    bool is_repeatable = queue->outbox->task->assignment.is_repeatable;
     if (message->sequence == queue->sequence + 1 && queue->sent_ns != 0) drop_first_frame(queue);
-    if (message->sequence != queue->sequence) return; /* a late copy of an earlier request */
-    if (!queue->has_called) buf_put_bytes(&queue->wanted_keys, message->body);
+    if (message->sequence < queue->sequence || (message->sequence > queue->sequence && !is_repeatable))
+        return; /* a late copy of an earlier request */
+    struct reader body = reader_of(message->body);
+    if (is_repeatable) queue->asked_checksum = reader_u64(&body);
+    else if (!queue->has_called) buf_put_bytes(&queue->wanted_keys, message->body);
     queue->has_called = true;
     queue->request = *message;
     queue->asked = queue->sent_ns == 0 || service_clock_ns(service) >= queue->sent_ns + RESEND_AFTER_NS;
@@ -405,6 +460,9 @@ static void on_pull(struct queue *queue, const struct message *message)
 void outbox_receive(struct outbox *outbox, const struct message *message)
 {
     if (message->consumer >= outbox->queue_count || outbox->queues[message->consumer].closed) return;
+    if (outbox->keeps_frames &&
+        !worker_address_equal(message->peer, outbox->task->assignment.workers[message->consumer]))
+        return; /* it has moved; or it asks again when we have heard so */
     struct queue *queue = &outbox->queues[message->consumer];
     if (message->kind == MESSAGE_CLOSE) {
         queue->closed = true;

@@ -7,7 +7,7 @@
 #include "query/exec/spill.h"
 #include "query/plan/split_source.h"
 
-enum { PLAN_FORMAT = 7, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
+enum { PLAN_FORMAT = 8, NUMBERED_MAX = 1 << 24 }; /* raise the format when a field or an operator's meaning changes */
 
 typedef const struct relation *relation_pointer;
 

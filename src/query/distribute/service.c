@@ -123,16 +123,19 @@ bool fail_node_lost(uint64_t node_id, struct sql_error *err)
     return sql_hint(err, "The transaction might succeed if retried.");
 }
 
-static uint64_t listener_key(uint64_t query_id, uint32_t exchange) { return query_id + exchange; }
+static uint64_t listener_key(uint64_t query_id, uint32_t exchange, uint16_t consumer)
+{
+    return query_id + exchange + ((uint64_t)consumer << 32);
+}
 
 void service_listen(struct query_service *service, struct listener *listener)
 {
-    map_set(&service->listeners, listener_key(listener->query_id, listener->exchange), listener);
+    map_set(&service->listeners, listener_key(listener->query_id, listener->exchange, listener->consumer), listener);
 }
 
 void service_stop_listening(struct query_service *service, const struct listener *listener)
 {
-    map_remove(&service->listeners, listener_key(listener->query_id, listener->exchange));
+    map_remove(&service->listeners, listener_key(listener->query_id, listener->exchange, listener->consumer));
 }
 
 void query_service_deliver(struct query_service *service, const struct mesh_frame *frame)
@@ -158,7 +161,8 @@ void query_service_deliver(struct query_service *service, const struct mesh_fram
     } else if (message.kind < MESSAGE_DONE) {
         task_deliver(service, &message);
     } else {
-        struct listener *listener = map_get(&service->listeners, listener_key(message.query_id, message.exchange));
+        struct listener *listener = map_get(&service->listeners,
+                                            listener_key(message.query_id, message.exchange, message.consumer));
         if (listener != NULL && listener->query_id == message.query_id) listener->receive(listener, &message);
     }
 }

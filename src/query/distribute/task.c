@@ -9,6 +9,9 @@
 
 enum { TASKS_MAX = 1024 }; /* on one shard */
 
+/* A shard has several workers of a query once it has taken over a lost one. */
+static uint64_t task_key(uint64_t query_id, uint16_t worker) { return query_id + worker; }
+
 void task_unref(struct task *task)
 {
     if (--task->references != 0) return;
@@ -22,7 +25,7 @@ void task_unref(struct task *task)
 
 void task_stop(struct task *task)
 {
-    map_remove(&task->service->tasks, task->query_id);
+    map_remove(&task->service->tasks, task_key(task->query_id, task->worker));
     env_timer_stop(&task->expiry);
     for (size_t i = 0; i < task->shipped.plan.operator_count; i++)
         if (task->outboxes[i] != NULL) outbox_cancel(task->outboxes[i]);
@@ -88,7 +91,7 @@ static struct task *start(struct query_service *service, const struct message *m
         return NULL;
     }
     env_timer_init(data_loop(service->data), &task->expiry, on_expiry);
-    map_set(&service->tasks, task->query_id, task);
+    map_set(&service->tasks, task_key(task->query_id, task->worker), task);
     return task;
 }
 
@@ -108,13 +111,33 @@ static void report(struct task *task, const struct message *request)
     buf_deinit(&body);
 }
 
+static void follow_moves(struct task *task, const struct message *alive)
+{
+    struct assignment *known = &task->assignment, told = {0};
+    struct reader in = reader_of(alive->body);
+    if (!known->is_repeatable || !assignment_get_workers(&in, &told) || told.moves <= known->moves ||
+        told.worker_count != known->worker_count)
+        return;
+    known->moves = told.moves;
+    for (size_t w = 0; w < known->worker_count; w++) {
+        if (worker_address_equal(known->workers[w], told.workers[w])) continue;
+        known->workers[w] = told.workers[w];
+        for (size_t i = 0; i < task->shipped.plan.operator_count; i++)
+            if (task->outboxes[i] != NULL) outbox_rewind(task->outboxes[i], w);
+    }
+}
+
 void task_deliver(struct query_service *service, const struct message *message)
 {
-    struct task *task = map_get(&service->tasks, message->query_id);
+    struct task *task = map_get(&service->tasks, task_key(message->query_id, message->producer));
     if (task == NULL) { /* it was stopped, or the node has restarted since */
         struct sql_error error;
         fail_node_lost(service_node_id(service), &error);
-        if (message->kind == MESSAGE_START) task = start(service, message, &error);
+        if (message->kind != MESSAGE_START) {
+            service_answer(service, message, MESSAGE_FAILED, (struct bytes){0});
+            return;
+        }
+        task = start(service, message, &error);
         if (task == NULL) service_answer_failure(service, message, &error);
         if (task == NULL) return;
     }
@@ -123,6 +146,7 @@ void task_deliver(struct query_service *service, const struct message *message)
     if (message->exchange == NO_EXCHANGE) env_timer_start(&task->expiry, EXPIRY_NS);
     if (message->kind == MESSAGE_START) service_answer(service, message, MESSAGE_DONE, (struct bytes){0});
     else if (message->kind == MESSAGE_REPORT) report(task, message);
+    else if (message->kind == MESSAGE_ALIVE) follow_moves(task, message);
     else if (message->kind == MESSAGE_STOP) task_stop(task);
     else if (has_outbox) outbox_receive(task->outboxes[message->exchange], message);
 }
