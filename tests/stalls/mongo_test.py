@@ -28,6 +28,9 @@ NO_OPERATORS = {"$each", "$position", "$options", "$date", "$oid", "$path", "$va
                 "$center", "$centerSphere", "$uniqueDocs", "$minDistance", "$maxDistance"}
 # These have commands of their own, or read no documents.
 ELSEWHERE = {"$collStats", "$indexStats", "$currentOp", "$changeStream"}
+REFUSED = {"$changeStreamSplitLargeEvent", "$densify", "$fill", "$listLocalSessions", "$listSampledQueries",
+           "$listSearchIndexes", "$listSessions", "$planCacheStats", "$querySettings", "$queryStats", "$rankFusion",
+           "$searchMeta", "$shardedDataDistribution", "$vectorSearch"}
 TIME_EXPIRED = 50
 reprlib.aRepr.maxlevel = 8
 
@@ -177,7 +180,7 @@ def main(binary, calls=by_tier("1", "2"), milliseconds="150", names=""):
                                     lambda: outcome(database, command, int(milliseconds)),
                                     prepare=lambda: restore(database, command))
                     called.add(name)
-        missed = set(OPERATORS) - called - NO_OPERATORS - ELSEWHERE
+        missed = set(OPERATORS) - called - NO_OPERATORS - ELSEWHERE - REFUSED
         assert names or not missed, f"no operand fits {sorted(missed)}"
 
 

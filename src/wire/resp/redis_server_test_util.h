@@ -13,6 +13,7 @@
 #include <cmocka.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -40,6 +41,16 @@ static inline int redis_connect(void)
     return -1;
 }
 
+static inline int free_port(void)
+{
+    struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof a;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool found = bind(fd, (struct sockaddr *)&a, size) == 0 && getsockname(fd, (struct sockaddr *)&a, &size) == 0;
+    close(fd);
+    return found ? ntohs(a.sin_port) : 0;
+}
+
 /* cluster: in cluster mode, on a port of its own too. */
 static inline bool redis_start(bool cluster)
 {
@@ -53,7 +64,7 @@ static inline bool redis_start(bool cluster)
         dup2(null, 1);
         setenv("LC_ALL", "C", 1); /* SORT with ALPHA goes by it */
         char bus[16];
-        snprintf(bus, sizeof bus, "%d", 20000 + getpid() % 20000);
+        snprintf(bus, sizeof bus, "%d", cluster ? free_port() : 0);
         if (cluster)
             execlp("redis-server", "redis-server", "--port", "0", "--unixsocket", redis.path, "--save", "",
                    "--appendonly", "no", "--dir", redis.dir, "--bind", "127.0.0.1", "--cluster-enabled", "yes",
