@@ -8,13 +8,13 @@
 #include "env/coroutine.h"
 #include "env/fiber_away.h"
 #include "env/fiber_times.h"
+#include "env/real_internal.h"
 #include "env/stall.h"
 
 #define IDLE_MAX    256u             /* fibers kept for reuse */
 #define SLICE_NS    (1 * NS_PER_MS)  /* of computing, after which fiber_yield yields */
 #define AWAY_NS     (10 * NS_PER_MS) /* after which a fiber that is away is due back */
-#define GIVE_WAY_NS (100 * NS_PER_US)
-#define LONG_RUN_NS (5 * NS_PER_MS) /* a shorter run is never blamed for a stall */
+#define LONG_RUN_NS (5 * NS_PER_MS)  /* a shorter run is never blamed for a stall */
 
 struct fiber_pool {
     struct env_loop *loop;
@@ -36,6 +36,7 @@ struct fiber {
     uint64_t slice_began_ns;  /* 0: fiber_yield has not been called since the fiber last yielded */
     bool mapped;              /* its stack has a guard page; otherwise it comes from the heap */
     struct env_worker *away;  /* it runs there, or waits to. The loop clears this */
+    const void *loop_thread;  /* tells it from others */
     struct env_job job;
 };
 
@@ -113,6 +114,7 @@ static void on_resume(struct env_task *task)
     run_timed(f);
     current = NULL;
     if (f->away != NULL) { /* only now, as its stack was in use until here */
+        f->loop_thread = &current;
         env_worker_submit(f->away, pool->loop, &f->job);
         return;
     }
@@ -330,7 +332,8 @@ size_t fiber_stack_left(void)
 static void run_away(struct env_job *job)
 {
     struct fiber *f = CONTAINER_OF(job, struct fiber, job);
-    f->slice_began_ns = env_now_ns(env_loop_env(f->pool->loop));
+    /* If no thread can be started, a job runs on the loop. */
+    if (!env_loop_env(f->pool->loop)->simulated && f->loop_thread != &current) real_thread_give_way();
     current = f;
     resume_and_count(f);
     current = NULL;
@@ -369,11 +372,5 @@ bool fiber_away_is_due(void)
 {
     struct fiber *f = fiber_current();
     ASSERT(fiber_is_away(f));
-    struct env *env = env_loop_env(f->pool->loop);
-    uint64_t now = env_now_ns(env);
-    if (now - f->slice_began_ns >= GIVE_WAY_NS) {
-        env_rest(env, 0);
-        f->slice_began_ns = env_now_ns(env);
-    }
-    return now - f->resumed_ns >= AWAY_NS;
+    return env_now_ns(env_loop_env(f->pool->loop)) - f->resumed_ns >= AWAY_NS;
 }

@@ -17,7 +17,7 @@ struct env_worker *fiber_return_to_loop(void);
 
 /* On the fiber's loop, or in the fiber. NULL is not away. */
 bool fiber_is_away(const struct fiber *f);
-/* In a fiber that is away: lets other threads go first. True once it should return, to look for a cancel and let other fibers run. */
+/* In a fiber that is away: whether it should return, to look for a cancel and let other fibers run. */
 bool fiber_away_is_due(void);
 
 #endif

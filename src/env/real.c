@@ -32,10 +32,6 @@ static uint64_t real_wall_ms(struct env *env) { return clock_ns(CLOCK_REALTIME) 
 static void real_rest(struct env *env, unsigned factor)
 {
     static _Thread_local uint64_t rested_at; /* by the thread's processor time, which stands still between jobs */
-    if (factor == 0) {
-        sched_yield();
-        return;
-    }
     uint64_t now = clock_ns(CLOCK_THREAD_CPUTIME_ID), worked = now - rested_at;
     if (worked < PIECE_MIN_NS) return;
     rested_at = now;
@@ -171,16 +167,29 @@ struct turns {
 
 #define RESET_ON_FORK 1 /* threads that this one starts, as the engine's are, have turns of the usual length */
 
-void real_thread_prompt(void)
+#define LONG_TURN_NS  (10 * NS_PER_MS)
+enum { NICER_BY = 4, NICE_MAX = 19 };
+
+/* The kernel ignores the time before 6.12, and a sandbox may refuse the call: then all is as it was. */
+static void set_turns(uint32_t policy, int nicer_by, uint64_t runtime_ns)
 {
-    /* The kernel ignores the time before 6.12, and a sandbox may refuse the call: then all is as it was. */
     struct turns t = {.size = sizeof t,
-                      .policy = SCHED_OTHER,
+                      .policy = policy,
                       .flags = RESET_ON_FORK,
-                      .nice = getpriority(PRIO_PROCESS, 0),
-                      .runtime_ns = REAL_TURN_US * NS_PER_US};
+                      .nice = MIN(getpriority(PRIO_PROCESS, 0) + nicer_by, NICE_MAX),
+                      .runtime_ns = runtime_ns};
     _Static_assert(sizeof t == 48, "SCHED_ATTR_SIZE_VER0");
-    if (sched_getscheduler(0) == SCHED_OTHER) (void)syscall(SYS_sched_setattr, 0, &t, 0);
+    if ((sched_getscheduler(0) & ~SCHED_RESET_ON_FORK) == SCHED_OTHER) (void)syscall(SYS_sched_setattr, 0, &t, 0);
+}
+
+void real_thread_prompt(void) { set_turns(SCHED_OTHER, 0, REAL_TURN_US * NS_PER_US); }
+
+/* A thread that wakes up preempts one with longer turns. sched_yield would not do: each call forfeits a whole turn. */
+void real_thread_give_way(void)
+{
+    static _Thread_local bool gives_way;
+    if (!gives_way) set_turns(SCHED_BATCH, NICER_BY, LONG_TURN_NS);
+    gives_way = true;
 }
 
 static void *thread_main(void *arg)

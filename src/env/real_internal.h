@@ -124,6 +124,8 @@ enum status real_status_of(int errnum); /* of the network */
 
 /* The calling thread wants the processor for little at a time and soon after it wakes, not after whoever has it. */
 void real_thread_prompt(void);
+/* For a thread that computes for long: others that wake up take its core at once. It keeps a share of a busy machine. */
+void real_thread_give_way(void);
 /* As env_real_thread_new; NULL: the system gives no more threads. */
 struct env_thread *real_thread_try(const char *name, void (*fn)(void *arg), void *arg);
 

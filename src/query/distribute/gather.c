@@ -231,7 +231,9 @@ static bool start(struct gather *gather)
     buf_deinit(&tables);
     if (!ok || !shared) return ok;
     if (!assignment_list(gather->op, &gather->arena, assignment) || !find_workers(gather, always)) return false;
-    if (!always && assignment->worker_count == 1 && assignment->workers[0].node_id == service_node_id(gather->service))
+    /* A scan of segments or of a source gains even from one worker, which computes away from the loop. */
+    if (!always && !assignment->has_sources && assignment->worker_count == 1 &&
+        assignment->workers[0].node_id == service_node_id(gather->service))
         assignment->worker_count = 0;
     assignment->is_repeatable = assignment->worker_count > 1 &&
                                 strcmp(sql_settings_get(txn->settings, "cairn.repeat_lost_tasks", NULL), "on") == 0 &&

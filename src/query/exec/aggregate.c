@@ -4,13 +4,14 @@
  * A group is a row of a table: its keys, with grouping sets the number of its set, and the states of its aggregates.
  * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended.
  * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass.
+ * The first of two phases gives its groups instead, and starts anew. It also does so if a large table saves it few rows.
  * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
 #include "query/exec/key_repeats.h"
 #include "query/exec/segments.h"
 #include "query/exec/spill.h"
 #include "query/expr/heavy.h"
 
-enum { RUNS_MAX = 32 };
+enum { RUNS_MAX = 32, CACHED_GROUPS_MAX = 1 << 15, FOUND_ONE_IN = 8 };
 
 struct running_aggregate {
     const struct plan_call *plan;
@@ -28,7 +29,9 @@ struct aggregate_state {
     struct spill_parts parts;
     struct segment_reader segments;
     struct key_repeats repeats;
+    size_t searches, finds; /* of groups, in the last batch */
     bool full;
+    bool has_input_left; /* of a first phase that gives its groups early */
 };
 
 /* The rows of a group come in the order of the call, and with DISTINCT equal ones come together. */
@@ -263,6 +266,14 @@ static bool take_collected(struct aggregate_state *state, struct running_aggrega
     return ok;
 }
 
+static void count_finds(struct aggregate_state *state, const uint32_t *groups, size_t count)
+{
+    size_t finds = 0;
+    for (size_t i = 0; i < count; i++) finds += groups[i] != NO_ROW;
+    state->searches = count;
+    state->finds = finds;
+}
+
 /* groups[row] becomes the group of each row in this set, or NO_ROW if the row belongs to another pass. */
 static bool find_groups(struct aggregate_state *state, size_t set, const struct batch *in, uint32_t *groups)
 {
@@ -273,6 +284,7 @@ static bool find_groups(struct aggregate_state *state, size_t set, const struct 
     struct arena_mark mark = arena_mark(&op->scratch); /* there may be thousands of sets */
     const struct value **keys = key_columns(state, set, in);
     const uint32_t *hashes = row_table_find_all(state->groups, keys, in->count, &op->scratch, groups);
+    count_finds(state, groups, in->count);
     for (size_t r = 0, count = in->count; r < count; r++) {
         if (sets != NULL && (size_t)sets[r].i != set) {
             groups[r] = NO_ROW;
@@ -300,6 +312,7 @@ static bool find_repeating_groups(struct aggregate_state *state, const struct ba
     uint32_t *groups = arena_alloc(&op->scratch, repeats->first_count * sizeof *groups);
     batch_gather(&op->scratch, keys, key_count, repeats->firsts, repeats->first_count, keys);
     const uint32_t *hashes = row_table_find_all(state->groups, keys, repeats->first_count, &op->scratch, groups);
+    count_finds(state, groups, repeats->first_count);
     for (size_t i = 0; i < repeats->first_count; i++)
         if (groups[i] == NO_ROW) groups[i] = row_table_intern_keys(state->groups, keys, i, hashes[i]);
     for (size_t r = 0, count = in->count; r < count; r++) out->numbers[r] = groups[repeats->first_of[r]];
@@ -329,11 +342,19 @@ static bool consume(struct aggregate_state *state, const struct batch *in)
     return true;
 }
 
-/* Reads the input, or a part that was put aside, to its end. */
+static bool gives_groups_early(const struct aggregate_state *state)
+{
+    const struct plan *plan = state->base.plan;
+    return plan->phase == AGGREGATE_PARTIAL && plan->presorted.count == 0 &&
+           (state->full ||
+            (state->groups->count >= CACHED_GROUPS_MAX && state->finds * FOUND_ONE_IN < state->searches));
+}
+
+/* Reads the input, or a part that was put aside: to its end, unless it sets has_input_left. */
 static bool run_pass(struct aggregate_state *state)
 {
     struct exec_operator *op = &state->base;
-    for (;;) {
+    for (state->has_input_left = false; !state->has_input_left; state->has_input_left = gives_groups_early(state)) {
         struct batch in;
         arena_reset(&op->scratch);
         if (!(op->plan->presorted.count != 0 && state->parts.current.depth == 0
@@ -394,7 +415,8 @@ static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch
     state->context = exec_context(op, &op->scratch);
     for (bool more; state->position == state->groups->count;) {
         forget_groups(state);
-        if (!spill_parts_next(op, &state->parts, &more)) return false;
+        more = state->has_input_left;
+        if (!more && !spill_parts_next(op, &state->parts, &more)) return false;
         if (!more && plan->presorted.count != 0) {
             spill_parts_clear(op, &state->parts);
             if (!segments_next(op, &state->segments, wanted, &more)) return false;
