@@ -104,6 +104,7 @@ static const char *const shop[] = {
     "CREATE TABLE users (id int PRIMARY KEY, name text, n int DEFAULT 0) LOCALITY REGIONAL BY ROW",
     "CREATE TABLE orders (id serial, who int, crdb_region text DEFAULT gateway_region(), PRIMARY KEY (crdb_region, id)) "
     "LOCALITY REGIONAL BY ROW; CREATE INDEX ON orders (who)",
+    "CREATE TABLE carts (id uuid PRIMARY KEY DEFAULT gen_random_uuid()) LOCALITY REGIONAL BY ROW",
     "CREATE TABLE stock (id int PRIMARY KEY, name text UNIQUE, n int) LOCALITY REGIONAL IN eu",
     "CREATE TABLE moves (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, item int REFERENCES stock) "
     "LOCALITY REGIONAL IN eu",
@@ -121,6 +122,7 @@ static void work_in_eu(struct trial *t, unsigned node)
                  "ann");
     expect_local(t, node, "SELECT id FROM stock WHERE name = 'nut'", "1");
     expect_local(t, node, "INSERT INTO moves (item) VALUES (1)", "INSERT 0 1");
+    expect_local(t, node, "INSERT INTO carts DEFAULT VALUES", "INSERT 0 1");
     expect_local(t, node, "BEGIN", "BEGIN");
     expect_local(t, node, "UPDATE stock SET n = n + 1", "UPDATE 1");
     expect_local(t, node, "DELETE FROM moves", "DELETE 1");

@@ -396,6 +396,13 @@ static bool has_same_entries(const struct relation *old, const struct relation *
            old->storage_id == partition->storage_id && was->storage_id == partition_index(partition, index)->storage_id;
 }
 
+static bool has_uuid(const struct relation *table, const struct index *index)
+{
+    for (size_t k = 0; k < index->key_count; k++)
+        if (index->keys[k].column >= 0 && table->columns[index->keys[k].column].type == TYPE_UUID) return true;
+    return false;
+}
+
 static bool check_keys(struct ddl *ddl, const struct schema_view *before, const struct relation *parent)
 {
     const struct relation *old_parent = schema_view_object(before, parent->oid);
@@ -412,8 +419,9 @@ static bool check_keys(struct ddl *ddl, const struct schema_view *before, const 
         }
         if (is_new)
             sql_txn_notice(ddl->txn, "NOTICE", "00000",
-                           "unique key \"%s\" lacks the column \"%s\", so each new value is checked in every region",
-                           index->name, parent->columns[partition_key_column(parent, 0)].name);
+                           "unique key \"%s\" lacks the column \"%s\", so each new value is checked in every region%s",
+                           index->name, parent->columns[partition_key_column(parent, 0)].name,
+                           has_uuid(parent, index) ? ", unless gen_random_uuid() makes it" : "");
     }
     return true;
 }

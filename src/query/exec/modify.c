@@ -7,6 +7,8 @@
 #include "query/catalog/partitions.h"
 #include "query/catalog/txn.h"
 #include "query/exec/operator.h"
+#include "query/exec/reach.h"
+#include "query/storage/across.h"
 #include "query/storage/table.h"
 #include "query/storage/triggers.h"
 #include "query/value/array.h"
@@ -169,8 +171,9 @@ static bool modify_start(struct exec_operator *op)
     unsigned event = plan->kind == PLAN_INSERT   ? TRIGGER_INSERT
                      : plan->kind == PLAN_UPDATE ? TRIGGER_UPDATE
                                                  : TRIGGER_DELETE;
-    return table_writer_open_authorized(txn, target->relation, &state->writer, exec_error(op)) &&
-           triggers_begin(txn, target->relation, event, target->assigned, exec_error(op)) &&
+    if (!table_writer_open_authorized(txn, target->relation, &state->writer, exec_error(op))) return false;
+    writer_set_random_column(state->writer, reach_random_column(txn, plan));
+    return triggers_begin(txn, target->relation, event, target->assigned, exec_error(op)) &&
            (plan->on_conflict != CONFLICT_UPDATE ||
             triggers_begin(txn, target->relation, TRIGGER_UPDATE, target->assigned, exec_error(op)));
 }

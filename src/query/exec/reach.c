@@ -9,6 +9,7 @@
 #include "query/catalog/regional.h"
 #include "query/catalog/txn.h"
 #include "query/exec/operator.h"
+#include "query/storage/across.h"
 #include "query/storage/pruning.h"
 #include "query/value/array.h"
 
@@ -215,6 +216,43 @@ bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *o
     return ok && (!at_once || sql_txn_ok(txn, txn_snapshot(txn->data, NULL, 0, &txn->data_error), err));
 }
 
+/* The operator that computes a column of this one's input, if that is a map or VALUES. *out_at: the place of its first expression. */
+static const struct plan *source_of(const struct plan *plan, const struct expr *expr, size_t *out_at)
+{
+    if (expr->kind != EXPR_INPUT || plan->input_count != 1 || (size_t)expr->slot >= plan->inputs[0]->layout.count)
+        return NULL;
+    const struct plan *input = plan->inputs[0];
+    *out_at = (size_t)input->picks[expr->slot] + input->produces.count - input->width;
+    return *out_at < input->produces.count && (input->kind == PLAN_MAP || input->kind == PLAN_VALUES) ? input : NULL;
+}
+
+static bool is_random_uuid(const struct plan *plan, const struct expr *expr)
+{
+    size_t at;
+    const struct plan *source = source_of(plan, expr, &at);
+    if (source == NULL)
+        return expr->kind == EXPR_CALL && !(expr->function->flags & FUNCTION_ROUTINE) &&
+               strcmp(expr->function->name, "gen_random_uuid") == 0;
+    for (; at < source->exprs.count; at += source->produces.count)
+        if (!is_random_uuid(source, source->exprs.items[at])) return false;
+    return true;
+}
+
+const struct column *reach_random_column(struct sql_txn *txn, const struct plan *plan)
+{
+    const struct relation *table = plan->targets[0].relation;
+    if (plan->kind != PLAN_INSERT || !table_is_by_region(table) || plan->on_conflict != CONFLICT_ERROR ||
+        table->trigger_count != 0)
+        return NULL;
+    for (size_t i = 0; i < partition_count(table); i++) {
+        const struct relation *partition = partition_at(&txn->names, table, i);
+        if (partition == NULL || partition->trigger_count != 0) return NULL;
+    }
+    for (size_t i = 0; i < table->column_count; i++)
+        if (is_random_uuid(plan, plan->exprs.items[i])) return &table->columns[i];
+    return NULL;
+}
+
 /* ---- EXPLAIN ---- */
 
 struct verdict {
@@ -236,14 +274,11 @@ static bool add_rows_homed_by(struct walk *walk, const struct plan *plan, const 
 {
     while (expr->kind == EXPR_CAST && expr->args[0]->kind == EXPR_INPUT && expr->args[0]->type == expr->type)
         expr = expr->args[0];
-    if (expr->kind == EXPR_INPUT && plan->input_count == 1 && (size_t)expr->slot < plan->inputs[0]->layout.count) {
-        const struct plan *input = plan->inputs[0];
-        size_t own = (size_t)input->picks[expr->slot] + input->produces.count - input->width;
-        if (own >= input->produces.count || (input->kind != PLAN_MAP && input->kind != PLAN_VALUES)) return false;
-        for (size_t at = own; at < input->exprs.count; at += input->produces.count)
-            if (!add_rows_homed_by(walk, input, input->exprs.items[at], parent)) return false;
-        return true;
-    }
+    size_t at;
+    const struct plan *source = source_of(plan, expr, &at);
+    for (; source != NULL && at < source->exprs.count; at += source->produces.count)
+        if (!add_rows_homed_by(walk, source, source->exprs.items[at], parent)) return false;
+    if (source != NULL) return true;
     struct value *row = ARENA_ARRAY(&walk->arena, struct value, parent->column_count);
     struct buf scratch = {0};
     if (!compute_early(walk, expr, &row[partition_key_column(parent, 0)])) return false;
@@ -313,6 +348,7 @@ static void add_change(struct verdict *verdict, const struct plan *plan, const s
     else add_use(walk, (struct table_use){table, SURELY, true});
     for (size_t i = 0; stores && parent != NULL && i < parent->index_count; i++)
         if (index_crosses_regions(parent, &parent->indexes[i]) &&
+            !across_is_random(parent, &parent->indexes[i], reach_random_column(walk->txn, plan)) &&
             (plan->kind == PLAN_INSERT || assigns_key(target, &parent->indexes[i])))
             give_reason(
                 verdict, plan->on_conflict == CONFLICT_ERROR,

@@ -11,6 +11,7 @@
 
 struct buf;
 struct finished_plan;
+struct plan;
 struct query;
 
 struct planned_run {
@@ -22,6 +23,8 @@ struct planned_run query_planned_run(const struct query *query, const struct val
 
 /* *out_regional: all that the statement reads has a home, and its snapshot has been seen to. */
 bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *out_regional, struct sql_error *err);
+/* The column that a plain INSERT into a table by region fills by gen_random_uuid(); or NULL. */
+const struct column *reach_random_column(struct sql_txn *txn, const struct plan *plan);
 /* Appends "no", "yes (why)" or "perhaps (why)"; nothing if none of its tables has a home. */
 void reach_explain(struct sql_txn *txn, struct planned_run run, struct buf *out);
 

@@ -47,6 +47,25 @@ bool across_has_key(const struct sql_txn *txn, struct bytes key)
     return crossing_of(txn, get_be32(key.p)) != NULL && !MUTATION("unique_key_checked_at_home_only");
 }
 
+bool across_is_random(const struct relation *parent, const struct index *index, const struct column *random_column)
+{
+    for (size_t k = 0; k < index->key_count; k++)
+        if (index->keys[k].column >= 0 && &parent->columns[index->keys[k].column] == random_column) return true;
+    return false;
+}
+
+void across_spare_random(struct sql_txn *txn, size_t first, const struct column *random_column)
+{
+    for (size_t i = first; i < BUF_COUNT(txn->storage->pending, pending_pointer); i++) {
+        struct pending *pending = BUF_ITEMS(txn->storage->pending, pending_pointer)[i];
+        const struct relation *parent;
+        if (!pending->crosses) continue;
+        const struct index *index = schema_index(&txn->names, crossing_of(txn, get_be32(pending->key.p))->index_oid,
+                                                 &parent);
+        pending->crosses = index == NULL || !across_is_random(parent, index, random_column);
+    }
+}
+
 struct bytes across_key(struct arena *arena, const struct relation *partition, const struct index *of_parent,
                         struct bytes key)
 {

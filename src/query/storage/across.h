@@ -11,9 +11,14 @@
 #include "query/catalog/regional.h"
 #include "query/storage/table.h"
 
+struct router;
+
 /* Called before a writer changes a row of a partition. */
 void across_note_writer(struct sql_txn *txn, const struct relation *table);
 bool across_has_key(const struct sql_txn *txn, struct bytes key); /* whether it is such a key, of a noted table */
+bool across_is_random(const struct relation *parent, const struct index *index, const struct column *random_column);
+/* Spares the pending keys from `first` on that have this column of the parent. */
+void across_spare_random(struct sql_txn *txn, size_t first, const struct column *random_column);
 bool across_check_pending(struct sql_txn *txn, struct sql_error *err);
 
 /* The same key in a partition's index. It is empty if the partition lacks the index. */
@@ -27,7 +32,11 @@ bool across_find(struct sql_txn *txn, const struct relation *parent, const struc
 bool across_check_rows(struct sql_txn *txn, const struct relation *parent, const struct index *index,
                        const struct relation *partition, struct sql_error *err);
 
-/* ---- writer.c, for ON CONFLICT ---- */
+/* ---- writer.c and routing.c ---- */
+
+/* Every row that it inserts into its table by region has a new random UUID in this column, so a key with it is not looked for. */
+void writer_set_random_column(struct table_writer *writer, const struct column *column);
+void router_set_random_column(struct router *router, const struct column *column);
 
 /* Computes the row's generated columns and checks it. */
 bool writer_complete_row(struct table_writer *writer, struct value *values, struct arena *arena, struct sql_error *err);

@@ -40,6 +40,7 @@ struct router {
     struct map writers; /* by the oid of a partition that has rows */
     struct buf scratch;
     bool rewriting;
+    const struct column *random_column;
 };
 
 struct router *router_new(struct sql_txn *txn, const struct relation *parent)
@@ -49,6 +50,8 @@ struct router *router_new(struct sql_txn *txn, const struct relation *parent)
 }
 
 void router_set_rewriting(struct router *router) { router->rewriting = true; }
+
+void router_set_random_column(struct router *router, const struct column *column) { router->random_column = column; }
 
 void router_free(struct router *router)
 {
@@ -136,6 +139,7 @@ static bool writer_of(struct router *router, const struct relation *table, struc
     if (*out != NULL) return true;
     if (!await_load(router, &table, err) || !table_writer_open_authorized(router->txn, table, out, err)) return false;
     map_set(&router->writers, table->oid, *out);
+    writer_set_random_column(*out, router->random_column);
     if (router->rewriting) writer_set_rewriting(*out);
     else triggers_route(router->txn, router->parent, table);
     return true;

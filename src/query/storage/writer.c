@@ -24,8 +24,9 @@ struct table_writer {
     bool exclusions;       /* are to be checked */
     struct row_move move;  /* of the row that is being deleted */
     bool rewriting;
-    unsigned checked_actions; /* enum published_action: those that check_published has passed */
-    bool fired;               /* the BEFORE triggers of the next change */
+    const struct column *random_column; /* see across.h */
+    unsigned checked_actions;           /* enum published_action: those that check_published has passed */
+    bool fired;                         /* the BEFORE triggers of the next change */
     struct arena trigger_arena;
     uint64_t skipped_rows;
     bool changed_key;             /* of some row */
@@ -75,6 +76,12 @@ void writer_set_rewriting(struct table_writer *writer)
     writer->rewriting = true;
     writer->foreign_keys = writer->exclusions = false;
     if (writer->router != NULL) router_set_rewriting(writer->router);
+}
+
+void writer_set_random_column(struct table_writer *writer, const struct column *column)
+{
+    writer->random_column = column;
+    if (writer->router != NULL) router_set_random_column(writer->router, column);
 }
 
 static bool follow_load(struct table_writer *writer, struct sql_error *err)
@@ -257,6 +264,7 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
         writer->changed_key = true;
         if (!storage_note_key_change(txn, table, err)) return false;
     }
+    size_t first_pending = BUF_COUNT(txn->storage->pending, struct pending *);
     if (old != NULL) pending_remove(txn, old->key);
     if (values != NULL) {
         buf_clear(&writer->row);
@@ -269,6 +277,7 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     for (size_t i = has_primary; i < table->index_count; i++)
         if (!index_keep(txn, table, &table->indexes[i], old, values != NULL ? &row : NULL, &writer->scratch, err))
             return false;
+    if (writer->random_column != NULL) across_spare_random(txn, first_pending, writer->random_column);
     if (table->move.storage_id != 0 && !move_keep(txn, table, old, values != NULL ? &row : NULL, &writer->scratch, err))
         return false;
     if (writer->exclusions && values != NULL && !foreign_note_exclusions(txn, table, old, &row, err)) return false;

@@ -85,7 +85,22 @@ def rows_by_region(eu, uk, us):
     run(uk, "DELETE FROM users WHERE id = 0")
     expect(eu, "SELECT who FROM orders", [(2,)])
     run(eu, "TRUNCATE orders")
+    run(eu, "ALTER TABLE users SET LOCALITY REGIONAL IN uk; ALTER TABLE users SET LOCALITY REGIONAL BY ROW")
+    refuse(us, "INSERT INTO orders (who) VALUES (1000)", "23503")
     expect(us, "SELECT count(*) FROM orders", [(0,)])
+
+
+def random_keys(eu, uk, us):
+    run(eu, "CREATE TABLE carts (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), name text) LOCALITY REGIONAL BY ROW")
+    leaves(eu, "INSERT INTO carts (name) VALUES ('a')", "no")
+    leaves(eu, "INSERT INTO carts VALUES (DEFAULT, 'a'), (gen_random_uuid(), 'b')", "no")
+    [(key,)] = run(eu, "INSERT INTO carts (name) VALUES ('a') RETURNING id")
+    refuse(us, f"INSERT INTO carts VALUES (DEFAULT, 'b'), ('{key}', 'c')", "23505")
+    refuse(us, "INSERT INTO carts SELECT id, 'b' FROM carts", "23505")
+    twice = "INSERT INTO carts SELECT id, 'b', at FROM (SELECT gen_random_uuid() id) r, unnest('{eu,us}'::text[]) at"
+    refuse(us, twice, "23505")
+    run(eu, "CREATE UNIQUE INDEX ON carts (name)")
+    refuse(us, "INSERT INTO carts (name) VALUES ('a')", "23505")
 
 
 def one_winner(eu, uk, us):
@@ -130,7 +145,7 @@ with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
         node.wait_ready()
     cluster.wait_healthy()
     sessions = [connect(node.port) for node in cluster.nodes]
-    for test in (whole_tables, rows_by_region, one_winner, conversions, global_tables):
+    for test in (whole_tables, rows_by_region, random_keys, one_winner, conversions, global_tables):
         test(*sessions)
 
 with Cluster(sys.argv[1]) as cluster:
