@@ -5,6 +5,8 @@ import json
 import struct
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from time import sleep
 
 import psycopg2
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
@@ -99,6 +101,12 @@ def times(client):
         for time in range(0, 65, 5):
             assert client.offset("times", time) == next((n for n in range(start, 9) if stamps[n] >= time), -1)
     assert client.partition_of(fetch(4, "times", 1))[0] == 1
+    client.create("highest", settings={"compression.type": "lz4"})
+    assert client.offset("highest", -3) == -1
+    client.produce("highest", batch([(None, b"x")] * 5, times=[2**62, 4, 7, 7, 6]))
+    assert client.offset("highest", -3) == 0
+    client.send_body(21, 0, struct.pack(">i", 1) + string("highest") + struct.pack(">iiqi", 1, 0, 1, 0))
+    assert client.receive_body() and client.offset("highest", -3) == 2
     client.create("stamped", settings={"message.timestamp.type": "LogAppendTime"})
     client.produce("stamped", ONE)
     assert client.read("stamped")[0].timestamp > 10**12
@@ -297,6 +305,8 @@ def backups_hold_topics(cluster, client):
 def main():
     with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
         client = Connection(cluster.port)
+        with ThreadPoolExecutor(20) as pool:  # the first topics, while their table is being made
+            list(pool.map(lambda n: sleep(n / 300) or Connection(cluster.port).create(f"first-{n}"), range(20)))
         old_versions(client, cluster.port)
         idempotence(client)
         waiter = waiting_and_order(client, cluster.port)

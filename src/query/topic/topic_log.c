@@ -287,6 +287,27 @@ enum status topic_log_find_time(const struct topic_log *log, int64_t *time_ms, i
     return st == ST_OK ? search.status : st;
 }
 
+/* The head knows the highest time that ever came. Only if that record has been deleted are lower times bisected. */
+enum status topic_log_find_highest_time(const struct topic_log *log, int64_t *out_time_ms, int64_t *out_offset,
+                                        struct error *err)
+{
+    struct topic_head head = {0};
+    enum status st = topic_log_head(log, &head, err);
+    *out_time_ms = *out_offset = -1;
+    for (int64_t high = head.max_time_ms, tried = high; st == ST_OK && *out_time_ms < high;) {
+        int64_t time_ms = tried, offset;
+        st = topic_log_find_time(log, &time_ms, &offset, err);
+        if (offset >= 0) {
+            *out_time_ms = time_ms;
+            *out_offset = offset;
+        } else {
+            high = tried - 1;
+        }
+        if (*out_time_ms < high) tried = high - (high - (*out_time_ms + 1)) / 2;
+    }
+    return st;
+}
+
 /* ---- deleting records ---- */
 
 struct new_start {

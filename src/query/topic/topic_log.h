@@ -91,6 +91,9 @@ enum status topic_log_open_batch(const struct topic_log *log, const struct recor
 
 /* Finds the first record whose time is not below *time_ms, and gives its time and offset; both are -1 if there is none. */
 enum status topic_log_find_time(const struct topic_log *log, int64_t *time_ms, int64_t *out_offset, struct error *err);
+/* The same for the first record that has the highest time. */
+enum status topic_log_find_highest_time(const struct topic_log *log, int64_t *out_time_ms, int64_t *out_offset,
+                                        struct error *err);
 /* Raises the start to *offset, or for -1 to the end, and gives the start. ST_INVALID: the offset is beyond the end. */
 enum status topic_log_delete_before(const struct topic_log *log, int64_t *offset, struct error *err);
 

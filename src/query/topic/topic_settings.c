@@ -8,7 +8,8 @@
 const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT] = {
     [TOPIC_CLEANUP_POLICY] = {"cleanup.policy", "delete", TOPIC_TYPE_LIST,
                               .choices = "delete|compact|compact,delete|delete,compact"},
-    [TOPIC_COMPRESSION_TYPE] = {"compression.type", "producer", TOPIC_TYPE_STRING, .choices = "producer"},
+    [TOPIC_COMPRESSION_TYPE] = {"compression.type", "producer", TOPIC_TYPE_STRING,
+                                .choices = "producer|uncompressed|gzip|snappy|lz4|zstd"},
     [TOPIC_DELETE_RETENTION_MS] = {"delete.retention.ms", "86400000", TOPIC_TYPE_LONG, 0, INT64_MAX},
     [TOPIC_MAX_COMPACTION_LAG_MS] = {"max.compaction.lag.ms", "9223372036854775807", TOPIC_TYPE_LONG, 1, INT64_MAX},
     [TOPIC_MAX_MESSAGE_BYTES] = {"max.message.bytes", "1048588", TOPIC_TYPE_INT, 0, 12 << 20},

@@ -11,7 +11,7 @@
 
 enum topic_setting {
     TOPIC_CLEANUP_POLICY,
-    TOPIC_COMPRESSION_TYPE,
+    TOPIC_COMPRESSION_TYPE, /* batches stay as they came, which no consumer can tell from their records */
     TOPIC_DELETE_RETENTION_MS,
     TOPIC_MAX_COMPACTION_LAG_MS,
     TOPIC_MAX_MESSAGE_BYTES,

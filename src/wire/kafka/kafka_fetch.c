@@ -10,7 +10,7 @@
 #define PAUSE_MAX_NS   (50 * NS_PER_MS)
 
 enum { RESPONSE_BYTES_MAX = 8 << 20, HEADS_AT_ONCE = 1024, BATCHES_SINCE_VERSION = 4 };
-enum { TIME_LATEST = -1, TIME_EARLIEST = -2 };
+enum { TIME_LATEST = -1, TIME_EARLIEST = -2, TIME_HIGHEST = -3 };
 
 /* One partition of a fetch. */
 struct source {
@@ -191,6 +191,10 @@ static enum status find_offset(struct kafka_request *request, const struct topic
     if (partition->time_ms == TIME_LATEST || partition->time_ms == TIME_EARLIEST) {
         partition->offset = partition->time_ms == TIME_LATEST ? head.end : head.start;
         partition->time_ms = -1;
+    } else if (partition->time_ms == TIME_HIGHEST) {
+        st = topic_log_find_highest_time(&log, &partition->time_ms, &partition->offset, &request->err);
+    } else if (partition->time_ms < 0) {
+        return error_set(&request->err, ST_UNSUPPORTED, "this kind of offset is not supported");
     } else {
         st = topic_log_find_time(&log, &partition->time_ms, &partition->offset, &request->err);
     }

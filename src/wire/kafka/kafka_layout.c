@@ -68,7 +68,7 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                {TOPICS({PARTITIONS({PARTITION(error)}, {PARTITION(log_end)}, {PARTITION(log_end), .since = 4},
                                    {PARTITION(log_start), .since = 5}, {EMPTY_ARRAY, .since = 4},
                                    {REPLICA_ID, .since = 11}, {PARTITION(records), BLOB})})})},
-    [KAFKA_LIST_OFFSETS] = {6, 6,
+    [KAFKA_LIST_OFFSETS] = {7, 6,
         FIELDS({REPLICA_ID}, {ISOLATION_LEVEL, .since = 2},
                {TOPICS({PARTITIONS({LEADER_EPOCH, .since = 4}, {PARTITION(time_ms)},
                                    {PARTITION(max_offsets), .before = 1})})}),

@@ -218,6 +218,11 @@ static enum status create(struct kafka_request *request, struct kafka_topic *ask
     if (st == ST_OK) st = check_partitions(asked, 0, err);
     if (st == ST_OK) st = apply_configs(asked, &topic->settings, err);
     if (st == ST_OK) st = topic_table(s, true, &topic->table, err);
+    /* If another request is creating the table, it has no replicas yet. A read waits for them. */
+    while (st == ST_OK && topic_replica_count(data_of(s), topic->table) == 0) {
+        st = data_get(s, topic->table, &asked->name, 1, DATA_NO_LOCK, DATA_LATEST, &(struct data_value){0}, err);
+        if (st == ST_OK) st = data_sleep(s, NS_PER_MS, err);
+    }
     if (st != ST_OK) return st;
     int replica_count = (int)topic_replica_count(data_of(s), topic->table);
     if (asked->replica_count < -1 || asked->replica_count == 0 || asked->replica_count > replica_count) {
