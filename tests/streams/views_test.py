@@ -174,6 +174,21 @@ def test_errors_of_rows_that_exist_only_in_passing(client: Client) -> None:
     client.sql("DROP TABLE item, sale CASCADE")
 
 
+def test_a_join_stores_many_entries_of_a_stream_together(client: Client) -> None:
+    query = """SELECT name, count(n), sum(n) FROM lots LEFT JOIN read_stream('bids') AS b (k int, n int) USING (k)
+               GROUP BY name"""
+    client.sql("CREATE TABLE lots AS SELECT k, 'old' AS name FROM generate_series(0, 3) AS k")
+    client.add("bids", [{"k": n % 3, "n": n} for n in range(6000)])
+    client.sql(f"CREATE MATERIALIZED VIEW bid_totals WITH ({FAST}) AS {query}")
+    assert client.sql("SELECT cairn.state_rows('bid_totals')")[0][0] < 100
+    client.add("bids", [{"k": n % 4, "n": n} for n in [0, 1, 1, *range(3000)]])
+    client.expect("TABLE bid_totals", client.sql(query))
+    client.add("bids", [{"k": 0, "n": 0}])
+    client.sql("UPDATE lots SET name = k")
+    client.expect("TABLE bid_totals", client.sql(query))
+    client.sql("DROP TABLE lots CASCADE")
+
+
 def test_rows_come_and_go_with_the_clock(client: Client) -> None:
     client.sql("CREATE TABLE seen (name text, at timestamptz)")
     for name, condition in [("recent", "at > now() - interval '1 hour'"), ("due", "now() - interval '1 hour' >= at")]:

@@ -5,23 +5,30 @@
  * then added to their own side, so each pair of rows is counted once.
  *
  * The rows of one side and key are a bucket, whose key is the side (1 byte) and the join key. A small bucket is one value:
- * the byte 0, then its entries. A large one has the byte 1 and the number of its entries, and each entry is a value of its
+ * the byte 0, then its entries. A large one has the byte 1 and the number of its values, and each entry is a value of its
  * own, under the bucket's key and the row. An entry is the row's weight and the weight of its matches (varints), and the
  * row with a varint length. Matches are counted only on a side whose rows are kept without one.
+ *
+ * The rows of a side that never go and count no matches are never looked up singly. So they wait in memory until there are many, and
+ * if hardly any two are equal, a large bucket gets them as bundles: values of many entries, under the bucket's key, the byte 1, and
+ * the number of values that the bucket had. Bundles came with cluster version 3.
  *
  * An interval join sets a timer for the bucket of each row, under the tag 2 or 3, and the position has how far each side's have fired.
  * A row is forgotten once it can't go any more, by its own side's watermark, and no partner can come or go, by the other's. */
 #include "query/continuous/timers.h"
+#include "session/gate/gate.h"
 
 enum { BUCKET_SMALL, BUCKET_LARGE };
 enum { SMALL_ENTRIES_MAX = 16, SMALL_BYTES_MAX = 4096 };
+enum { KEY_OF_ENTRY, KEY_OF_BUNDLE, KEY_AFTER_VALUES }; /* the byte after a large bucket's key */
+enum { WAITING_BYTES_MAX = 32 << 20, BUNDLE_BYTES = 16 << 10, BUNDLED_ROWS_MIN = 1000 };
 
 struct join_entry {
     int64_t weight, matches;
     struct bytes row;
 };
 
-/* What one delta does to one row. Its key is that of the row's entry in a large bucket. */
+/* What the changes at hand do to one row. Its key is that of the row's entry in a large bucket. */
 struct row_change {
     struct memo_entry memo;
     struct join_entry entry;
@@ -46,8 +53,12 @@ struct join_operator {
     struct buf key, value, bucket_value;
     struct timers timers[2];
 
-    /* Of the delta at hand. */
-    size_t side;
+    bool may_bundle[2];
+
+    /* Of the changes at hand, which are all of one side. */
+    size_t side, row_count;
+    bool bundles;
+    struct arena arena;
     struct memo buckets, changes;
     const struct bucket *bucket;
 };
@@ -87,7 +98,7 @@ static void put_entry_key(struct buf *key, struct bytes bucket_key, struct bytes
 {
     buf_clear(key);
     buf_put_bytes(key, bucket_key);
-    buf_put_u8(key, 0); /* a row may have no columns */
+    buf_put_u8(key, KEY_OF_ENTRY); /* a row may have no columns */
     buf_put_bytes(key, row);
     state_key_shorten(key, bucket_key.n + 1);
 }
@@ -159,10 +170,12 @@ static bool meet_large_page(struct state_scan *scan, const struct data_row *rows
 {
     struct join_operator *join = scan->ctx;
     for (size_t i = 0; i < count; i++) {
-        struct reader in = reader_of(rows[i].value);
-        struct join_entry entry = take_entry(&in);
-        int64_t matches = entry.matches;
-        if (!meet(join, &entry) || (entry.matches != matches && !store_entry(join, rows[i].key, entry))) return false;
+        for (struct reader in = reader_of(rows[i].value); reader_left(&in) != 0;) {
+            struct join_entry entry = take_entry(&in);
+            int64_t matches = entry.matches;
+            if (!meet(join, &entry) || (entry.matches != matches && !store_entry(join, rows[i].key, entry)))
+                return false;
+        }
     }
     return true;
 }
@@ -173,7 +186,9 @@ static bool meet_bucket(struct join_operator *join, struct bytes key, struct byt
     if (is_large(stored)) {
         put_entry_key(&join->key, key, (struct bytes){0});
         struct bytes entries = bytes_in_arena(&join->base.scratch, buf_view(&join->key));
-        return state_scan(state, &(struct state_scan){.lo = entries, .page = meet_large_page, .ctx = join});
+        join->key.p[key.n] = KEY_AFTER_VALUES;
+        struct bytes end = bytes_in_arena(&join->base.scratch, buf_view(&join->key));
+        return state_scan(state, &(struct state_scan){.lo = entries, .hi = end, .page = meet_large_page, .ctx = join});
     }
     buf_clear(&join->bucket_value);
     buf_put_u8(&join->bucket_value, BUCKET_SMALL);
@@ -197,10 +212,32 @@ static bool store_large_head(struct join_operator *join, struct bytes key, uint6
     return entry_count != 0 ? state_put(state, key, buf_view(&join->value)) : state_delete(state, key);
 }
 
+/* Adds the entries to a bucket that has `count` values. */
+static bool store_bundles(struct join_operator *join, struct bytes entries, uint64_t count)
+{
+    for (struct reader in = reader_of(entries); reader_left(&in) != 0; count++) {
+        const uint8_t *start = in.p;
+        while (reader_left(&in) != 0 && in.p - start < BUNDLE_BYTES) take_entry(&in);
+        buf_clear(&join->key);
+        buf_put_bytes(&join->key, join->bucket->memo.key);
+        buf_put_u8(&join->key, KEY_OF_BUNDLE);
+        buf_put_be64(&join->key, count);
+        if (!state_put(&join->base.flow->state, buf_view(&join->key), bytes_of(start, (size_t)(in.p - start))))
+            return false;
+    }
+    return store_large_head(join, join->bucket->memo.key, count);
+}
+
 static bool change_large_bucket(struct join_operator *join, struct bytes stored)
 {
     struct reader head = bucket_content(stored);
     uint64_t before = reader_varint(&head), count = before;
+    if (join->bundles) {
+        buf_clear(&join->bucket_value);
+        for (const struct row_change *change = join->bucket->changes; change != NULL; change = change->next)
+            put_entry(change->entry, &join->bucket_value);
+        return store_bundles(join, buf_view(&join->bucket_value), count);
+    }
     for (const struct row_change *change = join->bucket->changes; change != NULL; change = change->next) {
         struct reader in = reader_of(change->stored);
         struct join_entry entry = change->entry;
@@ -236,6 +273,7 @@ static bool change_small_bucket(struct join_operator *join, struct bytes stored)
     if (count == 0) return state_delete(state, join->bucket->memo.key);
     if (count == 1 || (count <= SMALL_ENTRIES_MAX && entries->n <= SMALL_BYTES_MAX))
         return state_put(state, join->bucket->memo.key, buf_view(entries));
+    if (join->bundles) return store_bundles(join, bytes_of(entries->p + 1, entries->n - 1), 0);
     for (struct reader in = bucket_content(buf_view(entries)); reader_left(&in) != 0;) {
         struct join_entry entry = take_entry(&in);
         put_entry_key(&join->key, join->bucket->memo.key, entry.row);
@@ -327,19 +365,6 @@ static bool sweep_buckets(void *ctx, const struct bytes *names, size_t count)
     return ok;
 }
 
-static bool finish_join(struct flow_operator *op)
-{
-    struct join_operator *join = (struct join_operator *)op;
-    struct position *position = flow_position(op);
-    for (size_t side = 0; side < 2 && join->sides[side].watermark != NULL; side++) {
-        join->side = side;
-        if (!timers_fire(&join->timers[side], side == 0 ? &position->major : &position->minor, forgotten_until(join),
-                         sweep_buckets, join))
-            return false;
-    }
-    return true;
-}
-
 /* ---- a delta ---- */
 
 /* Sorts the rows into buckets, and adds up the weights of equal ones. A row with a NULL key or time can never have a match. */
@@ -350,8 +375,8 @@ static bool gather_changes(struct join_operator *join, const struct delta *delta
     const struct value **keys = ARENA_ARRAY(&op->scratch, const struct value *, join->key_count);
     const struct value *times = side->watermark != NULL ? delta->rows.columns[side->watermark->end_column] : NULL;
     if (!flow_eval(op, side->keys, join->key_count, &delta->rows, keys)) return false;
+    struct value *values = ARENA_ARRAY(&op->scratch, struct value, side->columns.count);
     for (size_t r = 0; r < delta->rows.count; r++) {
-        struct value *values = ARENA_ARRAY(&op->scratch, struct value, side->columns.count);
         bool has_null = times != NULL && times[r].null, added;
         flow_read_row(delta, side->columns, r, values);
         state_key_begin(&op->flow->state, op->number, &join->key);
@@ -370,39 +395,47 @@ static bool gather_changes(struct join_operator *join, const struct delta *delta
         if (times != NULL && !timers_set(&join->timers[join->side], expiry_of(side, times[r].i),
                                          bytes_of(join->key.p + start - 1, join->key.n - start + 1)))
             return false;
-        struct bucket *bucket = memo_find(&join->buckets, &op->scratch, buf_view(&join->key), sizeof *bucket, NULL);
+        struct bucket *bucket = memo_find(&join->buckets, &join->arena, buf_view(&join->key), sizeof *bucket, NULL);
         buf_clear(&join->value);
         flow_encode_row(op->flow, side->columns, values, &join->value);
         put_entry_key(&join->key, bucket->memo.key, buf_view(&join->value));
-        struct row_change *change = memo_find(&join->changes, &op->scratch, buf_view(&join->key), sizeof *change,
+        struct row_change *change = memo_find(&join->changes, &join->arena, buf_view(&join->key), sizeof *change,
                                               &added);
         change->entry.weight += delta->weights[r];
+        join->row_count++;
         if (!added) continue;
-        change->entry.row = bytes_in_arena(&op->scratch, buf_view(&join->value));
-        change->values = values;
+        change->entry.row = bytes_in_arena(&join->arena, buf_view(&join->value));
+        change->values = ARENA_ARRAY(&join->arena, struct value, side->columns.count);
+        for (size_t c = 0; c < side->columns.count; c++)
+            change->values[c] = join->may_bundle[join->side] ? value_copy(&join->arena, values[c]) : values[c];
         change->next = bucket->changes;
         bucket->changes = change;
     }
     return true;
 }
 
-/* Reads the entries that are to change in large buckets. */
-static bool read_entries(struct join_operator *join, const struct bytes *own_buckets)
+/* Reads the entries that are to change in those of the buckets that are large. */
+static bool read_entries(struct join_operator *join, size_t first, size_t bucket_count, const struct bytes *own_buckets)
 {
     struct flow_operator *op = &join->base;
-    struct bytes *keys = ARENA_ARRAY(&op->scratch, struct bytes, memo_count(&join->changes)), *stored;
-    struct row_change **asked = ARENA_ARRAY(&op->scratch, struct row_change *, memo_count(&join->changes));
+    struct bytes *keys = NULL, *stored;
+    struct row_change **asked = NULL;
     size_t count = 0;
-    for (size_t b = 0; b < memo_count(&join->buckets); b++) {
-        const struct bucket *bucket = memo_at(&join->buckets, b);
+    for (size_t b = 0; b < bucket_count && !join->bundles; b++) {
+        const struct bucket *bucket = memo_at(&join->buckets, first + b);
         for (struct row_change *change = bucket->changes; is_large(own_buckets[b]) && change != NULL;
              change = change->next) {
+            keys = arena_grow(&op->scratch, keys, count, sizeof *keys);
+            asked = arena_grow(&op->scratch, (void *)asked, count, sizeof(void *));
             keys[count] = change->memo.key;
             asked[count++] = change;
         }
     }
-    if (!state_get(&op->flow->state, keys, count, &op->scratch, &stored)) return false;
-    for (size_t i = 0; i < count; i++) asked[i]->stored = stored[i];
+    for (size_t done = 0; done < count; done += STATE_BATCH_KEYS) {
+        size_t batch = MIN(count - done, (size_t)STATE_BATCH_KEYS);
+        if (!state_get(&op->flow->state, keys + done, batch, &op->scratch, &stored)) return false;
+        for (size_t i = 0; i < batch; i++) asked[done + i]->stored = stored[i];
+    }
     return true;
 }
 
@@ -416,31 +449,67 @@ static bool emit_unmatched_changes(struct join_operator *join)
     return true;
 }
 
-static bool push_join(struct flow_operator *op, size_t side, const struct delta *delta)
+static bool change_buckets(struct join_operator *join, size_t first, size_t count)
 {
-    struct join_operator *join = (struct join_operator *)op;
-    join->side = side;
-    memo_clear(&join->buckets);
-    memo_clear(&join->changes);
-    if (!gather_changes(join, delta)) return false;
-    size_t count = memo_count(&join->buckets), side_offset = op->flow->state.prefix.n + 2;
+    struct flow_operator *op = &join->base;
+    size_t side = join->side, side_offset = op->flow->state.prefix.n + 2;
+    arena_reset(&op->scratch);
     struct bytes *keys = ARENA_ARRAY(&op->scratch, struct bytes, 2 * count), *stored;
     for (size_t b = 0; b < count; b++) {
-        keys[b] = ((const struct bucket *)memo_at(&join->buckets, b))->memo.key;
+        keys[b] = ((const struct bucket *)memo_at(&join->buckets, first + b))->memo.key;
         uint8_t *other = arena_copy(&op->scratch, keys[b].p, keys[b].n);
         other[side_offset] = (uint8_t)(1 - side);
         keys[count + b] = bytes_of(other, keys[b].n);
     }
-    if (!state_get(&op->flow->state, keys, 2 * count, &op->scratch, &stored) || !read_entries(join, stored))
+    if (!state_get(&op->flow->state, keys, 2 * count, &op->scratch, &stored) ||
+        !read_entries(join, first, count, stored))
         return false;
     for (size_t b = 0; b < count; b++) {
-        join->bucket = memo_at(&join->buckets, b);
+        join->bucket = memo_at(&join->buckets, first + b);
         if (!meet_bucket(join, keys[count + b], stored[count + b]) ||
             (join->sides[side].preserved && !emit_unmatched_changes(join)) ||
-            !(is_large(stored[b]) ? change_large_bucket(join, stored[b]) : change_small_bucket(join, stored[b])))
+            !(is_large(stored[b]) ? change_large_bucket(join, stored[b]) : change_small_bucket(join, stored[b])) ||
+            !evaluator_work(&op->flow->evaluator, 16))
             return false;
     }
-    return flow_emit_rest(op);
+    return true;
+}
+
+static bool apply_changes(struct join_operator *join)
+{
+    size_t count = memo_count(&join->buckets), distinct = memo_count(&join->changes);
+    join->bundles = join->may_bundle[join->side] && distinct >= BUNDLED_ROWS_MIN &&
+                    distinct >= join->row_count - join->row_count / 16;
+    for (size_t first = 0; first < count; first += STATE_BATCH_KEYS)
+        if (!change_buckets(join, first, MIN(count - first, (size_t)STATE_BATCH_KEYS))) return false;
+    memo_clear(&join->buckets);
+    memo_clear(&join->changes);
+    arena_reset(&join->arena);
+    join->row_count = 0;
+    return flow_emit_rest(&join->base);
+}
+
+static bool push_join(struct flow_operator *op, size_t side, const struct delta *delta)
+{
+    struct join_operator *join = (struct join_operator *)op;
+    if (side != join->side && !apply_changes(join)) return false;
+    join->side = side;
+    return gather_changes(join, delta) &&
+           ((join->may_bundle[side] && join->arena.bytes < WAITING_BYTES_MAX) || apply_changes(join));
+}
+
+static bool finish_join(struct flow_operator *op)
+{
+    struct join_operator *join = (struct join_operator *)op;
+    struct position *position = flow_position(op);
+    if (!apply_changes(join)) return false;
+    for (size_t side = 0; side < 2 && join->sides[side].watermark != NULL; side++) {
+        join->side = side;
+        if (!timers_fire(&join->timers[side], side == 0 ? &position->major : &position->minor, forgotten_until(join),
+                         sweep_buckets, join))
+            return false;
+    }
+    return true;
 }
 
 static void deinit_join(struct flow_operator *op)
@@ -449,6 +518,7 @@ static void deinit_join(struct flow_operator *op)
     memo_clear(&join->buckets);
     memo_clear(&join->changes);
     arena_deinit(&join->row_arena);
+    arena_deinit(&join->arena);
     buf_deinit(&join->key);
     buf_deinit(&join->value);
     buf_deinit(&join->bucket_value);
@@ -479,6 +549,9 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
     join->base.append_only = true;
     for (size_t side = 0; side < 2; side++) {
         join->sides[side] = sides[side];
+        join->may_bundle[side] = inputs[side]->append_only && !sides[side].preserved && sides[side].watermark == NULL &&
+                                 gate_cluster_version(data_gate(flow->state.txn->engine->options.data)) >=
+                                     CLUSTER_VERSION_3;
         join->timers[side] = (struct timers){&join->base, (uint8_t)(2 + side), sides[0].reach_us + sides[1].reach_us,
                                              .before_key = 1};
         flow_route(&join->base, side,

@@ -30,6 +30,7 @@ struct partition_change {
     struct memo_entry memo;
     struct entry *changes;
     size_t count;
+    struct bytes last_peers; /* the key of a peer group after which no row can come within the limit; or empty */
 };
 
 struct over_operator {
@@ -84,6 +85,22 @@ static void put_keys(struct over_operator *op, const struct delta *delta, size_t
     }
 }
 
+static int by_key(const void *a, const void *b)
+{
+    return bytes_compare((*(struct entry *const *)a)->memo.key, (*(struct entry *const *)b)->memo.key);
+}
+
+/* Where no row ever goes, the changes alone can show that a row is beyond the limit. This looks each time that they have doubled. */
+static void find_last_peers(struct over_operator *op, struct partition_change *partition)
+{
+    size_t count = partition->count, needed = (size_t)MAX(op->over.limit + op->over.rows_ahead, 1), at = 0;
+    if (!op->input_is_append_only || op->over.limit < 0 || count < needed || (count & (count - 1)) != 0) return;
+    struct entry **sorted = arena_alloc(&op->base.scratch, count * sizeof(void *));
+    for (struct entry *entry = partition->changes; entry != NULL; entry = entry->next) sorted[at++] = entry;
+    qsort((void *)sorted, count, sizeof(void *), by_key);
+    partition->last_peers = bytes_of(sorted[needed - 1]->memo.key.p, sorted[needed - 1]->peer_bytes);
+}
+
 static bool note_change(struct over_operator *op, const struct delta *delta, size_t row, struct value *values)
 {
     struct dataflow *flow = op->base.flow;
@@ -97,6 +114,7 @@ static bool note_change(struct over_operator *op, const struct delta *delta, siz
     put_keys(op, delta, row, op->over.partition_count, op->over.keys.count);
     size_t peer_bytes = op->key.n;
     if (!flow_check_order_key(flow, peer_bytes)) return false;
+    if (partition->last_peers.n != 0 && bytes_compare(buf_view(&op->key), partition->last_peers) > 0) return true;
     flow_read_row(delta, op->over.columns, row, values);
     buf_clear(&op->value);
     flow_encode_row(flow, op->over.columns, values, &op->value);
@@ -111,6 +129,7 @@ static bool note_change(struct over_operator *op, const struct delta *delta, siz
     entry->next = partition->changes;
     partition->changes = entry;
     partition->count++;
+    find_last_peers(op, partition);
     return true;
 }
 
@@ -462,11 +481,6 @@ static bool remove_entries(struct slice *slice)
             return false;
     }
     return true;
-}
-
-static int by_key(const void *a, const void *b)
-{
-    return bytes_compare((*(struct entry *const *)a)->memo.key, (*(struct entry *const *)b)->memo.key);
 }
 
 static bool change_partition(struct over_operator *op, const struct partition_change *partition)
