@@ -77,6 +77,15 @@ def cpu_seconds(cluster: Cluster) -> float:
     return sum(int(fields[13]) + int(fields[14]) for fields in stats) / os.sysconf("SC_CLK_TCK")
 
 
+def await_rest(cluster: Cluster) -> None:
+    """Until earlier work's flushes, splits and moves have ended."""
+    for _ in range(60):
+        before = cpu_seconds(cluster)
+        time.sleep(2)
+        if cpu_seconds(cluster) - before < 0.06 * len(cluster.nodes):
+            return
+
+
 def prepare_cairn(node: Node, count: int, auction_count: int) -> None:
     load(node, ("XADD bids * auction %d bidder %d price %d t '%s'\r\n" % bid for bid in bids(count, auction_count)))
     load(node, ("XADD auctions * id %d seller %d category %d\r\n" % auction for auction in auctions(auction_count)))
@@ -87,6 +96,7 @@ def prepare_cairn(node: Node, count: int, auction_count: int) -> None:
 def run_cairn(cluster: Cluster, work: str, input_rows: int, wanted: int) -> tuple[float, float]:
     """Returns the seconds that it took, and the nodes' processor time."""
     node = cluster.nodes[0]
+    await_rest(cluster)
     options = "continuous, checkpoint_interval = '1 s'" + (", watermark = '5 s'" if work == "window" else "")
     sql(node, f'CREATE MATERIALIZED VIEW "{work}" WITH ({options}) AS {WORKS[work]} WITH NO DATA')
     began, cpu_before = time.monotonic(), cpu_seconds(cluster)
@@ -94,6 +104,7 @@ def run_cairn(cluster: Cluster, work: str, input_rows: int, wanted: int) -> tupl
         time.sleep(0.1)
     taken = time.monotonic() - began, cpu_seconds(cluster) - cpu_before
     assert int(sql(node, f'SELECT sum(price) FROM "{work}"')[0]) == wanted
+    sql(node, f'DROP MATERIALIZED VIEW "{work}"')
     return taken
 
 

@@ -25,7 +25,7 @@ from typing import Iterator
 sys.path[:0] = [str(Path(__file__).parent.parent / folder) for folder in ("tests/lib", "tests/kafka")]
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
 from kafka_client import Connection  # noqa: E402
-from streams import bids, expected_sum, sql  # noqa: E402
+from streams import await_rest, bids, expected_sum, sql  # noqa: E402
 
 PARTITIONS, SAVED_SECONDS, TICK_SECONDS = 12, 0.005, 0.002
 VIEW = """CREATE MATERIALIZED VIEW totals WITH (continuous, checkpoint_interval = '2 s', watermark = '5 minutes') AS
@@ -79,19 +79,10 @@ def load(cluster: Cluster, count: int, keys: int) -> None:
     sql(cluster.nodes[0], "DROP MATERIALIZED VIEW first_job")
 
 
-def await_rest(pids: list[int]) -> None:
-    """Until the load's flushes, splits and moves have ended."""
-    for _ in range(60):
-        before = [cpu_seconds(pid) for pid in pids]
-        time.sleep(2)
-        if all(cpu_seconds(pid) - used < 0.06 for pid, used in zip(pids, before)):
-            return
-
-
 def measure(cluster: Cluster, count: int, cap: float) -> tuple[float, list[float]]:
     """Returns the seconds that it took, and each node's processor time."""
     node, pids = cluster.nodes[0], [node.process.pid for node in cluster.nodes if node.process]
-    await_rest(pids)
+    await_rest(cluster)
     with capped(pids, cap):
         began, before = time.monotonic(), [cpu_seconds(pid) for pid in pids]
         sql(node, VIEW)
