@@ -1,10 +1,10 @@
 #!/usr/bin/python3
 """Measures one continuous view on 1 to 4 nodes, each capped at a quarter of a core.
 
-    bench/streams_nodes.py build/cairn [--events 4000000] [--keys 1000] [--nodes 1,2,3,4] [--cap 0.25]
+    bench/streams_nodes.py build/cairn [--events 8000000] [--keys 1000] [--nodes 1,2,3,4] [--cap 0.25]
 
 The view counts and sums a topic's backlog of JSON records by key, in tumbling windows with a watermark, with a
-checkpoint every two seconds. The topic has twelve partitions, and all data has the default number of replicas. The
+checkpoint every five seconds. The topic has twelve partitions, and all data has the default number of replicas. The
 result is checked.
 
 A node that has used its share of processor time is stopped by a signal until it has earned more, which needs no
@@ -28,7 +28,7 @@ from kafka_client import Connection  # noqa: E402
 from streams import await_rest, bids, expected_sum, sql  # noqa: E402
 
 PARTITIONS, SAVED_SECONDS, TICK_SECONDS = 12, 0.005, 0.002
-VIEW = """CREATE MATERIALIZED VIEW totals WITH (continuous, checkpoint_interval = '2 s', watermark = '5 minutes') AS
+VIEW = """CREATE MATERIALIZED VIEW totals WITH (continuous, checkpoint_interval = '5 s', watermark = '5 minutes') AS
           SELECT window_start, k, count(*) AS events, sum(v) AS total
           FROM read_topic('events') AS e (k int, v int, t timestamp), tumble(t, '1 minute')
           GROUP BY window_start, k WITH NO DATA"""
@@ -97,7 +97,7 @@ def measure(cluster: Cluster, count: int, cap: float) -> tuple[float, list[float
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("cairn")
-    parser.add_argument("--events", type=int, default=4_000_000)
+    parser.add_argument("--events", type=int, default=8_000_000)
     parser.add_argument("--keys", type=int, default=1000)
     parser.add_argument("--nodes", default="1,2,3,4")
     parser.add_argument("--cap", type=float, default=0.25, help="of a core")

@@ -43,8 +43,8 @@ struct program_stage {
     struct exchange *exchanges; /* for each instance: see exchange_of */
     size_t places, place;       /* the nodes that have its instances, and which of them this one is */
     uint64_t shuffled;          /* records, for the shuffle grouping */
-    bool has_answered;
-    enum status status; /* of the worker's last call */
+    uint64_t answering_places;  /* a bit for each one at which a program has answered */
+    enum status status;         /* of the worker's last call */
     struct error failure;
 };
 
@@ -107,7 +107,7 @@ static void run_round(void *ctx)
 static void run_without_input(void *ctx)
 {
     struct program_stage *stage = ctx;
-    struct instance *instance = &stage->instances[0];
+    struct instance *instance = &stage->instances[stage->place];
     struct program program = instance->program;
     program.output_bytes = ROUND_OUTPUT_BYTES;
     buf_clear(&instance->error_output);
@@ -213,7 +213,10 @@ static bool fail_stage(struct program_stage *stage, const struct instance *insta
 /* ---- rounds on other nodes ----
  *
  * A request is the stage's index (u8), and for each instance of the place: whether it restarts (u8), its number of lines (varint) and its
- * input (lp). An answer is the round's status (u8) and error (lp), and for each instance its own, its output and its error output (lp). */
+ * input (lp). An answer is the round's status (u8) and error (lp), and for each instance its own, its output and its error output (lp).
+ * With WITHOUT_INPUT added to the index a request has no more, and its answer only a status, an error and an error output. */
+
+enum { WITHOUT_INPUT = 0x80 };
 
 static void put_outcome(enum status st, const struct error *err, struct buf *out)
 {
@@ -234,29 +237,42 @@ static void take_buffer(struct reader *in, struct buf *out)
     buf_put_bytes(out, reader_lp(in));
 }
 
+static void serve_round(struct program_stage *stage, struct reader *in, struct buf *answer)
+{
+    for (size_t i = stage->place; i < stage->spec->parallelism; i += stage->places) {
+        stage->instances[i].restarts = reader_u8(in) != 0;
+        exchange_of(stage, i)->lines = reader_varint(in);
+        exchange_of(stage, i)->input = reader_lp(in);
+    }
+    fiber_offload(stage->topology->worker, run_round, stage);
+    put_outcome(stage->status, &stage->failure, answer);
+    for (size_t i = stage->place; i < stage->spec->parallelism; i += stage->places) {
+        const struct exchange *exchange = exchange_of(stage, i);
+        put_outcome(exchange->status, &exchange->err, answer);
+        buf_put_lp(answer, buf_view(&exchange->output));
+        buf_put_lp(answer, buf_view(&stage->instances[i].error_output));
+    }
+}
+
+static void serve_without_input(struct program_stage *stage, struct buf *answer)
+{
+    fiber_offload(stage->topology->worker, run_without_input, stage);
+    put_outcome(stage->status, &stage->failure, answer);
+    buf_put_lp(answer, buf_view(&stage->instances[stage->place].error_output));
+}
+
 bool program_stage_serve(struct topology *topology, struct bytes request)
 {
     struct reader in = reader_of(request);
-    size_t index = reader_u8(&in);
+    size_t first = reader_u8(&in), index = first % WITHOUT_INPUT;
     if (in.failed || index >= topology->spec.stage_count || topology->spec.stages[index].role != RUNS_PROGRAM ||
         team_rank(topology->team) >= topology->spec.stages[index].parallelism)
         return sql_fail(topology->err, "XX000", "a request for a program can't be read");
     if (topology->programs[index] == NULL) topology->programs[index] = stage_new(topology, index);
     struct program_stage *stage = topology->programs[index];
     struct buf answer = {0};
-    for (size_t i = stage->place; i < stage->spec->parallelism; i += stage->places) {
-        stage->instances[i].restarts = reader_u8(&in) != 0;
-        exchange_of(stage, i)->lines = reader_varint(&in);
-        exchange_of(stage, i)->input = reader_lp(&in);
-    }
-    fiber_offload(topology->worker, run_round, stage);
-    put_outcome(stage->status, &stage->failure, &answer);
-    for (size_t i = stage->place; i < stage->spec->parallelism; i += stage->places) {
-        const struct exchange *exchange = exchange_of(stage, i);
-        put_outcome(exchange->status, &exchange->err, &answer);
-        buf_put_lp(&answer, buf_view(&exchange->output));
-        buf_put_lp(&answer, buf_view(&stage->instances[i].error_output));
-    }
+    if (first == index) serve_round(stage, &in, &answer);
+    else serve_without_input(stage, &answer);
     bool ok = team_send(topology->team, ROUND_CHANNEL, 0, buf_view(&answer), topology->err);
     buf_deinit(&answer);
     return ok;
@@ -292,6 +308,25 @@ static bool await_round(struct program_stage *stage, size_t place)
     return reader_done(&in) || sql_fail(stage->topology->err, "XX000", "the answer of a program's node can't be read");
 }
 
+/* Leaves the outcome in stage->status, and the error output in the place's first instance. */
+static bool try_without_input(struct program_stage *stage, size_t place)
+{
+    struct topology *topology = stage->topology;
+    uint8_t request = (uint8_t)(stage->index + WITHOUT_INPUT);
+    struct bytes answer;
+    if (place == 0) {
+        fiber_offload(topology->worker, run_without_input, stage);
+        return true;
+    }
+    if (!team_send(topology->team, ROUND_CHANNEL, place, bytes_of(&request, 1), topology->err) ||
+        !team_receive(topology->team, ROUND_CHANNEL, place, &answer, topology->err))
+        return false;
+    struct reader in = reader_of(answer);
+    stage->status = take_outcome(&in, &stage->failure);
+    take_buffer(&in, &stage->instances[place].error_output);
+    return true;
+}
+
 /* Leaves the first failure of a node in stage->status. */
 static bool run_round_everywhere(struct program_stage *stage)
 {
@@ -325,15 +360,16 @@ static enum answer read_answer(struct bytes line, struct sql_context *context, s
     return ANSWER_RECORDS;
 }
 
-/* A program that can't even start must not turn all records into dead letters. */
+/* A program that can't even start, on any one node, must not turn all records into dead letters. */
 static bool give_up(struct program_stage *stage, const struct instance *instance, struct bytes record, const char *why,
                     struct arena *arena)
 {
     const char *error_output = arena_string(arena, buf_view(&instance->error_output));
-    if (!stage->has_answered) {
-        fiber_offload(stage->topology->worker, run_without_input, stage);
+    size_t place = (size_t)(instance - stage->instances) % stage->places;
+    if ((stage->answering_places >> place & 1) == 0) {
+        if (!try_without_input(stage, place)) return false;
         if (stage->status != ST_OK)
-            return fail_stage(stage, &stage->instances[0], "even without input, the program", stage->failure.text);
+            return fail_stage(stage, &stage->instances[place], "even without input, the program", stage->failure.text);
     }
     return topology_give_up(stage->topology, stage->index, record, why, error_output);
 }
@@ -358,7 +394,7 @@ static bool take_answers(struct program_stage *stage, size_t number, struct sql_
                 answer = read_answer(reader_bytes(&output, (size_t)(end + 1 - output.p)), context, out, &why);
             else why = arena_printf(context->arena, "the program %s", exchange->err.text);
             instance->restarts = answer == ANSWER_NONSENSE;
-            stage->has_answered = stage->has_answered || answer != ANSWER_NONSENSE;
+            stage->answering_places |= (uint64_t)(answer != ANSWER_NONSENSE) << number % stage->places;
             if (answer == ANSWER_RECORDS) continue;
             waiting[i].failures++;
         }

@@ -34,6 +34,9 @@ bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct 
         reader->places[i] = (struct topic_place){heads[i].start, heads[i].end};
         if (!heads[i].exists) st = error_set(&txn->data_error, ST_NOT_FOUND, "the topic has been deleted");
     }
+    reader->session = data_session_fork(txn->side);
+    data_set_level(reader->session, (struct level){LEVEL_SESSION});
+    data_see(reader->session, data_token(txn->side));
     mem_free(heads);
     mem_free(logs);
     return topic_status_ok(txn, st, err);
@@ -44,6 +47,7 @@ void topic_reader_close(struct topic_reader *reader)
     record_cursor_deinit(&reader->cursor);
     buf_deinit(&reader->page);
     mem_free(reader->places);
+    data_session_close(reader->session);
 }
 
 static bool add_to_page(void *ctx, const struct stored_batch *stored)
@@ -81,7 +85,7 @@ bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bo
     *out_found = false;
     while (st == ST_OK && !*out_found && reader->partition < reader->topic.partition_count) {
         const struct topic_place *place = &reader->places[reader->partition];
-        struct topic_log log = {txn->side, &reader->topic, reader->partition};
+        struct topic_log log = {reader->session, &reader->topic, reader->partition};
         struct record_batch batch;
         if (record_cursor_next(&reader->cursor, out)) *out_found = out->offset >= reader->page_from;
         else if (reader_left(&reader->page_rest) != 0 && record_batch_parse(reader_lp(&reader->page_rest), &batch))

@@ -20,6 +20,7 @@ struct topic_place {
 
 struct topic_reader {
     struct sql_txn *txn;
+    struct data_session *session; /* reads batches from any replica that is as new as the heads */
     struct topic topic;
     struct topic_place *places; /* one for each partition; they begin at its start */
     uint64_t missed;            /* offsets that retention took before they were read */

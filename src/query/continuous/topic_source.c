@@ -59,11 +59,12 @@ static bool choose_end(struct topic_operator *source)
     if (flow->reading_ns == 0) return true;
     int64_t quota = (int64_t)flow->pace_rows / MAX(busy_partitions, 1);
     for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
-        int64_t last = reader->places[i].next + quota;
-        if (last >= reader->places[i].end) continue;
-        struct topic_log log = {txn->side, &reader->topic, i};
+        struct topic_place *place = &reader->places[i];
+        if (place->next + quota >= place->end) continue;
+        struct topic_log log = {reader->session, &reader->topic, i};
         uint64_t arrival_ms;
-        enum status st = topic_log_arrival(&log, last, reader->places[i].end, &arrival_ms, &txn->data_error);
+        enum status st = topic_log_peek(&log, place->next + quota, place->end, &arrival_ms, &place->end,
+                                        &txn->data_error);
         if (!sql_txn_ok(txn, st, flow->state.err)) return false;
         end_ms = (int64_t)MIN((uint64_t)end_ms, arrival_ms);
     }

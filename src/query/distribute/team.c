@@ -235,7 +235,7 @@ static void hear_member(struct team *team, const struct message *message)
     if (message->kind != MESSAGE_TEAM_FAILED || team->failed) return;
     struct sql_error error;
     failure_of(message, &error);
-    team->lost_member = strcmp(error.sqlstate, "40001") == 0;
+    team->lost_member = error.sqlstate[0] != '2'; /* the errors of data are in that class */
     team_fail(team, &error);
 }
 

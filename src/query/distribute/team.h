@@ -33,8 +33,8 @@ void team_offer(struct query_service *service, enum team_work work,
 bool team_is_possible(struct sql_txn *txn);
 /* *out is NULL if no other shard takes part. The team lasts beyond the transaction, but not beyond `txn`. */
 bool team_start(struct sql_txn *txn, enum team_work work, struct bytes order, struct team **out, struct sql_error *err);
-bool team_has_lost_member(const struct team *team);
-void team_end(struct team *team); /* does not block; NULL is fine */
+bool team_has_lost_member(const struct team *team); /* it has failed, perhaps for a fault of another node */
+void team_end(struct team *team);                   /* does not block; NULL is fine */
 
 /* ---- a member ---- */
 

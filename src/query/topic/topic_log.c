@@ -180,17 +180,18 @@ enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t 
     return st;
 }
 
-enum status topic_log_arrival(const struct topic_log *log, int64_t offset, int64_t end, uint64_t *out_ms,
-                              struct error *err)
+enum status topic_log_peek(const struct topic_log *log, int64_t offset, int64_t end, uint64_t *out_appended_ms,
+                           int64_t *out_end, struct error *err)
 {
     struct data_cursor *cursor = log_scan(log, offset, end, 1);
     const struct data_row *rows;
-    struct stored_batch stored = {.appended_ms = UINT64_MAX};
+    struct stored_batch stored = {.end = end, .appended_ms = UINT64_MAX};
     size_t count;
     enum status st = data_next(cursor, &rows, &count, err);
     if (st == ST_OK && count != 0 && !log_decode_batch(rows, &stored)) st = topic_corrupt(err);
     data_cursor_close(cursor);
-    *out_ms = stored.appended_ms;
+    *out_appended_ms = stored.appended_ms;
+    *out_end = stored.end;
     return st;
 }
 

@@ -77,9 +77,9 @@ enum status topic_log_append(const struct topic_log *log, struct topic_append *c
 enum status topic_log_append_within(const struct topic_log *log, struct topic_append *const *appends, size_t count,
                                     struct error *err);
 
-/* When the first batch was appended that topic_log_read would give; UINT64_MAX if there is none. */
-enum status topic_log_arrival(const struct topic_log *log, int64_t offset, int64_t end, uint64_t *out_ms,
-                              struct error *err);
+/* When the first batch that topic_log_read would give was appended, and where it ends. If there is none: UINT64_MAX, and `end`. */
+enum status topic_log_peek(const struct topic_log *log, int64_t offset, int64_t end, uint64_t *out_appended_ms,
+                           int64_t *out_end, struct error *err);
 
 /* Gives the batches that have records from `offset` on, and before `end`, which is that of a head, until `each` returns false.
  * The first may begin earlier. `each` may block. ST_TOO_OLD: the next records have been deleted meanwhile. */
