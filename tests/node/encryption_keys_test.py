@@ -64,7 +64,8 @@ with Cluster(sys.argv[1], nodes=0, options=OPTIONS) as cluster:
     node.options = with_key
     node.start()
     node.wait_ready()
-    checkpoint = run(node.binary, "checkpoint", "--address", node.address).stdout.strip()
+    checkpoint = wait_until(lambda: run(node.binary, "checkpoint", "--address", node.address).stdout.strip(),
+                            "a checkpoint is made")
     acknowledged = []
     for old, new in zip(keys, keys[1:]):
         write_until_killed(node, acknowledged)

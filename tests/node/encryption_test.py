@@ -8,10 +8,10 @@ import sys
 from pathlib import Path
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "upgrade"))
-from steps import must_run  # noqa: E402
+from steps import must_run, run_step  # noqa: E402
 
 # No four bytes are in two markers, or compression would hide one of them.
 chance = random.Random(1)
@@ -50,6 +50,11 @@ READS = {
 }
 
 
+def output_of(node, step):
+    """For a step that may be repeated: a checkpoint is refused during a split, and a read just after a start."""
+    return wait_until(lambda: not (outcome := run_step(node, step)).failed and outcome, f"{step} succeeds").output
+
+
 def files_of(node):
     """The names and contents of the files in its directory, and of those that it has open and has removed."""
     paths = [path for path in node.directory.rglob("*") if not path.is_dir()]
@@ -66,7 +71,7 @@ def places_of_markers(node):
     """Pairs of a marker's name and a kind of file. A transaction and a sort have spilled, and are still open."""
     for step in WRITES.strip().splitlines():
         must_run(node, step)
-    checkpoint = must_run(node, "cairn checkpoint --address $address").strip()  # it flushes
+    checkpoint = output_of(node, "cairn checkpoint --address $address").strip()  # it flushes
     connection = psycopg2.connect(host=node.host, port=node.port, user="u", dbname="cairn")
     cursor = connection.cursor()
     for key in range(1, 41):
@@ -91,17 +96,17 @@ def places_of_markers(node):
 
 def assert_readable(node, but=None):
     for model, step in READS.items():
-        assert model == but or MARKERS[model] in must_run(node, step), model
+        assert model == but or MARKERS[model] in output_of(node, step), model
 
 
 OPTIONS = [*DEFAULT_OPTIONS, *PATIENT, "--query-memory", "1MiB", "--log-segment", "1MiB"]
-with Cluster(sys.argv[1], options=OPTIONS) as cluster:
+with Cluster(sys.argv[1], options=OPTIONS, aged=False) as cluster:
     plain = places_of_markers(cluster.nodes[0])[0]
 assert {model for model, _ in plain} == set(MARKERS), plain
 assert {("redis", ".seg"), ("redis", ".sst"), ("bulk", ".sst"), ("table", "catalog"), ("spill", "temporary"),
         ("sort", "temporary")} <= plain, plain
 
-with Cluster(sys.argv[1], nodes=0, options=OPTIONS) as cluster:
+with Cluster(sys.argv[1], nodes=0, options=OPTIONS, aged=False) as cluster:
     key = cluster.directory / "key"
     key.write_text(os.urandom(32).hex())
     node = cluster.new_node()
