@@ -1,8 +1,10 @@
 /* regions_test.c - homes and survival goals in three simulated regions.
  * SPDX-License-Identifier: Apache-2.0
  * test-tier: full */
+#include "model/catalog/catalog_home.h"
 #include "sim/check/distances.h"
 #include "sim/scenario/console_test_util.h"
+#include "sim/scenario/propose_test_util.h"
 
 static bool keeps_promises(uint64_t seed) { return distances_check(seed, stdout) == 0; }
 
@@ -118,6 +120,42 @@ static void test_changes_online(void **state)
     rig_deinit(&d.g);
 }
 
+/* Ranges from b to c and from c to d are in us, and the one from m on is in uk. */
+static void test_ranges(void **state)
+{
+    struct desk d;
+    struct buf list = {0}, op = {0};
+    desk_init_with(
+        &d, 5,
+        (struct sim_cluster_options){
+            .nodes = 9, .partitions = 1, .far_regions = true, .split_keys = 1000, .merge_after_ns = NS_PER_S});
+    desk_expect(&d, 0, "TABLE CREATE t PARTITIONING range HOME eu\r\nTABLE USE t", "OK");
+    desk_expect(&d, 0, "SET b 1\r\nSET x 2", "OK");
+    uint32_t table = desk_table(&d, "t")->id;
+    home_range_put(&(struct home_range){BYTES_LIT("b"), BYTES_LIT("c"), {.region = "us"}}, &list);
+    home_range_put(&(struct home_range){BYTES_LIT("c"), BYTES_LIT("d"), {.region = "us"}}, &list);
+    home_range_put(&(struct home_range){BYTES_LIT("m"), BYTES_LIT(""), {.region = "uk"}}, &list);
+    catalog_op_homes(&op, table, BYTES_LIT(""), buf_view(&list));
+    assert_int_equal(propose(d.g.c, &d.g.c->servers[0], CATALOG_HOMES, &op), 'i');
+    assert_true(comes_to_rest(&d));
+    assert_int_equal(desk_partitions(&d, "t"), 4);
+    assert_int_equal(replicas_in(&d, "t", "us"), 3);
+    assert_int_equal(replicas_in(&d, "t", "uk"), 3);
+    desk_expect(&d, 0, "TABLE ALTER t READ-REPLICAS every-region", "OK");
+    assert_true(comes_to_rest(&d));
+    assert_int_equal(replicas_in(&d, "t", "uk"), 6);
+    op = (struct buf){0};
+    catalog_op_homes(&op, table, buf_view(&list), BYTES_LIT(""));
+    assert_int_equal(propose(d.g.c, &d.g.c->servers[0], CATALOG_HOMES, &op), 'i');
+    desk_run(&d, 30);
+    assert_true(comes_to_rest(&d));
+    assert_int_equal(desk_partitions(&d, "t"), 1);
+    desk_expect(&d, 0, "GET b", "1");
+    desk_expect(&d, 0, "GET x", "2");
+    buf_deinit(&list);
+    rig_deinit(&d.g);
+}
+
 /* What a lost node had is made elsewhere only if its goal allows that. */
 static bool stays_at_home(uint64_t seed)
 {
@@ -148,8 +186,11 @@ static void test_lost_nodes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_refusals), cmocka_unit_test(test_catalog_survives_too),
-                                       cmocka_unit_test(test_changes_online), cmocka_unit_test(test_lost_nodes),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_refusals),
+                                       cmocka_unit_test(test_ranges),
+                                       cmocka_unit_test(test_catalog_survives_too),
+                                       cmocka_unit_test(test_changes_online),
+                                       cmocka_unit_test(test_lost_nodes),
                                        cmocka_unit_test(test_promises)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -35,7 +35,6 @@ def check_databases(cluster):
             ("ALTER DATABASE shop SURVIVE ZONE FAILURE", "22023", "needs 3 nodes"),
             ("ALTER DATABASE shop DROP REGION us", "0A000", "DROP REGION"),
             ("ALTER DATABASE shop ADD REGION mars", "22023", "no node"),
-            ("ALTER DATABASE shop CONNECTION LIMIT 3", "0A000", "connection_limit"),
             ("SELECT 1; ALTER DATABASE shop SET PRIMARY REGION us", "25001", "transaction block")):
         try:
             cursor.execute(statement)

@@ -73,8 +73,9 @@ static enum status check_data_centers(const struct catalog *cluster, const struc
     for (const struct cql_option *entry = replication->entries; entry < replication->entries + replication->entry_count;
          entry++)
         if (cql_names_region(entry->name) && catalog_region_index(&regions, entry->name) < 0)
-            return error_set(err, ST_INVALID, "Unrecognized strategy option {%.60s}: no node is in that region",
-                             entry->name);
+            return error_set(err, ST_INVALID, "Unrecognized strategy option {%.60s}: %s", entry->name,
+                             regions.count != 0 ? "no node is in that region"
+                                                : "the cluster is one data center, '" CQL_DATA_CENTER "'");
     if (named <= 1 || named == regions.count) return ST_OK;
     return error_set(err, ST_INVALID, "A keyspace is in one data center or in all %u; other choices are not supported",
                      regions.count);
