@@ -176,6 +176,16 @@ class IcebergTest(unittest.TestCase):
             self.assertEqual(rows(upload(table), f", split_size => '{size}'"),
                              [(-3, "z"), (-1, "y")] + [row for row in ROWS if row[0] not in (0, 599, 601, 950)])
 
+    def test_a_join_is_planned_by_samples_of_large_tables(self):
+        many = [(i, f"row {i % 10}") for i in range(2500)]
+        first, second = Iceberg(COLUMNS), Delta()
+        first.commit([first.data("data/a", STORED, many[:1250]), first.data("data/b", STORED, many[1250:])],
+                     [first.positions("data/p", [("data/a", 3)])])
+        second.commit(Delta.protocol(), Delta.schema(COLUMNS),
+                      second.add("a", parquet_table(STORED, many, 500), stats=json.dumps({"numRecords": len(many)})))
+        self.assertEqual(sql.one(f"SELECT count(*) FROM {upload(first)}) a JOIN {upload(second)}) b USING (id) "
+                                 "WHERE a.name = 'row 3' AND b.name < 'row 5'"), 249)
+
     def test_deleted_values_apply_to_earlier_data_of_their_partition(self):
         table = Iceberg(COLUMNS + [("part", 3, "int")], source=3)
         some = [(1, "a"), (2, None), (3, "c")]

@@ -251,7 +251,16 @@ static bool open_split(struct sql_txn *txn, struct bytes description, struct byt
     return ok;
 }
 
-static bool read_split(void *ctx, struct packed_column *columns, size_t *out_count, struct sql_error *err)
+/* For the planner's samples. */
+static bool read_values(void *ctx, const struct value **columns, size_t *out_count, struct sql_error *err)
+{
+    struct split_state *state = ctx;
+    struct sql_context context = sql_txn_local_context(state->store.client.txn, &state->batch_arena, err);
+    arena_reset(&state->batch_arena);
+    return lake_reader_next(state->reader, &context, columns, out_count);
+}
+
+static bool read_packed(void *ctx, struct packed_column *columns, size_t *out_count, struct sql_error *err)
 {
     struct split_state *state = ctx;
     struct sql_context context = sql_txn_local_context(state->store.client.txn, &state->batch_arena, err);
@@ -259,4 +268,4 @@ static bool read_split(void *ctx, struct packed_column *columns, size_t *out_cou
     return lake_reader_next_packed(state->reader, &context, columns, out_count);
 }
 
-const struct split_source lake_source = {"Lake Scan", list_splits, open_split, NULL, close_split, read_split};
+const struct split_source lake_source = {"Lake Scan", list_splits, open_split, read_values, close_split, read_packed};
