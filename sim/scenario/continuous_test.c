@@ -39,7 +39,8 @@ static const char schema[] =
     "CREATE VIEW events AS SELECT * FROM read_stream('events') AS s (n int);"
     "CREATE MATERIALIZED VIEW balances WITH (" SPREAD ") AS " BALANCES("account") " UNION ALL SELECT 'clock', t, 0, 0 FROM clock;"
     "CREATE MATERIALIZED VIEW counts WITH (" SPREAD ", topic = 'counts') AS " COUNTS("") ";"
-    "CREATE MATERIALIZED VIEW richest WITH (" SPREAD ") AS " RICHEST("account") " UNION ALL SELECT -1, t, 0 FROM clock";
+    "CREATE MATERIALIZED VIEW richest WITH (" SPREAD ") AS " RICHEST("account") " UNION ALL SELECT -1, t, 0 FROM clock;"
+    "CREATE MATERIALIZED VIEW offsets WITH (" SPREAD ") AS SELECT _offset FROM read_topic('counts') AS t (_offset bigint)";
 /* clang-format on */
 
 static const char topology[] =
@@ -62,6 +63,8 @@ static const char audit[] =
     " UNION ALL SELECT 'the sink has not written each change once' WHERE "
         "EXISTS (SELECT FROM " TOLD " GROUP BY k, entries, _weight HAVING count(*) > 1) OR "
         "EXISTS (SELECT FROM " TOLD " GROUP BY k HAVING sum(_weight) <> 1)"
+    " UNION ALL SELECT 'the view of the topic differs from its query' FROM offsets "
+        "HAVING count(*) <> max(_offset) + 1 OR count(DISTINCT _offset) <> count(*)"
     " UNION ALL SELECT 'the topology has not written each record to its table once' FROM sunk "
         "HAVING count(*) <> max(n) OR count(DISTINCT n) <> max(n)"
     " UNION ALL SELECT 'the topology has lost a record' WHERE "
@@ -74,6 +77,7 @@ static const char lag_check[] =
     "SELECT 'behind' WHERE " VIEW_CLOCK " <> (TABLE clock) OR (SELECT id FROM richest WHERE grp < 0) <> (TABLE clock) OR "
     VIEW_ENTRIES " <> (SELECT count(*) FROM events) OR "
     "(SELECT sum(entries * _weight) FROM " TOLD ") IS DISTINCT FROM (SELECT count(*) FROM events) OR "
+    "(SELECT count(*) FROM offsets) <> (SELECT count(*) FROM " TOLD ") OR "
     "(SELECT count(*) FROM sunk) <> (SELECT count(*) FROM events)";
 /* clang-format on */
 

@@ -64,6 +64,18 @@ def check_directories(cluster, reads):
     assert must_run(third, "redis default GET after-upgrade") == "written"
 
 
+def check_stored_view(node):
+    """It goes on from its stored state, with so much input that all nodes work on it."""
+    def sql(text):
+        return must_run(node, f'cairn sql --address $address --csv "{text}"')
+
+    query = ("SELECT a.round, window_end, sum(b.level), min(b.level) FROM gauges a JOIN gauges b USING (round), "
+             "tumble(a.at, '1 hour') GROUP BY 1, 2")
+    sql("INSERT INTO gauges SELECT round, at, 1 FROM gauges UNION ALL SELECT n::text, '2024-02-29', n "
+        "FROM generate_series(1, 1100) n")
+    wait_until(lambda: sql("TABLE gauge_hours ORDER BY 1") == sql(f"{query} ORDER BY 1"), "the view has caught up")
+
+
 def main(binary, name):
     fixture = json.loads((FIXTURES / f"{name}.json").read_text())
     reads = fixture["reads"]
@@ -77,6 +89,8 @@ def main(binary, name):
             cluster.new_node(address)
         check_checkpoint(cluster, reads)
         check_directories(cluster, reads)
+        if fixture["cluster_version"] >= 2:
+            check_stored_view(cluster.nodes[0])
     print(f"{len(reads)} reads answer as they did at cluster version {fixture['cluster_version']}")
 
 
