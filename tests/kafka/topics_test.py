@@ -264,6 +264,11 @@ def sql_reads(client, port):
                 "a jsonb, b text, c int, _time timestamptz)") == [(0, 0, 7, {"h": "1"}, 26, [1], "x", None, True),
                                                                   (0, 1, 8, {"h": "1"}, None, None, None, None, True)]
     assert rows("SELECT min(_offset) FROM read_topic('times') AS t (_offset bigint)") == [(2,)]
+    assert rows("SELECT _key FROM read_topic('parts') AS t (_key int, b text) WHERE _key < 8 AND b = 'x'") == [(7,)]
+    rows("CREATE TYPE place AS (x int, y text); CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
+    kcat(port, "-P", "-t", "nested", text='{"a":[1,null],"p":{"y":"z"},"n":1}\n{"a":[1,[2]]}\n{"n":0}\n')
+    assert rows("SELECT a, (p).y FROM read_topic('nested', on_error => 'skip') AS t (a int[], p place, n positive)"
+                ) == [([1, None], "z")]
     assert failure("SELECT * FROM read_topic('absent') AS t (a int)")[0] == "42P01"
     assert failure("SELECT * FROM read_topic('parts') AS t (_offset text)")[0] == "42804"
     client.create("sales", 3)

@@ -118,6 +118,9 @@ def test_malformed_entries(client: Client) -> None:
     client.add("numbers", [{"n": 4}])
     client.expect("SELECT sum, skipped_rows FROM lenient_sum, cairn.continuous_views WHERE name = 'lenient_sum'",
                   [(5, 1)])
+    client.sql("CREATE DOMAIN several AS int CHECK (VALUE > 1)")
+    assert client.sql("SELECT n FROM read_stream('numbers', on_error => 'skip') AS s (n several)") == [(None,), (4,)]
+    assert client.sql("SELECT n FROM read_stream('numbers', on_error => 'skip') AS s (n int) WHERE n < 4") == [(1,)]
     job = client.job_of("strict_sum")
     wait_until(lambda: bad in client.job(job)["error"], "the job names the malformed entry")
     assert "view, failing" in client.command("list").stdout and '"three"' in client.command("logs", str(job)).stdout

@@ -64,6 +64,12 @@ static bool blame_entry(const struct stream_description *description, const stru
     return sql_hint(err, "Delete the entry with XDEL, or give read_stream the argument on_error => 'skip'.");
 }
 
+bool is_malformed_input(const struct sql_error *err)
+{
+    return strncmp(err->sqlstate, "22", 2) == 0 || strncmp(err->sqlstate, "23", 2) == 0 ||
+           strncmp(err->sqlstate, "54", 2) == 0;
+}
+
 bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, const struct value **columns,
                       size_t *out_count)
 {
@@ -80,7 +86,7 @@ bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, con
     while (stream_next_entry(&rows->reader, &entry)) {
         size_t column;
         if (read_entry(description, context, &entry, &page, *out_count, &column)) ++*out_count;
-        else if (description->skips_malformed && strncmp(context->error->sqlstate, "22", 2) == 0) rows->skipped++;
+        else if (description->skips_malformed && is_malformed_input(context->error)) rows->skipped++;
         else return blame_entry(description, &entry, column, context->error);
     }
     return true;
@@ -143,5 +149,9 @@ static bool next_rows(void *ctx, const struct value **columns, size_t *out_count
     return true;
 }
 
-const struct split_source stream_source = {
-    .name = STREAM_SOURCE_NAME, .list = list_splits, .open = open_reader, .next = next_rows, .close = close_reader};
+const struct split_source stream_source = {.name = STREAM_SOURCE_NAME,
+                                           .list = list_splits,
+                                           .open = open_reader,
+                                           .next = next_rows,
+                                           .close = close_reader,
+                                           .takes_no_conditions = true};

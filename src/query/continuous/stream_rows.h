@@ -19,6 +19,9 @@ struct stream_rows {
     uint64_t skipped; /* entries that were malformed */
 };
 
+/* Whether the error says that a value does not fit its type, its domain or a limit. */
+bool is_malformed_input(const struct sql_error *err);
+
 /* Reads the next page. Points columns[c] at *out_count values in the context's arena and the page; there may be none
  * although the stream goes on. */
 bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, const struct value **columns,

@@ -8,6 +8,8 @@
 #include "base/mem.h"
 #include "query/catalog/txn.h"
 #include "query/continuous/state.h"
+#include "query/continuous/stream_rows.h"
+#include "query/func/json_populate.h"
 #include "query/value/datetime.h"
 #include "query/value/jsonb.h"
 
@@ -56,9 +58,9 @@ static bool read_member(struct sql_context *context, const struct stream_column 
     if (jsonb_kind(member) == JSON_KIND_STRING && column->type != TYPE_JSONB && column->type != TYPE_JSON)
         return value_from_text(context, column->type, column->typmod, jsonb_string(member), out);
     struct buf formatted = {0};
+    struct row_field field = {"", column->type, column->typmod};
     bool ok = jsonb_format(context, member, &formatted) &&
-              value_from_text(context, column->type, column->typmod,
-                              bytes_in_arena(context->arena, buf_view(&formatted)), out);
+              value_from_json(context, &field, value_null(), bytes_in_arena(context->arena, buf_view(&formatted)), out);
     buf_deinit(&formatted);
     return ok;
 }
@@ -96,17 +98,12 @@ static bool read_record(const struct topic_rows *rows, struct sql_context *conte
     return true;
 }
 
-static bool is_malformed(const struct sql_error *err)
-{
-    return strncmp(err->sqlstate, "22", 2) == 0 || strncmp(err->sqlstate, "54", 2) == 0;
-}
-
 static bool blame_record(const struct topic_rows *rows, int64_t offset, size_t column, struct sql_error *err)
 {
     struct bytes name = rows->description.columns[column].name;
     snprintf(err->context, sizeof err->context, "topic \"%.100s\", partition %u, offset %" PRId64 ", column \"%.*s\"",
              rows->reader.topic.name, rows->reader.partition, offset, (int)name.n, (const char *)name.p);
-    return is_malformed(err) && sql_hint(err, "Give read_topic the argument on_error => 'skip'.");
+    return is_malformed_input(err) && sql_hint(err, "Give read_topic the argument on_error => 'skip'.");
 }
 
 bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const struct value **columns,
@@ -128,7 +125,7 @@ bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const
         rows->round_has_ended = !found;
         if (!found) break;
         if (read_record(rows, context, &record, &page, &column)) page.count++;
-        else if (rows->description.skips_malformed && is_malformed(context->error)) rows->skipped++;
+        else if (rows->description.skips_malformed && is_malformed_input(context->error)) rows->skipped++;
         else return blame_record(rows, record.offset, column, context->error);
     }
     *out_count = page.count;
@@ -194,5 +191,9 @@ static bool next_rows(void *ctx, const struct value **columns, size_t *out_count
     return true;
 }
 
-const struct split_source topic_source = {
-    .name = TOPIC_SOURCE_NAME, .list = list_splits, .open = open_reader, .next = next_rows, .close = close_reader};
+const struct split_source topic_source = {.name = TOPIC_SOURCE_NAME,
+                                          .list = list_splits,
+                                          .open = open_reader,
+                                          .next = next_rows,
+                                          .close = close_reader,
+                                          .takes_no_conditions = true};

@@ -3,6 +3,7 @@
 #include "query/plan/source_condition.h"
 
 #include "query/plan/plan.h"
+#include "query/plan/split_source.h"
 
 static void put_condition(const struct plan *plan, const struct expr *column, enum comparison comparison,
                           const struct expr *constant, struct buf *out)
@@ -25,6 +26,7 @@ void source_conditions_append(struct builder *builder, struct plan *plan, const 
 {
     static const enum comparison mirrored[] = {COMPARE_NONE, COMPARE_EQ, COMPARE_NE, COMPARE_GT,
                                                COMPARE_GE,   COMPARE_LT, COMPARE_LE};
+    if (plan->source->class->takes_no_conditions) return;
     struct buf description = {0};
     buf_put_bytes(&description, plan->source->description);
     for (size_t i = 0; i < conditions->count; i++) {

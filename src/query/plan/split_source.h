@@ -35,6 +35,7 @@ struct split_source {
     /* In place of `next`, or beside it: the same, but sets columns[c], for at most PACKED_ROWS_MAX rows. A reader is given to only one of the two.
      * It may be called away from the loop (env/fiber_away.h). */
     bool (*next_packed)(void *reader, struct packed_column *columns, size_t *out_count, struct sql_error *err);
+    bool takes_no_conditions; /* none are appended to its description (source_condition.h) */
 };
 
 #endif
