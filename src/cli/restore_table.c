@@ -56,7 +56,8 @@ static const char *const BEFORE_ROWS[] = {
     "   WHERE conrelid = t.oid AND contype = 'p'), "
     "  ' PARTITION BY ' || pg_get_partkeydef(t.oid), "
     "  (SELECT ' WITH (' || string_agg(format('%s = %L', option_name, option_value), ', ') || ')' FROM pg_options_to_table(reloptions || "
-    "    (SELECT options FROM cairn.placements p WHERE (p.schema_name, p.name) = (nspname, relname))))) FROM t ORDER BY level, oid",
+    "    (SELECT options FROM cairn.placements p WHERE (p.schema_name, p.name) = (nspname, relname) "
+    "     AND NOT options <@ coalesce(reloptions, '{}'))))) FROM t ORDER BY level, oid",
 };
 
 static const char COPIES[] =

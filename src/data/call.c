@@ -46,6 +46,7 @@ static void on_answered(struct request *r)
     if (r->status == ST_OK || r->status == ST_LOCKED) buf_put_bytes(&c->result, r->result);
     c->group->last = c;
     if (--c->group->pending == 0) fiber_wake(c->group->fiber);
+    c->group = NULL;
 }
 
 static void submit(struct data *d, struct call *c, struct call_group *group)
@@ -100,7 +101,38 @@ enum time_kind call_time_kind(struct data *d, const struct call *c)
     return p != NULL && p->leader_node == gate_self(d->gate) ? TIME_DISK : TIME_NODES;
 }
 
-void calls_run(struct data *d, struct call *calls, size_t count)
+/* A write or a lock could take effect after the transaction has cleaned up, so its answer is always awaited. */
+static bool may_abandon(struct data *d, const struct call *c)
+{
+    const struct catalog_table *t = gate_table(d->gate, c->request.table);
+    return c->request.kind == REQUEST_READ && !txn_op_uses_locks(c->request.opcode) && t != NULL &&
+           !definition_agrees(&t->is);
+}
+
+static void wait_or_abandon(struct data_session *s, struct call_group *group, struct call *calls, size_t count)
+{
+    struct error why;
+    enum status st = ST_OK;
+    s->sleeper = group->fiber;
+    while (group->pending != 0) {
+        uint64_t now_ns = env_now_ns(s->data->env); /* before the check, so it is before the deadline */
+        if ((st = session_check(s, &why)) != ST_OK) break;
+        if (s->deadline_ns != 0) fiber_suspend_for(s->deadline_ns - now_ns);
+        else fiber_suspend();
+    }
+    s->sleeper = NULL;
+    for (struct call *c = calls; st != ST_OK && c < calls + count; c++) {
+        if (c->group == NULL || !may_abandon(s->data, c)) continue;
+        gate_cancel(s->data->gate, &c->request);
+        c->status = error_set(&c->request.err, st, "%s", why.text);
+        c->group = NULL;
+        group->last = c;
+        group->pending--;
+    }
+}
+
+/* `s` is NULL if nothing ends the wait. */
+static void run_calls(struct data *d, struct data_session *s, struct call *calls, size_t count)
 {
     uint64_t mark = fiber_wait_begin();
     struct call_group group = {.fiber = fiber_current()};
@@ -110,9 +142,17 @@ void calls_run(struct data *d, struct call *calls, size_t count)
         if (c->repartitioned) c->status = error_set(&c->request.err, ST_NOT_FOUND, "the table was repartitioned");
         else submit(d, c, &group);
     }
+    if (s != NULL) wait_or_abandon(s, &group, calls, count);
     wait_for_group(&group);
     for (struct call *c = calls; c < calls + count; c++) decode_answer(c);
     if (group.last != NULL) fiber_wait_end(mark, call_time_kind(d, group.last));
+}
+
+void calls_run(struct data *d, struct call *calls, size_t count) { run_calls(d, NULL, calls, count); }
+
+void session_calls_run(struct data_session *s, struct call *calls, size_t count)
+{
+    run_calls(s->data, s, calls, count);
 }
 
 struct sent_call {
@@ -232,7 +272,7 @@ enum status call_each_partition_above(struct data_session *s, const struct table
             struct txn_address to = table_address(table, &parts[i].lo);
             call_init(&calls[i], &to, opcode, (struct txn_header){.owner = 1, .above = above});
         }
-        calls_run(d, calls, count);
+        session_calls_run(s, calls, count);
         for (size_t i = 0; i < count; i++) {
             const struct call *c = &calls[i];
             bool done = c->status == ST_OK && c->answer.verdict == VERDICT_OK;

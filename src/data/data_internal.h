@@ -205,6 +205,8 @@ void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, st
 void call_deinit(struct call *c);
 /* Sends the calls in parallel, and waits for all. ST_NOT_FOUND: the table was dropped or repartitioned. */
 void calls_run(struct data *d, struct call *calls, size_t count);
+/* The same, but a cancel or the session's deadline ends the wait for reads that take no lock, and becomes their status. */
+void session_calls_run(struct data_session *s, struct call *calls, size_t count);
 enum time_kind call_time_kind(struct data *d, const struct call *c); /* of the wait for its answer */
 /* Sends a call without waiting for its answer, and deinits it. Needs no fiber. */
 void call_send(struct data *d, struct call *c);

@@ -231,7 +231,7 @@ enum status fetch_run(struct data_session *s, const struct fetch *f, struct erro
             next = batches[count++].end - 1;
         }
         uint64_t asked_ns = s->lock_timeout_ns != 0 || f->flags & TXN_FLAG_ADVISORY ? env_now_ns(s->data->env) : 0;
-        calls_run(s->data, calls, count);
+        session_calls_run(s, calls, count);
         for (size_t i = 0; i < count; i++) {
             if (st == ST_OK) st = take_answer(s, f, batches[i], &calls[i], &wait, asked_ns, err);
             call_deinit(&calls[i]);

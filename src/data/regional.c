@@ -193,7 +193,7 @@ static enum status ask_all(struct inquiry *inquiry, struct error *err)
         struct call *calls = mem_alloc(count * sizeof *calls);
         inquiry->open = (struct buf){0};
         for (size_t i = 0; i < count; i++) build_call(inquiry, &questions[i], &calls[i]);
-        calls_run(inquiry->session->data, calls, count);
+        session_calls_run(inquiry->session, calls, count);
         for (size_t i = 0; i < count; i++) {
             if (st == ST_OK) st = take_answer(inquiry, questions[i], &calls[i], err);
             call_deinit(&calls[i]);

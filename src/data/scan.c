@@ -352,7 +352,7 @@ static enum status fetch_page(struct data_session *s, struct data_cursor *c, str
     if (st != ST_OK) return st;
     struct call call;
     build_request(s, c, loose, &call);
-    if (!take_ahead(c, &call)) calls_run(s->data, &call, 1);
+    if (!take_ahead(c, &call)) session_calls_run(s, &call, 1);
     st = take_answer(s, c, loose, &call, err);
     call_deinit(&call);
     return st;
@@ -462,7 +462,7 @@ enum status data_cursors_start(struct data_cursor *const *cursors, size_t count,
     }
     for (size_t i = 0; i < asker_count && st == ST_OK; i++)
         call_count = add_to_calls(s, &askers[i], shared, calls, call_count);
-    if (st == ST_OK) calls_run(s->data, calls, call_count);
+    if (st == ST_OK) session_calls_run(s, calls, call_count);
     for (const struct asker *asker = askers; asker < askers + asker_count && st == ST_OK; asker++)
         st = take_share(s, asker, &shared[asker->call], &calls[asker->call], err);
     for (size_t i = 0; i < call_count; i++) call_deinit(&calls[i]);

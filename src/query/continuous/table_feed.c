@@ -7,7 +7,7 @@
 #include "query/continuous/table_feed.h"
 
 #include "data/handover.h"
-#include "query/catalog/partitions.h"
+#include "query/catalog/regional.h"
 #include "query/continuous/cql_rows.h"
 #include "query/distribute/team.h"
 #include "query/storage/row.h"
@@ -41,6 +41,9 @@ bool table_feed_is_enabled(struct sql_txn *txn, const struct relation *table)
 
 static bool enable_one(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
 {
+    if (table_has_home(table) || table_is_by_region(table))
+        return sql_fail(err, "0A000", "a continuous view or topology of \"%s\", which has a LOCALITY, is not supported",
+                        table->name);
     if (table->followed) return catalog_lock(txn, table, DATA_SHARE, err);
     if (!catalog_lock(txn, table, DATA_EXCLUSIVE, err)) return false;
     struct relation *changed = object_copy(table);

@@ -353,14 +353,15 @@ void gate_cancel(struct gate *g, struct request *r)
         return;
     }
     struct flight *f = r->owner;
-    ASSERT(r->kind == REQUEST_AWAIT && f->gate == g && f->request == r);
-    if (f->state == FLIGHT_SENT && f->target != 0 && !g->stopped && !MUTATION("await_not_withdrawn"))
+    bool await = r->kind == REQUEST_AWAIT;
+    ASSERT((await || r->kind == REQUEST_READ) && f->gate == g && f->request == r);
+    if (await && f->state == FLIGHT_SENT && f->target != 0 && !g->stopped && !MUTATION("await_not_withdrawn"))
         gate_withdraw(g, r, f->target, f->asked, f->id << TAG_BITS | f->tag);
     detach(f);
     f->request = NULL;
     f->abandoned = f->state == FLIGHT_HERE;
-    if (f->abandoned) await_cancel(&f->here); /* it comes back, and is freed */
-    else flight_release(f);
+    if (!f->abandoned) flight_release(f);
+    else if (await) await_cancel(&f->here); /* like a read, it comes back and is freed */
 }
 
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)

@@ -88,7 +88,7 @@ void gate_submit(struct gate *g, struct request *r);
     "a key is salted, and can only be used alone, by the commands of its type: TABLE UNSALT makes it whole again"
 #define GATE_KEY_MOVES "a key has just been salted or unsalted"
 
-/* Ends a REQUEST_AWAIT that was submitted and not answered: done will not run. Its leader is told. */
+/* Ends a REQUEST_AWAIT, whose leader is told, or a REQUEST_READ of a table without `conflicts paxos`: done will not run. */
 void gate_cancel(struct gate *g, struct request *r);
 /* Of a REQUEST_AWAIT that was answered ST_OK: its client will not fetch what there is, so it is the turn of the next in its line. */
 void gate_pass_on(struct gate *g, const struct request *r);

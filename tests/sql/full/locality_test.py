@@ -2,7 +2,10 @@
 """LOCALITY on three nodes in three regions: what statements answer and refuse. See also sim/scenario/homes_test.c."""
 # SPDX-License-Identifier: Apache-2.0
 import io
+import signal
+import subprocess
 import sys
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import PATIENT, Cluster
@@ -137,6 +140,41 @@ def global_tables(eu, uk, us):
     leaves(us, "DELETE FROM rates", "yes (rates is global")
 
 
+def no_continuous_views(eu, uk, us):
+    run(eu, "CREATE TABLE stock (id serial PRIMARY KEY, n int) LOCALITY REGIONAL IN eu")
+    run(eu, "INSERT INTO stock (n) VALUES (7)")
+    for table in ("stock", "users", "users_eu", "rates"):
+        refuse(us, f"CREATE MATERIALIZED VIEW v WITH (continuous) AS SELECT count(*) FROM {table}", "0A000")
+
+
+def tables_are_restored_alone(cluster, us):
+    with tempfile.TemporaryDirectory() as place:
+        def backup(*arguments):
+            subprocess.run([sys.argv[1], "backup", *arguments, "--quiet", "--address", cluster.nodes[0].address],
+                           check=True)
+
+        backup("create", "--to", place)
+        for table in ("stock", "users", "rates"):
+            backup("restore", "--from", place, "--database", "cairn", "--table", f"public.{table}", "--as", f"{table}2")
+            expect(us, f"SELECT * FROM {table}2 ORDER BY 1", run(us, f"SELECT * FROM {table} ORDER BY 1"))
+    leaves(us, "SELECT * FROM stock2", "yes (stock2 is in eu)")
+    leaves(us, "SELECT * FROM users2 WHERE crdb_region = 'us'", "no")
+    refuse(us, "INSERT INTO users2 (id, email) VALUES (5000, 'u1')", "23505")
+
+
+def timeout_ends_the_wait_for_a_home(cluster, us):
+    """PATIENT nodes wait far longer, and then give another error."""
+    run(us, "SET statement_timeout = '500ms'")
+    cluster.nodes[0].process.send_signal(signal.SIGSTOP)
+    try:
+        for statement in ("SELECT * FROM stock", "UPDATE stock SET n = 1 WHERE id = 1", "SELECT count(*) FROM users"):
+            refuse(us, statement, "57014")
+    finally:
+        cluster.nodes[0].process.send_signal(signal.SIGCONT)
+    run(us, "RESET statement_timeout")
+    expect(us, "SELECT n FROM stock", [(7,)])
+
+
 with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
     for region in ("eu", "uk", "us"):
         node = cluster.new_node()
@@ -145,8 +183,11 @@ with Cluster(sys.argv[1], 0, OPTIONS) as cluster:
         node.wait_ready()
     cluster.wait_healthy()
     sessions = [connect(node.port) for node in cluster.nodes]
-    for test in (whole_tables, rows_by_region, random_keys, one_winner, conversions, global_tables):
+    for test in (whole_tables, rows_by_region, random_keys, one_winner, conversions, global_tables,
+                 no_continuous_views):
         test(*sessions)
+    tables_are_restored_alone(cluster, sessions[2])
+    timeout_ends_the_wait_for_a_home(cluster, sessions[2])
 
 with Cluster(sys.argv[1]) as cluster:
     session = connect(cluster.port)
