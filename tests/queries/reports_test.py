@@ -32,6 +32,9 @@ REPORTS = [
     ("SELECT i.id, count(s.amount), avg(s.amount) FROM item i LEFT JOIN sale s ON s.item = i.id GROUP BY 1", 22000),
     (CHEAP + f"{FEW} AND s.shop NOT IN (SELECT id FROM shop WHERE land = 3)", 1000),
     (CHEAP + "s.day < date '2021-01-01' + interval '1 month' AND timestamp '2020-03-01' <= s.day", None),
+    ("SELECT count(DISTINCT item) FROM sale", 8000),
+    ("SELECT shop % 3, count(DISTINCT amount) FROM sale GROUP BY 1", 1000),
+    ("SELECT shop, shop - 1, 'a' || shop, 7, count(*), sum(shop - 1) FROM sale GROUP BY 1, 2, 3, 4", 1000),
 ]
 
 

@@ -9,6 +9,8 @@
 
 #define WORK_WORTH_SPREADING 20000.0 /* in rows read: starting the workers costs about as much */
 
+#define ROWS_WORTH_A_SAMPLE  200000.0
+
 enum { HASH_KEYS_MAX = 4 };
 
 /* Lists of columns whose hash says which worker has a row. After a join, there may be several such lists. */
@@ -232,23 +234,73 @@ static struct plan *split_phases(struct builder *builder, const struct plan *pla
     return final;
 }
 
+/* A first phase is wasted on a table's rows if one of the keys hardly repeats. */
+static bool has_few_rows_a_group(struct planner *planner, const struct plan *plan)
+{
+    const struct plan *input = plan->inputs[0];
+    while (input->kind == PLAN_FILTER || input->kind == PLAN_MAP) input = input->inputs[0];
+    if (input->kind == PLAN_SOURCE) planner->samples_sources |= input->rows >= ROWS_WORTH_A_SAMPLE;
+    for (size_t i = 0; i < plan->keys.count && input->input_count == 0; i++) {
+        if (input->kind == PLAN_SOURCE && !estimate_is_sampled(planner, plan->keys.items[i].column)) continue;
+        double rows = key_source_rows(planner, plan->keys.items[i].column, 0);
+        if (rows >= WORK_WORTH_SPREADING && estimate_distinct(planner, plan->keys.items[i].column, rows) > 0.8 * rows)
+            return true;
+    }
+    return false;
+}
+
+static void spread_by_keys(struct planner *planner, const struct plan *plan, struct subtree *below)
+{
+    struct builder *builder = planner->builder;
+    if (plan->phase != AGGREGATE_PARTIAL && !groups_are_whole(builder, plan, below->by)) {
+        if (phases_can_split(plan) && !has_few_rows_a_group(planner, plan)) plan = split_phases(builder, plan, below);
+        shuffle(builder, below, key_exprs(builder, plan), 0);
+    }
+    below->spread = with_inputs(builder, plan, below->spread, NULL);
+}
+
+/* If all calls are count(DISTINCT x) of one column, the workers remove the duplicates together, and the result counts plainly. */
+static const struct plan *spread_distinct_values(struct planner *planner, const struct plan *plan,
+                                                 struct subtree *below)
+{
+    struct builder *builder = planner->builder;
+    struct column_list columns = {0};
+    if (plan->call_count == 0 || plan->phase != AGGREGATE_WHOLE || groups_are_whole(builder, plan, below->by))
+        return plan;
+    for (const struct plan_call *call = plan->calls; call < plan->calls + plan->call_count; call++)
+        if (!call->distinct || call->filter != NULL || call->args.count != 1 ||
+            strcmp(call->resolved.function->name, "count") != 0 || call->args.items[0]->kind != EXPR_COLUMN ||
+            call->args.items[0]->number != plan->calls->args.items[0]->number)
+            return plan;
+    column_list_add(builder->arena, &columns, plan->calls->args.items[0]->number);
+    for (size_t i = 0; i < plan->keys.count; i++)
+        if (plan->keys.items[i].column->number != columns.ids[0])
+            column_list_add(builder->arena, &columns, plan->keys.items[i].column->number);
+    struct plan *unique = plan_unique(builder, plan->inputs[0], columns), *counts = plan_copy(builder, plan);
+    unique->rows = MIN(plan->inputs[0]->rows,
+                       plan->rows * estimate_distinct(planner, plan->calls->args.items[0], plan->inputs[0]->rows));
+    unique->cost = plan->cost;
+    spread_by_keys(planner, unique, below);
+    for (size_t c = 0; c < counts->call_count; c++) counts->calls[c].distinct = false;
+    counts->inputs[0] = below->spread;
+    return counts;
+}
+
 static bool spread_groups(struct planner *planner, const struct plan *plan, struct subtree below,
                           struct subtree *result)
 {
     struct builder *builder = planner->builder;
     below.computes = true;
     if (plan->grouping_sets != NULL) return false;
+    plan = spread_distinct_values(planner, plan, &below);
     if (plan->keys.count == 0) {
         if (!phases_can_split(plan) || !worth_spreading(planner, below)) return false;
         const struct plan *final = split_phases(builder, plan, &below);
         *result = (struct subtree){with_inputs(builder, final, collect(planner, below), NULL)};
         return true;
     }
-    if (plan->phase != AGGREGATE_PARTIAL && !groups_are_whole(builder, plan, below.by)) {
-        if (phases_can_split(plan)) plan = split_phases(builder, plan, &below);
-        shuffle(builder, &below, key_exprs(builder, plan), 0);
-    }
-    result->spread = with_inputs(builder, plan, below.spread, NULL);
+    spread_by_keys(planner, plan, &below);
+    result->spread = below.spread;
     result->by = below.by;
     return true;
 }

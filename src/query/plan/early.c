@@ -188,7 +188,7 @@ static struct plan *optimize_extremes(struct planner *planner, const struct plan
     return plan;
 }
 
-static double group_count(struct planner *planner, const struct plan *plan)
+double group_count(struct planner *planner, const struct plan *plan)
 {
     double groups = 1, rows = plan->inputs[0]->rows;
     for (size_t i = 0; i < plan->keys.count; i++)
@@ -275,7 +275,8 @@ struct plan *optimize_groups(struct planner *planner, const struct plan *logical
     if (goal.rows != 0 && goal.rows < plan->rows / 2 && logical->keys.count != 0 && logical->grouping_sets == NULL)
         return group_early(planner, logical, all, goal, plan);
     if (groups_differ_already(planner->builder, plan)) return plan->inputs[0];
-    return phases_group_before_join(planner, phases_group_kept_rows(planner, plan));
+    plan = phases_group_before_join(planner, phases_group_kept_rows(planner, plan));
+    return postpone_derived_keys(planner, plan);
 }
 
 /* ---- windows ---- */

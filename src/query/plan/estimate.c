@@ -81,7 +81,7 @@ static void sample_source(struct planner *planner, const struct known_source *so
 /* NULL unless the expression is a column of a source with statistics. */
 static const struct column_statistics *source_column(struct planner *planner, const struct expr *expr)
 {
-    for (size_t i = 0; i < planner->source_count && planner->has_joins && expr->kind == EXPR_COLUMN; i++) {
+    for (size_t i = 0; i < planner->source_count && planner->samples_sources && expr->kind == EXPR_COLUMN; i++) {
         const struct known_source *source = &planner->sources[i];
         int at = column_list_find(source->logical->produces, expr->number);
         if (at < 0 || !type_is_ordered(expr->type)) continue;

@@ -37,7 +37,7 @@ struct planner {
     size_t table_count;
     struct known_source *sources;
     size_t source_count, sampled_columns;
-    bool has_joins;               /* only then are sources worth a sample */
+    bool samples_sources;         /* the statement has joins or many groups, so that estimates matter */
     const struct plan *statement; /* the whole logical plan */
     struct column_list results;
     const struct column_set *named; /* the columns that it names; NULL until they are needed */
@@ -87,6 +87,7 @@ struct goal goal_prefix(struct goal goal, size_t key_count);
 /* The goal for an input whose rows must still pass these conditions. */
 struct goal goal_before(struct planner *planner, struct goal goal, struct expr_list conditions, struct column_set own);
 struct plan *limit_rows(struct planner *planner, struct plan *input, int64_t count);
+double group_count(struct planner *planner, const struct plan *plan); /* of an aggregate or DISTINCT with its input */
 /* These leave in *conditions the ones that must be checked above the result. */
 struct plan *optimize_sort(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
                            struct goal goal);
@@ -209,6 +210,10 @@ bool as_membership(struct builder *builder, const struct plan *inner, struct exp
                    struct column_set outer, struct membership *out);
 /* For expr_rewrite, with the planner. An EXISTS that would run too often becomes an IN, which is hashed. */
 struct expr *hash_existence(void *context, struct expr *expr);
+
+/* ---- derived_keys.c ---- */
+
+struct plan *postpone_derived_keys(struct planner *planner, struct plan *aggregate); /* or it is returned as it is */
 
 /* ---- phases.c ---- */
 
