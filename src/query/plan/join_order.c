@@ -511,8 +511,8 @@ static struct plan *plan_region(struct planner *planner, const struct plan *logi
     *forms = (struct forms){forms->flipped, forms->decorrelates};
     gather(&region, logical, true);
     distribute_conditions(&region);
-    planner->samples_sources |= region.member_count > 1 || region.existence_count != 0 || forms->aggregate_count != 0 ||
-                                region.members[0].side.logical->kind == PLAN_JOIN;
+    planner->samples_sources |= region.member_count != 1 || region.existence_count != 0 ||
+                                forms->aggregate_count != 0 || region.members[0].side.logical->kind == PLAN_JOIN;
     narrow_subqueries(&region);
     if (planner->builder->failed) return plan_one_row(planner->builder);
     struct plan *joined = join_members(&region, goal), *plan = apply_existences(&region, joined);
