@@ -68,6 +68,8 @@ void cipher_erase(void *secret, size_t size) { OPENSSL_cleanse(secret, size); }
 
 void data_key_use(const struct cipher_key *key)
 {
+    /* The engine's threads end after OpenSSL would have cleaned up at exit, and could then not free their state. */
+    must(OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL));
     EVP_CIPHER_free(process.ctr);
     EVP_CIPHER_free(process.xts);
     process.ctr = process.xts = NULL;
