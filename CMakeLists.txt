@@ -3,7 +3,7 @@
 # below it, so an include that points up does not compile. Files are found by name: x.c belongs to its folder's
 # library, x_test.c becomes a test, x_fuzz.c a fuzz target.
 cmake_minimum_required(VERSION 3.25)
-project(cairn VERSION 0.1.0 LANGUAGES C CXX)
+project(cairn LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)
@@ -24,7 +24,7 @@ endif()
 add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>)
 # gcc clears and copies structs with `rep stos` and `rep movs`, which are slow to start; libc picks what suits the CPU.
 add_compile_options($<$<AND:$<BOOL:${CAIRN_X86_64}>,$<C_COMPILER_ID:GNU>>:-mstringop-strategy=libcall>)
-add_compile_definitions(_GNU_SOURCE CAIRN_VERSION="${PROJECT_VERSION}" $<$<BOOL:${CAIRN_MUTATIONS}>:CAIRN_MUTATIONS>)
+add_compile_definitions(_GNU_SOURCE $<$<BOOL:${CAIRN_MUTATIONS}>:CAIRN_MUTATIONS>)
 if(CAIRN_SANITIZE)
   add_compile_options(-fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CAIRN_SANITIZE})

@@ -6,6 +6,7 @@
 #include <sys/prctl.h>
 
 #include "base/mutation.h"
+#include "base/release.h"
 #include "cli/backup.h"
 #include "cli/cli.h"
 #include "cli/job.h"

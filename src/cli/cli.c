@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/release.h"
 #include "cli/connection.h"
 #include "cli/escape.h"
 #include "env/real.h"

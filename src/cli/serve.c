@@ -21,6 +21,7 @@
 #include "base/diag.h"
 #include "base/latency.h"
 #include "base/mem.h"
+#include "base/release.h"
 #include "base/units.h"
 #include "cli/cli.h"
 #include "cli/key_file.h"

@@ -25,6 +25,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/release.h"
 #include "base/units.h"
 #include "data/access/key_privacy.h"
 #include "model/kv/kv_build.h"

@@ -8,6 +8,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/release.h"
 #include "node/node_internal.h"
 #include "node/settings.h"
 

@@ -5,6 +5,7 @@
  * of a connection to another node peer. Sums over shards are as last told, at most a second old. */
 #include <stdio.h>
 
+#include "base/release.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/admin/node_pages.h"
 

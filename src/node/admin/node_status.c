@@ -5,6 +5,7 @@
 
 #include "base/json.h"
 #include "base/map.h"
+#include "base/release.h"
 #include "cluster/control/move.h"
 #include "model/catalog/catalog_loss.h"
 #include "model/catalog/catalog_version.h"

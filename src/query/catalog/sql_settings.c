@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/release.h"
 #include "query/catalog/authorization.h"
 #include "query/value/value.h"
 

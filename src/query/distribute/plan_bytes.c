@@ -3,6 +3,7 @@
 #include "query/distribute/plan_bytes.h"
 
 #include "base/hash.h"
+#include "base/release.h"
 #include "query/catalog/object.h"
 #include "query/exec/spill.h"
 #include "query/plan/split_source.h"

@@ -1,6 +1,7 @@
 /* misc.c - functions of uuids, enums and network addresses, and those that take any type.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
+#include "base/release.h"
 #include "base/status.h"
 #include "query/func/func_internal.h"
 #include "query/func/pgcrypto.h"

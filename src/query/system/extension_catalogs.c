@@ -1,5 +1,6 @@
 /* extension_catalogs.c - the catalogs of extensions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/release.h"
 #include "query/catalog/extensions.h"
 #include "query/catalog/txn.h"
 #include "query/func/extension.h"

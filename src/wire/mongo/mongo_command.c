@@ -1,6 +1,7 @@
 /* mongo_command.c - the table of commands, and what is checked before one runs.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
+#include "base/release.h"
 #include "data/audited.h"
 #include "data/clock.h"
 #include "data/versions.h"

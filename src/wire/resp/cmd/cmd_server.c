@@ -5,6 +5,7 @@
 
 #include "base/cluster_version.h"
 #include "base/mem.h"
+#include "base/release.h"
 #include "table/notify.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_keyspace.h"
