@@ -8,6 +8,7 @@
 #include "backup/protocol.h"
 #include "backup/replay.h"
 #include "backup/restore_internal.h"
+#include "backup/restored_roles.h"
 #include "base/mem.h"
 #include "blob/chunk/content.h"
 #include "blob/files/manifest.h"
@@ -461,11 +462,18 @@ bool needs_translation(const struct import_target *target)
     return strcmp(table, FILES_TABLE) == 0 || strcmp(table, JOBS_TABLE) == 0;
 }
 
+/* The users are restored last. So that jobs can name them before, the same changes are made to a copy of the cluster's users. */
 enum status translator_open(struct translator *t, struct error *err)
 {
-    bool good = policy_decode(t->target->source_users, &t->source_users) &&
-                policy_decode(t->target->target_users, &t->target_users);
-    return good ? ST_OK : error_set(err, ST_CORRUPT, "the users can't be decoded");
+    if (!policy_decode(t->target->source_users, &t->source_users) ||
+        !policy_decode(t->target->target_users, &t->target_users))
+        return error_set(err, ST_CORRUPT, "the users can't be decoded");
+    struct buf changes = {0};
+    restored_roles_plan(&t->source_users, &t->target_users, &changes, NULL);
+    size_t count = changes.n / sizeof(struct policy_change);
+    enum status st = count != 0 ? policy_apply(&t->target_users, (void *)changes.p, count, err) : ST_OK;
+    buf_deinit(&changes);
+    return st;
 }
 
 static enum status change_blobs(struct translator *t, struct bytes value, struct error *err)
@@ -525,17 +533,12 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
     return ST_OK;
 }
 
-/* A role keeps its name but not its id: those that the cluster lacks are created in order, after its own. 0: it was dropped. */
+/* A role keeps its name, but not always its id. 0: it was dropped. */
 static uint64_t restored_role(const struct translator *t, uint64_t id)
 {
-    uint64_t last_id = t->target_users.last_role_id;
-    for (size_t i = 0; i < t->source_users.role_count; i++) {
-        const struct role *role = &t->source_users.roles[i];
-        const struct role *existing = policy_role_named(&t->target_users, bytes_str(role->name));
-        last_id += existing == NULL;
-        if (role->id == id) return existing != NULL ? existing->id : last_id;
-    }
-    return 0;
+    const struct role *source = policy_role(&t->source_users, id);
+    const struct role *restored = source != NULL ? policy_role_named(&t->target_users, bytes_str(source->name)) : NULL;
+    return restored != NULL ? restored->id : 0;
 }
 
 /* A job goes on as the user who submitted it. */

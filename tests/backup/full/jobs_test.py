@@ -17,13 +17,16 @@ from backup_client import ENVIRONMENT, OPTIONS, cairn, command, sql  # noqa: E40
 PASSWORD = "a password"
 ROOT = {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD}
 
-with Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as target:
-    old, new, place = source.nodes[0], target.nodes[0], source.directory / "backups"
+with (Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as empty,
+      Cluster(sys.argv[1], 1, OPTIONS) as with_roles):
+    old, targets, place = source.nodes[0], empty.nodes + with_roles.nodes, source.directory / "backups"
     sql(old, "CREATE TABLE done (id int PRIMARY KEY, who text)", "INSERT INTO done VALUES (1, NULL)")
-    sql(new, "SELECT 1")  # so that the database's history reaches back before the backup
+    for new in targets:
+        sql(new, "SELECT 1")  # so that the database's history reaches back before the backup
+    sql(with_roles.nodes[0], "CREATE ROLE a", "CREATE ROLE b", "CREATE ROLE c")  # the restored roles get other ids
     sql(old, "CREATE TABLE sales (amount int)",
         "CREATE MATERIALIZED VIEW total WITH (continuous) AS SELECT sum(amount) FROM sales")
-    for name in ("root", "dropped", "worker", "other"):  # so that the restored roles get other ids
+    for name in ("root", "dropped", "worker", "other"):  # leaves a gap among the ids
         cairn(old, "user", "create", name, "--role", "admin", "--password-stdin", stdin=PASSWORD, **ROOT)
     cairn(old, "user", "drop", "dropped", **ROOT)
     blocker = psycopg2.connect(host=old.host, port=old.port, dbname="cairn", user="root", password=PASSWORD)
@@ -34,8 +37,11 @@ with Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS
         sql(old, "INSERT INTO sales VALUES (5)", user="root", password=PASSWORD)
         cairn(old, "backup", "create", "--to", place, **ROOT)
         job.kill()
-    cairn(new, "backup", "restore", "--from", place)
-    who = wait_until(lambda: sql(new, "SELECT who FROM done", user="root", password=PASSWORD)[0][0], "the job ends")
-    assert who == "worker", who
-    sql(new, "INSERT INTO sales VALUES (2)", user="root", password=PASSWORD)
-    wait_until(lambda: sql(new, "TABLE total", user="root", password=PASSWORD) == [(7,)], "the view follows")
+    login = {"user": "root", "password": PASSWORD}
+    for new in targets:
+        cairn(new, "backup", "restore", "--from", place)
+    for new in targets:
+        who = wait_until(lambda: sql(new, "SELECT who FROM done", **login)[0][0], "the job ends")
+        assert who == "worker", who
+        sql(new, "INSERT INTO sales VALUES (2)", **login)
+        wait_until(lambda: sql(new, "TABLE total", **login) == [(7,)], "the view follows")
