@@ -1,14 +1,18 @@
-// The SQL sessions of all nodes, those that block others first.
+// The sessions of all nodes and protocols, those that block others first.
 // SPDX-License-Identifier: Apache-2.0
 import { OWN_MARK, query } from './api.js';
 import { badge, card, failure, fill, h, loader, notice, table } from './dom.js';
 import { counted, duration } from './format.js';
 
 const ROWS = 200;
+// Without the console's own requests, and the idle connections that browsers keep.
 const SESSIONS = `SELECT pid, usename, datname, host(client_addr) AS client, application_name, state, query,
+    replace(backend_type, 'client backend', 'postgresql') AS protocol,
     extract(epoch FROM clock_timestamp() - coalesce(xact_start, query_start)) * 1000 AS ms,
     array_to_string(pg_blocking_pids(pid), ' ') AS blockers
-  FROM pg_stat_activity WHERE application_name <> 'console' OR NOT starts_with(query, '${OWN_MARK}') ORDER BY state = 'idle', xact_start, pid`;
+  FROM pg_stat_activity WHERE (application_name <> 'console' OR NOT starts_with(query, '${OWN_MARK}'))
+    AND (backend_type <> 'http' OR (state = 'active' AND query NOT LIKE '% /api/console'))
+  ORDER BY state = 'idle', wait_event_type IS NOT DISTINCT FROM 'IPC', xact_start, pid`;
 
 /** How many sessions wait for this one, directly or behind others. */
 function heldUp(pid, waitersOf) {
@@ -29,7 +33,7 @@ async function readSessions() {
 }
 
 function waits({ blockers, heldUp: blocked }) {
-  const names = blockers.map(pid => pid === '0' ? 'another protocol' : pid).join(', ');
+  const names = blockers.map(pid => pid === '0' ? 'an unlisted transaction' : pid).join(', ');
   return [blocked > 0 && badge('bad', `blocks ${counted(blocked, 'session')}`), names && badge('warn', `waits for ${names}`)];
 }
 
@@ -37,27 +41,30 @@ export function sessionsPage(root) {
   const outcome = root.appendChild(h('div', { role: 'status' }));
   const load = loader(root.appendChild(h('div.stack')));
 
-  async function signal(name, pid, done) {
+  async function signal(name, pid, done, refused) {
     fill(outcome, await query(`SELECT ${name}(${Number(pid)}) AS found`).then(({ rows }) =>
-      rows[0].found === 't' ? notice('good', done) : notice('plain', `Session ${pid} has ended already.`), failure));
+      rows[0].found === 't' ? notice('good', done) : notice('plain', refused), failure));
     load(report);
   }
 
   // Only ending its session takes the locks from a transaction that runs no statement.
   const buttons = ({ pid, state }) => h('div.row', {},
     state === 'active' && h('button', { id: `cancel-${pid}`, 'aria-label': `Cancel the statement of session ${pid}`,
-      click: () => signal('pg_cancel_backend', pid, `The statement of session ${pid} was cancelled.`) }, 'Cancel'),
+      click: () => signal('pg_cancel_backend', pid, `The statement of session ${pid} was cancelled.`,
+        `Nothing was cancelled: session ${pid} has ended, or its request cannot be cancelled.`) }, 'Cancel'),
     h('button', { id: `end-${pid}`, 'aria-label': `End session ${pid}`,
-      click: () => signal('pg_terminate_backend', pid, `Session ${pid} was ended, and its transaction rolled back.`) }, 'End'));
+      click: () => signal('pg_terminate_backend', pid, `Session ${pid} was ended.`,
+        `Session ${pid} has ended already.`) }, 'End'));
 
   async function report() {
     const { sessions, total } = await readSessions();
     const remark = `${total > sessions.length ? `${sessions.length} of ` : ''}${counted(total, 'session')} · all nodes`;
     return card('Sessions', remark, table(
-      [['Session', 'number'], 'User', 'Database', 'Client', 'State', ['For', 'number'], 'Locks', ['Last statement', 'mono'], 'Stop'],
-      sessions.map(each => [each.pid, each.usename, each.datname, [each.application_name, each.client].filter(Boolean).join(' at '),
+      [['Session', 'number'], 'User', 'Protocol', 'Database', 'Client', 'State', ['For', 'number'], 'Locks', ['Last statement', 'mono'], 'Stop'],
+      sessions.map(each => [each.pid, each.usename, each.protocol, each.datname,
+        [each.application_name, each.client].filter(Boolean).join(' at '),
         each.state, each.ms && duration(Math.max(Number(each.ms), 0)), waits(each), each.query, buttons(each)]),
-      'No SQL client is connected.'));
+      'No client is connected.'));
   }
 
   return () => load(report);

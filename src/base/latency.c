@@ -17,8 +17,8 @@ void latency_log_slow_requests(void) { logs_slow_requests = true; }
 
 const char *protocol_name(enum protocol protocol)
 {
-    static const char *const names[PROTOCOL_COUNT] = {"redis",   "postgresql", "http",    "s3",
-                                                      "webhdfs", "dynamodb",   "mongodb", "cql"};
+    static const char *const names[PROTOCOL_COUNT] = {"redis",    "postgresql", "http", "s3",   "webhdfs",
+                                                      "dynamodb", "mongodb",    "cql",  "kafka"};
     return names[protocol];
 }
 

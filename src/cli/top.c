@@ -1,4 +1,4 @@
-/* top.c - cairn top: what the SQL sessions of all nodes are doing, and which statements have taken the most time.
+/* top.c - cairn top: what the sessions of all nodes are doing, and which statements have taken the most time.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 #include <unistd.h>
@@ -6,7 +6,7 @@
 #include "cli/cli.h"
 #include "cli/sql_client.h"
 
-enum { COLUMNS_MAX = 6, WATCH_PAUSE_S = 2 };
+enum { COLUMNS_MAX = 7, WATCH_PAUSE_S = 2 };
 
 static struct {
     const char *address, *database;
@@ -27,17 +27,25 @@ struct listing {
 };
 
 static const struct listing listings[] = {
-    {"SELECT pid, left(usename, 12), replace(state, 'idle in transaction', 'open'), "
+    {"SELECT pid, left(usename, 12), replace(split_part(backend_type, ' ', 1), 'client', 'postgresql'), "
+     "replace(state, 'idle in transaction', 'open'), "
      "round(extract(epoch FROM clock_timestamp() - xact_start), 1), array_to_string(pg_blocking_pids(pid), ','), "
      "left(query, 100) FROM pg_stat_activity WHERE state <> 'idle' AND pid <> pg_backend_pid() "
-     "ORDER BY xact_start LIMIT 30",
-     "No SQL session is in a statement or a transaction.",
-     {{"SESSION", 10}, {"USER", -12}, {"STATE", -14}, {"SECONDS", 8}, {"WAITS FOR", -10}, {"LAST STATEMENT", 0}}},
-    {"SELECT round(total_exec_time::numeric / 1000, 1), calls, round(mean_exec_time::numeric, 2), rows, left(query, 100) "
+     "ORDER BY wait_event_type IS NOT DISTINCT FROM 'IPC', xact_start LIMIT 30",
+     "No session is in a statement or a transaction.",
+     {{"SESSION", 10},
+      {"USER", -12},
+      {"PROTOCOL", -10},
+      {"STATE", -14},
+      {"SECONDS", 8},
+      {"WAITS FOR", -10},
+      {"LAST STATEMENT", 0}}},
+    {"SELECT round(total_exec_time::numeric / 1000, 1), calls, round(mean_exec_time::numeric, 2), rows, protocol, "
+     "left(query, 100) "
      "FROM pg_stat_statements WHERE query !~ 'FROM pg_stat_(statements|activity)' "
      "ORDER BY total_exec_time DESC LIMIT 10",
-     "No SQL statement has run.",
-     {{"SECONDS", 10}, {"CALLS", 12}, {"MEAN MS", 10}, {"ROWS", 12}, {"STATEMENT", 0}}},
+     "No statement has run.",
+     {{"SECONDS", 10}, {"CALLS", 12}, {"MEAN MS", 10}, {"ROWS", 12}, {"PROTOCOL", -10}, {"STATEMENT", 0}}},
 };
 
 void top_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }

@@ -1,6 +1,7 @@
 /* data.c - the data API's state on a shard, and its sessions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "data/backends.h"
 #include "data/data_internal.h"
 #include "data/rounds.h"
 #include "env/fiber_away.h"
@@ -37,6 +38,7 @@ struct data *data_new(const struct data_options *options)
     env_timer_init(d->loop, &d->stop_timer, on_stop_timer);
     heartbeat_init(d);
     d->rounds = rounds_new(d);
+    d->backends = backends_new(d);
     return d;
 }
 
@@ -62,6 +64,7 @@ void data_free(struct data *d)
     fiber_pool_free(d->fibers);
     for (size_t i = 0; map_each(&d->guarded, &i, &table, &ts);) mem_free(ts);
     rounds_free(d->rounds);
+    backends_free(d->backends);
     map_deinit(&d->guarded);
     map_deinit(&d->watched);
     map_deinit(&d->recovering);

@@ -28,6 +28,7 @@ struct data {
     struct list beating;  /* transactions that hold locks, records or snapshots */
     struct env_timer heartbeat, stop_timer;
     struct rounds *rounds;
+    struct backends *backends;
     struct map guarded;    /* table → hlc_t: data_guarded_changed */
     struct map watched;    /* owner → struct txn: those whose locks are watched, until one is reported lost */
     struct map recovering; /* hashes of the records that data_recover is working on */

@@ -15,7 +15,7 @@ struct data_options {
     struct gate *gate;
     struct mesh *mesh;
     struct node_time *time;
-    uint16_t shard;
+    uint16_t shard, shard_count;
     const char *spill_dir;   /* for the write sets of large transactions; copied, and created when first needed */
     size_t txn_memory_bytes; /* of a write set, beyond which it is spilled; 0: the default */
     unsigned piece_items;    /* of one PREPARE or COMMIT; 0: the default. The simulator makes both small */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/backends.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
@@ -187,6 +188,7 @@ bool data_has_transactions(struct data *d, uint32_t table)
 struct submitted {
     struct data *data;
     struct request *request;
+    struct backend_request listed;
 };
 
 void submitted_begin(struct data_session *s, const struct request *r)
@@ -201,6 +203,7 @@ void submitted_end(const struct data_session *s, struct request *r, enum status 
     r->status = st;
     if (st != ST_OK) r->err = *err;
     if (st == ST_CONFLICT || st == ST_DEADLOCK) r->status = r->err.status = ST_OVERLOADED;
+    if (st == ST_CANCELLED) r->status = r->err.status = ST_DENIED; /* it was not executed, and is not to be retried */
     r->result = result;
     r->result_whole = NULL;
     r->consistency.got = (struct receipt){.level = LEVEL_STRONG, .node_id = gate_self(s->data->gate), .ts = s->token};
@@ -210,23 +213,32 @@ void submitted_end(const struct data_session *s, struct request *r, enum status 
 
 static void run_submitted(void *ctx)
 {
-    struct submitted submitted = *(struct submitted *)ctx;
-    struct request *r = submitted.request;
-    struct data_session *s = data_session_open(submitted.data, PRINCIPAL_NODE);
+    struct submitted *submitted = ctx;
+    struct request *r = submitted->request;
+    struct data_session *s = data_session_open(submitted->data, PRINCIPAL_NODE);
     struct op op = {.semantics = OP_SEMANTICS, .opcode = r->opcode, .flags = r->op_flags, .body = buf_view(&r->body)};
     struct buf result = {0};
     struct error err = {0};
-    mem_free(ctx);
     submitted_begin(s, r);
+    backend_request_use(&submitted->listed, s, NULL, USE_LOCKS | USE_CANCELS);
     enum status st = run_atomically(s, r->table, r->of_rows, op, &result, &err);
+    backend_request_end(&submitted->listed, false);
+    mem_free(submitted);
     submitted_end(s, r, st, &err, buf_view(&result));
     data_session_close(s);
     buf_deinit(&result);
 }
 
 /* A request with watched keys names in of_rows the partitions that gave their versions. */
-void data_submit(struct data *d, struct request *r)
+void data_submit_for(struct data *d, struct request *r, struct backend *backend)
 {
-    if (r->opcode == KV_MSET) mset_submit(d, r);
-    else data_spawn(d, run_submitted, mem_copy(&(struct submitted){d, r}, sizeof(struct submitted)));
+    if (r->opcode == KV_MSET) {
+        mset_submit(d, r);
+        return;
+    }
+    struct submitted *submitted = mem_copy(&(struct submitted){d, r}, sizeof *submitted);
+    backend_request_join(&submitted->listed, backend);
+    data_spawn(d, run_submitted, submitted);
 }
+
+void data_submit(struct data *d, struct request *r) { data_submit_for(d, r, NULL); }

@@ -16,6 +16,7 @@
 #include "wire/hdfs/hdfs.h"
 #include "wire/http/http_guard.h"
 #include "wire/s3/s3.h"
+#include "wire/timed_request.h"
 
 static bool comes_from_s3_client(const struct http_head *head)
 {
@@ -134,14 +135,13 @@ struct file_request {
 
 static void serve_files(struct shard *s, struct http_transfer *t, const char *peer, bool hdfs)
 {
-    uint64_t began_ns = env_now_ns(s->node->env);
+    struct timed_request timed = timed_request_begin(s->data);
     /* An uploaded page gets an origin of its own and no scripts, so it can't use the node's routes. */
     http_transfer_header(t, "Content-Security-Policy", "sandbox");
     http_transfer_header(t, "X-Content-Type-Options", "nosniff");
     (hdfs ? serve_hdfs : serve_s3)(s, t, peer);
-    uint64_t now = env_now_ns(s->node->env);
-    latency_record(hdfs ? PROTOCOL_WEBHDFS : PROTOCOL_S3, http_transfer_head(t)->method, (now - began_ns) / NS_PER_US,
-                   now);
+    timed_request_end(&timed, request_label_of(http_transfer_listed(t), hdfs ? PROTOCOL_WEBHDFS : PROTOCOL_S3,
+                                               http_transfer_head(t)->method));
     http_transfer_end(t);
 }
 

@@ -14,6 +14,7 @@
 #include "job/submit.h"
 #include "job/topology/topology.h"
 #include "node/admin/node_login.h"
+#include "node/admin/node_transfer.h"
 #include "wire/http/http_guard.h"
 #include "wire/pg/pg_server.h"
 
@@ -261,6 +262,7 @@ static int authorize(struct shard *s, struct http_transfer *t, const char *peer,
     if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
     if (st != ST_OK) return node_http_login_status(st);
     *out = principal;
+    transfer_describe(t, principal);
     return http_status_of(access_check(s->access, principal, cluster, MAY_ADMINISTER, err));
 }
 

@@ -750,6 +750,7 @@ void shard_open_doors(struct shard *s)
     s->resp = resp_door_new(&resp);
     data_use_multi(s->data, resp_door_multi(s->resp));
     struct http_door_options http = {.loop = s->loop,
+                                     .data = s->data,
                                      .budget = resp.budget,
                                      .body_max = 1 << 20,
                                      .connections_max = HTTP_CONNECTIONS_MAX,
@@ -801,6 +802,7 @@ static void open_data(struct shard *s)
     char dir[512];
     snprintf(dir, sizeof dir, "%s/tmp", n->dir);
     s->data = data_new(&(struct data_options){.gate = s->gate,
+                                              .shard_count = n->shard_count,
                                               .mesh = s->mesh,
                                               .time = &n->time,
                                               .shard = s->index,

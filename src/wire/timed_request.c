@@ -2,9 +2,36 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/timed_request.h"
 
-#include "data/access/access.h"
-
 static uint64_t now_ns(struct data *data) { return env_now_ns(env_loop_env(data_loop(data))); }
+
+struct request_label request_label_of(const struct backend_request *request, enum protocol protocol,
+                                      const char *operation)
+{
+    const struct counted_kind *kind = request->kind;
+    return (struct request_label){protocol, operation, request->backend != NULL ? request->backend->peer : NULL,
+                                  kind != NULL && kind->user[0] != 0 ? kind->user : NULL,
+                                  kind != NULL ? kind->text : NULL};
+}
+
+static void record(struct request_label label, const struct fiber_times *before, uint64_t took_ns, uint64_t now)
+{
+    uint64_t took_us = took_ns / NS_PER_US;
+    if (took_us < LATENCY_SLOW_US) {
+        latency_record(label.protocol, label.operation, took_us, now);
+        return;
+    }
+    struct buf fields = {0};
+    if (before != NULL) {
+        struct fiber_times times = fiber_times_since(before, now);
+        fiber_times_describe(&times, &fields);
+    }
+    if (label.client != NULL) buf_printf(&fields, " client=%s", label.client);
+    if (label.user != NULL) request_log_field(&fields, "user", label.user, LOGGED_NAME_BYTES_MAX);
+    if (label.statement != NULL) request_log_field(&fields, "statement", label.statement, LOGGED_KIND_BYTES_MAX);
+    buf_put_u8(&fields, 0);
+    latency_record_with(label.protocol, label.operation, (const char *)fields.p, took_us, now);
+    buf_deinit(&fields);
+}
 
 struct timed_request timed_request_begin(struct data *data)
 {
@@ -12,22 +39,13 @@ struct timed_request timed_request_begin(struct data *data)
     return (struct timed_request){data, now, fiber_times(now)};
 }
 
-void timed_request_end(const struct timed_request *request, enum protocol protocol, const char *operation,
-                       struct principal principal, const char *client)
+void timed_request_end(const struct timed_request *request, struct request_label label)
 {
-    uint64_t now = now_ns(request->data), took_us = (now - request->began_ns) / NS_PER_US;
-    if (took_us < LATENCY_SLOW_US) {
-        latency_record(protocol, operation, took_us, now);
-        return;
-    }
-    const struct access *access = data_access(request->data);
-    const char *user = access != NULL ? access_name(access, principal) : NULL; /* which has no character to escape */
-    struct fiber_times times = fiber_times_since(&request->before, now);
-    struct buf fields = {0};
-    fiber_times_describe(&times, &fields);
-    if (client != NULL) buf_printf(&fields, " client=%s", client);
-    if (user != NULL) buf_printf(&fields, " user=\"%s\"", user);
-    buf_put_u8(&fields, 0);
-    latency_record_with(protocol, operation, (const char *)fields.p, took_us, now);
-    buf_deinit(&fields);
+    uint64_t now = now_ns(request->data);
+    record(label, &request->before, now - request->began_ns, now);
+}
+
+void timed_request_record(struct request_label label, uint64_t took_ns, uint64_t now_ns)
+{
+    record(label, NULL, took_ns, now_ns);
 }

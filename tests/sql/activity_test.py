@@ -96,7 +96,8 @@ def check_statements(cluster):
     top = subprocess.check_output([sys.argv[1], "top", "--address", cluster.nodes[0].address], text=True)
     sessions[2]("ROLLBACK")
     shown = top.splitlines()[1]
-    assert shown.split()[:3] == [str(sessions[2].pid), "cairn", "open"] and shown.endswith("SELECT ' [2J  '"), top
+    assert shown.split()[:4] == [str(sessions[2].pid), "cairn", "postgresql", "open"], top
+    assert shown.endswith("SELECT ' [2J  '"), top
     assert "SELECT $1, $2, pg_sleep($3)" in top, top
 
     sessions[2]("\n".join(f"SELECT 1 AS kind_{number};" for number in range(2500)))

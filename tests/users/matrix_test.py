@@ -216,7 +216,7 @@ def walk_files(clients):
     for bucket in ("bucket", "private"):
         assert clients["root"].http("PUT", f"/{bucket}", headers=amazon)[0] == 200
         assert clients["root"].http("PUT", f"/{bucket}/kept", "x", amazon)[0] == 200
-    routes = rows("src/wire/s3/s3_request.c", r'\{ON_(\w+), "(\w+)", (?:NULL|"([\w-]+)"),')
+    routes = rows("src/wire/s3/s3_request.c", r', ON_(\w+), "(\w+)", (?:NULL|"([\w-]+)"),')
     assert {":".join(route) for route in routes} == set(S3)
     for target, method, subresource in routes:
         path = {"SERVICE": "/", "BUCKET": "/bucket", "OBJECT": "/bucket/key"}[target] + f"?{subresource}"

@@ -635,14 +635,16 @@ static void dispatch(struct shard *s, struct http_exchange *x, const struct http
 {
     static const unsigned privileges[] = {
         [NEEDS_ADMIN] = MAY_ADMINISTER, [NEEDS_MONITOR] = MAY_MONITOR, [NEEDS_LOGIN] = 0};
-    struct bytes table;
+    struct bytes table = {0};
     bool known;
     const struct route *route = find_route(r, &known);
     enum route_need need = route != NULL ? route->need : NEEDS_LOGIN;
     if (need != NEEDS_NOTHING && !node_http_allows(s, x, r, (struct access_object){ON_CLUSTER}, privileges[need]))
         return;
+    bool follows = route == NULL && names_changes(r->path, &table) && reads(r);
+    http_describe(x, r, route != NULL ? route->path : follows ? "/api/tables/?/changes" : "?");
     if (route != NULL) route->handle(s, x, r);
-    else if (names_changes(r->path, &table) && reads(r)) changes_get(s, x, r, table);
+    else if (follows) changes_get(s, x, r, table);
     else if (known) not_allowed(x, r->path);
     else
         answer_error(

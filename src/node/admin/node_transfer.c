@@ -10,6 +10,14 @@
 
 #define RESERVED_BYTES_MAX ((size_t)6 << 20) /* for a body that is only announced so far */
 
+void transfer_describe(struct http_transfer *t, struct principal principal)
+{
+    const struct http_head *head = http_transfer_head(t);
+    size_t length = 1 + strcspn(head->path + 1, "/");
+    if (strncmp(head->path, "/api/", strlen("/api/")) == 0) length += 1 + strcspn(head->path + length + 1, "/");
+    http_transfer_describe(t, PROTOCOL_HTTP, principal, head->method, bytes_of(head->path, length));
+}
+
 int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, struct principal *out,
                     struct error *err)
 {
@@ -20,6 +28,7 @@ int transfer_log_in(struct shard *s, struct http_transfer *t, const char *peer, 
         st = access_login_http(s->access, peer, bytes_str(authorization), out, err);
     if (st == ST_OK) st = access_check(s->access, *out, (struct access_object){ON_CLUSTER}, 0, err);
     if (st == ST_DENIED) http_transfer_header(t, "WWW-Authenticate", HTTP_CHALLENGE);
+    if (st == ST_OK) transfer_describe(t, *out);
     return st == ST_OK ? 200 : node_http_login_status(st);
 }
 

@@ -22,4 +22,7 @@ void transfer_finish(struct http_transfer *t, int status, const char *type, stru
 bool node_is_backup_route(const char *path);
 void node_serve_backup(struct shard *s, struct http_transfer *t, const char *peer);
 
+/* Lists the request under the beginning of its path, such as /api/jobs. transfer_log_in calls it. */
+void transfer_describe(struct http_transfer *t, struct principal principal);
+
 #endif

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/session/activity.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "query/func/support.h"
@@ -10,6 +11,7 @@
 #include "query/session/connection_limits.h"
 #include "query/session/session_internal.h"
 #include "query/sql/tokens.h"
+#include "query/value/datetime.h"
 
 enum { SESSION_PID = 2, SESSION_USER, SESSION_FIRST_PRIVATE = 5, SESSION_QUERY = 14 };
 const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
@@ -27,17 +29,12 @@ const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
                                                            {"wait_event", TYPE_TEXT},
                                                            {"query_id", TYPE_INT8},
                                                            {"query", TYPE_TEXT},
+                                                           {"backend_type", TYPE_TEXT},
                                                            {0}};
 
-static void put_text_or_null(struct buf *out, const char *text)
+static void put_client(const char *host, struct buf *out)
 {
-    if (text != NULL) answer_put_text(out, bytes_str(text));
-    else answer_put_null(out);
-}
-
-static void put_client(const struct sql_session *session, struct buf *out)
-{
-    const char *host = session->client, *colon = strrchr(host, ':');
+    const char *colon = strrchr(host, ':');
     size_t brackets = *host == '[';
     if (colon == NULL) {
         answer_put_null(out);
@@ -51,8 +48,8 @@ static void put_client(const struct sql_session *session, struct buf *out)
 static void put_wait(const struct sql_session *session, struct buf *out)
 {
     const char *lock = session->active ? blocking_wait_event(session) : NULL;
-    put_text_or_null(out, !session->active ? "Client" : lock != NULL ? "Lock" : NULL);
-    put_text_or_null(out, !session->active ? "ClientRead" : lock);
+    answer_put_text_or_null(out, !session->active ? "Client" : lock != NULL ? "Lock" : NULL);
+    answer_put_text_or_null(out, !session->active ? "ClientRead" : lock);
 }
 
 static void put_session(const struct sql_session *session, struct buf *out)
@@ -72,12 +69,64 @@ static void put_session(const struct sql_session *session, struct buf *out)
     else answer_put_null(out);
     answer_put_number(out, txn->context.statement_time_us);
     answer_put_text(out, bytes_str(session->active ? "active" : states[session->transaction.block]));
-    put_client(session, out);
+    put_client(session->client, out);
     put_wait(session, out);
     if (session->last_query_id != 0) answer_put_number(out, (int64_t)session->last_query_id);
     else answer_put_null(out);
     answer_put_text(out, bytes_str(session->last_query));
+    answer_put_text(out, BYTES_LIT("client backend"));
 }
+
+/* ---- the clients of other protocols ---- */
+
+struct backend_rows {
+    struct data *data;
+    struct buf *out;
+};
+
+static void put_backend_time(const struct backend_rows *rows, uint64_t ns)
+{
+    answer_put_number_if(rows->out, ns != 0, backends_unix_us(rows->data, ns) - SQL_EPOCH_UNIX_US);
+}
+
+static void put_backend_wait(const struct backend_view *view, struct buf *out)
+{
+    static const char *const waits[][2] = {
+        {"Client", "ClientRead"}, {"Lock", "transactionid"}, {"IPC", "MessageQueueReceive"}, {NULL, NULL}};
+    size_t wait = view->state != BACKEND_ACTIVE ? 0 : view->waits_for_lock ? 1 : view->waits_for_data ? 2 : 3;
+    answer_put_text_or_null(out, waits[wait][0]);
+    answer_put_text_or_null(out, waits[wait][1]);
+}
+
+/* It has no database and is no "client backend", so programs that count or end a database's sessions pass it by. */
+static void put_backend(void *ctx, const struct backend_view *view)
+{
+    static const char *const states[] = {
+        [BACKEND_IDLE] = "idle", [BACKEND_IDLE_IN_TRANSACTION] = "idle in transaction", [BACKEND_ACTIVE] = "active"};
+    const struct backend_rows *rows = ctx;
+    struct buf *out = rows->out;
+    char type[32];
+    if (out->n >= ANSWER_BYTES_MAX) return;
+    answer_put_null(out);
+    answer_put_null(out);
+    answer_put_number(out, view->process_id);
+    answer_put_text_or_null(out, view->user);
+    answer_put_foreign_text(out, view->application, NAME_BYTES_MAX);
+    put_backend_time(rows, view->began_ns);
+    put_backend_time(rows, view->is_transaction          ? view->began_ns
+                           : view->state != BACKEND_IDLE ? view->request_began_ns
+                                                         : 0);
+    put_backend_time(rows, view->request_began_ns);
+    answer_put_text(out, bytes_str(states[view->state]));
+    put_client(view->peer, out);
+    put_backend_wait(view, out);
+    answer_put_null(out);
+    answer_put_foreign_text(out, view->request, FOREIGN_TEXT_BYTES_MAX);
+    snprintf(type, sizeof type, "%s%s", protocol_name(view->protocol), view->is_transaction ? " transaction" : "");
+    answer_put_text(out, bytes_str(type));
+}
+
+/* ---- locks ---- */
 
 const struct function_column activity_lock_columns[] = {
     {"database", TYPE_OID},  {"classid", TYPE_OID},       {"objid", TYPE_OID},
@@ -120,6 +169,8 @@ static bool keep_locks(struct call *call, struct set_state *state)
     return answers_keep(call, state, &rows) && ok;
 }
 
+/* ---- questions of other shards ---- */
+
 void activity_respond(struct sql_engine *engine, struct bytes question, struct buf *answer)
 {
     struct reader in = reader_of(question);
@@ -127,13 +178,15 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     uint64_t id = reader_u32(&in);
     void *session;
     if (kind == ASK_TO_CANCEL || kind == ASK_TO_TERMINATE) {
-        if (map_get(&engine->registry->sessions, id) != NULL) answer_put_number(answer, true);
+        answer_put_number(answer, map_get(&engine->registry->sessions, id) != NULL
+                                      ? SIGNAL_DELIVERED
+                                      : backends_signal(engine->options.data, (uint32_t)id, kind == ASK_TO_TERMINATE));
         sql_engine_signal(engine,
                           &(struct sql_signal){(uint32_t)id, .trusted = true, .terminate = kind == ASK_TO_TERMINATE});
         return;
     }
-    if (kind == ASK_STATEMENTS) statement_stats_put(&engine->registry->statement_stats, answer);
-    if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(&engine->registry->statement_stats);
+    if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
+    if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);
     void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session
                                                             : kind == ASK_LOCKS        ? put_locks
                                                             : kind == ASK_TRANSACTIONS ? blocking_put_transactions
@@ -142,15 +195,22 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     for (size_t at = 0;
          put != NULL && answer->n < ANSWER_BYTES_MAX && map_each(&engine->registry->sessions, &at, &id, &session);)
         if (((struct sql_session *)session)->txn->database != NULL) put(session, answer);
+    struct data *data = engine->options.data;
+    if (kind == ASK_SESSIONS) backends_each(data, put_backend, &(struct backend_rows){data, answer});
+    if (kind == ASK_TRANSACTIONS) backends_each_session(data, blocking_put_foreign_transaction, answer);
 }
 
-bool activity_signal(struct sql_session *session, const struct sql_signal *signal, bool *out_found,
+bool activity_signal(struct sql_session *session, const struct sql_signal *signal, enum signal_outcome *out,
                      struct sql_error *err)
 {
     struct buf answer = {0};
     bool ok = answers_ask(session->txn, signal->terminate ? ASK_TO_TERMINATE : ASK_TO_CANCEL, signal->process_id,
                           &answer, err);
-    *out_found = answer.n > 0;
+    *out = SIGNAL_NOT_FOUND;
+    for (struct reader in = reader_of(buf_view(&answer)); reader_left(&in) != 0 && !in.failed;) {
+        enum signal_outcome of_shard = (enum signal_outcome)answer_get(&in).i;
+        *out = MAX(*out, of_shard);
+    }
     buf_deinit(&answer);
     return ok;
 }
@@ -165,10 +225,10 @@ bool activity_sessions(struct call *call, const struct value *arguments, struct 
     if (state->data == NULL && !answers_ask_and_keep(call, state, ASK_SESSIONS)) return false;
     while (answers_take_row(call, state, row)) {
         if (!arguments[0].null && arguments[0].i != row[SESSION_PID].i) continue;
-        if (bytes_equal(value_view(row[SESSION_USER]), bytes_str(sql_txn_user(txn))) ||
+        if ((!row[SESSION_USER].null && bytes_equal(value_view(row[SESSION_USER]), bytes_str(sql_txn_user(txn)))) ||
             privileges_check_cluster(txn, MAY_ADMINISTER, &ignored))
             return true;
-        if (!bytes_equal(value_view(row[1]), bytes_str(sql_txn_database(txn)))) continue;
+        if (row[1].null || !bytes_equal(value_view(row[1]), bytes_str(sql_txn_database(txn)))) continue;
         row[SESSION_USER] = value_null(); /* such a user may not list users */
         for (size_t i = SESSION_FIRST_PRIVATE; i < SESSION_QUERY; i++) row[i] = value_null();
         row[SESSION_QUERY] = value_string("<insufficient privilege>");

@@ -5,13 +5,14 @@
 #ifndef CAIRN_QUERY_SESSION_ACTIVITY_H
 #define CAIRN_QUERY_SESSION_ACTIVITY_H
 
+#include "data/backends.h"
 #include "query/distribute/survey.h"
 #include "query/func/func.h"
 #include "query/session/session.h"
 
 void activity_respond(struct sql_engine *engine, struct bytes question, struct buf *answer); /* for survey.h */
-/* Cancels or ends a session of any node. */
-bool activity_signal(struct sql_session *session, const struct sql_signal *signal, bool *out_found,
+/* Cancels or ends a session of any node and any protocol. */
+bool activity_signal(struct sql_session *session, const struct sql_signal *signal, enum signal_outcome *out,
                      struct sql_error *err);
 
 bool activity_sessions(struct call *call, const struct value *arguments, struct set_state *state, struct value *row);

@@ -4,6 +4,7 @@
 
 #include "query/distribute/survey.h"
 #include "query/func/support.h"
+#include "query/value/scalar.h"
 
 enum { TAG_NULL, TAG_NUMBER, TAG_TEXT };
 
@@ -26,6 +27,28 @@ void answer_put_text(struct buf *out, struct bytes text)
 {
     buf_put_u8(out, TAG_TEXT);
     buf_put_lp(out, text);
+}
+
+void answer_put_number_if(struct buf *out, bool is_known, int64_t number)
+{
+    if (is_known) answer_put_number(out, number);
+    else answer_put_null(out);
+}
+
+void answer_put_text_or_null(struct buf *out, const char *text)
+{
+    if (text != NULL) answer_put_text(out, bytes_str(text));
+    else answer_put_null(out);
+}
+
+void answer_put_foreign_text(struct buf *out, const char *text, size_t bytes_max)
+{
+    struct bytes shown = utf8_clip(bytes_str(text), bytes_max);
+    struct sql_error ignored;
+    answer_put_text(out, shown);
+    if (sql_check_utf8(shown, &ignored)) return;
+    for (size_t i = out->n - shown.n; i < out->n; i++)
+        if (out->p[i] >= 0x80) out->p[i] = '?';
 }
 
 struct value answer_get(struct reader *in)

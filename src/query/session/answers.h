@@ -29,6 +29,11 @@ bool answers_ask(struct sql_txn *txn, enum question kind, uint32_t process_id, s
 void answer_put_null(struct buf *out);
 void answer_put_number(struct buf *out, int64_t number);
 void answer_put_text(struct buf *out, struct bytes text);
+void answer_put_number_if(struct buf *out, bool is_known, int64_t number); /* else NULL */
+void answer_put_text_or_null(struct buf *out, const char *text);
+/* For a text of another protocol's client. If it is not UTF-8, all but its ASCII becomes question marks. */
+void answer_put_foreign_text(struct buf *out, const char *text, size_t bytes_max);
+enum { FOREIGN_TEXT_BYTES_MAX = 1023 };
 struct value answer_get(struct reader *in);
 
 /* For a function that returns a set, and makes all its rows in the first call. answers_keep frees `rows`. */

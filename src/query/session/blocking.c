@@ -21,7 +21,7 @@ struct member {
 };
 
 struct edge {
-    uint32_t waiter, blocker; /* process ids; the blocker is 0 if it is no SQL session */
+    uint32_t waiter, blocker; /* process ids; the blocker is 0 if it is no client's */
     uint64_t blocker_transaction;
     const struct member *member; /* the waiter's */
 };
@@ -51,17 +51,28 @@ const char *blocking_wait_event(const struct sql_session *session)
     return waits_for_advisory_lock(session) ? "advisory" : "transactionid";
 }
 
-static void put_transaction(const struct sql_session *session, const struct data_session *data, bool advisory,
-                            struct buf *out)
+static void put_member(uint32_t process_id, uint32_t database, const struct data_session *data, bool advisory,
+                       struct buf *out)
 {
     struct data_waits waits = data != NULL ? data_waits_of(data) : (struct data_waits){0};
     if (waits.transaction == 0) return;
     answer_put_number(out, (int64_t)waits.transaction);
-    answer_put_number(out, session->key.process_id);
-    answer_put_number(out, session->txn->database->oid);
+    answer_put_number(out, process_id);
+    answer_put_number(out, database);
     answer_put_number(out, waits.asking);
     answer_put_number(out, waits.queued);
     answer_put_number(out, advisory);
+}
+
+static void put_transaction(const struct sql_session *session, const struct data_session *data, bool advisory,
+                            struct buf *out)
+{
+    put_member(session->key.process_id, session->txn->database->oid, data, advisory, out);
+}
+
+void blocking_put_foreign_transaction(void *out, uint32_t process_id, const struct data_session *data)
+{
+    put_member(process_id, 0, data, false, out);
 }
 
 void blocking_put_transactions(const struct sql_session *session, struct buf *out)

@@ -8,6 +8,7 @@
 
 #include "query/func/func.h"
 
+struct data_session;
 struct sql_session;
 struct wait_graph;
 
@@ -15,6 +16,8 @@ void wait_graph_free(struct wait_graph *graph); /* NULL is fine */
 
 const char *blocking_wait_event(const struct sql_session *session);                 /* NULL: it is in no lock's queue */
 void blocking_put_transactions(const struct sql_session *session, struct buf *out); /* answers ASK_TRANSACTIONS */
+/* The same for a request of another protocol, as backends_each_session calls it. `out` is a struct buf. */
+void blocking_put_foreign_transaction(void *out, uint32_t process_id, const struct data_session *data);
 
 bool blocking_pids(struct call *call, const struct value *arguments, struct value *out); /* pg_blocking_pids */
 /* Calls `each` for every session's transaction that has asked for a lock, as granted; and as not granted for the transaction

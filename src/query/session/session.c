@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/backends.h"
 #include "query/catalog/routine.h"
 #include "query/ddl/ddl.h"
 #include "query/distribute/service.h"
@@ -28,7 +29,7 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->env = env_loop_env(options->loop);
     engine->callbacks = &session_callbacks;
     engine->registry = mem_zalloc(sizeof *engine->registry);
-    list_init(&engine->registry->statement_stats.by_use);
+    request_kinds_init(&engine->registry->statement_stats.kinds);
     engine->column_cache = column_cache_new(options->column_cache_bytes);
     engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
@@ -58,7 +59,7 @@ void sql_engine_free(struct sql_engine *engine)
     column_cache_free(engine->column_cache);
     map_deinit(&engine->registry->sessions);
     map_deinit(&engine->registry->followers);
-    statement_stats_clear(&engine->registry->statement_stats);
+    statement_stats_deinit(&engine->registry->statement_stats);
     mem_free(engine->registry);
     mem_free(engine);
 }
@@ -108,7 +109,7 @@ static uint32_t new_process_id(struct sql_engine *engine)
 {
     const struct sql_engine_options *options = &engine->options;
     for (;;) {
-        uint32_t turn = engine->registry->sessions_opened++ % ((1u << 24) / options->shard_count - 1) + 1;
+        uint32_t turn = engine->registry->sessions_opened++ % (BACKEND_ID_BIT / options->shard_count - 1) + 1;
         uint32_t id = (uint32_t)(engine_node_id(engine) & 0x7f) << 24 | (turn * options->shard_count + options->shard);
         if (map_get(&engine->registry->sessions, id) == NULL) return id;
     }

@@ -158,12 +158,15 @@ static bool signal_backend(struct call *call, const struct value *arguments, str
     struct sql_signal signal = {
         .process_id = (uint32_t)arguments[0].i, .trusted = true, .terminate = call->function->variant != 0};
     if (!privileges_check_cluster(session->txn, MAY_ADMINISTER, call->context->error)) return false;
-    bool found;
-    if (!activity_signal(session, &signal, &found, call->context->error)) return false;
-    if (!found)
+    enum signal_outcome outcome;
+    if (!activity_signal(session, &signal, &outcome, call->context->error)) return false;
+    if (outcome == SIGNAL_CANNOT_CANCEL)
+        sql_txn_notice(session->txn, "WARNING", "01000", "what PID %d is doing cannot be cancelled",
+                       (int)arguments[0].i);
+    if (outcome == SIGNAL_NOT_FOUND)
         sql_txn_notice(session->txn, "WARNING", "01000", "PID %d is not a PostgreSQL backend process",
                        (int)arguments[0].i);
-    *out = value_bool(found);
+    *out = value_bool(outcome == SIGNAL_IDLE || outcome == SIGNAL_DELIVERED);
     return true;
 }
 

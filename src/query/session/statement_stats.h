@@ -7,25 +7,27 @@
 #ifndef CAIRN_QUERY_SESSION_STATEMENT_STATS_H
 #define CAIRN_QUERY_SESSION_STATEMENT_STATS_H
 
-#include "base/list.h"
-#include "base/map.h"
+#include "data/request_kinds.h"
 #include "query/func/func.h"
 
+struct sql_engine;
 struct sql_session;
 struct statement;
 
 struct statement_stats {
-    struct map entries;
-    struct list by_use; /* the least recently used first */
-    struct buf text;    /* scratch */
+    struct request_kinds kinds;
+    struct buf text; /* scratch */
 };
 
 /* Around each part of a statement's run. Only a part that succeeded is counted. */
 void statement_stats_begin(struct sql_session *session, struct statement *statement);
 void statement_stats_count(struct sql_session *session, bool is_first_part, uint64_t took_ns, uint64_t rows);
 
-void statement_stats_put(const struct statement_stats *stats, struct buf *out); /* answers ASK_STATEMENTS */
-void statement_stats_clear(struct statement_stats *stats);                      /* frees all */
+void statement_stats_deinit(struct statement_stats *stats);
+
+/* These two cover the other protocols too (data/backends.h). */
+void statement_stats_put(struct sql_engine *engine, struct buf *out); /* answers ASK_STATEMENTS */
+void statement_stats_clear(struct sql_engine *engine);
 
 extern const struct function_column statement_stats_columns[];
 bool statement_stats_rows(struct call *call, const struct value *arguments, struct set_state *state, struct value *row);

@@ -152,7 +152,7 @@ static struct column pg_stat_activity_columns[] = {
     C(16, wait_event, TEXT), C(17, state, TEXT), C(18, backend_xid, XID), C(19, backend_xmin, XID),
     C(20, query_id, INT8), C(21, query, TEXT), C(22, backend_type, TEXT)};
 QUERY(12224, pg_stat_activity, pg_stat_activity_columns,
-    "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) usesysid, 'client backend' backend_type, "
+    "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) usesysid, "
     "client_host::inet client_addr FROM pg_stat_get_activity(NULL)");
 
 static struct column pg_stat_all_indexes_columns[] = {
@@ -209,7 +209,7 @@ QUERY(12230, pg_stat_database_conflicts, pg_stat_database_conflicts_columns,
 static struct column pg_stat_gssapi_columns[] = {
     C(1, pid, INT4), C(2, gss_authenticated, BOOL), C(3, principal, TEXT), C(4, encrypted, BOOL)};
 QUERY(12231, pg_stat_gssapi, pg_stat_gssapi_columns,
-    "SELECT pid, false gss_authenticated, false encrypted FROM pg_stat_get_activity(NULL)");
+    "SELECT pid, false gss_authenticated, false encrypted FROM pg_stat_get_activity(NULL) WHERE datid IS NOT NULL");
 
 static struct column pg_stat_progress_analyze_columns[] = {
     C(1, pid, INT4), C(2, datid, OID), C(3, datname, NAME), C(4, relid, OID), C(5, phase, TEXT),
@@ -277,15 +277,16 @@ static struct column pg_stat_statements_columns[] = {
     C(21, shared_blks_dirtied, INT8), C(22, shared_blks_written, INT8), C(23, local_blks_hit, INT8),
     C(24, local_blks_read, INT8), C(25, local_blks_dirtied, INT8), C(26, local_blks_written, INT8),
     C(27, temp_blks_read, INT8), C(28, temp_blks_written, INT8), C(29, blk_read_time, FLOAT8),
-    C(30, blk_write_time, FLOAT8)};
+    C(30, blk_write_time, FLOAT8), C(31, protocol, TEXT)};
 /* Tools add the time of planning to that of execution, which here includes it. So it is 0, as in PostgreSQL by default. */
 QUERY(12400, pg_stat_statements, pg_stat_statements_columns,
     "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) userid, true toplevel, 0::int8 plans, "
     "0::float8 total_plan_time, total_exec_time / calls mean_exec_time, "
     "sqrt(greatest(squares / calls - (total_exec_time / calls) ^ 2, 0)) stddev_exec_time "
-    "FROM (SELECT dbid, usename, queryid, query, sum(calls)::int8 calls, sum(rows)::int8 AS rows, "
+    "FROM (SELECT dbid, usename, queryid, query, protocol, sum(calls)::int8 calls, sum(rows)::int8 AS rows, "
     "sum(total_ns)::float8 / 1e6 total_exec_time, min(min_ns)::float8 / 1e6 min_exec_time, "
-    "max(max_ns)::float8 / 1e6 max_exec_time, sum(squares_ms) squares FROM pg_stat_get_statements() GROUP BY 1, 2, 3, 4) s");
+    "max(max_ns)::float8 / 1e6 max_exec_time, sum(squares_ms) squares FROM pg_stat_get_statements() "
+    "GROUP BY 1, 2, 3, 4, 5) s");
 
 QUERY(12243, pg_stat_sys_indexes, pg_stat_all_indexes_columns,
     "SELECT * FROM pg_stat_all_indexes WHERE schemaname IN ('pg_catalog', 'information_schema')");

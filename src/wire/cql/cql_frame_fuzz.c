@@ -1,5 +1,6 @@
 /* cql_frame_fuzz.c - any bytes as a frame, as a statement on a table of many types, and as values, text and JSON.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/request_kinds.h"
 #include "query/cql/cql_history.h"
 #include "query/value/scalar.h"
 #include "wire/cql/cql_frame.h"
@@ -143,6 +144,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (size >= CQL_HEADER_BYTES) cql_message_parse(&arena, input, &message, &err);
     run_text((struct binder){context, &keyspace, &table}, input);
+    struct kind_text shape;
+    cql_shape(input, &shape);
     cql_type_read(&arena, input);
     compress_and_expand(&arena, COMPRESSION_LZ4, input);
     compress_and_expand(&arena, COMPRESSION_SNAPPY, input);

@@ -3,6 +3,7 @@
 #ifndef CAIRN_WIRE_CQL_CQL_INTERNAL_H
 #define CAIRN_WIRE_CQL_CQL_INTERNAL_H
 
+#include "data/backends.h"
 #include "query/catalog/catalog.h"
 #include "query/catalog/privileges.h"
 #include "query/cql/cql_history.h"
@@ -52,7 +53,8 @@ struct cql_request {
     bool needs_majority;
     bool changes_factors;  /* it creates, alters or drops a keyspace, or something in one with a home */
     int64_t former_factor; /* of that; 0: none */
-    struct buf plans;      /* the prepared plans that it holds */
+    struct backend_request listed;
+    struct buf plans; /* the prepared plans that it holds */
 };
 
 /* A bound statement with its values. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/status.h"
+#include "data/request_kinds.h"
 #include "query/value/scalar.h"
 #include "wire/cql/cql_parser_internal.h"
 
@@ -169,6 +170,24 @@ void parser_advance(struct parser *parser)
     size_t end;
     parser->kind = cut(parser->token, &end);
     parser->token.n = end;
+}
+
+/* Only the beginning is read. Where that is cut, a constant or a comment could look like words, so the shape ends before. */
+void cql_shape(struct bytes text, struct kind_text *out)
+{
+    enum { READ_BYTES_MAX = 16 << 10, MARGIN_BYTES = 40 };
+    size_t margin = text.n > READ_BYTES_MAX ? MARGIN_BYTES : 0, end;
+    text.n = MIN(text.n, (size_t)READ_BYTES_MAX);
+    kind_text_begin(out, "");
+    while (!kind_text_is_full(out)) {
+        struct bytes token = skip_blanks(text);
+        enum token_kind kind = cut(token, &end);
+        if (token.n <= margin || (at(token, 0) == '/' && at(token, 1) == '*')) return;
+        bool is_shown = kind == TOKEN_WORD || kind == TOKEN_QUOTED_NAME || kind == TOKEN_SYMBOL;
+        if (token.p != text.p && out->n != 0) kind_text_add(out, " ");
+        kind_text_put(out, is_shown ? bytes_of(token.p, end) : BYTES_LIT("?"));
+        text = text_from(token, end);
+    }
 }
 
 /* ---- taking tokens ---- */

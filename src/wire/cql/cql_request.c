@@ -21,6 +21,7 @@ struct plan {
     struct cql_statement statement;
     struct cql_marker *markers;
     const char *keyspace; /* for the names that have none; may be empty */
+    struct bytes shape;   /* its text without constants */
 };
 typedef struct plan *plan_pointer;
 
@@ -123,6 +124,9 @@ static bool make_plan(struct cql_request *request, struct arena *arena, struct b
         if (!bind_statement(request, plan, &binder, &statement->children[i])) return false;
     if (statement->child_count > 0 && !cql_bind_timestamp(&binder, statement)) return false;
     plan->markers = binder.markers;
+    struct kind_text shape;
+    cql_shape(text, &shape);
+    plan->shape = cql_copy(arena, kind_text_view(&shape));
     return true;
 }
 
@@ -421,15 +425,24 @@ static bool run_plan(struct cql_request *request, const struct plan *plan, struc
     return run_batch(request, statement->batch, calls, statement->child_count);
 }
 
+/* A batch goes by its first statement. A text that is no statement is never shown: it might be a password. */
+static void describe(struct cql_request *request, const struct plan *plan)
+{
+    struct kind_text text;
+    kind_text_begin(&text, request->message.opcode == OPCODE_BATCH ? "BATCH " : "");
+    kind_text_put(&text, plan->shape);
+    backend_request_describe(&request->listed, PROTOCOL_CQL, request->principal, kind_text_view(&text));
+}
+
 static bool run_queries(struct cql_request *request)
 {
     const struct cql_message *message = &request->message;
     struct cql_call *calls = ARENA_ARRAY(&request->arena, struct cql_call, message->query_count);
     for (size_t i = 0; i < message->query_count; i++) {
         const struct plan *plan;
-        if (!find_plan(request, &message->queries[i], &plan) ||
-            !bind_arguments(request, plan, &message->queries[i], &calls[i].arguments))
-            return false;
+        if (!find_plan(request, &message->queries[i], &plan)) return false;
+        if (i == 0) describe(request, plan);
+        if (!bind_arguments(request, plan, &message->queries[i], &calls[i].arguments)) return false;
         calls[i].statement = &plan->statement;
         if (message->opcode != OPCODE_BATCH) return run_plan(request, plan, calls[i]);
     }
@@ -446,6 +459,7 @@ static bool run_attempt(void *ctx, struct sql_error *err)
 {
     struct attempt *attempt = ctx;
     struct cql_request *request = attempt->request;
+    backend_request_use(&request->listed, sql_txn_data(request->txn), request->txn->side, USE_LOCKS | USE_CANCELS);
     release_plans(request);
     arena_release(&request->arena, attempt->start);
     cql_frame_begin(&request->output, request->message.stream, OPCODE_RESULT);
@@ -490,6 +504,7 @@ static bool run_in_session(struct cql_request *request, bool detached, struct sq
     struct attempt attempt = {request, arena_mark(&request->arena)};
     bool ok = embedded_run(request->txn, run_attempt, &attempt, err);
     release_plans(request);
+    backend_request_release(&request->listed);
     buf_deinit(&request->plans);
     embedded_give(&server->sessions, request->txn);
     request->context.txn = request->txn = NULL;

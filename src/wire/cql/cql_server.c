@@ -36,6 +36,7 @@ struct connection {
     char keyspace[CQL_OBJECT_NAME_MAX + 1];
     unsigned events;
     struct env_timer free_timer;
+    struct backend backend;
 };
 
 struct job {
@@ -52,6 +53,7 @@ struct job {
 static void connection_free(struct connection *connection)
 {
     env_timer_stop(&connection->free_timer);
+    backend_close(&connection->backend);
     link_remove(&connection->link);
     buf_deinit(&connection->input);
     mem_free(connection);
@@ -233,16 +235,18 @@ static void run_job(void *ctx)
     struct cql_request *request = &job->request;
     struct sql_error err;
     struct timed_request timed = timed_request_begin(connection->server->options.data);
+    bool ok = false;
+    backend_request_begin(&request->listed, &connection->backend);
     if (connection->stream != NULL) {
-        if (read_request(job, &err) && answer(connection, request, &err)) cql_frame_end(&request->output);
+        ok = read_request(job, &err) && answer(connection, request, &err);
+        if (ok) cql_frame_end(&request->output);
         else cql_frame_error(&request->output, &request->message, request->write, &err);
         if (job->compression != COMPRESSION_NONE && request->output.n >= COMPRESSED_BYTES_MIN)
             run_on_frame(job, request->output.n, compress_response); /* else it goes as it is */
     }
     const char *operation = timed_operation(request->message.opcode);
-    if (operation != NULL)
-        timed_request_end(&timed, PROTOCOL_CQL, operation, connection->principal,
-                          connection->stream != NULL ? env_stream_peer(connection->stream) : NULL);
+    if (operation != NULL) timed_request_end(&timed, request_label_of(&request->listed, PROTOCOL_CQL, operation));
+    backend_request_end(&request->listed, ok);
     if (connection->stream != NULL) env_stream_write(connection->stream, buf_view(&request->output));
     link_remove(&job->link);
     connection->job_bytes -= job->size;
@@ -340,6 +344,11 @@ static void on_evict(struct budget_holder *holder, const char *why)
     close_connection(CONTAINER_OF(holder, struct connection, holder));
 }
 
+static void on_terminate(struct backend *backend)
+{
+    close_connection(CONTAINER_OF(backend, struct connection, backend));
+}
+
 /* ---- the server ---- */
 
 bool cql_send_event(struct cql_server *server, enum cql_event event, struct bytes frame)
@@ -382,6 +391,9 @@ void cql_server_accept(struct cql_server *server, struct env_stream *stream, str
     connection->stream = stream;
     connection->holder.evict = on_evict;
     connection->principal = access_principal_of(stream);
+    static const struct backend_type type = {on_terminate};
+    backend_open(&connection->backend, server->options.data, &type, PROTOCOL_CQL, &connection->principal,
+                 env_stream_peer(stream));
     list_init(&connection->jobs);
     env_timer_init(data_loop(server->options.data), &connection->free_timer, on_free_timer);
     list_push_back(&server->connections, &connection->link);

@@ -194,6 +194,8 @@ struct cql_statement {
 };
 
 bool cql_parse(struct arena *arena, struct bytes text, struct cql_statement *out, struct sql_error *err);
+struct kind_text;
+void cql_shape(struct bytes text, struct kind_text *out); /* the text with ? for its constants, and no comments */
 /* Several statements, as definitions are stored. They are the children of `out`. */
 bool cql_parse_script(struct arena *arena, struct bytes text, struct cql_statement *out, struct sql_error *err);
 

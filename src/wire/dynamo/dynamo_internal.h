@@ -37,6 +37,8 @@ struct dynamo_request {
     struct dynamo_server *server;
     struct principal principal;
     struct sql_txn *txn;
+    struct backend_request *listed; /* NULL: it is no client's */
+    bool can_cancel;
     const char *host;
     struct bytes parameters; /* jsonb */
     struct arena arena;

@@ -2,10 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 
-#include "base/latency.h"
 #include "base/mem.h"
 #include "env/stall.h"
 #include "wire/dynamo/dynamo_streams.h"
+#include "wire/timed_request.h"
 
 #define TARGET_PREFIX   "DynamoDB_20120810."
 #define STREAMS_PREFIX  "DynamoDBStreams_20120810."
@@ -80,6 +80,9 @@ static bool run_attempt(void *ctx, struct sql_error *err)
     request->charge_count = 0;
     buf_clear(&request->error_members);
     data_set_lock_timeout(sql_txn_data(request->txn), LOCK_TIMEOUT_NS);
+    if (request->listed != NULL)
+        backend_request_use(request->listed, sql_txn_data(request->txn), request->txn->side,
+                            USE_LOCKS | (request->can_cancel ? USE_CANCELS : 0));
     return transaction->body(request, transaction->ctx);
 }
 
@@ -87,7 +90,11 @@ bool dynamo_transact(struct dynamo_request *request, bool (*body)(struct dynamo_
 {
     struct transaction transaction = {request,         body,           ctx, arena_mark(&request->arena),
                                       request->body.n, request->answer};
-    return embedded_run(request->txn, run_attempt, &transaction, request->err);
+    bool ok = embedded_run(request->txn, run_attempt, &transaction, request->err);
+    if (request->listed == NULL) return ok;
+    backend_request_release(request->listed);
+    if (ok || !request->listed->cancelled || strcmp(request->err->sqlstate, "57014") != 0) return ok;
+    return dynamo_invalid(request->err, "The request was cancelled"); /* which SDKs do not send again */
 }
 
 struct buf *dynamo_answer_value(struct dynamo_request *request, const char *key)
@@ -254,6 +261,7 @@ static bool run_operation(struct dynamo_request *request, struct operation opera
         !parameter_choice(request->parameters, "ReturnConsumedCapacity", reports, &report, request->err))
         return false;
     request->capacity_report = (enum capacity_report)report;
+    request->can_cancel = operation.kind < MANAGES; /* it is one transaction */
     if (operation.kind == MANAGES_WITHOUT_ANSWER) return operation.run(request);
     json_begin_object(&request->answer, NULL);
     if (!(operation.kind == MANAGES ? operation.run(request) : dynamo_transact(request, run_on_items, &operation)))
@@ -373,25 +381,38 @@ void dynamo_refuse(struct http_transfer *transfer, const char *why)
     answer_error(transfer, &err, (struct bytes){0});
 }
 
+static void describe(struct dynamo_request *request, struct http_transfer *transfer, const struct operation *operation)
+{
+    struct sql_error ignored;
+    struct bytes table = {0};
+    if (!parameters_check(request->parameters, operation->parameters, &ignored) ||
+        !parameter_text(request->parameters, "TableName", &table, &ignored))
+        table.n = 0;
+    http_transfer_describe(transfer, PROTOCOL_DYNAMODB, request->principal, operation->name, table);
+}
+
 void dynamo_handle(struct dynamo_server *server, struct http_transfer *transfer, struct principal principal,
                    const char *peer)
 {
     const struct http_head *head = http_transfer_head(transfer);
     const char *target = pairs_get(head->headers, "x-amz-target");
     const struct operation *operation = find_operation(target);
-    uint64_t began_ns = env_now_ns(server->env);
+    struct timed_request timed = timed_request_begin(server->data);
     struct sql_error err;
     struct dynamo_request request;
     struct buf text = {0};
     dynamo_request_init(&request, server, &err);
     request.principal = principal;
+    request.listed = http_transfer_listed(transfer);
     request.host = pairs_get(head->headers, "host");
     bool ok = dynamo_admit(&request, head) && read_body(transfer, &text, &err) &&
               dynamo_log_in(&request, head, buf_view(&text), peer);
     if (ok && operation == NULL)
         ok = sql_fail(&err, DYNAMO_UNKNOWN_OPERATION, "The operation %s is not supported", target);
-    ok = ok && parse_body(&request, buf_view(&text)) &&
-         embedded_take(&server->sessions, request.principal, &request.txn, &err) && run_operation(&request, *operation);
+    ok = ok && parse_body(&request, buf_view(&text));
+    if (ok) describe(&request, transfer, operation);
+    ok = ok && embedded_take(&server->sessions, request.principal, &request.txn, &err) &&
+         run_operation(&request, *operation);
     buf_deinit(&text);
     arena_deinit(&request.arena); /* a client that reads slowly holds only its answer */
     embedded_give(&server->sessions, request.txn);
@@ -400,7 +421,6 @@ void dynamo_handle(struct dynamo_server *server, struct http_transfer *transfer,
     if (ok) http_transfer_answer(transfer, 200, CONTENT_TYPE, buf_view(&request.body));
     else answer_error(transfer, &err, buf_view(&request.error_members));
     dynamo_request_deinit(&request);
-    uint64_t now_ns = env_now_ns(server->env);
-    latency_record(PROTOCOL_DYNAMODB, operation != NULL ? operation->name : "unknown", (now_ns - began_ns) / NS_PER_US,
-                   now_ns);
+    timed_request_end(&timed, request_label_of(http_transfer_listed(transfer), PROTOCOL_DYNAMODB,
+                                               operation != NULL ? operation->name : "unknown"));
 }

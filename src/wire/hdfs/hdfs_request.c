@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "data/backends.h"
 #include "data/data.h"
 #include "wire/hdfs/hdfs_internal.h"
 #include "wire/http/http_text.h"
@@ -224,6 +225,8 @@ static enum status dispatch(struct hdfs_request *r)
     if (st != ST_OK) return st;
     for (size_t i = 0; i < ARRAY_COUNT(operations); i++) {
         if (strcasecmp(op, operations[i].op) != 0) continue;
+        http_transfer_describe(r->transfer, PROTOCOL_WEBHDFS, r->principal, operations[i].op,
+                               bytes_str(r->name.bucket));
         if (strcmp(r->head->method, operations[i].method) == 0) return operations[i].run(r);
         return error_set(&r->client.err, ST_INVALID, "%s takes the method %s", operations[i].op, operations[i].method);
     }
@@ -239,10 +242,12 @@ void hdfs_handle(struct blob_service *service, const struct access *access, stru
     r.json.out = &r.body;
     json_begin_object(&r.json, NULL);
     blob_client_open(&r.client, service, principal);
+    backend_request_use(http_transfer_listed(t), r.client.session, NULL, USE_LOCKS);
     enum status st = read_params(&r);
     if (st == ST_OK) st = hdfs_parse_name(&r, r.head->path + strlen(HDFS_PREFIX), &name, &r.name);
     if (st == ST_OK) st = dispatch(&r);
     if (st != ST_OK && !http_transfer_begun(t)) answer_error(&r, st);
+    backend_request_release(http_transfer_listed(t));
     blob_client_close(&r.client);
     buf_deinit(&name);
     buf_deinit(&r.params);

@@ -40,8 +40,11 @@ struct http_request {
     struct principal principal; /* by the connection alone, until a handler has checked `authorization` */
 };
 
+struct data;
+
 struct http_door_options {
     struct env_loop *loop;
+    struct data *data;           /* where its connections are listed (data/backends.h); may be NULL */
     struct budget_share *budget; /* of the memory that bodies and unsent answers take; NULL: no bound but their own */
     size_t body_max, connections_max;
     uint64_t idle_ns;
@@ -64,6 +67,8 @@ void http_door_stop_transfers(struct http_door *d);
 void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes first);
 /* Adds a header to the answer, e.g. "Allow", "GET". Before http_answer; a value with control characters is left out. */
 void http_header(struct http_exchange *x, const char *name, const char *value);
+/* Says what the request is, for pg_stat_activity and pg_stat_statements. The route must hold nothing of the client's. */
+void http_describe(struct http_exchange *x, const struct http_request *r, const char *route);
 /* Ends the exchange. type e.g. "application/json". Fine if the client is gone. The body is copied. */
 void http_answer(struct http_exchange *x, int status, const char *type, struct bytes body);
 

@@ -92,12 +92,14 @@ struct http_conn {
     char error_text[400];
     struct http_exchange *exchange; /* HANDLING, STREAMING */
     struct http_transfer *transfer; /* TRANSFER */
+    struct backend backend;
 };
 
 struct http_exchange {
     struct http_conn *conn; /* NULL: the client is gone */
     bool head;              /* the method was HEAD */
     uint64_t began_ns;
+    struct backend_request listed;
     struct buf headers;
     const struct http_stream_events *events; /* STREAMING */
     void *ctx;
@@ -115,6 +117,7 @@ static uint64_t now_ns(const struct http_conn *c) { return env_now_ns(env_loop_e
 
 static void exchange_free(struct http_exchange *x)
 {
+    backend_request_end(&x->listed, false);
     buf_deinit(&x->headers);
     mem_free(x);
 }
@@ -139,6 +142,7 @@ static void conn_end(struct http_conn *c)
         c->transfer->conn = NULL;
         http_transfer_wake(c->transfer);
     }
+    backend_close(&c->backend);
     link_remove(&c->link);
     buf_deinit(&c->headers);
     buf_deinit(&c->in);
@@ -223,6 +227,7 @@ static bool begin_transfer(struct http_conn *c, struct bytes query)
     t.owes_continue = c->expects_continue && p->http_minor > 0;
     t.half_closed = c->eof;
     c->transfer = mem_copy(&t, sizeof t);
+    backend_request_begin(&c->transfer->listed, &c->backend);
     c->state = TRANSFER;
     env_timer_stop(&c->timer);
     c->door->stats.requests++;
@@ -294,8 +299,14 @@ static void on_evict(struct budget_holder *h, const char *why)
 static void on_evict_timer(struct env_timer *timer)
 {
     struct http_conn *c = CONTAINER_OF(timer, struct http_conn, evict_timer);
-    if (c->state == READING && env_stream_queued(c->stream) == 0) answer_error(c, 503, c->evicted_why);
+    if (c->evicted_why != NULL && c->state == READING && env_stream_queued(c->stream) == 0)
+        answer_error(c, 503, c->evicted_why);
     conn_end(c);
+}
+
+static void on_terminate(struct backend *backend)
+{
+    env_timer_start(&CONTAINER_OF(backend, struct http_conn, backend)->evict_timer, 0);
 }
 
 /* ---- the parser's callbacks ---- */
@@ -511,6 +522,7 @@ static void handle(struct http_conn *c)
     r.principal = access_principal_of(c->stream);
     x->conn = c;
     x->began_ns = now_ns(c);
+    backend_request_begin(&x->listed, &c->backend);
     x->head = c->parser.method == HTTP_HEAD;
     c->exchange = x;
     c->state = HANDLING;
@@ -715,6 +727,8 @@ void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes fi
     env_timer_init(d->o.loop, &c->timer, on_timer);
     env_timer_init(d->o.loop, &c->evict_timer, on_evict_timer);
     c->holder.evict = on_evict;
+    static const struct backend_type type = {on_terminate};
+    backend_open(&c->backend, d->o.data, &type, PROTOCOL_HTTP, NULL, env_stream_peer(s));
     env_stream_set_events(s, &conn_events, c);
     list_push_back(&d->conns, &c->link);
     if (d->stats.connections++ >= d->o.connections_max) {
@@ -736,9 +750,19 @@ void http_header(struct http_exchange *x, const char *name, const char *value)
     buf_printf(&x->headers, "%s: %s\r\n", name, value);
 }
 
+void http_describe(struct http_exchange *x, const struct http_request *r, const char *route)
+{
+    struct kind_text text;
+    kind_text_begin(&text, r->method);
+    kind_text_add(&text, " ");
+    kind_text_add(&text, route);
+    backend_request_describe(&x->listed, PROTOCOL_HTTP, r->principal, kind_text_view(&text));
+}
+
 void http_answer(struct http_exchange *x, int status, const char *type, struct bytes body)
 {
     struct http_conn *c = x->conn;
+    backend_request_end(&x->listed, status < 400);
     if (c != NULL) {
         ASSERT(c->state == HANDLING && c->exchange == x);
         uint64_t now = now_ns(c);
@@ -769,6 +793,7 @@ bool http_stream(struct http_exchange *x, const char *type, const struct http_st
     buf_printf(&b, "Connection: close\r\n\r\n"); /* it ends with the connection */
     x->events = events;
     x->ctx = ctx;
+    x->listed.waits_for_data = true;
     c->state = STREAMING;
     http_stream_put(x, buf_view(&b));
     buf_deinit(&b);

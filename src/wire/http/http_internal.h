@@ -3,6 +3,7 @@
 #ifndef CAIRN_WIRE_HTTP_HTTP_INTERNAL_H
 #define CAIRN_WIRE_HTTP_HTTP_INTERNAL_H
 
+#include "data/backends.h"
 #include "env/fiber.h"
 #include "wire/http/http_transfer.h"
 
@@ -26,7 +27,8 @@ struct http_transfer {
     struct fiber *waiter;
     struct buf piece;   /* what http_transfer_read returned last */
     struct buf pending; /* the answer's headers, until they are sent */
-    bool begun;
+    struct backend_request listed;
+    bool begun, succeeded;
     uint64_t unsent; /* of the announced length */
     size_t held;
 };

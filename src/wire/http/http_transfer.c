@@ -39,6 +39,18 @@ struct http_request http_transfer_request(const struct http_transfer *t)
                                  .principal = access_principal_of(t->conn != NULL ? t->stream : NULL)};
 }
 
+struct backend_request *http_transfer_listed(struct http_transfer *t) { return &t->listed; }
+
+void http_transfer_describe(struct http_transfer *t, enum protocol protocol, struct principal principal,
+                            const char *operation, struct bytes object)
+{
+    struct kind_text text;
+    kind_text_begin(&text, operation);
+    if (object.n != 0) kind_text_add(&text, " ");
+    kind_text_put(&text, object);
+    backend_request_describe(&t->listed, protocol, principal, kind_text_view(&text));
+}
+
 void http_transfer_wake(struct http_transfer *t)
 {
     if (t->waiter != NULL) fiber_wake(t->waiter);
@@ -107,6 +119,7 @@ void http_transfer_begin(struct http_transfer *t, int status, uint64_t length)
     ASSERT(!t->begun);
     discard_body(t);
     t->begun = true;
+    t->succeeded = status < 400;
     t->keep_alive = t->keep_alive && t->complete && t->failure.status == ST_OK;
     t->unsent = bodyless || strcmp(t->head.method, "HEAD") == 0 ? 0 : length;
     http_date(env_wall_ms(t->env), date);
@@ -175,6 +188,7 @@ void http_transfer_hold(struct http_transfer *t, size_t bytes)
 
 void http_transfer_end(struct http_transfer *t)
 {
+    backend_request_end(&t->listed, t->succeeded && t->unsent == 0);
     if (t->begun) send_pending(t);
     if (t->conn != NULL) http_conn_transfer_ended(t->conn, t->begun && t->keep_alive && t->unsent == 0);
     buf_deinit(&t->target);

@@ -11,6 +11,7 @@
 #ifndef CAIRN_WIRE_HTTP_HTTP_TRANSFER_H
 #define CAIRN_WIRE_HTTP_HTTP_TRANSFER_H
 
+#include "base/latency.h"
 #include "base/pairs.h"
 #include "wire/http/http.h"
 
@@ -28,6 +29,12 @@ struct http_head {
 const struct http_head *http_transfer_head(const struct http_transfer *t);
 /* The same request as http_guard takes it, without its body and content type. */
 struct http_request http_transfer_request(const struct http_transfer *t);
+
+/* The request as data/backends.h lists it. It is counted at its end, unless its answer is an error. */
+struct backend_request *http_transfer_listed(struct http_transfer *t);
+/* Says what it is. The object is a bucket or a table, or empty. */
+void http_transfer_describe(struct http_transfer *t, enum protocol protocol, struct principal principal,
+                            const char *operation, struct bytes object);
 
 /* The next piece of the body, valid until the next call; empty at its end. The first call answers "Expect: 100-continue". */
 enum status http_transfer_read(struct http_transfer *t, struct bytes *out, struct error *err);

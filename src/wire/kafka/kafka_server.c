@@ -10,6 +10,7 @@
 #include "env/stall.h"
 #include "query/topic/topic_upkeep.h"
 #include "wire/kafka/kafka_internal.h"
+#include "wire/timed_request.h"
 
 enum {
     JOBS_MAX = 64, /* of one connection; further requests wait in its input */
@@ -33,6 +34,7 @@ struct connection {
     size_t job_count, job_bytes;
     struct kafka_login login;
     struct env_timer settle_timer;
+    struct backend backend;
 };
 
 struct job {
@@ -43,36 +45,40 @@ struct job {
     size_t counted_bytes;
     bool is_bare_token;
     struct kafka_request request;
+    struct backend_request listed; /* from when it begins until it is answered */
 };
 
-static void (*const handlers[KAFKA_CALL_COUNT])(struct kafka_request *request) = {
-    [KAFKA_PRODUCE] = kafka_produce,
-    [KAFKA_FETCH] = kafka_fetch,
-    [KAFKA_LIST_OFFSETS] = kafka_list_offsets,
-    [KAFKA_METADATA] = kafka_metadata,
-    [KAFKA_OFFSET_COMMIT] = kafka_offset_commit,
-    [KAFKA_OFFSET_FETCH] = kafka_offset_fetch,
-    [KAFKA_FIND_COORDINATOR] = kafka_find_coordinator,
-    [KAFKA_JOIN_GROUP] = kafka_join_group,
-    [KAFKA_HEARTBEAT] = kafka_heartbeat,
-    [KAFKA_LEAVE_GROUP] = kafka_leave_group,
-    [KAFKA_SYNC_GROUP] = kafka_sync_group,
-    [KAFKA_DESCRIBE_GROUPS] = kafka_describe_groups,
-    [KAFKA_LIST_GROUPS] = kafka_list_groups,
-    [KAFKA_SASL_HANDSHAKE] = kafka_sasl_handshake,
-    [KAFKA_API_VERSIONS] = kafka_api_versions,
-    [KAFKA_CREATE_TOPICS] = kafka_create_topics,
-    [KAFKA_DELETE_TOPICS] = kafka_delete_topics,
-    [KAFKA_DELETE_RECORDS] = kafka_delete_records,
-    [KAFKA_INIT_PRODUCER_ID] = kafka_init_producer_id,
-    [KAFKA_DESCRIBE_CONFIGS] = kafka_describe_configs,
-    [KAFKA_ALTER_CONFIGS] = kafka_alter_topics,
-    [KAFKA_SASL_AUTHENTICATE] = kafka_sasl_authenticate,
-    [KAFKA_CREATE_PARTITIONS] = kafka_alter_topics,
-    [KAFKA_DELETE_GROUPS] = kafka_delete_groups,
-    [KAFKA_INCREMENTAL_ALTER_CONFIGS] = kafka_alter_topics,
-    [KAFKA_OFFSET_DELETE] = kafka_offset_delete,
-    [KAFKA_DESCRIBE_CLUSTER] = kafka_describe_cluster,
+static const struct {
+    const char *name;
+    void (*run)(struct kafka_request *request);
+} handlers[KAFKA_CALL_COUNT] = {
+    [KAFKA_PRODUCE] = {"Produce", kafka_produce},
+    [KAFKA_FETCH] = {"Fetch", kafka_fetch},
+    [KAFKA_LIST_OFFSETS] = {"ListOffsets", kafka_list_offsets},
+    [KAFKA_METADATA] = {"Metadata", kafka_metadata},
+    [KAFKA_OFFSET_COMMIT] = {"OffsetCommit", kafka_offset_commit},
+    [KAFKA_OFFSET_FETCH] = {"OffsetFetch", kafka_offset_fetch},
+    [KAFKA_FIND_COORDINATOR] = {"FindCoordinator", kafka_find_coordinator},
+    [KAFKA_JOIN_GROUP] = {"JoinGroup", kafka_join_group},
+    [KAFKA_HEARTBEAT] = {"Heartbeat", kafka_heartbeat},
+    [KAFKA_LEAVE_GROUP] = {"LeaveGroup", kafka_leave_group},
+    [KAFKA_SYNC_GROUP] = {"SyncGroup", kafka_sync_group},
+    [KAFKA_DESCRIBE_GROUPS] = {"DescribeGroups", kafka_describe_groups},
+    [KAFKA_LIST_GROUPS] = {"ListGroups", kafka_list_groups},
+    [KAFKA_SASL_HANDSHAKE] = {"SaslHandshake", kafka_sasl_handshake},
+    [KAFKA_API_VERSIONS] = {"ApiVersions", kafka_api_versions},
+    [KAFKA_CREATE_TOPICS] = {"CreateTopics", kafka_create_topics},
+    [KAFKA_DELETE_TOPICS] = {"DeleteTopics", kafka_delete_topics},
+    [KAFKA_DELETE_RECORDS] = {"DeleteRecords", kafka_delete_records},
+    [KAFKA_INIT_PRODUCER_ID] = {"InitProducerId", kafka_init_producer_id},
+    [KAFKA_DESCRIBE_CONFIGS] = {"DescribeConfigs", kafka_describe_configs},
+    [KAFKA_ALTER_CONFIGS] = {"AlterConfigs", kafka_alter_topics},
+    [KAFKA_SASL_AUTHENTICATE] = {"SaslAuthenticate", kafka_sasl_authenticate},
+    [KAFKA_CREATE_PARTITIONS] = {"CreatePartitions", kafka_alter_topics},
+    [KAFKA_DELETE_GROUPS] = {"DeleteGroups", kafka_delete_groups},
+    [KAFKA_INCREMENTAL_ALTER_CONFIGS] = {"IncrementalAlterConfigs", kafka_alter_topics},
+    [KAFKA_OFFSET_DELETE] = {"OffsetDelete", kafka_offset_delete},
+    [KAFKA_DESCRIBE_CLUSTER] = {"DescribeCluster", kafka_describe_cluster},
 };
 
 /* ---- the life of a connection ---- */
@@ -84,6 +90,7 @@ static struct job *first_job(const struct list *jobs)
 
 static void job_free(struct job *job)
 {
+    backend_request_end(&job->listed, false);
     link_remove(&job->link);
     job->connection->job_count--;
     job->connection->job_bytes -= job->counted_bytes;
@@ -132,6 +139,7 @@ static void settle(struct connection *connection)
     drop(connection, NULL);
     env_timer_stop(&connection->settle_timer);
     link_remove(&connection->link);
+    backend_close(&connection->backend);
     scram_deinit(&connection->login.scram);
     mem_free(connection);
 }
@@ -161,8 +169,12 @@ bool kafka_go_on(struct kafka_request *request)
 bool kafka_sleep(struct kafka_request *request, uint64_t ns)
 {
     const struct connection *connection = job_of(request)->connection;
+    struct backend_request *listed = &job_of(request)->listed;
+    uint64_t began_ns = env_now_ns(request->server->env);
     request->sleeper = fiber_current();
+    listed->waits_for_data = true;
     if (connection->stream != NULL) fiber_suspend_for(ns);
+    listed->waited_ns += env_now_ns(request->server->env) - began_ns;
     request->sleeper = NULL;
     return kafka_go_on(request) && connection->stream != NULL;
 }
@@ -179,6 +191,19 @@ void kafka_release(struct kafka_request *request)
 static bool is_logged_in(const struct connection *connection)
 {
     return access_is_logged_in(data_access(connection->server->options.data), connection->login.principal);
+}
+
+/* Its call, and its group or its first topic. */
+static void describe(struct job *job)
+{
+    const struct kafka_message *message = &job->request.message;
+    struct bytes object = message->group_id;
+    struct kind_text text;
+    if (object.n == 0 && message->topics.count != 0) object = ((const struct kafka_topic *)message->topics.items)->name;
+    kind_text_begin(&text, handlers[message->call].name);
+    if (object.n != 0) kind_text_add(&text, " ");
+    kind_text_put(&text, object);
+    backend_request_describe(&job->listed, PROTOCOL_KAFKA, job->connection->login.principal, kind_text_view(&text));
 }
 
 static void serve(struct job *job)
@@ -202,7 +227,9 @@ static void serve(struct job *job)
                !is_logged_in(job->connection)) {
         drop(job->connection, "the client has not logged in");
     }
-    if (kafka_go_on(request)) handlers[message->call](request);
+    if (!kafka_go_on(request)) return;
+    describe(job);
+    handlers[message->call].run(request);
 }
 
 static void run_job(void *ctx)
@@ -211,11 +238,26 @@ static void run_job(void *ctx)
     struct job *job = ctx;
     struct kafka_request *request = &job->request;
     request->session = data_session_open(request->server->options.data, request->login->principal);
+    backend_request_begin(&job->listed, &job->connection->backend);
+    backend_request_use(&job->listed, request->session, NULL, USE_LOCKS);
     serve(job);
+    backend_request_release(&job->listed);
     data_session_close(request->session);
     request->session = NULL;
     job->connection->running = NULL;
     kafka_release(request);
+}
+
+/* Waiting for records or for a group's other members does not make a request slow. */
+static void count_request(struct job *job)
+{
+    struct backend_request *listed = &job->listed;
+    if (listed->kind == NULL) return;
+    const struct kafka_request *request = &job->request;
+    uint64_t now_ns = env_now_ns(request->server->env);
+    timed_request_record(request_label_of(listed, PROTOCOL_KAFKA, handlers[request->message.call].name),
+                         now_ns - listed->began_ns - listed->waited_ns, now_ns);
+    backend_request_end(listed, request->message.error == KAFKA_OK && !job->connection->is_dropped);
 }
 
 static void send_response(struct job *job)
@@ -294,6 +336,7 @@ static void begin_next_job(struct connection *connection)
 static void advance(struct connection *connection)
 {
     for (struct job *job; (job = first_job(&connection->begun)) != NULL && job->holds == 0;) {
+        count_request(job);
         send_response(job);
         job_free(job);
     }
@@ -322,6 +365,8 @@ static void on_evict(struct budget_holder *holder, const char *why)
     drop(CONTAINER_OF(holder, struct connection, holder), why);
 }
 
+static void on_terminate(struct backend *backend) { drop(CONTAINER_OF(backend, struct connection, backend), NULL); }
+
 /* ---- the server ---- */
 
 struct kafka_server *kafka_server_new(const struct kafka_server_options *options)
@@ -344,6 +389,9 @@ void kafka_server_accept(struct kafka_server *server, struct env_stream *stream,
     connection->holder.evict = on_evict;
     connection->login.principal = access_principal_of(stream);
     snprintf(connection->login.peer, sizeof connection->login.peer, "%s", env_stream_peer(stream));
+    static const struct backend_type type = {on_terminate};
+    backend_open(&connection->backend, server->options.data, &type, PROTOCOL_KAFKA, &connection->login.principal,
+                 connection->login.peer);
     list_init(&connection->waiting);
     list_init(&connection->begun);
     env_timer_init(data_loop(server->options.data), &connection->settle_timer, on_settle_timer);

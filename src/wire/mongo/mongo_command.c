@@ -142,6 +142,16 @@ uint16_t mongo_command_shard(const struct mongo_command *command)
     return bson_whole(first.value, &cursor_id) ? (uint64_t)cursor_id % options->shard_count : options->shard;
 }
 
+void mongo_command_describe(const struct mongo_command *command, struct kind_text *text)
+{
+    const char *name = bson_first(command->message.body).name;
+    const struct command_kind *kind = find_kind(name);
+    kind_text_begin(text, kind != NULL ? name : "unknown");
+    if (kind != NULL && (kind->traits & STORED) != 0 && kind->run != acknowledge &&
+        access_is_logged_in(data_access(command->server->options.data), command->principal))
+        mongo_put_shape(command, text);
+}
+
 static void check_read_concern(struct mongo_command *command, const struct command_kind *kind)
 {
     struct doc_context *context = &command->context;
@@ -212,10 +222,14 @@ static void run_with_session(struct mongo_command *command, const struct command
     struct error err;
     size_t limit_ms = doc_size(context, command_field(command, "maxTimeMS"), "maxTimeMS");
     data_set_deadline(context->session, MIN(limit_ms, (size_t)INT32_MAX) * NS_PER_MS);
+    /* A client's transaction is listed by itself, with its locks. */
+    backend_request_use(command->listed, context->session, NULL,
+                        USE_CANCELS | (command->in_transaction ? 0 : USE_LOCKS));
     doc_check_status(context, data_internal_table(context->session, DOCUMENT_TABLE, &command->table, &err), &err);
     mongo_operation_begin(command);
     if (doc_ok(context)) kind->run(command);
     mongo_operation_end(command);
+    backend_request_release(command->listed);
     if ((kind->traits & AUDITED) != 0) audit_command(command);
 }
 

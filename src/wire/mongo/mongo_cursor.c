@@ -283,6 +283,7 @@ static bool read_or_await(struct mongo_command *command, struct page *page)
            env_now_ns(command->server->env) < until_ns) {
         cursor->tail = page->tail;
         arena_release(&context->arena, mark);
+        command->listed->waits_for_data = true;
         doc_check_status(context, data_sleep(context->session, AWAIT_POLL_NS, &err), &err);
     }
     return doc_ok(context);

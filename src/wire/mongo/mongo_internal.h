@@ -5,6 +5,7 @@
 
 #include "base/map.h"
 #include "data/access/access.h"
+#include "data/backends.h"
 #include "query/document/collection.h"
 #include "wire/mongo/mongo_message.h"
 #include "wire/mongo/mongo_server.h"
@@ -65,6 +66,8 @@ struct mongo_command {
     struct link link; /* among the running ones */
     uint32_t operation_id;
     uint64_t began_ns;
+    const char *shape;              /* its text without values */
+    struct backend_request *listed; /* on the shard that runs it */
 };
 
 static inline struct bson command_field(const struct mongo_command *command, const char *name)
@@ -84,6 +87,8 @@ struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*as
 
 /* After it has run: whether it counts among the latencies. Those on data do, but for getMore, which may wait for changes. */
 bool mongo_command_is_timed(const struct mongo_command *command);
+/* Before it runs: its name, and what mongo_put_shape adds if it is about data. */
+void mongo_command_describe(const struct mongo_command *command, struct kind_text *text);
 uint16_t mongo_command_shard(const struct mongo_command *command); /* where it has to run */
 void mongo_command_run(struct mongo_command *command);
 struct bson mongo_command_reply(struct mongo_command *command);
@@ -97,6 +102,11 @@ struct collection *mongo_open_for(struct mongo_command *command, struct bson bod
 struct collection *mongo_open_in(struct mongo_command *command, const char *database, struct bson body, bool writing);
 void mongo_bypass_validation(struct mongo_command *command,
                              struct collection *collection); /* if the command asks for that */
+
+/* ---- mongo_shape.c ---- */
+
+/* Appends the collection, and the filter or the pipeline without its values. */
+void mongo_put_shape(const struct mongo_command *command, struct kind_text *text);
 
 /* ---- mongo_concern.c ---- */
 

@@ -26,6 +26,7 @@ struct connection {
     struct buf input;
     bool paused, working;
     struct mongo_login login;
+    struct backend backend;
 };
 
 /* One request. Only the shard that runs it touches `command` until it is back. */
@@ -36,7 +37,8 @@ struct mongo_job {
     struct bson answer;
     atomic_int references;
     uint16_t home;
-    bool is_back;
+    uint32_t process_id; /* of its connection */
+    bool is_timed, is_back;
     struct fiber *waiter; /* this and is_back belong to the home shard */
 };
 
@@ -50,6 +52,12 @@ static void job_unref(struct mongo_job *job)
     mem_free(job);
 }
 
+static struct request_label label_of(const struct mongo_command *command)
+{
+    const char *user = access_name(data_access(command->server->options.data), command->principal);
+    return (struct request_label){PROTOCOL_MONGODB, command->name, command->peer, user, command->shape};
+}
+
 static void job_run(struct mongo_job *job)
 {
     if (job->ask != NULL) {
@@ -58,8 +66,8 @@ static void job_run(struct mongo_job *job)
     }
     struct timed_request timed = timed_request_begin(job->command.server->options.data);
     if (doc_ok(&job->command.context)) mongo_command_run(&job->command);
-    if (mongo_command_is_timed(&job->command))
-        timed_request_end(&timed, PROTOCOL_MONGODB, job->command.name, job->command.principal, job->command.peer);
+    job->is_timed = mongo_command_is_timed(&job->command);
+    if (job->is_timed) timed_request_end(&timed, label_of(&job->command));
     struct bson reply = mongo_command_reply(&job->command);
     job->command.message.repeats &= doc_ok(&job->command.context);
     mongo_reply_put(&job->output, &job->command.message, reply);
@@ -70,7 +78,12 @@ static void run_guest(void *ctx)
     stall_label("mongodb");
     struct mongo_job *job = ctx;
     const struct mongo_server_options *options = &job->command.server->options;
+    struct backend_request listed = {0};
+    if (job->ask == NULL) backend_request_visit(&listed, options->data, job->process_id);
+    job->command.listed = &listed;
     job_run(job);
+    job->command.listed = NULL;
+    backend_request_end(&listed, false);
     if (!options->send(options->ctx, job->home, job)) job_unref(job);
 }
 
@@ -135,6 +148,7 @@ static void account(struct connection *connection)
 static void connection_free(struct connection *connection)
 {
     link_remove(&connection->link);
+    backend_close(&connection->backend);
     scram_deinit(&connection->login.scram);
     buf_deinit(&connection->input);
     mem_free(connection);
@@ -172,6 +186,14 @@ static void repeat(struct connection *connection, struct bytes message)
     connection->input = input;
 }
 
+static void describe(struct mongo_command *command)
+{
+    struct kind_text text;
+    mongo_command_describe(command, &text);
+    command->shape = arena_string(&command->context.arena, kind_text_view(&text));
+    backend_request_describe(command->listed, PROTOCOL_MONGODB, command->principal, kind_text_view(&text));
+}
+
 static void serve(struct connection *connection, size_t size)
 {
     struct mongo_server *server = connection->server;
@@ -179,16 +201,21 @@ static void serve(struct connection *connection, size_t size)
     struct mongo_command *command = &job->command;
     atomic_init(&job->references, 1);
     job->home = server->options.shard;
+    job->process_id = connection->backend.process_id;
+    struct backend_request listed;
+    backend_request_begin(&listed, &connection->backend);
     *command = (struct mongo_command){
-        .server = server, .principal = connection->login.principal, .login = &connection->login};
+        .server = server, .principal = connection->login.principal, .login = &connection->login, .listed = &listed};
     memcpy(command->peer, connection->login.peer, sizeof command->peer);
     struct bytes whole = bytes_of(arena_copy(&command->context.arena, connection->input.p, size), size);
     buf_consume(&connection->input, size);
     if (connection->input.n == 0) buf_clear_keep(&connection->input, IDLE_BUFFER_BYTES);
     bool parsed = mongo_message_parse(&command->context, whole, &command->message);
+    if (parsed) describe(command);
     uint16_t shard = parsed ? mongo_command_shard(command) : job->home;
     if (shard == job->home) job_run(job);
     else if (!run_elsewhere(server, job, shard)) close_connection(connection);
+    backend_request_end(&listed, connection->stream != NULL && job->is_timed && doc_ok(&command->context));
     if (connection->stream != NULL && job->output.n != 0) env_stream_write(connection->stream, buf_view(&job->output));
     if (connection->stream != NULL && command->message.repeats) repeat(connection, whole);
     job_unref(job);
@@ -251,6 +278,11 @@ static void on_evict(struct budget_holder *holder, const char *why)
     close_connection(CONTAINER_OF(holder, struct connection, holder));
 }
 
+static void on_terminate(struct backend *backend)
+{
+    close_connection(CONTAINER_OF(backend, struct connection, backend));
+}
+
 /* ---- the server ---- */
 
 void mongo_sweep_later(struct mongo_server *server)
@@ -291,6 +323,9 @@ void mongo_server_accept(struct mongo_server *server, struct env_stream *stream,
     connection->holder.evict = on_evict;
     connection->login.principal = access_principal_of(stream);
     snprintf(connection->login.peer, sizeof connection->login.peer, "%s", env_stream_peer(stream));
+    static const struct backend_type type = {on_terminate};
+    backend_open(&connection->backend, server->options.data, &type, PROTOCOL_MONGODB, &connection->login.principal,
+                 connection->login.peer);
     list_push_back(&server->connections, &connection->link);
     server->connections_accepted++;
     connection->login.connection_id = server->connections_accepted * server->options.shard_count +

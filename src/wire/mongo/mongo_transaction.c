@@ -21,7 +21,10 @@ struct mongo_transaction {
     enum outcome outcome;
     struct data_session *session; /* while it is open or in use */
     bool in_use;
+    bool terminated; /* while it was in use */
     uint64_t used_ns;
+    struct backend backend; /* these two while it is open */
+    struct backend_request listed;
 };
 
 /* ---- writing once ---- */
@@ -100,9 +103,53 @@ static struct mongo_transaction *find_session(struct mongo_command *command, boo
 
 static void end(struct mongo_transaction *transaction, enum outcome outcome)
 {
+    backend_request_end(&transaction->listed, false);
+    backend_close(&transaction->backend);
     data_session_close(transaction->session);
     transaction->session = NULL;
     transaction->outcome = outcome;
+}
+
+/* A command that is interrupted fails, which aborts its transaction. */
+static void interrupt(struct mongo_transaction *transaction)
+{
+    if (transaction->in_use) data_cancel(transaction->session);
+    else if (transaction->outcome == OPEN) end(transaction, ABORTED);
+}
+
+static void on_terminate(struct backend *backend)
+{
+    struct mongo_transaction *transaction = CONTAINER_OF(backend, struct mongo_transaction, backend);
+    transaction->terminated = true;
+    interrupt(transaction);
+}
+
+static void on_look(const struct backend *backend, struct backend_view *view)
+{
+    view->is_transaction = true;
+    if (!CONTAINER_OF(backend, struct mongo_transaction, backend)->in_use) view->state = BACKEND_IDLE_IN_TRANSACTION;
+}
+
+static void begin(struct mongo_command *command, struct mongo_transaction *transaction, int64_t number)
+{
+    static const struct backend_type type = {on_terminate, on_look};
+    end(transaction, OPEN);
+    transaction->number = number;
+    transaction->terminated = false;
+    transaction->session = mongo_open_session(command);
+    data_set_lock_timeout(transaction->session, LOCK_TIMEOUT_NS);
+    txn_begin(transaction->session, (struct txn_options){.isolation = TXN_REPEATABLE_READ});
+    backend_open(&transaction->backend, command->server->options.data, &type, PROTOCOL_MONGODB, NULL, command->peer);
+}
+
+/* The request stays listed after its command, to name the session that holds the locks. */
+static void list_command(const struct mongo_command *command, struct mongo_transaction *transaction)
+{
+    struct backend_request *listed = &transaction->listed;
+    backend_request_end(listed, false);
+    backend_request_begin(listed, &transaction->backend);
+    backend_request_describe(listed, PROTOCOL_MONGODB, command->principal, bytes_str(command->shape));
+    backend_request_use(listed, transaction->session, NULL, USE_LOCKS | USE_CANCELS);
 }
 
 /* A commit is a write that is made once. Its result is the truth that `ctx` points at. */
@@ -178,18 +225,13 @@ struct mongo_transaction *mongo_transaction_enter(struct mongo_command *command)
                  "another command of this session is still running");
         return NULL;
     }
-    if (transaction != NULL && starts && number > transaction->number) {
-        end(transaction, OPEN);
-        transaction->number = number;
-        transaction->session = mongo_open_session(command);
-        data_set_lock_timeout(transaction->session, LOCK_TIMEOUT_NS);
-        txn_begin(transaction->session, (struct txn_options){.isolation = TXN_REPEATABLE_READ});
-    }
+    if (transaction != NULL && starts && number > transaction->number) begin(command, transaction, number);
     if (transaction == NULL || transaction->number != number || transaction->outcome != OPEN) {
         refuse_ended(command, transaction, number);
         return NULL;
     }
     transaction->in_use = true;
+    list_command(command, transaction);
     context->session = transaction->session;
     return transaction;
 }
@@ -213,8 +255,11 @@ void mongo_transaction_leave(struct mongo_command *command, struct mongo_transac
 {
     if (!failed && strcmp(command->name, "commitTransaction") == 0) {
         end(transaction, commit(command, transaction));
-    } else if (failed || command->server->closed || strcmp(command->name, "abortTransaction") == 0) {
+    } else if (failed || transaction->terminated || command->server->closed ||
+               strcmp(command->name, "abortTransaction") == 0) {
         end(transaction, ABORTED);
+    } else {
+        backend_request_use(&transaction->listed, transaction->session, NULL, USE_LOCKS);
     }
     transaction->in_use = false;
     transaction->used_ns = env_now_ns(command->server->env);
@@ -274,13 +319,6 @@ struct doc_list mongo_local_sessions(struct mongo_command *command)
             if (!bytes_equal(id.value.data, own.data))
                 doc_list_add(context, &sessions, doc_of(context, "_id", id.value));
     return sessions;
-}
-
-/* A command that is interrupted fails, which aborts its transaction. */
-static void interrupt(struct mongo_transaction *transaction)
-{
-    if (transaction->in_use) data_cancel(transaction->session);
-    else if (transaction->outcome == OPEN) end(transaction, ABORTED);
 }
 
 void mongo_transactions_abort(struct mongo_command *command, struct bson sessions, bool of_all_users)

@@ -117,6 +117,7 @@ void mongo_watch_read(struct mongo_command *command, struct change_stream *strea
               : wait_ms != 0                        ? MIN(wait_ms, MONGO_CURSOR_IDLE_S * 1000)
                                                     : WAIT_MS;
     uint64_t until_ns = env_now_ns(env) + wait_ms * NS_PER_MS, pause_ns;
+    command->listed->waits_for_data = wait_ms != 0;
     if (watches_cluster(aggregate)) mongo_require_cluster(command, MAY_READ);
     data_set_deadline(context->session, 0);
     struct bson stages = later_stages(context, aggregate);

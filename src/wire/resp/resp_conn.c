@@ -10,6 +10,7 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "table/place.h"
+#include "wire/resp/resp_backend.h"
 #include "wire/resp/resp_block.h"
 #include "wire/resp/resp_internal.h"
 #include "wire/resp/resp_memory.h"
@@ -315,6 +316,7 @@ static void on_closed(struct env_stream *s, void *ctx, enum status st, const cha
 void resp_conn_close(struct resp_conn *c)
 {
     struct resp_door *d = c->door;
+    backend_close(&c->backend);
     resp_memory_close(c);
     env_timer_stop(&c->salt.look);
     for (struct link *k; (k = list_first(&c->pending)) != NULL;) {
@@ -390,6 +392,7 @@ struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struc
     list_init(&c->pending);
     resp_parser_init(&c->parser, &d->config.limits);
     list_push_back(&d->conns, &c->link);
+    resp_backend_open(c);
     d->conn_count++;
     d->stats.connections++;
     env_stream_set_events(s, &events, c);

@@ -10,6 +10,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "data/backends.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "session/gate/gate.h"
@@ -228,6 +229,8 @@ struct resp_conn {
     uint32_t *written_tables; /* … and other tables, used before this one */
     size_t written_table_count;
     bool wait_satisfied;
+
+    struct backend backend;
 };
 
 /* ---- resp_conn.c ---- */

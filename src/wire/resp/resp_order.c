@@ -162,7 +162,7 @@ static bool batch_start(struct resp_conn *c, struct resp_cmd *first)
             kv_build_multi_op(body, cmd->request.opcode, cmd->request.op_flags, buf_view(&cmd->request.body));
         }
     }
-    data_submit(c->door->config.data, &batch->request);
+    data_submit_for(c->door->config.data, &batch->request, &c->backend);
     return true;
 }
 

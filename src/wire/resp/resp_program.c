@@ -140,7 +140,7 @@ bool resp_program_needed(const struct resp_conn *c, const struct command *comman
 
 /* ---- transactions ---- */
 
-void resp_program_init(struct resp_program *p, const struct resp_conn *c)
+void resp_program_init(struct resp_program *p, struct resp_conn *c)
 {
     *p = (struct resp_program){.door = c->door,
                                .session = data_session_open(c->door->config.data, c->identity.principal),
@@ -150,10 +150,13 @@ void resp_program_init(struct resp_program *p, const struct resp_conn *c)
                                .proto = c->proto};
     p->context.takes_program = p->context.has_transactions = p->context.queued = true;
     data_see(p->session, MAX(c->session.read_to, c->session.wrote_to));
+    backend_request_join(&p->listed, &c->backend);
+    backend_request_use(&p->listed, p->session, NULL, USE_LOCKS | USE_CANCELS);
 }
 
 void resp_program_deinit(struct resp_program *p)
 {
+    backend_request_end(&p->listed, false);
     data_session_close(p->session);
     buf_deinit(&p->messages);
     buf_deinit(&p->result);
@@ -166,7 +169,8 @@ void resp_program_fail(struct resp_cmd *cmd, enum status st, const struct error 
 {
     cmd->door->stats.errors++;
     if (st == ST_CONFLICT || st == ST_DEADLOCK || st == ST_LOCKED) st = ST_OVERLOADED;
-    resp_put_status(&cmd->reply, cmd->write, st == ST_CANCELLED || st == ST_TOO_OLD ? ST_UNAVAILABLE : st, err->text);
+    if (st == ST_CANCELLED) st = ST_DENIED; /* it is not to be retried */
+    resp_put_status(&cmd->reply, cmd->write, st == ST_TOO_OLD ? ST_UNAVAILABLE : st, err->text);
 }
 
 void resp_program_end(struct resp_program *p, const struct resp_cmd *cmd, enum status st)

@@ -19,6 +19,7 @@
 struct resp_program {
     struct resp_door *door;
     struct data_session *session;
+    struct backend_request listed;
     struct principal principal;
     uint32_t table;
     struct command_op context; /* what builders are told */
@@ -57,7 +58,7 @@ bool resp_program_publish(struct resp_program *p, enum topic_kind kind, struct b
 
 /* For callers that run transactions themselves. After each, resp_program_end publishes its messages if it has committed, and tells
  * cmd's connection what it has seen and written. resp_program_fail appends a transaction's error to cmd->reply. */
-void resp_program_init(struct resp_program *p, const struct resp_conn *c);
+void resp_program_init(struct resp_program *p, struct resp_conn *c);
 void resp_program_end(struct resp_program *p, const struct resp_cmd *cmd, enum status st);
 void resp_program_fail(struct resp_cmd *cmd, enum status st, const struct error *err);
 void resp_program_deinit(struct resp_program *p);

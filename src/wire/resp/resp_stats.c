@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "model/view/row_tree.h"
 #include "wire/resp/cmd/cmd_door.h"
+#include "wire/resp/resp_backend.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_pubsub.h"
 
@@ -333,6 +334,7 @@ bool resp_stats_execute(struct resp_conn *c, const struct bytes *argv, size_t ar
     struct bytes reply = after->n != 0 ? bytes_of(after->p + at, after->n - at) : (struct bytes){0};
     if (command != NULL) {
         count_reply(s, command, reply, 0);
+        resp_backend_count(c, command, reply, 0);
         latency_record(PROTOCOL_REDIS, command->name, 0, c->active_ns);
     } else if (reply.n != 0) {
         count_error(s, reply);
@@ -356,6 +358,7 @@ void resp_stats_ended(struct resp_conn *c, const struct resp_cmd *cmd, struct by
     if (!(cmd->command->flags & COMMAND_BLOCKING))
         latency_record(PROTOCOL_REDIS, cmd->command->name, took_us, cmd->trace.began_ns + took_us * NS_PER_US);
     count_reply(s, cmd->command, reply, took_us);
+    resp_backend_count(c, cmd->command, reply, took_us);
     if (is_slow(s, took_us) && cmd->trace.argc != 0) log_slow(c, &cmd->trace, took_us);
 }
 

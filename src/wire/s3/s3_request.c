@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "data/backends.h"
 #include "data/data.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_internal.h"
@@ -253,6 +254,7 @@ enum permitting {
 };
 
 struct route {
+    const char *name;
     enum target target;
     const char *method, *subresource; /* NULL: none */
     enum s3_action action;
@@ -262,61 +264,61 @@ struct route {
 
 /* Clients create their bucket unasked before they write, so that needs no more than writing does. */
 static const struct route routes[] = {
-    {ON_SERVICE, "GET", NULL, S3_LIST_BUCKETS, s3_list_buckets},
-    {ON_BUCKET, "GET", "location", S3_GET_LOCATION, s3_get_location},
-    {ON_BUCKET, "GET", "versions", S3_LIST_VERSIONS, s3_list_versions},
-    {ON_BUCKET, "GET", "uploads", S3_LIST_UPLOADS, s3_list_uploads},
-    {ON_BUCKET, "GET", "versioning", S3_GET_VERSIONING, s3_get_versioning},
-    {ON_BUCKET, "PUT", "versioning", S3_PUT_VERSIONING, s3_put_versioning},
-    {ON_BUCKET, "PUT", "home", S3_PUT_HOME, s3_put_home},
-    {ON_BUCKET, "GET", "acl", S3_GET_BUCKET_ACL, s3_get_acl},
-    {ON_BUCKET, "PUT", "acl", S3_PUT_BUCKET_ACL, s3_put_acl, PERMIT_WITH_BODY},
-    {ON_BUCKET, "GET", "tagging", S3_GET_BUCKET_TAGS, s3_get_tagging},
-    {ON_BUCKET, "PUT", "tagging", S3_PUT_BUCKET_TAGS, s3_put_tagging},
-    {ON_BUCKET, "DELETE", "tagging", S3_PUT_BUCKET_TAGS, s3_put_tagging},
-    {ON_BUCKET, "GET", "policy", S3_GET_POLICY, s3_get_policy},
-    {ON_BUCKET, "PUT", "policy", S3_PUT_POLICY, s3_put_policy},
-    {ON_BUCKET, "DELETE", "policy", S3_DELETE_POLICY, s3_delete_policy},
-    {ON_BUCKET, "GET", "policyStatus", S3_GET_POLICY_STATUS, s3_get_policy_status},
-    {ON_BUCKET, "GET", "publicAccessBlock", S3_GET_PUBLIC_BLOCK, s3_get_public_block},
-    {ON_BUCKET, "PUT", "publicAccessBlock", S3_PUT_PUBLIC_BLOCK, s3_put_public_block},
-    {ON_BUCKET, "DELETE", "publicAccessBlock", S3_PUT_PUBLIC_BLOCK, s3_delete_public_block},
-    {ON_BUCKET, "GET", "ownershipControls", S3_GET_OWNERSHIP, s3_get_ownership},
-    {ON_BUCKET, "PUT", "ownershipControls", S3_PUT_OWNERSHIP, s3_put_ownership},
-    {ON_BUCKET, "DELETE", "ownershipControls", S3_PUT_OWNERSHIP, s3_delete_ownership},
-    {ON_BUCKET, "GET", "cors", S3_GET_CORS, s3_get_cors},
-    {ON_BUCKET, "PUT", "cors", S3_PUT_CORS, s3_put_cors},
-    {ON_BUCKET, "DELETE", "cors", S3_PUT_CORS, s3_delete_cors},
-    {ON_BUCKET, "GET", "lifecycle", S3_GET_LIFECYCLE, s3_get_lifecycle},
-    {ON_BUCKET, "PUT", "lifecycle", S3_PUT_LIFECYCLE, s3_put_lifecycle},
-    {ON_BUCKET, "DELETE", "lifecycle", S3_PUT_LIFECYCLE, s3_delete_lifecycle},
-    {ON_BUCKET, "GET", "object-lock", S3_GET_LOCK, s3_get_lock},
-    {ON_BUCKET, "PUT", "object-lock", S3_PUT_LOCK, s3_put_lock},
-    {ON_BUCKET, "POST", "delete", S3_DELETE, s3_delete_objects, PERMIT_WITH_BODY},
-    {ON_BUCKET, "GET", NULL, S3_LIST, s3_list_objects},
-    {ON_BUCKET, "HEAD", NULL, S3_LIST, s3_head_bucket},
-    {ON_BUCKET, "PUT", NULL, S3_OTHER_WRITE, s3_create_bucket},
-    {ON_BUCKET, "POST", NULL, S3_PUT, s3_post_object, PERMIT_AS_FORM},
-    {ON_BUCKET, "DELETE", NULL, S3_DELETE_BUCKET, s3_delete_bucket},
-    {ON_OBJECT, "POST", "uploads", S3_PUT, s3_start_upload},
-    {ON_OBJECT, "PUT", "uploadId", S3_PUT, s3_upload_part, PERMIT_WITH_BODY},
-    {ON_OBJECT, "GET", "uploadId", S3_LIST_PARTS, s3_list_parts},
-    {ON_OBJECT, "POST", "uploadId", S3_PUT, s3_complete_upload, PERMIT_WITH_BODY},
-    {ON_OBJECT, "DELETE", "uploadId", S3_ABORT_UPLOAD, s3_abort_upload},
-    {ON_OBJECT, "GET", "attributes", S3_GET, s3_get_object_attributes},
-    {ON_OBJECT, "GET", "acl", S3_GET_ACL, s3_get_acl},
-    {ON_OBJECT, "PUT", "acl", S3_PUT_ACL, s3_put_acl, PERMIT_WITH_BODY},
-    {ON_OBJECT, "GET", "tagging", S3_GET_TAGS, s3_get_tagging},
-    {ON_OBJECT, "PUT", "tagging", S3_PUT_TAGS, s3_put_tagging, PERMIT_WITH_BODY},
-    {ON_OBJECT, "DELETE", "tagging", S3_DELETE_TAGS, s3_put_tagging},
-    {ON_OBJECT, "GET", "retention", S3_GET_RETENTION, s3_get_retention},
-    {ON_OBJECT, "PUT", "retention", S3_PUT_RETENTION, s3_put_retention},
-    {ON_OBJECT, "GET", "legal-hold", S3_GET_HOLD, s3_get_hold},
-    {ON_OBJECT, "PUT", "legal-hold", S3_PUT_HOLD, s3_put_hold},
-    {ON_OBJECT, "GET", NULL, S3_GET, s3_get_object},
-    {ON_OBJECT, "HEAD", NULL, S3_GET, s3_get_object},
-    {ON_OBJECT, "PUT", NULL, S3_PUT, s3_put_object},
-    {ON_OBJECT, "DELETE", NULL, S3_DELETE, s3_delete_object},
+    {"ListBuckets", ON_SERVICE, "GET", NULL, S3_LIST_BUCKETS, s3_list_buckets},
+    {"GetBucketLocation", ON_BUCKET, "GET", "location", S3_GET_LOCATION, s3_get_location},
+    {"ListObjectVersions", ON_BUCKET, "GET", "versions", S3_LIST_VERSIONS, s3_list_versions},
+    {"ListMultipartUploads", ON_BUCKET, "GET", "uploads", S3_LIST_UPLOADS, s3_list_uploads},
+    {"GetBucketVersioning", ON_BUCKET, "GET", "versioning", S3_GET_VERSIONING, s3_get_versioning},
+    {"PutBucketVersioning", ON_BUCKET, "PUT", "versioning", S3_PUT_VERSIONING, s3_put_versioning},
+    {"PutBucketHome", ON_BUCKET, "PUT", "home", S3_PUT_HOME, s3_put_home},
+    {"GetBucketAcl", ON_BUCKET, "GET", "acl", S3_GET_BUCKET_ACL, s3_get_acl},
+    {"PutBucketAcl", ON_BUCKET, "PUT", "acl", S3_PUT_BUCKET_ACL, s3_put_acl, PERMIT_WITH_BODY},
+    {"GetBucketTagging", ON_BUCKET, "GET", "tagging", S3_GET_BUCKET_TAGS, s3_get_tagging},
+    {"PutBucketTagging", ON_BUCKET, "PUT", "tagging", S3_PUT_BUCKET_TAGS, s3_put_tagging},
+    {"DeleteBucketTagging", ON_BUCKET, "DELETE", "tagging", S3_PUT_BUCKET_TAGS, s3_put_tagging},
+    {"GetBucketPolicy", ON_BUCKET, "GET", "policy", S3_GET_POLICY, s3_get_policy},
+    {"PutBucketPolicy", ON_BUCKET, "PUT", "policy", S3_PUT_POLICY, s3_put_policy},
+    {"DeleteBucketPolicy", ON_BUCKET, "DELETE", "policy", S3_DELETE_POLICY, s3_delete_policy},
+    {"GetBucketPolicyStatus", ON_BUCKET, "GET", "policyStatus", S3_GET_POLICY_STATUS, s3_get_policy_status},
+    {"GetPublicAccessBlock", ON_BUCKET, "GET", "publicAccessBlock", S3_GET_PUBLIC_BLOCK, s3_get_public_block},
+    {"PutPublicAccessBlock", ON_BUCKET, "PUT", "publicAccessBlock", S3_PUT_PUBLIC_BLOCK, s3_put_public_block},
+    {"DeletePublicAccessBlock", ON_BUCKET, "DELETE", "publicAccessBlock", S3_PUT_PUBLIC_BLOCK, s3_delete_public_block},
+    {"GetBucketOwnershipControls", ON_BUCKET, "GET", "ownershipControls", S3_GET_OWNERSHIP, s3_get_ownership},
+    {"PutBucketOwnershipControls", ON_BUCKET, "PUT", "ownershipControls", S3_PUT_OWNERSHIP, s3_put_ownership},
+    {"DeleteBucketOwnershipControls", ON_BUCKET, "DELETE", "ownershipControls", S3_PUT_OWNERSHIP, s3_delete_ownership},
+    {"GetBucketCors", ON_BUCKET, "GET", "cors", S3_GET_CORS, s3_get_cors},
+    {"PutBucketCors", ON_BUCKET, "PUT", "cors", S3_PUT_CORS, s3_put_cors},
+    {"DeleteBucketCors", ON_BUCKET, "DELETE", "cors", S3_PUT_CORS, s3_delete_cors},
+    {"GetBucketLifecycle", ON_BUCKET, "GET", "lifecycle", S3_GET_LIFECYCLE, s3_get_lifecycle},
+    {"PutBucketLifecycle", ON_BUCKET, "PUT", "lifecycle", S3_PUT_LIFECYCLE, s3_put_lifecycle},
+    {"DeleteBucketLifecycle", ON_BUCKET, "DELETE", "lifecycle", S3_PUT_LIFECYCLE, s3_delete_lifecycle},
+    {"GetObjectLockConfiguration", ON_BUCKET, "GET", "object-lock", S3_GET_LOCK, s3_get_lock},
+    {"PutObjectLockConfiguration", ON_BUCKET, "PUT", "object-lock", S3_PUT_LOCK, s3_put_lock},
+    {"DeleteObjects", ON_BUCKET, "POST", "delete", S3_DELETE, s3_delete_objects, PERMIT_WITH_BODY},
+    {"ListObjects", ON_BUCKET, "GET", NULL, S3_LIST, s3_list_objects},
+    {"HeadBucket", ON_BUCKET, "HEAD", NULL, S3_LIST, s3_head_bucket},
+    {"CreateBucket", ON_BUCKET, "PUT", NULL, S3_OTHER_WRITE, s3_create_bucket},
+    {"PostObject", ON_BUCKET, "POST", NULL, S3_PUT, s3_post_object, PERMIT_AS_FORM},
+    {"DeleteBucket", ON_BUCKET, "DELETE", NULL, S3_DELETE_BUCKET, s3_delete_bucket},
+    {"CreateMultipartUpload", ON_OBJECT, "POST", "uploads", S3_PUT, s3_start_upload},
+    {"UploadPart", ON_OBJECT, "PUT", "uploadId", S3_PUT, s3_upload_part, PERMIT_WITH_BODY},
+    {"ListParts", ON_OBJECT, "GET", "uploadId", S3_LIST_PARTS, s3_list_parts},
+    {"CompleteMultipartUpload", ON_OBJECT, "POST", "uploadId", S3_PUT, s3_complete_upload, PERMIT_WITH_BODY},
+    {"AbortMultipartUpload", ON_OBJECT, "DELETE", "uploadId", S3_ABORT_UPLOAD, s3_abort_upload},
+    {"GetObjectAttributes", ON_OBJECT, "GET", "attributes", S3_GET, s3_get_object_attributes},
+    {"GetObjectAcl", ON_OBJECT, "GET", "acl", S3_GET_ACL, s3_get_acl},
+    {"PutObjectAcl", ON_OBJECT, "PUT", "acl", S3_PUT_ACL, s3_put_acl, PERMIT_WITH_BODY},
+    {"GetObjectTagging", ON_OBJECT, "GET", "tagging", S3_GET_TAGS, s3_get_tagging},
+    {"PutObjectTagging", ON_OBJECT, "PUT", "tagging", S3_PUT_TAGS, s3_put_tagging, PERMIT_WITH_BODY},
+    {"DeleteObjectTagging", ON_OBJECT, "DELETE", "tagging", S3_DELETE_TAGS, s3_put_tagging},
+    {"GetObjectRetention", ON_OBJECT, "GET", "retention", S3_GET_RETENTION, s3_get_retention},
+    {"PutObjectRetention", ON_OBJECT, "PUT", "retention", S3_PUT_RETENTION, s3_put_retention},
+    {"GetObjectLegalHold", ON_OBJECT, "GET", "legal-hold", S3_GET_HOLD, s3_get_hold},
+    {"PutObjectLegalHold", ON_OBJECT, "PUT", "legal-hold", S3_PUT_HOLD, s3_put_hold},
+    {"GetObject", ON_OBJECT, "GET", NULL, S3_GET, s3_get_object},
+    {"HeadObject", ON_OBJECT, "HEAD", NULL, S3_GET, s3_get_object},
+    {"PutObject", ON_OBJECT, "PUT", NULL, S3_PUT, s3_put_object},
+    {"DeleteObject", ON_OBJECT, "DELETE", NULL, S3_DELETE, s3_delete_object},
 };
 
 static enum status refuse_method(struct s3_request *r)
@@ -334,7 +336,7 @@ static struct route find_route(const struct s3_request *r)
             (route->subresource == NULL || s3_param(r, route->subresource) != NULL))
             return *route;
     enum s3_action action = target == ON_SERVICE ? S3_LIST_BUCKETS : only_reads(r) ? S3_OTHER_READ : S3_OTHER_WRITE;
-    return (struct route){target, .action = action, .run = refuse_method};
+    return (struct route){"unknown", target, .action = action, .run = refuse_method};
 }
 
 enum status s3_check_key(struct s3_request *r)
@@ -424,6 +426,10 @@ static enum status serve(struct s3_request *r, struct http_head *head, struct bu
         drop_query_headers(r);
     }
     struct route route = find_route(r);
+    const char *shown_bucket = access_is_logged_in(r->access, r->principal) ? r->name.bucket
+                                                                            : ""; /* not a stranger's text */
+    http_transfer_describe(r->transfer, PROTOCOL_S3, r->principal, is_preflight ? "OPTIONS" : route.name,
+                           bytes_str(shown_bucket));
     st = load_target(r, &route);
     if (st != ST_OK || is_preflight) return st == ST_OK ? s3_preflight(r) : st;
     s3_hold(r, 0);
@@ -445,6 +451,7 @@ void s3_handle(const struct s3_options *options, struct http_transfer *t)
     uint8_t id[8];
     r.name = name_of(&r, options->bucket);
     blob_client_open(&r.client, options->service, PRINCIPAL_NODE);
+    backend_request_use(http_transfer_listed(t), r.client.session, NULL, USE_LOCKS);
     blob_random(&r.client, id, sizeof id);
     digest_hex(bytes_of(id, sizeof id), r.id);
     http_transfer_header(t, "x-amz-request-id", r.id);
@@ -454,6 +461,7 @@ void s3_handle(const struct s3_options *options, struct http_transfer *t)
         const char *code = s3_error_code(&r, st, &status);
         answer_error(t, status, code, r.client.err.text, r.id);
     }
+    backend_request_release(http_transfer_listed(t));
     blob_client_close(&r.client);
     s3_target_deinit(&r.target);
     arena_deinit(&r.arena);

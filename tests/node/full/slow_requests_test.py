@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Slow requests of MongoDB and CQL are logged with where the time went, and count among the latencies."""
+"""Slow requests of MongoDB, CQL and Kafka are logged without their values, and count among the latencies."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 import signal
@@ -13,7 +13,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "upgrade"))
 from steps import must_run, run_step  # noqa: E402
 
 WRITES = {"mongodb operation=insert": """mongo shop '{"insert": "c", "documents": [{"v": "secret"}]}'""",
-          "cql operation=QUERY": "cql \"INSERT INTO shop.t (k, v) VALUES (1, 'secret')\""}
+          "cql operation=QUERY": "cql \"INSERT INTO shop.t (k, v) VALUES (1, 'secret')\"",
+          "kafka operation=OffsetCommit": "kafka commit news readers 0"}
+SHAPES = {"mongodb": "insert shop.c", "cql": "INSERT INTO shop.t (k, v) VALUES (?, ?)", "kafka": "OffsetCommit readers"}
 
 
 def logged_slowly(operation, step):
@@ -31,10 +33,14 @@ with Cluster(sys.argv[1], 2, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     replication = "{'class': 'SimpleStrategy', 'replication_factor': 2}"
     must_run(node, f'cql "CREATE KEYSPACE shop WITH replication = {replication}"')
     must_run(node, "cql 'CREATE TABLE shop.t (k int PRIMARY KEY, v text)'")
+    must_run(node, "kafka create news")
     for operation, step in WRITES.items():
         must_run(node, step)
         line = wait_until(lambda: logged_slowly(operation, step), f"{operation} is logged")[0]
-        assert " consensus_ms=" in line and " client=127.0.0.1" in line and "secret" not in line, line
+        protocol = operation.split()[0]
+        assert line.endswith(f' statement="{SHAPES[protocol]}"\n'), line
+        assert (" consensus_ms=" in line) == (protocol != "kafka"), line
+        assert " client=127.0.0.1" in line and "secret" not in line, line
         print(line)
-        counted = f'cairn_request_duration_seconds_count{{protocol="{operation.split()[0]}"}}'
+        counted = f'cairn_request_duration_seconds_count{{protocol="{protocol}"}}'
         wait_until(lambda: node.metric(counted) >= 2, f"{operation} is counted")
