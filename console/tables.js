@@ -1,4 +1,4 @@
-// The tables of a SQL database with their sizes, the definition of one of them, and the cluster's collections.
+// The tables of a SQL database with their sizes and usage, the definition of one of them, and the cluster's collections.
 // SPDX-License-Identifier: Apache-2.0
 import { literal, query } from './api.js';
 import { cluster } from './cluster.js';
@@ -9,11 +9,15 @@ const TABLES_SHOWN = 200;
 const KINDS = { r: 'table', p: 'partitioned table', m: 'materialized view', v: 'view' };
 
 // Sizes are estimated from samples, so only those of the tables that are shown are asked for.
-const listTables = search => `SELECT t.*, n_live_tup AS rows, pg_table_size(t.oid) AS size, pg_indexes_size(t.oid) AS index_size
+const listTables = search => `SELECT t.*, n_live_tup AS rows, pg_table_size(t.oid) AS size, pg_indexes_size(t.oid) AS index_size,
+    seq_scan, idx_scan, n_tup_ins + n_tup_upd + n_tup_del AS written
   FROM (SELECT c.oid, nspname, relname, relkind, count(*) OVER () AS total FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
     WHERE relkind IN ('r', 'p', 'm', 'v') AND nspname NOT IN ('pg_catalog', 'information_schema')
       AND strpos(lower(nspname || '.' || relname), lower(${literal(search)})) > 0 ORDER BY 2, 3 LIMIT ${TABLES_SHOWN}) t
   LEFT JOIN pg_stat_all_tables ON relid = t.oid ORDER BY nspname, relname`;
+
+const listCollections = `SELECT * FROM (SELECT *, count(*) OVER () AS total FROM cairn.collections() ORDER BY 1, 2 LIMIT ${TABLES_SHOWN}) c,
+  cairn.collection_size(database, name) ORDER BY database, name`;
 
 const definitionQueries = oid => [
   `SELECT oid::regclass AS name, relkind, obj_description(oid, 'pg_class') AS comment,
@@ -22,30 +26,39 @@ const definitionQueries = oid => [
     col_description(attrelid, attnum) AS comment FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attrelid = ${oid} AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
   `SELECT indexrelid::regclass AS name, pg_get_indexdef(indexrelid) AS definition, indisvalid, indisprimary,
-    pg_relation_size(indexrelid) AS size FROM pg_index WHERE indrelid = ${oid} ORDER BY indisprimary DESC, indexrelid`,
+    pg_relation_size(indexrelid) AS size, idx_scan FROM pg_index LEFT JOIN pg_stat_all_indexes USING (indexrelid)
+    WHERE indrelid = ${oid} ORDER BY indisprimary DESC, indexrelid`,
   `SELECT conname, pg_get_constraintdef(oid) AS definition, conrelid, conrelid::regclass AS owner, confrelid, confrelid::regclass AS parent
     FROM pg_constraint WHERE conrelid = ${oid} OR confrelid = ${oid} ORDER BY conrelid <> ${oid}, conname`,
 ];
 
+const countOrBlank = number => number && count(number);
+const numbers = (...titles) => titles.map(title => [title, 'number']);
 const link = (database, oid, text) => h('a', { href: `#tables/${encodeURIComponent(database)}/${oid}` }, text);
+
+function shownOf(rows, noun) {
+  const total = Number(rows[0]?.total ?? 0);
+  return total > rows.length ? `the first ${count(rows.length)} by name, of ${counted(total, noun)}` : counted(total, noun);
+}
 
 async function tableList(database, search) {
   const { rows } = await query(listTables(search), database);
   const whole = row => Number(row.size) + Number(row.index_size);
-  const largest = Math.max(1, ...rows.map(whole)), total = Number(rows[0]?.total ?? 0);
-  const sizes = row => row.relkind === 'v' ? ['', '', '', ''] : [row.rows && count(row.rows), bytes(row.size), bytes(row.index_size),
+  const largest = Math.max(1, ...rows.map(whole));
+  const sizes = row => row.relkind === 'v' ? ['', '', '', ''] : [countOrBlank(row.rows), bytes(row.size), bytes(row.index_size),
     bar(bytes(whole(row)), [[row.size / largest, 0], [row.index_size / largest, 2]])];
-  const shown = total > rows.length ? `the first ${count(rows.length)} by name, of ${count(total)}` : counted(total, 'table');
-  return card('Tables and views', `${shown} · sizes are estimates, of one replica`, table(
-    ['Name', 'Schema', 'Kind', ...['Rows', 'Size', 'Indexes'].map(title => [title, 'number']), 'Beside the largest'],
-    rows.sort((a, b) => whole(b) - whole(a)).map(row => [link(database, row.oid, row.relname), row.nspname, KINDS[row.relkind], ...sizes(row)]),
+  const usage = row => [row.seq_scan, row.idx_scan, row.written].map(number => row.relkind === 'p' ? '' : countOrBlank(number));
+  return card('Tables and views', `${shownOf(rows, 'table')} · sizes are estimates, of one replica · use is counted since the nodes started`, table(
+    ['Name', 'Schema', 'Kind', ...numbers('Rows', 'Size', 'Indexes'), 'Beside the largest', ...numbers('Whole scans', 'Index scans', 'Rows written')],
+    rows.sort((a, b) => whole(b) - whole(a)).map(row => [link(database, row.oid, row.relname), row.nspname, KINDS[row.relkind], ...sizes(row), ...usage(row)]),
     search ? 'No name matches.' : 'This database has no tables.'));
 }
 
 async function collectionList() {
-  const { rows, total } = await query('SELECT database, name FROM cairn.collections() ORDER BY 1, 2');
-  return card('Collections', `${counted(total, 'collection')} in the databases that you administer`,
-    table(['Name', 'Database'], rows.map(row => [row.name, row.database]), 'None.'));
+  const { rows } = await query(listCollections);
+  const sizes = row => row.documents ? [count(row.documents), bytes(row.bytes), bytes(row.index_bytes)] : ['', '', ''];
+  return card('Collections', `${shownOf(rows, 'collection')} in the databases that you administer`,
+    table(['Name', 'Database', ...numbers('Documents', 'Size', 'Indexes')], rows.map(row => [row.name, row.database, ...sizes(row)]), 'None.'));
 }
 
 const defaultOf = column => column.attidentity ? 'identity' : column.attgenerated ? `generated as ${column.default}` : column.default;
@@ -62,9 +75,9 @@ async function definition(database, oid) {
       table([['Column', 'mono'], ['Type', 'mono'], 'Nulls', ['Default', 'mono'], 'Comment'],
         columns.map(each => [each.attname, each.type, each.attnotnull === 't' ? 'not null' : '', defaultOf(each), each.comment]), 'No columns.')),
     relation.view && card('Query', '', h('pre', {}, relation.view)),
-    indexes.length > 0 && card('Indexes', '', table(['Name', ['Definition', 'mono'], ['Size', 'number']], indexes.map(each => [
+    indexes.length > 0 && card('Indexes', '', table(['Name', ['Definition', 'mono'], ...numbers('Size', 'Scans')], indexes.map(each => [
       [each.name, ' ', each.indisvalid !== 't' && badge('warn', 'not valid')], each.definition,
-      each.indisprimary === 't' ? 'orders the rows' : bytes(each.size)]))),
+      each.indisprimary === 't' ? 'orders the rows' : bytes(each.size), countOrBlank(each.idx_scan)]))),
     constraints.length > 0 && card('Constraints', '', table(['Name', ['Definition', 'mono'], 'Reference'],
       constraints.map(each => [each.conname, each.definition, other(each)]))),
   ];

@@ -138,6 +138,7 @@ WHERE name <> '${MARKUP}' GROUP BY name ORDER BY 2 DESC LIMIT 5`);
 async function tables() {
   await go('Tables');
   await sees('crm', row('notes'));
+  await sees(/^[\d.]+ (B|KiB)$/, row('notes'));
   await page.getByLabel('Database').selectOption('shop');
   await sees(/^[\d.]+ KiB$/, row('sale'));
   await done('tables');

@@ -3,7 +3,9 @@
 import random
 import subprocess
 import sys
+from contextlib import closing
 
+import psycopg2
 from cassandra import InvalidRequest
 from cassandra.protocol import ConfigurationException, SyntaxException
 from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
@@ -115,11 +117,28 @@ def check_refusals(session):
         fails(kind, words, session.execute, text)
 
 
+def check_usage(session, node):
+    for text in ("CREATE TABLE used (p int PRIMARY KEY, a int, b int, c int)", "CREATE INDEX ON used (a)",
+                 sai("used (b)"), sai("used (c)"), "INSERT INTO used (p, a, b) VALUES (1, 1, 1)"):
+        session.execute(text)
+    with closing(psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname="cairn")) as connection:
+        sql = connection.cursor()
+        for where, whole_scans, indexes in (("", 1, 0), ("WHERE p = 1", 0, 0), ("WHERE a = 1", 0, 1),
+                                            ("WHERE b > 0", 0, 1)):
+            sql.execute("SELECT pg_stat_reset()")
+            session.execute(f"SELECT * FROM used {where}")
+            sql.execute("SELECT seq_scan, (SELECT count(*) FROM pg_stat_user_indexes i "
+                        "WHERE i.relid = t.relid AND i.idx_scan > 0 AND indexrelname LIKE '%$index') "
+                        "FROM pg_stat_user_tables t WHERE relname = 'used$rows'")
+            same((where, sql.fetchall()), (where, [(whole_scans, indexes)]))
+
+
 with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     client = connect(cluster.nodes[0])
     client.execute(KEYSPACE.format("test"))
     client.set_keyspace("test")
     for check in check_against_filtering, check_analyzers, check_refusals:
         check(client)
+    check_usage(client, cluster.nodes[0])
     client.cluster.shutdown()
     subprocess.run([cluster.binary, "check", "--address", cluster.nodes[0].address], check=True)

@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""ConsumedCapacity counts the entries of indexes, by the rules of DynamoDB's manual."""
+"""ConsumedCapacity counts the entries of indexes, by the rules of DynamoDB's manual. SQL counts the requests."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
+from contextlib import closing
 
+import psycopg2
 from botocore.exceptions import ClientError
 from cluster import Cluster
 from dynamo_client import connect
@@ -27,6 +29,20 @@ def equals(**values):
     return {name: {"ComparisonOperator": "EQ", "AttributeValueList": [{"S": text}]} for name, text in values.items()}
 
 
+def check_usage(node):
+    with closing(psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname="cairn")) as connection:
+        sql = connection.cursor()
+        usage = ("SELECT seq_scan, n_tup_ins, n_tup_upd, n_tup_del, ARRAY(SELECT idx_scan FROM pg_stat_user_indexes i "
+                 "WHERE i.relid = t.relid AND indexrelname LIKE '%by_%' ORDER BY indexrelname) "
+                 "FROM pg_stat_user_tables t WHERE relname = 'items'")
+        sql.execute(usage)
+        ((whole_scans, *others),) = sql.fetchall()
+        assert others == [1, 5, 1, [1, 2]], others
+        client.scan(TableName="items")
+        sql.execute(usage)
+        assert sql.fetchall() == [(whole_scans + 1, *others)]
+
+
 with Cluster(sys.argv[1]) as cluster:
     client = connect(cluster.nodes[0])
     client.create_table(
@@ -44,6 +60,7 @@ with Cluster(sys.argv[1]) as cluster:
     costs((0, 0, 0.5), client.query, IndexName="by_l", KeyConditions=equals(p="a"))
     costs((1, 0, 0.5), client.query, IndexName="by_l", KeyConditions=equals(p="a"), Select="ALL_ATTRIBUTES")
     costs((5, 5, 1), client.delete_item, Key=KEY)
+    check_usage(cluster.nodes[0])
     try:
         client.query(TableName="items", IndexName="by_g", KeyConditions=equals(g="2", p="a"))
         raise AssertionError("a key condition on an attribute that is no key of the index was accepted")

@@ -130,6 +130,12 @@ def check_sql(client: Any, node: Node) -> None:
                       '{"at": {"$gt": {"$date": "2020-01-02"}}, "_id": {"$oid": "%s"}}')""" % ("ab" * 12)), "1")
     client.shop.pages.insert_many([{"_id": i, "text": "x" * 30000} for i in range(100)])
     same(sql(node, "SELECT count(*), sum(id::int) FROM cairn.documents('shop', 'pages')"), "100|4950")
+    client.shop.many.insert_many([{"_id": i, "text": "x" * (i // 100)} for i in range(12000)])
+    for name, error in ("kinds", 0), ("pages", 0.01), ("many", 0.3):
+        stats = client.shop.command("collStats", name)
+        estimates = sql(node, f"SELECT * FROM cairn.collection_size('shop', '{name}')").split("|")
+        for estimate, field in zip(estimates, ("count", "size", "totalIndexSize"), strict=True):
+            assert abs(int(estimate) - stats[field]) <= error * stats[field], (name, estimates, stats)
     client.shop.pages.update_many({}, [{"$set": {"k": {"$multiply": ["$_id", -1]}}}])
     client.shop.pages.create_index("k")
     same(sql(node, """SELECT sum(id::int) FROM cairn.documents('shop', 'pages', '{"k": {"$lt": -1}}')"""), "4949")

@@ -94,6 +94,9 @@ struct sql_callbacks {
     bool (*inner_start)(struct inner_query *query, struct sql_error *err);
     bool (*inner_next)(struct inner_query *query, const struct value **out_row, struct sql_error *err); /* NULL: end */
     void (*inner_close)(struct inner_query *query);
+
+    /* session/. Starts to remove the counts of what was dropped (usage.h). It does not block. */
+    void (*sweep_usage)(struct sql_engine *engine);
 };
 
 struct sql_engine {
@@ -108,6 +111,7 @@ struct sql_engine {
     uint64_t last_row_id;
     uint32_t row_id_suffix; /* random: sets this shard's hidden row keys apart from those of others */
     struct sql_stats stats;
+    struct usage *usage;
     struct buf kept_rows; /* schema_lease.c's */
     uint64_t kept_rows_ns;
 };

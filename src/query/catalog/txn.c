@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "data/clock.h"
 #include "env/fiber_away.h"
+#include "query/catalog/usage.h"
 #include "session/gate/gate.h"
 
 uint64_t engine_node_id(const struct sql_engine *engine) { return gate_self(data_gate(engine->options.data)); }
@@ -176,6 +177,7 @@ static const char *sqlstate_of(enum status st)
 bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
 {
     if (st == ST_TOO_OLD && !txn->historic) txn->run->conflicted = true; /* a new snapshot helps */
+    if (st == ST_DEADLOCK) usage_add_to_database(txn, USAGE_DEADLOCKS);
     switch (st) {
     case ST_OK: return true;
     case ST_STALE: return sql_txn_stale(txn, err);

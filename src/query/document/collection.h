@@ -121,6 +121,8 @@ struct collection_size {
 };
 /* Reads the entries of an index; those of the first are the documents. It stops once they exceed bytes_max. */
 struct collection_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max);
+/* The same for all entries: from a sample, unless they are few (collection_estimate.c). */
+struct collection_size collection_estimate(struct collection *collection, size_t position);
 
 /* ---- collection_plan.c ---- */
 

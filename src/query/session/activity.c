@@ -10,6 +10,7 @@
 #include "query/session/blocking.h"
 #include "query/session/connection_limits.h"
 #include "query/session/session_internal.h"
+#include "query/session/usage_views.h"
 #include "query/sql/tokens.h"
 #include "query/value/datetime.h"
 
@@ -185,6 +186,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
                           &(struct sql_signal){(uint32_t)id, .trusted = true, .terminate = kind == ASK_TO_TERMINATE});
         return;
     }
+    if (kind == ASK_USAGE) usage_respond(engine, question, answer);
     if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
     if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);
     void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session

@@ -21,6 +21,7 @@ enum question {
     ASK_STATEMENTS,
     ASK_TO_RESET_STATEMENTS,
     ASK_CLIENTS,
+    ASK_USAGE, /* with a question and an answer of its own form: see usage_views.c */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

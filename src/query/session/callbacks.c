@@ -8,6 +8,7 @@
 #include "query/files/file_scan.h"
 #include "query/lake/lake.h"
 #include "query/session/session_internal.h"
+#include "query/session/usage_views.h"
 #include "query/sql/user_types.h"
 #include "query/system/system.h"
 
@@ -160,4 +161,5 @@ const struct sql_callbacks session_callbacks = {
     .inner_start = inner_start,
     .inner_next = inner_next,
     .inner_close = inner_close,
+    .sweep_usage = usage_sweep,
 };

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "data/backends.h"
 #include "query/catalog/routine.h"
+#include "query/catalog/usage.h"
 #include "query/ddl/ddl.h"
 #include "query/distribute/service.h"
 #include "query/distribute/team.h"
@@ -30,6 +31,7 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     engine->callbacks = &session_callbacks;
     engine->registry = mem_zalloc(sizeof *engine->registry);
     request_kinds_init(&engine->registry->statement_stats.kinds);
+    engine->usage = mem_zalloc(sizeof *engine->usage);
     engine->column_cache = column_cache_new(options->column_cache_bytes);
     engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
@@ -55,6 +57,7 @@ void sql_engine_free(struct sql_engine *engine)
     for (size_t at = 0; map_each(&engine->databases, &at, &oid, &database);) database_free(database);
     map_deinit(&engine->databases);
     buf_deinit(&engine->kept_rows);
+    usage_free(engine->usage);
     heavy_pool_free(engine->heavy);
     column_cache_free(engine->column_cache);
     map_deinit(&engine->registry->sessions);

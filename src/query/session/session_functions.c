@@ -10,6 +10,7 @@
 #include "query/session/listen.h"
 #include "query/session/replication.h"
 #include "query/session/session_internal.h"
+#include "query/session/usage_views.h"
 #include "query/value/array.h"
 
 enum { ADVISORY_SHARED = 1, ADVISORY_TRANSACTION = 2, ADVISORY_TRY = 4 };
@@ -239,6 +240,8 @@ enum { STABLE = FUNCTION_SESSION | FUNCTION_STABLE, VOLATILE = FUNCTION_SESSION 
     SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT8), .flags = VOLATILE, .variant = (kind)), \
         SQL_FUNCTION(sql_name, implementation, result_type, (TYPE_INT4, TYPE_INT4), .flags = VOLATILE,      \
                      .variant = (kind))
+#define USAGE(sql_name, implementation, count) \
+    SQL_FUNCTION(sql_name, implementation, TYPE_INT8, (TYPE_OID), .flags = STABLE, .variant = (count))
 
 const struct function session_functions[] = {
     SQL_FUNCTION("nextval", next_value, TYPE_INT8, (TYPE_REGCLASS), .flags = VOLATILE),
@@ -271,6 +274,25 @@ const struct function session_functions[] = {
     SQL_SET("pg_stat_get_statements", statement_stats_rows, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
             .columns = statement_stats_columns),
     SQL_FUNCTION("pg_stat_statements_reset", statement_stats_reset, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
+    USAGE("pg_stat_get_numscans", usage_of_object, USAGE_SCANS),
+    USAGE("pg_stat_get_tuples_returned", usage_of_object, USAGE_READ),
+    USAGE("pg_stat_get_tuples_fetched", usage_of_object, USAGE_FETCHED),
+    USAGE("pg_stat_get_tuples_inserted", usage_of_object, USAGE_INSERTED),
+    USAGE("pg_stat_get_tuples_updated", usage_of_object, USAGE_UPDATED),
+    USAGE("pg_stat_get_tuples_deleted", usage_of_object, USAGE_DELETED),
+    USAGE("pg_stat_get_index_scans", usage_through_indexes, USAGE_SCANS),
+    USAGE("pg_stat_get_index_fetches", usage_through_indexes, USAGE_FETCHED),
+    USAGE("pg_stat_get_db_tuples_returned", usage_of_database, USAGE_READ),
+    USAGE("pg_stat_get_db_tuples_fetched", usage_of_database, USAGE_FETCHED),
+    USAGE("pg_stat_get_db_tuples_inserted", usage_of_database, USAGE_INSERTED),
+    USAGE("pg_stat_get_db_tuples_updated", usage_of_database, USAGE_UPDATED),
+    USAGE("pg_stat_get_db_tuples_deleted", usage_of_database, USAGE_DELETED),
+    USAGE("pg_stat_get_db_xact_commit", usage_of_database, USAGE_COMMITS),
+    USAGE("pg_stat_get_db_xact_rollback", usage_of_database, USAGE_ROLLBACKS),
+    USAGE("pg_stat_get_db_deadlocks", usage_of_database, USAGE_DEADLOCKS),
+    SQL_FUNCTION("pg_stat_reset", usage_reset, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_stat_reset_single_table_counters", usage_reset, TYPE_VOID, (TYPE_OID), .flags = VOLATILE),
+    SQL_FUNCTION("pg_stat_clear_snapshot", usage_clear_snapshot, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
     SQL_SET("pg_prepared_statement", activity_prepared, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
             .columns = activity_prepared_columns),
     SQL_SET("pg_cursor", activity_cursors, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,

@@ -129,7 +129,8 @@ struct sql_transaction {
     bool several; /* it is that of a simple query with several statements */
     int64_t id;   /* txid_current; 0: not asked for */
     struct buf savepoints;
-    hlc_t imported_snapshot; /* by SET TRANSACTION SNAPSHOT; or 0 */
+    hlc_t imported_snapshot;      /* by SET TRANSACTION SNAPSHOT; or 0 */
+    struct gathered_usage *usage; /* usage_views.c's; NULL unless the running statement has asked for it */
 };
 
 struct sql_session {

@@ -13,6 +13,7 @@
 #include "query/session/listen.h"
 #include "query/session/replication.h"
 #include "query/session/session_internal.h"
+#include "query/session/usage_views.h"
 #include "query/storage/past.h"
 
 enum { SAVEPOINTS_MAX = 100000 };
@@ -54,6 +55,7 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
                                                 [SQL_REPEATABLE_READ] = TXN_REPEATABLE_READ,
                                                 [SQL_SERIALIZABLE] = TXN_SERIALIZABLE};
     session->transaction.used = session->settings.transaction_started = true;
+    usage_forget_gathered(session);
     if (txn_active(session->txn->data)) {
         txn_statement(session->txn->data);
         return true;
@@ -133,7 +135,10 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
 
 static void end_transaction(struct sql_session *session, bool committed)
 {
+    if (session->transaction.used || session->transaction.block != BLOCK_NONE)
+        usage_add_to_database(session->txn, committed ? USAGE_COMMITS : USAGE_ROLLBACKS);
     portals_end_transaction(session, committed);
+    usage_forget_gathered(session);
     if (!committed) sql_settings_roll_back(&session->settings, 0);
     sql_settings_end_transaction(&session->settings);
     advisory_end_transaction(session);
@@ -184,6 +189,7 @@ bool transaction_end_in_routine(struct sql_session *session, bool commit, struct
     session->txn->run->irrevocable = true;
     if (!commit) abort_data(session);
     else if (!commit_data(session, err)) return false;
+    usage_add_to_database(session->txn, commit ? USAGE_COMMITS : USAGE_ROLLBACKS);
     if (!commit) sql_settings_roll_back(&session->settings, 0);
     sql_settings_end_transaction(&session->settings);
     advisory_end_transaction(session);

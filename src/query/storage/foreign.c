@@ -21,6 +21,7 @@
 #include "query/catalog/partitions.h"
 #include "query/catalog/placement.h"
 #include "query/catalog/privileges.h"
+#include "query/catalog/usage.h"
 #include "query/catalog/user_types.h"
 #include "query/storage/across.h"
 #include "query/storage/exclusion.h"
@@ -428,6 +429,26 @@ static bool require_in_snapshot(struct batch *batch, const struct relation *pare
     return ok;
 }
 
+static enum foreign_action action_of(const struct constraint *constraint, enum note_kind kind)
+{
+    return kind == NOTE_PARENT_DELETED   ? constraint->on_delete
+           : kind == NOTE_PARENT_UPDATED ? constraint->on_update
+                                         : FOREIGN_NO_ACTION;
+}
+
+/* Before an action the keys are only locked, which is no scan. `parent` may be a partition. */
+static void count_look_ups(struct batch *batch, const struct relation *parent, const struct data_value *found,
+                           size_t count)
+{
+    const struct reference *reference = &batch->reference;
+    if (action_of(reference->constraint, batch->kind) != FOREIGN_NO_ACTION) return;
+    const struct index *index = schema_index(&batch->txn->names, reference->constraint->index_oid, NULL);
+    if (index != NULL && parent != reference->parent) index = partition_index(parent, index);
+    uint64_t rows = 0;
+    for (size_t i = 0; i < count; i++) rows += found[i].found;
+    if (index != NULL) usage_add_reading(batch->txn, parent, index, (struct usage_reading){count, rows, rows});
+}
+
 /* Locks the first of the rows, and the others of its table. */
 static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t row_count, struct sql_error *err)
 {
@@ -447,6 +468,7 @@ static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t r
     if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST, found, err) ||
         !require_in_snapshot(batch, parent, keys, count, found, err))
         return false;
+    count_look_ups(batch, parent, found, count);
     for (size_t i = 0, at = 0; i < row_count; i++)
         if (rows[i].table == parent) rows[i] = (struct parent_row){.found = found[at++].found};
     return true;
@@ -588,13 +610,6 @@ static bool violation(struct batch *batch, const struct noted_key *key, struct s
 }
 
 /* ---- actions ---- */
-
-static enum foreign_action action_of(const struct constraint *constraint, enum note_kind kind)
-{
-    return kind == NOTE_PARENT_DELETED   ? constraint->on_delete
-           : kind == NOTE_PARENT_UPDATED ? constraint->on_update
-                                         : FOREIGN_NO_ACTION;
-}
 
 static bool changes_children(enum foreign_action action)
 {

@@ -172,7 +172,7 @@ bool storage_await_loads(struct sql_txn *txn, const struct relation *table, stru
 
 static bool has_no_rows(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
 {
-    struct table_scan_options options = {.relation = table, .rows_hint = 1};
+    struct table_scan_options options = {.relation = table, .rows_hint = 1, .counting = NOT_COUNTED};
     struct table_scan *scan = scan_open(txn, &options, DATA_LATEST);
     const struct table_row *rows;
     size_t count = 0;

@@ -8,6 +8,8 @@
 #include "query/catalog/privileges.h"
 #include "query/catalog/regional.h"
 #include "query/catalog/system_keys.h"
+#include "query/catalog/usage.h"
+#include "query/expr/builder.h"
 #include "query/storage/buckets.h"
 #include "query/storage/inverted.h"
 #include "query/storage/pruning.h"
@@ -71,6 +73,13 @@ struct table_scan {
     struct bucket_cursor *bucket_cursor;
     const struct data_row *page; /* the rest of the cursor's last page */
     size_t page_left;
+
+    /* For pg_stat_user_tables. The scan counts when it is first read. */
+    enum scan_counting counting;
+    const struct index *counted_index; /* NULL: the whole table, unless there are `terms` */
+    uint64_t uncounted_scans;
+    const struct index **searched; /* the indexes of `terms` */
+    size_t searched_count;
 
     struct routed_scan *routed; /* for a table with PARTITION BY; nothing else is then used */
 
@@ -240,6 +249,10 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     bool by_hash = relation->placement.kind == PLACED_BY_HASH && relation_primary(relation) == NULL;
     size_t count = options->index != NULL || by_hash ? options->range_count : 0;
     struct buf key = {0};
+    scan->counting = options->counting;
+    scan->counted_index = options->counting == COUNTED_BY_INDEX ? options->index : NULL;
+    scan->uncounted_scans = scan->counted_index != NULL ? MAX(count, (size_t)1)
+                                                        : 1; /* as PostgreSQL: one for each key */
     scan->placed = placement_rotates_keys(&relation->placement) && scan->through == NULL;
     if (scan->placed && relation->placement.replicas == PLACEMENT_ALL_NODES) scan->flags |= DATA_NEARBY;
     if (index_has_buckets(options->index)) prepare_buckets(scan, options);
@@ -261,8 +274,26 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
         if (options->share != NULL && !in_buckets) add_share_of_span(scan, span, options->share);
         else add_span(scan, span);
     }
+    if (options->share != NULL) scan->uncounted_scans = MIN(scan->uncounted_scans, MAX(scan->span_count, (size_t)1));
     buf_deinit(&key);
     return scan;
+}
+
+static void list_searched_indexes(struct table_scan *scan, const struct term_search *search)
+{
+    struct sql_error too_deep;
+    if (search == NULL || !sql_check_stack(&too_deep)) return;
+    if (search->kind == SEARCH_SOME) {
+        for (size_t i = 0; i < search->count; i++) list_searched_indexes(scan, search->children[i]);
+        return;
+    }
+    for (size_t i = 0; i < scan->searched_count; i++)
+        if (scan->searched[i]->storage_id == search->storage_id) return;
+    for (size_t i = 0; i < scan->relation->index_count; i++) {
+        if (scan->relation->indexes[i].storage_id != search->storage_id) continue;
+        scan->searched = arena_grow(&scan->arena, scan->searched, scan->searched_count, sizeof(const struct index *));
+        scan->searched[scan->searched_count++] = &scan->relation->indexes[i];
+    }
 }
 
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
@@ -292,6 +323,7 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
     ASSERT(!txn->storage->streaming || relation->kind != OBJECT_TABLE ||
            relation->storage_id != txn->storage->streamed_id);
     *out = scan_open(txn, options, txn->run->read_latest ? DATA_LATEST : 0u);
+    list_searched_indexes(*out, options->search);
     if (options->search == NULL ||
         term_cursor_open(txn, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err))
         return true;
@@ -672,6 +704,22 @@ bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql
 
 /* ---- giving rows ---- */
 
+/* A search that gives up and reads the whole table counts for both: it may have read entries to find that out. */
+static void count_rows(struct table_scan *scan, uint64_t rows)
+{
+    struct sql_txn *txn = scan->txn;
+    uint64_t scans = scan->uncounted_scans;
+    scan->uncounted_scans = 0;
+    if (scan->counting == NOT_COUNTED) return;
+    for (size_t i = 0; i < scan->searched_count; i++)
+        usage_add_reading(txn, scan->relation, scan->searched[i],
+                          (struct usage_reading){scans, scan->terms != NULL ? rows : 0});
+    if (scan->terms != NULL) usage_add(txn, scan->relation->oid, USAGE_FETCHED, rows);
+    else
+        usage_add_reading(txn, scan->relation, scan->counted_index,
+                          (struct usage_reading){scans, rows, scan->covering == NULL ? rows : 0});
+}
+
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
                      struct sql_error *err)
 {
@@ -688,6 +736,7 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
     scan->started.count = 0;
     while (entries.count == 0 && scan->next_span < scan->span_count)
         if (!next_rows(scan, &entries, err)) return false;
+    count_rows(scan, entries.count);
     struct table_row *rows = arena_alloc(&scan->batch_arena, entries.count * sizeof *rows);
     for (size_t i = 0; i < entries.count; i++) {
         rows[i].key = entries.items[i].key;

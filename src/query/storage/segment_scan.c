@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "data/written.h"
 #include "query/catalog/regional.h"
+#include "query/catalog/usage.h"
 #include "query/expr/builder.h"
 #include "query/storage/pruning.h"
 #include "query/storage/segment_cache.h"
@@ -34,6 +35,7 @@ struct segment_scan {
     size_t next_relation;
     struct table_share share;
     unsigned folds;
+    bool by_primary_key; /* the plan relies on its order, so the scan counts as one of that index */
 
     /* The table at hand. */
     const struct relation *relation;
@@ -108,7 +110,7 @@ bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *opt
 {
     ASSERT(options->authorized && options->range_count == 0 && !options->backward);
     struct segment_scan *scan = mem_alloc(sizeof *scan);
-    *scan = (struct segment_scan){txn, options->wanted, at_once};
+    *scan = (struct segment_scan){txn, options->wanted, at_once, .by_primary_key = options->index != NULL};
     size_t count = options->share != NULL ? options->share->count : 1;
     struct data_range *ranges = ARENA_ARRAY(&scan->arena, struct data_range, count);
     for (size_t i = 0; options->share != NULL && i < count; i++)
@@ -157,6 +159,20 @@ void segment_scan_close(struct segment_scan *scan)
     mem_free(scan);
 }
 
+static void count_reading(struct segment_scan *scan, uint64_t scans, uint64_t rows)
+{
+    usage_add_reading(scan->txn, scan->relation, scan->by_primary_key ? relation_primary(scan->relation) : NULL,
+                      (struct usage_reading){scans, rows, rows});
+}
+
+static size_t rows_in_view(const struct segment_view *view)
+{
+    size_t rows = view->end_row - view->first_row;
+    for (size_t i = 0; i < view->changes.count; i++)
+        rows = rows + (view->changes.items[i]->values != NULL) - view->changes.items[i]->masks;
+    return rows;
+}
+
 /* A scan drops only what nobody has used since the table's previous scan began. So a table that is too large for the cache keeps
  * the part that it has, and tables that are read in turn do not push each other out. */
 static bool begin_table(struct segment_scan *scan, struct sql_error *err)
@@ -168,6 +184,7 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
     scan->all = catalog_rows_range(&scan->all_key, relation);
     scan->next_range = 0;
     if (!table_attach(txn, relation, &scan->rows_table, err)) return false;
+    count_reading(scan, 1, 0);
     if (txn->historic || txn->run->read_latest) return true;
     if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
     uint64_t now = column_cache_clock(txn->engine->column_cache);
@@ -316,7 +333,8 @@ static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, s
     scan->rows_use = builds ? ROWS_BUILD : ROWS_GIVEN;
     pass_keys(scan, range.hi);
     struct table_scan_options options = {scan->relation, .share = &(struct table_share){&range, 1},
-                                         .wanted = builds ? NULL : scan->wanted, .authorized = true};
+                                         .wanted = builds ? NULL : scan->wanted, .authorized = true,
+                                         .counting = NOT_COUNTED};
     return table_scan_open(scan->txn, &options, &scan->rows, err);
 }
 
@@ -541,7 +559,8 @@ bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, stru
         else if (scan->has_keys_left) ok = begin_stretch(scan, &out->view, err);
         else if (scan->relation != NULL && scan->next_range < scan->share.count) begin_range(scan);
         else if (scan->next_relation < BUF_COUNT(scan->relations, relation_pointer)) ok = begin_table(scan, err);
-        else break;
+        else return true;
     }
+    if (ok) count_reading(scan, 0, out->view.segment != NULL ? rows_in_view(&out->view) : out->row_count);
     return ok;
 }

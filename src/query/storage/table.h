@@ -35,6 +35,13 @@ struct table_range {
     bool not_null; /* NULLs do not match, even without a bound */
 };
 
+/* How a scan appears in pg_stat_user_tables. */
+enum scan_counting {
+    COUNTED_BY_INDEX, /* as a scan of its index, or without one of the whole table */
+    COUNTED_AS_WHOLE, /* its ranges of the primary key only divide a scan of the whole table */
+    NOT_COUNTED,
+};
+
 struct table_scan_options {
     const struct relation *relation;  /* a table, a sequence or a virtual relation */
     const struct index *index;        /* NULL: all rows, in the order of the primary key if there is one */
@@ -62,6 +69,7 @@ struct table_scan_options {
     size_t limit_count;
     bool ordered; /* with PARTITION BY: rows must come in the order of the index; see catalog/partition_order.h */
     size_t constant_keys; /* with `ordered`: how many leading keys have the same value in all ranges */
+    enum scan_counting counting;
 };
 
 struct table_scan;

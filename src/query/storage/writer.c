@@ -7,6 +7,7 @@
 #include "query/catalog/exclusions.h"
 #include "query/catalog/privileges.h"
 #include "query/catalog/publication.h"
+#include "query/catalog/usage.h"
 #include "query/storage/across.h"
 #include "query/storage/cached_table.h"
 #include "query/storage/exclusion.h"
@@ -34,6 +35,8 @@ struct table_writer {
     struct buf row_key, row;
     int64_t net_rows;
     uint64_t changed_rows;
+    uint32_t oid;                        /* of the table, which may be gone when the writer is closed */
+    uint64_t inserted, updated, deleted; /* rows that have yet to be added to the table's usage */
 };
 
 bool table_writer_open(struct sql_txn *txn, const struct relation *relation, struct table_writer **out,
@@ -57,7 +60,7 @@ bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *re
     if (!table_attach(txn, relation, &rows_table, err)) return false;
     if (relation->followed) txn_feed_changes(txn->data);
     struct table_writer *writer = mem_zalloc(sizeof *writer);
-    *writer = (struct table_writer){.txn = txn, .table = relation, .expressions = expressions};
+    *writer = (struct table_writer){.txn = txn, .table = relation, .expressions = expressions, .oid = relation->oid};
     for (const struct relation *table = relation; table != NULL; table = partition_parent(&txn->names, table))
         writer->foreign_keys |= table->child_count > 0;
     for (size_t i = 0; i < relation->constraint_count; i++)
@@ -93,8 +96,18 @@ static bool follow_load(struct table_writer *writer, struct sql_error *err)
     return table_attach(writer->txn, now, &rows_table, err);
 }
 
+static void count_changes(struct table_writer *writer)
+{
+    if (writer->rewriting) return;
+    usage_add(writer->txn, writer->oid, USAGE_INSERTED, writer->inserted);
+    usage_add(writer->txn, writer->oid, USAGE_UPDATED, writer->updated);
+    usage_add(writer->txn, writer->oid, USAGE_DELETED, writer->deleted);
+    writer->inserted = writer->updated = writer->deleted = 0;
+}
+
 bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
 {
+    count_changes(writer);
     if (writer->txn->storage->suspended == 0) writer->txn->storage->progress.has_read_all = true;
     if (!load_finish(writer->txn, err) || !follow_load(writer, err)) return false;
     if (writer->table->kind == OBJECT_VIEW) return true;
@@ -106,6 +119,7 @@ bool table_writer_finish(struct table_writer *writer, struct sql_error *err)
 void table_writer_close(struct table_writer *writer)
 {
     if (writer == NULL) return;
+    count_changes(writer);
     router_free(writer->router);
     entry_scratch_deinit(&writer->scratch);
     arena_deinit(&writer->trigger_arena);
@@ -287,6 +301,7 @@ static bool change_row(struct table_writer *writer, const struct table_row *old,
     if (has_triggers && !triggers_note_row(txn, table, old != NULL ? old->values : NULL, values, err)) return false;
     writer->net_rows += (values != NULL) - (old != NULL);
     writer->changed_rows++;
+    ++*(old == NULL ? &writer->inserted : values == NULL ? &writer->deleted : &writer->updated);
     return pending_make_room(txn, err);
 }
 
@@ -374,16 +389,11 @@ bool writer_complete_row(struct table_writer *writer, struct value *values, stru
     return true;
 }
 
-bool writer_find_conflict(struct table_writer *writer, const struct index *index, const struct value *values,
-                          bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
+/* Looks up the unique entry in writer->scratch.key. */
+static bool find_row_of_entry(struct table_writer *writer, const struct index *index, bool for_update,
+                              struct arena *arena, struct table_row *out, struct sql_error *err)
 {
     struct sql_txn *txn = writer->txn;
-    static const uint8_t no_row[PREFIX_BYTES];
-    enum entry_kind kind;
-    if (!index_entry(txn, writer->table, index, values, bytes_of(no_row, sizeof no_row), &writer->scratch.arena,
-                     &writer->scratch.key, &kind, err))
-        return false;
-    if (kind != ENTRY_UNIQUE) return true;
     struct bytes key = buf_view(&writer->scratch.key), stored;
     bool own, exists = false;
     if (!for_update && !exists_unlocked(txn, key, &exists, err)) return false;
@@ -410,6 +420,21 @@ bool writer_find_conflict(struct table_writer *writer, const struct index *index
     }
     out->key = arena_bytes(arena, key);
     return row_decode(writer->table, arena_bytes(arena, stored), NULL, arena, &out->values, err);
+}
+
+bool writer_find_conflict(struct table_writer *writer, const struct index *index, const struct value *values,
+                          bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err)
+{
+    static const uint8_t no_row[PREFIX_BYTES];
+    enum entry_kind kind;
+    if (!index_entry(writer->txn, writer->table, index, values, bytes_of(no_row, sizeof no_row), &writer->scratch.arena,
+                     &writer->scratch.key, &kind, err))
+        return false;
+    if (kind != ENTRY_UNIQUE) return true;
+    if (!find_row_of_entry(writer, index, for_update, arena, out, err)) return false;
+    bool found = out->values != NULL;
+    usage_add_reading(writer->txn, writer->table, index, (struct usage_reading){1, found, found});
+    return true;
 }
 
 static bool find_excluding_row(struct table_writer *writer, const struct index *index, const struct value *values,

@@ -159,8 +159,10 @@ static struct column pg_stat_all_indexes_columns[] = {
     C(1, relid, OID), C(2, indexrelid, OID), C(3, schemaname, NAME), C(4, relname, NAME), C(5, indexrelname, NAME),
     C(6, idx_scan, INT8), C(7, idx_tup_read, INT8), C(8, idx_tup_fetch, INT8)};
 QUERY(12225, pg_stat_all_indexes, pg_stat_all_indexes_columns,
-    "SELECT c.oid relid, indexrelid, nspname schemaname, c.relname, i.relname indexrelname FROM pg_class c JOIN "
-    "pg_namespace n ON n.oid = c.relnamespace JOIN pg_index ON indrelid = c.oid JOIN pg_class i ON i.oid = indexrelid");
+    "SELECT c.oid relid, indexrelid, nspname schemaname, c.relname, i.relname indexrelname, "
+    "pg_stat_get_numscans(indexrelid) idx_scan, pg_stat_get_tuples_returned(indexrelid) idx_tup_read, "
+    "pg_stat_get_tuples_fetched(indexrelid) idx_tup_fetch FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    "JOIN pg_index ON indrelid = c.oid JOIN pg_class i ON i.oid = indexrelid WHERE c.relkind <> 'p'");
 
 static struct column pg_stat_all_tables_columns[] = {
     C(1, relid, OID), C(2, schemaname, NAME), C(3, relname, NAME), C(4, seq_scan, INT8), C(5, seq_tup_read, INT8),
@@ -171,7 +173,11 @@ static struct column pg_stat_all_tables_columns[] = {
     C(20, vacuum_count, INT8), C(21, autovacuum_count, INT8), C(22, analyze_count, INT8),
     C(23, autoanalyze_count, INT8)};
 QUERY(12226, pg_stat_all_tables, pg_stat_all_tables_columns,
-    "SELECT c.oid relid, nspname schemaname, relname, pg_stat_get_live_tuples(c.oid) n_live_tup FROM pg_class c JOIN "
+    "SELECT c.oid relid, nspname schemaname, relname, pg_stat_get_live_tuples(c.oid) n_live_tup, "
+    "pg_stat_get_numscans(c.oid) seq_scan, pg_stat_get_tuples_returned(c.oid) seq_tup_read, "
+    "pg_stat_get_index_scans(c.oid) idx_scan, pg_stat_get_index_fetches(c.oid) idx_tup_fetch, "
+    "pg_stat_get_tuples_inserted(c.oid) n_tup_ins, pg_stat_get_tuples_updated(c.oid) n_tup_upd, "
+    "pg_stat_get_tuples_deleted(c.oid) n_tup_del FROM pg_class c JOIN "
     "pg_namespace n ON n.oid = c.relnamespace WHERE relkind IN ('r', 'm', 'p')");
 
 static struct column pg_stat_archiver_columns[] = {
@@ -197,7 +203,11 @@ static struct column pg_stat_database_columns[] = {
     C(24, sessions, INT8), C(25, sessions_abandoned, INT8), C(26, sessions_fatal, INT8), C(27, sessions_killed, INT8),
     C(28, stats_reset, TIMESTAMPTZ)};
 QUERY(12229, pg_stat_database, pg_stat_database_columns,
-    "SELECT d.oid datid, d.datname, count(a.pid) numbackends FROM pg_database d LEFT JOIN pg_stat_get_activity(NULL) "
+    "SELECT d.oid datid, d.datname, count(a.pid) numbackends, pg_stat_get_db_xact_commit(d.oid) xact_commit, "
+    "pg_stat_get_db_xact_rollback(d.oid) xact_rollback, pg_stat_get_db_deadlocks(d.oid) deadlocks, "
+    "pg_stat_get_db_tuples_returned(d.oid) tup_returned, pg_stat_get_db_tuples_fetched(d.oid) tup_fetched, "
+    "pg_stat_get_db_tuples_inserted(d.oid) tup_inserted, pg_stat_get_db_tuples_updated(d.oid) tup_updated, "
+    "pg_stat_get_db_tuples_deleted(d.oid) tup_deleted FROM pg_database d LEFT JOIN pg_stat_get_activity(NULL) "
     "a ON a.datid = d.oid GROUP BY 1, 2");
 
 static struct column pg_stat_database_conflicts_columns[] = {
@@ -323,7 +333,7 @@ static struct column pg_stat_xact_all_tables_columns[] = {
     C(6, idx_scan, INT8), C(7, idx_tup_fetch, INT8), C(8, n_tup_ins, INT8), C(9, n_tup_upd, INT8),
     C(10, n_tup_del, INT8), C(11, n_tup_hot_upd, INT8)};
 QUERY(12250, pg_stat_xact_all_tables, pg_stat_xact_all_tables_columns,
-    "SELECT * FROM pg_stat_all_tables");
+    "SELECT relid, schemaname, relname FROM pg_stat_all_tables");
 
 QUERY(12251, pg_stat_xact_sys_tables, pg_stat_xact_all_tables_columns,
     "SELECT * FROM pg_stat_xact_all_tables WHERE schemaname IN ('pg_catalog', 'information_schema')");

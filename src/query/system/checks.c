@@ -1,4 +1,5 @@
-/* checks.c - the functions behind `cairn check`: cairn.check_table, cairn.collections and cairn.check_collection.
+/* checks.c - the functions behind `cairn check`: cairn.check_table, cairn.collections and cairn.check_collection;
+ * and cairn.collection_size.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/access.h"
 #include "query/catalog/privileges.h"
@@ -16,6 +17,8 @@ const struct function_column finding_columns[] = {
     [EXAMPLE] = {"example", TYPE_TEXT}, [REMEDY] = {"remedy", TYPE_TEXT},   [FINDING_COLUMNS] = {0},
 };
 const struct function_column collection_columns[] = {{"database", TYPE_TEXT}, {"name", TYPE_TEXT}, {0}};
+const struct function_column collection_size_columns[] = {
+    {"documents", TYPE_INT8}, {"bytes", TYPE_INT8}, {"index_bytes", TYPE_INT8}, {0}};
 
 struct report {
     struct findings findings;
@@ -91,6 +94,7 @@ struct document_call {
     struct arena *arena;
     struct value *names; /* pairs of a database and a collection */
     size_t name_count;
+    struct value *sizes; /* a row of collection_size_columns */
 };
 
 static enum status may_administer(struct sql_txn *txn, const char *database, struct error *err)
@@ -109,6 +113,20 @@ static enum status run_on_documents(struct document_call *call,
     data_session_close(call->context.session);
     arena_deinit(&call->context.arena);
     return st;
+}
+
+static bool run_on_collection(struct document_call *call,
+                              enum status (*body)(struct data_session *, void *, struct error *),
+                              struct sql_error *error)
+{
+    struct sql_txn *txn = call->txn;
+    enum status st = may_administer(txn, call->database, &txn->data_error);
+    if (st == ST_OK) st = run_on_documents(call, body);
+    if (st == ST_NOT_FOUND)
+        return sql_fail(error, "42P01", "collection \"%s.%s\" does not exist", call->database, call->name);
+    if (st == ST_DENIED) return sql_fail(error, "42501", "permission denied: %s", txn->data_error.text);
+    if (st == ST_INVALID) return sql_fail(error, "22023", "%s", txn->data_error.text);
+    return sql_txn_ok(txn, st, error);
 }
 
 static enum status list_collections(struct data_session *data, void *ctx, struct error *err)
@@ -174,19 +192,12 @@ bool check_collection_next(struct call *call, const struct value *args, struct s
 {
     if (state->data != NULL) return next_finding(state, row);
     struct sql_txn *txn = call->context->txn;
-    struct sql_error *error = call->context->error;
     struct report *report = report_new(call, state);
     struct document_call check = {.txn = txn,
                                   .database = arena_string(call->state_arena, value_view(args[0])),
                                   .name = arena_string(call->state_arena, value_view(args[1])),
                                   .findings = &report->findings};
-    enum status st = may_administer(txn, check.database, &txn->data_error);
-    if (st == ST_OK) st = run_on_documents(&check, check_collection);
-    if (st == ST_NOT_FOUND)
-        return sql_fail(error, "42P01", "collection \"%s.%s\" does not exist", check.database, check.name);
-    if (st == ST_DENIED) return sql_fail(error, "42501", "permission denied: %s", txn->data_error.text);
-    if (st == ST_INVALID) return sql_fail(error, "22023", "%s", txn->data_error.text);
-    if (!sql_txn_ok(txn, st, error)) return false;
+    if (!run_on_collection(&check, check_collection, call->context->error)) return false;
     report->remedies = ARENA_ARRAY(call->state_arena, const char *, report->findings.count);
     for (size_t i = 0; i < report->findings.count; i++) {
         const struct check_finding *finding = &report->findings.items[i];
@@ -194,4 +205,33 @@ bool check_collection_next(struct call *call, const struct value *args, struct s
             report->remedies[i] = reindex_command(call->state_arena, check.database, check.name);
     }
     return next_finding(state, row);
+}
+
+static enum status estimate_collection(struct data_session *data, void *ctx, struct error *err)
+{
+    struct document_call *call = ctx;
+    doc_clear_error(&call->context);
+    struct collection *collection = collection_open(&call->context, call->table, call->database, call->name, false);
+    if (doc_ok(&call->context) && !collection->exists) return ST_NOT_FOUND;
+    struct collection_size documents = {0};
+    uint64_t index_bytes = 0;
+    for (size_t i = 0; i < collection->index_count && !collection->is_view; i++) {
+        struct collection_size size = collection_estimate(collection, i);
+        if (i == 0) documents = size;
+        index_bytes += size.key_bytes + (i != 0 ? size.value_bytes : 0);
+    }
+    const uint64_t sizes[] = {documents.count, documents.value_bytes, index_bytes};
+    for (size_t i = 0; i < ARRAY_COUNT(sizes); i++)
+        call->sizes[i] = collection->is_view ? value_null() : value_int((int64_t)sizes[i]);
+    return doc_status(&call->context, err);
+}
+
+bool collection_size_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if (state->position++ != 0) return end_of_set(state);
+    struct document_call estimate = {.txn = call->context->txn,
+                                     .database = arena_string(call->state_arena, value_view(args[0])),
+                                     .name = arena_string(call->state_arena, value_view(args[1])),
+                                     .sizes = row};
+    return run_on_collection(&estimate, estimate_collection, call->context->error);
 }

@@ -559,5 +559,7 @@ const struct function system_functions[] = {
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = key_description_columns),
     SQL_SET("cairn.collections", collections_next, TYPE_RECORD, (TYPE_NONE),
             .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_columns),
+    SQL_SET("cairn.collection_size", collection_size_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_size_columns),
     {0},
 };

@@ -145,11 +145,12 @@ bool entries_next(struct call *call, const struct value *args, struct set_state 
 extern const struct function_column entry_columns[];
 bool documents_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 extern const struct function_column document_columns[];
-/* cairn.check_table, cairn.check_collection and cairn.collections (checks.c) */
+/* cairn.check_table, cairn.check_collection, cairn.collections and cairn.collection_size (checks.c) */
 bool check_table_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 bool check_collection_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 bool collections_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
-extern const struct function_column finding_columns[], collection_columns[];
+bool collection_size_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
+extern const struct function_column finding_columns[], collection_columns[], collection_size_columns[];
 /* cairn.late_rows (continuous_views.c) */
 bool count_state_rows(struct call *call, const struct value *args, struct value *out);
 bool late_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);

@@ -5,6 +5,7 @@
  * positions. If there are too many for that, matches are frequent, and the table is read instead. */
 #include <stdlib.h>
 
+#include "query/catalog/usage.h"
 #include "query/expr/heavy.h"
 #include "query/storage/row.h"
 #include "wire/cql/cql_internal.h"
@@ -64,6 +65,7 @@ static bool read_entries(struct search *search, struct bytes low, struct bytes h
     struct sql_error *err = search->request->context.error;
     struct data_range range = {entry_bound(search, low, false), entry_bound(search, high, true)};
     struct data_cursor *cursor = data_scan(txn->data, txn->database->table, range, 0, 0);
+    size_t entries_before = search->entries;
     bool ok = true;
     for (size_t count = 1; ok && count > 0 && !is_too_wide(search);) {
         const struct data_row *entries;
@@ -72,6 +74,8 @@ static bool read_entries(struct search *search, struct bytes low, struct bytes h
         for (size_t i = 0; ok && i < count; i++) ok = add_entry(search, &entries[i]);
     }
     data_cursor_close(cursor);
+    usage_add_reading(txn, search->table->relation, search->index->stored,
+                      (struct usage_reading){1, search->entries - entries_before});
     return ok;
 }
 

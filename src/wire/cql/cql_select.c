@@ -154,6 +154,8 @@ static bool scan_spans(struct reading *reading, struct cql_spans spans, const st
     struct table_scan_options options = {.index = index != NULL ? index->stored : NULL,
                                          .backward = reading->statement->selection->backward,
                                          .rows_hint = rows_hint(reading)};
+    if (!reading->statement->access->partitions_given && reading->index == NULL && !reading->is_sparse)
+        options.counting = COUNTED_AS_WHOLE;
     struct table_scan *scan = NULL;
     bool ok = cql_open_scan(reading->request, reading->table, spans, options, reading->index_key, &scan);
     *out_skip = false;

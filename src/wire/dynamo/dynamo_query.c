@@ -263,6 +263,7 @@ bool page_read(struct dynamo_request *request, struct page *page, const struct v
         position != NULL ? ranges_after(page, position, ranges) : 1,
         .backward = !page->forward,
         .rows_hint = (uint64_t)MIN(page->limit, secondary ? FIRST_INDEX_ROWS : FIRST_TABLE_ROWS)};
+    if (!secondary && page->range.equal_count == 0) options.counting = COUNTED_AS_WHOLE; /* it names no partition */
     /* An index needs a snapshot, so that each entry leads to the item as it was when the entry was read. */
     if (!secondary) embedded_set_reads(request->txn, page->consistent ? EMBEDDED_LATEST : EMBEDDED_EVENTUAL);
     page->index_bytes = page->fetched_units = 0;
