@@ -188,6 +188,7 @@ bool data_has_transactions(struct data *d, uint32_t table)
 struct submitted {
     struct data *data;
     struct request *request;
+    unsigned use;
     struct backend_request listed;
 };
 
@@ -220,7 +221,7 @@ static void run_submitted(void *ctx)
     struct buf result = {0};
     struct error err = {0};
     submitted_begin(s, r);
-    backend_request_use(&submitted->listed, s, NULL, USE_LOCKS | USE_CANCELS);
+    backend_request_use(&submitted->listed, s, NULL, submitted->use);
     enum status st = run_atomically(s, r->table, r->of_rows, op, &result, &err);
     backend_request_end(&submitted->listed, false);
     mem_free(submitted);
@@ -230,15 +231,15 @@ static void run_submitted(void *ctx)
 }
 
 /* A request with watched keys names in of_rows the partitions that gave their versions. */
-void data_submit_for(struct data *d, struct request *r, struct backend *backend)
+void data_submit_for(struct data *d, struct request *r, struct backend *backend, unsigned use)
 {
     if (r->opcode == KV_MSET) {
         mset_submit(d, r);
         return;
     }
-    struct submitted *submitted = mem_copy(&(struct submitted){d, r}, sizeof *submitted);
+    struct submitted *submitted = mem_copy(&(struct submitted){d, r, use}, sizeof *submitted);
     backend_request_join(&submitted->listed, backend);
     data_spawn(d, run_submitted, submitted);
 }
 
-void data_submit(struct data *d, struct request *r) { data_submit_for(d, r, NULL); }
+void data_submit(struct data *d, struct request *r) { data_submit_for(d, r, NULL, 0); }

@@ -105,6 +105,21 @@ def check_redis():
         return script.result() == "-ERR not executed: the request was cancelled" and seen != "late"
     wait_until(interrupt_script, "a script is cancelled")
 
+    def interrupt_transaction():
+        first.send("EVAL", "redis.call('SET', KEYS[1], 'changed') while true do end", 1, "secret")
+        script = pool.submit(first.receive)
+        wait_until(lambda: script.done() or watcher(f"SELECT 1 FROM pg_locks WHERE pid = {pid}"), "it wants its lock")
+        assert second.call("DEL", "other") and second.call("MULTI") == "OK"
+        assert second.call("APPEND", "secret", "") == second.call("SET", "other", "written") == "QUEUED"
+        transaction = pool.submit(second.call, "EXEC")
+        cancel_waiter = f"SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE {pid} = ANY (pg_blocking_pids(pid))"
+        wait_until(lambda: transaction.done() or watcher(cancel_waiter), "the transaction ends or waits")
+        cancelled = transaction.result() == "-ERR not executed: the request was cancelled"
+        signal("cancel", pid)
+        script.result()
+        return cancelled and second.call("EXISTS", "other") == "0"
+    wait_until(interrupt_transaction, "a transaction is cancelled")
+
     first.send("BLPOP", "secret list", 0)
     terminate(find("redis", "BLPOP"))
     assert first.receive() is None
@@ -227,6 +242,10 @@ def check_files_and_http():
     assert root.http("GET", "/hot.json?secret=1")[0] == root.http("GET", "/api/jobs")[0] == 200
     counted("http", "GET /hot.json", 1)
     counted("http", "GET /api/jobs", 1)
+
+    unread = root.http("GET", "/webhdfs/v1/%ff%c3?op=LISTSTATUS", read=False)
+    find("webhdfs", "LISTSTATUS ??", "idle")
+    unread.close()
 
     url = s3.generate_presigned_url("put_object", {"Bucket": "pictures", "Key": "half a secret"})
     with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as upload:

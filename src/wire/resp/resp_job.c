@@ -155,7 +155,7 @@ static void job_pump(struct resp_job *j)
         }
         j->running++;
         d->parts_out++;
-        if (j->across) data_submit_for(d->config.data, r, &j->cmd->conn->backend);
+        if (j->across) data_submit_for(d->config.data, r, &j->cmd->conn->backend, USE_LOCKS | USE_CANCELS);
         else gate_submit(d->gate, r);
     }
     j->pumping = false;

@@ -162,7 +162,8 @@ static bool batch_start(struct resp_conn *c, struct resp_cmd *first)
             kv_build_multi_op(body, cmd->request.opcode, cmd->request.op_flags, buf_view(&cmd->request.body));
         }
     }
-    data_submit_for(c->door->config.data, &batch->request, &c->backend);
+    /* A cancel would stop nothing: the commands of a batch that fails run one by one. */
+    data_submit_for(c->door->config.data, &batch->request, &c->backend, USE_LOCKS);
     return true;
 }
 
