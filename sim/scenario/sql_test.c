@@ -1,7 +1,8 @@
 /* sql_test.c - SQL under faults: transfers keep their total, indexes equal their tables, and unique and foreign keys hold,
  * also while indexes are built and rebuilt and tables are altered. A second workload does the same with partitioned tables and distributed
  * queries, whose answers must be whole. A third moves a table between partitionings, with hashed and local indexes. A fourth has three
- * regions, between which rows and tables move. With CAIRN_MUTATIONS, each planted bug must be found.
+ * regions, between which rows and tables move. A fifth shuffles, with key filters or with workers that are repeated.
+ * With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
@@ -116,7 +117,18 @@ static const char regions_audit[] =
     "SELECT 'an account is not found' FROM generate_series(0, 11) g WHERE (SELECT id FROM account WHERE id = g) IS NULL;"
     "SELECT 'account 3 is not found' WHERE (SELECT count(*) FROM account WHERE id = 3) <> 1";
 
-enum workload_kind { WORKLOAD_PLAIN, WORKLOAD_DISTRIBUTED, WORKLOAD_MOVES, WORKLOAD_REGIONS };
+/* For the fifth workload. Keys filter only the scans of cached tables, and only if they are few beside the rows. */
+static const char shuffles_schema[] =
+    "CREATE TABLE IF NOT EXISTS item (id int PRIMARY KEY, code int) WITH (partitions = 3); COMMIT;"
+    "CREATE TABLE IF NOT EXISTS sale (id int PRIMARY KEY, code int) WITH (partitions = 3, cache); COMMIT;"
+    "INSERT INTO item SELECT g, 11 - g FROM generate_series(0, 11) g ON CONFLICT DO NOTHING;"
+    "INSERT INTO sale SELECT g, g % 60 FROM generate_series(1, 300) g ON CONFLICT DO NOTHING; COMMIT; ANALYZE";
+static const char shuffles_audit[] =
+    "SET cairn.distribute = always; SET cairn.distributed_joins = shuffle;"
+    "SELECT 'the shuffled join is wrong' FROM item WHERE EXISTS (SELECT FROM sale WHERE sale.code = item.code) "
+    "  HAVING count(*) <> 12 OR sum(id) <> 66";
+
+enum workload_kind { WORKLOAD_PLAIN, WORKLOAD_DISTRIBUTED, WORKLOAD_MOVES, WORKLOAD_REGIONS, WORKLOAD_SHUFFLES };
 enum client_role { ROLE_AUDITOR, ROLE_SCHEMA, ROLE_WRITER };
 
 struct workload;
@@ -131,7 +143,7 @@ struct workload {
     struct sim_cluster *cluster;
     struct rng rng;
     struct client clients[CLIENTS];
-    bool distributed, moves, regions, schema_made, stopping;
+    bool distributed, moves, regions, shuffles, schema_made, stopping;
     bool large; /* statements and commits take the way of large ones */
     uint64_t succeeded[ROLE_WRITER + 1];
     char finding[2100];
@@ -262,6 +274,13 @@ static void choose(struct pg_client *pg)
     if (client->role == ROLE_WRITER) choose_write(client);
 }
 
+static void choose_shuffle(struct pg_client *pg)
+{
+    struct workload *workload = client_of(pg)->workload;
+    snprintf(pg->request, sizeof pg->request, "SET cairn.repeat_lost_tasks = %s; %s",
+             rng_chance(&workload->rng, 4) ? "off" : "on", workload->schema_made ? shuffles_audit : shuffles_schema);
+}
+
 static void clients_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
 {
     static const uint64_t rest_ms_max[] = {[ROLE_AUDITOR] = 200, [ROLE_SCHEMA] = 1000, [ROLE_WRITER] = 60};
@@ -269,10 +288,12 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
     for (size_t i = 0; i < CLIENTS; i++) {
         enum client_role role = (enum client_role)MIN(i, (size_t)ROLE_WRITER);
         if (workload->distributed && i >= CLIENTS - 2) role = ROLE_AUDITOR;
+        if (workload->shuffles) role = ROLE_AUDITOR;
         workload->clients[i] = (struct client){
             {workload->cluster, &workload->rng, rest_ms_max[role], is_wanted, choose, on_row, on_error, on_succeeded},
             workload,
             role};
+        if (workload->shuffles) workload->clients[i].pg.choose = choose_shuffle;
         pg_client_start(&workload->clients[i].pg, loops[0]);
     }
 }
@@ -308,6 +329,7 @@ static void run_seed(uint64_t seed, enum workload_kind kind, struct workload *wo
         .cluster = sim_cluster_new(world, &options), .distributed = distributed, .moves = kind == WORKLOAD_MOVES};
     workload->large = options.large_transactions;
     workload->regions = options.far_regions;
+    workload->shuffles = kind == WORKLOAD_SHUFFLES;
     rng_init(&workload->rng, seed);
     world_run(world, 5 * NS_PER_S);
     world_start(world_node_new(world, "10.9.0.1"), 1, clients_main, workload);
@@ -388,6 +410,16 @@ static void test_regions_under_faults(void **state)
     }
 }
 
+static void test_shuffles_under_faults(void **state)
+{
+    static struct workload workload;
+    for (uint64_t seed = 1; seed <= seed_count / 2; seed++) {
+        run_seed(seed, WORKLOAD_SHUFFLES, &workload);
+        assert_string_equal(workload.finding, "");
+        assert_true(workload.succeeded[ROLE_AUDITOR] > 30);
+    }
+}
+
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_of_large_transactions_are_found(void **state)
 {
@@ -422,6 +454,12 @@ static void test_planted_bugs_of_moves_are_found(void **state)
     hunt("sql_schema_log_skipped", WORKLOAD_MOVES);
 }
 
+static void test_planted_bugs_of_shuffles_are_found(void **state)
+{
+    hunt("exchange_keys_of_one_consumer_missed", WORKLOAD_SHUFFLES);
+    hunt("moved_worker_misses_taken_frames", WORKLOAD_SHUFFLES);
+}
+
 static void test_planted_bugs_are_found(void **state)
 {
     static const char *const bugs[] = {"sql_index_entry_left",        "sql_unique_not_checked",
@@ -445,9 +483,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_the_rules_hold_for_large_transactions),
         cmocka_unit_test(test_tables_move_under_faults),
         cmocka_unit_test(test_regions_under_faults),
+        cmocka_unit_test(test_shuffles_under_faults),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_of_large_transactions_are_found),
         cmocka_unit_test(test_planted_bugs_of_moves_are_found),
+        cmocka_unit_test(test_planted_bugs_of_shuffles_are_found),
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif
     };

@@ -211,6 +211,8 @@ void inbox_close(struct inbox *inbox); /* NULL is fine */
 
 /* Appends a filter to the body of a consumer's first request, if that is worth it. */
 bool wanted_keys_put(struct exec_operator *exchange, size_t column, struct filter_keys keys, struct buf *body);
+/* Appends a consumer's keys of this column as struct value. False if it has sent none. */
+bool wanted_keys_get(struct bytes body, uint64_t column, struct buf *keys);
 /* Filters the input of an exchange by the bodies of all consumers that may still ask. */
 bool wanted_keys_apply(struct execution *execution, const struct plan *exchange, const struct bytes *bodies,
                        size_t count);

@@ -7,6 +7,7 @@
  * The fiber computes away from the loop. Then the queues' `filling` is its own, and all else of them is the loop's. */
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "env/fiber_away.h"
 #include "env/stall.h"
 #include "query/catalog/txn.h"
@@ -114,13 +115,18 @@ static struct queued_frame *add_frame(struct queue *queue)
     return frame;
 }
 
+static void queue_taken_frames(struct queue *queue)
+{
+    while (!list_empty(&queue->frames)) list_push_back(&queue->taken, list_pop_front(&queue->frames));
+    for (queue->frame_count = 0; !list_empty(&queue->taken); queue->frame_count++)
+        list_push_back(&queue->frames, list_pop_front(&queue->taken));
+}
+
 void outbox_rewind(struct outbox *outbox, size_t consumer)
 {
     if (!outbox->keeps_frames) return;
     struct queue *queue = &outbox->queues[consumer];
-    while (!list_empty(&queue->frames)) list_push_back(&queue->taken, list_pop_front(&queue->frames));
-    for (queue->frame_count = 0; !list_empty(&queue->taken); queue->frame_count++)
-        list_push_back(&queue->frames, list_pop_front(&queue->taken));
+    if (!MUTATION("moved_worker_misses_taken_frames")) queue_taken_frames(queue);
     queue->sequence = 0;
     queue->sent_ns = queue->taken_checksum = 0;
     queue->asked = queue->starving = false;
@@ -128,9 +134,9 @@ void outbox_rewind(struct outbox *outbox, size_t consumer)
 
 void outbox_free(struct outbox *outbox)
 {
-    for (size_t i = 0; i < outbox->queue_count; i++) outbox_rewind(outbox, i);
     outbox->keeps_frames = false;
     for (struct queue *queue = outbox->queues; queue < outbox->queues + outbox->queue_count; queue++) {
+        queue_taken_frames(queue);
         while (queue->frame_count != 0) drop_first_frame(queue);
         buf_deinit(&queue->filling);
         buf_deinit(&queue->wanted_keys);

@@ -1,4 +1,4 @@
-/* plan_bytes_fuzz.c - any bytes as a plan, an assignment or rows: reading ends cleanly, and what is read can be written.
+/* plan_bytes_fuzz.c - any bytes as a plan, an assignment, rows or wanted keys: reading ends cleanly, and what is read can be written.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/distribute/distribute_internal.h"
 
@@ -24,6 +24,14 @@ static void check_rows(struct bytes input)
     buf_deinit(&first);
 }
 
+static void check_wanted_keys(struct bytes input)
+{
+    struct buf keys = {0};
+    (void)wanted_keys_get(input, 1, &keys);
+    ASSERT(keys.n <= input.n * sizeof(struct value));
+    buf_deinit(&keys);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, MIN(size, 4096)); /* there is no fiber, whose stack would bound the depth */
@@ -40,5 +48,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     shipped_plan_deinit(&shipped);
     check_rows(input);
+    check_wanted_keys(input);
     return 0;
 }

@@ -7,6 +7,7 @@
  * The request's body is, for each filter: the column (varint), and then, lp, each key's difference from the one before, as a
  * varint with the sign in its lowest bit. */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "query/distribute/distribute_internal.h"
 
 enum { KEYS_OF_ALL_MAX = 1 << 20, BODY_BYTES_MAX = 1 << 20, ROWS_FOR_A_KEY_MIN = 3, FILTERS_MAX = 8 };
@@ -34,8 +35,7 @@ bool wanted_keys_put(struct exec_operator *exchange, size_t column, struct filte
     return ok;
 }
 
-/* Appends a consumer's keys of this column as struct value. False if it has sent none. */
-static bool add_keys(struct bytes body, uint64_t column, struct buf *keys)
+bool wanted_keys_get(struct bytes body, uint64_t column, struct buf *keys)
 {
     for (struct reader in = reader_of(body); reader_left(&in) != 0 && !in.failed;) {
         bool is_wanted = reader_varint(&in) == column;
@@ -61,6 +61,7 @@ bool wanted_keys_apply(struct execution *execution, const struct plan *exchange,
     struct reader first = reader_of(count != 0 ? bodies[0] : (struct bytes){0});
     struct buf keys = {0};
     bool ok = true;
+    if (count > 1 && MUTATION("exchange_keys_of_one_consumer_missed")) count--;
     for (size_t n = 0; ok && n < FILTERS_MAX && reader_left(&first) != 0; n++) {
         uint64_t column = reader_varint(&first);
         struct key_filter filter;
@@ -69,7 +70,7 @@ bool wanted_keys_apply(struct execution *execution, const struct plan *exchange,
                         key_filter_find_column(execution, input, column, &filter);
         buf_clear(&keys);
         for (size_t i = 0; ok && from_all && i < count; i++) {
-            from_all = add_keys(bodies[i], column, &keys);
+            from_all = wanted_keys_get(bodies[i], column, &keys);
             ok = evaluator_work(&execution->evaluator, bodies[i].n / 16);
         }
         if (ok && from_all)
