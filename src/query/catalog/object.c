@@ -135,6 +135,7 @@ static void transfer_constraint(struct transfer *transfer, struct constraint *co
         NUMBER(constraint->parent_oid);
         size_t count = constraint->column_count;
         ARRAY(constraint->parent_numbers, count);
+        transfer->in.failed |= count != constraint->column_count;
         for (size_t i = 0; i < count; i++) NUMBER(constraint->parent_numbers[i]);
         NUMBER(constraint->on_delete);
         NUMBER(constraint->on_update);
@@ -178,6 +179,7 @@ static void transfer_labels(struct transfer *transfer, struct relation *object)
     }
     size_t count = object->label_count;
     ARRAY(object->label_oids, count);
+    transfer->in.failed |= count != object->label_count;
     for (size_t i = 0; i < count; i++) NUMBER(object->label_oids[i]);
 }
 
@@ -730,6 +732,13 @@ void object_unmark_resolved(struct buf *encoded)
     if (encoded->p[0] == OBJECT_FORMAT_RESOLVED) encoded->p[0] = OBJECT_FORMAT;
 }
 
+/* Has it the sections that its other fields call for? */
+static bool is_whole(const struct relation *object)
+{
+    return object->name != NULL && (!is_routine(object) || object->routine != NULL) &&
+           (!is_policy(object) || object->policy != NULL) && (!is_publication(object) || object->published != NULL);
+}
+
 struct relation *object_decode(struct bytes stored)
 {
     struct relation *object = object_empty();
@@ -740,7 +749,7 @@ struct relation *object_decode(struct bytes stored)
     if (object->placement.kind != PLACED_IN_DATABASE) object->placement.home_oid = object->oid;
     if (format == OBJECT_FORMAT_EXTENDED) transfer_extension(&transfer, object);
     if (format == OBJECT_FORMAT_EXTENDED) transfer_sections(&transfer, object);
-    if (reader_done(&transfer.in) && object->name != NULL) return object;
+    if (reader_done(&transfer.in) && is_whole(object)) return object;
     object_unref(object);
     return NULL;
 }

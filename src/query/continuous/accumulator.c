@@ -3,6 +3,7 @@
 #include "query/continuous/accumulator.h"
 
 #include "base/status.h"
+#include "query/continuous/weight.h"
 #include "query/value/numeric.h"
 
 enum { FLOAT_DIGITS = 17 };
@@ -261,14 +262,16 @@ bool accumulator_add_encoded_change(struct accumulator *accumulator, struct read
 {
     struct call *call = &accumulator->call;
     struct partial change;
-    sum->count += (int64_t)reader_varint(in);
+    sum->count = weight_sum(sum->count, (int64_t)reader_varint(in));
     while (reader_u8(in) != 0) {
+        in->failed |= accumulator->kind != ACCUMULATE_SUM;
         struct sum_class class = {.scale = (int16_t)reader_varint(in)};
         class.count = (int64_t)reader_varint(in);
         class.sum = take_untyped(in, call->state_arena);
-        if (!add_to_class(call->context, sum, class)) return false;
+        if (!in->failed && !add_to_class(call->context, sum, class)) return false;
     }
     if (reader_u8(in) == 0) return true;
     accumulator_decode(accumulator, in, &change);
-    return call->function->aggregate->combine(call, state_at(accumulator, &sum->state), change.state);
+    in->failed |= change.state == NULL; /* only a fold has one */
+    return in->failed || call->function->aggregate->combine(call, state_at(accumulator, &sum->state), change.state);
 }

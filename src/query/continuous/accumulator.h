@@ -53,6 +53,7 @@ void accumulator_decode(const struct accumulator *accumulator, struct reader *in
 
 /* What some rows add, on its way to the task that has their group. Not for a list, nor for values that went from a fold. */
 void accumulator_encode_change(const struct accumulator *accumulator, const struct partial *change, struct buf *out);
+/* Bytes that are no such change set in->failed. */
 bool accumulator_add_encoded_change(struct accumulator *accumulator, struct reader *in, struct partial *sum);
 
 #endif

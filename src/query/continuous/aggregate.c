@@ -89,7 +89,7 @@ static void add_value(struct aggregate_operator *aggregate, struct group_change 
     bool added;
     struct value_change *change = memo_find(&aggregate->values, &aggregate->arena, buf_view(&aggregate->key),
                                             sizeof *change, &added);
-    change->weight += weight;
+    change->weight = weight_sum(change->weight, weight);
     if (!added) return;
     change->group = group;
     change->call = call;
@@ -209,7 +209,7 @@ static bool add_encoded_group(struct aggregate_operator *aggregate, struct reade
     struct value *keys = ARENA_ARRAY(&op->scratch, struct value, aggregate->keys.count);
     if (!flow_decode_row(op->flow, aggregate->keys, in, &op->scratch, keys)) return false;
     struct group_change *group = find_group(aggregate, keys);
-    group->rows += (int64_t)reader_varint(in);
+    group->rows = weight_sum(group->rows, (int64_t)reader_varint(in));
     for (size_t i = 0; i < aggregate->call_count; i++)
         if (!accumulator_add_encoded_change(&aggregate->calls[i].accumulator, in, &group->partials[i])) return false;
     for (uint64_t call; (call = reader_varint(in)) != 0;) {
@@ -476,7 +476,7 @@ static bool push_aggregate(struct flow_operator *op, size_t side, const struct d
     return aggregate->arena.bytes < CHANGES_BYTES_MAX || merge_changes(aggregate);
 }
 
-static bool take_groups(void *ctx, struct bytes message)
+bool flow_take_groups(void *ctx, struct bytes message)
 {
     struct aggregate_operator *aggregate = ctx;
     arena_reset(&aggregate->base.scratch);
@@ -491,7 +491,7 @@ static bool exchange_groups(struct aggregate_operator *aggregate)
     if (!send_groups(aggregate)) return false;
     for (size_t to = 0; to < op->flow->task_count; to++)
         if (!flush_groups(aggregate, to)) return false;
-    return flow_drain(op->flow, flow_channel(op, CHANNEL_OWN), take_groups, aggregate);
+    return flow_drain(op->flow, flow_channel(op, CHANNEL_OWN), flow_take_groups, aggregate);
 }
 
 /* With several tasks, the watermark is that of the epoch's beginning. So none writes a group that the first deletes. */

@@ -81,7 +81,7 @@ static void add_error(struct dataflow *flow, const struct sql_error *error, int6
     if (memo_count(&flow->errors) >= MESSAGES_MAX && bytes_map_get(&flow->errors.by_key, key) == NULL) key.n = 0;
     struct deferred_error *deferred = memo_find(&flow->errors, &flow->arena, key, sizeof *deferred, NULL);
     deferred->error = *error;
-    deferred->weight += weight;
+    deferred->weight = weight_sum(deferred->weight, weight);
 }
 
 bool flow_defer_error(struct dataflow *flow, int64_t weight)

@@ -13,6 +13,7 @@
 #include "query/catalog/txn.h"
 #include "query/continuous/checkpoint.h"
 #include "query/continuous/row_feed.h"
+#include "query/continuous/weight.h"
 #include "query/expr/eval.h"
 #include "query/plan/plan.h"
 
@@ -198,6 +199,7 @@ static inline uint32_t flow_channel(const struct flow_operator *op, unsigned whi
 void flow_route(struct flow_operator *op, size_t side, struct flow_routing routing); /* makes it FLOW_BY_KEY */
 void flow_add_exchanges(struct dataflow *flow);
 size_t flow_owner(const struct dataflow *flow, struct bytes key); /* the task whose bucket has the key */
+bool flow_take_rows(void *op, struct bytes message);              /* of another task; they go to the parent of `op` */
 /* Each of these three must be called by all tasks. The first closes a channel, and takes all that comes on it. */
 bool flow_drain(struct dataflow *flow, uint32_t channel, bool (*take)(void *ctx, struct bytes message), void *ctx);
 bool flow_share(struct flow_operator *op, struct bytes own, struct bytes **out_all); /* what each task has given */
@@ -269,6 +271,7 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
 /* `results` has a column for each call. */
 struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_list keys,
                                      const struct flow_call *calls, struct column_list results);
+bool flow_take_groups(void *ctx, struct bytes message); /* of another task, for the aggregate `ctx` */
 void flow_output(struct flow_operator *input, struct column_list results);
 
 /* ---- over.c, clock.c, sets.c ---- */

@@ -134,7 +134,8 @@ static bool take_block(struct flow_operator *op, struct reader *in)
         column_list_add(&op->scratch, &ids, (int)id);
     }
     size_t count = reader_varint(in);
-    if (count > reader_left(in)) return state_corrupt(&flow->state);
+    /* A weight and each value take at least a byte. */
+    if (in->failed || count > reader_left(in) / (ids.count + 1)) return state_corrupt(&flow->state);
     struct value *values = arena_alloc(&op->scratch, count * ids.count * sizeof *values);
     int64_t *weights = arena_alloc(&op->scratch, count * sizeof *weights);
     for (size_t c = 0; c < ids.count; c++) columns[ids.ids[c]] = values + c * count;
@@ -144,11 +145,12 @@ static bool take_block(struct flow_operator *op, struct reader *in)
             if (!value_decode(&op->scratch, flow_type(flow, ids.ids[c]), in, &values[c * count + r]))
                 return state_corrupt(&flow->state);
     }
+    if (in->failed) return state_corrupt(&flow->state);
     flow->received_rows += count;
     return flow_push(op, &(struct delta){{columns, count}, weights});
 }
 
-static bool take_message(void *op, struct bytes message)
+bool flow_take_rows(void *op, struct bytes message)
 {
     for (struct reader in = reader_of(message); reader_left(&in) != 0;) {
         arena_reset(&((struct flow_operator *)op)->scratch);
@@ -161,7 +163,7 @@ static bool finish_exchange(struct flow_operator *op)
 {
     for (size_t to = 0; to < op->flow->task_count; to++)
         if (!flush((struct exchange_operator *)op, to)) return false;
-    return flow_drain(op->flow, flow_channel(op, CHANNEL_ROWS), take_message, op);
+    return flow_drain(op->flow, flow_channel(op, CHANNEL_ROWS), flow_take_rows, op);
 }
 
 static void deinit_exchange(struct flow_operator *op)

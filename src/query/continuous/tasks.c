@@ -148,10 +148,8 @@ bool tasks_hand_over(struct dataflow *flow)
     return sql_txn_ok(txn, st, err) && team_close(flow->team, RESULT_CHANNEL, 0, err);
 }
 
-static bool take_report(struct dataflow *flow, size_t task, struct view_work *work)
+bool tasks_take_report(struct dataflow *flow, struct bytes message, uint64_t node_id, struct view_work *work)
 {
-    struct bytes message;
-    if (!team_receive(flow->team, RESULT_CHANNEL, task, &message, flow->state.err)) return false;
     struct reader in = reader_of(message);
     struct task_report report;
     uint64_t *const numbers[] = {&report.input_rows,       &report.skipped_rows, &report.missed_entries,
@@ -162,9 +160,9 @@ static bool take_report(struct dataflow *flow, size_t task, struct view_work *wo
     flow->checkpoint.skipped_rows += report.skipped_rows;
     flow->missed_entries += report.missed_entries;
     flow->changed_rows += report.changed_rows;
-    flow->net_rows += (int64_t)report.net_rows;
+    flow->net_rows = weight_sum(flow->net_rows, (int64_t)report.net_rows);
     flow->has_clock_changes = flow->has_clock_changes || report.has_clock_changes != 0;
-    view_work_count(work, team_node(flow->team, task), flow->checkpoint.number + 1,
+    view_work_count(work, node_id, flow->checkpoint.number + 1,
                     (struct work_counts){report.input_rows, report.received_rows, report.changed_rows});
     return flow_merge_errors(flow, &in) || state_corrupt(&flow->state);
 }
@@ -183,8 +181,12 @@ bool tasks_collect(struct dataflow *flow, uint64_t own_input_rows, struct view_w
 {
     view_work_count(work, engine_node_id(flow->state.txn->engine), flow->checkpoint.number + 1,
                     (struct work_counts){own_input_rows, flow->received_rows, flow->changed_rows});
-    for (size_t task = 1; task < flow->task_count; task++)
-        if (!take_report(flow, task, work)) return false;
+    for (size_t task = 1; task < flow->task_count; task++) {
+        struct bytes report;
+        if (!team_receive(flow->team, RESULT_CHANNEL, task, &report, flow->state.err) ||
+            !tasks_take_report(flow, report, team_node(flow->team, task), work))
+            return false;
+    }
     if (!flow_check_errors(flow)) return false;
     for (size_t task = 1; task < flow->task_count; task++)
         if (!take_late_rows(flow, task) || !take_writes(flow, task)) return false;

@@ -29,5 +29,7 @@ void tasks_join(struct dataflow *flow, struct team *team);
 /* After the operators have finished: the first in each other task, and the second in the first task, even if it is alone. */
 bool tasks_hand_over(struct dataflow *flow);
 bool tasks_collect(struct dataflow *flow, uint64_t own_input_rows, struct view_work *work);
+/* A part of tasks_collect: adds the counts and the deferred errors of a task on that node. */
+bool tasks_take_report(struct dataflow *flow, struct bytes message, uint64_t node_id, struct view_work *work);
 
 #endif
