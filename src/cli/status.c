@@ -14,6 +14,7 @@
 #include "cli/escape.h"
 #include "cli/files/status_files.h"
 #include "cli/status.h"
+#include "cli/status_names.h"
 #include "cli/status_regions.h"
 #include "env/real.h"
 #include "model/catalog/catalog_loss.h"
@@ -361,6 +362,31 @@ static bool print_salted_key(const json_t *tables, const json_t *parts)
     return true;
 }
 
+static bool has_goal(const struct cluster *c, const json_t *table)
+{
+    const json_t *goals = json_object_get(c->seen, "goals");
+    for (size_t i = 0; i < json_array_size(goals); i++)
+        if (strcmp(text(json_array_get(goals, i), "table"), text(table, "name")) == 0) return true;
+    return false;
+}
+
+/* A survival goal overrides the table's own number of replicas, perhaps for some of its keys only. */
+static const char *replicas_text(const struct cluster *c, const json_t *table, char out[48])
+{
+    const json_t *partitions = has_goal(c, table) ? json_object_get(c->seen, "partitions") : NULL;
+    uint64_t least = UINT64_MAX, most = 0;
+    if (json_is_string(json_object_get(table, "replicas"))) return "all";
+    for (size_t i = 0; i < json_array_size(partitions); i++) {
+        const json_t *p = json_array_get(partitions, i);
+        if (num(p, "table") != num(table, "id")) continue;
+        least = MIN(least, num(p, "voters_wanted"));
+        most = MAX(most, num(p, "voters_wanted"));
+    }
+    if (least < most) snprintf(out, 48, "%" PRIu64 "-%" PRIu64, least, most);
+    else snprintf(out, 48, "%" PRIu64, most != 0 ? most : num(table, "replicas"));
+    return out;
+}
+
 static void print_tables(const struct cluster *c)
 {
     json_t *tables = json_object_get(c->seen, "tables"), *partitions = json_object_get(c->seen, "partitions"), *t, *p;
@@ -373,7 +399,7 @@ static void print_tables(const struct cluster *c)
     {
         uint64_t count = 0, led = 0, keys = 0, keys_before = 0, led_before = 0;
         bool untold = false;
-        char name[80], db[16], replicas[16], number[32], text_of_keys[40];
+        char name[80], db[16], replicas[48], number[32], text_of_keys[40];
         json_array_foreach(partitions, k, p)
         {
             if (num(p, "table") != num(t, "id")) continue;
@@ -398,11 +424,11 @@ static void print_tables(const struct cluster *c)
                                                                          : " (new)";
         snprintf(name, sizeof name, "%s%s", text(t, "name"), which);
         snprintf(db, sizeof db, "%" PRIu64, num(t, "db"));
-        snprintf(replicas, sizeof replicas, "%" PRIu64, num(t, "replicas"));
         printf("  %-20s %5s  %-*s %10" PRIu64 " %8s %11" PRIu64 " ", name,
                json_is_string(json_object_get(t, "db")) ? "-" : db, width, text(t, "partitioning"), count,
-               json_is_string(json_object_get(t, "replicas")) ? "all" : replicas, led);
-        if (!print_salted_key(tables, t)) printf("%14s\n", text_of_keys);
+               replicas_text(c, t, replicas), led);
+        if (!print_salted_key(tables, t))
+            printf("%14s%s%s\n", text_of_keys, text(t, "title")[0] != 0 ? "  " : "", text(t, "title"));
     }
 }
 
@@ -873,6 +899,15 @@ void print_status(struct cluster *c)
     map_deinit(&c->leaders);
 }
 
+/* Otherwise SQL might keep the status waiting, just when it is needed most. */
+static bool all_is_served(const struct cluster *c)
+{
+    const json_t *health = json_object_get(c->seen, "health");
+    for (size_t i = 0; i < c->count; i++)
+        if (c->nodes[i].status == NULL && !c->nodes[i].removed) return false;
+    return json_is_true(json_object_get(health, "ready")) && num(health, "leaderless") == 0;
+}
+
 int status_main(int argc, char **argv)
 {
     struct cluster c = {0};
@@ -890,6 +925,7 @@ int status_main(int argc, char **argv)
     int code = load_cluster(options.address, &c);
     if (code != EXIT_OK) return code;
     ask_all(&c, STATUS_PATH);
+    if (all_is_served(&c)) status_add_titles(options.address, c.seen);
     print_status(&c);
     free_cluster(&c);
     return EXIT_OK;

@@ -131,6 +131,21 @@ static void test_a_node_that_catches_up(void **state)
     assert_null(strstr(status_of_page(LEADS("'node':3,'role':'voter'"), 0), "catch up"));
 }
 
+static void test_replicas_follow_a_survival_goal(void **state)
+{
+    char page[] = "{'tables':[{'id':1,'name':'a','replicas':3},{'id':2,'name':'b','replicas':3},"
+                  "{'id':3,'name':'c','replicas':3}],'goals':[{'table':'a'},{'table':'b'}],"
+                  "'partitions':[{'table':1,'voters_wanted':5},{'table':2,'voters_wanted':5},"
+                  "{'table':2,'voters_wanted':3},{'table':3,'voters_wanted':1}]}";
+    for (char *at = page; (at = strchr(at, '\'')) != NULL;) *at = '"';
+    struct cluster c = {.seen = json_loads(page, 0, NULL)};
+    const char *printed = printed_of(&c);
+    json_decref(c.seen);
+    assert_non_null(strstr(printed, " 1        5 "));
+    assert_non_null(strstr(printed, " 2      3-5 "));
+    assert_non_null(strstr(printed, " 1        3 "));
+}
+
 static void test_a_leader_that_is_not_listed(void **state)
 {
     assert_non_null(strstr(status_of_page("", 0), "partition 2 has no leader"));
@@ -142,6 +157,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_removed_node), cmocka_unit_test(test_a_node_that_catches_up),
-        cmocka_unit_test(test_a_leader_that_is_not_listed), cmocka_unit_test(test_partitions_without_a_leader)};
+        cmocka_unit_test(test_replicas_follow_a_survival_goal), cmocka_unit_test(test_a_leader_that_is_not_listed),
+        cmocka_unit_test(test_partitions_without_a_leader)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

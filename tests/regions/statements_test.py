@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What databases, keyspaces and buckets say of regions, and what is refused, on one node in each of three regions."""
 # SPDX-License-Identifier: Apache-2.0
+import re
 import sys
 
 import psycopg2
@@ -79,6 +80,17 @@ def check_buckets(cluster):
     assert "home        eu\nsurvive     region" in cluster.cairn(node, "bucket", "show", "photos")
 
 
+def check_status(cluster):
+    def names_all():
+        printed = cluster.cairn(cluster.nodes[0], "status")
+        return re.search(r"_sql\.\d+\.\d+ .*  shop\.public\.a\\x1bb\n", printed) and \
+            re.search(r"\n  database shop +us +region", printed)
+
+    cluster.cairn(cluster.nodes[0], "sql", "--database", "shop", 'CREATE TABLE "a\x1bb" (id int PRIMARY KEY) '
+                  "WITH (partitions = 2)")
+    wait_until(names_all, "the status names a database and its table")
+
+
 def main():
     with FarCluster(sys.argv[1], nodes=3, delays=False) as cluster:
         check_databases(cluster)
@@ -86,6 +98,7 @@ def main():
         check_buckets(cluster)
         wait_until(lambda: [(goal["some_keys"], goal["home"]) for goal in cluster.nodes[0].status()["goals"]]
                    == [(True, "uk"), (False, "us"), (True, "eu")], "each has its goal")
+        check_status(cluster)
 
 
 if __name__ == "__main__":
