@@ -9,6 +9,7 @@
 #include "query/catalog/privileges.h"
 #include "query/catalog/txn.h"
 #include "query/continuous/view.h"
+#include "session/gate/gate.h"
 
 enum { FORMAT = 1, SPACE_ERROR = 0xf010 };
 
@@ -17,6 +18,7 @@ bool stopped_view_note(struct sql_txn *txn, uint32_t oid, uint64_t job, const st
 {
     const struct relation *view = schema_object(&txn->names, oid);
     if (view == NULL || view->continuous.job != job) return true;
+    if (gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3) return true;
     uint8_t prefix[4];
     struct state state = continuous_view_state(txn, view, prefix, err);
     struct checkpoint checkpoint;
