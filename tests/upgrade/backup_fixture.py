@@ -3,9 +3,9 @@
 
     tests/upgrade/backup_fixture.py CAIRN
 
-It is a backup of every workload (fixtures/backups/version-N.tar.xz) and the answers that its source gave
-(fixtures/backups/version-N.json). From version 3 there is also an encrypted archive, version-N-archive.*.
-Never write the fixture of a released version again.
+It is a backup of every workload in three regions (fixtures/backups/version-N.tar.xz) and the answers that its
+source gave (fixtures/backups/version-N.json). From version 3 there is also an encrypted archive,
+version-N-archive.*. Never write the fixture of a released version again.
 """
 # SPDX-License-Identifier: Apache-2.0
 import json
@@ -15,7 +15,7 @@ import tarfile
 import time
 from typing import Any
 
-from fixture import FIXTURES, OPTIONS, run_round, without_owner
+from fixture import FIXTURES, OPTIONS, add_nodes, found, run_round, without_owner
 from cluster import PATIENT, Cluster, wait_until
 from steps import must_run, run_step
 from workload import Workload, all_workloads
@@ -40,7 +40,9 @@ def save(cluster: Cluster, name: str, reads: list[dict[str, Any]]) -> None:
 
 
 def write_backup(binary: str) -> int:
-    with Cluster(binary, nodes=3, options=OPTIONS + PATIENT, aged=False) as cluster:
+    with Cluster(binary, nodes=0, options=OPTIONS + PATIENT, aged=False) as cluster:
+        add_nodes(cluster, [None] * 3, in_regions=True)
+        found(cluster)
         version = int(cluster.nodes[0].status()["cluster_version"])
         set_up(cluster, all_workloads())
         reads = run_round(cluster, all_workloads(), "saved")

@@ -4,7 +4,8 @@
     tests/upgrade/fixture.py CAIRN
 
 A fixture is the data directories of three nodes (fixtures/version-N.tar.xz) and the answers that the binary gave
-before the nodes were killed (fixtures/version-N.json). Never write the fixture of a released version again.
+before the nodes were killed (fixtures/version-N.json). From version 3 there is also version-N-regions.*, whose nodes
+are in three regions, and whose first node is encrypted. Never write the fixture of a released version again.
 """
 # SPDX-License-Identifier: Apache-2.0
 import contextlib
@@ -17,7 +18,7 @@ import sys
 import tarfile
 import time
 from pathlib import Path
-from typing import Any, Iterator
+from typing import Any, Iterator, Sequence
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster, Node, wait_until  # noqa: E402
@@ -29,6 +30,8 @@ FIXTURES = Path(__file__).resolve().parent / "fixtures"
 ADDRESSES = [f"127.0.16.{number}:11700" for number in (1, 2, 3)]
 OPTIONS = ["--shards", "1", "--partitions", "2", "--log-segment", "1MiB"]
 SPLIT_TABLE = "splitting"
+REGIONS = ("eu", "uk", "us")
+KEY_FILE = "key"  # beside the data directories
 
 
 @contextlib.contextmanager
@@ -41,6 +44,25 @@ def fixed_addresses() -> Iterator[None]:
                 break
             time.sleep(0.5)
         yield
+
+
+def add_nodes(cluster: Cluster, addresses: Sequence[str | None], in_regions: bool) -> None:
+    """Without starting them. The first is encrypted if the cluster's directory has a key file."""
+    for address, region in zip(addresses, REGIONS):
+        cluster.new_node(address).options += ["--region", region] if in_regions else []
+    cluster.nodes[0].options += key_options(cluster)
+
+
+def key_options(cluster: Cluster) -> list[str]:
+    key_file = cluster.directory / KEY_FILE
+    return ["--encryption-key-file", str(key_file)] if key_file.exists() else []
+
+
+def found(cluster: Cluster) -> None:
+    for node in cluster.nodes:
+        node.start()
+        node.wait_ready()
+    cluster.wait_healthy()
 
 
 def answer_of(node: Node, step: str) -> Any:
@@ -113,15 +135,16 @@ def without_owner(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
     return member
 
 
-def write_fixture(binary: str) -> None:
+def write_fixture(binary: str, in_regions: bool) -> int:
     with fixed_addresses(), Cluster(binary, nodes=0, options=OPTIONS, aged=False) as cluster:
-        for address in ADDRESSES:
-            node = cluster.new_node(address)
-            node.start()
-            node.wait_ready()
-        cluster.wait_healthy()
+        if in_regions:
+            (cluster.directory / KEY_FILE).write_text("0123456789abcdef" * 4)
+        add_nodes(cluster, ADDRESSES, in_regions)
+        found(cluster)
         version = cluster.nodes[0].status().get("cluster_version", 1)
-        workloads = [workload for workload in all_workloads() if workload.cluster_version <= version]
+        name = f"version-{version}-regions" if in_regions else f"version-{version}"
+        workloads = [workload for workload in all_workloads()
+                     if workload.cluster_version <= version and workload.needs_regions == in_regions]
         written_at = int(time.time())
 
         for workload in workloads:
@@ -137,16 +160,21 @@ def write_fixture(binary: str) -> None:
         for node in cluster.nodes[1:]:
             shutil.rmtree(node.directory / "checkpoints")
 
-        with tarfile.open(FIXTURES / f"version-{version}.tar.xz", "w:xz") as archive:
+        # With this preset, xz looks back far enough to find one node's log again in the next.
+        with tarfile.TarFile.xzopen(FIXTURES / f"{name}.tar.xz", "w", preset=9) as archive:
             for node in cluster.nodes:
                 archive.add(node.directory, node.directory.name, filter=without_owner)
+            if in_regions:
+                archive.add(cluster.directory / KEY_FILE, KEY_FILE, filter=without_owner)
     lines = ",\n".join(json.dumps(read) for read in reads)
     head = f'{{"cluster_version": {version}, "written_at": {written_at}, "reads": ['
-    (FIXTURES / f"version-{version}.json").write_text(f"{head}\n{lines}\n]}}\n")
-    print(f"version {version}: {len(reads)} reads of the workloads {', '.join(w.name for w in workloads)}")
+    (FIXTURES / f"{name}.json").write_text(f"{head}\n{lines}\n]}}\n")
+    print(f"{name}: {len(reads)} reads of the workloads {', '.join(w.name for w in workloads)}")
+    return int(version)
 
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    write_fixture(sys.argv[1])
+    if write_fixture(sys.argv[1], in_regions=False) >= 3:
+        write_fixture(sys.argv[1], in_regions=True)

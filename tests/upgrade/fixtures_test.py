@@ -6,7 +6,8 @@ import sys
 import tarfile
 import time
 
-from fixture import ADDRESSES, FIXTURES, OPTIONS, ROUNDS, SPLIT_TABLE, answer_of, fixed_addresses, partitions_of
+from fixture import (ADDRESSES, FIXTURES, OPTIONS, ROUNDS, SPLIT_TABLE, add_nodes, answer_of, fixed_addresses,
+                     key_options, partitions_of)
 from cluster import PATIENT, Cluster, Node, wait_until
 from steps import must_run
 
@@ -36,8 +37,8 @@ def wait_for_newest_version(node):
 
 def check_checkpoint(cluster, reads):
     checkpoint, = (cluster.nodes[0].directory / "checkpoints").iterdir()
-    must_run(cluster.nodes[0], f"cairn restore --from {checkpoint} --data restored")
-    node = Node(cluster.binary, cluster.directory / "restored", cluster.options)
+    must_run(cluster.nodes[0], f"cairn restore --from {checkpoint} --data restored {' '.join(key_options(cluster))}")
+    node = Node(cluster.binary, cluster.directory / "restored", cluster.options + key_options(cluster))
     cluster.nodes.append(node)
     node.start()
     node.wait_ready()
@@ -85,11 +86,11 @@ def main(binary, name):
     with fixed_addresses(), Cluster(binary, nodes=0, options=OPTIONS + PATIENT) as cluster:
         with tarfile.open(FIXTURES / f"{name}.tar.xz") as archive:
             archive.extractall(cluster.directory)
-        for address in ADDRESSES:
-            cluster.new_node(address)
+        in_regions = name.endswith("regions")
+        add_nodes(cluster, ADDRESSES, in_regions)
         check_checkpoint(cluster, reads)
         check_directories(cluster, reads)
-        if fixture["cluster_version"] >= 2:
+        if fixture["cluster_version"] >= 2 and not in_regions:
             check_stored_view(cluster.nodes[0])
     print(f"{len(reads)} reads answer as they did at cluster version {fixture['cluster_version']}")
 

@@ -2,6 +2,10 @@
 
     kafka create TOPIC                  a topic that keeps its records for ever
     kafka append TOPIC VALUE            the first record of an idempotent producer
+    kafka delete TOPIC
+    kafka producer -                    takes a producer's id
+    kafka join TOPIC GROUP              a member joins, and then falls silent
+    kafka described - GROUP             the group's protocol type, which outlasts its members
     kafka commit TOPIC GROUP OFFSET
     kafka committed TOPIC GROUP
 """
@@ -16,6 +20,11 @@ ONE = struct.pack(">i", 1)  # the length of an array
 
 def string(text: str) -> bytes:
     return struct.pack(">h", len(text)) + text.encode()
+
+
+def take_string(data: bytes) -> tuple[bytes, bytes]:
+    end = 2 + struct.unpack_from(">h", data)[0]
+    return data[2:end], data[end:]
 
 
 def crc32c(data: bytes) -> int:
@@ -52,6 +61,19 @@ def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str
         batch = batch_of(words[0])
         body = struct.pack(">hhi", -1, -1, 0) + partition + struct.pack(">i", len(batch)) + batch
         answer = exchange(node, 0, 3, body)[len(partition):]
+    elif verb == "delete":
+        answer = exchange(node, 20, 0, topics + bytes(4))[len(topics):]
+    elif verb == "producer":
+        answer = exchange(node, 22, 0, struct.pack(">hi", -1, 0))[4:]
+    elif verb == "join":
+        subscription = bytes(2) + topics + bytes(4)
+        protocols = ONE + string("range") + struct.pack(">i", len(subscription)) + subscription
+        answer = exchange(node, 11, 0, string(words[0]) + struct.pack(">i", 1800000) + string("") + string("consumer")
+                          + protocols)
+    elif verb == "described":
+        described = exchange(node, 15, 0, ONE + string(words[0]))[len(ONE):]
+        _, rest = take_string(described[2 + len(string(words[0])):])  # the state
+        answer = described[:2] + take_string(rest)[0]
     elif verb == "commit":
         body = string(words[0]) + partition + struct.pack(">q", int(words[1])) + string("a note")
         answer = exchange(node, 8, 0, body)[len(partition):]

@@ -6,6 +6,7 @@
     cql STATEMENT                       a CQL statement
     mongo DATABASE JSON                 a MongoDB command
     kafka VERB TOPIC [ARGUMENT …]       see kafka_steps.py
+    until STEP                          repeats the step until it succeeds
 
 Words are quoted as in a shell. The word TEXT*N stands for N repetitions of TEXT, if N has at least four digits.
 """
@@ -21,7 +22,7 @@ from dataclasses import dataclass
 from typing import Any, BinaryIO
 
 import bson
-from cluster import PATIENCE_SECONDS, Node
+from cluster import PATIENCE_SECONDS, Node, wait_until
 from kafka_steps import kafka_step
 
 
@@ -130,6 +131,9 @@ def expand(word: str) -> str:
 
 
 def run_step(node: Node, step: str) -> Outcome:
+    if step.startswith("until "):
+        wait_until(lambda: not run_step(node, step.removeprefix("until ")).failed, f"this succeeds: {step}")
+        return Outcome("ok", False, None)
     kind, *words = map(expand, shlex.split(step))
     if kind == "redis":
         return run_redis(node, *words)

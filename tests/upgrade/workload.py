@@ -11,6 +11,7 @@ class Workload:
     name: str
     cluster_version: int  # the oldest that can run it
     refusal: str  # what an older cluster answers
+    needs_regions: bool
     lines: list[tuple[str, str]]  # verb, step
 
     def steps(self, wanted_verb: str, round_name: str = ROUNDS[0]) -> list[str]:
@@ -18,7 +19,7 @@ class Workload:
 
 
 def read_workload(path: Path) -> Workload:
-    version, tables, lines = 0, ["default"], []
+    version, tables, lines, needs_regions = 0, ["default"], [], False
     refusal = "not until all nodes are upgraded"
     for text in path.read_text().splitlines():
         verb, _, rest = text.partition(" ")
@@ -26,6 +27,8 @@ def read_workload(path: Path) -> Workload:
             version = int(rest)
         elif verb == "refusal":
             refusal = rest
+        elif text == "needs regions":
+            needs_regions = True
         elif verb == "tables":
             tables = rest.split()
         elif verb in ("setup", "write", "check", "history", "volumes"):
@@ -34,7 +37,7 @@ def read_workload(path: Path) -> Workload:
         else:
             assert verb in ("", "#"), f"{path}: '{verb}' is no verb of a workload"
     assert version != 0, f"{path} does not name its cluster version"
-    return Workload(path.stem, version, refusal, lines)
+    return Workload(path.stem, version, refusal, needs_regions, lines)
 
 
 def all_workloads() -> list[Workload]:

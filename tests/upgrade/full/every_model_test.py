@@ -15,7 +15,8 @@ from steps import must_run  # noqa: E402
 from workload import all_workloads  # noqa: E402
 
 VERSION = max(RELEASE_COMMITS)
-WORKLOADS = [workload for workload in all_workloads() if workload.cluster_version <= VERSION]
+WORKLOADS = [workload for workload in all_workloads()
+             if workload.cluster_version <= VERSION and not workload.needs_regions]
 ACCOUNTS = 2000
 
 

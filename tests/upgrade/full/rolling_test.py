@@ -63,7 +63,8 @@ def check_new_features_wait(cluster, node, version):
     """If a newer workload got past a missing check, replicas of the older binary would stop at what it logged."""
     for workload in all_workloads():
         if workload.cluster_version == version + 1:
-            outcomes = [run_step(node, step) for step in workload.steps("setup") + workload.steps("write")]
+            steps = workload.steps("setup") + workload.steps("write")
+            outcomes = [run_step(node, step) for step in steps if not step.startswith("until ")]
             if workload.refusal == "none":
                 assert not any(outcome.failed for outcome in outcomes), (workload.name, outcomes)
             else:
@@ -71,11 +72,24 @@ def check_new_features_wait(cluster, node, version):
     cluster.wait_healthy()
 
 
+def check_stop_is_not_stored(node):
+    """Readers are warned by a row of version 3, which a new node that runs the view must not write yet."""
+    def sql(text):
+        return subprocess.run([node.binary, "sql", "--address", node.address, "--csv", text], capture_output=True,
+                              text=True, check=True, timeout=PATIENCE_SECONDS)
+
+    sql("CREATE TABLE zeros AS SELECT 1 AS n")
+    sql("CREATE MATERIALIZED VIEW by_zero WITH (continuous) AS SELECT 1 / n AS q FROM zeros")
+    sql("INSERT INTO zeros VALUES (0)")
+    wait_until(lambda: "division by zero" in sql("SELECT error FROM cairn.jobs").stdout, "the view has stopped")
+    assert "has stopped" not in sql("TABLE by_zero").stderr
+
+
 def write_released_workloads(writer, reader, version):
     """What a new node writes into a mixed cluster, an old one reads alike. Returns the answers by their steps."""
     answers = {}
     for workload in all_workloads():
-        if workload.cluster_version <= version:
+        if workload.cluster_version <= version and not workload.needs_regions:
             for step in workload.steps("setup") + workload.steps("write"):
                 must_run(writer, step)
             answers |= {step: answer_of(writer, step) for step in workload.steps("check") + workload.steps("volumes")}
@@ -103,6 +117,8 @@ def upgrade(cluster, load, old, new, version):
     must_run(third, "redis mixed SET key value")
     answers = write_released_workloads(first, third, version)
     check_new_features_wait(cluster, first, version)
+    if version == 2:
+        check_stop_is_not_stored(first)
 
     # Until the version rises a node can go back, and the older binary reads all that the newer one has written.
     restart(cluster, load, first, old)
