@@ -17,15 +17,15 @@ import struct
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import bson
 
 sys.path[:0] = [str(Path(__file__).resolve().parent.parent / "tests" / folder) for folder in ("lib", "mongo")]
-from cluster import Cluster, wait_until  # noqa: E402
-from mongod import connect, mongod  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from mongod import connect, replica_set  # noqa: E402
 
 KEY, NUMBER = bson.Int64(0x1111111111111111), bson.Int64(0x2222222222222222)  # replaced in each message
 WRITE = {"txnNumber": NUMBER, "writeConcern": {"w": "majority", "j": True}}
@@ -101,15 +101,8 @@ def cairn(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int]]]:
 
 
 @contextmanager
-def replica_set(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int]]]:
-    with ExitStack() as stack:
-        servers = [stack.enter_context(mongod("--replSet", "rs0", "--wiredTigerCacheSizeGB", "0.5")) for _ in range(3)]
-        members = [{"_id": i, "host": f"127.0.0.1:{port}", "priority": int(i == 0)}
-                   for i, (port, _) in enumerate(servers)]
-        admin = connect(servers[0][0]).admin
-        admin.command("replSetInitiate", {"_id": "rs0", "members": members})
-        wait_until(lambda: [member["state"] for member in admin.command("replSetGetStatus")["members"]] == [1, 2, 2]
-                   and admin.command("ismaster")["ismaster"], "the replica set has a primary and two secondaries")
+def mongodb(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int]]]:
+    with replica_set(3, "--wiredTigerCacheSizeGB", "0.5") as servers:
         yield [servers[0][0]], [pid for _, pid in servers]
 
 
@@ -124,7 +117,7 @@ def main() -> None:
     parser.add_argument("--alone", action="store_true", help="leaves MongoDB out")
     options = parser.parse_args()
     theirs: dict[str, float] = {}
-    for name, system in [("MongoDB", replica_set), ("Cairn", cairn)][options.alone:]:
+    for name, system in [("MongoDB", mongodb), ("Cairn", cairn)][options.alone:]:
         with system(options) as (ports, pids), connect(ports[0], w=3) as client:
             client.bench.people.create_index("account")
             for first in range(0, options.documents, 1000):

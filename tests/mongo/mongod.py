@@ -9,11 +9,11 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
-from cluster import PATIENCE_SECONDS, free_port
+from cluster import PATIENCE_SECONDS, free_port, wait_until
 from pymongo import MongoClient
 
 
@@ -53,3 +53,18 @@ def mongod(*options: str) -> Iterator[tuple[int, int]]:
                 yield port, process.pid
             finally:
                 process.kill()
+
+
+@contextmanager
+def replica_set(count: int, *options: str) -> Iterator[list[tuple[int, int]]]:
+    """Gives each member's port and process id. The first is the primary."""
+    with ExitStack() as stack:
+        servers = [stack.enter_context(mongod("--replSet", "rs0", *options)) for _ in range(count)]
+        members = [{"_id": i, "host": f"127.0.0.1:{port}", "priority": int(i == 0)}
+                   for i, (port, _) in enumerate(servers)]
+        admin = stack.enter_context(connect(servers[0][0])).admin
+        admin.command("replSetInitiate", {"_id": "rs0", "members": members})
+        states = [1] + [2] * (count - 1)
+        wait_until(lambda: [member["state"] for member in admin.command("replSetGetStatus")["members"]] == states
+                   and admin.command("ismaster")["ismaster"], "the replica set has a primary and its secondaries")
+        yield servers

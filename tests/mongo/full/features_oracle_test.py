@@ -18,7 +18,7 @@ from pymongo.errors import OperationFailure
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from features import CHECKS, point, square  # noqa: E402
-from mongod import connect, mongod  # noqa: E402
+from mongod import connect, replica_set  # noqa: E402
 
 rng = random.Random()
 WORDS = "Run running runs the cafe Café shop shops cake baked blue-green mail@host 42 x_y".split()
@@ -211,7 +211,7 @@ def compare(databases, rounds):
 
 def main(binary, seed="1", rounds="1000"):
     rng.seed(int(seed))
-    with mongod() as (port, _), Cluster(binary, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with replica_set(1) as [(port, _)], Cluster(binary, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
         theirs, ours = connect(port), connect(cluster.port)
         for check in CHECKS:
             check(theirs[check.__name__])
