@@ -470,7 +470,7 @@ static void on_gone_quiet(struct env_timer *timer)
 static size_t drain(struct shard *s)
 {
     return (s->postgres != NULL ? pg_server_drain(s->postgres) : 0) +
-           (s->mongo != NULL ? mongo_server_drain(s->mongo) : 0);
+           (s->mongo != NULL ? mongo_server_drain(s->mongo) : 0) + (s->resp != NULL ? resp_door_drain(s->resp) : 0);
 }
 
 /* Successors are ready before anybody has to look for them. Clients are served meanwhile. */

@@ -4,6 +4,7 @@
 import os
 import random
 import select
+import socket
 import sys
 import threading
 import time
@@ -43,6 +44,17 @@ def error_of(action):
     raise AssertionError("it has succeeded")
 
 
+def redis_client(node):
+    """Returns a function that sends lines, and reads one line of the reply."""
+    stream = socket.create_connection((node.host, node.port), PATIENCE_SECONDS).makefile("rw", newline="\r\n")
+
+    def call(*lines):
+        stream.write("".join(line + "\n" for line in lines))
+        stream.flush()
+        return stream.readline().strip()
+    return call
+
+
 def check_one_stop(cluster, pool):
     node, other = cluster.nodes[1], cluster.nodes[0]
     idle, busy = connect(node), connect(node)
@@ -52,6 +64,8 @@ def check_one_stop(cluster, pool):
     session, late = mongo.start_session(), mongo.start_session()
     session.start_transaction()
     mongo.shop.orders.insert_one({"_id": 1}, session=session)
+    queuing, watching, late_redis = redis_client(node), redis_client(node), redis_client(node)
+    assert queuing("MULTI") == watching("WATCH watched") == "+OK" and late_redis("PING") == "+PONG"
 
     stopped = pool.submit(node.stop)
     wait_until(lambda: is_unhealthy(node), "/health turns")
@@ -64,7 +78,11 @@ def check_one_stop(cluster, pool):
     busy.execute("COMMIT")
     assert not stopped.done()
     session.commit_transaction()
+    assert late_redis("MULTI", "SET late 1", "EXEC").startswith("-UNAVAILABLE not executed") and late_redis() == ""
+    assert queuing("SET queued 1") == "+QUEUED" and queuing("EXEC") == "*1"
+    assert watching("MULTI") == "+OK" and watching("SET watched 1") == "+QUEUED" and watching("EXEC") == "*1"
     stopped.result()
+    assert redis_client(other)("EXISTS queued watched late") == ":2"
     assert "node.grace_ended" not in node.log.read_text()
     watcher = connect(other)
     watcher.execute("DELETE FROM account WHERE id < 0")

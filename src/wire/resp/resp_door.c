@@ -13,6 +13,7 @@
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/resp_stats.h"
+#include "wire/resp/resp_txn.h"
 
 void resp_door_config_init(struct resp_door_config *c)
 {
@@ -85,6 +86,17 @@ void resp_door_close_all(struct resp_door *d)
     for (struct link *k; (k = list_first(&d->conns)) != NULL;) resp_conn_close(CONTAINER_OF(k, struct resp_conn, link));
     ASSERT(d->conn_count == 0);
     resp_peers_stop(d);
+}
+
+size_t resp_door_drain(struct resp_door *d)
+{
+    size_t open = 0;
+    d->draining = true;
+    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
+        const struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
+        open += resp_txn_is_open(c) || resp_txn_is_running(c);
+    }
+    return open;
 }
 
 void resp_door_stop(struct resp_door *d)

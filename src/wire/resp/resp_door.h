@@ -82,6 +82,8 @@ struct resp_door_stats {
 struct resp_door *resp_door_new(const struct resp_door_config *config);
 /* Closes every connection, at once. */
 void resp_door_free(struct resp_door *d);
+/* From now on no transaction begins. Returns how many are open: from WATCH or MULTI until EXEC has its reply. */
+size_t resp_door_drain(struct resp_door *d);
 /* Connections that are idle are closed, the others as soon as the replies of what they sent have left. New ones are
  * refused. */
 void resp_door_stop(struct resp_door *d);

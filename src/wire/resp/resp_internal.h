@@ -112,7 +112,7 @@ struct resp_door {
     uint64_t last_asking;
     uint64_t started_ns;
     uint64_t swept_ns; /* when it last looked for commands that stay unfinished */
-    bool stopping;
+    bool draining, stopping;
     /* CLIENT PAUSE: until then no command of a client begins, or none that writes. */
     uint64_t pause_ns;
     bool pause_all;

@@ -43,12 +43,33 @@ struct resp_txn {
     uint64_t once_ms; /* not 0: the first command is ONCE, and its bytes are the id */
 };
 
+bool resp_txn_is_open(const struct resp_conn *c) { return c->txn != NULL || c->watch_count != 0; }
+
+bool resp_txn_is_running(const struct resp_conn *c)
+{
+    for (struct link *link = list_first(&c->pending); link != NULL; link = list_next(&c->pending, link)) {
+        const struct command *command = CONTAINER_OF(link, struct resp_cmd, link)->command;
+        if (command != NULL && (strcmp(command->name, "exec") == 0 || strcmp(command->name, "watch") == 0)) return true;
+    }
+    return false;
+}
+
+/* The connection is closed, or the commands that the client has sent behind MULTI would run one by one. */
+static bool refuse_if_draining(struct resp_conn *c)
+{
+    if (!c->door->draining || resp_txn_is_open(c)) return false;
+    resp_put_errorf(resp_conn_out(c), "UNAVAILABLE not executed: this node is shutting down");
+    c->hang_up = true;
+    return true;
+}
+
 void resp_txn_begin(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {
     if (c->txn != NULL) {
         resp_put_errorf(resp_conn_out(c), "ERR MULTI calls can not be nested");
         return;
     }
+    if (refuse_if_draining(c)) return;
     c->txn = mem_zalloc(sizeof *c->txn);
     resp_put_ok(resp_conn_out(c));
 }
@@ -820,6 +841,7 @@ void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc)
         resp_put_errorf(resp_conn_out(c), "ERR WATCH inside MULTI is not allowed");
         return;
     }
+    if (refuse_if_draining(c)) return;
     if (is_dealt(c->by)) {
         resp_put_errorf(resp_conn_out(c), "%s", no_transactions(c));
         return;

@@ -11,6 +11,8 @@
 
 #include "wire/resp/resp_internal.h"
 
+bool resp_txn_is_open(const struct resp_conn *c);    /* after WATCH or MULTI */
+bool resp_txn_is_running(const struct resp_conn *c); /* a WATCH or an EXEC has no reply yet */
 void resp_txn_begin(struct resp_conn *c, const struct bytes *argv, size_t argc); /* MULTI */
 void resp_txn_exec(struct resp_conn *c, const struct bytes *argv, size_t argc);  /* a barrier */
 void resp_txn_discard(struct resp_conn *c, const struct bytes *argv, size_t argc);
