@@ -76,6 +76,22 @@ def check_blocking(ports):
         assert update.result() is None and watcher.blockers_of(waiter) == []
 
 
+def check_shown_text(cluster):
+    client, watcher = Session(cluster.nodes[1].port), Session(cluster.nodes[2].port)
+
+    def shown(statement):
+        client(statement)
+        return watcher(f"SELECT query FROM pg_stat_activity WHERE pid = {client.pid}")[0][0]
+
+    assert shown(b"SELECT '\xff'") == "SELECT '?'"
+    assert shown("SELECT 'kept' AS password") == "SELECT 'kept' AS password"
+    assert shown("ALTER ROLE nobody PASSWORD 'secret'") == "ALTER ROLE nobody PASSWORD $1"
+    for statement in ("ALTR USER nobody password\nE'secret'", "ALTER USER nobody PASSWORD $a$secret$a$",
+                      "ALTER USER nobody" + " " * 985 + "PASSWORD 'secret, which is cut in the middle'",
+                      "DO $$ BEGIN EXECUTE format('ALTER USER nobody PASSWORD %L', 'secret'); END $$"):
+        assert "secret" not in shown(statement), statement
+
+
 def check_statements(cluster):
     sessions = [Session(node.port) for node in cluster.nodes]
     watcher = sessions[0]
@@ -131,5 +147,6 @@ with Postgres() as postgres:
     check_blocking([postgres.port] * 3)
 with Cluster(sys.argv[1], 3, (*DEFAULT_OPTIONS, *PATIENT)) as cluster:
     check_blocking([node.port for node in cluster.nodes])
+    check_shown_text(cluster)
     check_statements(cluster)
     check_time_spent(cluster)

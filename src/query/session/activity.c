@@ -74,7 +74,8 @@ static void put_session(const struct sql_session *session, struct buf *out)
     put_wait(session, out);
     if (session->last_query_id != 0) answer_put_number(out, (int64_t)session->last_query_id);
     else answer_put_null(out);
-    answer_put_text(out, bytes_str(session->last_query));
+    answer_put_foreign_text(out, session->last_query,
+                            sizeof session->last_query); /* it may have been refused as not UTF-8 */
     answer_put_text(out, BYTES_LIT("client backend"));
 }
 

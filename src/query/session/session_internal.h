@@ -31,7 +31,7 @@ struct source {
     struct arena arena;
     struct bytes text;
     PgQuery__ParseResult *tree;
-    bool has_secret;               /* it may hold a connection string, so it is shown without its constants */
+    bool has_secret;               /* it may hold a password, so it is shown without its constants */
     uint32_t database_oid;         /* that its names were checked against */
     const PgQuery__Node *misnamed; /* the first statement that names another database; those before it may run */
 };

@@ -57,17 +57,31 @@ static bool parse(struct sql_session *session, struct source *source, struct sql
 enum { SEARCHED_BYTES_MAX = 8192 }; /* of a text; far less of it is ever shown */
 
 /* A misspelt statement has a password too, so either word is enough if the text has one or a URI. */
-static bool may_hold_connection(const struct source *source)
+static bool may_hold_connection(const char *text)
 {
-    char start[SEARCHED_BYTES_MAX + 1];
-    const char *text = (const char *)source->text.p;
-    if (source->text.n > SEARCHED_BYTES_MAX) {
-        start[SEARCHED_BYTES_MAX] = 0;
-        text = memcpy(start, text, SEARCHED_BYTES_MAX);
-    }
     if (strcasestr(text, "connection") == NULL && strcasestr(text, "subscription") == NULL) return false;
     return strcasestr(text, "password") != NULL || strstr(text, "://") != NULL ||
            (strcasestr(text, "connection") != NULL && strcasestr(text, "subscription") != NULL);
+}
+
+/* The word PASSWORD before a string constant, as in CREATE ROLE, or before format()'s place for one. */
+static bool may_hold_password(const char *text)
+{
+    while ((text = strcasestr(text, "password")) != NULL) {
+        text += strlen("password");
+        text += strspn(text, " \t\r\n\f");
+        text += strspn(text, "EeUu&");
+        if (*text == '\'' || *text == '$' || *text == '%') return true;
+    }
+    return false;
+}
+
+static bool may_hold(const struct source *source, bool (*matches)(const char *text))
+{
+    char start[SEARCHED_BYTES_MAX + 1];
+    if (source->text.n <= SEARCHED_BYTES_MAX) return matches((const char *)source->text.p);
+    start[SEARCHED_BYTES_MAX] = 0;
+    return matches(memcpy(start, source->text.p, SEARCHED_BYTES_MAX));
 }
 
 bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err)
@@ -76,10 +90,11 @@ bool source_parse(struct sql_session *session, struct bytes text, struct source 
     source->references = 1;
     source->database_oid = session->txn->database->oid;
     source->text = bytes_of(arena_string(&source->arena, text), text.n);
-    source->has_secret = may_hold_connection(source);
+    bool has_connection = may_hold(source, may_hold_connection);
+    source->has_secret = has_connection || may_hold(source, may_hold_password);
     source_blame(session, source);
     if (!parse(session, source, err)) {
-        char *quoted = source->has_secret ? strstr(err->message, " at or near ") : NULL;
+        char *quoted = has_connection ? strstr(err->message, " at or near ") : NULL;
         if (quoted != NULL) *quoted = 0;
         source_unref(source);
         return false;
