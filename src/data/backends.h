@@ -100,7 +100,7 @@ struct counted_kind *backends_use_kind(struct backends *all, uint64_t key);
 struct counted_kind *backends_add_kind(struct backends *all, uint64_t key, enum protocol protocol,
                                        struct principal principal, struct bytes text);
 
-/* As data_submit, for a request of the backend, which may be NULL. An MSET shares its commit, and so is nobody's. */
+/* As data_submit, for a request of the backend, which may be NULL. An MSET can't be cancelled while it shares a commit. */
 void data_submit_for(struct data *d, struct request *r, struct backend *backend, unsigned use);
 
 /* ---- for SQL ---- */

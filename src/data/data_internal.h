@@ -357,13 +357,6 @@ bool remote_is_absent(struct txn *t, const struct table_ref *table, struct bytes
 enum status remote_collect_writes(struct data_session *s, struct error *err); /* into the write set */
 void remote_views_free(struct remote_views *views);                           /* NULL is fine */
 
-/* ---- run.c, mset.c: requests of data_submit ---- */
-
-void submitted_begin(struct data_session *s, const struct request *r); /* sets the session's token and deadline */
-void submitted_end(const struct data_session *s, struct request *r, enum status st, const struct error *err,
-                   struct bytes result);
-void mset_submit(struct data *d, struct request *r);
-
 /* ---- all_replicas.c ---- */
 
 void all_replicas_add(struct txn *t, const struct table_ref *table, const struct point *lo, const struct point *hi);

@@ -7,6 +7,7 @@
  * while. Mere load must not bring that about, as it takes three times the CPU time. */
 #include "base/mem.h"
 #include "data/data_internal.h"
+#include "data/submitted_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/result.h"
 
@@ -18,16 +19,16 @@
 struct mset_batch {
     struct data *data;
     uint32_t table;
-    struct buf requests; /* struct request *, in order of arrival */
+    struct buf requests; /* struct submitted *, in order of arrival */
     size_t bytes;
     unsigned attempts;
     struct fiber *fiber; /* NULL: it has not started */
 };
 
-static size_t request_count(const struct mset_batch *b) { return BUF_COUNT(b->requests, struct request *); }
-static struct request *request_at(const struct mset_batch *b, size_t i)
+static size_t request_count(const struct mset_batch *b) { return BUF_COUNT(b->requests, struct submitted *); }
+static struct submitted *request_at(const struct mset_batch *b, size_t i)
 {
-    return BUF_ITEMS(b->requests, struct request *)[i];
+    return BUF_ITEMS(b->requests, struct submitted *)[i];
 }
 
 static enum status lock_keys(struct data_session *s, uint32_t table, const struct buf *keys, struct error *err)
@@ -46,7 +47,7 @@ static enum status attempt(struct data_session *s, void *ctx, struct error *err)
     struct mset_batch *b = ctx;
     struct buf keys = {0}, values = {0};
     for (size_t i = 0; i < request_count(b); i++) {
-        struct reader in = reader_of(buf_view(&request_at(b, i)->body));
+        struct reader in = reader_of(buf_view(&request_at(b, i)->request->body));
         for (uint64_t left = reader_varint(&in); left != 0; left--) {
             struct bytes key = reader_lp(&in), value = reader_lp(&in);
             ASSERT(!in.failed);
@@ -66,17 +67,17 @@ static enum status attempt(struct data_session *s, void *ctx, struct error *err)
     return st;
 }
 
-static void add_request(struct mset_batch *b, struct request *r)
+static void add_request(struct mset_batch *b, struct submitted *submitted)
 {
-    buf_put(&b->requests, &r, sizeof(struct request *));
-    b->bytes += r->body.n;
+    buf_put(&b->requests, &submitted, sizeof(struct submitted *));
+    b->bytes += submitted->request->body.n;
 }
 
-static struct mset_batch *start_batch(struct data *d, struct request *r, void (*run)(void *batch))
+static struct mset_batch *start_batch(struct data *d, struct submitted *submitted, void (*run)(void *batch))
 {
     struct mset_batch *b = mem_alloc(sizeof *b);
-    *b = (struct mset_batch){.data = d, .table = r->table};
-    add_request(b, r);
+    *b = (struct mset_batch){.data = d, .table = submitted->request->table};
+    add_request(b, submitted);
     data_spawn(d, run, b);
     return b;
 }
@@ -94,13 +95,16 @@ static bool commit_batch(struct mset_batch *b)
     struct error err = {0};
     struct buf result = {0};
     bool shared = request_count(b) > 1;
-    for (size_t i = 0; i < request_count(b); i++) submitted_begin(s, request_at(b, i));
+    for (size_t i = 0; i < request_count(b); i++)
+        submitted_begin(request_at(b, i), s, shared ? USE_LOCKS : request_at(b, i)->use);
     if (shared) data_set_lock_timeout(s, PATIENCE_NS);
     enum status st = txn_run(s, TXN_READ_COMMITTED, attempt, b, &err);
     bool settled = !shared || st == ST_OK || st == ST_OUTCOME_UNKNOWN;
     if (st == ST_OK) result_ok(&result);
-    for (size_t i = 0; settled && i < request_count(b); i++)
-        submitted_end(s, request_at(b, i), st, &err, buf_view(&result));
+    for (size_t i = 0; i < request_count(b); i++) {
+        if (settled) submitted_end(request_at(b, i), s, st, &err, buf_view(&result));
+        else backend_request_release(&request_at(b, i)->listed);
+    }
     data_session_close(s);
     buf_deinit(&result);
     return settled;
@@ -142,14 +146,16 @@ static void run_shared(void *batch)
     free_batch(b);
 }
 
-void mset_submit(struct data *d, struct request *r)
+void mset_submit(struct submitted *submitted)
 {
+    struct data *d = submitted->data;
+    const struct request *r = submitted->request;
     struct mset_batch *b = d->msets.gathering;
     /* A table with history records one change for each key of a transaction, and watchers are to see every MSET's. */
     const struct catalog_table *t = gate_table(d->gate, r->table);
     bool fits = (b == NULL || b->table == r->table) && (b != NULL ? b->bytes : 0) + r->body.n <= BATCH_BYTES_MAX;
     if (!fits || t == NULL || t->is.retention_ms != 0 || env_now_ns(d->env) < d->msets.alone_until_ns)
-        start_batch(d, r, run_alone);
-    else if (b != NULL) add_request(b, r);
-    else d->msets.gathering = start_batch(d, r, run_shared);
+        start_batch(d, submitted, run_alone);
+    else if (b != NULL) add_request(b, submitted);
+    else d->msets.gathering = start_batch(d, submitted, run_shared);
 }

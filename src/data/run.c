@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "data/backends.h"
 #include "data/data_internal.h"
+#include "data/submitted_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
@@ -185,22 +185,20 @@ bool data_has_transactions(struct data *d, uint32_t table)
     return table_ref_of(d, table, &ref, NULL) == ST_OK;
 }
 
-struct submitted {
-    struct data *data;
-    struct request *request;
-    unsigned use;
-    struct backend_request listed;
-};
-
-void submitted_begin(struct data_session *s, const struct request *r)
+void submitted_begin(struct submitted *submitted, struct data_session *s, unsigned use)
 {
+    const struct request *r = submitted->request;
+    backend_request_use(&submitted->listed, s, NULL, use);
     data_see(s, r->consistency.after);
     data_set_deadline(s, (r->timeout_ns != 0 ? r->timeout_ns : TIMEOUT_NS) + r->body.n * NS_PER_US);
 }
 
-void submitted_end(const struct data_session *s, struct request *r, enum status st, const struct error *err,
+void submitted_end(struct submitted *submitted, const struct data_session *s, enum status st, const struct error *err,
                    struct bytes result)
 {
+    struct request *r = submitted->request;
+    backend_request_end(&submitted->listed, false);
+    mem_free(submitted);
     r->status = st;
     if (st != ST_OK) r->err = *err;
     if (st == ST_CONFLICT || st == ST_DEADLOCK) r->status = r->err.status = ST_OVERLOADED;
@@ -220,12 +218,9 @@ static void run_submitted(void *ctx)
     struct op op = {.semantics = OP_SEMANTICS, .opcode = r->opcode, .flags = r->op_flags, .body = buf_view(&r->body)};
     struct buf result = {0};
     struct error err = {0};
-    submitted_begin(s, r);
-    backend_request_use(&submitted->listed, s, NULL, submitted->use);
+    submitted_begin(submitted, s, submitted->use);
     enum status st = run_atomically(s, r->table, r->of_rows, op, &result, &err);
-    backend_request_end(&submitted->listed, false);
-    mem_free(submitted);
-    submitted_end(s, r, st, &err, buf_view(&result));
+    submitted_end(submitted, s, st, &err, buf_view(&result));
     data_session_close(s);
     buf_deinit(&result);
 }
@@ -233,13 +228,10 @@ static void run_submitted(void *ctx)
 /* A request with watched keys names in of_rows the partitions that gave their versions. */
 void data_submit_for(struct data *d, struct request *r, struct backend *backend, unsigned use)
 {
-    if (r->opcode == KV_MSET) {
-        mset_submit(d, r);
-        return;
-    }
     struct submitted *submitted = mem_copy(&(struct submitted){d, r, use}, sizeof *submitted);
     backend_request_join(&submitted->listed, backend);
-    data_spawn(d, run_submitted, submitted);
+    if (r->opcode == KV_MSET) mset_submit(submitted);
+    else data_spawn(d, run_submitted, submitted);
 }
 
 void data_submit(struct data *d, struct request *r) { data_submit_for(d, r, NULL, 0); }

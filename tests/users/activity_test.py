@@ -105,20 +105,26 @@ def check_redis():
         return script.result() == "-ERR not executed: the request was cancelled" and seen != "late"
     wait_until(interrupt_script, "a script is cancelled")
 
-    def interrupt_transaction():
+    def interrupt_write(send):
         first.send("EVAL", "redis.call('SET', KEYS[1], 'changed') while true do end", 1, "secret")
         script = pool.submit(first.receive)
         wait_until(lambda: script.done() or watcher(f"SELECT 1 FROM pg_locks WHERE pid = {pid}"), "it wants its lock")
-        assert second.call("DEL", "other") and second.call("MULTI") == "OK"
-        assert second.call("APPEND", "secret", "") == second.call("SET", "other", "written") == "QUEUED"
-        transaction = pool.submit(second.call, "EXEC")
+        assert second.call("DEL", "other")
+        transaction = pool.submit(send)
         cancel_waiter = f"SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE {pid} = ANY (pg_blocking_pids(pid))"
         wait_until(lambda: transaction.done() or watcher(cancel_waiter), "the transaction ends or waits")
         cancelled = transaction.result() == "-ERR not executed: the request was cancelled"
         signal("cancel", pid)
         script.result()
         return cancelled and second.call("EXISTS", "other") == "0"
-    wait_until(interrupt_transaction, "a transaction is cancelled")
+
+    def multi():
+        assert second.call("MULTI") == "OK"
+        assert second.call("APPEND", "secret", "") == second.call("SET", "other", "written") == "QUEUED"
+        return second.call("EXEC")
+    wait_until(lambda: interrupt_write(multi), "a transaction is cancelled")
+    wait_until(lambda: interrupt_write(lambda: second.call("MSET", "secret", "secret", "other", "written")),
+               "an MSET is cancelled")
 
     first.send("BLPOP", "secret list", 0)
     terminate(find("redis", "BLPOP"))
