@@ -4,6 +4,13 @@
 
 enum { DEPTH_MAX = 8 };
 
+/* A document that a field is compared with is a value, and so are its names. */
+static bool is_constant(const char *name, struct bson document)
+{
+    if (doc_name_in(name, "$eq $ne $gt $gte $lt $lte $literal")) return true;
+    return name[0] != '$' && bson_first(document).name[0] != '$';
+}
+
 /* An array is one value, unless it lists conditions or stages. */
 static void put_shape(struct kind_text *text, const char *name, struct bson value, size_t depth)
 {
@@ -19,7 +26,9 @@ static void put_shape(struct kind_text *text, const char *name, struct bson valu
         kind_text_add(text, separator);
         if (!is_list) kind_text_add(text, field.name);
         if (!is_list) kind_text_add(text, ": ");
-        put_shape(text, field.name, field.value, depth + 1);
+        if (!is_list && field.value.type == BSON_DOCUMENT && is_constant(field.name, field.value))
+            kind_text_add(text, "?");
+        else put_shape(text, field.name, field.value, depth + 1);
     }
     kind_text_add(text, is_list ? "]" : "}");
 }
