@@ -138,7 +138,12 @@ def check_mongo():
     for status in ("secret", "another secret"):
         list(orders.find({"status": status, "$or": [{"n": {"$in": [1, status]}}, {"é": None}]}))
     counted("mongodb", "find shop.orders {status: ?, $or: [{n: {$in: ?}}, {é: ?}]}", 2)
+    list(orders.find({"a": {"secret": 1}, "b": {"$ne": {"secret": 1}}}))
+    counted("mongodb", "find shop.orders {a: ?, b: {$ne: ?}}", 1)
     counted("mongodb", "insert shop.orders", 1)
+    mongo.shop.items.insert_many([{} for _ in range(5)])
+    assert len(list(mongo.shop.items.find(batch_size=2))) == 5
+    counted("mongodb", "getMore shop.items", 2)
 
     endless = "$$value"
     for _ in range(4):

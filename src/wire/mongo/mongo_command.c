@@ -233,10 +233,19 @@ static void run_with_session(struct mongo_command *command, const struct command
     if ((kind->traits & AUDITED) != 0) audit_command(command);
 }
 
-bool mongo_command_is_timed(const struct mongo_command *command)
+bool mongo_command_is_on_data(const struct mongo_command *command)
 {
     const struct command_kind *kind = command->name != NULL ? find_kind(command->name) : NULL;
-    return kind != NULL && (kind->traits & STORED) != 0 && kind->run != mongo_get_more;
+    return kind != NULL && (kind->traits & STORED) != 0;
+}
+
+void mongo_wait_for_data(struct mongo_command *command, uint64_t ns)
+{
+    struct error err;
+    uint64_t began_ns = env_now_ns(command->server->env);
+    command->listed->waits_for_data = true;
+    doc_check_status(&command->context, data_sleep(command->context.session, ns, &err), &err);
+    command->waited_ns += env_now_ns(command->server->env) - began_ns;
 }
 
 void mongo_command_run(struct mongo_command *command)

@@ -277,14 +277,12 @@ static bool read_or_await(struct mongo_command *command, struct page *page)
     uint64_t until_ns = env_now_ns(command->server->env) +
                         (wait_ms != 0 ? MIN(wait_ms, MONGO_CURSOR_IDLE_S * 1000) : 1000) * NS_PER_MS;
     struct arena_mark mark = arena_mark(&context->arena);
-    struct error err;
     data_set_deadline(context->session, 0);
     while (mongo_atomically(command, read_page, page) && page->batch.documents.count == 0 && page->has_more &&
            env_now_ns(command->server->env) < until_ns) {
         cursor->tail = page->tail;
         arena_release(&context->arena, mark);
-        command->listed->waits_for_data = true;
-        doc_check_status(context, data_sleep(context->session, AWAIT_POLL_NS, &err), &err);
+        mongo_wait_for_data(command, AWAIT_POLL_NS);
     }
     return doc_ok(context);
 }

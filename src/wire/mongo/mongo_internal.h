@@ -66,6 +66,7 @@ struct mongo_command {
     struct link link; /* among the running ones */
     uint32_t operation_id;
     uint64_t began_ns;
+    uint64_t waited_ns;             /* for new data */
     const char *shape;              /* its text without values */
     struct backend_request *listed; /* on the shard that runs it */
 };
@@ -85,8 +86,9 @@ struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*as
 
 /* ---- mongo_command.c ---- */
 
-/* After it has run: whether it counts among the latencies. Those on data do, but for getMore, which may wait for changes. */
-bool mongo_command_is_timed(const struct mongo_command *command);
+/* After it has run. Commands on data count in pg_stat_statements, and but for getMore, which may wait, among the latencies. */
+bool mongo_command_is_on_data(const struct mongo_command *command);
+void mongo_wait_for_data(struct mongo_command *command, uint64_t ns); /* this time is not counted */
 /* Before it runs: its name, and what mongo_put_shape adds if it is about data. */
 void mongo_command_describe(const struct mongo_command *command, struct kind_text *text);
 uint16_t mongo_command_shard(const struct mongo_command *command); /* where it has to run */

@@ -38,7 +38,7 @@ struct mongo_job {
     atomic_int references;
     uint16_t home;
     uint32_t process_id; /* of its connection */
-    bool is_timed, is_back;
+    bool is_on_data, is_back;
     struct fiber *waiter; /* this and is_back belong to the home shard */
 };
 
@@ -66,8 +66,9 @@ static void job_run(struct mongo_job *job)
     }
     struct timed_request timed = timed_request_begin(job->command.server->options.data);
     if (doc_ok(&job->command.context)) mongo_command_run(&job->command);
-    job->is_timed = mongo_command_is_timed(&job->command);
-    if (job->is_timed) timed_request_end(&timed, label_of(&job->command));
+    job->is_on_data = mongo_command_is_on_data(&job->command);
+    if (job->is_on_data && strcmp(job->command.name, "getMore") != 0)
+        timed_request_end(&timed, label_of(&job->command));
     struct bson reply = mongo_command_reply(&job->command);
     job->command.message.repeats &= doc_ok(&job->command.context);
     mongo_reply_put(&job->output, &job->command.message, reply);
@@ -215,7 +216,9 @@ static void serve(struct connection *connection, size_t size)
     uint16_t shard = parsed ? mongo_command_shard(command) : job->home;
     if (shard == job->home) job_run(job);
     else if (!run_elsewhere(server, job, shard)) close_connection(connection);
-    backend_request_end(&listed, connection->stream != NULL && job->is_timed && doc_ok(&command->context));
+    bool counts = connection->stream != NULL && job->is_on_data && doc_ok(&command->context);
+    if (counts) listed.waited_ns = command->waited_ns;
+    backend_request_end(&listed, counts);
     if (connection->stream != NULL && job->output.n != 0) env_stream_write(connection->stream, buf_view(&job->output));
     if (connection->stream != NULL && command->message.repeats) repeat(connection, whole);
     job_unref(job);

@@ -111,13 +111,11 @@ void mongo_watch_read(struct mongo_command *command, struct change_stream *strea
 {
     struct doc_context *context = &command->context;
     struct env *env = command->server->env;
-    struct error err;
     size_t wait_ms = doc_size(context, command_field(command, "maxTimeMS"), "maxTimeMS");
     wait_ms = strcmp(command->name, "getMore") != 0 ? 0
               : wait_ms != 0                        ? MIN(wait_ms, MONGO_CURSOR_IDLE_S * 1000)
                                                     : WAIT_MS;
     uint64_t until_ns = env_now_ns(env) + wait_ms * NS_PER_MS, pause_ns;
-    command->listed->waits_for_data = wait_ms != 0;
     if (watches_cluster(aggregate)) mongo_require_cluster(command, MAY_READ);
     data_set_deadline(context->session, 0);
     struct bson stages = later_stages(context, aggregate);
@@ -127,7 +125,6 @@ void mongo_watch_read(struct mongo_command *command, struct change_stream *strea
         uint64_t now_ns = env_now_ns(env);
         if (results->count != 0 || change_stream_has_ended(stream) || now_ns >= until_ns || !doc_ok(context)) break;
         arena_release(&context->arena, mark);
-        if (pause_ns != 0)
-            doc_check_status(context, data_sleep(context->session, MIN(pause_ns, until_ns - now_ns), &err), &err);
+        if (pause_ns != 0) mongo_wait_for_data(command, MIN(pause_ns, until_ns - now_ns));
     }
 }
