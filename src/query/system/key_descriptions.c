@@ -94,9 +94,15 @@ static bool put_column_value(struct description *d, const struct index_key *part
 {
     struct value value;
     uint32_t type = is_text(part->type) ? TYPE_TEXT : part->type;
-    if (part->sort_locale != NULL || !type_key_is_decodable(type) ||
-        !value_decode_key(d->context->arena, type, index_key_flags(part), &d->in, &value))
+    struct reader start = d->in;
+    if (part->sort_locale != NULL || !type_key_is_decodable(type)) return false;
+    if (!value_decode_key(d->context->arena, type, index_key_flags(part), &d->in, &value)) {
+        /* A partition's boundary usually ends inside a text, whose bytes follow one that marks it as not NULL. */
+        reader_u8(&start);
+        if (type == TYPE_TEXT && (index_key_flags(part) & KEY_DESCENDING) == 0)
+            put_quoted(take_until_zero(&start), &d->key);
         return false;
+    }
     if (!value.null && type == TYPE_TEXT) put_quoted(value_view(value), &d->key);
     else if (value.null || is_printable(type, value)) buf_put_text(&d->key, value_describe(d->context, type, value));
     else return false;

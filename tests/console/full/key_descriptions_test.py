@@ -75,6 +75,8 @@ with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     writer.execute("ROLLBACK")
     assert DESCRIBED <= {lock[2:] for lock in locks}, [lock[2:] for lock in locks]
     samples = [(table, bytes(key)) for table, key, *_ in locks]
+    table, key = next(lock[:2] for lock in locks if lock[3] == "k = 'k'")
+    assert describe(cursor, table, [bytes(key)[:bytes(key).rindex(b"k") + 1]]) == [("table public.hashed", "k = 'k'…")]
 
     must_run(node, """mongo shop '{"insert": "items", "documents": [{"_id": -2.5}]}'""")
     must_run(node, "kafka create events")
