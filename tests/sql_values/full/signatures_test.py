@@ -49,7 +49,7 @@ STAND_INS = {"anyelement": "integer", "anycompatible": "integer", "anynonarray":
 NOT_COMPARED = re.compile(r"pg_|_pg_|has_|to_reg|current_|txid_|hashtext|set_config|version|now|random|gen_random|"
                           r"(clock|statement|transaction)_timestamp|.*_description|format_type|percentile|mode|"
                           r"timeofday|row_security_active|session_user|user|lastval|getdatabase|tumble$|hop$|cql_|"
-                          r"session_start")
+                          r"session_start|gateway_region")
 # Calls that differ on purpose: docs/reference/sql-functions.md and sql-types.md say how.
 KNOWN_DIFFERENCES = re.compile(r"(age|timezone|date_trunc)\(.*infinity|make_interval.*21474|timezone\('100 hours|"
                                r"regexp.*'b'|^SELECT avg.*e300|'12'.* AS cidr|\.a?(sin|cos|tan|cot|tan2)d\(|"
