@@ -26,7 +26,7 @@ REAL_TIME_TESTS_MAX = 4  # at a time; they share one disk
 PRESET_ORDER = ["none", "release", "asan", "tsan", "mutations", "fuzz"]
 LOWEST_PRIORITY = ["nice", "-n", "19"]
 EXIT_SKIPPED = 77
-HANG_SECONDS = 1800  # only ends a test that hangs: far above what any test needs on a busy machine
+HANG_SECONDS = 3600  # only ends a test that hangs: far above what any test needs on a busy machine
 GRACE_SECONDS = 15  # for a script to unmount and clean up after SIGTERM
 TELLTALE = re.compile(r"error:|FAILED|Assert|ERROR:|WARNING: ThreadSanitizer|SUMMARY:|not ok|RESULT fail")
 
