@@ -274,6 +274,11 @@ static void set_compactions_behind(bool behind)
         engine_twin_set_behind(now.cluster->servers[i].node->shards[0].hosts[0]->engine, behind);
 }
 
+static void count_stuck(void *count, unsigned node, const char *line)
+{
+    *(unsigned *)count += strstr(line, "partition.stuck") != NULL && strstr(line, "\"compactions\"") != NULL;
+}
+
 static bool load_outwaits_compaction(uint64_t seed)
 {
     struct world *world = world_new(seed);
@@ -290,7 +295,10 @@ static bool load_outwaits_compaction(uint64_t seed)
     world_enter(clients);
     env_timer_stop(&now.clients[ROLE_LOADER].timer); /* it never loses patience */
     world_leave(world);
+    unsigned reports = 0;
+    world_on_diag(world, count_stuck, &reports);
     world_run(world, 90 * NS_PER_S);
+    assert_true(reports != 0);
     assert_int_equal(now.succeeded[ROLE_LOADER], 0);
     set_compactions_behind(false);
     world_run(world, 10 * NS_PER_S);

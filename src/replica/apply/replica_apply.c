@@ -462,6 +462,13 @@ static enum status run_large(struct replica *r, const struct entry *e)
     return ST_BUSY;
 }
 
+const char *long_run_obstacle(const struct replica *r)
+{
+    const struct long_run *o = r->long_run;
+    if (o != NULL && o->status == ST_OVERLOADED) return "memory for results";
+    return o != NULL && !o->early && r->host->checkpoints != 0 ? "a checkpoint" : NULL;
+}
+
 /* Some more of its rows; after the last of them the rest of the entry, or its next part. */
 static void long_step(struct replica *r)
 {

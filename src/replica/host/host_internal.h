@@ -14,6 +14,7 @@
 #include "base/map.h"
 #include "model/catalog/catalog_loss.h"
 #include "replica/apply/stage.h"
+#include "replica/apply/stuck.h"
 #include "replica/apply/window.h"
 #include "replica/apply/write_results.h"
 #include "replica/host/background.h"
@@ -202,6 +203,7 @@ struct queues {
     struct map windows_dirty;    /* sessions whose row has to be put */
     struct entry **read_entries; /* that raft no longer has in memory */
     size_t read_count, read_at;
+    struct stuck stuck;
 };
 
 /* There may be a hundred thousand that nobody asks for anything. So what is large and rarely there has a pointer (replica_rest), and

@@ -114,8 +114,8 @@ void gate_on_tick(struct env_timer *timer)
         flight_give_up(f, f->place == NULL        ? "this node does not know the partitions yet"
                           : f->place->leader == 0 ? "the partition has no leader that this node can reach"
                           : f->locked             ? "a key stayed locked by a transaction"
-                          : f->busy ? "the partition's leader was busy with other large replies: try again later"
-                                    : "the partition's leader did not answer in time");
+                          : f->busy               ? "the partition's leader was busy, and did not answer in time"
+                                                  : "the partition's leader did not answer in time");
     }
     for (struct link *k = list_first(&g->sent); k != NULL; k = next) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
