@@ -143,10 +143,44 @@ def check_time_spent(cluster):
     assert spent["locks"] > 0 and spent["cpu"] > 0 and sum(spent.values()) <= plan["Execution Time"] + 0.01, plan
 
 
+def check_reload(ports):
+    admin, idle, own = (Session(port) for port in ports)
+    shown = "SELECT setting, source, reset_val, boot_val FROM pg_settings WHERE name = 'lock_timeout'"
+    own("SET lock_timeout = 0")
+    for change, value, source in (("SET lock_timeout = '1min'", "60000", "configuration file"),
+                                  ("SET lock_timeout = '2min'", "120000", "configuration file"),
+                                  ("RESET lock_timeout", "0", "default")):
+        assert admin(f"ALTER SYSTEM {change}") is None
+        assert admin("SELECT pg_reload_conf()") == [(True,)]
+        for session in (admin, idle):
+            wait_until(lambda: session(shown) == [(value, source, value, "0")], f"an open session follows {change}")
+        wait_until(lambda: own(shown) == [("0", "session", value, "0")], "a session keeps its own value")
+    for target, source in (("DATABASE cairn", "database"), ("ROLE CURRENT_USER", "user"),
+                           ("ROLE CURRENT_USER IN DATABASE cairn", "database user")):
+        assert admin(f"ALTER {target} SET lock_timeout = '1h'") is None
+        later = Session(ports[1])
+        later("SELECT pg_reload_conf()")
+        assert later(shown) == [("3600000", source, "3600000", "0")], later(shown)
+
+
+def check_node_down(cluster):
+    watcher, lost = Session(cluster.nodes[0].port), Session(cluster.nodes[2].port)
+    notices = watcher.connection.notices
+    assert watcher("SELECT pid FROM pg_stat_activity") and not notices, notices
+    cluster.nodes[2].kill()
+    wait_until(lambda: watcher("SELECT pid FROM pg_stat_activity") and notices, "the answer is said to be partial")
+    assert notices[-1] == "WARNING:  this leaves out 1 node that is down\n", notices
+    assert watcher(f"SELECT pg_cancel_backend({lost.pid})") == [(False,)]
+    assert "on the nodes that answered" in notices[-1], notices
+
+
 with Postgres() as postgres:
     check_blocking([postgres.port] * 3)
+    check_reload([postgres.port] * 3)
 with Cluster(sys.argv[1], 3, (*DEFAULT_OPTIONS, *PATIENT)) as cluster:
     check_blocking([node.port for node in cluster.nodes])
     check_shown_text(cluster)
     check_statements(cluster)
     check_time_spent(cluster)
+    check_reload([node.port for node in cluster.nodes])
+    check_node_down(cluster)

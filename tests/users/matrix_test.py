@@ -120,6 +120,7 @@ SQL = {
     **dict.fromkeys(["SELECT * FROM read_text('/private/kept')", "TABLE private_lines"], CLUSTER_READ),
     "SELECT cairn.set_collection_retention('0')": ADMIN,
     "ALTER SYSTEM RESET lock_timeout": ADMIN,
+    "SELECT pg_reload_conf()": ADMIN,
     **dict.fromkeys(["SELECT cairn.register_bucket('far', 'http://127.0.0.1:1', '', '', '')",
                      "SELECT cairn.unregister_bucket('far')", "SELECT * FROM cairn.registered_buckets()"], ADMIN),
     **dict.fromkeys(["SELECT cairn.undo_database('cairn')", "SELECT cairn.undo_collection('cairn.absent')"], OWN),

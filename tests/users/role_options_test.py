@@ -107,6 +107,8 @@ def limits():
           "GRANT CONNECT ON DATABASE postgres TO one", "ALTER ROLE one SET lock_timeout = '3s'")
     check([(1, ["lock_timeout=3s"])], "root",
           "SELECT rolconnlimit, setconfig FROM pg_roles JOIN pg_db_role_setting ON setrole = oid WHERE rolname = 'one'")
+    check([(["lock_timeout=3s"],) * 2], "root", "ALTER ROLE one IN DATABASE other SET work_mem = '1MB'",
+          "SELECT rolconfig, useconfig FROM pg_roles JOIN pg_user ON usesysid = oid WHERE rolconfig IS NOT NULL")
     first = admitted("one")
     first.autocommit = True
     first.cursor().execute("ALTER ROLE one RESET ALL")

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/release.h"
 #include "query/catalog/authorization.h"
+#include "query/catalog/setting_sources.h"
 #include "query/value/value.h"
 
 enum { USER_SETTINGS_MAX = 1000, SETTING_BYTES_MAX = 1 << 16, NORMAL_BYTES = 80 };
@@ -190,6 +191,7 @@ static const struct definition definitions[] = {
 struct setting_value {
     char *name;
     char *texts[SETTING_LOCAL + 1]; /* by scope */
+    enum setting_source source;     /* of the startup value */
 };
 
 struct setting_undo {
@@ -520,6 +522,7 @@ static void store(struct sql_settings *settings, const char *name, const char *t
                                                       value->texts[SETTING_LOCAL]};
         value->texts[SETTING_LOCAL] = NULL;
     }
+    if (scope == SETTING_STARTUP) value->source = SOURCE_CLIENT;
     mem_free(value->texts[scope]);
     value->texts[scope] = copy;
 }
@@ -651,7 +654,9 @@ bool sql_settings_at(const struct sql_settings *settings, size_t index, struct s
     out->min = definition->min;
     out->max = definition->max;
     out->fixed = kind == KIND_FIXED;
-    out->changed = !out->fixed && strcmp(out->value, out->default_value) != 0;
+    const struct setting_value *value = find_value(settings, definition->name);
+    out->changed = !out->fixed && value != NULL &&
+                   (value->texts[SETTING_SESSION] != NULL || value->texts[SETTING_LOCAL] != NULL);
     return true;
 }
 
@@ -659,4 +664,43 @@ bool sql_settings_has_startup_value(const struct sql_settings *settings, const c
 {
     const struct setting_value *value = find_value(settings, name);
     return value != NULL && value->texts[SETTING_STARTUP] != NULL;
+}
+
+bool sql_settings_set_stored(struct sql_settings *settings, const char *name, const char *value,
+                             enum setting_source source, struct sql_error *err)
+{
+    if (!sql_settings_set(settings, name, value, SETTING_STARTUP, err)) return false;
+    find_value(settings, name)->source = source;
+    return true;
+}
+
+void sql_settings_forget_source(struct sql_settings *settings, enum setting_source source)
+{
+    for (size_t i = 0; i < settings->value_count; i++)
+        if (settings->values[i].source == source) store(settings, settings->values[i].name, NULL, SETTING_STARTUP);
+    derive(settings);
+}
+
+static const char *in_unit(struct arena *arena, const char *text, const char *unit)
+{
+    int64_t amount;
+    if (unit == NULL || !parse_quantity(text, strcmp(unit, "ms") == 0 ? time_units : memory_units, &amount))
+        return text;
+    return arena_printf(arena, "%" PRId64, amount);
+}
+
+struct setting_origin sql_settings_origin(const struct sql_settings *settings,
+                                          const struct setting_description *setting, struct arena *arena)
+{
+    static const char *const sources[] = {[SOURCE_CLIENT] = "client",
+                                          [SOURCE_ROLE_IN_DATABASE] = "database user",
+                                          [SOURCE_ROLE] = "user",
+                                          [SOURCE_DATABASE] = "database",
+                                          [SOURCE_SYSTEM] = "configuration file"};
+    const struct setting_value *value = find_value(settings, setting->name);
+    const char *startup = value != NULL ? value->texts[SETTING_STARTUP] : NULL;
+    const char *source = startup != NULL && !setting->fixed ? sources[value->source] : "default";
+    return (struct setting_origin){setting->changed ? "session" : source,
+                                   in_unit(arena, setting->default_value, setting->unit),
+                                   in_unit(arena, startup != NULL ? startup : setting->default_value, setting->unit)};
 }

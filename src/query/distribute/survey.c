@@ -81,7 +81,18 @@ static uint64_t send_requests(struct query_service *service, struct survey *surv
     return silent;
 }
 
-bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, struct sql_error *err)
+static size_t count_nodes_that_answered(const struct survey *survey)
+{
+    const struct asked_shard *shards = BUF_ITEMS(survey->shards, struct asked_shard);
+    size_t count = 0;
+    for (size_t i = 0; i < BUF_COUNT(survey->shards, struct asked_shard); i++) {
+        if (shards[i].address.shard == 0) count += shards[i].answered;
+    }
+    return count;
+}
+
+bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, size_t *out_missed,
+                   struct sql_error *err)
 {
     struct query_service *service = sql_txn_service(txn);
     struct survey survey = {{env_random_u64(txn->engine->env), NO_EXCHANGE, receive}, .answers = out};
@@ -91,6 +102,7 @@ bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, str
     for (size_t i = 0; i < map.node_count; i++)
         if (map.nodes[i].self || gate_cluster_version(gate) >= CLUSTER_VERSION_3)
             add_shard(&survey, map.nodes[i].node_id, 0);
+    size_t node_count = map.node_count;
     service_listen(service, &survey.listener);
     uint64_t began_ns = service_clock_ns(service), silent;
     bool ok;
@@ -104,6 +116,25 @@ bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, str
         survey.waiting = NULL;
     }
     service_stop_listening(service, &survey.listener);
+    *out_missed = node_count - count_nodes_that_answered(&survey);
     buf_deinit(&survey.shards);
     return ok;
+}
+
+void survey_warn(struct sql_txn *txn, size_t missed)
+{
+    if (missed == 0) return;
+    if (gate_cluster_version(data_gate(sql_txn_service(txn)->data)) < CLUSTER_VERSION_3)
+        sql_txn_notice(txn, "WARNING", "01000", "this covers only this node until all nodes are upgraded");
+    else
+        sql_txn_notice(txn, "WARNING", "01000", "this leaves out %zu %s down", missed,
+                       missed == 1 ? "node that is" : "nodes that are");
+}
+
+bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, struct sql_error *err)
+{
+    size_t missed;
+    if (!survey_gather(txn, question, out, &missed, err)) return false;
+    survey_warn(txn, missed);
+    return true;
 }

@@ -5,11 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "query/distribute/survey.h"
 #include "query/func/support.h"
 #include "query/session/answers.h"
 #include "query/session/blocking.h"
 #include "query/session/connection_limits.h"
 #include "query/session/session_internal.h"
+#include "query/session/stored_settings.h"
 #include "query/session/usage_views.h"
 #include "query/sql/tokens.h"
 #include "query/value/datetime.h"
@@ -187,6 +189,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
                           &(struct sql_signal){(uint32_t)id, .trusted = true, .terminate = kind == ASK_TO_TERMINATE});
         return;
     }
+    if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
     if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
     if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);
@@ -207,14 +210,20 @@ bool activity_signal(struct sql_session *session, const struct sql_signal *signa
                      struct sql_error *err)
 {
     struct buf answer = {0};
-    bool ok = answers_ask(session->txn, signal->terminate ? ASK_TO_TERMINATE : ASK_TO_CANCEL, signal->process_id,
-                          &answer, err);
+    size_t missed;
+    bool ok = answers_gather(session->txn, signal->terminate ? ASK_TO_TERMINATE : ASK_TO_CANCEL, signal->process_id,
+                             &answer, &missed, err);
     *out = SIGNAL_NOT_FOUND;
     for (struct reader in = reader_of(buf_view(&answer)); reader_left(&in) != 0 && !in.failed;) {
         enum signal_outcome of_shard = (enum signal_outcome)answer_get(&in).i;
         *out = MAX(*out, of_shard);
     }
     buf_deinit(&answer);
+    if (ok && *out == SIGNAL_NOT_FOUND) {
+        survey_warn(session->txn, missed);
+        sql_txn_notice(session->txn, "WARNING", "01000", "PID %d is not a PostgreSQL backend process%s",
+                       (int)signal->process_id, missed != 0 ? " on the nodes that answered" : "");
+    }
     return ok;
 }
 

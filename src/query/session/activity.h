@@ -11,7 +11,7 @@
 #include "query/session/session.h"
 
 void activity_respond(struct sql_engine *engine, struct bytes question, struct buf *answer); /* for survey.h */
-/* Cancels or ends a session of any node and any protocol. */
+/* Cancels or ends a session of any node and any protocol. Warns if it finds none. */
 bool activity_signal(struct sql_session *session, const struct sql_signal *signal, enum signal_outcome *out,
                      struct sql_error *err);
 

@@ -8,11 +8,20 @@
 
 enum { TAG_NULL, TAG_NUMBER, TAG_TEXT };
 
-bool answers_ask(struct sql_txn *txn, enum question kind, uint32_t process_id, struct buf *out, struct sql_error *err)
+bool answers_gather(struct sql_txn *txn, enum question kind, uint32_t process_id, struct buf *out, size_t *out_missed,
+                    struct sql_error *err)
 {
     uint8_t question[5] = {(uint8_t)kind};
     put_u32(question + 1, process_id);
-    return survey_ask(txn, bytes_of(question, sizeof question), out, err);
+    return survey_gather(txn, bytes_of(question, sizeof question), out, out_missed, err);
+}
+
+bool answers_ask(struct sql_txn *txn, enum question kind, uint32_t process_id, struct buf *out, struct sql_error *err)
+{
+    size_t missed;
+    if (!answers_gather(txn, kind, process_id, out, &missed, err)) return false;
+    survey_warn(txn, missed);
+    return true;
 }
 
 void answer_put_null(struct buf *out) { buf_put_u8(out, TAG_NULL); }

@@ -21,11 +21,15 @@ enum question {
     ASK_STATEMENTS,
     ASK_TO_RESET_STATEMENTS,
     ASK_CLIENTS,
-    ASK_USAGE, /* with a question and an answer of its own form: see usage_views.c */
+    ASK_USAGE,     /* with a question and an answer of its own form: see usage_views.c */
+    ASK_TO_RELOAD, /* with a question of its own form: see stored_settings.c */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 
 bool answers_ask(struct sql_txn *txn, enum question kind, uint32_t process_id, struct buf *out, struct sql_error *err);
+/* The same without a warning: *out_missed counts the nodes that were left out. */
+bool answers_gather(struct sql_txn *txn, enum question kind, uint32_t process_id, struct buf *out, size_t *out_missed,
+                    struct sql_error *err);
 
 void answer_put_null(struct buf *out);
 void answer_put_number(struct buf *out, int64_t number);

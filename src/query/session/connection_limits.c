@@ -87,7 +87,8 @@ bool connection_limits_check(struct sql_session *session, struct default_list se
         return true;
     struct buf clients = {0};
     int64_t with_role = 0, in_database = 0; /* this session too */
-    bool ok = answers_ask(txn, ASK_CLIENTS, 0, &clients, err);
+    size_t missed;                          /* a node that is down has no clients */
+    bool ok = answers_gather(txn, ASK_CLIENTS, 0, &clients, &missed, err);
     for (struct reader in = reader_of(buf_view(&clients)); reader_left(&in) != 0 && !in.failed;) {
         in_database += answer_get(&in).i == txn->database->oid;
         with_role += bytes_equal(value_view(answer_get(&in)), bytes_str(login_of(session)));

@@ -218,6 +218,7 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
     session->txn->context.statement_time_us = sql_txn_clock_us(session->txn);
     if (!session->transaction.timed)
         session->txn->context.transaction_time_us = session->txn->context.statement_time_us;
+    if (session->reload.n != 0 && !session->transaction.timed) stored_settings_follow_reload(session);
     session->transaction.timed = true;
     session_apply_settings(session);
     data_set_deadline(session->txn->data, session->settings.statement_timeout_ns);
@@ -292,6 +293,7 @@ void sql_session_free(struct sql_session *session)
     storage_session_free(session->txn->storage);
     sql_txn_free(session->txn);
     sql_settings_deinit(&session->settings);
+    buf_deinit(&session->reload);
     buf_deinit(&session->advisory_locks);
     map_deinit(&session->prepared);
     buf_deinit(&session->audited_statements);

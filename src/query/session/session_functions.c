@@ -10,6 +10,7 @@
 #include "query/session/listen.h"
 #include "query/session/replication.h"
 #include "query/session/session_internal.h"
+#include "query/session/stored_settings.h"
 #include "query/session/usage_views.h"
 #include "query/value/array.h"
 
@@ -164,11 +165,14 @@ static bool signal_backend(struct call *call, const struct value *arguments, str
     if (outcome == SIGNAL_CANNOT_CANCEL)
         sql_txn_notice(session->txn, "WARNING", "01000", "what PID %d is doing cannot be cancelled",
                        (int)arguments[0].i);
-    if (outcome == SIGNAL_NOT_FOUND)
-        sql_txn_notice(session->txn, "WARNING", "01000", "PID %d is not a PostgreSQL backend process",
-                       (int)arguments[0].i);
     *out = value_bool(outcome == SIGNAL_IDLE || outcome == SIGNAL_DELIVERED);
     return true;
+}
+
+static bool reload_settings(struct call *call, const struct value *arguments, struct value *out)
+{
+    *out = value_bool(true);
+    return stored_settings_reload(call->context->txn, call->context->error);
 }
 
 static bool sleep_seconds(struct call *call, const struct value *arguments, struct value *out)
@@ -263,6 +267,7 @@ const struct function session_functions[] = {
     SQL_FUNCTION("pg_export_snapshot", transaction_export_snapshot, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE),
     SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE, .variant = 1),
+    SQL_FUNCTION("pg_reload_conf", reload_settings, TYPE_BOOL, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_notify", listen_pg_notify, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),
                  .flags = VOLATILE | FUNCTION_TAKES_NULL),
     SQL_SET("pg_listening_channels", listen_channels, TYPE_TEXT, (TYPE_NONE), .flags = STABLE),

@@ -148,7 +148,8 @@ struct sql_session {
     struct listener_state *listener; /* NULL if it listens on no channel */
     int64_t started_us;
     char applied_role[NAME_BYTES_MAX + 1]; /* the setting `role` as txn->names.user follows it */
-    char last_query[1024];                 /* its beginning, for pg_stat_activity */
+    struct buf reload;     /* the question of a pg_reload_conf() that the next transaction is to follow */
+    char last_query[1024]; /* its beginning, for pg_stat_activity */
     uint64_t last_query_id, last_stats_key;
     struct buf audited_statements, audited_texts; /* audit_ddl.c */
     char client[64];                              /* HOST:PORT; or empty */

@@ -3,6 +3,9 @@
 #include "query/session/stored_settings.h"
 
 #include "query/catalog/defaults.h"
+#include "query/catalog/setting_sources.h"
+#include "query/distribute/survey.h"
+#include "query/session/answers.h"
 #include "query/session/connection_limits.h"
 
 /* Tries the value on fresh settings, and gives the setting's usual spelling. */
@@ -62,6 +65,14 @@ bool stored_settings_alter(struct sql_session *session, const char *database, co
     return defaults_write(txn, DEFAULT_SETTINGS, list, err);
 }
 
+static void offer(struct sql_session *session, const char *name, const char *value, enum setting_source source)
+{
+    struct sql_error refusal;
+    if (!sql_settings_has_startup_value(&session->settings, name) &&
+        !sql_settings_set_stored(&session->settings, name, value, source, &refusal))
+        sql_txn_notice(session->txn, "WARNING", refusal.sqlstate, "%s", refusal.message);
+}
+
 /* As in PostgreSQL, the first of these counts: the role in the database, the role, the database, everybody. */
 bool stored_settings_apply(struct sql_session *session, struct sql_error *err)
 {
@@ -69,18 +80,66 @@ bool stored_settings_apply(struct sql_session *session, struct sql_error *err)
     struct default_list list;
     if (!defaults_read(txn, DEFAULT_SETTINGS, false, &list, err) || !connection_limits_check(session, list, err))
         return false;
-    for (int rank = 0; rank < 4; rank++) {
-        const char *role = rank < 2 ? sql_settings_get(txn->settings, "session_authorization", NULL) : "";
+    for (enum setting_source source = SOURCE_ROLE_IN_DATABASE; source <= SOURCE_SYSTEM; source++) {
+        bool of_database = source == SOURCE_ROLE_IN_DATABASE || source == SOURCE_DATABASE;
+        const char *role = source <= SOURCE_ROLE ? sql_settings_get(txn->settings, "session_authorization", NULL) : "";
         for (size_t i = 0; i < list.count; i++) {
             const struct default_entry *entry = &list.entries[i];
-            struct sql_error refusal;
-            if (entry->scope != (rank % 2 == 0 ? txn->database->oid : 0) || strcmp(entry->grant.role_name, role) != 0 ||
-                default_is_connection_limit(entry) || !privileges_role_exists(txn, &entry->grant) ||
-                sql_settings_has_startup_value(txn->settings, entry->name))
+            if (entry->scope != (of_database ? txn->database->oid : 0) || strcmp(entry->grant.role_name, role) != 0 ||
+                default_is_connection_limit(entry) || !privileges_role_exists(txn, &entry->grant))
                 continue;
-            if (!sql_session_configure(session, entry->name, entry->value, &refusal))
-                sql_txn_notice(txn, "WARNING", refusal.sqlstate, "%s", refusal.message);
+            offer(session, entry->name, entry->value, source);
         }
     }
     return true;
+}
+
+/* The question is ASK_TO_RELOAD u8, then each setting's name lp and value lp. The list stays locked meanwhile, so that an older
+ * list cannot overtake a newer one. */
+bool stored_settings_reload(struct sql_txn *txn, struct sql_error *err)
+{
+    struct default_list list;
+    bool locks = !txn->settings->read_only && !txn->historic;
+    if (!privileges_check_cluster(txn, MAY_ADMINISTER, err) || !defaults_read(txn, DEFAULT_SETTINGS, locks, &list, err))
+        return false;
+    struct buf question = {0}, answers = {0};
+    buf_put_u8(&question, ASK_TO_RELOAD);
+    for (size_t i = 0; i < list.count; i++) {
+        const struct default_entry *entry = &list.entries[i];
+        if (entry->scope != 0 || *entry->grant.role_name != 0 || default_is_connection_limit(entry)) continue;
+        buf_put_lp(&question, bytes_str(entry->name));
+        buf_put_lp(&question, bytes_str(entry->value));
+    }
+    bool ok = survey_ask(txn, buf_view(&question), &answers, err);
+    buf_deinit(&question);
+    buf_deinit(&answers);
+    return ok;
+}
+
+void stored_settings_respond(struct sql_engine *engine, struct bytes question)
+{
+    uint64_t id;
+    void *found;
+    for (size_t at = 0; map_each(&engine->registry->sessions, &at, &id, &found);) {
+        struct sql_session *session = found;
+        if (session->txn->database == NULL) continue; /* it has yet to read the stored settings */
+        buf_clear(&session->reload);
+        buf_put_bytes(&session->reload, question);
+    }
+}
+
+void stored_settings_follow_reload(struct sql_session *session)
+{
+    struct arena *arena = &session->txn->arena;
+    struct buf question = session->reload;
+    session->reload = (struct buf){0}; /* a warning may yield, and another reload arrive */
+    struct reader in = reader_of(buf_view(&question));
+    reader_u8(&in);
+    sql_settings_forget_source(&session->settings, SOURCE_SYSTEM);
+    while (reader_left(&in) != 0) {
+        struct bytes name = reader_lp(&in), value = reader_lp(&in);
+        if (in.failed) break;
+        offer(session, arena_string(arena, name), arena_string(arena, value), SOURCE_SYSTEM);
+    }
+    buf_deinit(&question);
 }

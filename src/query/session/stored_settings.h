@@ -11,4 +11,9 @@ bool stored_settings_alter(struct sql_session *session, const char *database, co
 /* At the start of a session. What its client has set stays. It fails if a connection limit is reached. */
 bool stored_settings_apply(struct sql_session *session, struct sql_error *err);
 
+/* pg_reload_conf(): sends the settings of ALTER SYSTEM to all open sessions. Each follows them from its next transaction. */
+bool stored_settings_reload(struct sql_txn *txn, struct sql_error *err);
+void stored_settings_respond(struct sql_engine *engine, struct bytes question);
+void stored_settings_follow_reload(struct sql_session *session); /* between transactions */
+
 #endif

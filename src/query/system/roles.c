@@ -339,6 +339,24 @@ static bool has_option(const struct system_scan *scan, const struct shown_role *
     return role->is_administrator || role_has_option(policy_of(scan->txn), role->id, option);
 }
 
+/* The role's settings for all databases; NULL if it has none. */
+static void row_role_settings(struct system_scan *scan, const char *column, struct default_list settings,
+                              const char *role)
+{
+    struct arena *arena = scan->context.arena;
+    struct value *items = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < settings.count; i++) {
+        const struct default_entry *entry = &settings.entries[i];
+        if (entry->scope != 0 || strcmp(entry->grant.role_name, role) != 0 || default_is_connection_limit(entry) ||
+            !privileges_role_exists(scan->txn, &entry->grant))
+            continue;
+        items = arena_grow(arena, items, count, sizeof *items);
+        items[count++] = value_string(arena_printf(arena, "%s=%s", entry->name, entry->value));
+    }
+    if (count != 0) row_array(scan, column, items, count);
+}
+
 bool pg_roles_rows(struct system_scan *scan)
 {
     struct default_list settings;
@@ -357,6 +375,7 @@ bool pg_roles_rows(struct system_scan *scan)
                 defaults_connection_limit(settings, 0, &(struct stored_grant){role->id, role->name}));
         row_text(scan, "rolpassword", "********");
         row_int(scan, "rolbypassrls", role->is_administrator || role->bypasses_row_security);
+        row_role_settings(scan, "rolconfig", settings, role->name);
         row_int(scan, "oid", role->oid);
         row_end(scan);
     }
@@ -365,6 +384,8 @@ bool pg_roles_rows(struct system_scan *scan)
 
 bool pg_user_rows(struct system_scan *scan)
 {
+    struct default_list settings;
+    if (!defaults_read(scan->txn, DEFAULT_SETTINGS, false, &settings, scan->context.error)) return false;
     struct shown_roles roles = shown_roles(scan->txn, scan->context.arena);
     for (const struct shown_role *role = roles.items; role < roles.items + roles.count; role++) {
         if (!role->can_log_in) continue;
@@ -376,6 +397,7 @@ bool pg_user_rows(struct system_scan *scan)
         row_int(scan, "userepl", false);
         row_int(scan, "usebypassrls", role->is_administrator || role->bypasses_row_security);
         row_text(scan, "passwd", "********");
+        row_role_settings(scan, "useconfig", settings, role->name);
         row_end(scan);
     }
     return !scan->failed;

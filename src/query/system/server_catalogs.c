@@ -6,6 +6,7 @@
 #include "query/catalog/database_registry.h"
 #include "query/catalog/defaults.h"
 #include "query/catalog/operator_classes.h"
+#include "query/catalog/setting_sources.h"
 #include "query/catalog/sql_settings.h"
 #include "query/catalog/txn.h"
 #include "query/func/extension.h"
@@ -232,15 +233,16 @@ bool pg_settings_rows(struct system_scan *scan)
                  setting.unit != NULL ? arena_printf(arena, "%" PRId64, setting.amount) : setting.value);
         row_text(scan, "unit", setting.unit);
         row_text(scan, "context", setting.fixed ? "internal" : "user");
-        row_text(scan, "source", setting.changed ? "session" : "default");
+        struct setting_origin origin = sql_settings_origin(sql_txn_settings(scan->txn), &setting, arena);
+        row_text(scan, "source", origin.source);
         if (setting.choices != NULL) set_choices(scan, setting.choices);
         if (setting.max != 0) {
             row_text(scan, "min_val", arena_printf(arena, "%" PRId64, setting.min));
             row_text(scan, "max_val", arena_printf(arena, "%" PRId64, setting.max));
         }
         row_text(scan, "vartype", setting.type);
-        row_text(scan, "boot_val", setting.default_value);
-        row_text(scan, "reset_val", setting.default_value);
+        row_text(scan, "boot_val", origin.boot_value);
+        row_text(scan, "reset_val", origin.reset_value);
         row_int(scan, "pending_restart", false);
         row_end(scan);
     }

@@ -8,6 +8,8 @@ import sys
 import time
 from pathlib import Path
 
+import psycopg2
+
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
 from fixture import answer_of  # noqa: E402
@@ -85,6 +87,20 @@ def check_stop_is_not_stored(node):
     assert "has stopped" not in sql("TABLE by_zero").stderr
 
 
+def check_partial_answers_warn(node, other):
+    """Nodes don't ask each other about their sessions yet."""
+    here, there = (psycopg2.connect(host=n.host, port=n.port, user="cairn", dbname="cairn") for n in (node, other))
+    cursor = here.cursor()
+    for statement in ("TABLE pg_stat_activity", "TABLE pg_locks",
+                      f"SELECT pg_cancel_backend({there.get_backend_pid()})"):
+        here.notices.clear()
+        cursor.execute(statement)
+        assert "only this node until all nodes are upgraded" in "".join(here.notices), (statement, here.notices)
+    assert cursor.fetchall() == [(False,)] and "on the nodes that answered" in here.notices[-1], here.notices
+    here.close()
+    there.close()
+
+
 def write_released_workloads(writer, reader, version):
     """What a new node writes into a mixed cluster, an old one reads alike. Returns the answers by their steps."""
     answers = {}
@@ -119,6 +135,7 @@ def upgrade(cluster, load, old, new, version):
     check_new_features_wait(cluster, first, version)
     if version == 2:
         check_stop_is_not_stored(first)
+        check_partial_answers_warn(first, second)
 
     # Until the version rises a node can go back, and the older binary reads all that the newer one has written.
     restart(cluster, load, first, old)
