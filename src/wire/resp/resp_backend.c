@@ -4,7 +4,9 @@
 
 #include <ctype.h>
 
+#include "data/access/access.h"
 #include "wire/resp/resp_block.h"
+#include "wire/timed_request.h"
 
 /* "client|list" is shown as CLIENT LIST. */
 static const char *shown_name(const struct command *command, char *out, size_t size)
@@ -73,4 +75,14 @@ void resp_backend_count(struct resp_conn *c, const struct command *command, stru
                                  bytes_str(shown_name(command, name, sizeof name)));
     }
     counted_kind_count(kind, true, took_us * NS_PER_US);
+}
+
+void resp_backend_record_slow(struct resp_conn *c, const struct command *command, uint64_t took_us, uint64_t now_ns)
+{
+    char name[64];
+    struct data *data = c->door->config.data;
+    const char *user = data != NULL ? access_name(data_access(data), c->identity.principal) : NULL;
+    struct request_label label = {PROTOCOL_REDIS, command->name, c->backend.all != NULL ? c->backend.peer : NULL,
+                                  user != NULL && *user != 0 ? user : NULL, shown_name(command, name, sizeof name)};
+    timed_request_record(label, took_us * NS_PER_US, now_ns);
 }

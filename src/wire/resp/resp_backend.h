@@ -10,5 +10,7 @@
 
 void resp_backend_open(struct resp_conn *c);
 void resp_backend_count(struct resp_conn *c, const struct command *command, struct bytes reply, uint64_t took_us);
+/* As latency_record, with the user and the client for the log. */
+void resp_backend_record_slow(struct resp_conn *c, const struct command *command, uint64_t took_us, uint64_t now_ns);
 
 #endif

@@ -355,8 +355,10 @@ void resp_stats_ended(struct resp_conn *c, const struct resp_cmd *cmd, struct by
     uint64_t took_us = cmd->command->flags & COMMAND_BLOCKING ? 0
                                                               : (env_now_ns(c->door->env) - cmd->trace.began_ns) / 1000;
     s->ended++;
-    if (!(cmd->command->flags & COMMAND_BLOCKING))
-        latency_record(PROTOCOL_REDIS, cmd->command->name, took_us, cmd->trace.began_ns + took_us * NS_PER_US);
+    uint64_t now_ns = cmd->trace.began_ns + took_us * NS_PER_US;
+    if (took_us >= LATENCY_SLOW_US) resp_backend_record_slow(c, cmd->command, took_us, now_ns);
+    else if (!(cmd->command->flags & COMMAND_BLOCKING))
+        latency_record(PROTOCOL_REDIS, cmd->command->name, took_us, now_ns);
     count_reply(s, cmd->command, reply, took_us);
     resp_backend_count(c, cmd->command, reply, took_us);
     if (is_slow(s, took_us) && cmd->trace.argc != 0) log_slow(c, &cmd->trace, took_us);

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Slow requests of MongoDB, CQL and Kafka are logged without their values, and count among the latencies."""
+"""Slow requests of the protocols other than SQL are logged without their values, and count among the latencies."""
 # SPDX-License-Identifier: Apache-2.0
 import re
 import signal
@@ -14,8 +14,11 @@ from steps import must_run, run_step  # noqa: E402
 
 WRITES = {"mongodb operation=insert": """mongo shop '{"insert": "c", "documents": [{"v": "secret"}]}'""",
           "cql operation=QUERY": "cql \"INSERT INTO shop.t (k, v) VALUES (1, 'secret')\"",
-          "kafka operation=OffsetCommit": "kafka commit news readers 0"}
-SHAPES = {"mongodb": "insert shop.c", "cql": "INSERT INTO shop.t (k, v) VALUES (?, ?)", "kafka": "OffsetCommit readers"}
+          "kafka operation=OffsetCommit": "kafka commit news readers 0",
+          "redis operation=set": "redis default SET secret secret",
+          "s3 operation=\\w+": "http PUT /bucket/secret secret"}
+SHAPES = {"mongodb": "insert shop.c", "cql": "INSERT INTO shop.t (k, v) VALUES (?, ?)", "kafka": "OffsetCommit readers",
+          "redis": "SET", "s3": "PutObject bucket"}
 
 
 def logged_slowly(operation, step):
@@ -34,12 +37,13 @@ with Cluster(sys.argv[1], 2, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
     must_run(node, f'cql "CREATE KEYSPACE shop WITH replication = {replication}"')
     must_run(node, "cql 'CREATE TABLE shop.t (k int PRIMARY KEY, v text)'")
     must_run(node, "kafka create news")
+    must_run(node, "http PUT /bucket")
     for operation, step in WRITES.items():
         must_run(node, step)
         line = wait_until(lambda: logged_slowly(operation, step), f"{operation} is logged")[0]
         protocol = operation.split()[0]
         assert line.endswith(f' statement="{SHAPES[protocol]}"\n'), line
-        assert (" consensus_ms=" in line) == (protocol != "kafka"), line
+        assert (" consensus_ms=" in line) == (protocol not in ("kafka", "redis")), line
         assert " client=127.0.0.1" in line and "secret" not in line, line
         print(line)
         counted = f'cairn_request_duration_seconds_count{{protocol="{protocol}"}}'
