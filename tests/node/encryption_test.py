@@ -115,6 +115,10 @@ with Cluster(sys.argv[1], nodes=0, options=OPTIONS, aged=False) as cluster:
     node.wait_ready()
     found, checkpoint = places_of_markers(node)
     assert not found, found
+    must_run(node, "cairn table create ranged --partitioning range --address $address")
+    output_of(node, f"cairn partition split ranged {MARKERS['redis']} --address $address")
+    wait_until(lambda: " at=(hidden) child=" in node.log.read_text(), "the split is logged without its key")
+    assert MARKERS["redis"] not in node.log.read_text()
     unencrypted = {Path(name).name for name, content in files_of(node) if content[:8] not in (b"CAIRNENC", b"")
                    and not name.endswith(".tmp")}  # a log segment that is being made
     assert unencrypted <= {"encryption", "LOCK", "ballast"}, unencrypted

@@ -32,6 +32,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/file_cipher.h"
 #include "model/kv/move/kv_handover.h"
 #include "model/view/history_blocks.h"
 #include "replica/host/host_internal.h"
@@ -536,8 +537,9 @@ enum status split_apply(struct replica *r, const struct entry *e)
     raft_compacted(r->raft, 1); /* who has nothing gets a snapshot from now on: host_open_replica, by_snapshot */
     r->host->stats.splits++;
     point_show(&s.at, text);
+    const char *at = data_key_in_use() ? "(hidden)" : text; /* the event log is not encrypted */
     diag(DIAG_INFO, "partition.split partition=%llu replica=%llu index=%llu at=%s child=%llu",
-         (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index, text,
+         (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index, at,
          (unsigned long long)s.child_id);
     host_flush_soon(r->host); /* the catalog is told once it is durable */
     await_split(r);
