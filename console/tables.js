@@ -6,15 +6,22 @@ import { badge, bar, card, empty, h, loader, setOptions, table } from './dom.js'
 import { bytes, count, counted } from './format.js';
 
 const TABLES_SHOWN = 200;
-const KINDS = { r: 'table', p: 'partitioned table', m: 'materialized view', v: 'view' };
+const KINDS = { r: 'table', p: 'partitioned table', m: 'materialized view', v: 'view', cql: 'CQL table' };
 
 // Sizes are estimated from samples, so only those of the tables that are shown are asked for.
-const listTables = search => `SELECT t.*, n_live_tup AS rows, pg_table_size(t.oid) AS size, pg_indexes_size(t.oid) AS index_size,
+// A CQL table is a view `t` of the table `t$rows`, in a schema that has `$keyspace`. It is listed once, with the figures of its rows.
+const listTables = search => `SELECT t.*, n_live_tup AS rows, pg_table_size(stored) AS size, pg_indexes_size(stored) AS index_size,
     seq_scan, idx_scan, n_tup_ins + n_tup_upd + n_tup_del AS written
-  FROM (SELECT c.oid, nspname, relname, relkind, count(*) OVER () AS total FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+  FROM (WITH cql AS (SELECT oid, relnamespace, relname FROM pg_class WHERE (relname = '$keyspace' OR relname LIKE '%$rows')
+      AND relnamespace IN (SELECT relnamespace FROM pg_class WHERE relname = '$keyspace'))
+    SELECT c.oid, coalesce(cql.oid, c.oid) AS stored, nspname, c.relname, count(*) OVER () AS total,
+      CASE WHEN cql.oid IS NULL THEN relkind::text ELSE 'cql' END AS relkind
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+      LEFT JOIN cql ON cql.relnamespace = c.relnamespace AND cql.relname::text = c.relname || '$rows'
     WHERE relkind IN ('r', 'p', 'm', 'v') AND nspname NOT IN ('pg_catalog', 'information_schema')
-      AND strpos(lower(nspname || '.' || relname), lower(${literal(search)})) > 0 ORDER BY 2, 3 LIMIT ${TABLES_SHOWN}) t
-  LEFT JOIN pg_stat_all_tables ON relid = t.oid ORDER BY nspname, relname`;
+      AND c.oid NOT IN (SELECT oid FROM cql) AND NOT (nspname = 'dynamodb' AND c.relname = ':tokens')
+      AND strpos(lower(nspname || '.' || c.relname), lower(${literal(search)})) > 0 ORDER BY 3, 4 LIMIT ${TABLES_SHOWN}) t
+  LEFT JOIN pg_stat_all_tables ON relid = stored ORDER BY nspname, t.relname`;
 
 const listCollections = `SELECT * FROM (SELECT *, count(*) OVER () AS total FROM cairn.collections() ORDER BY 1, 2 LIMIT ${TABLES_SHOWN}) c,
   cairn.collection_size(database, name) ORDER BY database, name`;

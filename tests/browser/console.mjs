@@ -139,6 +139,9 @@ async function tables() {
   await go('Tables');
   await sees('crm', row('notes'));
   await sees(/^[\d.]+ (B|KiB)$/, row('notes'));
+  await sees('CQL table', row('readings'));
+  await sees('dynamodb', row('baskets'));
+  assert.equal(await page.getByText(/\$rows|\$keyspace|:tokens/).count(), 0);
   await page.getByLabel('Database').selectOption('shop');
   await sees(/^[\d.]+ KiB$/, row('sale'));
   await done('tables');

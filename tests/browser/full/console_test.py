@@ -15,6 +15,9 @@ import pymongo
 import redis
 from cluster import DEFAULT_OPTIONS, Cluster
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "upgrade"))
+from steps import must_run  # noqa: E402
+
 MARKUP = "<img src=x onerror=window.injected=1>"
 TABLES = {"catalogue": ["--consistency", "eventual", "--partitioning", "range"],
           "carts": ["--replication", "multi", "--consistency", "one", "--partitions", "2"],
@@ -55,6 +58,15 @@ def fill_shop():
     pymongo.MongoClient(node.host, node.port).crm.notes.insert_one({"_id": "first", "n": 0})
 
 
+def fill_cql_and_dynamodb():
+    must_run(node, "cql \"CREATE KEYSPACE plant WITH replication = "
+                   "{'class': 'SimpleStrategy', 'replication_factor': 1}\"")
+    must_run(node, "cql 'CREATE TABLE plant.readings (k int PRIMARY KEY, v text)'")
+    must_run(node, """dynamo CreateTable '{"TableName": "baskets", "BillingMode": "PAY_PER_REQUEST",
+        "KeySchema": [{"AttributeName": "id", "KeyType": "HASH"}],
+        "AttributeDefinitions": [{"AttributeName": "id", "AttributeType": "S"}]}'""")
+
+
 def make_shop_load():
     cursor, notes = sql("SELECT 1", "shop").cursor(), pymongo.MongoClient(node.host, node.port).crm.notes
     while not load_stops.wait(0.01):
@@ -70,6 +82,7 @@ def back_up():
 
 def fill():
     fill_shop()
+    fill_cql_and_dynamodb()
     for name, options in TABLES.items():
         cairn("table", "create", name, *options)
     keys = client()
