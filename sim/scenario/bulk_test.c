@@ -64,7 +64,9 @@ static void choose_load(struct buf *text)
         break;
     case 4: buf_printf(text, "TRUNCATE t;" INSERT "SELECT 'a duplicate was accepted'", "g % 1200", -load); break;
     case 5: buf_printf(text, "ALTER TABLE t ALTER amount TYPE int USING amount + 0"); break;
-    case 6: buf_printf(text, "REINDEX TABLE t"); break;
+    case 6: /* as in PostgreSQL, that of a parent can't follow the settings in one query */
+        buf_printf(text, "%s", now.routed ? "REINDEX TABLE low; REINDEX TABLE high" : "REINDEX TABLE t");
+        break;
     default: buf_printf(text, "BEGIN; TRUNCATE t;" INSERT AUDIT "COMMIT", order, load);
     }
 }
