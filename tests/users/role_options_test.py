@@ -129,6 +129,7 @@ def limits():
     check(None, "root", "ALTER DATABASE postgres CONNECTION LIMIT -1", "ALTER SYSTEM SET statement_timeout = '9min'")
     check([("9min",)], "one", "SHOW statement_timeout")
     check("42501", "one", "ALTER SYSTEM RESET statement_timeout")
+    check("25001", "root", "BEGIN", "ALTER SYSTEM RESET statement_timeout")
     check(None, "root", "ALTER SYSTEM RESET statement_timeout")
     check([("0",)], "one", "SHOW statement_timeout")
 

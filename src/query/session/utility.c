@@ -616,7 +616,8 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
                                      node->alter_role_set_stmt->setstmt, err) &&
                set_tag(portal, "ALTER ROLE");
     case PG_QUERY__NODE__NODE_ALTER_SYSTEM_STMT: /* as ALTER ROLE ALL */
-        return stored_settings_alter(session, "", NULL, node->alter_system_stmt->setstmt, err) &&
+        return sql_txn_check_alone(session->txn, "ALTER SYSTEM", err) &&
+               stored_settings_alter(session, "", NULL, node->alter_system_stmt->setstmt, err) &&
                set_tag(portal, "ALTER SYSTEM");
     case PG_QUERY__NODE__NODE_CHECK_POINT_STMT:
         return set_tag(portal, "CHECKPOINT"); /* every commit is durable already */
