@@ -117,16 +117,15 @@ static struct reader flat_entries(const struct manifest_range *range)
 
 static void encode_flat(const struct backup_manifest *manifest, struct buf *out)
 {
-    const struct manifest_range *end = manifest->ranges + manifest->range_count;
     uint64_t count = 0;
-    for (const struct manifest_range *range = manifest->ranges; range < end; range++) count += range->blocks;
+    for (size_t i = 0; i < manifest->range_count; i++) count += manifest->ranges[i].blocks;
     buf_put_varint(out, count);
-    for (const struct manifest_range *range = manifest->ranges; range < end; range++)
-        for (struct reader in = flat_entries(range); reader_left(&in) != 0;) {
+    for (size_t i = 0; i < manifest->range_count; i++)
+        for (struct reader in = flat_entries(&manifest->ranges[i]); reader_left(&in) != 0;) {
             struct reader entry = reader_of(reader_lp(&in));
             struct table_block block = table_block_get(&entry);
             block_ref_put(&block.block, out);
-            buf_put_varint(out, range->table);
+            buf_put_varint(out, manifest->ranges[i].table);
             buf_put_varint(out, block.keys);
             buf_put_u8(out, block.continues);
         }

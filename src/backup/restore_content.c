@@ -168,8 +168,8 @@ enum status restore_ranges(struct restore *r)
     const struct backup_manifest *manifest = r->manifest;
     struct range_feeds all = {r, mem_zalloc((manifest->range_count + 1) * sizeof *all.feeds)};
     uint64_t blocks = 0;
-    for (const struct manifest_range *range = manifest->ranges; range < manifest->ranges + manifest->range_count;
-         range++) {
+    for (size_t i = 0; i < manifest->range_count; i++) {
+        const struct manifest_range *range = &manifest->ranges[i];
         if (!r->tables[range->table].chosen) continue;
         all.feeds[all.count++].cursor = (struct block_list_cursor){r->run, range};
         blocks += range->blocks;

@@ -284,7 +284,7 @@ void row_head(struct buf *out, uint32_t table, struct partitioner by, struct byt
         return;
     }
     row_prefix(out, table, &at, SPACE_HEAD);
-    buf_put_bytes(out, bytes_of(key.p + at.n, key.n - at.n));
+    if (key.n != at.n) buf_put_bytes(out, bytes_of(key.p + at.n, key.n - at.n));
 }
 
 void row_element(struct buf *out, uint32_t table, const struct point *at, uint64_t incarnation, struct bytes rest)
