@@ -191,6 +191,13 @@ static unsigned successor_of(struct rig *g, uint64_t partition_id, uint64_t old)
     return NODES;
 }
 
+/* A node that stops first drains its clients, which gives a new leader time to apply. */
+static void stop_node_without_drain(void *server)
+{
+    host_hand_over_all(((struct sim_server *)server)->node->shards[0].hosts[0]);
+    stop_node(server);
+}
+
 static bool locks_outlast_a_leader_that_stops_at_once(uint64_t seed)
 {
     struct rig g;
@@ -202,7 +209,7 @@ static bool locks_outlast_a_leader_that_stops_at_once(uint64_t seed)
     propose_plan(&g, table, old, OTHER_LEADER);
     for (int i = 0; i < 500000 && (node = successor_of(&g, id, old)) == NODES; i++) world_run(g.w, 20 * NS_PER_US);
     assert_in_range(node, CLIENT_NODE + 1, NODES - 1);
-    world_call(world_loop(g.c->servers[node].machine, 0), stop_node, &g.c->servers[node]);
+    world_call(world_loop(g.c->servers[node].machine, 0), stop_node_without_drain, &g.c->servers[node]);
     world_run(g.w, NS_PER_S);
     actor_run(&g, CLIENT_NODE, &other, finds_them_locked);
     actor_run(&g, CLIENT_NODE, &holder, confirm_and_abort);
