@@ -103,6 +103,7 @@ static bool others_notice_nothing(uint64_t seed)
                   (double)(during.end_ns - during.begin_ns) / 1e6, (double)during.longest_ns / 1e6,
                   (unsigned long long)during.ops, (unsigned long long)during.failed);
     bool good = during.ops > 20 && during.failed == 0 && during.longest_ns <= before.longest_ns + SLACK_NS;
+    sim_clients_finish(g.clients); /* under load, one follower is always a few entries behind (host_relax.c) */
     good = ends_well(&g) && good;
     rig_deinit(&g);
     return good;
