@@ -203,7 +203,8 @@ void service_members(struct blob_service *s, struct members *out)
     uint64_t now_ns = service_now_ns(s);
     *out = (struct members){.count = s->catalog != NULL ? s->catalog->node_count : 0};
     out->nodes = mem_alloc((out->count + 1) * sizeof *out->nodes);
-    for (size_t i = 0; i < out->count; i++) out->nodes[i] = member_of(s, &s->catalog->nodes[i], now_ns);
+    for (size_t i = 0; s->catalog != NULL && i < out->count; i++)
+        out->nodes[i] = member_of(s, &s->catalog->nodes[i], now_ns);
 }
 
 bool service_converts(const struct blob_service *s)

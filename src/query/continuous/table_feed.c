@@ -200,6 +200,7 @@ static bool read_parts(const struct table_feed *feed, struct position *position,
         if (!ok) return false;
         compare_lists(&parts, *list, arena);
     } else {
+        ASSERT(parts.items != NULL);
         parts.items[0].reading = position->major == 0                         ? PART_NEW
                                  : position->minor == feed->table->storage_id ? PART_CHANGED
                                                                               : PART_WHOLE;

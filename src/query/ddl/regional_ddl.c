@@ -277,6 +277,7 @@ static bool convert_to_regions(struct ddl *ddl, uint32_t oid, struct options opt
     const char *column;
     struct home goal = ddl_object(ddl, oid)->placement.home;
     if (!check_convertible(ddl, ddl_object(ddl, oid)) || !read_column(ddl, options, &column, &goal)) return false;
+    ASSERT(column != NULL); /* see locality_handles */
     if (strcmp(column, DEFAULT_COLUMN) == 0 && relation_find_column(ddl_object(ddl, oid), column) < 0 &&
         !(parse_new_column(ddl, &add) && alter_table_command(ddl, ddl_object(ddl, oid), add, false)))
         return false;

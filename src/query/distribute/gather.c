@@ -143,7 +143,7 @@ static void put_start(const struct gather *gather, size_t worker, struct buf *ou
 static void move_lost_workers(struct gather *gather)
 {
     struct assignment *assignment = &gather->assignment;
-    bool is_lost[WORKERS_MAX];
+    bool is_lost[WORKERS_MAX] = {false};
     for (size_t i = 0; i < assignment->worker_count; i++)
         is_lost[i] = gather->has_forgotten[i] || !service_node_is_up(gather->service, assignment->workers[i].node_id);
     for (size_t i = 0; i < assignment->worker_count; i++) {

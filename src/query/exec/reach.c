@@ -89,7 +89,8 @@ static bool reads_unique_keys(const struct scan *scan)
 {
     for (size_t k = 0; k < scan->key_count; k++)
         if (scan->keys[k].kind == SCAN_KEY_NULL || (scan->merges && scan->keys[k].kind != SCAN_KEY_EQUAL)) return false;
-    return index_crosses_regions(scan->relation, scan->index) && scan->key_count == scan->index->key_count;
+    return scan->index != NULL && index_crosses_regions(scan->relation, scan->index) &&
+           scan->key_count == scan->index->key_count;
 }
 
 static void add_scan_by_region(struct walk *walk, const struct scan *scan)

@@ -608,11 +608,12 @@ static bool select_places(struct evaluator *evaluator, const struct expr *condit
                           uint32_t *out_places, size_t *out_count)
 {
     const struct value *values;
-    if (expr_comparison(condition) != COMPARE_NONE && rows->count >= SELECTED_ROWS_MIN) {
+    if (expr_comparison(condition) != COMPARE_NONE && condition->arg_count == 2 && rows->count >= SELECTED_ROWS_MIN) {
         struct column_comparison c = {expr_comparison(condition), type_representation(condition->argument_types[0]),
                                       .right_is_one = is_same_for_all_rows(condition->args[1])};
         if (!eval(evaluator, condition->args[0], rows, &c.left) ||
-            !eval(evaluator, condition->args[1], c.right_is_one ? &(struct rows){.count = 1} : rows, &c.right))
+            !eval(evaluator, condition->args[1], c.right_is_one ? &(struct rows){rows->columns, .count = 1} : rows,
+                  &c.right))
             return false;
         *out_count = comparison_select(c, rows->count, out_places);
         if (*out_count != SIZE_MAX) return evaluator_work(evaluator, rows->count);
@@ -643,10 +644,12 @@ static bool select_rows(struct evaluator *evaluator, const struct expr *conditio
     for (size_t i = 0; i < part_count && rows->count != 0; i++) {
         struct arena_mark mark = arena_mark(arena);
         size_t count;
+        bool narrows = rows->selection != NULL;
+        ASSERT(!narrows || places != NULL);
         if (!select_places(evaluator, condition->kind == EXPR_AND ? condition->args[i] : condition, rows,
-                           rows->selection != NULL ? places : selection, &count))
+                           narrows ? places : selection, &count))
             return false;
-        for (size_t r = 0; rows->selection != NULL && r < count; r++) selection[r] = selection[places[r]];
+        for (size_t r = 0; narrows && r < count; r++) selection[r] = selection[places[r]];
         if (count != rows->count) *rows = (struct rows){rows->columns, selection, count};
         if (part_count > 8) arena_release(arena, mark);
     }

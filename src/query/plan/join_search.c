@@ -107,6 +107,7 @@ static bool has_edge(const struct search *search, unsigned sides)
 /* A link is in one pair at most, so that no two links are each left out for the other. */
 static void derive_link(struct search *search, size_t first, size_t second)
 {
+    ASSERT(search->links != NULL);
     struct join_link *x = &search->links[first], *y = &search->links[second];
     for (size_t i = 0; i < 4 && equates_columns(x) && equates_columns(y); i++) {
         unsigned via = x->sides & y->sides, ends = x->sides ^ y->sides;

@@ -231,7 +231,7 @@ struct plan *phases_group_before_join(struct planner *planner, struct plan *aggr
 
 bool expr_is_shippable(struct builder *builder, const struct expr *expr);
 bool operator_is_shippable(struct builder *builder, struct plan *plan); /* by itself, without its inputs */
-struct plan *postpone_local_conditions(struct planner *planner, struct plan *physical);
+struct plan *postpone_local_conditions(struct planner *planner, struct plan *plan);
 /* Adds exchanges. It may add columns. */
 struct plan *plan_distribute(struct planner *planner, struct plan *physical);
 

@@ -168,7 +168,7 @@ enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t 
         if (count == 0) st = check_not_deleted(log, offset, &start, err);
         goes_on = count != 0;
         for (const struct data_row *row = rows; goes_on && st == ST_OK && count != 0; row++, count--) {
-            struct stored_batch stored;
+            struct stored_batch stored = {0};
             if (!log_decode_batch(row, &stored)) st = topic_corrupt(err);
             else if (stored.batch.first_offset > offset && start < 0) st = check_not_deleted(log, offset, &start, err);
             if (st != ST_OK) break;

@@ -137,7 +137,7 @@ static void sample_transaction(const struct sample *p, const struct op *op)
     struct reader body = reader_of(op->body);
     struct txn_header header;
     struct txn_item item;
-    struct point at;
+    struct point at = {0};
     bool commits = op->opcode == TXN_OP_PREPARE || op->opcode == TXN_OP_COMMIT, makes_record;
     if ((!commits && op->opcode != TXN_OP_SCAN) || !txn_header_get(&body, &header)) return;
     if (!commits) {

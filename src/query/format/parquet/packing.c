@@ -93,7 +93,8 @@ static bool pack_codes(struct page_reader *pages, const uint16_t *defined, size_
     *out = (struct packed_column){{0, (int64_t)size, sizeof *codes, codes},
                                   .dictionary = (struct value *)decoder->dictionary,
                                   .dictionary_count = size + (present != rows)};
-    for (size_t i = rows; i-- > 0 && present <= i;) codes[i] = defined[i] != 0 ? codes[--present] : (uint16_t)size;
+    for (size_t i = rows; defined != NULL && i-- > 0 && present <= i;)
+        codes[i] = defined[i] != 0 ? codes[--present] : (uint16_t)size;
     return true;
 }
 
@@ -256,7 +257,8 @@ bool page_pack(struct sql_context *context, struct page_reader *pages, size_t ro
     for (size_t i = 0; defined != NULL && i < rows; i++) present -= defined[i] == 0;
     for (size_t at = 0; at < present; at += PARQUET_BATCH_ROWS)
         if (!values_read(context, decoder, values + at, MIN(present - at, (size_t)PARQUET_BATCH_ROWS))) return false;
-    for (size_t i = rows; i-- > 0 && present <= i;) values[i] = defined[i] != 0 ? values[--present] : value_null();
+    for (size_t i = rows; defined != NULL && i-- > 0 && present <= i;)
+        values[i] = defined[i] != 0 ? values[--present] : value_null();
     *out = packed_column_of(values);
     return true;
 }
