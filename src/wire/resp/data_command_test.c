@@ -32,7 +32,7 @@ static void run_file(const char *name)
         d.now_ms++;
         buf_clear(&result);
         buf_clear(&text);
-        data_run(&d, line->argv, line->argc, &result);
+        data_run_command(&d, line->argv, line->argc, &result);
         struct reader r = reader_of(buf_view(&result));
         assert_true(result_text(&text, &r) && reader_done(&r));
         if (text.n > 400) {

@@ -81,7 +81,7 @@ static inline bool data_build(struct data *d, const struct bytes *argv, size_t a
 }
 
 /* Runs a command and appends its result. FLUSHDB is repeated as the door does. */
-static inline void data_run(struct data *d, const struct bytes *argv, size_t argc, struct buf *result)
+static inline void data_run_command(struct data *d, const struct bytes *argv, size_t argc, struct buf *result)
 {
     struct buf body = {0};
     struct command_op op = {.body = &body};

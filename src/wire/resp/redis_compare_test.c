@@ -234,7 +234,7 @@ static void run_one(struct compare *t, uint64_t number)
     ask(redis.fd, c->argv, c->argc, &t->theirs);
     buf_clear(&t->result);
     buf_clear(&t->ours);
-    data_run(&t->data, c->argv, c->argc, &t->result);
+    data_run_command(&t->data, c->argv, c->argc, &t->result);
     resp_put_result(&t->ours, t->proto, buf_view(&t->result));
     if (!same(c, &t->theirs, &t->ours)) {
         print_command(c);
@@ -256,7 +256,7 @@ static void run_one(struct compare *t, uint64_t number)
     ask(redis.fd, argv, argc, &t->theirs);
     buf_clear(&t->result);
     buf_clear(&t->ours);
-    data_run(&t->data, argv, argc, &t->result);
+    data_run_command(&t->data, argv, argc, &t->result);
     resp_put_result(&t->ours, t->proto, buf_view(&t->result));
     if (same(&(struct data_command){.compare = stream ? COMPARE_STREAM
                                                : set  ? COMPARE_ELEMENTS
@@ -291,7 +291,7 @@ static void run_multi(struct compare *t, uint64_t number)
         struct bytes incr[3] = {BYTES_LIT("INCR"), BYTES_LIT("{t}a")};
         ask(redis.other, incr, 2, &t->theirs);
         buf_clear(&t->result);
-        data_run(&t->data, incr, 2, &t->result);
+        data_run_command(&t->data, incr, 2, &t->result);
     }
     ask_line(redis.fd, "MULTI", &t->theirs);
     size_t queued = 0;
@@ -568,7 +568,7 @@ static void compare_scripts(int proto)
             t->data.now_ms = wall_ms();
             buf_clear(&t->result);
             buf_clear(&t->ours);
-            data_run(&t->data, l->argv, l->argc, &t->result);
+            data_run_command(&t->data, l->argv, l->argc, &t->result);
             resp_put_result(&t->ours, proto, buf_view(&t->result));
             if (l->differs && data_find(l->argv, l->argc)->flags & COMMAND_WRITE) continue; /* states would part */
             ask(redis.fd, l->argv, l->argc, &t->theirs);
