@@ -19,7 +19,9 @@ add_compile_options(-Wall -Wextra -Werror -Wshadow -Wvla -Wno-unused-parameter -
                     -fno-strict-aliasing -fno-omit-frame-pointer)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   set(CAIRN_X86_64 ON)
-  add_compile_options(-march=x86-64-v2)
+  # gcc 12 may move a value through an MMX register and omit `emms`. The thread's next `long double` is then NaN, and so is
+  # the key that is made of a document's number.
+  add_compile_options(-march=x86-64-v2 -mno-mmx)
 endif()
 add_compile_options($<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>)
 # gcc clears and copies structs with `rep stos` and `rep movs`, which are slow to start; libc picks what suits the CPU.
