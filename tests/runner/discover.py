@@ -89,9 +89,11 @@ def tests_of_script(script: Path) -> Iterator[Test]:
     command = (INTERPRETERS[script.suffix], str(script))
     cases: list[tuple[str, ...]] = [()]
     if "cases" in directives:
-        listed = subprocess.run([*command, "--cases"], cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True,
-                                env=os.environ | {"PYTHONPATH": str(ROOT / "tests" / "lib"),
-                                                  "PYTHONDONTWRITEBYTECODE": "1"})
+        # The areas' packages are installed later. -S hides Python's, so that a bare machine is no special case.
+        bare = ["-S"] if script.suffix == ".py" else []
+        listed = subprocess.run([command[0], *bare, str(script), "--cases"], cwd=ROOT, check=True, text=True,
+                                stdout=subprocess.PIPE, env=os.environ | {"PYTHONPATH": str(ROOT / "tests" / "lib"),
+                                                                          "PYTHONDONTWRITEBYTECODE": "1"})
         cases = [(case,) for case in listed.stdout.split()]
     for case in cases:
         yield Test("/".join([name, *case]), "full" not in folders, preset, tuple(targets),

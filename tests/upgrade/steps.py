@@ -21,7 +21,6 @@ import subprocess
 from dataclasses import dataclass
 from typing import Any, BinaryIO
 
-import bson
 from cluster import PATIENCE_SECONDS, Node, wait_until
 from kafka_steps import kafka_step
 
@@ -85,6 +84,8 @@ def run_http(node: Node, method: str, path: str, body: str | None = None) -> Out
 
 
 def run_mongo(node: Node, database: str, command: str) -> Outcome:
+    import bson  # not at the top: --cases is asked before the packages are installed
+
     def with_decimals(members: dict[str, Any]) -> Any:
         return bson.Decimal128(members["$numberDecimal"]) if "$numberDecimal" in members else members
 

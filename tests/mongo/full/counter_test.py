@@ -13,14 +13,14 @@ import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
+if sys.argv[1] == "--cases":  # asked before the packages are installed
+    print("routers replica_set")
+    sys.exit()
+
 from bson import Binary, Int64
 from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, Cluster, wait_until
 from pymongo import MongoClient
 from pymongo.errors import ConnectionFailure, PyMongoError
-
-if sys.argv[1] == "--cases":
-    print("routers replica_set")
-    sys.exit()
 
 done = threading.Event()
 acknowledged = collections.Counter()  # by worker

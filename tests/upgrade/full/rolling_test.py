@@ -8,8 +8,6 @@ import sys
 import time
 from pathlib import Path
 
-import psycopg2
-
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
 from fixture import answer_of  # noqa: E402
@@ -89,6 +87,7 @@ def check_stop_is_not_stored(node):
 
 def check_partial_answers_warn(node, other):
     """Nodes don't ask each other about their sessions yet."""
+    import psycopg2  # not at the top: --cases is asked before the packages are installed
     here, there = (psycopg2.connect(host=n.host, port=n.port, user="cairn", dbname="cairn") for n in (node, other))
     cursor = here.cursor()
     for statement in ("TABLE pg_stat_activity", "TABLE pg_locks",
