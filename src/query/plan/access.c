@@ -18,6 +18,7 @@
 #define COST_RANGE_LOOKUP     30.0   /* a scan for one row of a join, which opens an iterator of its own */
 #define COST_NAME_SEARCH      100.0  /* a pass over the names of all objects */
 #define COST_CACHED_SCAN      8000.0 /* asking for the changes, and the risk that segments must be made first */
+#define COST_COMPUTED_KEY     0.2    /* an index's expression or search operator, for a row of a segment */
 #define ROWS_WORTH_CACHING    10000.0
 #define RANGES_OF_LISTS_MAX   256.0 /* for the combinations of several IN lists */
 #define ROWS_WORTH_VALUES     200.0 /* reading fewer costs less than planning again */
@@ -466,6 +467,14 @@ static void estimate_path(const struct request *request, struct path *path, doub
     if (path->skipped == 0) path->ordered = 0;
 }
 
+/* Segments make it cheap to compare a column, but not to compute for each row what an index has ready. */
+static bool is_cheaper(const struct path *path, const struct path *best)
+{
+    bool is_computed = path->scan.term_count != 0 || (path->used.count != 0 && path->scan.index->keys[0].column < 0);
+    double rows = is_computed && best->scan.caching != NOT_CACHED ? best->rows_read * (1 - best->skipped) : 0;
+    return path->cost < best->cost + rows * COST_COMPUTED_KEY;
+}
+
 static struct plan *plan_of_path(const struct request *request, const struct path *path, double rows)
 {
     struct builder *builder = request->planner->builder;
@@ -554,7 +563,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
     for (size_t i = 0; i < relation->index_count; i++) {
         if (!match_index(&request, i, &path)) continue;
         estimate_path(&request, &path, rows);
-        if (path.cost < best.cost) best = path;
+        if (is_cheaper(&path, &best)) best = path;
     }
     size_t system_key_count;
     const struct system_key *system_keys = system_keys_of(relation, &system_key_count);
@@ -568,7 +577,7 @@ struct plan *plan_scan(struct planner *planner, const struct plan *logical, stru
     if (match_terms(&request, &path)) {
         estimate_path(&request, &path,
                       fmin(rows, estimate_clamp(estimate_table_rows(planner, relation) * TERMS_SELECTIVITY_MAX)));
-        if (path.cost < best.cost) return plan_of_path(&request, &path, fmin(rows, path.rows_read));
+        if (is_cheaper(&path, &best)) return plan_of_path(&request, &path, fmin(rows, path.rows_read));
     }
     if (join_keys.count == 0) note_parameters(&request, &best);
     if (join_keys.count == 0) return plan_of_path(&request, &best, rows);
