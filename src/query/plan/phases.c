@@ -5,6 +5,8 @@
 #define KEPT_ROWS_WORTH_GROUPING   1000
 #define JOINED_ROWS_WORTH_GROUPING 20000
 #define GROUP_ROWS_MIN             8 /* each worker makes its own groups */
+/* With more groups a first phase finds too few again, and passes its rows on as they are (gives_groups_early). */
+#define GROUPS_MAX                 131072
 
 bool phases_can_split(const struct plan *plan)
 {
@@ -107,7 +109,7 @@ static struct plan *group_side(struct planner *planner, const struct plan *aggre
         column_list_add(builder->arena, &columns, key->number);
         groups *= estimate_distinct(planner, key, rows->rows);
     }
-    if (groups * GROUP_ROWS_MIN > rows->rows ||
+    if (groups > GROUPS_MAX || groups * GROUP_ROWS_MIN > rows->rows ||
         column_set_overlaps(key_columns(builder, aggregate->keys, aggregate->keys.count), rows->outputs))
         return NULL;
     phases_split(builder, aggregate, plan_unique(builder, rows, columns)->keys, &partial, &final);

@@ -1,4 +1,8 @@
-"""From about a million rows on, a scan of segments looks very cheap. Searches that find little still use an index."""
+"""Plans that go wrong only from about a million rows on.
+
+A scan of segments then looks very cheap, but searches that find little must still use an index. And rows are grouped
+before a join only if the groups are few enough to be kept.
+"""
 # SPDX-License-Identifier: Apache-2.0
 import sys
 from pathlib import Path
@@ -17,7 +21,9 @@ CREATE INDEX by_name ON items USING gin (name gin_trgm_ops);
 CREATE INDEX by_words ON items USING gin (words);
 CREATE INDEX by_owner ON items ((doc ->> 'owner'));
 CREATE INDEX by_kind ON items (kind);
-ANALYZE items
+CREATE TABLE visits AS SELECT g % 250000 AS many, g % 20000 AS few FROM generate_series(1, 3000000) g;
+CREATE TABLE visitors AS SELECT g AS id, g % 10 AS kind FROM generate_series(0, 249999) g;
+ANALYZE
 """
 # The index that each must use, and the rows that it finds.
 SEARCHES = [
@@ -46,4 +52,10 @@ with Cluster(sys.argv[1], 1, ["--memory", "2GiB", *PATIENT]) as cluster:
         if ("using by_" in plan) if index is None else (f"using {index} " not in plan):
             wrong.append(f"{query}\n{plan}")
         assert rows(connection, query) == [(str(count),)], query
+    for key, is_grouped_first in ("few", True), ("many", False):
+        query = f"SELECT kind, count(*) FROM visits JOIN visitors ON id = {key} GROUP BY 1 ORDER BY 1"
+        plan = "\n".join(line for line, in rows(connection, f"EXPLAIN {query}"))
+        if (f"Group Key: visits.{key}" in plan) != is_grouped_first:
+            wrong.append(f"{query}\n{plan}")
+        assert rows(connection, query) == [(str(kind), "300000") for kind in range(10)], query
     assert not wrong, "\n".join(wrong)
