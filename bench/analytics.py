@@ -35,7 +35,7 @@ from typing import Any, Callable, Iterator, Sequence
 sys.path[:0] = [str(Path(__file__).resolve().parent.parent / "tests" / folder) for folder in ("lib", "queries")]
 import analytics_clicks  # noqa: E402
 from analytics_cache import OPTIONS, loaded_cairn, loaded_postgres, making  # noqa: E402
-from cluster import Cluster, Node  # noqa: E402
+from cluster import Cluster, Node, wait_until  # noqa: E402
 from jobs import Answer, Cairn, Peer, tpch_columns, tpch_definitions, tpch_query  # noqa: E402
 from oracle import ask, connect  # noqa: E402
 
@@ -334,7 +334,8 @@ def scan(options: argparse.Namespace) -> None:
         run(connection, f"INSERT INTO sale SELECT g, g % 10, g % 997, repeat(md5(g::text), 3) "
                         f"FROM generate_series(1, {count}) g")
         command = [options.cairn, "checkpoint", "--address", cluster.nodes[0].address]
-        copy = subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
+        copy = wait_until(lambda: subprocess.run(command, stdout=subprocess.PIPE, text=True).stdout.strip(),
+                          "a checkpoint is made, which is refused during a split")
         ours = count / min(run(connection, "SELECT sum(amount) FROM sale WHERE kind < 5")[0] for _ in range(9))
         raw = subprocess.run([options.cairn.with_name("scan_bench"), "raw", f"{copy}/engine-0"], check=True,
                              capture_output=True, text=True).stdout.split()
