@@ -202,7 +202,8 @@ bool variable_find_type(struct routine_frame *frame, int number, struct full_typ
               : find_copied_type(frame, declaration, &compiled->type_arena, out)))
         return false;
     compiled->types[number] = *out;
-    return true;
+    enum { STEPS_PER_LOOKUP = 4096 }; /* it runs the parser of SQL */
+    return sql_work(&frame->context, STEPS_PER_LOOKUP);
 }
 
 bool variable_declare(struct routine_frame *frame, int number)

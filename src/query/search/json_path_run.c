@@ -451,11 +451,14 @@ static bool path_query_array(struct call *call, const struct value *args, struct
     struct results found = {0};
     struct jsonb_writer writer = {0};
     bool hidden, ok = query(call, args, &found, &hidden);
+    size_t size = 0;
+    for (size_t i = 0; i < found.count; i++) size += found.items[i].n;
+    ok = ok && value_check_size(call->context, size);
     struct jsonb_container array = jsonb_open(&writer, JSON_KIND_ARRAY);
     for (size_t i = 0; ok && i < found.count; i++) {
         jsonb_member(&writer, BYTES_LIT(""));
         jsonb_put_node(&writer, found.items[i]);
-        ok = value_check_size(call->context, writer.bytes.n);
+        ok = value_check_size(call->context, writer.bytes.n) && sql_work(call->context, 1 + found.items[i].n / 8);
     }
     jsonb_close(&writer, array);
     return jsonb_finish(call->context, ok, &writer, out);
