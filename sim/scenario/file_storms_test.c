@@ -255,6 +255,35 @@ static bool run_slow_uploads(uint64_t seed)
     return end_run(&r, seed);
 }
 
+/* Chunks are freed while repair is looking at them. Nothing is destroyed, so no node may report a loss. */
+static bool run_deletions(uint64_t seed)
+{
+    struct run r = {.w = world_new(seed)};
+    struct sim_cluster_options options = {
+        .nodes = 3, .shards = 1, .partitions = 1, .fault_every_ns = 300 * NS_PER_MS, .faults = F(FRAME_DELAY)};
+    r.c = sim_cluster_new(r.w, &options);
+    r.c->base.files = small_limits;
+    r.c->base.files.pause_ns = 30 * NS_PER_MS;
+    r.files = sim_files_new(r.w, sim_cluster_addresses(r.c), sim_cluster_address_count(r.c), &r.c->base.files);
+    await(&r, "at the start", cluster_is_whole);
+    go_through(&r, "at the start", FILES_REST);
+    storm(&r, FILES_WORK, 0);
+    for (int i = 0; i < 3000 && going_well(&r); i++) {
+        world_run(r.w, 10 * NS_PER_MS);
+        for (const struct sim_server *s = r.c->servers; s < r.c->servers + r.c->count; s++)
+            if (s->node->heard[0].files.unreadable != 0)
+                snprintf(r.why, sizeof r.why, "%s reports an unreadable chunk", s->host);
+    }
+    if (going_well(&r) && sim_files_counters(r.files)->deleted < 10)
+        snprintf(r.why, sizeof r.why, "the clients deleted too little");
+    return end_run(&r, seed);
+}
+
+static void freed_chunks_are_no_loss(void **state)
+{
+    for (uint64_t seed = 1; seed <= 2; seed++) assert_true(run_deletions(seed));
+}
+
 static void slow_uploads_fail_or_keep_their_data(void **state)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) assert_true(run_slow_uploads(seed));
@@ -273,7 +302,8 @@ static void planted_bugs_are_caught(void **state)
         bool (*run)(uint64_t seed);
     } bugs[] = {{"fragment_answered_before_sync", run_seed},   {"fragment_freed_under_upload", run_seed},
                 {"repair_from_damaged_replica", run_seed},     {"moved_file_keeps_layout", run_seed},
-                {"fragment_freed_under_conversion", run_seed}, {"collector_trusts_its_scan", run_slow_uploads}};
+                {"fragment_freed_under_conversion", run_seed}, {"collector_trusts_its_scan", run_slow_uploads},
+                {"repair_trusts_its_scan", run_deletions}};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = 1;
         while (seed <= 12 && !caught(bugs[i].name, bugs[i].run, seed)) seed++;
@@ -287,9 +317,9 @@ static void planted_bugs_are_caught(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(objects_survive_storms),
-                                       cmocka_unit_test(slow_uploads_fail_or_keep_their_data),
-                                       cmocka_unit_test(planted_bugs_are_caught)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(objects_survive_storms), cmocka_unit_test(slow_uploads_fail_or_keep_their_data),
+        cmocka_unit_test(freed_chunks_are_no_loss), cmocka_unit_test(planted_bugs_are_caught)};
     if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);
     bool good = true;
     shows_events = argc == 2;

@@ -161,6 +161,30 @@ static bool may_be_readable(const struct patient *p)
     return answered >= p->row.layout.data;
 }
 
+/* Fragments are dropped when their chunk is freed or moved. By blob invariant 4, one that was missing at the probe is lost
+ * only if the row names it afterwards too. */
+static bool is_outdated(struct blob_client *c, const struct patient *p)
+{
+    uint8_t key[CHUNK_KEY_BYTES];
+    struct data_value found;
+    struct chunk_row now;
+    chunk_key(p->id, key);
+    if (MUTATION("repair_trusts_its_scan") || blob_get(c, bytes_of(key, sizeof key), DATA_NO_LOCK, &found) != ST_OK)
+        return false;
+    if (!found.found) return true;
+    if (!chunk_row_decode(found.value, &now)) return false;
+    for (size_t slot = 0; slot < layout_slots(p->row.layout); slot++)
+        if (p->health[slot] == FRAGMENT_BAD && !chunk_row_names(&now, p->row.holders[slot])) return true;
+    return false;
+}
+
+static bool lacks_a_fragment(const struct patient *p)
+{
+    for (size_t slot = 0; slot < layout_slots(p->row.layout); slot++)
+        if (p->health[slot] == FRAGMENT_BAD) return true;
+    return false;
+}
+
 /* Takes steps until none is left or one fails, and adds what the chunk is like then to the findings. */
 static void treat(struct task *task, struct patient *p, struct blob_report *findings)
 {
@@ -179,6 +203,7 @@ static void treat(struct task *task, struct patient *p, struct blob_report *find
         row.pending = (struct holder){0};
         change_row(&task->client, p, &row);
     }
+    if (lacks_a_fragment(p) && is_outdated(&task->client, p)) return;
     bool readable = step.good >= p->row.layout.data;
     findings->chunks++;
     findings->degraded += step.degraded;
