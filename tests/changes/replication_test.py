@@ -129,6 +129,19 @@ def check_messages(cluster, postgres):
     assert "ALTER PUBLICATION p ADD TABLE ONLY public.a;" in dump and "REPLICA IDENTITY FULL" in dump
 
 
+def check_a_stream_is_no_slow_request(node, sql, slot):
+    def is_free():
+        return run(sql, f"SELECT active FROM pg_replication_slots WHERE slot_name = '{slot}'") == [(False,)]
+
+    wait_until(is_free, "the last reader has left")
+    stream = follow(node.port, slot, "p").connection
+    pid = stream.get_backend_pid()
+    time.sleep(1.1)  # longer than a slow request
+    stream.close()
+    wait_until(is_free, "the stream has ended")
+    assert f" pid={pid} " not in node.log.read_text()
+
+
 def check_recvlogical(cluster):
     sql, tool = connect(cluster.port), [BIN / "pg_recvlogical", "-h", "127.0.0.1", "-U", "cairn", "-d", "cairn", "-Sr"]
     subprocess.run([*tool, "-p", str(cluster.port), "--create-slot", "-P", "pgoutput"], check=True)
@@ -138,6 +151,7 @@ def check_recvlogical(cluster):
         out = subprocess.run([*tool, "-p", str(node.port), "--start", "-n", "-f-", "-E", end, "-o", "proto_version=1",
                               "-o", "publication_names=p"], check=True, capture_output=True, timeout=120).stdout
         assert [each for each in [b"alpha", b"beta", b"gamma"] if each in out] == [word], out
+    check_a_stream_is_no_slow_request(cluster.nodes[0], sql, "r")
     subprocess.run([*tool, "-p", str(cluster.port), "--drop-slot"], check=True)
     temporary = replication(cluster.port)
     temporary.execute("CREATE_REPLICATION_SLOT brief TEMPORARY LOGICAL pgoutput")

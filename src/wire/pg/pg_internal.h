@@ -32,8 +32,9 @@ struct pg_connection {
     bool working;        /* a fiber has been started for it */
     struct fiber *fiber; /* while that waits for the client */
 
-    bool skipping; /* after an error in the extended protocol, until Sync */
-    bool simple;   /* the message being handled is a simple query */
+    bool skipping;     /* after an error in the extended protocol, until Sync */
+    bool simple;       /* the message being handled is a simple query */
+    bool has_streamed; /* it has started a stream of changes, whose duration is no latency */
     struct arena scratch;
 };
 

@@ -264,6 +264,7 @@ static bool start(struct pg_connection *connection, const struct replication_com
         struct sql_error ignored;
         pg_message_put(&connection->output, 'W', bytes_of(as_text, sizeof as_text));
         pg_flush(connection);
+        connection->has_streamed = true;
         ok = run_stream(&s, err);
         take_last_feedback(&s);
         slot_advance(s.txn, s.slot, s.confirmed, &ignored);

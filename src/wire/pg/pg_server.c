@@ -167,8 +167,9 @@ static void handle_and_time(struct pg_connection *connection, const struct pg_me
     const char *operation = message->type == 'Q' ? "Query" : message->type == 'E' ? "Execute" : NULL;
     uint64_t began_ns = env_now_ns(env);
     struct fiber_times before = fiber_times(began_ns);
+    connection->has_streamed = false;
     pg_handle_message(connection, message);
-    if (operation == NULL) return;
+    if (operation == NULL || connection->has_streamed) return;
     uint64_t now = env_now_ns(env), took_us = (now - began_ns) / NS_PER_US;
     struct buf fields = {0};
     if (took_us >= LATENCY_SLOW_US) {
