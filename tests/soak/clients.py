@@ -7,19 +7,18 @@ that, and for nothing else.
 import io
 import random
 import subprocess
-import threading
 import time
 from contextlib import closing
 from typing import Any, Callable, Iterator
 
 from cluster import Node
 from protocols import S3, TIMEOUT_SECONDS, Cql, Dynamo, Http, Mongo, Pair, Redis, Shelf, Sql, WebHdfs, is_conflict
+from schema_lock import SCHEMA_LOCK
 
 ACCOUNT_BYTES = 1024
 BRANCHES = 1000
 SHELF_ITEMS = 40
 BULK_ROWS = 20_000
-SCHEMA_LOCK = threading.Lock()  # held while tables and indexes come and go
 
 Check = Callable[[Any], object]  # takes a connection
 

@@ -28,11 +28,12 @@ from typing import Any, Callable, Iterator, Sequence
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
 from archiver import TIME_FORMAT, Archiver  # noqa: E402
-from clients import (ACCOUNT_BYTES, SCHEMA_LOCK, Audit, Broken, BulkLoads, Check, Client,  # noqa: E402
-                     SchemaChanges, create_data, require, short_clients)
+from clients import (ACCOUNT_BYTES, Audit, Broken, BulkLoads, Check, Client, SchemaChanges,  # noqa: E402
+                     create_data, require, short_clients)
 from cluster import Cluster, Node  # noqa: E402
 from growth import floors, keeps_growing  # noqa: E402
 from protocols import is_conflict  # noqa: E402
+from schema_lock import SCHEMA_LOCK  # noqa: E402
 from stock import MARKER, ContinuousView, Moves, Replication, Reports, Undo  # noqa: E402
 from streams import ChangeStream, Topic, TopicView  # noqa: E402
 
@@ -68,9 +69,9 @@ class Run:
         self.failures: list[str] = []
         self.actions: list[str] = []  # since the last line
         self.excused_until = 0.0  # a step that began before may fail
-        self.schema_freed_at = 0.0  # by the operator, who keeps the long clients waiting
         self.counts: Counter[str] = Counter()
         self.succeeded_at = {client.name: self.began for client in self.clients}  # when that step began
+        self.stuck_at = dict.fromkeys(self.succeeded_at, self.began + STUCK_SECONDS)  # on SCHEMA_LOCK's clocks
         self.latencies_ms: dict[str, list[float]] = {client.name: [] for client in self.clients if client.timed}
         self.series: dict[tuple[str, str], list[float]] = defaultdict(list)  # by kind and subject
 
@@ -87,6 +88,7 @@ class Run:
 
     def run_client(self, client: Client) -> None:
         """It moves to another node after each error, and about twice a minute."""
+        threading.current_thread().name = client.name
         while not self.ending.is_set():
             began = time.monotonic()
             node, leave_at = random.choice(self.members), began + random.uniform(10, 50)
@@ -114,6 +116,7 @@ class Run:
     def note_success(self, client: Client, began: float) -> None:
         self.counts[client.name] += 1
         self.succeeded_at[client.name] = began
+        self.stuck_at[client.name] = SCHEMA_LOCK.clock(client.name) + STUCK_SECONDS
         if client.timed and began > self.excused_until:
             self.latencies_ms[client.name].append((time.monotonic() - began) * 1000)
 
@@ -132,9 +135,8 @@ class Run:
                 self.fail(f"the node at {node.address} ended with {process.returncode}")
             if (resident := node.resident_mib()) > RESIDENT_MIB_MAX:
                 self.fail(f"the node at {node.address} takes {resident:.0f} MiB of memory")
-        for name, succeeded_at in self.succeeded_at.items():
-            since = succeeded_at if name in self.latencies_ms else max(succeeded_at, self.schema_freed_at)
-            if time.monotonic() > since + STUCK_SECONDS:
+        for name, stuck_at in self.stuck_at.items():
+            if SCHEMA_LOCK.clock(name) > stuck_at:
                 self.fail(f"{name}: no step has succeeded for {STUCK_SECONDS} s")
         self.series["memory", "the node that is never restarted, MiB"].append(self.survivor.resident_mib())
         self.series["disk", "all nodes, MiB"].append(self.disk_mib())
@@ -197,9 +199,7 @@ class Run:
             self.wait_until(lambda: not self.schema_changes.unfinished)
             with SCHEMA_LOCK:
                 if not self.schema_changes.unfinished or self.ending.is_set():
-                    self.schema_freed_at = float("inf")
                     yield
-                    self.schema_freed_at = time.monotonic()
                     return
 
     def check(self) -> None:

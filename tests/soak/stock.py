@@ -8,9 +8,10 @@ import threading
 import time
 from typing import Any
 
-from clients import SCHEMA_LOCK, Check, Client, Tally, patiently, require, same
+from clients import Check, Client, Tally, patiently, require, same
 from cluster import Node
 from protocols import Slot, Sql
+from schema_lock import SCHEMA_LOCK
 
 ITEMS = 12_000  # enough for column segments
 KINDS = 8
