@@ -288,6 +288,53 @@ static void test_rows_instead_of_a_long_log(void **state)
 #endif
 }
 
+/* Its rows come slowly, and what is written meanwhile is fewer entries than a voter may lack, but more bytes. */
+static bool votes_only_after_catching_up(void)
+{
+    struct rig g;
+    struct raft_view view;
+    struct raft_progress progress = {0};
+    rig_make(&g, 3, true);
+    for (unsigned i = 0; i < NODES; i++) {
+        struct host_limits *limits = &g.c->servers[i].node->shards[0].hosts[0]->limits;
+        limits->snapshot_chunk_bytes = limits->raft.append_bytes_max = 512;
+        limits->raft.urgent_bytes_max = 64;
+        limits->raft.tail_bytes_max = limits->raft.inflight_bytes_max = 2048;
+    }
+    struct buf setting = {0};
+    catalog_op_setting(&setting, MOVE_RATE, "12000");
+    assert_int_equal(propose(g.c, &g.c->servers[0], CATALOG_SETTING, &setting), 'i');
+    begin_move(&g);
+    for (unsigned i = 0; i < NODES; i++)
+        if (i != g.to) net_slow(g.c->servers[g.to].machine, g.c->servers[i].machine, 20 * NS_PER_MS, 0);
+    raft_view(leader(&g)->raft, &view);
+    uint64_t began_at = view.last_index;
+    bool votes = false;
+    for (int i = 0; i < 600000 && !votes; i++) {
+        world_run(g.w, 100 * NS_PER_US);
+        if (leader(&g) == NULL || !raft_peer_progress(leader(&g)->raft, g.new_id, &progress)) continue;
+        raft_view(leader(&g)->raft, &view);
+        votes = raft_config_find(view.config, g.new_id)->roles & RAFT_VOTER;
+    }
+    uint64_t written = view.last_index - began_at, lacking = view.last_index - progress.match;
+    print_message("of %llu new entries the new voter lacks %llu\n", (unsigned long long)written,
+                  (unsigned long long)lacking);
+    assert_true(votes && written > 100);
+    bool good = ends_well(&g) && lacking < written / 2;
+    rig_deinit(&g);
+    return good;
+}
+
+static void test_votes_only_after_catching_up(void **state)
+{
+    assert_true(votes_only_after_catching_up());
+#ifdef CAIRN_MUTATIONS
+    mutation_set("lag_only_in_entries");
+    assert_false(votes_only_after_catching_up());
+    mutation_set(NULL);
+#endif
+}
+
 /* ---- what people want ---- */
 
 static void test_rests_and_goes_back(void **state)
@@ -319,9 +366,8 @@ static void test_rests_and_goes_back(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_freed_before_it_is_forgotten),
-        cmocka_unit_test(test_power_lost_at_each_step),
-        cmocka_unit_test(test_rows_instead_of_a_long_log),
+        cmocka_unit_test(test_freed_before_it_is_forgotten), cmocka_unit_test(test_power_lost_at_each_step),
+        cmocka_unit_test(test_rows_instead_of_a_long_log),   cmocka_unit_test(test_votes_only_after_catching_up),
         cmocka_unit_test(test_rests_and_goes_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -621,13 +621,15 @@ static bool config_has_role(const struct raft_config *c, uint64_t replica_id, ui
     return m != NULL && (m->roles & role) != 0;
 }
 
-/* Is the peer's log close enough to ours that making it a voter does not cost availability? */
+/* Is the peer's log close enough to ours that making it a voter does not cost availability? A few entries can be a hundred
+ * megabytes, which the log may drop before they are sent. So all that the peer has yet to be sent must be in memory. */
 static bool caught_up(const struct replica *r, uint64_t replica_id, uint64_t last_index)
 {
     struct raft_progress p;
     if (replica_id == r->replica_id) return true;
-    return raft_peer_progress(r->raft, replica_id, &p) && !p.snapshotting && p.match + 1000 >= last_index &&
-           p.match > 0;
+    if (!raft_peer_progress(r->raft, replica_id, &p) || p.snapshotting || p.match == 0) return false;
+    bool in_memory = p.next > last_index || raft_entry_peek(r->raft, p.next) != NULL;
+    return p.match + 1000 >= last_index && (in_memory || MUTATION("lag_only_in_entries"));
 }
 
 /* After a takeover, learners that are back do not wait for those that are not. False: there is none. */
