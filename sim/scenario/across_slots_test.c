@@ -185,8 +185,14 @@ static void test_repartition(void **state)
 {
     for (uint64_t seed = 1; seed <= by_tier(2, 4); seed++) assert_true(atomic_during_repartitions(seed));
 #ifdef CAIRN_MUTATIONS
-    assert_true(caught("commit_not_noted", atomic_during_repartitions, 3));
-    assert_true(caught("giver_closes_with_records", atomic_during_repartitions, 1));
+    static const char *const bugs[] = {"commit_not_noted", "giver_closes_with_records"};
+    for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
+        uint64_t seed = 1;
+        while (seed <= 20 && !caught(bugs[i], atomic_during_repartitions, seed)) seed++;
+        if (seed > 20) fail_msg("%s was not caught", bugs[i]);
+        print_message("%s: caught with seed %u\n", bugs[i], (unsigned)seed);
+        assert_true(atomic_during_repartitions(seed));
+    }
 #endif
 }
 
