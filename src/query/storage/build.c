@@ -1,10 +1,9 @@
 /* build.c - the passes over a whole table that DDL needs: rewrite it, build an index, check its rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "query/catalog/regional.h"
+#include "query/storage/online.h"
 #include "query/storage/storage_internal.h"
 #include "session/gate/gate.h"
-
-enum { ONLINE_BATCH_ROWS = 256, ONLINE_ATTEMPTS_MAX = 100 };
 
 struct pass {
     struct sql_txn *txn;
@@ -122,88 +121,36 @@ bool index_is_replacement(const struct index *index)
 }
 
 /* Writers may have made some of the entries already; one that another row holds is a duplicate. */
-static bool add_missing_entries(struct pass *pass, struct table_row *rows, size_t count, struct sql_error *err)
+static bool add_missing_entries(const struct online_batch *batch, const void *ctx, struct sql_error *err)
 {
-    struct sql_txn *txn = pass->txn;
-    struct arena *arena = &pass->scratch.arena;
-    enum row_lock_outcome *outcomes = arena_alloc(arena, count * sizeof *outcomes);
+    const struct index *index = ctx;
+    struct sql_txn *txn = batch->txn;
+    struct arena *arena = &batch->scratch->arena;
     struct entry_list all = {0};
-    if (!table_lock_rows(txn, pass->table, rows, count, ROW_LOCK_SHARE, ROW_WAIT, arena, outcomes, err)) return false;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < batch->count; i++) {
         struct entry_list own;
-        if (outcomes[i] == ROW_GONE) continue;
-        if (!row_entries(txn, pass->table, pass->index, &rows[i], &pass->scratch, &own, err)) return false;
+        if (!row_entries(txn, batch->table, index, &batch->rows[i], batch->scratch, &own, err)) return false;
         for (size_t k = 0; k < own.count; k++) entry_list_add(arena, &all, own.items[k]);
+        if (!sql_txn_poll(txn, err)) return false;
     }
     struct bytes *keys = arena_alloc(arena, all.count * sizeof *keys);
     struct data_value *found = arena_alloc(arena, all.count * sizeof *found);
+    unsigned flags = batch->may_wait ? DATA_LATEST : DATA_LATEST | DATA_NOWAIT;
     for (size_t i = 0; i < all.count; i++) keys[i] = all.items[i].key;
-    if (pass->index->unique && !storage_get(txn, keys, all.count, DATA_EXCLUSIVE, DATA_LATEST, found, err))
-        return false;
+    if (index->unique && !storage_get(txn, keys, all.count, DATA_EXCLUSIVE, flags, found, err)) return false;
     for (size_t i = 0; i < all.count; i++) {
-        if (pass->index->unique && found[i].found && !bytes_equal(found[i].value, all.items[i].owner))
+        if (index->unique && found[i].found && !bytes_equal(found[i].value, all.items[i].owner))
             return storage_report_duplicate(txn, keys[i], err);
         if (!pending_add(txn, keys[i], all.items[i].owner, false, err)) return false;
+        if (i % 4096 == 4095) fiber_yield();
     }
-    return pending_flush(txn, err);
-}
-
-/* Indexes the first rows from the stored key `from` on. `next` gets the key to go on from, or stays empty at the end. */
-static bool build_batch(struct pass *pass, struct bytes from, struct buf *next, struct sql_error *err)
-{
-    struct sql_txn *txn = pass->txn;
-    struct catalog_key key;
-    struct data_range range = catalog_rows_range(&key, pass->table);
-    bool placed = placement_rotates_keys(&pass->table->placement);
-    uint32_t table;
-    if (from.n != 0) range.lo = from;
-    if (!table_attach(txn, pass->table, &table, err)) return false;
-    struct data_cursor *cursor = data_scan(txn->data, table, range, DATA_LATEST | DATA_KEYS_ONLY, ONLINE_BATCH_ROWS);
-    const struct data_row *page;
-    size_t count = 0;
-    bool ok = sql_txn_ok(txn, data_next(cursor, &page, &count, &txn->data_error), err);
-    count = ok ? MIN(count, (size_t)ONLINE_BATCH_ROWS) : 0;
-    struct table_row rows[ONLINE_BATCH_ROWS];
-    size_t row_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (!placed) rows[row_count++] = (struct table_row){arena_bytes(&pass->scratch.arena, page[i].key)};
-        else if (placed_key_belongs(page[i].key, pass->table->storage_id))
-            rows[row_count++] = (struct table_row){placed_key_from_stored(&pass->scratch.arena, page[i].key)};
-    }
-    buf_clear(next);
-    if (count != 0) buf_put_bytes(next, page[count - 1].key);
-    data_cursor_close(cursor);
-    if (count == 0) return ok;
-    buf_put_u8(next, 0);
-    progress_count_rows(txn, row_count);
-    return add_missing_entries(pass, rows, row_count, err) && sql_txn_restart(txn, err);
+    return true;
 }
 
 bool storage_build_index_online(struct sql_txn *txn, const struct relation *table, const struct index *index,
                                 struct sql_error *err)
 {
     ASSERT(!index->valid); /* or readers would take half of it for the whole */
-    struct pass pass = {.txn = txn, .table = table, .index = index};
-    struct buf from = {0}, next = {0};
-    bool ok = true, ended = false;
     progress_begin(txn, PROGRESS_INDEX, table, index);
-    txn->storage->progress.online = true;
-    for (struct retry retry = {.attempts_max = ONLINE_ATTEMPTS_MAX}; ok && !ended; arena_reset(&pass.scratch.arena)) {
-        if (build_batch(&pass, buf_view(&from), &next, err)) {
-            buf_clear(&from);
-            buf_put_bytes(&from, buf_view(&next));
-            ended = next.n == 0;
-            retry.failures = 0;
-            continue;
-        }
-        txn_abort(txn->data);
-        pending_clear(txn->storage);
-        ok = sql_txn_retry(txn, &retry, txn->run->stale ? RETRY_NEVER : idempotent_retry_cause(err), err) &&
-             sql_txn_restart(txn, err);
-    }
-    progress_end(txn);
-    entry_scratch_deinit(&pass.scratch);
-    buf_deinit(&from);
-    buf_deinit(&next);
-    return ok || index_not_created(err);
+    return online_pass(txn, table, add_missing_entries, index, err) || index_not_created(err);
 }

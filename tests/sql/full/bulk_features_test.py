@@ -121,6 +121,33 @@ class FeatureTest(BulkCase):
             self.expect_error("57014", build.result)
         wait_until(lambda: not watcher("SELECT * FROM cairn.progress"), "the report is gone")
 
+    def test_a_concurrent_index_build_holds_no_rows_while_it_waits(self):
+        table, watcher, writer, holder = self.table(), Session(0), Session(1), Session(1)
+        self.sql.copy(table, range(ROWS))
+        self.sql("""CREATE FUNCTION held(i int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+                    AS 'BEGIN IF i = 0 THEN PERFORM pg_advisory_xact_lock(1); END IF; RETURN i; END'""")
+
+        def build_waits_for(session):
+            return watcher("SELECT 1 FROM pg_stat_activity WHERE query LIKE 'CREATE INDEX%' "
+                           f"AND {session.connection.get_backend_pid()} = ANY (pg_blocking_pids(pid))")
+
+        holder("SELECT pg_advisory_lock(1)")
+        with ThreadPoolExecutor() as pool:
+            build = pool.submit(self.sql, f"CREATE INDEX CONCURRENTLY ON {table} (held(id))")
+            try:
+                wait_until(lambda: build_waits_for(holder), "the build is at the first row")
+                writer(f"BEGIN; UPDATE {table} SET kind = 0 WHERE id = 1100")
+                holder("SELECT pg_advisory_unlock(1)")
+                wait_until(lambda: build_waits_for(writer), "the build has come to the writer's row")
+                wait_until(lambda: len(writer(f"SELECT id FROM {table} FOR UPDATE SKIP LOCKED")) == ROWS,
+                           "the writer can lock every row")
+                writer("COMMIT")
+            finally:
+                holder.connection.close()
+                writer.connection.close()
+            build.result()
+        self.expect_rows(table, range(ROWS))
+
 
 if __name__ == "__main__":
     main()
