@@ -7,6 +7,7 @@ import sys
 from cluster import PATIENT, Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
+from statements import wait_for_metrics
 
 # What stands between « and » is left out for PostgreSQL.
 CHANGES = """
@@ -111,8 +112,8 @@ def check_scans(postgres, connections):
 
 
 def two_phase_commits(node):
-    metrics = node.http("GET", "/metrics")[1].decode()
-    return sum(map(float, re.findall(r"^cairn_transaction_two_phase_commits_total\S* (\S+)", metrics, re.M)))
+    wait_for_metrics(node)
+    return node.metric("cairn_transaction_two_phase_commits_total")
 
 
 def check_a_write_commits_in_one_partition(node, cairn):

@@ -5,6 +5,7 @@ import sys
 
 import psycopg2
 from cluster import PATIENT, Cluster, wait_until
+from statements import wait_for_metrics
 
 PARTITIONS = 24
 LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
@@ -22,15 +23,11 @@ def connect(node):
 
 
 def requests_for(node, sql, statements):
-    """For each statement. Metrics lag, so a count waits until they show a session that was opened later."""
+    """For each statement."""
     def count():
-        wait_until(lambda: node.metric("cairn_sql_sessions") == sessions, "the metrics have the sessions")
-        marker = psycopg2.connect(host=node.host, port=node.port, user="u", dbname="cairn")
-        wait_until(lambda: node.metric("cairn_sql_sessions") > sessions, "the metrics follow")
-        marker.close()
+        wait_for_metrics(node)
         return sum(node.metric(f"cairn_{name}_total") for name in ("reads", "reads_here", "writes"))
 
-    sessions = 1
     before = count()
     for statement in statements:
         sql(statement)

@@ -3,12 +3,12 @@
 A number as the second argument is how many tables to make.
 """
 # SPDX-License-Identifier: Apache-2.0
-import re
 import sys
 from pathlib import Path
 
 import psycopg2
 from cluster import PATIENT, Cluster
+from statements import wait_for_metrics
 
 TABLES = int(sys.argv[2]) if len(sys.argv) > 2 else 3000
 ROUNDS = 30
@@ -62,8 +62,8 @@ def costs(cluster, here, there):
 
 
 def plans_made(node):
-    metrics = node.http("GET", "/metrics")[1].decode()
-    return sum(map(float, re.findall(r"^cairn_sql_plans_total\S* (\S+)", metrics, re.M)))
+    wait_for_metrics(node)
+    return node.metric("cairn_sql_plans_total")
 
 
 def test_plans_stay_until_what_they_found_changes(cluster, here, there):
@@ -82,6 +82,7 @@ def test_plans_stay_until_what_they_found_changes(cluster, here, there):
     assert rows(there, query) == [("calm",)]
     here.execute("CREATE VIEW first.kept AS SELECT 1 AS id, 'shadow' AS m")
     assert rows(there, query) == [("shadow",)]
+    assert plans_made(cluster.nodes[1]) > before
     there.execute("RESET search_path")
 
 
