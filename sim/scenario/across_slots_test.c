@@ -275,11 +275,50 @@ static void test_flush(void **state)
 #endif
 }
 
+/* Commands come at each moment of a node's start. Without transactions, MSET would be split and MSETNX refused. */
+static bool atomic_while_a_node_starts(uint64_t seed)
+{
+    unsigned long seen;
+    unsigned early = 0;
+    bool good = true;
+    desk_init(&d, seed, 6);
+    struct sim_server *starting = &d.g.c->servers[0];
+    for (uint64_t delay_ns = NS_PER_MS / 16; delay_ns < NS_PER_S; delay_ns *= 2) {
+        desk_expect(&d, 1, "MSET a 1 b 1 c 1 d 1 e 1 f 1", "OK");
+        server_crash(starting, SIM_KILL);
+        desk_run(&d, 5);
+        server_start(starting);
+        while (starting->node == NULL) world_run(d.g.w, NS_PER_MS / 100);
+        world_run(d.g.w, delay_ns);
+        early += gate_catalog(starting->node->shards[0].gate) == NULL;
+        d.at[0].reconnects = true;
+        console_send(&d.at[0], "MSET a 2 b 2 c 2 d 2 e 2 f 2\r\nMSETNX a 3 b 3", 2);
+        for (unsigned reads = 0; !d.at[0].answered; reads++) {
+            assert_true(reads < 100000);
+            good &= is_uniform(console_ask(&d.at[1], "MGET a b c d e f", 1), 1, &seen);
+        }
+        good &= strcmp(d.at[0].replies[0], "OK") == 0 && strcmp(d.at[0].replies[1], "0") == 0;
+        desk_run(&d, 5);
+    }
+    assert_true(early > 0);
+    rig_deinit(&d.g);
+    return good;
+}
+
+static void test_starting_node(void **state)
+{
+    assert_true(atomic_while_a_node_starts(1));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("command_runs_without_catalog", atomic_while_a_node_starts, 1));
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_receipt_of_a_read),      cmocka_unit_test(test_repartition),
         cmocka_unit_test(test_watch_across_a_cutover), cmocka_unit_test(test_losing_transactions),
-        cmocka_unit_test(test_beside_a_salted_key),    cmocka_unit_test(test_flush)};
+        cmocka_unit_test(test_beside_a_salted_key),    cmocka_unit_test(test_flush),
+        cmocka_unit_test(test_starting_node)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

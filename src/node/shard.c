@@ -735,6 +735,7 @@ void shard_open_doors(struct shard *s)
     resp.budget = budget_share(n->budget, s->index);
     resp.table = TABLE_DEFAULT;
     resp.clients_max = shard_places(s).clients;
+    resp.catalog_wait_ns = n->options.request_timeout_ns;
     resp.redirects = n->options.redirects;
     resp.ordered_pipelines = n->options.ordered_pipelines;
     resp.port = n->port;

@@ -129,6 +129,10 @@ void resp_door_tick(struct resp_door *d)
 {
     struct link *next;
     if (d->pause_ns != 0 && env_now_ns(d->env) >= d->pause_ns) resp_door_pause(d, 0, false);
+    if (d->awaits_catalog) {
+        d->awaits_catalog = false;
+        resp_door_wake_held(d);
+    }
     for (struct link *k = list_first(&d->late); k != NULL; k = next) {
         next = list_next(&d->late, k);
         resp_conn_late(CONTAINER_OF(k, struct resp_conn, late));

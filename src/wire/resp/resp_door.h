@@ -49,6 +49,7 @@ struct resp_door_config {
     size_t subscriber_bytes_max; /* a subscriber with more unsent is disconnected */
     uint64_t script_ns;          /* for which a script may run */
     uint64_t wait_max_ms;        /* what WAIT … 0 means */
+    uint64_t catalog_wait_ns;    /* for which a connection may wait for the node's first catalog */
     bool redirects;              /* answer MOVED for slots led elsewhere, as Redis Cluster does */
     bool ordered_pipelines;      /* a connection's commands run in order, also on different slots */
     uint16_t port;               /* the one listened on, for INFO */

@@ -201,6 +201,25 @@ static bool waits_for_flush(const struct resp_conn *c, const struct command *com
                           : command->scope != SCOPE_DOOR || command->key_first == 1;
 }
 
+/* A node that starts accepts clients before it has read its catalog. Until then it would take every table for one without
+ * transactions, and the cluster for one of version 1: MSET would not be atomic. */
+static bool lacks_catalog(const struct resp_conn *c)
+{
+    return gate_catalog(c->door->gate) == NULL && !MUTATION("command_runs_without_catalog");
+}
+
+/* True: the error is written. False: it comes again. The time counts from the connection's start, so a pipeline waits once. */
+static bool gives_up_on_catalog(struct resp_conn *c)
+{
+    struct resp_door *d = c->door;
+    c->held = env_now_ns(d->env) - c->since_ns < d->config.catalog_wait_ns;
+    d->awaits_catalog = d->awaits_catalog || c->held;
+    if (c->held) return false;
+    if (c->txn != NULL) resp_txn_spoil(c);
+    resp_put_status(resp_conn_out(c), true, ST_UNAVAILABLE, "this node has no catalog yet");
+    return true;
+}
+
 /* May it add to its table? IF is what stands behind its THEN. */
 static bool may_grow(const struct command *command, const struct bytes *argv, size_t argc)
 {
@@ -377,6 +396,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
+    if ((on_keys || command->flags & COMMAND_VERSION_2) && lacks_catalog(c)) return gives_up_on_catalog(c);
     if (on_keys && !resp_conn_quiet(c) && repartitioned(c)) return false;
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;

@@ -116,6 +116,7 @@ struct resp_door {
     /* CLIENT PAUSE: until then no command of a client begins, or none that writes. */
     uint64_t pause_ns;
     bool pause_all;
+    bool awaits_catalog;     /* some command is held back until the node has one */
     struct buf flush_leases; /* resp_flush.c: the flushes that hold commands back */
 };
 
@@ -165,7 +166,7 @@ struct resp_conn {
     bool paused;            /* the stream is */
     bool stalled;           /* the command at the front of the input waits until nothing is pending */
     bool stuffed;           /* too much output is unsent to execute more */
-    bool held;              /* by CLIENT PAUSE */
+    bool held;              /* by CLIENT PAUSE, a flush, or the lack of a catalog */
     bool again;             /* AT: its command must wait, and comes again */
     bool barrier;           /* one command is under way, and nothing may pass it */
     bool starved;           /* the input holds no complete command */
