@@ -501,7 +501,8 @@ static const struct route {
     const char *path, *method;
     void (*handle)(struct shard *s, struct http_exchange *x, const struct http_request *r);
     enum route_need need;
-    bool blocks; /* its handler needs a fiber */
+    bool blocks;        /* its handler needs a fiber */
+    bool needs_catalog; /* without one, it would answer that there is nothing */
 } routes[] = {
     {"/health", "GET", get_health, NEEDS_NOTHING},
     {"/metrics", "GET", get_metrics, NEEDS_MONITOR},
@@ -520,15 +521,15 @@ static const struct route {
     {"/api/recover", "POST", recover_rest, NEEDS_ADMIN},
     {"/api/settings", "GET", get_settings, NEEDS_MONITOR},
     {"/api/settings", "POST", post_settings, NEEDS_ADMIN},
-    {"/api/key", "GET", key_get, NEEDS_LOGIN},
-    {"/api/locks", "GET", locks_get, NEEDS_MONITOR},
-    {"/api/tables", "GET", tables_get, NEEDS_LOGIN},
+    {"/api/key", "GET", key_get, NEEDS_LOGIN, .needs_catalog = true},
+    {"/api/locks", "GET", locks_get, NEEDS_MONITOR, .needs_catalog = true},
+    {"/api/tables", "GET", tables_get, NEEDS_LOGIN, .needs_catalog = true},
     {"/api/tables", "POST", tables_post, NEEDS_LOGIN},
     {"/api/tables", "PATCH", tables_patch, NEEDS_LOGIN},
     {"/api/tables", "DELETE", tables_delete, NEEDS_LOGIN},
     {"/api/repartition", "POST", tables_repartition, NEEDS_LOGIN},
     {"/api/repartition", "DELETE", tables_cancel, NEEDS_LOGIN},
-    {"/api/tenants", "GET", tenants_get, NEEDS_MONITOR},
+    {"/api/tenants", "GET", tenants_get, NEEDS_MONITOR, .needs_catalog = true},
     {"/api/tenants", "POST", tenants_post, NEEDS_LOGIN},
     {"/api/tenants", "DELETE", tenants_delete, NEEDS_LOGIN},
     {"/api/salted", "POST", salted_post, NEEDS_LOGIN},
@@ -538,12 +539,12 @@ static const struct route {
     {"/api/partitions/merge", "POST", post_merge, NEEDS_ADMIN},
     {"/api/partitions/unmerge", "POST", post_unmerge, NEEDS_ADMIN},
     {"/api/checkpoints", "POST", post_checkpoint, NEEDS_ADMIN},
-    {"/api/checkpoints", "GET", get_checkpoints, NEEDS_MONITOR},
+    {"/api/checkpoints", "GET", get_checkpoints, NEEDS_MONITOR, .needs_catalog = true},
     {"/api/alerts", "GET", alerts_get, NEEDS_MONITOR},
     {"/api/alerts/history", "GET", alerts_get, NEEDS_MONITOR},
     {"/api/alerts/silence", "POST", alerts_silence, NEEDS_ADMIN},
     {"/api/alerts/settings", "POST", alerts_configure, NEEDS_ADMIN},
-    {"/api/users", "GET", accounts_list, NEEDS_ADMIN},
+    {"/api/users", "GET", accounts_list, NEEDS_ADMIN, .needs_catalog = true},
     {"/api/users/self", "GET", accounts_self, NEEDS_LOGIN},
     {"/api/users/cluster-key", "GET", accounts_cluster_key, NEEDS_ADMIN},
     {"/api/users/create", "POST", accounts_post, NEEDS_ADMIN, true},
@@ -643,7 +644,9 @@ static void dispatch(struct shard *s, struct http_exchange *x, const struct http
         return;
     bool follows = route == NULL && names_changes(r->path, &table) && reads(r);
     http_describe(x, r, route != NULL ? route->path : follows ? "/api/tables/?/changes" : "?");
-    if (route != NULL) route->handle(s, x, r);
+    if (route != NULL && route->needs_catalog && (s->gate == NULL || gate_catalog(s->gate) == NULL))
+        answer_error(x, 503, "this node has no catalog yet");
+    else if (route != NULL) route->handle(s, x, r);
     else if (follows) changes_get(s, x, r, table);
     else if (known) not_allowed(x, r->path);
     else

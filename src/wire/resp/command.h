@@ -38,6 +38,7 @@ enum command_flags {
     COMMAND_KEY_COUNT_SECOND = 1 << 14, /* its second argument says how many keys follow; key_first may name one more */
     COMMAND_VERSION_2 = 1 << 15,        /* it needs cluster version 2, and a table whose keys lie in one place */
     COMMAND_NO_SCRIPT = 1 << 16,        /* a script may not call it */
+    COMMAND_NEEDS_CATALOG = 1 << 17,    /* it names no key, yet answers from the catalog */
 };
 
 /* How a COMMAND_BLOCKING waits. The bodies of all its ops are the same. */

@@ -396,7 +396,8 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (c->held) return false;
     if (c->txn == NULL) c->demands = (struct demands){0};
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
-    if ((on_keys || command->flags & COMMAND_VERSION_2) && lacks_catalog(c)) return gives_up_on_catalog(c);
+    bool needs_catalog = on_keys || command->flags & (COMMAND_VERSION_2 | COMMAND_NEEDS_CATALOG);
+    if (needs_catalog && lacks_catalog(c)) return gives_up_on_catalog(c);
     if (on_keys && !resp_conn_quiet(c) && repartitioned(c)) return false;
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;

@@ -12,7 +12,10 @@
 #define TABLE_CHANGE (COMMAND_ADMIN | COMMAND_NO_MULTI)
 #define SUBSCRIBES   (COMMAND_VERSION_2 | COMMAND_NO_MULTI)
 #define ASKS_PEERS   (COMMAND_VERSION_2 | COMMAND_APART)
-#define FOLLOWS      (COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_NO_MULTI)
+#define FOLLOWS      (COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_NO_MULTI | COMMAND_NEEDS_CATALOG)
+#define SCANS        (COMMAND_NEEDS_CATALOG | COMMAND_APART)
+#define LISTS_NODES  (COMMAND_NEEDS_CATALOG | COMMAND_ADMIN)
+#define LISTS_TABLES (COMMAND_NEEDS_CATALOG | COMMAND_NO_MULTI)
 
 /* One row per command: name, arity, flags, first key, last key, handler, barrier. A container (its sub-commands are
  * rows "name|sub") has no handler. */
@@ -76,16 +79,16 @@
     X("config|rewrite", 2, COMMAND_ADMIN, 0, 0, cmd_config_rewrite, false)             \
     X("config|help", 2, 0, 0, 0, cmd_help, false)                                      \
     X("cluster", -2, 0, 0, 0, NULL, false)                                             \
-    X("cluster|slots", 2, 0, 0, 0, cmd_cluster_slots, false)                           \
-    X("cluster|shards", 2, 0, 0, 0, cmd_cluster_shards, false)                         \
-    X("cluster|nodes", 2, 0, 0, 0, cmd_cluster_nodes, false)                           \
+    X("cluster|slots", 2, COMMAND_NEEDS_CATALOG, 0, 0, cmd_cluster_slots, false)       \
+    X("cluster|shards", 2, COMMAND_NEEDS_CATALOG, 0, 0, cmd_cluster_shards, false)     \
+    X("cluster|nodes", 2, COMMAND_NEEDS_CATALOG, 0, 0, cmd_cluster_nodes, false)       \
     X("cluster|info", 2, 0, 0, 0, cmd_cluster_info, false)                             \
     X("cluster|keyslot", 3, 0, 0, 0, cmd_cluster_keyslot, false)                       \
-    X("cluster|myid", 2, 0, 0, 0, cmd_cluster_myid, false)                             \
-    X("cluster|replicas", 3, COMMAND_ADMIN, 0, 0, cmd_cluster_replicas, false)         \
+    X("cluster|myid", 2, COMMAND_NEEDS_CATALOG, 0, 0, cmd_cluster_myid, false)         \
+    X("cluster|replicas", 3, LISTS_NODES, 0, 0, cmd_cluster_replicas, false)           \
     X("cluster|links", 2, 0, 0, 0, cmd_cluster_links, false)                           \
-    X("cluster|countkeysinslot", 3, COMMAND_APART, 0, 0, cmd_cluster_keys, true)       \
-    X("cluster|getkeysinslot", 4, COMMAND_APART, 0, 0, cmd_cluster_keys, true)         \
+    X("cluster|countkeysinslot", 3, SCANS, 0, 0, cmd_cluster_keys, true)               \
+    X("cluster|getkeysinslot", 4, SCANS, 0, 0, cmd_cluster_keys, true)                 \
     X("cluster|help", 2, 0, 0, 0, cmd_help, false)                                     \
     X("xgroup", -2, 0, 0, 0, NULL, false)                                              \
     X("xgroup|help", 2, 0, 0, 0, cmd_help, false)                                      \
@@ -104,9 +107,9 @@
     X("table|tenants", 3, COMMAND_NO_MULTI, 0, 0, cmd_table_tenants, true)             \
     X("table|use", 3, COMMAND_NO_MULTI, 0, 0, cmd_table_use, true)                     \
     X("table|show", 3, COMMAND_NO_MULTI, 0, 0, cmd_table_show, true)                   \
-    X("table|list", 2, COMMAND_NO_MULTI, 0, 0, cmd_table_list, true)                   \
+    X("table|list", 2, LISTS_TABLES, 0, 0, cmd_table_list, true)                       \
     X("table|help", 2, 0, 0, 0, cmd_help, false)                                       \
-    X("range", -3, COMMAND_READONLY | COMMAND_APART, 0, 0, cmd_range, true)            \
+    X("range", -3, COMMAND_READONLY | SCANS, 0, 0, cmd_range, true)                    \
     X("siblings", 2, COMMAND_READONLY | COMMAND_NO_MULTI, 1, 1, cmd_multi_key, true)   \
     X("conflicts", -2, COMMAND_WRITE | COMMAND_NO_MULTI, 1, 1, cmd_multi_key, true)    \
     X("resolve", -3, COMMAND_WRITE | COMMAND_NO_MULTI, 1, 1, cmd_multi_key, true)      \

@@ -1,0 +1,54 @@
+#!/usr/bin/python3
+"""A node that can't join its cluster has no catalog. It says so, and never answers that the cluster is empty."""
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import sys
+import tempfile
+from pathlib import Path
+
+import redis
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from cluster import PATIENCE_SECONDS, Node, wait_until  # noqa: E402
+
+COMMANDS = ["GET a", "MSET a 1 b 2", "DBSIZE", "PUBLISH a b", "RANGE - +", "TABLE LIST", "CLUSTER SLOTS",
+            "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER MYID", "CLUSTER COUNTKEYSINSLOT 0"]
+ROUTES = ["/api/tables", "/api/tenants?name=t", "/api/users", "/api/checkpoints", "/api/locks", "/api/key?key=a"]
+
+
+def answers_ping(client):
+    try:
+        return client.ping()
+    except redis.ConnectionError:
+        return False
+
+
+def answer_to(client, command):
+    try:
+        return repr(client.execute_command(*command.split()))
+    except redis.ResponseError as error:
+        return str(error)
+
+
+def check(node):
+    client = redis.Redis(node.host, node.port, socket_timeout=PATIENCE_SECONDS)
+    wait_until(lambda: answers_ping(client), "the node answers PING")
+    for command in COMMANDS:
+        answer = answer_to(client, command)
+        assert answer.startswith("UNAVAILABLE") and "no catalog yet" in answer, (command, answer)
+    for route in ROUTES:
+        status, body = node.http("GET", route)
+        assert status == 503 and b"no catalog yet" in body, (route, status, body)
+    assert node.http("GET", "/health")[0] == 503
+    assert node.http("GET", "/metrics")[0] == 200
+
+
+with socket.create_server(("127.0.0.1", 0)) as silent, tempfile.TemporaryDirectory() as folder:
+    options = ["--join", f"127.0.0.1:{silent.getsockname()[1]}", "--request-timeout", "1s"]
+    joining = Node(Path(sys.argv[1]), Path(folder) / "node", options)
+    joining.start()
+    try:
+        check(joining)
+        joining.stop()
+    finally:
+        joining.kill()
