@@ -30,12 +30,19 @@ def answer_to(client, command):
         return str(error)
 
 
+def check_transactions(client):
+    """A refused command takes its transaction with it."""
+    assert "UNAVAILABLE" in [answer_to(client, command) for command in ("MULTI", "INCR a", "EXEC")][-1]
+    assert "discarded" in [answer_to(client, command) for command in ("WATCH a", "MULTI", "EXEC")][-1]
+
+
 def check(node):
     client = redis.Redis(node.host, node.port, socket_timeout=PATIENCE_SECONDS)
     wait_until(lambda: answers_ping(client), "the node answers PING")
     for command in COMMANDS:
         answer = answer_to(client, command)
         assert answer.startswith("UNAVAILABLE") and "no catalog yet" in answer, (command, answer)
+    check_transactions(client)
     for route in ROUTES:
         status, body = node.http("GET", route)
         assert status == 503 and b"no catalog yet" in body, (route, status, body)

@@ -209,14 +209,13 @@ static bool lacks_catalog(const struct resp_conn *c)
 }
 
 /* True: the error is written. False: it comes again. The time counts from the connection's start, so a pipeline waits once. */
-static bool gives_up_on_catalog(struct resp_conn *c)
+static bool gives_up_on_catalog(struct resp_conn *c, const struct command *command)
 {
     struct resp_door *d = c->door;
     c->held = env_now_ns(d->env) - c->since_ns < d->config.catalog_wait_ns;
     d->awaits_catalog = d->awaits_catalog || c->held;
     if (c->held) return false;
-    if (c->txn != NULL) resp_txn_spoil(c);
-    resp_put_status(resp_conn_out(c), true, ST_UNAVAILABLE, "this node has no catalog yet");
+    resp_txn_refuse_early(c, command);
     return true;
 }
 
@@ -397,7 +396,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (c->txn == NULL) c->demands = (struct demands){0};
     bool on_keys = command->scope != SCOPE_DOOR || command->key_first == 1;
     bool needs_catalog = on_keys || command->flags & (COMMAND_VERSION_2 | COMMAND_NEEDS_CATALOG);
-    if (needs_catalog && lacks_catalog(c)) return gives_up_on_catalog(c);
+    if (needs_catalog && lacks_catalog(c)) return gives_up_on_catalog(c, command);
     if (on_keys && !resp_conn_quiet(c) && repartitioned(c)) return false;
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;
