@@ -100,7 +100,7 @@ static inline bool ends_well(struct rig *g)
     uint64_t until = world_now_ns(g->w) + 60 * NS_PER_S;
     while (!sim_cluster_whole(g->c, why, sizeof why) && world_now_ns(g->w) < until) world_run(g->w, 100 * NS_PER_MS);
     if (!sim_cluster_whole(g->c, why, sizeof why)) fail_msg("%s", why);
-    sim_clients_finish(g->clients);
+    if (!sim_clients_finished(g->clients)) sim_clients_finish(g->clients); /* those that have finished stay idle */
     until = world_now_ns(g->w) + 30 * NS_PER_S;
     while (!sim_clients_finished(g->clients) && world_now_ns(g->w) < until) world_run(g->w, 50 * NS_PER_MS);
     assert_true(sim_clients_finished(g->clients));
