@@ -302,8 +302,9 @@ static bool votes_only_after_catching_up(void)
         limits->raft.tail_bytes_max = limits->raft.inflight_bytes_max = 2048;
     }
     struct buf setting = {0};
-    catalog_op_setting(&setting, MOVE_RATE, "12000");
+    catalog_op_setting(&setting, MOVE_RATE, "4000");
     assert_int_equal(propose(g.c, &g.c->servers[0], CATALOG_SETTING, &setting), 'i');
+    world_run(g.w, 5 * NS_PER_S); /* every node learns the rate, and there are enough rows to keep the copy busy */
     begin_move(&g);
     for (unsigned i = 0; i < NODES; i++)
         if (i != g.to) net_slow(g.c->servers[g.to].machine, g.c->servers[i].machine, 20 * NS_PER_MS, 0);
