@@ -53,6 +53,7 @@ static struct scenario {
     int64_t in_last_backup;
     uint64_t second; /* of the archive, that is restored; 0: the last backup is */
     const struct backup_run *archiver;
+    uint64_t archived_second; /* the last, when the archive was last looked at */
     unsigned failed_attempts;
     uint64_t repeated_tasks;
     char finding[500];
@@ -97,6 +98,10 @@ static struct object *find_object(const struct storage *s, struct storage_name n
 static enum status memory_put(struct storage *s, struct storage_name name, struct bytes data, struct error *err)
 {
     fiber_sleep(STORAGE_NS);
+    if (s == &archive_memory && strcmp(name.folder, SEGMENTS) == 0 && rng_chance(&now.rng, 10)) {
+        now.archiver = NULL; /* so that another takes over before this write lands */
+        fiber_sleep(rng_below(&now.rng, 8 * NS_PER_S));
+    }
     if (fails(s, name)) return error_set(err, ST_IO, "the storage fails");
     struct object *o = find_object(s, name);
     free(o->data);
@@ -489,6 +494,8 @@ static struct archived_span archived_span(void)
     if (backup_archived_spans(&run, &spans) != ST_OK) FIND("%s", run.err.text);
     if (BUF_COUNT(spans, struct archived_span) > 1) FIND("the archive has begun anew");
     if (spans.n != 0) span = BUF_ITEMS(spans, struct archived_span)[0];
+    if (span.last_second < now.archived_second) FIND("the archive has become shorter");
+    now.archived_second = span.last_second;
     buf_deinit(&spans);
     backup_run_deinit(&run);
     return span;
@@ -501,6 +508,23 @@ static void back_up_once(void *unused)
     run.options.address = any_address();
     (void)backup_create(&run, (struct create_options){0}, (char[BACKUP_NAME_BYTES]){0});
     backup_run_deinit(&run);
+}
+
+/* Removes what the newest backup makes needless, unless the last snapshot is older. */
+static void prune_and_verify(const struct snapshot *last)
+{
+    struct backup_run run = {now.options};
+    struct backup_manifest newest;
+    char name[BACKUP_NAME_BYTES];
+    enum status st = backup_open(&run, NULL, &newest);
+    backup_name(newest.inventory.moment, name);
+    if (st == ST_OK) st = backup_verify_archive(&run);
+    if (st == ST_OK && newest.inventory.moment < second_begins(last->second)) st = segments_prune(&run, name);
+    if (st == ST_OK) st = backup_verify_archive(&run);
+    if (st != ST_OK) FIND("%s", run.err.text);
+    backup_manifest_deinit(&newest);
+    backup_run_deinit(&run);
+    check_replay(last);
 }
 
 static void make_archive(void)
@@ -521,6 +545,7 @@ static void make_archive(void)
         if (count == CHECKED_SECONDS / 2) fiber_start(now.options.fibers, back_up_once, NULL);
     }
     for (size_t i = 0; i < count; i++) check_replay(&snapshots[i]);
+    if (now.finding[0] == 0) prune_and_verify(&snapshots[count - 1]);
 }
 
 /* ---- the second ---- */
@@ -695,7 +720,7 @@ static void planted_bugs_are_caught(void **state)
         "backup_reads_newest",    "backup_reads_newest_elements", "backup_lets_chunks_go",
         "backup_ignores_intents", "backup_ends_range_at_split",   "backup_skips_moved_task",
         "archive_reads_newest",   "archive_does_not_wait",        "archive_keeps_deleted_elements",
-        "archive_lets_chunks_go"};
+        "archive_lets_chunks_go", "archive_shares_names",         "archive_ignores_overlaps"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = bugs[i][0] == 'a' ? FIRST_ARCHIVE_SEED : 1, end = seed + 2 * SEEDS;
         while (seed < end && !caught(bugs[i], run_seed, seed)) seed++;

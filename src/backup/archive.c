@@ -15,7 +15,7 @@
 #define SETTLE_MS       50u /* a round begins so long after a second has */
 #define RETRY_NS        (2 * NS_PER_S)
 #define RETRY_BACKUP_NS (10 * NS_PER_S)
-enum { ROUND_SECONDS_MAX = 10, ADVANCE_EVERY_SECONDS = 3, BLOCK_BYTES_FACTOR = 4 };
+enum { ADVANCE_EVERY_SECONDS = 3, BLOCK_BYTES_FACTOR = 4 };
 
 struct archiver {
     struct backup_run *run;
@@ -25,6 +25,7 @@ struct archiver {
     uint64_t now_ms;           /* of the cluster, before run->cluster was listed */
     struct segment segment;    /* the newest */
     bool may_grow;             /* this process has written it */
+    uint32_t tag;              /* in its name, then */
     struct inventory previous; /* that of the segment */
     struct archive_round round;
     struct fiber *main, *backup_maker;
@@ -115,13 +116,19 @@ static enum status call_hold(struct archiver *a, hlc_t archived, struct buf *ans
     return run_call(a->run, "archive", &body, answer, err);
 }
 
-/* Changes also go once another archiver has taken over and stored them. This one must then write nothing more: a restore might
- * take the round from its segment, and not find the gap in the other's. Returns ST_STALE if the loss is real. */
+/* Changes also go once another archiver has stored them and advanced the hold: a successor, or a predecessor whose request was slow.
+ * This one must then not write its round: a restore might take the round from its segment, and not find the gap in the other's.
+ * Returns ST_STALE if the loss is real. */
 static enum status confirm_loss(struct archiver *a, const struct inventory_table *table, struct error *err)
 {
     struct error why = *err;
-    enum status st = call_hold(a, 0, NULL, err);
+    struct buf answer = {0};
+    enum status st = call_hold(a, 0, &answer, err);
+    struct reader in = reader_of(buf_view(&answer));
+    hlc_t position = reader_varint(&in);
+    buf_deinit(&answer);
     if (st != ST_OK) return st == ST_STALE ? ST_UNAVAILABLE : st;
+    if (position > a->round.since) return error_set(err, ST_UNAVAILABLE, "the last archiver had gone further");
     run_note(a->run, "table '%s' has a gap in the archive, and will be copied whole: %s", table->definition.name,
              why.text);
     return ST_STALE;
@@ -182,6 +189,7 @@ static enum status begin_segment(struct archiver *a)
     s->from = s->to;
     buf_clear(&s->blocks);
     a->may_grow = true;
+    a->tag = (uint32_t)env_random_u64(env_loop_env(a->run->options.loop));
     return repository_put_block_in(a->run, &home, buf_view(&a->run->cluster.encoded), &s->inventory, &a->run->err);
 }
 
@@ -199,7 +207,7 @@ static enum status run_round(struct archiver *a, uint64_t last_second)
     if (st == ST_OK) st = end_block(&a->round, &run->err);
     buf_deinit(&a->round.batches);
     s->to = second_begins(last_second);
-    if (st == ST_OK) st = segment_write(run, s);
+    if (st == ST_OK) st = segment_write(run, s, a->tag);
     if (st != ST_OK) return st;
     run->progress.archived = s->to;
     inventory_deinit(&a->previous);
@@ -266,7 +274,7 @@ static enum status read_newest(struct archiver *a)
     backup_manifest_deinit(&backup);
     if (st == ST_OK) st = segment_list(run, &names);
     if (st == ST_OK && names.n != 0) {
-        st = segment_read(run, (const char *)names.p + names.n - BACKUP_NAME_BYTES, &a->segment);
+        st = segment_read_furthest(run, &names, names.n / BACKUP_NAME_BYTES, NULL, &a->segment);
         if (st == ST_OK) st = segment_read_inventory(run, &a->segment, &a->previous);
         if (st == ST_OK) st = repository_check_owner(run, &a->previous);
     }

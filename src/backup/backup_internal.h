@@ -113,7 +113,12 @@ enum status repository_read_block_in(struct backup_run *run, const struct block_
                                      const struct block_ref *block, uint8_t *out, struct error *err);
 
 /* Manifests and segments are named by times. Appends the names, oldest first, each in BACKUP_NAME_BYTES. */
-enum status repository_list_times(struct backup_run *run, const char *folder, struct buf *out_names);
+enum status repository_list_times(struct backup_run *run, const char *folder, bool (*is_wanted)(const char *name),
+                                  struct buf *out_names);
+static inline const char *backup_name_at(const struct buf *names, size_t index)
+{
+    return (const char *)names->p + index * BACKUP_NAME_BYTES;
+}
 /* What follows the time with which a name begins; NULL if it begins with none. */
 const char *repository_after_time(const char *name);
 /* ST_DENIED: the run's key is not the object's. */

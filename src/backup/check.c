@@ -143,7 +143,7 @@ static enum status check_archived_block(void *ctx, size_t index, struct error *e
 enum status backup_verify_archive(struct backup_run *run)
 {
     struct buf names = {0};
-    hlc_t reached = UINT64_MAX;
+    hlc_t reached = 0;
     enum status st = segment_list(run, &names);
     run_begin_stage(run, "checking the archive", names.n / BACKUP_NAME_BYTES);
     for (; st == ST_OK && run->progress.done < run->progress.total; run->progress.done++) {
@@ -151,10 +151,10 @@ enum status backup_verify_archive(struct backup_run *run)
         struct segment_check c = {run};
         struct inventory inventory = {0};
         st = segment_read(run, name, &c.segment);
-        if (st == ST_OK && c.segment.from > reached && c.segment.from != c.segment.chain_began)
+        if (st == ST_OK && reached != 0 && c.segment.from > reached && c.segment.from != c.segment.chain_began)
             st = error_set(&run->err, ST_CORRUPT,
                            "the archive is damaged: the segment before " SEGMENTS "/%s is missing", name);
-        reached = c.segment.to;
+        reached = MAX(reached, c.segment.to);
         c.home = segment_home(c.segment.from);
         if (st == ST_OK) st = segment_read_inventory(run, &c.segment, &inventory);
         if (st == ST_OK)

@@ -12,18 +12,13 @@
 
 enum { INVENTORY_LATE_SECONDS = 3 }; /* beyond which the user is told */
 
-static const char *name_at(const struct buf *names, size_t index)
-{
-    return (const char *)names->p + index * BACKUP_NAME_BYTES;
-}
-
 /* How many of the names are of times before this one's millisecond. */
 static size_t count_before(const struct buf *names, hlc_t time)
 {
     char name[BACKUP_NAME_BYTES];
     size_t count = 0;
     backup_name(time, name);
-    while (count < names->n / BACKUP_NAME_BYTES && strcmp(name_at(names, count), name) < 0) count++;
+    while (count < names->n / BACKUP_NAME_BYTES && strcmp(backup_name_at(names, count), name) < 0) count++;
     return count;
 }
 
@@ -35,7 +30,7 @@ static enum status add_span(struct backup_run *run, const struct buf *backups, c
 {
     for (size_t i = count_before(backups, first_from); i < backups->n / BACKUP_NAME_BYTES; i++) {
         struct backup_manifest backup;
-        enum status st = backup_open(run, name_at(backups, i), &backup);
+        enum status st = backup_open(run, backup_name_at(backups, i), &backup);
         hlc_t moment = backup.inventory.moment;
         backup_manifest_deinit(&backup);
         if (st != ST_OK && st != ST_CORRUPT) return st;
@@ -54,9 +49,9 @@ enum status backup_archived_spans(struct backup_run *run, struct buf *out_spans)
     if (st == ST_OK) st = segment_list(run, &segments);
     for (size_t left = segments.n / BACKUP_NAME_BYTES; st == ST_OK && left != 0;) {
         struct segment last, first = {0};
-        st = segment_read(run, name_at(&segments, left - 1), &last);
+        st = segment_read_furthest(run, &segments, left, NULL, &last);
         if (st == ST_OK) left = count_before(&segments, last.chain_began);
-        if (st == ST_OK) st = segment_read(run, name_at(&segments, left), &first);
+        if (st == ST_OK) st = segment_read(run, backup_name_at(&segments, left), &first);
         if (st == ST_OK) st = add_span(run, &backups, &last, first.from, out_spans);
         segment_deinit(&last);
         segment_deinit(&first);
@@ -106,7 +101,8 @@ static enum status open_base(struct replay *replay, const char *wanted)
     enum status st = backup_list(run, &names);
     size_t earlier = count_before(&names, time);
     if (st == ST_OK && wanted == NULL && earlier == 0) st = refuse_time(replay);
-    if (st == ST_OK) st = backup_open(run, wanted != NULL ? wanted : name_at(&names, earlier - 1), &replay->base);
+    if (st == ST_OK)
+        st = backup_open(run, wanted != NULL ? wanted : backup_name_at(&names, earlier - 1), &replay->base);
     buf_deinit(&names);
     if (st != ST_OK || replay->base.inventory.moment <= time) return st;
     return error_set(&run->err, ST_INVALID, "the backup is of a later time than --at");
@@ -120,16 +116,19 @@ static enum status refuse_hole(struct replay *replay, hlc_t reached, const struc
                      backup_time_text(hlc_ms(reached) / 1000, from), backup_time_text(hlc_ms(next->from) / 1000, to));
 }
 
-/* Segments overlap if an archiver wrote one more round while another took over. */
 static enum status find_segments(struct replay *replay)
 {
     struct buf names = {0};
     hlc_t reached = replay->base.inventory.moment, time = second_begins(replay->second);
     enum status st = segment_list(replay->run, &names);
-    size_t next = MAX(count_before(&names, reached), 1) - 1, count = names.n / BACKUP_NAME_BYTES;
+    size_t earlier = count_before(&names, reached), next = 0, count = names.n / BACKUP_NAME_BYTES;
+    struct segment first = {0};
+    if (st == ST_OK && earlier != 0) st = segment_read_furthest(replay->run, &names, earlier, &next, &first);
+    segment_deinit(&first);
     for (; st == ST_OK && (reached < time || replay->segments.n == 0); next++) {
         struct replayed_segment part = {.first_second = second_with(reached + 1)};
-        st = next < count ? segment_read(replay->run, name_at(&names, next), &part.segment) : refuse_time(replay);
+        st = next < count ? segment_read(replay->run, backup_name_at(&names, next), &part.segment)
+                          : refuse_time(replay);
         if (st == ST_OK && part.segment.from > reached) st = refuse_hole(replay, reached, &part.segment);
         if (st != ST_OK || part.segment.to < reached) {
             segment_deinit(&part.segment);

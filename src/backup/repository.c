@@ -157,15 +157,15 @@ static bool is_backup_name(const char *name)
 
 static int compare_names(const void *a, const void *b) { return strcmp(a, b); }
 
-enum status repository_list_times(struct backup_run *run, const char *folder, struct buf *out_names)
+enum status repository_list_times(struct backup_run *run, const char *folder, bool (*is_wanted)(const char *name),
+                                  struct buf *out_names)
 {
     struct storage *storage = run->options.storage;
     struct buf names = {0};
     enum status st = storage->ops->list(storage, (struct storage_name){folder, ""}, &names, &run->err);
     struct bytes left = buf_view(&names);
     for (const char *name; (name = repository_next_name(&left)) != NULL;)
-        if (is_backup_name(name))
-            snprintf((char *)buf_extend(out_names, BACKUP_NAME_BYTES), BACKUP_NAME_BYTES, "%s", name);
+        if (is_wanted(name)) snprintf((char *)buf_extend(out_names, BACKUP_NAME_BYTES), BACKUP_NAME_BYTES, "%s", name);
     if (out_names->n != 0) qsort(out_names->p, out_names->n / BACKUP_NAME_BYTES, BACKUP_NAME_BYTES, compare_names);
     buf_deinit(&names);
     return st;
@@ -202,7 +202,7 @@ enum status repository_publish(struct backup_run *run, const char *block_folder,
 
 enum status backup_list(struct backup_run *run, struct buf *out_names)
 {
-    return repository_list_times(run, MANIFESTS, out_names);
+    return repository_list_times(run, MANIFESTS, is_backup_name, out_names);
 }
 
 static enum status read_manifest(struct backup_run *run, const char *name, struct backup_manifest *out)

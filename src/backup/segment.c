@@ -7,12 +7,14 @@
  * Other numbers are varints. The SHA-256 is of all that precedes it. */
 #include "backup/segment.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/buf_array.h"
+#include "base/mutation.h"
 
 #define MAGIC BYTES_LIT("CAIRNARC")
-enum { FORMAT = 1 };
+enum { FORMAT = 1, TAG_DIGITS = 8 };
 
 /* ---- encodings ---- */
 
@@ -121,9 +123,16 @@ struct block_home segment_home(hlc_t from)
     return home;
 }
 
+static bool is_segment_name(const char *name)
+{
+    const char *rest = repository_after_time(name);
+    if (rest == NULL || *rest == 0) return rest != NULL;
+    return rest[0] == '-' && strspn(rest + 1, "0123456789abcdef") == TAG_DIGITS && rest[1 + TAG_DIGITS] == 0;
+}
+
 enum status segment_list(struct backup_run *run, struct buf *out_names)
 {
-    return repository_list_times(run, SEGMENTS, out_names);
+    return repository_list_times(run, SEGMENTS, is_segment_name, out_names);
 }
 
 enum status segment_read(struct backup_run *run, const char *name, struct segment *out)
@@ -135,11 +144,37 @@ enum status segment_read(struct backup_run *run, const char *name, struct segmen
     if (st == ST_OK) st = segment_decode(buf_view(&encoded), out, &run->err);
     buf_deinit(&encoded);
     if (st == ST_OK) backup_name(out->from, own_name);
-    if (st == ST_OK && strcmp(name, own_name) != 0) {
+    if (st == ST_OK && strncmp(name, own_name, strlen(own_name)) != 0) {
         segment_deinit(out);
         st = error_set(&run->err, ST_CORRUPT, "it is that of %s", own_name);
     }
     return st == ST_CORRUPT ? error_prefix(&run->err, st, SEGMENTS "/%s is damaged: ", name) : st;
+}
+
+enum status segment_read_furthest(struct backup_run *run, const struct buf *names, size_t count, size_t *out_index,
+                                  struct segment *out)
+{
+    ASSERT(count != 0 && count <= names->n / BACKUP_NAME_BYTES);
+    hlc_t longest = second_begins(run->options.limits.segment_seconds + ROUND_SECONDS_MAX);
+    size_t furthest = count - 1;
+    char earliest[BACKUP_NAME_BYTES]; /* one that began before this can't end later */
+    enum status st = segment_read(run, backup_name_at(names, furthest), out);
+    backup_name(out->to - MIN(out->to, longest), earliest);
+    for (size_t i = furthest; st == ST_OK && i-- != 0 && strcmp(backup_name_at(names, i), earliest) >= 0;) {
+        struct segment other;
+        st = segment_read(run, backup_name_at(names, i), &other);
+        if (st == ST_CORRUPT || st == ST_NOT_FOUND) st = ST_OK; /* only a restore that needs it has to fail */
+        if (other.to > out->to && !MUTATION("archive_ignores_overlaps")) {
+            segment_deinit(out);
+            *out = other;
+            furthest = i;
+        } else {
+            segment_deinit(&other);
+        }
+    }
+    if (st != ST_OK) segment_deinit(out);
+    if (out_index != NULL) *out_index = furthest;
+    return st;
 }
 
 enum status segment_read_inventory(struct backup_run *run, const struct segment *segment, struct inventory *out)
@@ -154,11 +189,13 @@ enum status segment_read_inventory(struct backup_run *run, const struct segment 
     return st;
 }
 
-enum status segment_write(struct backup_run *run, const struct segment *segment)
+enum status segment_write(struct backup_run *run, const struct segment *segment, uint32_t tag)
 {
     struct buf encoded = {0};
     char name[BACKUP_NAME_BYTES];
     backup_name(segment->from, name);
+    size_t length = strlen(name);
+    if (!MUTATION("archive_shares_names")) snprintf(name + length, sizeof name - length, "-%08" PRIx32, tag);
     segment_encode(segment, &encoded);
     return repository_publish(run, CHANGES, (struct storage_name){SEGMENTS, name}, &encoded);
 }
@@ -180,12 +217,18 @@ static enum status remove_before(struct backup_run *run, const char *folder, con
 enum status segments_prune(struct backup_run *run, const char *oldest_backup)
 {
     struct buf names = {0};
-    const char *first_kept = NULL;
+    struct segment first = {0};
+    char first_kept[BACKUP_NAME_BYTES];
+    size_t earlier = 0;
     enum status st = segment_list(run, &names);
-    for (size_t at = 0; at < names.n && strcmp((const char *)names.p + at, oldest_backup) < 0; at += BACKUP_NAME_BYTES)
-        first_kept = (const char *)names.p + at;
-    if (st == ST_OK && first_kept != NULL) st = remove_before(run, SEGMENTS, first_kept);
-    if (st == ST_OK && first_kept != NULL) st = remove_before(run, CHANGES, first_kept);
+    while (earlier < names.n / BACKUP_NAME_BYTES && strcmp(backup_name_at(&names, earlier), oldest_backup) < 0)
+        earlier++;
+    if (st == ST_OK && earlier != 0) st = segment_read_furthest(run, &names, earlier, NULL, &first);
+    if (st == ST_CORRUPT) st = ST_OK; /* all stay, until a later backup is the oldest */
+    backup_name(first.from, first_kept);
+    if (st == ST_OK && first.from != 0) st = remove_before(run, SEGMENTS, first_kept);
+    if (st == ST_OK && first.from != 0) st = remove_before(run, CHANGES, first_kept);
+    segment_deinit(&first);
     buf_deinit(&names);
     return st;
 }

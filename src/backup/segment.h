@@ -1,8 +1,11 @@
 /* segment.h - the archive in a repository: what has changed in a cluster, second by second.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    a *segment* describes the archive from one time to another. It is the object archive/FROM, which is written again as
- *             it grows. Its blocks are changes/FROM-HASH. Segments that continue each other form a *chain*.
+ * Purpose:    a *segment* describes the archive from one time to another. It is the object archive/FROM-TAG, which is written again
+ *             as it grows. Its blocks are changes/FROM-HASH. Segments that continue each other form a *chain*.
+ * Overlaps:   an archiver that has been replaced may still write its round, at any later time. The tag is random, so that this can't
+ *             replace a longer segment of its successor. Hence segments may overlap, and the last to begin need not end last.
+ *             A name without a tag is read too.
  * Blocks:     batches, to the end: table varint | second varint | key changes lp (model/txn/txn_changed.h). A batch says what keys
  *             had become at the beginning of that second. The batches of one table are in the order of their seconds.
  *             The content of a CHANGE_BLOB is a blob's id and its chunk_blocks. There are none if it belongs to no file.
@@ -37,6 +40,9 @@ struct table_gap {
 };
 #define GAP_OPEN UINT64_MAX
 
+/* A round adds at most so many seconds to a segment that is not full. */
+enum { ROUND_SECONDS_MAX = 10 };
+
 struct segment {
     hlc_t chain_began, from, to;
     struct block_ref inventory; /* which has no moment */
@@ -62,9 +68,12 @@ struct block_home segment_home(hlc_t from);
 /* Appends the names of the segments, oldest first, each in BACKUP_NAME_BYTES. */
 enum status segment_list(struct backup_run *run, struct buf *out_names);
 enum status segment_read(struct backup_run *run, const char *name, struct segment *out);
+/* Of the first `count` names, which must not be 0, reads the segment that ends last. `out_index` may be NULL. */
+enum status segment_read_furthest(struct backup_run *run, const struct buf *names, size_t count, size_t *out_index,
+                                  struct segment *out);
 enum status segment_read_inventory(struct backup_run *run, const struct segment *segment, struct inventory *out);
 /* Makes it exist or grow, once its blocks are durable. */
-enum status segment_write(struct backup_run *run, const struct segment *segment);
+enum status segment_write(struct backup_run *run, const struct segment *segment, uint32_t tag);
 /* Removes the segments that end before the backup of this name. */
 enum status segments_prune(struct backup_run *run, const char *oldest_backup);
 
