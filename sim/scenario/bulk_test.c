@@ -7,6 +7,7 @@
 #include "base/tier_test_util.h"
 #include "replica/serve/disk_view.h"
 #include "sim/scenario/pg_client_test_util.h"
+#include "sim/world/world_internal.h"
 
 #define F(name) (1u << FAULT_##name)
 enum { SEEDS = 3, HUNT_SEEDS = 8 };
@@ -42,7 +43,9 @@ static struct scenario {
     struct rng rng;
     struct pg_client clients[ROLES];
     bool partitioned, resting;
-    bool routed; /* the table has PARTITION BY */
+    bool routed;              /* the table has PARTITION BY */
+    bool many_runs;           /* the load has more runs than may be in flight */
+    struct world *slow_world; /* set while its stores' workers are kept busy */
     enum phase phase;
     unsigned succeeded[ROLES], loads, aimed_kills;
     char finding[400];
@@ -54,6 +57,11 @@ static void choose_load(struct buf *text)
 {
     const char *order = orders[rng_below(&now.rng, ARRAY_COUNT(orders))];
     int load = (int)++now.loads;
+    if (now.many_runs) { /* the pause lets the new partition's leader settle */
+        buf_printf(text, SETTINGS "SELECT FROM pg_sleep(10) s WHERE s::text <> '';", "512kB");
+        buf_printf(text, "INSERT INTO t SELECT g, 1, g, 0, md5(g::text) FROM generate_series(1, 8000) g");
+        return;
+    }
     buf_printf(text, SETTINGS, rng_chance(&now.rng, 2) ? "2MB" : "512kB");
     switch (now.succeeded[ROLE_LOADER] == 0 ? 0 : rng_below(&now.rng, 9)) {
     case 1: buf_printf(text, "TRUNCATE t; COMMIT;" INSERT, order, load); break;
@@ -281,15 +289,19 @@ static void count_stuck(void *count, unsigned node, const char *line)
     *(unsigned *)count += strstr(line, "partition.stuck") != NULL && strstr(line, "\"compactions\"") != NULL;
 }
 
-static bool load_outwaits_compaction(uint64_t seed)
+static struct world *begin_calm_world(uint64_t seed)
 {
     struct world *world = world_new(seed);
     struct sim_cluster_options options = {.nodes = 3, .shards = 1, .partitions = 1};
-    now = (struct scenario){.cluster = sim_cluster_new(world, &options), .partitioned = true};
+    now = (struct scenario){.cluster = sim_cluster_new(world, &options)};
     now.cluster->base.limits.put_bytes_per_turn = INGESTED_BYTES_MIN;
     rng_init(&now.rng, seed);
     world_run(world, 5 * NS_PER_S);
-    set_compactions_behind(true);
+    return world;
+}
+
+static void begin_one_load(struct world *world)
+{
     struct sim_node *clients = world_node_new(world, "10.9.0.1");
     world_start(clients, 1, clients_main, NULL);
     for (int i = 0; i < 10000 && now.loads == 0; i++) world_run(world, NS_PER_MS);
@@ -297,6 +309,22 @@ static bool load_outwaits_compaction(uint64_t seed)
     world_enter(clients);
     env_timer_stop(&now.clients[ROLE_LOADER].timer); /* it never loses patience */
     world_leave(world);
+}
+
+static bool end_one_load(struct world *world)
+{
+    bool good = now.loads == 1 && now.succeeded[ROLE_LOADER] == 1;
+    sim_cluster_free(now.cluster);
+    world_free(world);
+    return good;
+}
+
+static bool load_outwaits_compaction(uint64_t seed)
+{
+    struct world *world = begin_calm_world(seed);
+    now.partitioned = true;
+    set_compactions_behind(true);
+    begin_one_load(world);
     unsigned reports = 0;
     world_on_diag(world, count_stuck, &reports);
     world_run(world, 90 * NS_PER_S);
@@ -304,10 +332,45 @@ static bool load_outwaits_compaction(uint64_t seed)
     assert_int_equal(now.succeeded[ROLE_LOADER], 0);
     set_compactions_behind(false);
     world_run(world, 10 * NS_PER_S);
-    bool good = now.loads == 1 && now.succeeded[ROLE_LOADER] == 1;
-    sim_cluster_free(now.cluster);
-    world_free(world);
-    return good;
+    return end_one_load(world);
+}
+
+/* Stands for flushes on a slow disk. A run waits for one of them, which takes longer than a request may. */
+struct slow_job {
+    struct env_job job;
+    struct host *host;
+};
+
+static void take_long(struct env_job *job)
+{
+    if (now.slow_world != NULL) world_block(now.slow_world, 40 * NS_PER_S);
+}
+
+static void submit_again(struct env_job *job)
+{
+    if (now.slow_world != NULL) host_submit(CONTAINER_OF(job, struct slow_job, job)->host, job);
+}
+
+static void submit_first(void *job) { submit_again(job); }
+
+static bool load_outwaits_workers(uint64_t seed)
+{
+    struct world *world = begin_calm_world(seed);
+    struct slow_job jobs[3];
+    now.many_runs = true;
+    begin_one_load(world);
+    world_run(world, 9 * NS_PER_S);
+    now.slow_world = world;
+    for (size_t i = 0; i < ARRAY_COUNT(jobs); i++) {
+        jobs[i] = (struct slow_job){{.run = take_long, .done = submit_again},
+                                    now.cluster->servers[i].node->shards[0].hosts[0]};
+        world_call(jobs[i].host->loop, submit_first, &jobs[i].job);
+    }
+    world_run(world, 130 * NS_PER_S);
+    assert_int_equal(now.succeeded[ROLE_LOADER], 0);
+    now.slow_world = NULL;
+    world_run(world, 60 * NS_PER_S);
+    return end_one_load(world);
 }
 
 static void a_long_compaction_fails_no_load(void **state)
@@ -315,6 +378,14 @@ static void a_long_compaction_fails_no_load(void **state)
     for (uint64_t seed = 1; seed <= by_tier(1, 4); seed++) assert_true(load_outwaits_compaction(seed));
 #ifdef CAIRN_MUTATIONS
     assert_true(caught("waiting_run_times_out", load_outwaits_compaction, 1));
+#endif
+}
+
+static void a_slow_worker_fails_no_load(void **state)
+{
+    for (uint64_t seed = 1; seed <= by_tier(1, 4); seed++) assert_true(load_outwaits_workers(seed));
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("queued_run_times_out", load_outwaits_workers, 1));
 #endif
 }
 
@@ -341,9 +412,9 @@ static void planted_bugs_are_caught(void **state)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_long_compaction_fails_no_load),
-                                       cmocka_unit_test(loads_are_whole_or_absent),
-                                       cmocka_unit_test(planted_bugs_are_caught)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_long_compaction_fails_no_load), cmocka_unit_test(a_slow_worker_fails_no_load),
+        cmocka_unit_test(loads_are_whole_or_absent), cmocka_unit_test(planted_bugs_are_caught)};
     if (argc == 1) return cmocka_run_group_tests(tests, NULL, NULL);
     bool good = true;
     if (argc == 4) mutation_set(argv[--argc]);

@@ -509,12 +509,18 @@ struct write_results replica_results_for(struct replica *r, const struct entry *
 /* Background work that is queued behind the entry waits as long as it does. Clients are left to their timeouts. */
 void replica_working_at(struct replica *r, const struct entry *e)
 {
-    const struct flight *own = flight_of(r, e);
-    struct list *flights = &queues(r)->flights;
-    for (struct link *k = list_first(flights); k != NULL; k = list_next(flights, k)) {
+    const struct flight *own = e != NULL ? flight_of(r, e) : NULL;
+    struct queues *qs = queues(r);
+    for (struct link *k = list_first(&qs->flights); k != NULL; k = list_next(&qs->flights, k)) {
         struct flight *f = CONTAINER_OF(k, struct flight, link);
         for (size_t i = 0; (f == own || f->background) && i < f->count; i++)
             if (f->requests[i] != NULL) f->requests[i]->working = true;
+    }
+    for (size_t i = 0; qs->batch_background && i < qs->batch_count; i++)
+        if (qs->batch_requests[i] != NULL) qs->batch_requests[i]->working = true;
+    for (struct link *k = list_first(&qs->pending); k != NULL; k = list_next(&qs->pending, k)) {
+        struct replica_request *q = CONTAINER_OF(k, struct replica_request, link);
+        q->working = q->working || op_is_background(q->op);
     }
 }
 

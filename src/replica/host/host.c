@@ -483,6 +483,7 @@ static void tick_replica(struct host *h, struct replica *r, uint64_t now)
     merge_tick(r, now);
     txn_leader_tick(r, now);
     stuck_tick(r, now);
+    if (view.role == RAFT_LEADER && r->running_off && !MUTATION("queued_run_times_out")) replica_working_at(r, NULL);
     if (view.role == RAFT_LEADER && h->limits.sweep_ns != 0 && now >= r->sweep_ns) replica_sweep(r, now);
     if (view.role == RAFT_LEADER) scrub_tick(r);
     host_note_unflushed(r);

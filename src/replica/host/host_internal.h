@@ -629,7 +629,8 @@ void replica_close_batch(struct replica *r);
 struct write_results replica_results_for(struct replica *r, const struct entry *e);
 void replica_answer_entry(struct replica *r, const struct entry *e, struct buf *results, const uint32_t *ends,
                           size_t n);
-void replica_working_at(struct replica *r, const struct entry *e); /* a worker runs it: its requests take longer */
+/* A worker runs the entry, so its requests take longer. NULL: it still does, and more may have been queued behind it. */
+void replica_working_at(struct replica *r, const struct entry *e);
 void replica_lost_leadership(struct replica *r);
 void replica_serve_reads(struct replica *r, const struct raft_read *reads, size_t count);
 void replica_run_reads(struct replica *r);
