@@ -156,7 +156,7 @@ static const struct setting rows[] = {
     {"disk-reserve", NULL, "SIZE", NULL, "free disk space below which writes are refused", SETTING_SIZE, false,
      NODE(limits.log.reserve_bytes), 0, 1024 * GIB},
     {"scrub-interval", NULL, "TIME", NULL, "how often the replicas of a partition compare their rows", SETTING_DURATION,
-     false, NODE(limits.scrub_ns), NS_PER_S, 30ull * 24 * 3600 * NS_PER_S},
+     false, NODE(limits.scrub_ns), NS_PER_S, HOST_SCRUB_MAX_NS},
     {"accept-loss", NULL, "PARTITION", "nothing",
      "for one start: continue with the damaged log of a partition (or 'all') and give up the lost entries",
      SETTING_TEXT, false, OWN(accept_loss)},

@@ -78,7 +78,8 @@ void host_limits_default(struct host_limits *l)
         .hlc_ahead_ms = 580, /* as long as a lease is counted on: what is beyond would only delay the next leader */
         .stall_ns = 2 * NS_PER_S,
         .sweep_ns = NS_PER_S,
-        .scrub_ns = 600 * NS_PER_S,
+        .scrub_ns = HOST_SCRUB_NS,
+        .scrub_rows = 6000000, /* 10,000 a second: one or two per cent of a core */
         .window_sessions_max = WINDOW_SESSIONS_MAX,
         .elections_max = 128,
     };

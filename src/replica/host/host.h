@@ -30,6 +30,9 @@ struct host;
 struct catalog;
 struct catalog_term_end;
 
+#define HOST_SCRUB_NS     (600 * NS_PER_S)               /* the default of scrub_ns */
+#define HOST_SCRUB_MAX_NS (30ull * 24 * 3600 * NS_PER_S) /* between scrubs of a partition, however large the store */
+
 /* Working values; defaults in host_limits_default. The simulator shrinks them. */
 struct host_limits {
     struct raft_limits raft;
@@ -55,11 +58,12 @@ struct host_limits {
     uint64_t split_bytes;        /* a leader of more looks for where they are halved; 0: none does */
     uint64_t keep_entries_bytes; /* of log kept for slow followers beyond what is flushed */
     uint64_t lease_ns, drift_ns, beat_ns;
-    uint64_t clock_probation_ns;  /* of a step of the wall clock: longer than the failure detector takes */
-    uint64_t hlc_ahead_ms;        /* how far the limit is asked ahead of now */
-    uint64_t stall_ns;            /* a sync that takes longer: give up leadership */
-    uint64_t sweep_ns;            /* between looks for expired keys and garbage; 0: never */
-    uint64_t scrub_ns;            /* between scrubs of a partition; 0: never */
+    uint64_t clock_probation_ns; /* of a step of the wall clock: longer than the failure detector takes */
+    uint64_t hlc_ahead_ms;       /* how far the limit is asked ahead of now */
+    uint64_t stall_ns;           /* a sync that takes longer: give up leadership */
+    uint64_t sweep_ns;           /* between looks for expired keys and garbage; 0: never */
+    uint64_t scrub_ns;           /* between scrubs of a partition, at least; 0: never */
+    uint64_t scrub_rows; /* that a store scrubs in that time or in HOST_SCRUB_NS, whichever is shorter, at most */
     uint32_t window_sessions_max; /* WINDOW_SESSIONS_MAX: part of the replicated state, smaller only in the simulator */
     uint32_t awaits_max;          /* reads that wait for something to say */
     uint32_t holds_max;           /* holders of locks that are counted at once; the others keep theirs meanwhile */

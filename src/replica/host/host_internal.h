@@ -239,10 +239,11 @@ struct replica {
     bool copies_held : 1;     /* replica_hold_copies */
     bool is_watched : 1;      /* it is in host.watched */
     bool dropped : 1;
-    bool unflushed : 1;         /* it is in host.unflushed */
-    struct point lo, hi;        /* replicated state, once anything is applied */
-    struct partitioner by;      /* the table's */
-    struct kept_point first_hi; /* hi at the log's beginning */
+    bool unflushed : 1;           /* it is in host.unflushed */
+    uint8_t scrub_round_bits : 6; /* the bits of the round's length in ns when scrub_at_ns was set; 0: it never was */
+    struct point lo, hi;          /* replicated state, once anything is applied */
+    struct partitioner by;        /* the table's */
+    struct kept_point first_hi;   /* hi at the log's beginning */
     struct raft *raft;
     struct {
         uint64_t keys, load, busy, bytes, plan_epoch, at_ns;
@@ -432,7 +433,11 @@ struct host {
     uint64_t flushed_ns;
     uint64_t erased_ns; /* the first deletion of keys by range since the last flush began; 0: none */
     uint64_t measured_ns, measured_disk_bytes; /* when the size of an idle engine was last looked at; what it was */
-    uint64_t flushed_needed_bytes;             /* what the log held of needed entries after the last flush */
+    struct {
+        double rounds;     /* the engine's size, in units of what may be scrubbed in a round of the usual length */
+        uint64_t until_ns; /* then it is measured again */
+    } scrub_size;
+    uint64_t flushed_needed_bytes; /* what the log held of needed entries after the last flush */
     uint64_t stalled_since_ns;
     bool engine_busy;
     unsigned snapshots; /* sending or receiving */

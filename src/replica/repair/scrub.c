@@ -14,7 +14,9 @@
 #include "store/rows/history.h"
 #include "table/place.h"
 
-#define SCRUBS_A_ROUND 2400u /* of a store, at most, in scrub_ns: four a second */
+/* What a store scrubs in HOST_SCRUB_NS at most, beside limits.scrub_rows. A shorter scrub_ns takes the place of that time. */
+#define SCRUBS_MAX      2400u           /* four a second: each is an entry, synced by all members */
+#define SCRUB_BYTES_MAX (2400ull << 20) /* of the engine's files: 4 MiB a second */
 
 struct scrub_job {
     struct env_job job;
@@ -187,10 +189,20 @@ void scrub_on_frame(struct host *h, const struct mesh_frame *f)
     }
 }
 
-/* Each is an entry, synced by all members: a store with thousands of replicas takes longer for a round. */
-static uint64_t round_ns(const struct host *h)
+/* The time between two scrubs of a partition: scrub_ns, or longer if the store holds more than it may scrub in that time.
+ * The leader's store stands for those of the followers, which are balanced with it. */
+static uint64_t round_ns(struct host *h, uint64_t now)
 {
-    return MAX(h->limits.scrub_ns, (h->replicas.count + h->openings.count) * (h->limits.scrub_ns / SCRUBS_A_ROUND));
+    if (now >= h->scrub_size.until_ns) { /* thousands of leaders may ask in one tick */
+        struct engine_stats engine;
+        engine_stats(h->engine, &engine);
+        h->scrub_size.rounds = MAX((double)engine.rows_estimate / (double)h->limits.scrub_rows,
+                                   (double)engine.disk_bytes / (double)SCRUB_BYTES_MAX);
+        h->scrub_size.until_ns = now + NS_PER_S;
+    }
+    double rounds = MAX(h->scrub_size.rounds, (double)(h->replicas.count + h->openings.count) / SCRUBS_MAX);
+    double needed_ns = rounds * (double)MIN(h->limits.scrub_ns, HOST_SCRUB_NS);
+    return MAX(h->limits.scrub_ns, (uint64_t)MIN(needed_ns, (double)HOST_SCRUB_MAX_NS));
 }
 
 void scrub_tick(struct replica *r)
@@ -199,12 +211,21 @@ void scrub_tick(struct replica *r)
     uint64_t index, term;
     uint64_t now = host_now(h); /* afresh: the raft may have seen a later time in this very tick */
     if (h->limits.scrub_ns == 0 || r->stopped || r->into != 0) return;
-    if (r->scrub_at_ns == 0) r->scrub_at_ns = now + env_random_u64(h->env) % round_ns(h); /* not all at once */
     if (now < r->scrub_at_ns) return;
+    /* A new replica draws its time, so that not all scrub at once. So does one whose store has outgrown the time that it had:
+     * otherwise all that a load has written would be read within the short round of the empty store. */
+    uint64_t round = round_ns(h, now);
+    uint8_t round_bits = (uint8_t)(64 - __builtin_clzll(round));
+    bool grown = round_bits > r->scrub_round_bits;
+    r->scrub_round_bits = round_bits & 63;
+    if (grown) {
+        r->scrub_at_ns = now + env_random_u64(h->env) % round;
+        if (now < r->scrub_at_ns) return;
+    }
     /* Who has not answered by the next time is left out. */
     if (r->scrub_index != 0 && r->scrub_count > 1) judge(r);
     r->scrub_index = 0;
-    r->scrub_at_ns = now + round_ns(h);
+    r->scrub_at_ns = now + round;
     hlc_see(&h->clock, raft_hlc_floor(r->raft)); /* a configuration's entry may have raised it */
     hlc_t ts = MAX(h->clock.last, r->last_ts) + 1;
     if (ts > raft_hlc_limit(r->raft, now)) return;
