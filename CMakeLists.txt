@@ -32,7 +32,9 @@ if(CAIRN_SANITIZE)
   add_link_options(-fsanitize=${CAIRN_SANITIZE})
 endif()
 
-# Each program is optimised as a whole, which takes a minute for a large one: build tests with another preset.
+include(cmake/fast_tools.cmake)
+
+# Each program is optimised as a whole, which takes minutes for a large one: only packages and benchmarks do that.
 option(CAIRN_LTO "Optimise the binary at link time (gcc)" OFF)
 if(CAIRN_LTO)
   add_compile_options(-flto=auto)
@@ -62,8 +64,29 @@ add_library(llhttp STATIC ${LLHTTP_SOURCE}/api.c ${LLHTTP_SOURCE}/http.c ${LLHTT
 target_include_directories(llhttp SYSTEM PUBLIC ${LLHTTP_INCLUDE})
 target_compile_options(llhttp PRIVATE -w)
 
-# Lowest first. A layer links all layers before it.
-set(LAYERS base env mesh consensus store table model replica cluster session data blob query job wire backup node sim cli)
+pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
+pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)
+pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
+pkg_check_modules(ICU REQUIRED IMPORTED_TARGET icu-uc)
+pkg_check_modules(FILE_FORMATS REQUIRED IMPORTED_TARGET yajl zlib libzstd liblz4)
+pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1 lua5.1-cjson lua5.1-bitop)
+include(cmake/time_zones.cmake)
+include(cmake/console.cmake)
+
+# Lowest first. A layer links all layers before it, and their libraries.
+set(LAYERS base env mesh consensus store table model replica cluster router data blob scalar format topic document cql sql job wire backup node sim cli)
+
+# The libraries that each layer is the first to use.
+set(LIBRARIES_OF_base Threads::Threads isal xxhash m)
+set(LIBRARIES_OF_env PkgConfig::UV PkgConfig::OPENSSL ${BOOST_CONTEXT})
+set(LIBRARIES_OF_store PkgConfig::ROCKSDB lz4)
+set(LIBRARIES_OF_data PkgConfig::ICU)
+set(LIBRARIES_OF_scalar cairn_time_zones PkgConfig::PCRE2 icui18n stemmer crypt)
+set(LIBRARIES_OF_format PkgConfig::FILE_FORMATS snappy brotlidec)
+set(LIBRARIES_OF_sql pg_query) # it brings its own protobuf-c; only the header is Debian's
+set(LIBRARIES_OF_wire llhttp PkgConfig::JANSSON PkgConfig::EXPAT PkgConfig::LUA)
+set(LIBRARIES_OF_node cairn_console)
+
 set(BELOW "")
 foreach(layer IN LISTS LAYERS)
   if(layer STREQUAL sim)
@@ -80,23 +103,15 @@ foreach(layer IN LISTS LAYERS)
   if(sources)
     add_library(cairn_${layer} STATIC ${sources})
     target_include_directories(cairn_${layer} PUBLIC ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR})
-    target_link_libraries(cairn_${layer} PUBLIC ${BELOW} Threads::Threads isal xxhash m)
-    if(layer STREQUAL env)
-      target_link_libraries(cairn_${layer} PRIVATE PkgConfig::UV PkgConfig::OPENSSL ${BOOST_CONTEXT})
-    elseif(layer STREQUAL data)
-      target_link_libraries(cairn_${layer} PRIVATE PkgConfig::OPENSSL)
-    elseif(layer STREQUAL store)
-      target_link_libraries(cairn_${layer} PRIVATE PkgConfig::ROCKSDB lz4)
-    elseif(layer STREQUAL wire)
-      target_link_libraries(cairn_${layer} PRIVATE llhttp PkgConfig::JANSSON)
-    elseif(layer STREQUAL node OR layer STREQUAL sim OR layer STREQUAL cli)
-      target_link_libraries(cairn_${layer} PRIVATE PkgConfig::JANSSON)
-    endif()
-    list(PREPEND BELOW cairn_${layer})
+    target_link_libraries(cairn_${layer} PUBLIC ${BELOW} ${LIBRARIES_OF_${layer}})
+    set(BELOW cairn_${layer})
   endif()
   foreach(source IN LISTS tests fuzzers) # each links its own layer and those below, so it needs no others built
     get_filename_component(name ${source} NAME_WE)
     set(LAYERS_OF_${name} ${BELOW})
+    if(layer MATCHES "^(scalar|format|topic|document|cql)$") # some of their symbols are defined above them
+      set(LAYERS_OF_${name} cairn_sql)
+    endif()
   endforeach()
   list(APPEND ALL_TESTS ${tests})
   list(APPEND ALL_FUZZERS ${fuzzers})
@@ -104,33 +119,9 @@ endforeach()
 
 # Below -O3, gcc uses vector instructions only for loops whose count it knows.
 if(NOT CAIRN_SANITIZE)
-  set_source_files_properties(src/query/column/packed_filter.c src/query/column/segment.c src/query/format/parquet/packing.c
+  set_source_files_properties(src/scalar/column/packed_filter.c src/scalar/column/segment.c src/format/parquet/packing.c
                               PROPERTIES COMPILE_OPTIONS -O3)
 endif()
-
-include(cmake/time_zones.cmake)
-pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
-pkg_check_modules(LIBCRYPTO REQUIRED IMPORTED_TARGET libcrypto)
-pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
-pkg_check_modules(ICU REQUIRED IMPORTED_TARGET icu-uc)
-target_link_libraries(cairn_data PRIVATE PkgConfig::ICU)
-target_link_libraries(cairn_blob PRIVATE PkgConfig::LIBCRYPTO)
-target_link_libraries(cairn_wire PRIVATE PkgConfig::EXPAT PkgConfig::LIBCRYPTO)
-target_link_libraries(cairn_query PRIVATE cairn_time_zones PkgConfig::PCRE2 PkgConfig::LIBCRYPTO)
-pkg_check_modules(FILE_FORMATS REQUIRED IMPORTED_TARGET yajl zlib libzstd liblz4)
-target_link_libraries(cairn_query PRIVATE PkgConfig::FILE_FORMATS snappy brotlidec)
-target_link_libraries(cairn_query PRIVATE icui18n icuuc stemmer crypt) # collations, text search and pgcrypto
-target_link_libraries(cairn_model PRIVATE lz4)
-target_link_libraries(cairn_query PUBLIC pg_query) # it brings its own protobuf-c; only the header is Debian's
-
-target_link_libraries(cairn_backup PRIVATE PkgConfig::FILE_FORMATS PkgConfig::JANSSON PkgConfig::LIBCRYPTO)
-
-include(cmake/console.cmake)
-target_link_libraries(cairn_node PRIVATE cairn_console)
-
-# Redis scripts.
-pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1 lua5.1-cjson lua5.1-bitop)
-target_link_libraries(cairn_wire PUBLIC PkgConfig::LUA PRIVATE PkgConfig::LIBCRYPTO)
 
 if(EXISTS ${PROJECT_SOURCE_DIR}/src/cli/cairn_main.c)
   add_executable(cairn src/cli/cairn_main.c)

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Usage: route_bench
- * With the functions that a request goes through (session/gate.c), on catalogs of some sizes, whose partitions are shared by tables of
+ * With the functions that a request goes through (router/gate.c), on catalogs of some sizes, whose partitions are shared by tables of
  * at most 1,024 partitions. Keys come in no order and all tables are asked, so that with many partitions the processor's caches do not
  * have them: a node that serves few of them is quicker. Each column is the processor time up to there, the best of ROUNDS. */
 #include <stdio.h>

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Compiles the system's time zone files into the library cairn_time_zones, in the layout that
-# src/query/value/time_zone.c declares. All nodes of one build then agree on the rules, whatever their hosts have.
+# src/scalar/value/time_zone.c declares. All nodes of one build then agree on the rules, whatever their hosts have.
 find_path(ZONEINFO Europe/Paris PATHS /usr/share/zoneinfo REQUIRED)
 file(GLOB_RECURSE zones RELATIVE ${ZONEINFO} ${ZONEINFO}/[A-Z]*)
 file(GLOB regions RELATIVE ${ZONEINFO} ${ZONEINFO}/[A-Z]*)

@@ -11,7 +11,7 @@
 #include "model/kv/kv_check.h"
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
-#include "session/admin/repartition.h"
+#include "router/admin/repartition.h"
 #include "sim/check/raft_trace.h"
 #include "sim/cluster_internal.h"
 #include "sim/profile.h"

@@ -1,11 +1,11 @@
 /* check_test.c - damages tables and collections through the data API, behind the back of their indexes and constraints.
  * The checks must name each damage, and nothing once the remedy has run.
- * The stored forms are those of query/storage/README.md.
+ * The stored forms are those of sql/storage/README.md.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/document/collection_internal.h"
-#include "query/session/session.h"
-#include "query/value/value.h"
+#include "document/collection_internal.h"
+#include "scalar/value/value.h"
 #include "sim/scenario/data_test_util.h"
+#include "sql/session/session.h"
 #include "wire/pg/pg_server.h"
 
 static struct sql_session *session;

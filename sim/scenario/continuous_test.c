@@ -1,7 +1,7 @@
 /* continuous_test.c - continuous views and topologies under faults, while nodes join: a view equals its query over the input of
  * its checkpoint, and a topology loses no record. With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/format/pg_message.h"
+#include "format/pg_message.h"
 #include "sim/scenario/rig_test_util.h"
 
 #include "model/catalog/catalog.h"

@@ -1,6 +1,6 @@
 /* decimal_keys_test.c - indexes of documents that were made below cluster version 3 get exact keys, also while a client writes.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/document/collection_internal.h"
+#include "document/collection_internal.h"
 #include "sim/scenario/data_test_util.h"
 
 enum { PLAIN_DOCUMENTS = 1500 /* more than a review reads at once */, SEEDS = 3, HUNT_SEEDS = 12 };

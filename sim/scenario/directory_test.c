@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "model/kv/kv_build.h"
 #include "replica/host/host.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 #include "sim/cluster_internal.h"
 #include "sim/workload/tables.h"
 

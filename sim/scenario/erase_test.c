@@ -6,11 +6,11 @@
  * replica's count of keys is exact. `erase_test FIRST LAST` runs those seeds instead. */
 #include <stdlib.h>
 
-#include "data/erase.h"
-#include "data/transfer.h"
+#include "data/bulk/erase.h"
+#include "data/bulk/transfer.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_transfer.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "sim/scenario/task_test_util.h"
 
 enum { KEYS = 240, LIVE_EVERY = 50, LONG_EVERY = 100, KEY_BYTES = 4, LIVE = 255, SEEDS = 3 };

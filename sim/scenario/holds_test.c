@@ -9,9 +9,9 @@
 
 #include "base/hash.h"
 #include "base/tier_test_util.h"
-#include "data/bulk.h"
-#include "data/holds.h"
-#include "data/versions.h"
+#include "data/bulk/bulk.h"
+#include "data/changes/holds.h"
+#include "data/changes/versions.h"
 #include "sim/scenario/task_test_util.h"
 
 enum { TABLES = 2, KEYS = 120, KEY_BYTES = 2, ROUNDS = 8, LONG_BYTES = 70000, SEEDS = 4 };

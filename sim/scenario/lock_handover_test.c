@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
-#include "data/advisory.h"
+#include "data/txn/advisory.h"
 #include "model/catalog/catalog.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/scenario/propose_test_util.h"

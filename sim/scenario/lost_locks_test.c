@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/catalog/catalog.h"
 #include "replica/txn/txn_leader.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/world/net.h"
 

@@ -4,12 +4,12 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/tier_test_util.h"
 #include "data/clock.h"
+#include "document/collection.h"
 #include "env/clock_guard.h"
 #include "model/catalog/catalog.h"
-#include "query/catalog/schema.h"
-#include "query/document/collection.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/workload/models.h"
+#include "sql/catalog/schema.h"
 
 enum { NODES = 3, DAY_MS = 24 * 3600 * 1000, HUNT_SEEDS = 120 };
 

@@ -5,7 +5,7 @@
 #ifndef CAIRN_SIM_PG_CLIENT_TEST_UTIL_H
 #define CAIRN_SIM_PG_CLIENT_TEST_UTIL_H
 
-#include "query/format/pg_message.h"
+#include "format/pg_message.h"
 #include "sim/scenario/rig_test_util.h"
 
 #define PG_CLIENT_PATIENCE_NS (15 * NS_PER_S)

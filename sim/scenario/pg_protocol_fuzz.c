@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * In the input a message is its type, one byte for the length of its body, and the body; type 0 sends the body unframed. */
-#include "query/format/pg_message.h"
+#include "format/pg_message.h"
 #include "sim/cluster.h"
 
 enum { INPUTS_PER_NODE = 500 };

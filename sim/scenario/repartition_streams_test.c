@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/tier_test_util.h"
-#include "session/admin/repartition.h"
+#include "router/admin/repartition.h"
 #include "sim/scenario/console_test_util.h"
 #include "sim/scenario/talk_test_util.h"
 #include "sim/world/disk.h"

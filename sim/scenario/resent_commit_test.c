@@ -7,7 +7,7 @@
 #include "sim/scenario/data_test_util.h"
 
 #define flight gate_flight /* a replica has a struct of the same name */
-#include "session/gate/flight_internal.h"
+#include "router/gate/flight_internal.h"
 
 enum { NODES = 3 };
 /* They lie in all four partitions, so some go in a PREPARE and some in the COMMIT. */

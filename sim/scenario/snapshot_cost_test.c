@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "base/mutation.h"
-#include "data/bulk.h"
-#include "data/cursors.h"
-#include "data/snapshot.h"
+#include "data/bulk/bulk.h"
+#include "data/txn/cursors.h"
+#include "data/txn/snapshot.h"
 #include "sim/scenario/data_test_util.h"
 #include "sim/world/net.h"
 

@@ -7,8 +7,8 @@
  * seeds instead. */
 #include <stdlib.h>
 
-#include "data/bulk.h"
-#include "data/transfer.h"
+#include "data/bulk/bulk.h"
+#include "data/bulk/transfer.h"
 #include "sim/scenario/task_test_util.h"
 
 enum { KEYS = 160, KEY_BYTES = 2, ROUNDS = 9, STRETCH_MAX = 40, LONG_BYTES = 70000, SEEDS = 3 };

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "query/format/pg_message.h"
+#include "format/pg_message.h"
 #include "sim/cluster.h"
 
 enum { INPUTS_PER_NODE = 200, PATIENCE_MS = 30000 };

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "query/format/pg_message.h"
+#include "format/pg_message.h"
 #include "sim/workload/reply.h"
 
 #define PATIENCE_NS (30 * NS_PER_S)

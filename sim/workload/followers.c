@@ -6,7 +6,7 @@
 #include <stdarg.h>
 
 #include "base/mem.h"
-#include "session/changes.h"
+#include "router/changes.h"
 #include "sim/workload/caller.h"
 #include "sim/world/heap.h"
 

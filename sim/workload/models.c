@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-#include "query/document/document.h"
-#include "query/value/scalar.h"
+#include "document/document.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_frame.h"
 
 #define PATIENCE_NS (8 * NS_PER_S)

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "env/fiber.h"
-#include "query/topic/record_batch.h"
+#include "topic/record_batch.h"
 #include "wire/kafka/kafka_message.h"
 
 #define NAME        BYTES_LIT("events") /* of the topic and the group */

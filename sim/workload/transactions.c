@@ -9,8 +9,8 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
-#include "data/cursors.h"
 #include "data/data_node.h"
+#include "data/txn/cursors.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "replica/host/host_internal.h"

@@ -8,7 +8,7 @@
 #include "backup/archive_internal.h"
 #include "backup/task.h"
 #include "base/buf_array.h"
-#include "data/transfer_changes.h"
+#include "data/bulk/transfer_changes.h"
 #include "model/view/version_notes.h"
 
 enum { PAGE_BLOCKS = 4, KEYS_PER_REQUEST = 16384 };

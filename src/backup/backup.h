@@ -128,7 +128,7 @@ struct restored_grant {
     uint32_t oid;
     int16_t column;      /* its number; 0: the whole object */
     const char *role;    /* "": PUBLIC */
-    unsigned privileges; /* as in query/catalog/privileges.h. MAY_OWN: the role was the owner */
+    unsigned privileges; /* as in sql/catalog/privileges.h. MAY_OWN: the role was the owner */
 };
 
 struct restore_options {

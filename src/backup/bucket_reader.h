@@ -6,7 +6,7 @@
 #define CAIRN_BACKUP_BUCKET_READER_H
 
 #include "env/env.h"
-#include "query/files/outside.h"
+#include "sql/files/outside.h"
 
 struct outside_client *bucket_reader_new(struct env_loop *loop);
 void bucket_reader_free(struct outside_client *client); /* NULL is fine; no request may be under way */

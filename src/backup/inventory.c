@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "data/access/policy.h"
-#include "data/transfer.h"
+#include "data/bulk/transfer.h"
 #include "model/catalog/catalog.h"
 
 /* Appends the content of `field` after its length, and empties it. */

@@ -19,7 +19,7 @@
  *   export     table, rows, moment, keys only, bytes, until, position  the next position, then records
  *   archive    owner, whether it begins u8, what is archived or 0  the hold's position, the time in ms, an inventory
  *   end-archive  -                                                 -
- *   list-changes    table, rows, since, until, bytes, resume lp    as data_list_changes (data/transfer_changes.h)
+ *   list-changes    table, rows, since, until, bytes, resume lp    as data_list_changes (data/bulk/transfer_changes.h)
  *   export-changes  the same, and changed keys                     as data_export_changes
  *   read-chunk blob id, index                                      its bytes
  *   mark       the value of DATA_RESTORE_SETTING                   -

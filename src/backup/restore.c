@@ -13,8 +13,8 @@
 #include "backup/task.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "data/transfer.h"
-#include "query/catalog/database_registry.h"
+#include "data/bulk/transfer.h"
+#include "sql/catalog/database_registry.h"
 #include "table/replica_sets.h"
 
 enum { BOUNDARIES_MAX = TABLE_PARTITIONS_MAX - 1, MARK_BYTES = 64 };

@@ -11,9 +11,9 @@
 
 #include "backup/restore_internal.h"
 #include "base/buf_array.h"
-#include "query/catalog/catalog.h"
-#include "query/catalog/partitions.h"
-#include "query/document/collection.h"
+#include "document/collection.h"
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/partitions.h"
 
 #define DOCUMENTS "_" DOCUMENT_TABLE
 enum { ID_BYTES = 8 };
@@ -138,7 +138,7 @@ static bool is_of_sql_table(const struct restore_rules *rules, struct bytes key)
            has_id(rules->ids, prefix);
 }
 
-/* ---- a collection: query/document/README.md has its keys ---- */
+/* ---- a collection: document/README.md has its keys ---- */
 
 struct descriptor_search {
     struct buf key, long_value;

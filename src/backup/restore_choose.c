@@ -15,7 +15,7 @@
 #include "blob/files/names.h"
 #include "blob/files/restored.h"
 #include "job/store.h"
-#include "query/catalog/database_registry.h"
+#include "sql/catalog/database_registry.h"
 
 #define JOBS_TABLE "_" JOB_TABLE
 

@@ -8,9 +8,9 @@
 
 #include "backup/inventory.h"
 #include "backup/server_internal.h"
+#include "data/bulk/transfer_changes.h"
+#include "data/changes/holds.h"
 #include "data/clock.h"
-#include "data/holds.h"
-#include "data/transfer_changes.h"
 #include "table/place.h"
 
 static enum status take_hold(struct served *r, struct catalog_hold *hold)

@@ -5,8 +5,8 @@
 
 #include "backup/protocol.h"
 #include "backup/server.h"
-#include "data/transfer.h"
-#include "session/gate/gate.h"
+#include "data/bulk/transfer.h"
+#include "router/gate/gate.h"
 
 #define REQUEST_NS (60 * NS_PER_S)
 

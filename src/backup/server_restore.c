@@ -8,11 +8,11 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "blob/transfer.h"
-#include "data/bulk.h"
+#include "data/bulk/bulk.h"
 #include "model/catalog/catalog.h"
 #include "model/catalog/catalog_home.h"
-#include "query/catalog/database_registry.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
+#include "sql/catalog/database_registry.h"
 
 #define SPLITS_NS (20 * NS_PER_S) /* after which a restore begins with the partitions that there are */
 

@@ -7,7 +7,7 @@
 #include "blob/service_internal.h"
 #include "data/clock.h"
 #include "model/catalog/catalog.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 
 void blob_client_open(struct blob_client *c, struct blob_service *service, struct principal principal)
 {

@@ -8,7 +8,7 @@
 #include "blob/keeper/keeper.h"
 #include "blob/service_internal.h"
 #include "model/catalog/catalog.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 #define MIB         ((uint64_t)1 << 20)
 #define SHUN_NS     (10 * NS_PER_S) /* a node that let a call time out is asked last for so long */

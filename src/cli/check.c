@@ -1,7 +1,7 @@
 /* check.c - cairn check: compares indexes and constraints with the rows, and names what to rebuild.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The node does the comparing (query/system/checks.c). Each table and collection is one statement, so each has a snapshot
+ * The node does the comparing (sql/system/checks.c). Each table and collection is one statement, so each has a snapshot
  * of its own and no history is kept for long. The tables of CQL and DynamoDB are tables of the database `cairn`. */
 #include <jansson.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #define CAIRN_CLI_LOAD_H
 
 #include "env/env.h"
-#include "query/format/column_type.h"
+#include "format/column_type.h"
 
 struct load_options {
     const char *address, *key;

@@ -19,7 +19,7 @@
 #include "cli/reply.h"
 #include "cli/resp_client.h"
 #include "env/real.h"
-#include "query/format/text.h"
+#include "format/text.h"
 
 #define CONNECTIONS    32u
 #define WINDOW_RECORDS 4096u /* read and not yet answered */

@@ -13,7 +13,7 @@
 #include "cli/cli.h"
 #include "cli/load.h"
 #include "cli/sql_client.h"
-#include "query/format/text.h"
+#include "format/text.h"
 
 #define COLUMNS_MAX    1600u /* as in PostgreSQL */
 #define COPY_BYTES     (256u << 10)

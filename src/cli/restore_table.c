@@ -11,8 +11,8 @@
 #include "base/hash.h"
 #include "cli/cli.h"
 #include "cli/sql_client.h"
-#include "query/catalog/privileges.h"
-#include "query/value/value.h"
+#include "scalar/value/value.h"
+#include "sql/catalog/privileges.h"
 
 enum { COPY_BYTES = 256 << 10 };
 

@@ -9,7 +9,7 @@
 #include "data/access/saslprep.h"
 #include "data/access/scram.h"
 #include "env/real.h"
-#include "query/format/pg_message.h"
+#include "format/pg_message.h"
 
 #define CONNECT_TIMEOUT_NS (10 * NS_PER_S)
 enum { COPY_PIECE_BYTES = 1 << 20 };

@@ -2,10 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "base/arena.h"
 #include "cli/cli.h"
 #include "cli/sql_client.h"
-#include "query/value/arena.h"
-#include "query/value/value.h"
+#include "scalar/value/value.h"
 
 static struct {
     const char *address, *database, *kind, *as;

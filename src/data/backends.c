@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "data/access/access.h"
 #include "data/data_internal.h"
-#include "data/waits.h"
+#include "data/txn/waits.h"
 
 #define WALL_TOLERANCE_US 20000 /* while the clocks agree this well, a time is shown the same each time */
 

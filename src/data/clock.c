@@ -4,7 +4,7 @@
 
 #include "base/mutation.h"
 #include "data/data.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 uint64_t data_wall_ms(struct data *d)
 {

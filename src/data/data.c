@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "data/backends.h"
 #include "data/data_internal.h"
-#include "data/rounds.h"
+#include "data/txn/rounds.h"
 #include "env/fiber_away.h"
 #include "replica/txn/node_time.h"
 

@@ -281,7 +281,7 @@ enum status data_run(struct data_session *s, uint32_t table, uint16_t opcode, ui
 enum status data_run_lock(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
                           struct error *err);
 
-/* For front ends that work by callback: runs a request of session/gate/gate.h as a transaction of its own, so its keys may lie in
+/* For front ends that work by callback: runs a request of router/gate/gate.h as a transaction of its own, so its keys may lie in
  * any partitions. Conflicts are retried. As with gate_submit, done runs once and never inside this call. A request
  * has no principal, so the caller checks the grants first. */
 struct request;

@@ -7,9 +7,9 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "data/data_node.h"
-#include "data/write_set.h"
+#include "data/txn/write_set.h"
 #include "env/fiber_times.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 /* A struct buf used as an array. */
 

@@ -2,11 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/homes.h"
 
+#include "data/bulk/transfer.h"
 #include "data/data_internal.h"
-#include "data/transfer.h"
 #include "model/catalog/catalog_home.h"
 #include "model/result.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 
 static enum status require_version(struct data_session *s, struct error *err)
 {

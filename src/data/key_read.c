@@ -8,7 +8,7 @@
 #include "model/kv/kv_build.h"
 #include "model/kv/multi/kv_mergeable.h"
 #include "model/result.h"
-#include "session/multi/multi.h"
+#include "router/multi/multi.h"
 
 struct key_read {
     struct request request;

@@ -3,11 +3,11 @@
 #include "data/replicas.h"
 
 #include "base/mem.h"
+#include "data/bulk/transfer.h"
 #include "data/data_internal.h"
-#include "data/transfer.h"
 #include "model/catalog/catalog.h"
 #include "model/result.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 
 #define ROUND_NS NS_PER_S /* of one request; between two, a cancel or a stop is noticed */
 

@@ -3,9 +3,9 @@
 #include "data/sweeper.h"
 
 #include "base/mem.h"
+#include "data/bulk/transfer.h"
 #include "data/clock.h"
-#include "data/transfer.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 enum { BATCHES_PER_PASS = 50 }; /* of one range; then the others have their turn */
 

@@ -3,12 +3,12 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/bulk/transfer.h"
 #include "data/data_internal.h"
 #include "data/homes.h"
-#include "data/transfer.h"
 #include "model/catalog/catalog.h"
 #include "model/txn/txn_directory.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 
 #define DECISIONS_WAIT_NS (15 * NS_PER_S) /* of a drop: ample for the recovery of a silent coordinator's commits */
 

@@ -3,12 +3,12 @@
 #include "job/runner.h"
 
 #include "base/mem.h"
-#include "data/transfer.h"
+#include "data/bulk/transfer.h"
 #include "env/program.h"
 #include "env/stall.h"
 #include "job/mapreduce.h"
 #include "job/scheduler.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 #define POLL_NS  (250 * NS_PER_MS)
 #define RENEW_NS NS_PER_S /* also how soon an attempt learns that its job has ended */

@@ -6,9 +6,9 @@
 
 #include "blob/rows.h"
 #include "job/scheduler.h"
-#include "query/catalog/txn.h"
-#include "query/files/export.h"
-#include "query/session/session.h"
+#include "sql/catalog/txn.h"
+#include "sql/files/export.h"
+#include "sql/session/session.h"
 
 /* ---- submitting ---- */
 

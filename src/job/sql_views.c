@@ -4,8 +4,8 @@
 
 #include "job/standing/standing.h"
 #include "job/store.h"
-#include "query/catalog/schema.h"
-#include "query/value/value.h"
+#include "scalar/value/value.h"
+#include "sql/catalog/schema.h"
 
 /* Programs may have written any bytes. In a text that is not UTF-8, all but ASCII is replaced by question marks. */
 static struct value text_value(char *text)

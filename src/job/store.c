@@ -6,7 +6,7 @@
 
 #include "base/cluster_version.h"
 #include "blob/rows.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 enum { FIRST_PAGE_ROWS = 128 };
 

@@ -3,9 +3,9 @@
 #include "node/anti_entropy.h"
 
 #include "base/mem.h"
-#include "session/multi/multi_compare.h"
-#include "session/multi/multi_forget.h"
-#include "session/multi/multi_renew.h"
+#include "router/multi/multi_compare.h"
+#include "router/multi/multi_forget.h"
+#include "router/multi/multi_renew.h"
 
 struct anti_entropy {
     struct multi_compare *compare;

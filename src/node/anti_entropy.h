@@ -1,7 +1,7 @@
 /* anti_entropy.h - the background work of multi-master tables: comparing replicas, purging tombstones, renewing registers.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    starts and ends the loops of session/multi that run once for each node.
+ * Purpose:    starts and ends the loops of router/multi that run once for each node.
  * Ownership:  it borrows the router and `multi`. Free it after gate_stop has answered its requests, and before `multi`.
  * Threading:  shard 0. */
 #ifndef CAIRN_NODE_ANTI_ENTROPY_H

@@ -11,7 +11,7 @@
 #include "node/console/console.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
-#include "session/admin/repartition.h"
+#include "router/admin/repartition.h"
 #include "table/place.h"
 #include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mutation.h"
 #include "cluster/control/move.h"
-#include "data/transfer.h"
+#include "data/bulk/transfer.h"
 #include "model/catalog/catalog_hold.h"
 #include "model/catalog/catalog_home.h"
 #include "node/node_internal.h"

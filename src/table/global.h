@@ -10,7 +10,7 @@
  * - its PREPARE is stamped above the proof, and its commit GLOBAL_WAIT_MS above that. So the follower can also answer at a
  *   snapshot that is up to so far ahead of its proof. A wall clock that is wrong only sends the read to the leader.
  *
- * Cached SQL definitions have the same lease (query/catalog/schema_log.c).
+ * Cached SQL definitions have the same lease (sql/catalog/schema_log.c).
  * Threading: pure. */
 #ifndef CAIRN_TABLE_GLOBAL_H
 #define CAIRN_TABLE_GLOBAL_H

@@ -8,8 +8,8 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "env/tls.h"
+#include "format/pg_message.h"
 #include "mesh/mesh_frame.h"
-#include "query/format/pg_message.h"
 #include "wire/port_detect.h"
 
 /* A connection that has not said yet what it speaks. */

@@ -12,10 +12,10 @@
 #include "blob/files/files_internal.h"
 #include "blob/service_internal.h"
 #include "data/audited.h"
+#include "data/bulk/transfer.h"
 #include "data/homes.h"
-#include "data/transfer.h"
 #include "model/catalog/catalog_home.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 #define LONGEST_UPLOAD_MS (UINT64_C(7) * 24 * 3600 * 1000) /* of a file that is not made of parts */
 enum { FILES_AT_ONCE = 64, STAMP_BYTES = 48, FOLLOW_ATTEMPTS = 5 };

@@ -6,8 +6,8 @@
 #include "base/mutation.h"
 #include "blob/chunk/calls.h"
 #include "blob/keeper/keeper_internal.h"
-#include "data/holds.h"
-#include "data/transfer.h"
+#include "data/bulk/transfer.h"
+#include "data/changes/holds.h"
 
 enum { CHUNKS_PER_COMMIT = 1024 };
 

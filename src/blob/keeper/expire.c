@@ -6,7 +6,7 @@
 #include "blob/files/homes.h"
 #include "blob/keeper/keeper_internal.h"
 #include "model/catalog/catalog_home.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 enum { PASSES_PER_DAY_MIN = 24 };
 

@@ -7,7 +7,7 @@
 #ifndef CAIRN_CLI_IMPORT_DUMP_H
 #define CAIRN_CLI_IMPORT_DUMP_H
 
-#include "query/value/arena.h"
+#include "base/arena.h"
 
 struct dump_entry {
     const char *type;   /* such as "TABLE" or "FK CONSTRAINT" */

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/import/import_internal.h"
-#include "query/catalog/slots.h"
+#include "sql/catalog/slots.h"
 
 #define REPORT_NS (2 * NS_PER_S)
 enum { POLL_US = 100000 };

@@ -10,7 +10,7 @@
 #include "cli/cli.h"
 #include "cli/import/dump.h"
 #include "cli/sql_client.h"
-#include "query/replication/remote.h"
+#include "sql/replication/remote.h"
 
 #define IMPORT_FAILED     "P0000"
 #define SUBSCRIPTION      "cairn_import"

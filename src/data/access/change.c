@@ -7,7 +7,7 @@
 #include "data/data.h"
 #include "model/catalog/catalog_access.h"
 #include "model/result.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 enum { ATTEMPTS_MAX = 100, DELEGATED_CHANGES_MAX = 256 /* of a user with CREATEROLE, in one statement */ };
 #define CATALOG_WAIT_NS (10 * NS_PER_S)

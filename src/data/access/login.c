@@ -14,7 +14,7 @@
 #include "data/access/access_internal.h"
 #include "data/access/saslprep.h"
 #include "data/data.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 enum { FAILURES_FREE = 10, DELAYED_MAX = 256 };
 #define FAILURE_NS NS_PER_S

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "query/continuous/view.h"
+#include "sql/continuous/view.h"
 
 enum { FORMAT = 1 };
 

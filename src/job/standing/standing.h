@@ -10,7 +10,7 @@
 #include <stdatomic.h>
 
 #include "job/store.h"
-#include "query/session/job_session.h"
+#include "sql/session/job_session.h"
 
 static inline bool job_is_standing(const struct job *job) { return job->kind >= JOB_VIEW; }
 

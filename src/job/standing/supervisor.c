@@ -4,11 +4,11 @@
 
 #include "base/mem.h"
 #include "blob/rows.h"
-#include "data/transfer.h"
+#include "data/bulk/transfer.h"
 #include "job/scheduler.h"
 #include "job/standing/standing.h"
-#include "query/catalog/txn.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
+#include "sql/catalog/txn.h"
 
 #define POLL_NS        (250 * NS_PER_MS)
 #define RENEW_NS       NS_PER_S /* also how soon the work learns that its job has ended */

@@ -5,9 +5,9 @@
  * it. So a row that changes a thousand times is read and written once, and all rows are fetched together. Under REPLICA
  * IDENTITY FULL several rows may have one identity, and any of them will do; that is why changes form chains. */
 #include "job/subscription/subscriber_internal.h"
-#include "query/expr/heavy.h"
-#include "query/storage/row.h"
-#include "query/storage/triggers.h"
+#include "scalar/expr/heavy.h"
+#include "sql/storage/row.h"
+#include "sql/storage/triggers.h"
 
 struct change {
     struct value *old;    /* its identity before the batch; NULL: the batch inserts the row */

@@ -7,8 +7,8 @@
 #define CAIRN_JOB_SUBSCRIPTION_SUBSCRIBER_INTERNAL_H
 
 #include "job/standing/standing.h"
-#include "query/replication/publisher.h"
-#include "query/storage/as_owner.h"
+#include "sql/replication/publisher.h"
+#include "sql/storage/as_owner.h"
 
 struct subscriber {
     struct standing_run *run;

@@ -11,9 +11,9 @@
 #include "base/pairs.h"
 #include "env/program.h"
 #include "job/topology/topology_internal.h"
-#include "query/catalog/txn.h"
-#include "query/distribute/team.h"
-#include "query/value/jsonb.h"
+#include "scalar/value/jsonb.h"
+#include "sql/catalog/txn.h"
+#include "sql/distribute/team.h"
 
 #define RETRY_PAUSE_NS (20 * NS_PER_MS) /* times the number of a record's failures */
 

@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #include "job/job.h"
-#include "query/value/jsonb.h"
-#include "query/value/numeric.h"
+#include "scalar/value/jsonb.h"
+#include "scalar/value/numeric.h"
 
 enum { NAME_MAX_BYTES = 48, KEY_MAX_BYTES = 512, COLUMNS_MAX = 200, ATTEMPTS_MAX = 100 };
 

@@ -5,7 +5,7 @@
 #include "job/submit.h"
 #include "job/topology/topology.h"
 #include "job/topology/topology_internal.h"
-#include "query/catalog/object.h"
+#include "sql/catalog/object.h"
 
 struct new_topology {
     const struct topology_submission *submission;

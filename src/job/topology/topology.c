@@ -9,10 +9,10 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "job/topology/topology_internal.h"
-#include "query/catalog/object.h"
-#include "query/catalog/txn.h"
-#include "query/continuous/record.h"
-#include "query/continuous/table_feed.h"
+#include "sql/catalog/object.h"
+#include "sql/catalog/txn.h"
+#include "sql/continuous/record.h"
+#include "sql/continuous/table_feed.h"
 
 #define READING_NS    (250 * NS_PER_MS) /* for so long an epoch goes on reading one stream */
 #define IDLE_PAUSE_NS (100 * NS_PER_MS)

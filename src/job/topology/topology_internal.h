@@ -7,7 +7,7 @@
 
 #include "job/standing/standing.h"
 #include "job/topology/spec.h"
-#include "query/continuous/checkpoint.h"
+#include "sql/continuous/checkpoint.h"
 
 enum { BATCH_RECORDS = 1024, SPACE_DESCRIPTION = SPACE_CHECKPOINT + 0x100, ROUND_CHANNEL = 0 };
 

@@ -1,7 +1,7 @@
 /* txn_bulk.h - bulk runs: sorted keys and values that one op adds to a partition, without locks, intents or history.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    the encoding of a run, shared by the loader (data/bulk.h), its temporary files and the op TXN_OP_RUN.
+ * Purpose:    the encoding of a run, shared by the loader (data/bulk/bulk.h), its temporary files and the op TXN_OP_RUN.
  *             docs/internals/bulk.md explains when rows may be written in this way.
  * Threading:  pure.
  *

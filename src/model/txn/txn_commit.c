@@ -8,7 +8,7 @@
  * SETTLE asks the decider for the outcome, and aborts the attempt if there is none. A COMMIT must not succeed after that, although
  * the abort is forgotten in the end. So a COMMIT names either its record at the decider (`opened`), which an abort destroys, or a
  * deadline (`not_after`), until which the abort is remembered. Every COMMIT has a deadline for its client's sake too: see
- * data/commit.c. */
+ * data/txn/commit.c. */
 #include "base/mutation.h"
 #include "model/txn/txn_exact.h"
 #include "model/txn/txn_internal.h"

@@ -33,7 +33,7 @@
 
 /* ---- validating ---- */
 
-/* A weaker lock can be taken without reading the version. The version 1 stands for two that differ (data/write_set.c). */
+/* A weaker lock can be taken without reading the version. The version 1 stands for two that differ (data/txn/write_set.c). */
 static bool read_under_lock(const struct txn_item *item, struct txn_held *out)
 {
     return item->kind == ITEM_VERSION && item->number > 1 && txn_item_held(item, out) && out->mode >= LOCK_SHARE;

@@ -1,4 +1,4 @@
-/* txn_time.h - TXN_OP_TIME for a snapshot that asks only some partitions (data/regional.c). From cluster version 3.
+/* txn_time.h - TXN_OP_TIME for a snapshot that asks only some partitions (data/txn/regional.c). From cluster version 3.
  * SPDX-License-Identifier: Apache-2.0
  *
  * It concerns the prepared records that write, and whose commit may have been decided. Without `above` it does not wait, and the

@@ -12,7 +12,7 @@
 #include "model/kv/kv_changes.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
-#include "session/changes.h"
+#include "router/changes.h"
 
 #define BATCH    1000u
 #define BEAT_NS  (15 * NS_PER_S)

@@ -25,7 +25,7 @@
 #include "cluster/control/move.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_pages.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 
 #define BODY_MAX (256u << 10)
 

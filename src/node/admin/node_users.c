@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "node/node_internal.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 
 #define TRY_NS      (50 * NS_PER_MS)
 #define TRIES_FENCE 20

@@ -4,7 +4,7 @@
 
 #include "backup/protocol.h"
 #include "backup/server.h"
-#include "data/transfer.h"
+#include "data/bulk/transfer.h"
 #include "model/catalog/catalog_hold.h"
 #include "node/console/console_internal.h"
 

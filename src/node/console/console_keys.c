@@ -1,7 +1,7 @@
 /* console_keys.c - lists the keys of a table for the console, and reads the beginning of a value. Bytes travel in hex.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "blob/digest.h"
-#include "data/transfer.h"
+#include "data/bulk/transfer.h"
 #include "model/result.h"
 #include "model/txn/txn_transfer.h"
 #include "node/console/console_internal.h"

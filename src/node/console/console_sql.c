@@ -6,7 +6,7 @@
  *
  * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so. */
 #include "node/console/console_internal.h"
-#include "query/session/session.h"
+#include "sql/session/session.h"
 #include "wire/pg/pg_server.h"
 
 #define STATEMENT_TIMEOUT "60s"

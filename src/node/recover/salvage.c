@@ -16,8 +16,8 @@
 #include "model/kv/move/kv_handover.h"
 #include "model/result.h"
 #include "node/node_internal.h"
-#include "session/multi/multi.h"
-#include "session/multi/multi_page.h"
+#include "router/multi/multi.h"
+#include "router/multi/multi_page.h"
 
 #define PAGE_KEYS 32u
 #define TRIES_MAX 25u

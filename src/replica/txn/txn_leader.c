@@ -331,7 +331,7 @@ static void refuse_malformed(struct txn_ticket *t) { ticket_answer(t, ST_INVALID
 
 /* ---- advisory locks ----
  *
- * Their holder gives them up by itself when it can't have them confirmed (data/heartbeat.c). A leader outwaits that, by a longer
+ * Their holder gives them up by itself when it can't have them confirmed (data/txn/heartbeat.c). A leader outwaits that, by a longer
  * lease. A new leader does not know the holders, so it outwaits them all, unless it was handed a list that is marked as complete.
  * The leader that has logged such a list grants no more, until the change has happened or it has logged one without the mark. */
 

@@ -1,7 +1,7 @@
 /* cql_bind.c - checks SELECT, INSERT, UPDATE and DELETE against their table.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_frame.h"
 #include "wire/cql/cql_plan.h"
 

@@ -4,9 +4,9 @@
  * Every name is written in quotes, so the text is read the same if a later release reserves more words. */
 #include <stdio.h>
 
-#include "query/catalog/object.h"
-#include "query/catalog/txn.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
+#include "sql/catalog/object.h"
+#include "sql/catalog/txn.h"
 #include "wire/cql/cql_schema.h"
 
 /* ---- writing ---- */

@@ -11,7 +11,7 @@
  * last cell of the key, which SQL's view never compares. */
 #include <inttypes.h>
 
-#include "query/expr/heavy.h"
+#include "scalar/expr/heavy.h"
 #include "wire/cql/cql_internal.h"
 
 struct pending_change {

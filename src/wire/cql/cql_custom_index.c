@@ -1,7 +1,7 @@
 /* cql_custom_index.c - the classes and options of SAI and SASI indexes.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_schema.h"
 
 #define SASI_PACKAGE "org.apache.cassandra.index.sasi."

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_homes.h"
 #include "wire/cql/cql_internal.h"
 

@@ -5,7 +5,7 @@
 #include "wire/cql/cql_frame.h"
 
 #include "base/status.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 
 enum { HAS_VALUES = 1, HAS_PAGE_SIZE = 4, HAS_PAGING_STATE = 8, HAS_SERIAL = 16, HAS_TIMESTAMP = 32, HAS_NAMES = 64 };
 

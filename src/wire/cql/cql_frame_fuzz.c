@@ -1,8 +1,8 @@
 /* cql_frame_fuzz.c - any bytes as a frame, as a statement on a table of many types, and as values, text and JSON.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "cql/value/cql_history.h"
 #include "data/request_kinds.h"
-#include "query/cql/cql_history.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_frame.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

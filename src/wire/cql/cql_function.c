@@ -3,11 +3,11 @@
 #include <math.h>
 
 #include "base/status.h"
-#include "query/cql/cql_history.h"
-#include "query/expr/heavy.h"
-#include "query/value/datetime.h"
-#include "query/value/numeric.h"
-#include "query/value/scalar.h"
+#include "cql/value/cql_history.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/datetime.h"
+#include "scalar/value/numeric.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_plan.h"
 
 #define DAY_MS INT64_C(86400000)

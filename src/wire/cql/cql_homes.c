@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
+#include "data/bulk/transfer.h"
 #include "data/homes.h"
-#include "data/transfer.h"
 #include "model/catalog/catalog_home.h"
-#include "query/catalog/cql_names.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
+#include "sql/catalog/cql_names.h"
 #include "wire/cql/cql_internal.h"
 #include "wire/cql/cql_nodes.h"
 

@@ -7,7 +7,7 @@
 #ifndef CAIRN_WIRE_CQL_CQL_HOMES_H
 #define CAIRN_WIRE_CQL_CQL_HOMES_H
 
-#include "query/catalog/txn.h"
+#include "sql/catalog/txn.h"
 #include "wire/cql/cql_schema.h"
 
 /* Of a keyspace that is about to be stored: are its data centers regions, and can the nodes meet its goal? */

@@ -3,13 +3,13 @@
 #ifndef CAIRN_WIRE_CQL_CQL_INTERNAL_H
 #define CAIRN_WIRE_CQL_CQL_INTERNAL_H
 
+#include "cql/value/cql_history.h"
 #include "data/backends.h"
-#include "query/catalog/catalog.h"
-#include "query/catalog/privileges.h"
-#include "query/cql/cql_history.h"
-#include "query/session/embedded.h"
-#include "query/session/row_expiry.h"
-#include "query/storage/table.h"
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/privileges.h"
+#include "sql/session/embedded.h"
+#include "sql/session/row_expiry.h"
+#include "sql/storage/table.h"
 #include "wire/cql/cql_frame.h"
 #include "wire/cql/cql_nodes.h"
 #include "wire/cql/cql_server.h"

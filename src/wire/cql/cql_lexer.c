@@ -4,7 +4,7 @@
 
 #include "base/status.h"
 #include "data/request_kinds.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_parser_internal.h"
 
 static const char *const reserved_words[] = {

@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The index's analyzer is applied to both sides. The predicate holds if any term of the row matches any term of the operand. */
-#include "query/expr/heavy.h"
-#include "query/value/scalar.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_plan.h"
 
 enum { TERMS_MAX = 64 }; /* of an operand */

@@ -8,12 +8,12 @@
 
 #include "base/cluster_version.h"
 #include "base/mutation.h"
-#include "query/expr/heavy.h"
-#include "query/storage/storage.h"
-#include "query/value/datetime.h"
-#include "query/value/jsonb.h"
-#include "query/value/scalar.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/datetime.h"
+#include "scalar/value/jsonb.h"
+#include "scalar/value/scalar.h"
+#include "sql/storage/storage.h"
 #include "wire/cql/cql_internal.h"
 
 #define TIMESTAMP_SLACK_S (24 * 3600) /* a client's clock may be this wrong, as with a mistaken time zone */

@@ -3,10 +3,10 @@
 #include "wire/cql/cql_nodes.h"
 
 #include "base/mem.h"
+#include "cql/value/cql_value.h"
 #include "data/data.h"
 #include "model/catalog/catalog_version.h"
-#include "query/cql/cql_value.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 
 #define LOOKUP_PERIOD_NS (10 * NS_PER_S)
 #define LOOKUP_WAIT_NS   NS_PER_S /* well within drivers' timeouts */

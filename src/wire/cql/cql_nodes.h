@@ -5,8 +5,8 @@
 #ifndef CAIRN_WIRE_CQL_CQL_NODES_H
 #define CAIRN_WIRE_CQL_CQL_NODES_H
 
+#include "base/arena.h"
 #include "base/list.h"
-#include "query/value/arena.h"
 
 struct data;
 

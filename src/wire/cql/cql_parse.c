@@ -1,7 +1,7 @@
 /* cql_parse.c - parses terms, and the statements that read and write rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_parser_internal.h"
 
 const char *const cql_operator_names[] = {

@@ -1,7 +1,7 @@
 /* cql_parse_schema.c - parses types, and the statements about keyspaces, tables, types, indexes and views.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_parser_internal.h"
 
 enum { OPTIONS_MAX = 256 };

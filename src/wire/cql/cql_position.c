@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "base/status.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_plan.h"
 
 enum { HEADER_BYTES = 10, STORED_KEY_BYTES_MAX = 8192 /* storage refuses longer ones */ };

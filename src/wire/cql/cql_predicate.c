@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/status.h"
-#include "query/expr/heavy.h"
-#include "query/value/scalar.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_plan.h"
 
 size_t cql_first_column(const struct predicate *predicate)

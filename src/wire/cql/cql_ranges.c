@@ -11,7 +11,7 @@
  * The format is permanent. A record is the stamps of its row's first cell: the timestamp and written_s, big-endian in 8 bytes each,
  * and the start of the range. Both ends are stored without the partition. */
 #include "base/mutation.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_internal.h"
 
 typedef struct cql_partition *partition_pointer;

@@ -10,7 +10,7 @@
 
 #include "data/replicas.h"
 #include "data/sweeper.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "table/definition.h"
 #include "wire/cql/cql_homes.h"
 #include "wire/cql/cql_internal.h"

@@ -6,10 +6,10 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "data/clock.h"
-#include "query/expr/heavy.h"
-#include "query/value/datetime.h"
-#include "query/value/scalar.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/datetime.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_internal.h"
 
 enum { PREPARED_BYTES_MAX = 64 << 20, PREPARED_TEXT_MAX = 1 << 20, PLAN_BYTES_MAX = 32 << 20 };

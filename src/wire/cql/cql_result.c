@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
-#include "query/value/jsonb.h"
-#include "query/value/scalar.h"
+#include "scalar/value/jsonb.h"
+#include "scalar/value/scalar.h"
 
 enum { PAGE_BYTES = 4 << 20, RESULT_BYTES_MAX = 128 << 20 };
 #define NO_LIMIT UINT32_MAX

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/clock.h"
 #include "env/clock_guard.h"
-#include "query/storage/row.h"
+#include "sql/storage/row.h"
 #include "wire/cql/cql_internal.h"
 
 struct cql_row cql_row_read(struct arena *arena, const struct cql_table *table, const struct value *stored, int64_t now)

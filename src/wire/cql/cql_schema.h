@@ -8,9 +8,9 @@
 #ifndef CAIRN_WIRE_CQL_CQL_SCHEMA_H
 #define CAIRN_WIRE_CQL_CQL_SCHEMA_H
 
-#include "query/catalog/cql_names.h"
-#include "query/catalog/schema.h"
-#include "query/cql/cql_analyzer.h"
+#include "cql/value/cql_analyzer.h"
+#include "sql/catalog/cql_names.h"
+#include "sql/catalog/schema.h"
 #include "wire/cql/cql_syntax.h"
 
 enum { CQL_OBJECT_NAME_MAX = 48, CQL_COLUMNS_MAX = 1500, CQL_VIEWS_MAX = 100, CQL_TTL_MAX = 630720000 };

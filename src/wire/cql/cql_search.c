@@ -5,9 +5,9 @@
  * positions. If there are too many for that, matches are frequent, and the table is read instead. */
 #include <stdlib.h>
 
-#include "query/catalog/usage.h"
-#include "query/expr/heavy.h"
-#include "query/storage/row.h"
+#include "scalar/expr/heavy.h"
+#include "sql/catalog/usage.h"
+#include "sql/storage/row.h"
 #include "wire/cql/cql_internal.h"
 
 enum { ENTRIES_MAX = 100000, POSITION_BYTES_MAX = 16 << 20 };

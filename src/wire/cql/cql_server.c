@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "env/stall.h"
-#include "query/expr/heavy.h"
-#include "query/value/scalar.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_internal.h"
 #include "wire/timed_request.h"
 

@@ -8,7 +8,7 @@
 #ifndef CAIRN_WIRE_CQL_CQL_SYNTAX_H
 #define CAIRN_WIRE_CQL_CQL_SYNTAX_H
 
-#include "query/cql/cql_value.h"
+#include "cql/value/cql_value.h"
 
 enum { CQL_NESTING_MAX = 64, CQL_MARKERS_MAX = 65535, CQL_NAME_BYTES_MAX = 1024 };
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_internal.h"
 
 /* The release whose system tables and protocol these are. */

@@ -1,8 +1,8 @@
 /* cql_term.c - gives terms their types, and computes their values.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "query/expr/heavy.h"
-#include "query/value/scalar.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_plan.h"
 
 typedef const struct cql_type *type_pointer;

@@ -5,7 +5,7 @@
  * a view needs no tombstones: timestamps have been compared in the base. Its marker alone says how long it lives. */
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "query/expr/heavy.h"
+#include "scalar/expr/heavy.h"
 #include "wire/cql/cql_internal.h"
 
 enum { CHANGES_MAX = 256, CHANGE_BYTES_MAX = 4 << 20 }; /* that wait for one round trip */

@@ -1,7 +1,7 @@
 /* cql_where.c - the rules for a WHERE clause: which rows it leads to, and when it needs ALLOW FILTERING.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
-#include "query/value/scalar.h"
+#include "scalar/value/scalar.h"
 #include "wire/cql/cql_plan.h"
 
 enum { PREDICATES_MAX = 4096 };

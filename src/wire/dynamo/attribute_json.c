@@ -5,7 +5,7 @@
 
 #include "base/status.h"
 #include "data/access/scram.h"
-#include "query/value/numeric.h"
+#include "scalar/value/numeric.h"
 #include "wire/dynamo/attribute.h"
 
 enum { NUMBER_DIGITS_MAX = 38, NUMBER_POWER_MAX = 125, NUMBER_POWER_MIN = -130, EXPONENT_CAP = 1000000000 };

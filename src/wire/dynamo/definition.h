@@ -10,7 +10,7 @@
 
 #include "base/hlc.h"
 #include "base/json.h"
-#include "query/catalog/schema.h"
+#include "sql/catalog/schema.h"
 #include "wire/dynamo/attribute.h"
 
 #define DYNAMO_SCHEMA "dynamodb"

@@ -6,7 +6,7 @@
 #ifndef CAIRN_WIRE_DYNAMO_DYNAMO_H
 #define CAIRN_WIRE_DYNAMO_DYNAMO_H
 
-#include "query/session/session.h"
+#include "sql/session/session.h"
 #include "wire/http/http_transfer.h"
 
 struct dynamo_server;

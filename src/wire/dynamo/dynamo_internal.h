@@ -3,10 +3,10 @@
 #ifndef CAIRN_WIRE_DYNAMO_DYNAMO_INTERNAL_H
 #define CAIRN_WIRE_DYNAMO_DYNAMO_INTERNAL_H
 
-#include "query/catalog/catalog.h"
-#include "query/session/embedded.h"
-#include "query/session/row_expiry.h"
-#include "query/storage/table.h"
+#include "sql/catalog/catalog.h"
+#include "sql/session/embedded.h"
+#include "sql/session/row_expiry.h"
+#include "sql/storage/table.h"
 #include "wire/dynamo/definition.h"
 #include "wire/dynamo/dynamo.h"
 #include "wire/dynamo/expression.h"

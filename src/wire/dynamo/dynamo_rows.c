@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
-#include "query/catalog/privileges.h"
-#include "query/value/numeric.h"
+#include "scalar/value/numeric.h"
+#include "sql/catalog/privileges.h"
 #include "wire/dynamo/dynamo_internal.h"
 
 typedef struct item_address *address_pointer;

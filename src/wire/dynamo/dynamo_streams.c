@@ -9,10 +9,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "query/catalog/privileges.h"
-#include "query/catalog/slots.h"
-#include "query/replication/row_changes.h"
-#include "query/storage/row.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/slots.h"
+#include "sql/replication/row_changes.h"
+#include "sql/storage/row.h"
 
 #define HOLD_NAME "dynamodb-streams"
 #define WINDOW_MS (UINT64_C(24) * 3600 * 1000)

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/cluster_version.h"
-#include "query/catalog/privileges.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
+#include "sql/catalog/privileges.h"
 #include "wire/dynamo/dynamo_streams.h"
 
 enum { CREATE_ATTEMPTS_MAX = 3, LISTED_TABLES_MAX = 100, SAMPLED_ITEMS = 16 };

@@ -4,7 +4,7 @@
 
 #include <inttypes.h>
 
-#include "query/value/numeric.h"
+#include "scalar/value/numeric.h"
 
 static bool is_listed(struct bytes name, const char *words)
 {

@@ -1,7 +1,7 @@
 /* parameters.h - the members of a request's JSON, and DynamoDB's errors.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   reads typed members of a jsonb object (query/value/jsonb.h). A member that is absent or null leaves `out` as
+ * Purpose:   reads typed members of a jsonb object (scalar/value/jsonb.h). A member that is absent or null leaves `out` as
  *            it is, so the caller sets the default first; bytes that stay unset have p == NULL.
  * Errors:    this front end reports through struct sql_error, as the storage below it does. Its own errors have the codes
  *            here in place of a SQLSTATE; dynamo_server.c turns both kinds into exceptions.
@@ -9,8 +9,8 @@
 #ifndef CAIRN_WIRE_DYNAMO_PARAMETERS_H
 #define CAIRN_WIRE_DYNAMO_PARAMETERS_H
 
-#include "query/value/jsonb.h"
-#include "query/value/scalar.h"
+#include "scalar/value/jsonb.h"
+#include "scalar/value/scalar.h"
 
 #define DYNAMO_VALIDATION           "DY001"
 #define DYNAMO_SERIALIZATION        "DY002"

@@ -5,7 +5,7 @@
  * breaks if nodes name different ones. */
 #include "base/hash.h"
 #include "model/catalog/catalog.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "wire/kafka/kafka_internal.h"
 
 enum { KEY_OF_GROUP = 0 };

@@ -3,7 +3,7 @@
  *
  * A fetch that has too little waits. An append on the same shard wakes it; others it finds by reading the heads again, at growing
  * intervals. It keeps what it has read, and goes on from there. */
-#include "query/topic/message_set.h"
+#include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
 
 #define FIRST_PAUSE_NS (2 * NS_PER_MS)

@@ -5,7 +5,7 @@
 
 #include "base/bytes_map.h"
 #include "data/access/access.h"
-#include "query/topic/topic_log.h"
+#include "topic/topic_log.h"
 #include "wire/kafka/group.h"
 #include "wire/kafka/kafka_server.h"
 

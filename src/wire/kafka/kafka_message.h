@@ -8,7 +8,7 @@
 #ifndef CAIRN_WIRE_KAFKA_KAFKA_MESSAGE_H
 #define CAIRN_WIRE_KAFKA_KAFKA_MESSAGE_H
 
-#include "query/value/arena.h"
+#include "base/arena.h"
 
 enum { KAFKA_FRAME_BYTES_MAX = 32 << 20, KAFKA_ITEMS_MAX = 100000 /* in all arrays of a request */ };
 

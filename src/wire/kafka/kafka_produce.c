@@ -4,7 +4,7 @@
  * A request checks its batches and queues each with the appender of its partition. An appender is a fiber that commits all that
  * has gathered during its last commit, from any connection of the shard. So load makes commits larger, not more frequent. */
 #include "base/mem.h"
-#include "query/topic/message_set.h"
+#include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
 
 enum { COMMIT_BATCHES_MAX = 512, COMMIT_BYTES_MAX = 2 << 20, ALL_ACKS = -1 };

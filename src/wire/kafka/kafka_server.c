@@ -8,7 +8,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "env/stall.h"
-#include "query/topic/topic_upkeep.h"
+#include "topic/topic_upkeep.h"
 #include "wire/kafka/kafka_internal.h"
 #include "wire/timed_request.h"
 

@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "base/release.h"
 #include "data/audited.h"
+#include "data/changes/versions.h"
 #include "data/clock.h"
-#include "data/versions.h"
 #include "wire/mongo/mongo_watch.h"
 
 /* ---- commands that touch no data ---- */

@@ -4,8 +4,8 @@
  * A find without a sort order or a small limit holds only its place, and reads on from there for each batch. Other cursors hold their
  * remaining documents in a spool, which is a temporary file if they are many. */
 #include "base/mem.h"
-#include "query/document/collation.h"
-#include "query/document/spool.h"
+#include "document/collation.h"
+#include "document/spool.h"
 #include "wire/mongo/mongo_watch.h"
 
 enum { FIRST_BATCH_COUNT = 101, BATCH_BYTES = 8 << 20, CURSORS_MAX = 10000, CURSOR_BYTES_MAX = 512 << 20 };

@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "data/access/access.h"
 #include "data/backends.h"
-#include "query/document/collection.h"
+#include "document/collection.h"
 #include "wire/mongo/mongo_message.h"
 #include "wire/mongo/mongo_server.h"
 

@@ -3,7 +3,7 @@
 #include "wire/mongo/mongo_message.h"
 
 #include "base/hash.h"
-#include "query/value/value.h"
+#include "scalar/value/value.h"
 
 enum { OP_REPLY = 1, OP_QUERY = 2004, OP_MSG = 2013 };
 enum { CHECKSUM_PRESENT = 1, MORE_TO_COME = 2, REQUIRED_FLAGS = 0xffff, EXHAUST_ALLOWED = 0x10000 };

@@ -1,9 +1,9 @@
 /* mongo_message_fuzz.c - any message is parsed or refused, and its parts are safe to run as the query language.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/document/collation.h"
-#include "query/document/geo_query.h"
-#include "query/document/language.h"
-#include "query/document/spool.h"
+#include "document/collation.h"
+#include "document/geo_query.h"
+#include "document/language.h"
+#include "document/spool.h"
 #include "wire/mongo/mongo_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

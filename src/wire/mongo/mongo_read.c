@@ -1,8 +1,8 @@
 /* mongo_read.c - aggregate, count, distinct and explain.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
-#include "query/document/aggregate.h"
-#include "query/document/spool.h"
+#include "document/aggregate.h"
+#include "document/spool.h"
 #include "wire/mongo/mongo_internal.h"
 
 /* ---- count ---- */

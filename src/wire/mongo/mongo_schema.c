@@ -1,6 +1,6 @@
 /* mongo_schema.c - the commands for databases, collections and indexes.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/document/change_stream.h"
+#include "document/change_stream.h"
 #include "wire/mongo/mongo_internal.h"
 
 /* Programs list the databases often, and expect that to be quick. So large ones are not measured. */

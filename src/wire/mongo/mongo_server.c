@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "document/upkeep.h"
 #include "env/stall.h"
-#include "query/document/upkeep.h"
 #include "wire/mongo/mongo_internal.h"
 #include "wire/timed_request.h"
 

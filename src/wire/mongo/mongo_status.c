@@ -1,6 +1,6 @@
 /* mongo_status.c - what shells and monitors ask about a node. A figure that Cairn does not have is left out.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "wire/mongo/mongo_internal.h"
 
 static struct bson text(struct doc_context *context, const char *value)

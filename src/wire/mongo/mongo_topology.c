@@ -3,9 +3,9 @@
  *
  * Every node serves every request, which is what drivers expect of the routers of a sharded cluster. As a replica set,
  * the nodes name one primary only because drivers need one. */
+#include "document/record.h"
 #include "env/clock_guard.h"
-#include "query/document/record.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "wire/mongo/mongo_internal.h"
 
 enum { WIRE_VERSION = 25 /* MongoDB 8.0 */, MEMBERS_MAX = 50 };

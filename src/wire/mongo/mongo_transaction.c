@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hash.h"
 #include "base/mem.h"
-#include "data/versions.h"
-#include "query/document/record.h"
+#include "data/changes/versions.h"
+#include "document/record.h"
 #include "wire/mongo/mongo_internal.h"
 
 enum { SESSIONS_MAX = 100000, SESSION_ID_BYTES_MAX = 128 };

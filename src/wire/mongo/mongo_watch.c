@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/mongo/mongo_watch.h"
 
-#include "query/document/spool.h"
+#include "document/spool.h"
 
 #define STAGES "$match $project $addFields $set $unset $replaceRoot $replaceWith $redact"
 

@@ -3,7 +3,7 @@
 #ifndef CAIRN_WIRE_MONGO_MONGO_WATCH_H
 #define CAIRN_WIRE_MONGO_MONGO_WATCH_H
 
-#include "query/document/change_stream.h"
+#include "document/change_stream.h"
 #include "wire/mongo/mongo_internal.h"
 
 bool mongo_pipeline_watches(const struct mongo_command *command);

@@ -1,6 +1,6 @@
 /* mongo_write.c - insert, update, delete and findAndModify. Each statement of a batch is atomic.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "query/document/replacements.h"
+#include "document/replacements.h"
 #include "wire/mongo/mongo_write_internal.h"
 
 enum { ERRORS_IN_FULL = 1000 }; /* later errors of a batch have no text, so that the reply stays small */

@@ -4,7 +4,7 @@
 #define CAIRN_WIRE_PG_PG_INTERNAL_H
 
 #include "data/data.h"
-#include "query/format/pg_message.h"
+#include "format/pg_message.h"
 #include "wire/pg/pg_server.h"
 
 struct pg_server {

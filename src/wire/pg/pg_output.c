@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "env/fiber_pages.h"
-#include "query/expr/heavy.h"
+#include "scalar/expr/heavy.h"
 #include "wire/pg/pg_internal.h"
 
 /* The protocol counts a position in characters, from 1. */

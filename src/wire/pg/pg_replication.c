@@ -6,8 +6,8 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "query/catalog/slots.h"
-#include "query/session/replication.h"
+#include "sql/catalog/slots.h"
+#include "sql/session/replication.h"
 #include "wire/pg/pg_replication_command.h"
 
 #define KEEPALIVE_NS (500 * NS_PER_MS)

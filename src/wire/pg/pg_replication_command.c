@@ -4,7 +4,7 @@
 
 #include <strings.h>
 
-#include "query/catalog/slots.h"
+#include "sql/catalog/slots.h"
 
 #define SPACE " \t\r\n\f"
 #define WORD  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_$/"

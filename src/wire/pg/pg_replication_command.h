@@ -5,7 +5,7 @@
 #ifndef CAIRN_WIRE_PG_PG_REPLICATION_COMMAND_H
 #define CAIRN_WIRE_PG_PG_REPLICATION_COMMAND_H
 
-#include "query/replication/pgoutput.h"
+#include "sql/replication/pgoutput.h"
 
 enum replication_verb {
     REPLICATION_SQL, /* the text is none of these commands */

@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "env/fiber_times.h"
 #include "env/stall.h"
-#include "query/catalog/catalog.h"
-#include "query/catalog/txn.h"
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/txn.h"
 #include "wire/pg/pg_replication.h"
 
 enum {

@@ -7,7 +7,7 @@
 #ifndef CAIRN_WIRE_PG_PG_SERVER_H
 #define CAIRN_WIRE_PG_PG_SERVER_H
 
-#include "query/session/session.h"
+#include "sql/session/session.h"
 #include "wire/budget.h"
 
 struct pg_server;

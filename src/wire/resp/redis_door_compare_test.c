@@ -9,7 +9,7 @@
  *     @N   connection N of two (default 1)
  * The test starts its own redis-server; without one installed it is skipped. */
 #include "env/fake_env_test_util.h"
-#include "session/gate/fake_gate_test_util.h"
+#include "router/gate/fake_gate_test_util.h"
 #include "wire/resp/data_script_test_util.h"
 #include "wire/resp/redis_server_test_util.h"
 #include "wire/resp/resp_conn.h"

@@ -6,7 +6,7 @@
 #define CAIRN_WIRE_RESP_RESP_BED_TEST_UTIL_H
 
 #include "env/fake_env_test_util.h"
-#include "session/gate/fake_gate_test_util.h"
+#include "router/gate/fake_gate_test_util.h"
 #include "wire/resp/resp_conn.h"
 #include "wire/resp/resp_internal.h"
 

@@ -3,7 +3,7 @@
  *
  * The first bytes choose how the rest is cut, when the gate answers and how the connection ends. */
 #include "env/fake_env_test_util.h"
-#include "session/gate/fake_gate_test_util.h"
+#include "router/gate/fake_gate_test_util.h"
 #include "wire/resp/resp_door.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

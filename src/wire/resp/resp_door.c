@@ -5,7 +5,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "model/kv/kv.h"
-#include "session/multi/multi.h"
+#include "router/multi/multi.h"
 #include "table/place.h"
 #include "wire/resp/resp_flush.h"
 #include "wire/resp/resp_internal.h"

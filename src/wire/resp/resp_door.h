@@ -8,7 +8,7 @@
 #ifndef CAIRN_WIRE_RESP_RESP_DOOR_H
 #define CAIRN_WIRE_RESP_RESP_DOOR_H
 
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "table/notify.h"
 #include "wire/budget.h"
 #include "wire/resp/resp_parse.h"
@@ -107,7 +107,7 @@ void resp_door_stats(const struct resp_door *d, struct resp_door_stats *out);
 /* Takes the stream over; `first` are the bytes read so far (borrowed). NULL: refused (and told why), the stream is
  * closed. */
 struct resp_conn *resp_conn_new(struct resp_door *d, struct env_stream *s, struct bytes first);
-/* The shard's coordinator of multi tables (session/multi.h); the door is busy while that is. */
+/* The shard's coordinator of multi tables (router/multi.h); the door is busy while that is. */
 struct multi *resp_door_multi(struct resp_door *d);
 
 #endif

@@ -13,7 +13,7 @@
 #include "data/backends.h"
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "wire/resp/command.h"
 #include "wire/resp/resp_access.h"
 #include "wire/resp/resp_door.h"

@@ -8,7 +8,7 @@
 #ifndef CAIRN_WIRE_RESP_RESP_LEVEL_H
 #define CAIRN_WIRE_RESP_RESP_LEVEL_H
 
-#include "session/gate/gate.h"
+#include "router/gate/gate.h"
 #include "table/level.h"
 
 struct resp_conn;

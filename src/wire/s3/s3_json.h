@@ -8,7 +8,7 @@
 #define CAIRN_WIRE_S3_S3_JSON_H
 
 #include "base/status.h"
-#include "query/value/jsonb.h"
+#include "scalar/value/jsonb.h"
 
 #define S3_JSON_BYTES_MAX ((size_t)20 * 1024)
 

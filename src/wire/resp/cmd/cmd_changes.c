@@ -7,7 +7,7 @@
  * the time has moved on all the same. */
 #include "base/mem.h"
 #include "model/kv/kv_changes.h"
-#include "session/changes.h"
+#include "router/changes.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_block.h"
 

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "model/catalog/catalog.h"
-#include "session/changes.h"
+#include "router/changes.h"
 #include "wire/resp/resp_bed_test_util.h"
 
 #define BEGUN "1700000000000-0"

@@ -10,7 +10,7 @@
 
 #include "base/mem.h"
 #include "model/catalog/catalog_home.h"
-#include "session/admin/table_change.h"
+#include "router/admin/table_change.h"
 #include "wire/resp/cmd/cmd_door.h"
 
 /* A command that asks the catalog: the barrier of its connection until that has answered. */

@@ -7,7 +7,7 @@
 #include "model/catalog/catalog.h"
 #include "model/kv/multi/kv_mergeable.h"
 #include "model/result.h"
-#include "session/multi/multi_once.h"
+#include "router/multi/multi_once.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
 

@@ -1,7 +1,7 @@
 /* resp_multi.h - the commands of Redis on multi tables, whose replicas all take writes.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a command becomes an op, as in any table. The model says what that is here (model/kv_mergeable.h), and session/multi.h takes it
+ * Purpose:   a command becomes an op, as in any table. The model says what that is here (model/kv_mergeable.h), and router/multi.h takes it
  *            to the replicas. SIBLINGS, RESOLVE and CONFLICTS are these tables' own.
  * Threading: the door's shard. */
 #ifndef CAIRN_WIRE_RESP_RESP_MULTI_H

@@ -1,10 +1,10 @@
-/* resp_multi_scan.c - SCAN, KEYS and DBSIZE of a multi table: one page of session/multi_scan.h, or all of them.
+/* resp_multi_scan.c - SCAN, KEYS and DBSIZE of a multi table: one page of router/multi_scan.h, or all of them.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "session/multi/multi_scan.h"
+#include "router/multi/multi_scan.h"
 #include "wire/resp/resp_cursor.h"
 #include "wire/resp/resp_memory.h"
 #include "wire/resp/spread/resp_multi.h"

@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "model/kv/multi/kv_claim.h"
-#include "session/multi/multi.h"
+#include "router/multi/multi.h"
 #include "wire/resp/resp_bed_test_util.h"
 
 enum { REPLICAS = 3 };

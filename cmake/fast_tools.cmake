@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+# Tools that only make the build faster, and are used if they are installed.
+
+# mold links cairn in a fraction of a second.
+find_program(MOLD mold)
+if(MOLD AND NOT CAIRN_LTO)
+  add_link_options(-fuse-ld=mold)
+endif()
+
+# ccache keeps objects across branches, work trees and clones, so paths are made relative to the tree. In depend mode
+# a miss costs no second run of the preprocessor.
+find_program(CCACHE ccache)
+if(CCACHE)
+  set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_DEPEND=1 CCACHE_NOHASHDIR=1 CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} ${CCACHE})
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_C_COMPILER_LAUNCHER})
+endif()
+
+# A thin archive only names its objects, so a change to one file does not copy the whole layer.
+foreach(language C CXX)
+  set(CMAKE_${language}_ARCHIVE_CREATE "<CMAKE_AR> qcsT <TARGET> <OBJECTS>")
+  set(CMAKE_${language}_ARCHIVE_FINISH "")
+endforeach()

@@ -1,0 +1,86 @@
+/* erase.c - see erase.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/bulk/erase.h"
+
+#include "data/bulk/transfer.h"
+#include "data/data_internal.h"
+#include "model/txn/txn_erase.h"
+
+enum { FEW_KEYS = 2000, SIMULATED_FEW_KEYS = 8, SIMULATED_ROWS_MAX = 64 };
+
+static enum status has_few_keys(struct data_session *s, const struct retired_keys *keys, bool *out, struct error *err)
+{
+    size_t few = s->data->env->simulated ? SIMULATED_FEW_KEYS : FEW_KEYS, total = 0, count = 1;
+    struct data_cursor *cursor = data_scan(s, keys->table, keys->range, DATA_LATEST | DATA_KEYS_ONLY, few + 1);
+    const struct data_row *rows;
+    enum status st = ST_OK;
+    while (total <= few && count != 0 && (st = data_next(cursor, &rows, &count, err)) == ST_OK) total += count;
+    data_cursor_close(cursor);
+    *out = total <= few;
+    return st;
+}
+
+/* Moves `from` on; it is empty once the range is done. */
+static enum status erase_some(struct data_session *s, const struct table_ref *table, const struct retired_keys *keys,
+                              struct buf *from, struct error *err)
+{
+    struct point at = table_point(table, buf_view(from));
+    struct txn_address to = table_address(table, &at);
+    struct call call;
+    call_init(&call, &to, TXN_OP_ERASE, (struct txn_header){.owner = 1, .above = keys->since});
+    call.request.op_flags |= OP_BACKGROUND;
+    buf_put_varint(&call.request.body, s->data->env->simulated ? SIMULATED_ROWS_MAX : ERASE_ROWS_MAX);
+    buf_put_lp(&call.request.body, buf_view(from));
+    buf_put_lp(&call.request.body, keys->range.hi);
+    buf_put_lp(&call.request.body, keys->suffix);
+    calls_run(s->data, &call, 1);
+    enum status st = ST_OK;
+    if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
+        buf_clear(from);
+        buf_put_bytes(from, call.answer.rest);
+    } else if (call.status == ST_OK && call.answer.verdict == VERDICT_BLOCKED) {
+        st = error_set(err, ST_NOT_READY, "a snapshot may still need the keys");
+    } else {
+        st = call_error(&call, err);
+    }
+    call_deinit(&call);
+    return st;
+}
+
+/* A partition begins to raise its watermark when it is first asked, so one that is not ready does not keep the others unasked. */
+static enum status erase_by_range(struct data_session *s, const struct table_ref *table,
+                                  const struct retired_keys *keys, struct error *err)
+{
+    struct buf from = {0};
+    enum status st;
+    bool waits = false;
+    buf_put_bytes(&from, keys->range.lo);
+    do {
+        st = session_check(s, err);
+        if (st == ST_OK) st = erase_some(s, table, keys, &from, err);
+        if (st != ST_NOT_READY) continue;
+        struct point at = table_point(table, buf_view(&from)), next = table_partition(s->data, table, &at).hi;
+        buf_clear(&from);
+        if (keys->range.hi.n == 0 || bytes_compare(point_unit(&next), keys->range.hi) < 0)
+            buf_put_bytes(&from, point_unit(&next));
+        waits = true;
+        st = ST_OK;
+    } while (st == ST_OK && from.n != 0);
+    buf_deinit(&from);
+    return st == ST_OK && waits ? ST_NOT_READY : st;
+}
+
+enum status data_erase(struct data_session *s, const struct retired_keys *keys, struct error *err)
+{
+    struct table_ref table;
+    ASSERT(!txn_active(s) && keys->since != 0);
+    if (data_is_being_restored(s->data)) return error_set(err, ST_NOT_READY, "a restore may bring more of the keys");
+    enum status st = table_ref_of(s->data, keys->table, &table, err);
+    if (st == ST_OK) st = session_permit(s, keys->table, TABLE_WRITE, err);
+    if (st != ST_OK) return st;
+    ASSERT(table.internal);
+    bool by_transactions = gate_cluster_version(s->data->gate) < CLUSTER_VERSION_3;
+    if (!by_transactions && (st = has_few_keys(s, keys, &by_transactions, err)) != ST_OK) return st;
+    return by_transactions ? delete_by_transactions(s, keys->table, keys->range, keys->suffix, err)
+                           : erase_by_range(s, &table, keys, err);
+}

@@ -1,0 +1,23 @@
+/* erase.h - frees keys that nothing refers to any more, such as the rows of a dropped table.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    many keys go by range deletions, which write no history and so wait until no snapshot can need them. Few keys are
+ *             deleted at once, by transactions; so are all below cluster version 3.
+ * Threading:  calls block the session's fiber, and are not made in a transaction. */
+#ifndef CAIRN_DATA_BULK_ERASE_H
+#define CAIRN_DATA_BULK_ERASE_H
+
+#include "data/data.h"
+
+struct retired_keys {
+    uint32_t table; /* an internal one */
+    struct data_range range;
+    struct bytes suffix; /* only the keys of the range that end with this */
+    hlc_t since;         /* no snapshot from this time on leads to them, and none of them is written later */
+};
+
+/* ST_NOT_READY: a reader, a backup, a restore or the table's retention still needs some; call again in a while. Any number of
+ * callers may erase the same keys. */
+enum status data_erase(struct data_session *s, const struct retired_keys *keys, struct error *err);
+
+#endif

@@ -1,0 +1,430 @@
+/* holds.c - makes, advances and drops holds, and ends those that grow too large.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A leader learns of holds from its node's catalog, which may lag. So a new hold is not used before each partition has it in its log,
+ * together with the catalog's epoch. A leader whose catalog is older than that leaves the partition's history alone.
+ *
+ * The latest of those ops gives the hold's position. A new partition takes no transaction before it has a retention,
+ * and its leader turns the version log on first.
+ *
+ * The node that leads the first partition of the table adds up the bytes of new versions every three seconds, for holds
+ * that are over ten seconds behind. When a position moves, the rest is estimated, so a hold is measured afresh before
+ * it is lost. */
+#include "data/changes/holds.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/diag.h"
+#include "base/mem.h"
+#include "data/bulk/transfer.h"
+#include "data/changes/versions.h"
+#include "data/clock.h"
+#include "data/data_internal.h"
+#include "model/catalog/catalog.h"
+#include "model/result.h"
+
+#define LOOK_EVERY_NS   (3 * NS_PER_S)
+#define UNMEASURED_MS   10000u     /* a hold that is younger is not measured */
+#define NOTED_BYTES     (1u << 20) /* less growth is not worth a write of the catalog */
+#define STARTING_MAX_MS 600000u    /* after which its maker is taken to be gone */
+#define WINDOW_STEPS    32u
+#define SHORTEST_MS     60000u /* a retention that reaches back less is not shortened for space */
+#define DEFAULT_HOLD    "retention"
+
+const struct catalog *data_holds(struct data *d) { return gate_catalog(d->gate); }
+
+const char *data_hold_table_name(struct data *d, const struct catalog_hold *hold)
+{
+    const struct catalog_table *table = catalog_table(data_holds(d), hold->table);
+    return table != NULL ? table->is.name : NULL;
+}
+
+uint64_t data_cluster_number(struct data *d) { return get_be64(data_holds(d)->cluster_id) >> 1; }
+
+uint64_t data_hold_limit(const struct data *d) { return d->options.hold_limit_bytes; }
+
+bool data_is_held_before(struct data *d, uint32_t table_id, hlc_t time)
+{
+    const struct catalog *c = data_holds(d);
+    const struct catalog_table *table = gate_table(d->gate, table_id);
+    struct catalog_hold hold;
+    for (size_t at = 0; table != NULL && catalog_next_hold(c, &at, &hold);) {
+        bool gives_way = hold_is_retention(&hold) && c->table_count > CATALOG_TABLES_MAX / 2;
+        if (hold.state != HOLD_LOST && hold.position < time && !gives_way && catalog_hold_covers(c, &hold, table))
+            return true;
+    }
+    return false;
+}
+
+bool data_has_retention(struct data *d, uint32_t table_id)
+{
+    const struct catalog_table *table = gate_table(d->gate, table_id);
+    struct catalog_hold hold;
+    for (size_t at = 0; table != NULL && catalog_next_hold(data_holds(d), &at, &hold);)
+        if (hold_is_retention(&hold) && catalog_hold_covers(data_holds(d), &hold, table)) return true;
+    return false;
+}
+
+bool data_is_unarchived(struct data *d, hlc_t time)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
+        if (hold.table == HOLD_ALL_TABLES && hold.state != HOLD_LOST && hold.position < time) return true;
+    return false;
+}
+
+bool data_holds_need_attention(struct data *d)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
+        if (hold.state == HOLD_LOST || hold.bytes > data_hold_limit(d) / 2) return true;
+    return false;
+}
+
+/* ---- changing a hold ---- */
+
+/* ST_STALE: the hold is not as expected. Either way this node's catalog has the outcome afterwards. */
+static enum status replace(struct data_session *s, const struct catalog_hold *expected,
+                           const struct catalog_hold *wanted, struct error *err)
+{
+    struct request request = {.kind = REQUEST_WRITE, .table = TABLE_CATALOG, .opcode = CATALOG_HOLD};
+    struct buf answer = {0};
+    struct result result = {0};
+    enum status st = session_check(s, err);
+    catalog_op_hold(&request.body, expected, wanted);
+    if (st == ST_OK) st = request_run(s->data, &request, &answer, err);
+    struct reader in = reader_of(buf_view(&answer));
+    if (st == ST_OK && (!result_next(&in, &result) || result.tag != 'i'))
+        st = error_set(err, ST_UNAVAILABLE, "the catalog did not take the change of a hold");
+    if (st == ST_OK && result.number == 0)
+        st = error_set(err, ST_OVERLOADED, "the cluster already has %d holds, such as replication slots", HOLDS_MAX);
+    buf_deinit(&request.body);
+    buf_deinit(&answer);
+    if (st == ST_OK) st = catalog_await_epoch(s, (uint64_t)(result.number < 0 ? -result.number : result.number), err);
+    return st == ST_OK && result.number < 0 ? error_set(err, ST_STALE, "the hold has changed") : st;
+}
+
+enum status data_hold_find(struct data_session *s, const char *name, struct catalog_hold *out, struct error *err)
+{
+    enum status st = data_catch_up_settings(s, err);
+    if (st != ST_OK || catalog_find_hold(data_holds(s->data), name, out)) return st;
+    return error_set(err, ST_NOT_FOUND, "the hold '%s' does not exist", name);
+}
+
+static enum status find_known(struct data_session *s, const char *name, struct catalog_hold *out, struct error *err)
+{
+    return catalog_find_hold(data_holds(s->data), name, out) ? ST_OK : data_hold_find(s, name, out, err);
+}
+
+/* What is left of the size is estimated as if the versions were spread evenly over time. */
+static void move_position(struct catalog_hold *hold, hlc_t position)
+{
+    if (position <= hold->position) return;
+    double left = position < hold->measured_to ? (double)(hold->measured_to - position) : 0;
+    hold->bytes = left != 0 ? (uint64_t)((double)hold->bytes * left / (double)(hold->measured_to - hold->position)) : 0;
+    hold->position = position;
+    hold->measured_to = MAX(hold->measured_to, position);
+}
+
+enum status data_hold_advance(struct data_session *s, const char *name, hlc_t position, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        if (hold.state == HOLD_LOST) return error_set(err, ST_TOO_OLD, "the hold '%s' grew beyond hold-limit", name);
+        if (position <= hold.position) return ST_OK;
+        struct catalog_hold moved = hold;
+        move_position(&moved, position);
+        st = replace(s, &hold, &moved, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
+enum status data_hold_set_window(struct data_session *s, const char *name, uint64_t window_ms, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        struct catalog_hold changed = hold;
+        changed.window_ms = window_ms;
+        st = replace(s, &hold, &changed, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
+enum status data_hold_set_note(struct data_session *s, const char *name, const char *note, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        struct catalog_hold changed = hold;
+        snprintf(changed.note, sizeof changed.note, "%s", note);
+        st = replace(s, &hold, &changed, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
+enum status data_hold_drop(struct data_session *s, const char *name, struct error *err)
+{
+    struct catalog_hold hold;
+    enum status st;
+    do {
+        if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
+        st = replace(s, &hold, NULL, err);
+    } while (st == ST_STALE);
+    return st;
+}
+
+/* ---- making one ---- */
+
+/* Appends their ids, as uint32_t. */
+static void list_tables(struct data *d, const struct catalog_hold *hold, struct buf *out)
+{
+    const struct catalog *c = data_holds(d);
+    for (const struct catalog_table *table = c->tables; table < c->tables + c->table_count; table++)
+        if (catalog_hold_covers(c, hold, table)) buf_put(out, &table->id, sizeof table->id);
+}
+
+/* Raises *latest to the times at which the table's partitions were told. */
+static enum status tell_partitions(struct data_session *s, uint32_t table_id, hlc_t *latest, struct error *err)
+{
+    struct data *d = s->data;
+    struct table_ref table;
+    struct point at, end;
+    enum status st = table_ref_of(d, table_id, &table, err);
+    if (st != ST_OK) return st;
+    for (place_all(table.by, &at, &end); st == ST_OK && point_compare(&at, &end) < 0;) {
+        struct txn_address to = table_address(&table, &at);
+        struct call call;
+        call_init(&call, &to, TXN_OP_HOLD, (struct txn_header){.owner = 1});
+        buf_put_varint(&call.request.body, data_holds(d)->epoch);
+        buf_put_varint(&call.request.body, catalog_held(data_holds(d), gate_table(d->gate, table_id)).need);
+        calls_run(d, &call, 1);
+        if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
+            struct reader in = reader_of(call.answer.rest);
+            at = point_get(&in);
+            *latest = MAX(*latest, call.answer.number);
+            st = in.failed ? call_error(&call, err) : session_check(s, err);
+        } else {
+            st = call_error(&call, err);
+        }
+        call_deinit(&call);
+    }
+    return st;
+}
+
+static void ignore_answer(void *ctx, const struct txn_answer *answer) {}
+
+static enum status raise_partitions(struct data_session *s, uint32_t table_id, hlc_t time, struct error *err)
+{
+    struct table_ref table;
+    enum status st = table_ref_of(s->data, table_id, &table, err);
+    return st == ST_OK ? call_each_partition_above(s, &table, TXN_OP_TIME, time, ignore_answer, NULL, err) : st;
+}
+
+/* A new retention keeps what it finds: what another hold has kept, or else the history that all internal tables have. */
+static hlc_t inherited_position(struct data *d, const struct catalog_hold *hold)
+{
+    uint64_t now_ms = data_wall_ms(d);
+    hlc_t kept = MIN(catalog_held(data_holds(d), gate_table(d->gate, hold->table)).position,
+                     hlc_from_ms(now_ms - MIN(now_ms, d->options.history_ms)));
+    return MAX(kept, hlc_from_ms(now_ms - MIN(now_ms, hold->window_ms)));
+}
+
+static enum status start(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    struct catalog_hold active = *hold;
+    struct buf tables = {0};
+    enum status st = ST_OK;
+    list_tables(s->data, hold, &tables);
+    size_t count = BUF_COUNT(tables, uint32_t);
+    active.position = 0;
+    for (size_t i = 0; st == ST_OK && i < 2 * count; i++) {
+        uint32_t table = BUF_ITEMS(tables, uint32_t)[i < count ? i : i - count];
+        st = i < count ? tell_partitions(s, table, &active.position, err)
+                       : raise_partitions(s, table, active.position, err);
+        if (st == ST_NOT_FOUND && table != hold->table) st = ST_OK; /* it has been dropped meanwhile */
+    }
+    buf_deinit(&tables);
+    if (count == 0 && hold_names_table(hold)) st = table_unknown(s->data, hold->table, err);
+    if (hold_is_retention(hold)) active.position = inherited_position(s->data, hold);
+    active.state = HOLD_ACTIVE;
+    active.measured_to = active.position;
+    if (st == ST_OK) st = replace(s, hold, &active, err);
+    if (st == ST_OK) *hold = active;
+    return st == ST_STALE ? error_set(err, ST_CONFLICT, "the hold '%s' was changed as it began", hold->name) : st;
+}
+
+enum status data_hold_create(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    struct table_ref table;
+    ASSERT(hold->name[0] != 0 && hold->note[0] != 0 && hold->need != HOLD_NEEDS_NOTHING);
+    enum status st = gate_require_version(s->data->gate, CLUSTER_VERSION_3, "keeping changes", err);
+    if (st == ST_OK && hold_names_table(hold)) st = table_ref_of(s->data, hold->table, &table, err);
+    if (st != ST_OK) return st;
+    hold->state = HOLD_STARTING;
+    hold->bytes = 0;
+    hold->position = hold->measured_to = hlc_from_ms(data_wall_ms(s->data));
+    st = replace(s, NULL, hold, err);
+    if (st == ST_STALE) return error_set(err, ST_EXISTS, "the hold '%s' already exists", hold->name);
+    if (st == ST_OK) st = start(s, hold, err);
+    if (st == ST_OK) {
+        data_see(s, hold->position);
+        return ST_OK;
+    }
+    struct data_session *cleaning = data_session_fork(s); /* the caller's may have been cancelled */
+    struct error ignored;
+    (void)!replace(cleaning, hold, NULL, &ignored);
+    data_session_close(cleaning);
+    return st;
+}
+
+/* One that is starting may have lost its maker, so whoever finds it starts it too. */
+enum status data_hold_ensure(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    for (;;) {
+        struct catalog_hold found;
+        bool exists = catalog_find_hold(data_holds(s->data), hold->name, &found);
+        if (!exists) found = *hold;
+        enum status st = !exists                        ? data_hold_create(s, &found, err)
+                         : found.state == HOLD_STARTING ? start(s, &found, err)
+                                                        : ST_OK;
+        if (st == ST_OK) *hold = found;
+        if (st != ST_EXISTS && st != ST_CONFLICT) return st;
+    }
+}
+
+/* ---- looking after them ---- */
+
+/* A table that was made after the last measuring is counted from the next one on. */
+enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    if (hold->state != HOLD_ACTIVE || hold->need != HOLD_NEEDS_VERSIONS) return ST_OK;
+    struct data_session *own = data_session_open(s->data, PRINCIPAL_NODE);
+    struct buf tables = {0};
+    hlc_t now = MAX(hlc_from_ms(data_wall_ms(s->data)), hold->measured_to);
+    uint64_t bytes = hold->bytes;
+    enum status st = ST_OK;
+    list_tables(s->data, hold, &tables);
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(tables, uint32_t); i++) {
+        st = versions_measure(own, BUF_ITEMS(tables, uint32_t)[i], hold->measured_to, &now, &bytes, err);
+        if (st == ST_TOO_OLD || st == ST_NOT_FOUND) st = session_check(s, err);
+    }
+    buf_deinit(&tables);
+    data_session_close(own);
+    if (st != ST_OK) return st;
+    hold->bytes = bytes;
+    hold->measured_to = now;
+    return ST_OK;
+}
+
+/* A window is shortened. Any other hold is lost, if it is too large when it is measured afresh. */
+static enum status enforce_limit(struct data_session *s, struct catalog_hold *hold, struct error *err)
+{
+    if (hold->window_ms != 0) {
+        move_position(hold, hold->position + (hold->measured_to - hold->position) / 2);
+        return ST_OK;
+    }
+    hold->bytes = 0;
+    hold->measured_to = hold->position;
+    enum status st = data_hold_measure(s, hold, err);
+    if (st == ST_OK && hold->bytes > data_hold_limit(s->data)) hold->state = HOLD_LOST;
+    return st;
+}
+
+static enum status look_after(struct data_session *s, const struct catalog_hold *hold, struct error *err)
+{
+    struct catalog_hold next = *hold;
+    uint64_t now_ms = data_wall_ms(s->data), age_ms = now_ms - MIN(hlc_ms(hold->position), now_ms);
+    uint64_t limit = data_hold_limit(s->data);
+    if (hold->state == HOLD_STARTING) return age_ms > STARTING_MAX_MS ? replace(s, hold, NULL, err) : ST_OK;
+    if (hold->state == HOLD_LOST || age_ms < UNMEASURED_MS) return ST_OK;
+    if (hold->window_ms != 0 && age_ms > hold->window_ms + MAX(hold->window_ms / WINDOW_STEPS, UNMEASURED_MS))
+        move_position(&next, hlc_from_ms(now_ms - hold->window_ms));
+    enum status st = data_hold_measure(s, &next, err);
+    bool grew = next.bytes >= hold->bytes + MIN(NOTED_BYTES, limit / 16), too_large = next.bytes > limit;
+    if (st == ST_OK && too_large) st = enforce_limit(s, &next, err);
+    if (st != ST_OK || (!grew && !too_large && next.position == hold->position)) return st;
+    st = replace(s, hold, &next, err);
+    if (st == ST_OK && next.state == HOLD_LOST)
+        diag(DIAG_WARN, "hold.lost name=%s bytes=%" PRIu64, hold->name, next.bytes);
+    return st;
+}
+
+bool data_shorten_retentions(struct data_session *s)
+{
+    struct catalog_hold hold;
+    struct error err;
+    bool shortened = false;
+    for (size_t at = 0; catalog_next_hold(data_holds(s->data), &at, &hold);) {
+        struct catalog_hold next = hold;
+        uint64_t now_ms = data_wall_ms(s->data), age_ms = now_ms - MIN(hlc_ms(hold.position), now_ms);
+        if (!hold_is_retention(&hold) || hold.state != HOLD_ACTIVE || age_ms < SHORTEST_MS) continue;
+        move_position(&next, hlc_from_ms(now_ms - age_ms / 2));
+        if (replace(s, &hold, &next, &err) != ST_OK) continue;
+        diag(DIAG_WARN, "hold.shortened name=%s seconds=%" PRIu64, hold.name, age_ms / 2000);
+        shortened = true;
+    }
+    return shortened;
+}
+
+static bool wants_default_retention(const struct data *d, const struct catalog *catalog)
+{
+    return d->options.default_retention_ms != 0 && catalog != NULL && catalog->cluster_version >= CLUSTER_VERSION_3;
+}
+
+static enum status keep_default_retention(struct data_session *s, struct error *err)
+{
+    struct data *d = s->data;
+    struct catalog_hold found, hold = {DEFAULT_HOLD, "default", HOLD_ALL_DATABASES, HOLD_NEEDS_HISTORY,
+                                       .window_ms = d->options.default_retention_ms};
+    bool exists = catalog_find_hold(data_holds(d), DEFAULT_HOLD, &found);
+    if (!wants_default_retention(d, data_holds(d))) return exists ? replace(s, &found, NULL, err) : ST_OK;
+    if (!exists || found.state == HOLD_STARTING) return data_hold_ensure(s, &hold, err);
+    return found.window_ms != hold.window_ms ? data_hold_set_window(s, DEFAULT_HOLD, hold.window_ms, err) : ST_OK;
+}
+
+static bool leads_first_partition(struct data *d, uint32_t table)
+{
+    struct gate_map map;
+    gate_map(d->gate, table, &map);
+    return map.partition_count != 0 && map.partitions[0].leader_node == gate_self(d->gate);
+}
+
+static bool has_holds_to_keep(const struct data *d, const struct catalog *catalog)
+{
+    return wants_default_retention(d, catalog) || catalog_next_hold(catalog, &(size_t){0}, &(struct catalog_hold){0});
+}
+
+/* Each hold is the task of one node. Two may take it for theirs, as every change names the value that it replaces. */
+static void keep_holds(void *ctx)
+{
+    struct data *d = ctx;
+    struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
+    struct catalog_hold hold;
+    struct error err;
+    for (bool any = true; any && data_sleep(s, LOOK_EVERY_NS, &err) == ST_OK;) {
+        const struct clock_guard *clock = gate_clock(d->gate);
+        if (clock->starting || clock->fenced) continue;
+        if (leads_first_partition(d, TABLE_DEFAULT)) (void)!keep_default_retention(s, &err);
+        for (size_t at = 0; !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
+            uint32_t table = hold_names_table(&hold) ? hold.table : TABLE_DEFAULT;
+            if (gate_table_gone(d->gate, table)) (void)!replace(s, &hold, NULL, &err);
+            else if (leads_first_partition(d, table)) (void)!look_after(s, &hold, &err);
+        }
+        any = has_holds_to_keep(d, data_holds(d));
+    }
+    data_session_close(s);
+    d->keeps_holds = false;
+}
+
+void data_watch_holds(struct data *d, const struct catalog *catalog)
+{
+    if (d->keeps_holds || d->stopping || !has_holds_to_keep(d, catalog)) return;
+    d->keeps_holds = true;
+    data_spawn(d, keep_holds, d);
+}

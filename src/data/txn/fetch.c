@@ -1,0 +1,478 @@
+/* fetch.c - reads and locks keys and ranges at their partitions: data_get and data_lock_range.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads go to all their partitions at once. Locks are taken one partition after another, in the order of the keys, so that two
+ * calls never deadlock with each other. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/data_internal.h"
+#include "data/txn/advisory.h"
+#include "data/txn/regional_internal.h"
+#include "table/global.h"
+
+#define KEYS_PER_CALL 1024u /* a batch of the SQL executor */
+#define CALLS_AT_ONCE 64u
+#define GET_ADVISORY  (1u << 31) /* beside enum data_read_flags */
+#define REQUEST_BYTES (1u << 20)
+
+_Static_assert((int)DATA_KEY_SHARE == (int)LOCK_KEY_SHARE && (int)DATA_EXCLUSIVE == (int)LOCK_EXCLUSIVE,
+               "enum data_lock is sent as enum lock_mode");
+
+void results_clear(struct buf *results)
+{
+    for (size_t i = 0; i < BUF_COUNT(*results, struct buf); i++) buf_deinit(&BUF_ITEMS(*results, struct buf)[i]);
+    buf_deinit(results);
+}
+
+/* Takes the buffer, which stays where it is in memory. */
+static void results_keep(struct buf *results, struct buf *result)
+{
+    buf_put(results, result, sizeof *result);
+    *result = (struct buf){0};
+}
+
+/* ---- waiting for locks ---- */
+
+struct lock_wait {
+    uint64_t since_ns; /* 0: it has not had to wait */
+    bool queued;       /* a leader may have it in a queue */
+    bool suspects;     /* it has had a probe of its own back, and has sent a new one */
+    uint64_t node_id;  /* that answered last, as in struct receipt */
+};
+
+static void begin_wait(struct txn *t)
+{
+    t->waiter.wait = ++t->waits;
+    t->waiter.probes.count = 0;
+}
+
+static void end_wait(struct txn *t, const struct lock_wait *wait, enum status st)
+{
+    t->waiter.wait = 0;
+    t->queued = false;
+    t->waiter.probes.count = 0;
+    if (wait->queued && st != ST_OK) heartbeat_send(t); /* it leaves the queue */
+}
+
+static enum status check_lock_timeout(struct data_session *s, struct lock_wait *wait, uint64_t asked_ns,
+                                      struct error *err)
+{
+    if (wait->since_ns == 0) wait->since_ns = asked_ns;
+    if (s->lock_timeout_ns != 0 && env_now_ns(s->data->env) - wait->since_ns >= s->lock_timeout_ns)
+        return error_set(err, ST_LOCKED, "a lock was not granted within the lock timeout");
+    return ST_OK;
+}
+
+/* A leader has answered VERDICT_LOCKED after holding the request for a while. ST_OK: ask again.
+ *
+ * One probe that comes back does not prove a cycle. Waiters line up anew after a change of leaders or a split, so the transaction
+ * ahead may still carry a probe from when it stood behind. It cannot have a probe that was sent since, under the same leader. */
+static enum status still_locked(struct data_session *s, const struct call *c, struct lock_wait *wait, uint64_t asked_ns,
+                                struct error *err)
+{
+    struct txn *t = s->txn;
+    struct reader in = reader_of(c->answer.rest);
+    struct txn_probes heard, passed_on = {0};
+    wait->queued = t->queued = true;
+    txn_probes_get(&in, &heard);
+    uint64_t own = 0; /* the wait that its own probe names */
+    for (uint32_t i = 0; i < heard.count; i++) {
+        if (heard.at[i].owner == t->owner) own = heard.at[i].wait;
+        if (heard.at[i].owner > t->owner) txn_probes_add(&passed_on, heard.at[i]);
+    }
+    bool came_back = own == t->waiter.wait;
+    /* A cycle goes on bringing the old probe until it brings the new one. */
+    if (own == 0 || wait->node_id != c->request.consistency.got.node_id) wait->suspects = false;
+    wait->node_id = c->request.consistency.got.node_id;
+    if (came_back && (wait->suspects || MUTATION("deadlock_not_confirmed")))
+        return error_set(err, ST_DEADLOCK, "deadlock: this transaction waits for one that waits for it");
+    if (came_back) {
+        t->waiter.wait = ++t->waits;
+        wait->suspects = true;
+    }
+    bool changed = came_back || passed_on.count != t->waiter.probes.count ||
+                   memcmp(passed_on.at, t->waiter.probes.at, passed_on.count * sizeof passed_on.at[0]) != 0;
+    t->waiter.probes = passed_on;
+    if (changed) heartbeat_send(t);
+    return check_lock_timeout(s, wait, asked_ns, err);
+}
+
+static enum status refuse_locked(struct error *err)
+{
+    return error_set(err, ST_LOCKED, "another transaction holds the lock");
+}
+
+/* ---- keys ---- */
+
+static int compare_fetched(const void *left, const void *right)
+{
+    const struct fetched *a = left, *b = right;
+    int order = a->slot != b->slot ? (int)a->slot - (int)b->slot : bytes_compare(a->key, b->key);
+    return order != 0 ? order : (a->index > b->index) - (a->index < b->index);
+}
+
+/* The keys that one call asks for: those from `first` up to `end` that are not done. */
+struct batch {
+    size_t first, end;
+};
+
+/* Fills in a call for the next keys that lie in one partition, from batch->first on, which is not done. */
+static void build_call(struct data_session *s, const struct fetch *f, struct batch *batch, struct call *c)
+{
+    struct txn *t = s->txn;
+    struct point at = table_point(f->table, f->keys[batch->first].key);
+    struct txn_address to = table_address(f->table, &at);
+    struct txn_header header = txn_header_for(t, f->table->id, f->flags | (f->skip_locked ? TXN_FLAG_NOWAIT : 0));
+    struct buf *body = &c->request.body;
+    header.above = f->above;
+    if (f->unguarded) header.guard = 0;
+    if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
+    if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
+    call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
+    c->request.consistency.after = MAX(MAX(f->read_ts, f->above), f->loose ? loose_read_floor(s) : 0);
+    if (f->loose) c->request.consistency.level = s->level;
+    else if (f->table->global && f->lock == LOCK_NONE && txn_reads_nearby(t, f->table))
+        c->request.consistency.level = LEVEL_OF_GLOBAL_READ;
+    if (f->lock != LOCK_NONE) {
+        heartbeat_add_site(t, f->table, &at);
+        txn_waiter_put(&t->waiter, body);
+        buf_put_varint(body, f->lock);
+    }
+    buf_put_varint(body, f->read_ts);
+    buf_put_lp(body, f->keys[batch->first].key);
+    batch->end = batch->first + 1;
+    if (batch->end == f->count) return;
+    struct point hi = table_partition(s->data, f->table, &at).hi;
+    for (; batch->end < MIN(f->count, batch->first + KEYS_PER_CALL) && body->n < REQUEST_BYTES; batch->end++) {
+        if (f->keys[batch->end].done) continue;
+        at = table_point(f->table, f->keys[batch->end].key);
+        if (point_compare(&at, &hi) >= 0) return;
+        buf_put_lp(body, f->keys[batch->end].key);
+    }
+}
+
+/* A partition answers the first keys of a batch, at least one. The others stay to be asked again. */
+static enum status take_values(struct data_session *s, const struct fetch *f, struct batch batch, struct call *c,
+                               struct error *err)
+{
+    struct reader in = reader_of(c->answer.rest);
+    for (struct fetched *key = f->keys + batch.first; key < f->keys + batch.end && reader_left(&in) != 0; key++) {
+        if (key->done) continue;
+        key->value = txn_value_get(&in);
+        if (f->flags & TXN_FLAG_HEADS) key->elements = txn_elements_get(&in);
+        key->read_at = c->answer.number;
+        key->done = true;
+    }
+    if (in.failed || !f->keys[batch.first].done) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
+    data_see(s, f->loose ? c->request.consistency.got.ts : c->answer.number);
+    if (s->txn != NULL && s->txn->options.as_of != 0) call_count_read(s, c);
+    results_keep(f->results, &c->result);
+    return ST_OK;
+}
+
+static void skip_key(const struct fetch *f, struct batch batch, uint64_t index)
+{
+    for (struct fetched *key = f->keys + batch.first; key < f->keys + batch.end; key++) {
+        if (key->done || index-- != 0) continue;
+        key->done = key->skipped = true;
+        return;
+    }
+}
+
+static enum status take_answer(struct data_session *s, const struct fetch *f, struct batch batch, struct call *c,
+                               struct lock_wait *wait, uint64_t asked_ns, struct error *err)
+{
+    if (c->status != ST_OK) return call_error(c, err);
+    switch (c->answer.verdict) {
+    case VERDICT_OK: {
+        enum status st = f->read_ts != 0 ? snapshot_check_answer(s->txn, c, err) : ST_OK;
+        if (f->flags & TXN_FLAG_ADVISORY && s->txn->watch.lost != NULL) {
+            /* A grant that has been long on its way would run out before the first probe, so it is asked for again. */
+            if (env_now_ns(s->data->env) - asked_ns > TXN_ADVISORY_HOLDER_MS * NS_PER_MS / 2) return ST_OK;
+            s->txn->watch.asked_ns = asked_ns;
+        }
+        wait->since_ns = 0;
+        return st == ST_OK ? take_values(s, f, batch, c, err) : st;
+    }
+    case VERDICT_GUARD_CHANGED: return guards_refresh(s, f->table, c->answer.number, err);
+    case VERDICT_BLOCKED:
+        /* While it has prepared records of its own, it must not wait for those of others. */
+        if (s->txn->attempt != 0) return error_set(err, ST_BUSY, "a key is being committed by another transaction");
+        return check_lock_timeout(s, wait, asked_ns, err);
+    case VERDICT_LOCKED:
+        if (f->skip_locked) {
+            skip_key(f, batch, c->answer.number);
+            return ST_OK;
+        }
+        return f->flags & TXN_FLAG_NOWAIT ? refuse_locked(err) : still_locked(s, c, wait, asked_ns, err);
+    default: return call_error(c, err);
+    }
+}
+
+enum status fetch_run(struct data_session *s, const struct fetch *f, struct error *err)
+{
+    struct call one;
+    struct batch batches[CALLS_AT_ONCE];
+    struct lock_wait wait = {0};
+    size_t width = f->lock != LOCK_NONE ? 1 : MIN(f->count, CALLS_AT_ONCE), first = 0;
+    struct call *calls = width > 1 ? mem_alloc(width * sizeof *calls) : &one;
+    enum status st = ST_OK;
+    for (size_t i = 0; f->count > 1 && i < f->count; i++) f->keys[i].slot = place_slot(f->table->by, f->keys[i].key);
+    if (f->count > 1) qsort(f->keys, f->count, sizeof *f->keys, compare_fetched);
+    if (f->lock != LOCK_NONE) begin_wait(s->txn);
+    while (st == ST_OK && first < f->count && (st = data_yield(s, err)) == ST_OK) {
+        size_t count = 0;
+        for (size_t next = first; next < f->count && count < width; next++) {
+            if (f->keys[next].done) continue;
+            batches[count].first = next;
+            build_call(s, f, &batches[count], &calls[count]);
+            next = batches[count++].end - 1;
+        }
+        uint64_t asked_ns = s->lock_timeout_ns != 0 || f->flags & TXN_FLAG_ADVISORY ? env_now_ns(s->data->env) : 0;
+        session_calls_run(s, calls, count);
+        for (size_t i = 0; i < count; i++) {
+            if (st == ST_OK) st = take_answer(s, f, batches[i], &calls[i], &wait, asked_ns, err);
+            call_deinit(&calls[i]);
+        }
+        while (first < f->count && f->keys[first].done) first++;
+    }
+    if (f->lock != LOCK_NONE) end_wait(s->txn, &wait, st);
+    if (calls != &one) mem_free(calls);
+    return st;
+}
+
+enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err)
+{
+    struct txn *t = s->txn;
+    struct guard *guards = BUF_ITEMS(t->guards, struct guard);
+    struct buf results = {0};
+    struct fetch f = {
+        .table = table, .flags = TXN_FLAG_KEYS_ONLY, .unguarded = true, .above = changed_at, .results = &results};
+    data_note_guarded(s->data, table->id, changed_at);
+    f.keys = mem_alloc((BUF_COUNT(t->guards, struct guard) + 1) * sizeof *f.keys);
+    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++)
+        if (guards[i].table == table->id && guards[i].read_at < changed_at)
+            f.keys[f.count++] = (struct fetched){.key = buf_view(&guards[i].key), .index = i};
+    enum status st = fetch_run(s, &f, err);
+    for (const struct fetched *key = f.keys; key < f.keys + f.count && st == ST_OK; key++) {
+        if (guards[key->index].version == (key->value.found ? key->value.version : 0))
+            guards[key->index].read_at = key->read_at;
+        else st = error_set(err, ST_STALE, "a concurrent transaction changed the schema");
+    }
+    mem_free(f.keys);
+    results_clear(&results);
+    return st;
+}
+
+/* ---- data_get ---- */
+
+struct get {
+    struct fetch fetch;
+    unsigned flags; /* enum data_read_flags */
+    struct data_value *values;
+    bool confirms; /* it takes locks that the commit must have confirmed */
+};
+
+/* Answers a key from the transaction's own writes. It has to be fetched unless that is all there is to do. */
+static enum status read_own_write(struct txn *t, struct get *g, struct bytes key, size_t index, struct error *err)
+{
+    struct key_state own = {0};
+    enum status st = t->wrote ? write_set_find(t->writes, txn_key(t, g->fetch.table, key), &own, err) : ST_OK;
+    struct data_value *value = &g->values[index];
+    *value = (struct data_value){0};
+    bool after_mark = g->flags & DATA_BEFORE_MARK && own.sequence > t->mark;
+    if (st == ST_OK && after_mark && g->fetch.lock == LOCK_NONE)
+        st = write_set_find_as_of(t->writes, txn_key(t, g->fetch.table, key), t->mark, &own, err);
+    if (st != ST_OK) return st;
+    if (own.write.kind != 0) {
+        struct buf copy = {0};
+        if (!(g->flags & DATA_KEYS_ONLY)) buf_put_bytes(&copy, own.write.value);
+        *value = (struct data_value){
+            .found = own.write.kind != ITEM_DELETE, .value = buf_view(&copy), .version = DATA_OWN_VERSION};
+        if (copy.n != 0) results_keep(g->fetch.results, &copy);
+    }
+    value->skipped = after_mark && g->fetch.lock != LOCK_NONE;
+    bool needs_stronger_lock = own.checks.lock != LOCK_NONE && own.checks.lock < g->fetch.lock;
+    if (own.write.kind == 0 || needs_stronger_lock)
+        g->fetch.keys[g->fetch.count++] = (struct fetched){.key = key, .index = index};
+    return ST_OK;
+}
+
+static enum status choose_read_time(struct data_session *s, struct get *g, struct error *err)
+{
+    struct txn *t = s->txn;
+    bool locking = g->fetch.lock != LOCK_NONE;
+    if (locking && t->options.as_of != 0) return error_set(err, ST_INVALID, "a transaction at a past time cannot lock");
+    g->fetch.loose = !locking && !(g->flags & DATA_VALIDATE) && txn_reads_loosely(s);
+    bool newest = g->flags & DATA_LATEST || g->fetch.loose || (locking && t->options.isolation == TXN_READ_COMMITTED);
+    /* A serializable transaction that starts with a lock can wait for it, and take its snapshot later. */
+    newest = newest || (locking && t->options.isolation == TXN_SERIALIZABLE && t->snapshot == 0);
+    if (newest && t->options.as_of == 0) return ST_OK;
+    enum status st = txn_need_snapshot(s, g->fetch.table, err);
+    g->fetch.read_ts = t->snapshot;
+    for (size_t i = 0; i < g->fetch.count && (t->names_its_reads || t->doubts != NULL); i++) {
+        struct data_range key = {g->fetch.keys[i].key, g->fetch.keys[i].key};
+        heartbeat_pin_read(t, g->fetch.table->id, key);
+        g->fetch.uncertain = g->fetch.uncertain || snapshot_has_gap(t, t->snapshot, g->fetch.table, key);
+    }
+    return st;
+}
+
+static enum status take_fetched(struct txn *t, const struct get *g, const struct fetched *key, struct error *err)
+{
+    struct data_value *value = &g->values[key->index];
+    const struct txn_value *read = &key->value;
+    struct key_checks checks = {
+        .lock = g->fetch.lock, .version = read->found ? read->version : 0, .read_at = key->read_at};
+    if (key->skipped) {
+        *value = (struct data_value){.skipped = true};
+        return ST_OK;
+    }
+    if (value->version != DATA_OWN_VERSION)
+        *value = (struct data_value){read->found, false, read->value, checks.version, key->read_at};
+    bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
+    if (checks.lock == LOCK_NONE && !serializable && !(g->flags & DATA_VALIDATE)) return ST_OK;
+    /* The commit would fail. Failing now keeps the caller from blaming the client, as for a duplicate that it had looked for. */
+    if (serializable && t->snapshot != 0 && checks.version > t->snapshot) {
+        enum status st = txn_check_earlier_reads(t, g->fetch.table, key->key, checks.version, err);
+        if (st != ST_OK) return st;
+    }
+    if (g->confirms) {
+        checks.locked_at = key->read_at;
+        t->holds_locks = true;
+    }
+    /* At SERIALIZABLE the value counts as read too, unless it was not asked for. */
+    checks.must_exist = checks.lock == LOCK_KEY_SHARE && read->found;
+    checks.has_version = !checks.must_exist || (serializable && !(g->flags & (DATA_KEYS_ONLY | DATA_LATEST)));
+    t->validates_reads = t->validates_reads || g->flags & DATA_VALIDATE || (serializable && g->fetch.read_ts == 0);
+    return txn_add_checks(t, g->fetch.table, key->key, &checks, err);
+}
+
+static enum status get_keys(struct data_session *s, struct get *g, const struct bytes *keys, size_t count,
+                            struct error *err)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < count && st == ST_OK; i++) {
+        if (keys[i].n > DATA_KEY_MAX)
+            return error_set(err, ST_TOO_LARGE, "a key is longer than %u bytes", DATA_KEY_MAX);
+        st = read_own_write(s->txn, g, keys[i], i, err);
+    }
+    if (st != ST_OK || g->fetch.count == 0) return st;
+    st = choose_read_time(s, g, err);
+    if (st == ST_OK) st = fetch_run(s, &g->fetch, err);
+    for (size_t i = 0; i < g->fetch.count && st == ST_OK; i++) st = take_fetched(s->txn, g, &g->fetch.keys[i], err);
+    return st;
+}
+
+enum status data_get(struct data_session *s, uint32_t table_id, const struct bytes *keys, size_t count,
+                     enum data_lock lock, unsigned flags, struct data_value *out, struct error *err)
+{
+    bool implicit = txn_begin_implicit(s);
+    struct table_ref table;
+    struct fetched one;
+    struct buf results = {0};
+    struct get g = {.fetch = {.table = &table,
+                              .keys = count > 1 ? mem_alloc(count * sizeof one) : &one,
+                              .lock = (enum lock_mode)lock,
+                              .flags = (flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
+                                       (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) |
+                                       (flags & GET_ADVISORY ? TXN_FLAG_ADVISORY : 0),
+                              .skip_locked = (flags & DATA_SKIP_LOCKED) != 0,
+                              .results = &results},
+                    .flags = flags | (implicit && count == 1 ? DATA_LATEST : 0),
+                    .values = out,
+                    .confirms = lock != DATA_NO_LOCK && !implicit && commit_confirms_locks(s->data)};
+    enum status st = session_table(s, table_id, TABLE_READ, &table, err);
+    if (st == ST_OK) st = get_keys(s, &g, keys, count, err);
+    if (count > 1) mem_free(g.fetch.keys);
+    results_clear(&s->results); /* only now: the keys may have pointed into them */
+    s->results = results;
+    return txn_end_call(s, implicit, st, err);
+}
+
+enum status data_lock_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,
+                               unsigned flags, struct error *err)
+{
+    struct data_value ignored;
+    ASSERT(s->txn != NULL && (flags & ~(unsigned)DATA_NOWAIT) == 0);
+    if (commit_confirms_locks(s->data)) flags |= GET_ADVISORY;
+    return data_get(s, table, &key, 1, lock, flags | DATA_LATEST, &ignored, err);
+}
+
+/* ---- ranges ---- */
+
+/* The partition from `at` up to `end` has granted its part of the range. */
+static void note_range_lock(struct txn *t, uint32_t table, struct data_range range, const struct point *at,
+                            const struct point *end, hlc_t since)
+{
+    struct range_check lock = {.table = table, .kind = ITEM_LOCKED_RANGE, .since = since};
+    if (bytes_compare(range.lo, point_unit(at)) < 0) range.lo = point_unit(at);
+    if (end->slot == SLOT_ORDERED && (range.hi.n == 0 || bytes_compare(point_unit(end), range.hi) < 0))
+        range.hi = point_unit(end);
+    if (range.hi.n != 0 && bytes_compare(range.lo, range.hi) >= 0) return;
+    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_check); i++) {
+        const struct range_check *known = &BUF_ITEMS(t->range_locks, struct range_check)[i];
+        if (known->table == table && bytes_equal(buf_view(&known->lo), range.lo) &&
+            bytes_equal(buf_view(&known->hi), range.hi))
+            return;
+    }
+    buf_put_bytes(&lock.lo, range.lo);
+    buf_put_bytes(&lock.hi, range.hi);
+    buf_put(&t->range_locks, &lock, sizeof lock);
+    t->holds_locks = true;
+}
+
+/* Locks the range in the partition that has `at`, and moves `at` to that partition's end. */
+static enum status lock_range_at(struct data_session *s, const struct table_ref *table, struct data_range range,
+                                 unsigned flags, struct point *at, struct lock_wait *wait, struct error *err)
+{
+    struct txn *t = s->txn;
+    struct txn_address to = table_address(table, at);
+    struct call c;
+    uint64_t asked_ns = env_now_ns(s->data->env);
+    bool confirms = commit_confirms_locks(s->data);
+    heartbeat_add_site(t, table, at);
+    call_init(
+        &c, &to, TXN_OP_LOCK_RANGE,
+        txn_header_for(t, table->id, (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) | (confirms ? TXN_FLAG_CONFIRMS : 0)));
+    txn_waiter_put(&t->waiter, &c.request.body);
+    buf_put_lp(&c.request.body, range.lo);
+    buf_put_lp(&c.request.body, range.hi);
+    calls_run(s->data, &c, 1);
+    enum status st = ST_OK;
+    if (c.status == ST_OK && c.answer.verdict == VERDICT_LOCKED) {
+        st = flags & DATA_NOWAIT ? refuse_locked(err) : still_locked(s, &c, wait, asked_ns, err);
+    } else if (c.status == ST_OK && c.answer.verdict == VERDICT_BLOCKED) {
+        st = check_lock_timeout(s, wait, asked_ns, err);
+    } else if (c.status != ST_OK || c.answer.verdict != VERDICT_OK) {
+        st = call_error(&c, err);
+    } else if (point_compare(&c.request.seen_hi, at) > 0) {
+        if (confirms) note_range_lock(t, table->id, range, at, &c.request.seen_hi, c.answer.number);
+        data_see(s, c.answer.number);
+        *at = c.request.seen_hi;
+    }
+    call_deinit(&c);
+    return st;
+}
+
+enum status data_lock_range(struct data_session *s, uint32_t table_id, struct data_range range, unsigned flags,
+                            struct error *err)
+{
+    struct table_ref table;
+    struct lock_wait wait = {0};
+    ASSERT(s->txn != NULL);
+    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
+    if (st != ST_OK) return st;
+    if (!place_ordered(table.by)) return error_set(err, ST_UNSUPPORTED, "only an ordered table has ranges of keys");
+    struct point at = table_point(&table, range.lo);
+    begin_wait(s->txn);
+    while (st == ST_OK && at.slot == SLOT_ORDERED &&
+           (range.hi.n == 0 || bytes_compare(point_unit(&at), range.hi) < 0)) {
+        st = session_check(s, err);
+        if (st == ST_OK) st = lock_range_at(s, &table, range, flags, &at, &wait, err);
+    }
+    end_wait(s->txn, &wait, st);
+    return txn_end_call(s, false, st, err);
+}

@@ -1,0 +1,85 @@
+/* guarded.c - a change of guarded keys that visits only the ranges which those keys describe.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A transaction that relies on the old keys must not commit after the change. It reads or writes in one of the ranges, but its
+ * decider may lie elsewhere and never hear of the change. So every PREPARE checks the guards too, and the change is prepared in
+ * all its partitions first. From then on no guarded PREPARE gets in. The change then waits for the records that are there
+ * already, and commits above their timestamps. */
+#include "base/mutation.h"
+#include "data/data_internal.h"
+#include "data/txn/snapshot.h"
+
+#define GUARDED_RANGES_MAX 256u /* each costs a round trip, so beyond this the whole table is visited */
+
+static bool is_guarded_range(const struct range_check *range)
+{
+    return range->kind == ITEM_GUARDED && (range->lo.n != 0 || range->hi.n != 0);
+}
+
+/* In a table of one partition there is nothing to save. */
+static bool visits_whole_table(struct data *d, uint32_t table)
+{
+    struct gate_map map;
+    gate_map(d->gate, table, &map);
+    return map.partition_count <= 1 || gate_cluster_version(d->gate) < CLUSTER_VERSION_3;
+}
+
+void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count)
+{
+    struct txn *t = s->txn;
+    if (count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) ||
+        (t->announces != 0 && t->announces != table)) {
+        txn_changes_guarded(s, table);
+        return;
+    }
+    t->announces = table;
+    for (size_t i = 0; i < count; i++) {
+        struct range_check check = {.table = table, .kind = ITEM_GUARDED};
+        buf_put_bytes(&check.lo, ranges[i].lo);
+        buf_put_bytes(&check.hi, ranges[i].hi);
+        buf_put(&t->ranges, &check, sizeof check);
+        t->guards_ranges = t->guards_ranges || is_guarded_range(&check);
+    }
+}
+
+static enum status await_range(struct data_session *s, const struct range_check *range, hlc_t *above, struct error *err)
+{
+    struct table_ref table;
+    enum status st = txn_table(s->txn, range->table, &table, err);
+    if (st != ST_OK) return st;
+    struct point at = table_point(&table, buf_view(&range->lo));
+    while (st == ST_OK && at.slot == SLOT_ORDERED &&
+           (range->hi.n == 0 || bytes_compare(point_unit(&at), buf_view(&range->hi)) < 0)) {
+        struct txn_address to = table_address(&table, &at);
+        struct txn_header header = {
+            .owner = s->txn->owner, .attempt = s->txn->attempt, .flags = TXN_FLAG_AWAIT_RECORDS};
+        struct call c;
+        call_init(&c, &to, TXN_OP_SCAN, header);
+        buf_put_varint(&c.request.body, 0);
+        buf_put_varint(&c.request.body, 1);
+        buf_put_lp(&c.request.body, buf_view(&range->lo));
+        buf_put_lp(&c.request.body, buf_view(&range->hi));
+        calls_run(s->data, &c, 1);
+        if (c.status == ST_OK && c.answer.verdict == VERDICT_OK) {
+            *above = MAX(*above, c.answer.number);
+            at = c.request.seen_hi;
+        } else { /* the transaction in the way may be waiting for this one elsewhere */
+            st = c.status == ST_OK && c.answer.verdict == VERDICT_BLOCKED ? ST_BUSY : call_error(&c, err);
+        }
+        call_deinit(&c);
+    }
+    return st;
+}
+
+enum status guarded_await_records(struct data_session *s, hlc_t *above, struct error *err)
+{
+    const struct txn *t = s->txn;
+    enum status st = ST_OK;
+    ASSERT(t->attempt != 0);
+    if (MUTATION("guarded_change_overtakes_records")) return ST_OK;
+    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check) && st == ST_OK; i++) {
+        const struct range_check *range = &BUF_ITEMS(t->ranges, struct range_check)[i];
+        if (is_guarded_range(range)) st = await_range(s, range, above, err);
+    }
+    return st;
+}

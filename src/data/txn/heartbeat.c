@@ -1,0 +1,304 @@
+/* heartbeat.c - tells leaders that a transaction is alive, what it waits for, and which snapshot it still reads.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A leader drops the locks of a transaction that it has not heard of for two seconds, and then aborts its prepared records.
+ *
+ * A shard sends the pins of all its readers to each store in one message. They name ranges: the tables and indexes of a
+ * READ COMMITTED statement, and at higher levels the whole database, as a later statement may read any of it. */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/data_internal.h"
+#include "data/txn/rounds.h"
+#include "data/txn/snapshot.h"
+#include "replica/txn/pins.h"
+
+#define HEARTBEAT_NS     (400 * NS_PER_MS)
+#define PIN_AFTER_NS     (2 * NS_PER_S)   /* a younger snapshot is covered by the table's retention */
+#define PIN_MAX_MS       (3600ull * 1000) /* an older one is not pinned any more, and soon too old */
+#define PINS_MAX         256u             /* ranges in a shard's message */
+#define PINNED_BYTES_MAX 1024u            /* of a transaction's ranges; beyond, it pins whole tables */
+
+static void send_alive(struct txn *t, const struct txn_address *to, const struct point *end, hlc_t pin)
+{
+    struct call c;
+    call_init(&c, to, TXN_OP_ALIVE, (struct txn_header){.owner = t->owner});
+    txn_waiter_put(&t->waiter, &c.request.body);
+    buf_put_varint(&c.request.body, pin);
+    call_send_up_to(t->data, &c, end);
+}
+
+static struct txn_address site_start(const struct site *site)
+{
+    return (struct txn_address){site->address.table, site->address.rows, site->lo};
+}
+
+/* The oldest timestamp whose history the transaction needs; 0: none that it may pin. */
+static hlc_t oldest_needed(const struct txn *t)
+{
+    hlc_t oldest = MIN(cursors_oldest_snapshot(t), t->snapshot != 0 ? t->snapshot : UINT64_MAX);
+    if (t->suspended_snapshot != 0) oldest = MIN(oldest, t->suspended_snapshot);
+    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
+        hlc_t since = BUF_ITEMS(t->ranges, struct range_check)[i].since;
+        if (since != 0) oldest = MIN(oldest, since);
+    }
+    uint64_t open_ms = (env_now_ns(t->data->env) - t->began_ns) / NS_PER_MS;
+    bool expired = open_ms > PIN_MAX_MS && hlc_ms(oldest) + PIN_MAX_MS < env_wall_ms(t->data->env);
+    return oldest == UINT64_MAX || expired ? 0 : oldest;
+}
+
+void heartbeat_send(struct txn *t)
+{
+    hlc_t pin = oldest_needed(t);
+    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+        struct txn_address to = site_start(site);
+        send_alive(t, &to, &site->hi, pin);
+    }
+}
+
+/* Below cluster version 3, each partition is told. */
+static void send_pins(struct txn *t)
+{
+    hlc_t pin = oldest_needed(t);
+    for (size_t i = 0; pin != 0 && i < BUF_COUNT(t->pinning, uint32_t); i++) {
+        struct table_ref table;
+        struct point at, end;
+        if (txn_table(t, BUF_ITEMS(t->pinning, uint32_t)[i], &table, NULL) != ST_OK) continue;
+        for (place_all(table.by, &at, &end); point_compare(&at, &end) < 0;) {
+            struct txn_address to = table_address(&table, &at);
+            at = table_partition(t->data, &table, &at).hi;
+            send_alive(t, &to, &at, pin);
+        }
+    }
+}
+
+/* ---- pins ---- */
+
+static bool next_pinned_range(struct reader *in, uint32_t *out_table, struct data_range *out)
+{
+    if (reader_left(in) == 0) return false;
+    *out_table = reader_u32(in);
+    out->lo = reader_lp(in);
+    out->hi = reader_lp(in);
+    return true;
+}
+
+/* An empty range stands for the whole table. So do all ranges, once there are too many. */
+static void gather_pin(struct txn *t, uint32_t table_id, struct data_range range, hlc_t ts, struct buf *pins)
+{
+    struct table_ref table;
+    if (txn_table(t, table_id, &table, NULL) != ST_OK) return;
+    struct pin pin = {.rows = table.rows, .ts = ts};
+    place_all(table.by, &pin.lo, &pin.hi);
+    if (place_ordered(table.by) && BUF_COUNT(*pins, struct pin) < PINS_MAX) {
+        pin.lo = table_point(&table, range.lo);
+        /* A point holds only the beginning of a long key. */
+        if (range.hi.n != 0 && range.hi.n <= POINT_UNIT_MAX) pin.hi = table_point(&table, range.hi);
+    }
+    for (size_t i = 0; i < BUF_COUNT(*pins, struct pin); i++) {
+        struct pin *known = &BUF_ITEMS(*pins, struct pin)[i];
+        if (known->rows != pin.rows || !point_equal(&known->lo, &pin.lo) || !point_equal(&known->hi, &pin.hi)) continue;
+        known->ts = MIN(known->ts, ts);
+        return;
+    }
+    buf_put(pins, &pin, sizeof pin);
+}
+
+static void gather_pins(struct txn *t, struct buf *pins)
+{
+    hlc_t ts = oldest_needed(t);
+    struct data_range range;
+    uint32_t table;
+    if (ts == 0) return;
+    for (size_t i = 0; i < BUF_COUNT(t->pinning, uint32_t); i++)
+        gather_pin(t, BUF_ITEMS(t->pinning, uint32_t)[i], (struct data_range){0}, ts, pins);
+    for (struct reader in = reader_of(buf_view(&t->pinned_ranges)); next_pinned_range(&in, &table, &range);)
+        gather_pin(t, table, range, ts, pins);
+}
+
+static void send_gathered_pins(struct data *d, struct buf *pins)
+{
+    struct buf message = {0};
+    for (size_t i = 0; i < BUF_COUNT(*pins, struct pin); i++) pin_put(&BUF_ITEMS(*pins, struct pin)[i], &message);
+    if (message.n != 0 && !d->stopping) rounds_send_pins(d, buf_view(&message));
+    buf_deinit(&message);
+    buf_deinit(pins);
+}
+
+static bool is_in_pinned_range(const struct txn *t, uint32_t table, struct data_range keys)
+{
+    struct data_range range;
+    uint32_t of;
+    for (struct reader in = reader_of(buf_view(&t->pinned_ranges)); next_pinned_range(&in, &of, &range);)
+        if (of == table && bytes_compare(range.lo, keys.lo) <= 0 &&
+            (range.hi.n == 0 || (keys.hi.n != 0 && bytes_compare(keys.hi, range.hi) <= 0)))
+            return true;
+    return false;
+}
+
+/* ---- watched locks ---- */
+
+/* It may outlive its transaction, and so names that by its id. */
+struct lock_probe {
+    struct data *data;
+    uint64_t owner, sent_ns;
+    struct call call;
+};
+
+/* The callback may end any transactions. */
+static void report_lost(struct txn *t)
+{
+    void (*lost)(void *ctx) = t->watch.lost;
+    t->watch.lost = NULL;
+    map_remove(&t->data->watched, t->owner);
+    lost(t->watch.ctx);
+}
+
+static void on_probed(struct request *r)
+{
+    struct lock_probe *probe = CONTAINER_OF(r, struct lock_probe, call.request);
+    struct txn *t = probe->data->stopping ? NULL : map_get(&probe->data->watched, probe->owner);
+    struct txn_answer answer;
+    bool answered = r->status == ST_OK && txn_answer_get(r->result, &answer);
+    if (t != NULL && answered && answer.verdict == VERDICT_OK && t->watch.asked_ns != 0)
+        t->watch.asked_ns = MAX(t->watch.asked_ns, probe->sent_ns);
+    if (t != NULL && (answered ? answer.verdict == VERDICT_LOCK_LOST : r->status == ST_UNAVAILABLE)) report_lost(t);
+    call_deinit(&probe->call);
+    mem_free(probe);
+}
+
+/* The leader may soon grant an advisory lock that it has not confirmed lately. This runs at each heartbeat. */
+static void give_up_unconfirmed(struct data *d, uint64_t now_ns)
+{
+    _Static_assert(TXN_ADVISORY_HOLDER_MS * NS_PER_MS + HEARTBEAT_NS < TXN_ADVISORY_LEADER_MS * NS_PER_MS,
+                   "the holder gives up first");
+    for (struct link *k = list_first(&d->beating); k != NULL && !MUTATION("advisory_lock_kept_unconfirmed");) {
+        struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
+        bool overdue = t->watch.lost != NULL && t->watch.asked_ns != 0 &&
+                       now_ns - t->watch.asked_ns >= TXN_ADVISORY_HOLDER_MS * NS_PER_MS;
+        if (overdue) report_lost(t);
+        k = overdue ? list_first(&d->beating) : list_next(&d->beating, k);
+    }
+}
+
+static void probe_locks(struct txn *t)
+{
+    struct key_state state;
+    if (t->writes == NULL || t->data->stopping) return;
+    ASSERT(write_set_spilled_bytes(t->writes) == 0); /* or reading it would block */
+    struct write_set_iterator *it = write_set_iterate(t->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
+    while (write_set_next(it, &state, NULL) == ST_OK) {
+        struct bytes key = bytes_of(state.key.p + TXN_KEY_PREFIX, state.key.n - TXN_KEY_PREFIX);
+        struct table_ref table;
+        uint8_t space[TXN_HELD_BYTES_MAX];
+        if (state.checks.locked_at == 0 || txn_table(t, get_be32(state.key.p), &table, NULL) != ST_OK) continue;
+        struct point at = table_point(&table, key);
+        struct txn_address to = table_address(&table, &at);
+        struct lock_probe *probe = mem_alloc(sizeof *probe);
+        *probe = (struct lock_probe){.data = t->data, .owner = t->owner, .sent_ns = env_now_ns(t->data->env)};
+        uint32_t flags = TXN_FLAG_CONFIRMS | (t->watch.asked_ns != 0 ? TXN_FLAG_ADVISORY : 0);
+        call_init(&probe->call, &to, TXN_OP_CONFIRM, (struct txn_header){.owner = t->owner, .flags = flags});
+        txn_item_put(
+            &(struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(state.checks.lock, state.checks.locked_at, space)},
+            &probe->call.request.body);
+        probe->call.request.done = on_probed;
+        gate_submit(t->data->gate, &probe->call.request);
+    }
+    write_set_iterator_free(it);
+}
+
+void txn_watch_locks(struct data_session *s, void (*lost)(void *ctx), void *ctx)
+{
+    ASSERT(s->txn != NULL);
+    s->txn->watch.lost = lost;
+    s->txn->watch.ctx = ctx;
+    map_set(&s->data->watched, s->txn->owner, s->txn);
+}
+
+/* ---- the timer ---- */
+
+static void on_heartbeat(struct env_timer *timer)
+{
+    struct data *d = CONTAINER_OF(timer, struct data, heartbeat);
+    uint64_t now = env_now_ns(d->env);
+    struct buf pins = {0};
+    give_up_unconfirmed(d, now);
+    for (struct link *k = list_first(&d->beating); k != NULL; k = list_next(&d->beating, k)) {
+        struct txn *t = CONTAINER_OF(k, struct txn, in_beating);
+        if (now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
+        if (now - t->began_ns >= PIN_AFTER_NS && data_snapshots_cover_all_tables(d)) gather_pins(t, &pins);
+        else if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
+        if (t->watch.lost != NULL) probe_locks(t);
+    }
+    send_gathered_pins(d, &pins);
+    if (!list_empty(&d->beating)) env_timer_start(timer, HEARTBEAT_NS);
+}
+
+void heartbeat_init(struct data *d)
+{
+    list_init(&d->beating);
+    env_timer_init(d->loop, &d->heartbeat, on_heartbeat);
+}
+
+static void start_beating(struct txn *t)
+{
+    struct data *d = t->data;
+    if (!link_linked(&t->in_beating)) list_push_back(&d->beating, &t->in_beating);
+    if (d->heartbeat.due_ns == 0 && !d->stopping) env_timer_start(&d->heartbeat, HEARTBEAT_NS);
+}
+
+void heartbeat_add_site(struct txn *t, const struct table_ref *table, const struct point *at)
+{
+    struct partition_ref partition = table_partition(t->data, table, at);
+    struct site site = {table_address(table, at), partition.id, partition.lo, partition.hi};
+    struct site *sites = BUF_ITEMS(t->sites, struct site);
+    size_t count = BUF_COUNT(t->sites, struct site);
+    start_beating(t);
+    for (size_t i = count; i-- != 0;) {
+        if (sites[i].partition_id != site.partition_id || sites[i].address.table != table->id) continue;
+        site = sites[i];
+        if (point_compare(&partition.hi, &site.hi) > 0) site.hi = partition.hi; /* it has grown by a merge */
+        sites[i] = sites[count - 1];
+        sites[count - 1] = site;
+        return;
+    }
+    buf_put(&t->sites, &site, sizeof site);
+}
+
+void heartbeat_add_pin(struct txn *t, uint32_t table)
+{
+    for (size_t i = 0; i < BUF_COUNT(t->pinning, uint32_t); i++)
+        if (BUF_ITEMS(t->pinning, uint32_t)[i] == table) return;
+    buf_put_u32(&t->pinning, table);
+    start_beating(t);
+}
+
+void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
+{
+    if (is_in_pinned_range(t, table, range)) return;
+    if (t->pinned_ranges.n >= PINNED_BYTES_MAX) {
+        heartbeat_add_pin(t, table);
+        return;
+    }
+    buf_put_u32(&t->pinned_ranges, table);
+    buf_put_lp(&t->pinned_ranges, range.lo);
+    buf_put_lp(&t->pinned_ranges, range.hi);
+    start_beating(t);
+}
+
+void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys)
+{
+    if (!is_in_pinned_range(t, table, keys)) heartbeat_add_pin(t, table);
+}
+
+void heartbeat_release_sites(struct txn *t)
+{
+    for (size_t i = 0; i < BUF_COUNT(t->sites, struct site); i++) {
+        const struct site *site = &BUF_ITEMS(t->sites, struct site)[i];
+        struct txn_address to = site_start(site);
+        struct call c;
+        call_init(&c, &to, TXN_OP_RELEASE, (struct txn_header){.owner = t->owner});
+        call_send_up_to(t->data, &c, &site->hi);
+    }
+    buf_clear(&t->sites);
+}

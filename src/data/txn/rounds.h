@@ -1,0 +1,34 @@
+/* rounds.h - asks every node of the cluster for its time, and raises it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    one message to each node stands for all its partitions (replica/txn/node_time.h). The sessions that ask within one
+ *             loop iteration share the messages. From cluster version 3.
+ * Threading:  the shard's loop; calls that take a session block its fiber. */
+#ifndef CAIRN_DATA_TXN_ROUNDS_H
+#define CAIRN_DATA_TXN_ROUNDS_H
+
+#include "data/data.h"
+
+struct rounds *rounds_new(struct data *d);
+void rounds_free(struct rounds *rounds);
+
+struct round {
+    hlc_t time; /* not below any timestamp that a node which was heard had logged when the round began */
+    /* The nodes that were heard include a member of every majority, so `time` is above every acknowledged commit. */
+    bool covers_all;
+    struct buf
+        missed; /* uint64_t: the nodes that did not answer, or are still reading their logs; the caller deinits it */
+};
+
+/* An impatient round does not wait long for a node that it can do without. */
+enum status round_ask(struct data_session *s, bool impatient, struct round *out, struct error *err);
+/* Makes the leaders of all nodes stamp above a time. Appends the ids of the nodes that did not confirm it, as uint64_t. */
+enum status round_raise(struct data_session *s, hlc_t time, struct buf *out_missed, struct error *err);
+/* Tells all nodes that guarded keys of a table have changed, and waits briefly for their answers. */
+void round_announce_guarded(struct data_session *s, uint32_t table, hlc_t changed_at);
+bool nodes_have(const struct buf *node_ids, uint64_t node_id);
+
+/* Sends a message to every store of the cluster. */
+void rounds_send_pins(struct data *d, struct bytes pins);
+
+#endif

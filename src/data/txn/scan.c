@@ -1,0 +1,590 @@
+/* scan.c - cursors: a range of keys, page by page, merged with the transaction's own writes.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A page is one partition's answer for the next stretch of the range. The transaction's writes in that stretch are merged into
+ * it, a bounded number for each call of data_next.
+ *
+ * A scan without a snapshot waits for the intents that were there when it arrived. It then reads as of a time after
+ * their commits. Cursors that start together send one request to each partition, which names all their ranges there
+ * (from cluster version 3). */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/data_internal.h"
+#include "data/txn/cursors.h"
+#include "data/txn/regional_internal.h"
+#include "table/global.h"
+
+#define FIRST_PAGE_ROWS   256u
+#define SKIPPED_PAGE_ROWS 64u /* at least, after data_cursor_skip */
+#define PAGE_GROWTH       4u
+#define PAGE_ROWS_MAX     16384u
+#define AHEAD_ROWS        4096u /* a page of so many is asked for before it is needed */
+#define BULK_ROWS         1024u /* a page of more than this is read by a worker */
+#define SHARED_RANGES_MAX 128u  /* of one request */
+#define OWN_ROWS_MAX      4096u /* of the transaction's own, for one data_next */
+#define OWN_BYTES_MAX     (1u << 20)
+
+/* The request for the next page, which a fiber of its own waits for. */
+struct page_ahead {
+    struct data *data;
+    struct call call;
+    struct buf asked; /* its body */
+    struct fiber *waiter;
+    bool done, abandoned;
+};
+
+struct data_cursor {
+    struct data_session *session;
+    struct data_session *own_session; /* outside a transaction: holds one for this cursor alone */
+    struct txn *txn;                  /* NULL: it has ended */
+    struct link in_txn;
+    uint32_t table_id;
+    struct table_ref table;
+    unsigned flags;
+    bool reverse, sees_writes;
+    uint64_t sequence; /* of the last write that it sees */
+    hlc_t snapshot;
+    size_t page_rows;
+    struct buf lo, hi; /* what no page has been asked for yet */
+    bool exhausted;    /* nothing is */
+
+    struct buf page;             /* the answer that `stored` reads */
+    struct reader stored;        /* its rows that have not been returned */
+    struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
+    bool in_page;
+    bool expects_few;
+    bool only_read; /* its first page may give it its snapshot */
+    struct page_ahead *ahead;
+
+    struct buf rows;     /* struct data_row */
+    struct buf own_text; /* the keys and values of own rows among them */
+};
+
+struct data_cursor *data_scan(struct data_session *s, uint32_t table, struct data_range range, unsigned flags,
+                              size_t expected_rows)
+{
+    struct data_cursor *c = mem_zalloc(sizeof *c);
+    c->session = s;
+    if (s->txn == NULL) {
+        c->own_session = data_session_fork(s);
+        txn_begin(c->own_session, (struct txn_options){0});
+    }
+    struct txn *t = c->txn = s->txn != NULL ? s->txn : c->own_session->txn;
+    list_push_back(&t->cursors, &c->in_txn);
+    c->table_id = table;
+    c->flags = t->options.as_of != 0 ? flags & ~(unsigned)DATA_LATEST : flags;
+    c->reverse = (flags & DATA_REVERSE) != 0;
+    c->sees_writes = t->wrote;
+    c->sequence = flags & DATA_BEFORE_MARK ? t->mark : t->sequence;
+    c->snapshot = t->snapshot;
+    c->page_rows = expected_rows != 0 ? MIN(expected_rows, PAGE_ROWS_MAX) : FIRST_PAGE_ROWS;
+    c->expects_few = expected_rows != 0 && expected_rows < PAGE_ROWS_MAX;
+    buf_put_bytes(&c->lo, range.lo);
+    buf_put_bytes(&c->hi, range.hi);
+    c->exhausted = range.hi.n != 0 && bytes_compare(range.lo, range.hi) >= 0;
+    return c;
+}
+
+void data_cursor_set_only_read(struct data_cursor *c)
+{
+    const struct txn *t = c->txn;
+    c->only_read = c->snapshot == 0 && !c->reverse && t->options.isolation == TXN_READ_COMMITTED &&
+                   !(c->flags & (DATA_LATEST | DATA_VALIDATE | DATA_NEARBY));
+}
+
+static void ahead_free(struct page_ahead *ahead)
+{
+    call_deinit(&ahead->call);
+    buf_deinit(&ahead->asked);
+    mem_free(ahead);
+}
+
+void data_cursor_close(struct data_cursor *c)
+{
+    if (c == NULL) return;
+    if (c->txn != NULL) link_remove(&c->in_txn);
+    if (c->ahead != NULL) c->ahead->abandoned = true;
+    if (c->ahead != NULL && c->ahead->done) ahead_free(c->ahead);
+    if (c->own_session != NULL) txn_end(c->own_session);
+    data_session_close(c->own_session);
+    buf_deinit(&c->lo);
+    buf_deinit(&c->hi);
+    buf_deinit(&c->page);
+    buf_deinit(&c->page_lo);
+    buf_deinit(&c->page_hi);
+    buf_deinit(&c->rows);
+    buf_deinit(&c->own_text);
+    mem_free(c);
+}
+
+void cursors_take_snapshot(struct txn *t)
+{
+    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+        struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
+        if (c->snapshot == 0) c->snapshot = t->snapshot;
+    }
+}
+
+hlc_t cursors_oldest_snapshot(const struct txn *t)
+{
+    hlc_t oldest = UINT64_MAX;
+    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+        const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
+        if (c->snapshot != 0 && !c->exhausted) oldest = MIN(oldest, c->snapshot);
+    }
+    return oldest;
+}
+
+void cursors_detach(struct txn *t)
+{
+    for (struct link *k; (k = list_pop_front(&t->cursors)) != NULL;)
+        CONTAINER_OF(k, struct data_cursor, in_txn)->txn = NULL;
+}
+
+static void set_key(struct buf *b, struct bytes key)
+{
+    buf_clear(b);
+    buf_put_bytes(b, key);
+}
+
+/* ---- pages ---- */
+
+static struct data_range keys_left(const struct data_cursor *c)
+{
+    return (struct data_range){buf_view(&c->lo), buf_view(&c->hi)};
+}
+
+/* A point of the partition that has the last keys below hi. Boundaries are not longer than a unit, so the keys just below one share
+ * their partition with the longest unit below it. */
+static struct point point_below(const struct table_ref *table, struct bytes hi)
+{
+    struct point at = table_point(table, hi);
+    if (at.n < hi.n) return at;
+    if (at.n != 0 && at.unit[at.n - 1] == 0) {
+        at.n--;
+        return at;
+    }
+    if (at.n != 0) at.unit[at.n - 1]--;
+    memset(at.unit + at.n, 0xff, POINT_UNIT_MAX - at.n);
+    at.n = POINT_UNIT_MAX;
+    return at;
+}
+
+static bool next_stored(struct reader *in, struct data_row *out)
+{
+    if (reader_left(in) == 0 || *in->p == 0) return false;
+    reader_u8(in);
+    out->key = reader_lp(in);
+    out->version = reader_varint(in);
+    out->value = reader_lp(in);
+    return !in->failed;
+}
+
+/* Pages that are read ahead grow slowly, so that the caller and the leader each have about as much to do at a time. */
+static size_t next_page_rows(size_t rows)
+{
+    return MIN(rows < AHEAD_ROWS ? PAGE_GROWTH * rows : rows + rows / 4, PAGE_ROWS_MAX);
+}
+
+static enum status take_page(struct data_cursor *c, struct call *call, struct error *err)
+{
+    struct data_row row;
+    struct reader in = c->stored = reader_of(call->answer.rest);
+    size_t row_count = 0;
+    while (next_stored(&in, &row)) row_count++;
+    reader_u8(&in);
+    struct bytes cut = reader_bytes(&in, reader_left(&in));
+    if (in.failed) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
+    buf_deinit(&c->page);
+    c->page = call->result;
+    call->result = (struct buf){0};
+    c->in_page = true;
+    bool ends_partition = row_count < c->page_rows;
+    c->exhausted = cut.n == 0 ||
+                   (ends_partition && c->txn->options.as_of != 0 && MUTATION("split_off_partition_skipped"));
+    set_key(&c->page_lo, c->reverse && cut.n != 0 ? cut : buf_view(&c->lo));
+    set_key(&c->page_hi, !c->reverse && cut.n != 0 ? cut : buf_view(&c->hi));
+    set_key(c->reverse ? &c->hi : &c->lo, cut);
+    c->page_rows = next_page_rows(c->page_rows);
+
+    struct txn *t = c->txn;
+    bool serializable = t->options.isolation == TXN_SERIALIZABLE && t->options.as_of == 0;
+    if (!serializable && !(c->flags & DATA_VALIDATE)) return ST_OK;
+    t->validates_reads = t->validates_reads || c->flags & (DATA_VALIDATE | DATA_LATEST);
+    struct data_range read = {buf_view(&c->page_lo), buf_view(&c->page_hi)};
+    return txn_add_range(t, c->table.id, ITEM_RANGE, read, call->answer.number, err);
+}
+
+/* For a partition that has the start of what is left, and ends at `end`. */
+static bool ends_within(const struct data_cursor *c, const struct point *end)
+{
+    if (end->slot != SLOT_ORDERED) return end->slot > SLOT_ORDERED;
+    return c->hi.n != 0 && bytes_compare(buf_view(&c->hi), point_unit(end)) <= 0;
+}
+
+/* A scan that names no time sees every commit that was acknowledged before it, and its partition commits nothing in the range at or
+ * below the time of the answer. So that time is a snapshot of the range, but of nothing in another partition. */
+static bool may_do_without_snapshot(const struct data_session *s, const struct data_cursor *c)
+{
+    if (!c->only_read || c->snapshot != 0 || !c->table.internal) return false;
+    struct point at = table_point(&c->table, buf_view(&c->lo));
+    struct partition_ref partition = table_partition(s->data, &c->table, &at);
+    return ends_within(c, &partition.hi);
+}
+
+static hlc_t read_time(const struct data_cursor *c, bool loose)
+{
+    return loose || c->flags & DATA_LATEST ? 0 : c->snapshot;
+}
+
+static void build_request(const struct data_session *s, const struct data_cursor *c, bool loose, struct call *out)
+{
+    struct point at = c->reverse ? point_below(&c->table, buf_view(&c->hi)) : table_point(&c->table, buf_view(&c->lo));
+    struct txn_address to = table_address(&c->table, &at);
+    struct call call;
+    hlc_t read_ts = read_time(c, loose);
+    uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
+                     (c->page_rows > BULK_ROWS && c->page.n != 0 ? TXN_FLAG_BULK : 0);
+    if (read_ts != 0 && snapshot_has_gap(c->txn, read_ts, &c->table, keys_left(c))) flags |= TXN_FLAG_UNCERTAIN;
+    call_init(&call, &to, TXN_OP_SCAN, txn_header_for(c->txn, c->table.id, flags));
+    if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
+    call.request.consistency = (struct consistency){.after = loose ? loose_read_floor(s) : read_ts};
+    if (loose) call.request.consistency.level = s->level;
+    if (read_ts != 0 && c->flags & DATA_NEARBY && !(flags & TXN_FLAG_UNCERTAIN))
+        call.request.consistency.level.kind = LEVEL_SESSION;
+    if (!loose && txn_reads_nearby(c->txn, &c->table)) call.request.consistency.level = LEVEL_OF_GLOBAL_READ;
+    buf_put_varint(&call.request.body, read_ts);
+    buf_put_varint(&call.request.body, c->page_rows);
+    buf_put_lp(&call.request.body, buf_view(&c->lo));
+    buf_put_lp(&call.request.body, buf_view(&c->hi));
+    *out = call;
+}
+
+static void read_ahead(void *ctx)
+{
+    struct page_ahead *ahead = ctx;
+    calls_run(ahead->data, &ahead->call, 1);
+    ahead->done = true;
+    if (ahead->waiter != NULL) fiber_wake(ahead->waiter);
+    if (ahead->abandoned) ahead_free(ahead);
+}
+
+/* A scan that has come this far is likely to go on, so the leader reads the next page while the caller works on this one. */
+static void ask_ahead(const struct data_session *s, struct data_cursor *c)
+{
+    if (c->exhausted || c->page_rows < AHEAD_ROWS || c->expects_few || s->data->stopping) return;
+    c->ahead = mem_zalloc(sizeof *c->ahead);
+    c->ahead->data = s->data;
+    build_request(s, c, false, &c->ahead->call);
+    buf_put_bytes(&c->ahead->asked, buf_view(&c->ahead->call.request.body));
+    data_spawn(s->data, read_ahead, c->ahead);
+}
+
+/* Replaces the call by the one that was made ahead, if that asked the same and has succeeded. */
+static bool take_ahead(struct data_cursor *c, struct call *call)
+{
+    struct page_ahead *ahead = c->ahead;
+    if (ahead == NULL) return false;
+    c->ahead = NULL;
+    ahead->waiter = fiber_current();
+    uint64_t mark = fiber_wait_begin();
+    while (!ahead->done) fiber_suspend();
+    fiber_wait_end(mark, call_time_kind(c->session->data, &ahead->call));
+    bool fits = ahead->call.status == ST_OK && ahead->call.answer.verdict == VERDICT_OK &&
+                bytes_equal(buf_view(&ahead->asked), buf_view(&call->request.body));
+    if (fits) {
+        struct call unsent = *call;
+        *call = ahead->call;
+        ahead->call = unsent;
+    }
+    ahead_free(ahead);
+    return fits;
+}
+
+/* Leaves the cursor without a page if it has to ask again. */
+static enum status take_answer(struct data_session *s, struct data_cursor *c, bool loose, struct call *call,
+                               struct error *err)
+{
+    hlc_t read_ts = read_time(c, loose);
+    enum txn_verdict verdict = call->status == ST_OK ? call->answer.verdict : VERDICT_COUNT;
+    enum status st = ST_OK;
+    if (verdict == VERDICT_OK && c->only_read) {
+        c->only_read = false;
+        if (!ends_within(c, &call->request.seen_hi) && !MUTATION("first_page_vouches_for_split_range")) return ST_OK;
+        c->snapshot = call->answer.number;
+    }
+    if (verdict == VERDICT_OK) {
+        data_see(s, call->answer.number);
+        if (c->txn->options.as_of != 0) call_count_read(c->session, call);
+        if (read_ts != 0) st = snapshot_check_answer(c->txn, call, err);
+        if (st == ST_OK) st = take_page(c, call, err);
+        if (st == ST_OK && !loose) ask_ahead(s, c);
+    } else if (verdict == VERDICT_GUARD_CHANGED) {
+        st = guards_refresh(s, &c->table, call->answer.number, err);
+    } else if (verdict != VERDICT_BLOCKED) {
+        st = call_error(call, err);
+    }
+    return st;
+}
+
+/* `s` is the session that has the cursor's transaction. */
+static enum status prepare_request(struct data_session *s, struct data_cursor *c, bool *out_loose, struct error *err)
+{
+    enum status st = txn_table(c->txn, c->table_id, &c->table, err);
+    if (st == ST_OK) st = session_permit(s, c->table_id, TABLE_READ, err);
+    if (st != ST_OK) return st;
+    if (!place_ordered(c->table.by)) return error_set(err, ST_UNSUPPORTED, "only an ordered table can be scanned");
+    bool loose = c->snapshot == 0 && !(c->flags & DATA_VALIDATE) && txn_reads_loosely(s);
+    c->only_read = !loose && may_do_without_snapshot(s, c);
+    if (!loose && !(c->flags & DATA_LATEST)) {
+        if (!c->only_read && (c->snapshot == 0 || c->snapshot == c->txn->options.as_of))
+            st = txn_need_snapshot(s, &c->table, err);
+        heartbeat_pin_read(c->txn, c->table.id, keys_left(c));
+    }
+    *out_loose = loose;
+    return st;
+}
+
+static enum status fetch_page(struct data_session *s, struct data_cursor *c, struct error *err)
+{
+    bool loose;
+    enum status st = prepare_request(s, c, &loose, err);
+    if (st != ST_OK) return st;
+    struct call call;
+    build_request(s, c, loose, &call);
+    if (!take_ahead(c, &call)) session_calls_run(s, &call, 1);
+    st = take_answer(s, c, loose, &call, err);
+    call_deinit(&call);
+    return st;
+}
+
+void data_cursor_skip(struct data_cursor *c, struct bytes key)
+{
+    struct buf *edge = c->reverse ? &c->hi : &c->lo;
+    int order = bytes_compare(key, buf_view(edge));
+    if (c->exhausted || (c->reverse ? order >= 0 : order <= 0)) return;
+    set_key(edge, key);
+    c->expects_few = true; /* a page that was read ahead would be skipped too */
+    c->exhausted = c->hi.n != 0 && bytes_compare(buf_view(&c->lo), buf_view(&c->hi)) >= 0;
+    c->page_rows = MAX(c->page_rows / PAGE_GROWTH, SKIPPED_PAGE_ROWS);
+}
+
+bool data_cursor_is_ready(const struct data_cursor *c) { return c->in_page || c->exhausted; }
+
+/* ---- cursors that start together ---- */
+
+/* A cursor that waits for its first page. */
+struct asker {
+    struct data_cursor *cursor;
+    bool loose;
+    size_t call; /* that asks for it */
+};
+
+/* A call for one cursor's page, or for those of several in one partition. */
+struct shared_call {
+    const struct asker *first;
+    struct partition_ref partition;
+    size_t range_count;
+    struct reader answers; /* with several ranges: those that have not been taken */
+};
+
+static bool may_share_call(const struct data_cursor *c, const struct partition_ref *partition)
+{
+    struct bytes end = point_unit(&partition->hi);
+    return c->page_rows <= BULK_ROWS && c->hi.n != 0 &&
+           bytes_compare(point_unit(&partition->lo), buf_view(&c->lo)) <= 0 &&
+           (end.n == 0 || bytes_compare(buf_view(&c->hi), end) <= 0) &&
+           !snapshot_has_gap(c->txn, c->snapshot, &c->table, keys_left(c));
+}
+
+/* Whether their requests differ in nothing but their ranges. */
+static bool ask_alike(const struct asker *a, const struct asker *b)
+{
+    const struct data_cursor *x = a->cursor, *y = b->cursor;
+    return a->loose == b->loose && x->table_id == y->table_id && x->flags == y->flags && x->snapshot == y->snapshot &&
+           x->page_rows == y->page_rows;
+}
+
+/* Adds the cursor's range to one of the calls, or makes a further call. Returns how many there are then. */
+static size_t add_to_calls(struct data_session *s, struct asker *asker, struct shared_call *shared, struct call *calls,
+                           size_t count)
+{
+    const struct data_cursor *c = asker->cursor;
+    for (size_t i = count; i-- > 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3;) {
+        if (shared[i].range_count == 0 || shared[i].range_count == SHARED_RANGES_MAX ||
+            !ask_alike(shared[i].first, asker) || !may_share_call(c, &shared[i].partition))
+            continue;
+        buf_put_lp(&calls[i].request.body, buf_view(&c->lo));
+        buf_put_lp(&calls[i].request.body, buf_view(&c->hi));
+        shared[i].range_count++;
+        asker->call = i;
+        return count;
+    }
+    build_request(s, c, asker->loose, &calls[count]);
+    shared[count] = (struct shared_call){asker, table_partition(s->data, &c->table, &calls[count].request.at)};
+    shared[count].range_count = may_share_call(c, &shared[count].partition);
+    asker->call = count;
+    return count + 1;
+}
+
+/* A cursor whose range was not answered stays as it was, and data_next asks again. */
+static enum status take_share(struct data_session *s, const struct asker *asker, struct shared_call *shared,
+                              struct call *call, struct error *err)
+{
+    bool is_first = asker == shared->first;
+    if (shared->range_count <= 1 || call->status != ST_OK || call->answer.verdict != VERDICT_OK)
+        return is_first ? take_answer(s, asker->cursor, asker->loose, call, err) : ST_OK;
+    if (is_first) shared->answers = reader_of(call->answer.rest);
+    if (reader_left(&shared->answers) == 0) return ST_OK;
+    struct call own = *call;
+    own.result = (struct buf){0};
+    buf_put_bytes(&own.result, reader_bytes(&shared->answers, reader_be32(&shared->answers)));
+    own.answer.rest = buf_view(&own.result);
+    enum status st = take_answer(s, asker->cursor, asker->loose, &own, err);
+    buf_deinit(&own.result);
+    return st;
+}
+
+/* Each cursor asks for what data_next would ask for, and treats the answer in the same way. */
+enum status data_cursors_start(struct data_cursor *const *cursors, size_t count, struct error *err)
+{
+    if (count < 2 || cursors[0]->own_session != NULL || cursors[0]->txn == NULL) return ST_OK;
+    struct data_session *s = cursors[0]->session;
+    struct call *calls = mem_alloc(count * sizeof *calls);
+    struct shared_call *shared = mem_alloc(count * sizeof *shared);
+    struct asker *askers = mem_alloc(count * sizeof *askers);
+    size_t asker_count = 0, call_count = 0;
+    enum status st = data_yield(s, err);
+    for (size_t i = 0; i < count && st == ST_OK; i++) {
+        struct data_cursor *c = askers[asker_count].cursor = cursors[i];
+        ASSERT(c->session == s && c->page.n == 0);
+        if (!c->exhausted) st = prepare_request(s, c, &askers[asker_count++].loose, err);
+    }
+    for (size_t i = 0; i < asker_count && st == ST_OK; i++)
+        call_count = add_to_calls(s, &askers[i], shared, calls, call_count);
+    if (st == ST_OK) session_calls_run(s, calls, call_count);
+    for (const struct asker *asker = askers; asker < askers + asker_count && st == ST_OK; asker++)
+        st = take_share(s, asker, &shared[asker->call], &calls[asker->call], err);
+    for (size_t i = 0; i < call_count; i++) call_deinit(&calls[i]);
+    mem_free(calls);
+    mem_free(shared);
+    mem_free(askers);
+    return txn_end_call(s, false, st, err);
+}
+
+/* ---- merging ---- */
+
+/* Returns the stored rows that come before the key, and passes over the one that has it. */
+static void return_stored_before(struct data_cursor *c, const struct bytes *key)
+{
+    struct data_row row;
+    for (struct reader in = c->stored; next_stored(&in, &row); c->stored = in) {
+        int order = key == NULL ? -1 : c->reverse ? bytes_compare(*key, row.key) : bytes_compare(row.key, *key);
+        if (order > 0) return;
+        if (order < 0) buf_put(&c->rows, &row, sizeof row);
+    }
+}
+
+/* Its text is pointed at later, when own_text no longer moves. */
+static void return_own(struct data_cursor *c, struct bytes key, struct bytes value)
+{
+    if (c->flags & DATA_KEYS_ONLY) value.n = 0;
+    buf_put(&c->rows, &(struct data_row){{NULL, key.n}, {NULL, value.n}, DATA_OWN_VERSION}, sizeof(struct data_row));
+    buf_put_bytes(&c->own_text, key);
+    buf_put_bytes(&c->own_text, value);
+}
+
+static void point_at_own_text(struct data_cursor *c)
+{
+    struct reader text = reader_of(buf_view(&c->own_text));
+    for (size_t i = 0; i < BUF_COUNT(c->rows, struct data_row); i++) {
+        struct data_row *row = &BUF_ITEMS(c->rows, struct data_row)[i];
+        if (row->version != DATA_OWN_VERSION) continue;
+        row->key = reader_bytes(&text, row->key.n);
+        row->value = reader_bytes(&text, row->value.n);
+    }
+}
+
+static struct write_set_iterator *iterate_own(struct data_cursor *c)
+{
+    struct buf lo = {0};
+    buf_put_bytes(&lo, txn_key(c->txn, &c->table, buf_view(&c->page_lo)));
+    struct bytes hi = txn_key(c->txn, &c->table, buf_view(&c->page_hi));
+    if (c->page_hi.n == 0) put_be16(c->txn->key.p + 4, SLOT_ORDERED + 1);
+    struct write_set_iterator *it = write_set_iterate(c->txn->writes, buf_view(&lo), hi, c->reverse, c->sequence);
+    buf_deinit(&lo);
+    return it;
+}
+
+static enum status merge_own_writes(struct data_cursor *c, struct error *err)
+{
+    struct write_set_iterator *it = iterate_own(c);
+    struct key_state own;
+    enum status st;
+    for (size_t seen = 0; (st = write_set_next(it, &own, err)) == ST_OK; seen++) {
+        struct bytes key = bytes_of(own.key.p + TXN_KEY_PREFIX, own.key.n - TXN_KEY_PREFIX);
+        if (seen == OWN_ROWS_MAX || c->own_text.n >= OWN_BYTES_MAX) { /* the next call goes on with this key */
+            set_key(c->reverse ? &c->page_hi : &c->page_lo, key);
+            if (c->reverse) buf_put_u8(&c->page_hi, 0);
+            break;
+        }
+        if (own.write.kind == 0) continue;
+        return_stored_before(c, &key);
+        if (own.write.kind != ITEM_DELETE) return_own(c, key, own.write.value);
+    }
+    write_set_iterator_free(it);
+    return st;
+}
+
+static enum status return_from_page(struct data_cursor *c, struct error *err)
+{
+    enum status st = c->sees_writes ? merge_own_writes(c, err) : ST_NOT_FOUND;
+    if (st != ST_NOT_FOUND) return st;
+    return_stored_before(c, NULL);
+    c->in_page = false;
+    return ST_OK;
+}
+
+enum status data_next(struct data_cursor *c, const struct data_row **out_rows, size_t *out_count, struct error *err)
+{
+    struct data_session *s = c->own_session != NULL ? c->own_session : c->session;
+    enum status st = ST_OK;
+    if (c->txn == NULL) return error_set(err, ST_INVALID, "the cursor's transaction has ended");
+    s->level = c->session->level;
+    data_see(s, c->session->token);
+    buf_clear(&c->rows);
+    buf_clear(&c->own_text);
+    while (st == ST_OK && c->rows.n == 0 && (c->in_page || !c->exhausted)) {
+        st = data_yield(c->session, err);
+        if (st == ST_OK) st = c->in_page ? return_from_page(c, err) : fetch_page(s, c, err);
+    }
+    data_see(c->session, s->token);
+    if (st != ST_OK) return txn_end_call(s, false, st, err);
+    if (c->sees_writes) point_at_own_text(c);
+    *out_rows = BUF_ITEMS(c->rows, struct data_row);
+    *out_count = BUF_COUNT(c->rows, struct data_row);
+    return ST_OK;
+}
+
+enum status txn_share_range(struct data_session *s, uint32_t table, struct data_range range, bool *out_shared,
+                            struct error *err)
+{
+    struct txn *t = s->txn;
+    struct data_cursor *c = data_scan(s, table, range, 0, 0);
+    enum status st = txn_table(t, table, &c->table, err);
+    struct key_state own = {0};
+    if (st == ST_OK && t->wrote) {
+        set_key(&c->page_lo, range.lo);
+        set_key(&c->page_hi, range.hi);
+        struct write_set_iterator *it = iterate_own(c);
+        while (own.write.kind == 0 && (st = write_set_next(it, &own, err)) == ST_OK) continue;
+        write_set_iterator_free(it);
+        if (st == ST_NOT_FOUND) st = ST_OK;
+    }
+    /* Other sessions know nothing of the snapshot's doubts. */
+    *out_shared = own.write.kind == 0 && st == ST_OK && !snapshot_has_gap(t, t->snapshot, &c->table, range) &&
+                  !snapshot_missed_leaders(t);
+    data_cursor_close(c);
+    if (st != ST_OK || !*out_shared || t->options.isolation != TXN_SERIALIZABLE || t->options.as_of != 0) return st;
+    return txn_add_range(t, table, ITEM_RANGE, range, t->snapshot, err);
+}

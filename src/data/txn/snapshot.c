@@ -1,0 +1,422 @@
+/* snapshot.c - chooses the timestamp of a snapshot, without trusting any clock.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A snapshot must hold every commit that was acknowledged before it was asked for. Above READ COMMITTED it must also hold none
+ * that begins after it was taken, so leaders are raised to it. There are four ways to such a time:
+ *
+ * 1. A round to all nodes (rounds.c). It is enough if the nodes that answer include a member of every majority.
+ * 2. If they do not, the partitions of the tables that may have a majority are asked too. What that leaves out is a gap. A read
+ *    in a gap fails with ST_CONFLICT rather than pass over a newer version, which may have been acknowledged in time.
+ * 3. Every partition of the tables is asked, and must answer. That serves below cluster version 3, for users' tables, which keep
+ *    no history, and at READ COMMITTED for a table of one partition, where it is cheapest.
+ * 4. Only the partitions are asked that a READ COMMITTED statement expects to read, if they have homes (regional.c).
+ *
+ * The commit of a transaction in several partitions has its decider's timestamp, and the others learn that only after the
+ * client has. So a partition that answers is still a gap if it has a prepared record whose decider did not answer.
+ *
+ * Without the raising, a leader with a slow clock could put a commit into the snapshot that followed one which a faster
+ * leader had stamped above it. The first round carries the coordinator's time, so a second is needed only if some node
+ * was ahead of that. The third way asks twice above READ COMMITTED. The second is also taken if this node's catalog
+ * lags while a node is missing.
+ *
+ * A READ COMMITTED statement that only reads one key, or one range in one partition, asks nobody. The partition reads
+ * at its own time, and later pages of the range use that time.
+ *
+ * A round waits up to 1.5 seconds for a silent node that is not known to be down, and at READ COMMITTED 100 ms if the
+ * others are enough. Later rounds do not wait for that node until it answers again. If it was leading and could not be
+ * advanced, a read that it answers is a conflict. */
+#include "data/txn/snapshot.h"
+
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/data_internal.h"
+#include "data/txn/regional_internal.h"
+#include "data/txn/rounds.h"
+#include "model/catalog/catalog.h"
+#include "model/txn/txn_directory.h"
+#include "replica/txn/node_time.h"
+
+#define FUTURE_MS 1000u          /* how far as_of may be ahead of this node's clock */
+#define SURVEY_NS (2 * NS_PER_S) /* for a partition's answer in the second way: enough for an election */
+
+/* What a snapshot does not vouch for. The transaction keeps it, as its cursors outlive their statement. */
+struct snapshot_doubts {
+    struct snapshot_doubts *earlier;
+    hlc_t snapshot;
+    bool surveyed;       /* it was taken in the second way: other tables than these are gaps as a whole */
+    struct buf tables;   /* uint32_t */
+    struct buf gaps;     /* struct stretch_of_table */
+    struct buf unraised; /* uint64_t: nodes that may have been leading, and did not confirm that they stamp above it */
+};
+
+bool data_snapshots_cover_all_tables(const struct data *d)
+{
+    return gate_cluster_version(d->gate) >= CLUSTER_VERSION_3;
+}
+
+/* ---- doubts ---- */
+
+static void doubts_deinit(struct snapshot_doubts *doubts)
+{
+    buf_deinit(&doubts->tables);
+    buf_deinit(&doubts->gaps);
+    buf_deinit(&doubts->unraised);
+}
+
+void snapshot_forget_doubts(struct txn *t, hlc_t below)
+{
+    for (struct snapshot_doubts **at = &t->doubts, *doubts; (doubts = *at) != NULL;) {
+        if (doubts->snapshot >= below) {
+            at = &doubts->earlier;
+            continue;
+        }
+        *at = doubts->earlier;
+        doubts_deinit(doubts);
+        mem_free(doubts);
+    }
+}
+
+static bool has_gap(const struct snapshot_doubts *doubts, uint32_t table, const struct point *first,
+                    const struct point *end, bool with_end)
+{
+    bool listed = false;
+    for (size_t i = 0; i < BUF_COUNT(doubts->tables, uint32_t); i++)
+        listed = listed || BUF_ITEMS(doubts->tables, uint32_t)[i] == table;
+    for (size_t i = 0; i < BUF_COUNT(doubts->gaps, struct stretch_of_table); i++) {
+        const struct stretch_of_table *gap = &BUF_ITEMS(doubts->gaps, struct stretch_of_table)[i];
+        if (gap->table == table && point_compare(&gap->lo, end) < (with_end ? 1 : 0) &&
+            point_compare(first, &gap->hi) < 0)
+            return true;
+    }
+    return doubts->surveyed && !listed;
+}
+
+bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_ref *table, struct data_range keys)
+{
+    if (t->doubts == NULL || MUTATION("snapshot_skips_a_range")) return false;
+    struct point first, end;
+    bool with_end = bytes_equal(keys.lo, keys.hi) || keys.hi.n > POINT_UNIT_MAX;
+    place_all(table->by, &first, &end);
+    first = table_point(table, keys.lo);
+    if (keys.hi.n != 0) end = table_point(table, keys.hi);
+    for (const struct snapshot_doubts *doubts = t->doubts; doubts != NULL; doubts = doubts->earlier)
+        if (doubts->snapshot == snapshot && has_gap(doubts, table->id, &first, &end, with_end)) return true;
+    return false;
+}
+
+bool snapshot_missed_leaders(const struct txn *t) { return t->doubts != NULL && t->doubts->unraised.n != 0; }
+
+enum status snapshot_check_answer(const struct txn *t, const struct call *c, struct error *err)
+{
+    const struct receipt *got = &c->request.consistency.got;
+    if (t->doubts == NULL || got->follower || !nodes_have(&t->doubts->unraised, got->node_id)) return ST_OK;
+    return error_set(err, ST_CONFLICT, "node %llu did not answer when this transaction took its snapshot",
+                     (unsigned long long)got->node_id);
+}
+
+/* ---- asking the partitions that can answer ---- */
+
+struct prepared {
+    struct stretch_of_table in;
+    struct txn_address decider;
+};
+
+struct survey {
+    struct data_session *session;
+    struct snapshot_doubts *doubts;
+    hlc_t time;
+    struct buf prepared; /* struct prepared */
+};
+
+static bool lacks_majority(const struct gate_partition *p, const struct buf *missed)
+{
+    unsigned count = 0;
+    for (size_t i = 0; i < p->replica_count; i++) count += nodes_have(missed, p->replica_nodes[i]);
+    return 2 * count >= p->replica_count;
+}
+
+static void note_prepared(struct survey *survey, struct stretch_of_table in, struct bytes records)
+{
+    struct txn_record record;
+    for (struct reader all = reader_of(records); txn_record_get(&all, &record);) {
+        struct prepared prepared = {.in = in};
+        struct reader decider = reader_of(record.decider);
+        if (record.state == RECORD_PREPARED && txn_address_get(&decider, &prepared.decider))
+            buf_put(&survey->prepared, &prepared, sizeof prepared);
+    }
+}
+
+/* Sends TXN_OP_RECORDS or TXN_OP_TIME to the stretches. Those that give no answer become gaps, and are taken off the list. */
+static enum status survey_stretches(struct survey *survey, uint16_t opcode, struct buf *stretches, struct error *err)
+{
+    struct data_session *s = survey->session;
+    struct buf left = *stretches;
+    enum status st = ST_OK;
+    *stretches = (struct buf){0};
+    while (left.n != 0 && (st = session_check(s, err)) == ST_OK) {
+        struct stretch_of_table *asked = BUF_ITEMS(left, struct stretch_of_table);
+        size_t count = BUF_COUNT(left, struct stretch_of_table), kept = 0;
+        struct call *calls = mem_alloc(count * sizeof *calls);
+        for (size_t i = 0; i < count; i++) {
+            struct table_ref table;
+            enum status known = txn_table(s->txn, asked[i].table, &table, NULL);
+            ASSERT(known == ST_OK);
+            struct txn_address to = table_address(&table, &asked[i].lo);
+            call_init(&calls[i], &to, opcode, (struct txn_header){.owner = 1});
+            calls[i].request.timeout_ns = SURVEY_NS;
+        }
+        calls_run(s->data, calls, count);
+        for (size_t i = 0; i < count; i++) {
+            const struct call *c = &calls[i];
+            struct stretch_of_table part = asked[i];
+            bool answered = c->status == ST_OK && c->answer.verdict == VERDICT_OK &&
+                            point_compare(&c->request.seen_hi, &part.lo) > 0;
+            if (answered && point_compare(&c->request.seen_hi, &part.hi) < 0) { /* it has been split */
+                asked[kept++] = (struct stretch_of_table){part.table, c->request.seen_hi, part.hi};
+                part.hi = c->request.seen_hi;
+            }
+            buf_put(answered ? stretches : &survey->doubts->gaps, &part, sizeof part);
+            if (answered && opcode == TXN_OP_TIME) survey->time = MAX(survey->time, c->answer.number);
+            else if (answered) note_prepared(survey, part, c->answer.rest);
+            call_deinit(&calls[i]);
+        }
+        left.n = kept * sizeof *asked;
+        mem_free(calls);
+    }
+    buf_deinit(&left);
+    return st;
+}
+
+/* The records are read first. A commit that was acknowledged earlier and has no prepared record then is in the partition's time. */
+static enum status survey_tables(struct survey *survey, const uint32_t *tables, size_t count, const struct buf *missed,
+                                 struct error *err)
+{
+    struct snapshot_doubts *doubts = survey->doubts;
+    struct buf stretches = {0}, undecided = {0};
+    doubts->surveyed = true;
+    for (size_t i = 0; i < count; i++) {
+        struct gate_map map;
+        gate_map(survey->session->data->gate, tables[i], &map);
+        if (map.partition_count != 0) buf_put(&doubts->tables, &tables[i], sizeof tables[i]);
+        for (const struct gate_partition *p = map.partitions; p < map.partitions + map.partition_count; p++)
+            buf_put(lacks_majority(p, missed) ? &doubts->gaps : &stretches,
+                    &(struct stretch_of_table){tables[i], p->lo, p->hi}, sizeof(struct stretch_of_table));
+    }
+    enum status st = survey_stretches(survey, TXN_OP_RECORDS, &stretches, err);
+    if (st == ST_OK) st = survey_stretches(survey, TXN_OP_TIME, &stretches, err);
+    for (size_t i = 0; i < BUF_COUNT(survey->prepared, struct prepared); i++) {
+        const struct prepared *p = &BUF_ITEMS(survey->prepared, struct prepared)[i];
+        /* TXN_OP_TIME has waited for those that are decided in another table. */
+        if (p->decider.table == p->in.table && has_gap(doubts, p->decider.table, &p->decider.at, &p->decider.at, true))
+            buf_put(&undecided, &p->in, sizeof p->in);
+    }
+    buf_put_bytes(&doubts->gaps, buf_view(&undecided));
+    buf_deinit(&undecided);
+    buf_deinit(&stretches);
+    buf_deinit(&survey->prepared);
+    return st;
+}
+
+/* ---- asking the nodes ---- */
+
+static bool may_lead(struct data *d, uint64_t node_id, const uint32_t *tables, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct gate_map map;
+        gate_map(d->gate, tables[i], &map);
+        for (const struct gate_partition *p = map.partitions; p < map.partitions + map.partition_count; p++) {
+            if (p->leader_node == node_id) return true;
+            for (size_t r = 0; p->leader_node == 0 && r < p->replica_count; r++)
+                if (p->replica_nodes[r] == node_id) return true;
+        }
+    }
+    return false;
+}
+
+/* A leader whose clock is behind would stamp commits below the snapshot until it is first read. The transaction would see such a
+ * commit, and miss one that a leader with a faster clock had acknowledged before it. */
+static enum status raise_nodes(struct data_session *s, const uint32_t *tables, size_t count,
+                               struct snapshot_doubts *doubts, struct error *err)
+{
+    struct buf missed = {0};
+    enum status st = round_raise(s, doubts->snapshot, &missed, err);
+    for (const uint64_t *id = BUF_ITEMS(missed, uint64_t); st == ST_OK && missed.n != 0; id++, missed.n -= sizeof *id)
+        if (may_lead(s->data, *id, tables, count)) buf_put(&doubts->unraised, id, sizeof *id);
+    buf_deinit(&missed);
+    return st;
+}
+
+/* Takes over the doubts of a new snapshot, and forgets those that no cursor needs. */
+static void keep_doubts(struct txn *t, struct snapshot_doubts *doubts, bool taken)
+{
+    snapshot_forget_doubts(
+        t, MIN(cursors_oldest_snapshot(t), t->suspended_snapshot != 0 ? t->suspended_snapshot : UINT64_MAX));
+    doubts->earlier = t->doubts;
+    if (taken && (doubts->surveyed || doubts->unraised.n != 0)) t->doubts = mem_copy(doubts, sizeof *doubts);
+    else doubts_deinit(doubts);
+}
+
+static enum status ask_expected(struct data_session *s, hlc_t *out, struct error *err)
+{
+    struct regional_snapshot found;
+    enum status st = regional_snapshot(s, &found, err);
+    *out = found.time;
+    keep_doubts(
+        s->txn,
+        &(struct snapshot_doubts){.snapshot = found.time, .surveyed = true, .tables = found.tables, .gaps = found.gaps},
+        st == ST_OK);
+    return st;
+}
+
+static enum status ask_nodes(struct data_session *s, const uint32_t *tables, size_t count, hlc_t *out,
+                             struct error *err)
+{
+    struct txn *t = s->txn;
+    struct snapshot_doubts doubts = {0};
+    struct survey survey = {.session = s, .doubts = &doubts};
+    struct round round;
+    bool raises = t->options.isolation != TXN_READ_COMMITTED;
+    enum status st = round_ask(s, !raises, &round, err);
+    if (st == ST_OK && !round.covers_all) st = survey_tables(&survey, tables, count, &round.missed, err);
+    *out = doubts.snapshot = MAX(round.time, survey.time);
+    if (st == ST_OK && raises) st = raise_nodes(s, tables, count, &doubts, err);
+    buf_deinit(&round.missed);
+    keep_doubts(t, &doubts, st == ST_OK);
+    return st;
+}
+
+static bool shares_node_time(const struct data_session *s)
+{
+    const struct buf *tables = &s->txn->tables;
+    return tables->n != 0 && BUF_ITEMS(*tables, struct table_ref)[0].internal &&
+           data_snapshots_cover_all_tables(s->data) && !MUTATION("commits_of_a_node_not_ordered");
+}
+
+/* Before and after a commit, at any level. So it is stamped above all that this node has acknowledged or logged, without a message. */
+void snapshot_share_time(struct data_session *s)
+{
+    if (shares_node_time(s)) data_see(s, node_time_raise(s->data->options.time, s->token));
+}
+
+/* A snapshot's round does this too. With it, the timestamps of SERIALIZABLE transactions are in the order of real time, so no
+ * snapshot can hold one of them without those that ended before it began. */
+enum status snapshot_order_commit(struct data_session *s, struct error *err)
+{
+    const struct txn *t = s->txn;
+    struct round round;
+    if (t->options.isolation != TXN_SERIALIZABLE || t->snapshot != 0 || !data_snapshots_cover_all_tables(s->data) ||
+        MUTATION("serializable_commit_not_ordered"))
+        return ST_OK;
+    enum status st = round_ask(s, true, &round, err);
+    data_see(s, round.time);
+    buf_deinit(&round.missed);
+    return st;
+}
+
+/* ---- asking every partition ---- */
+
+struct leader_times {
+    hlc_t earliest, latest;
+    size_t count;
+};
+
+static void note_time(void *ctx, const struct txn_answer *answer)
+{
+    struct leader_times *times = ctx;
+    times->earliest = times->count++ == 0 ? answer->number : MIN(times->earliest, answer->number);
+    times->latest = MAX(times->latest, answer->number);
+}
+
+static enum status ask_leaders(struct data_session *s, const uint32_t *tables, size_t count, hlc_t above,
+                               struct leader_times *times, struct error *err)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < count && st == ST_OK; i++) {
+        struct table_ref table;
+        st = txn_table(s->txn, tables[i], &table, err);
+        if (st == ST_OK) st = call_each_partition_above(s, &table, TXN_OP_TIME, above, note_time, times, err);
+    }
+    return st;
+}
+
+static enum status ask_partitions(struct data_session *s, const uint32_t *tables, size_t count, hlc_t *out,
+                                  struct error *err)
+{
+    struct leader_times times = {.latest = s->token}, ignored = {0};
+    enum status st = ask_leaders(s, tables, count, 0, &times, err);
+    bool some_lag = times.count > 1 && times.earliest < times.latest && !MUTATION("txn_leaders_not_raised");
+    if (st == ST_OK && some_lag && s->txn->options.isolation != TXN_READ_COMMITTED) /* as raise_nodes */
+        st = ask_leaders(s, tables, count, times.latest, &ignored, err);
+    *out = times.latest;
+    return st;
+}
+
+/* ---- taking it ---- */
+
+static bool is_one_partition(struct data *d, const uint32_t *tables, size_t count)
+{
+    struct gate_map map;
+    if (count != 1) return false;
+    gate_map(d->gate, tables[0], &map);
+    return map.partition_count == 1;
+}
+
+enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t count, struct error *err)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL);
+    if (t->options.as_of > s->token && hlc_ms(t->options.as_of) > env_wall_ms(s->data->env) + FUTURE_MS)
+        return error_set(err, ST_INVALID, "the time to read at is in the future");
+    bool by_nodes = data_snapshots_cover_all_tables(s->data);
+    for (size_t i = 0; i < count; i++) {
+        struct table_ref table;
+        enum status st = txn_table(t, tables[i], &table, err);
+        if (st != ST_OK) return st;
+        if (!t->names_its_reads) heartbeat_add_pin(t, table.id);
+        by_nodes = by_nodes && table.internal;
+    }
+    if (t->snapshot == 0) {
+        hlc_t time;
+        by_nodes = by_nodes &&
+                   !(t->options.isolation == TXN_READ_COMMITTED && is_one_partition(s->data, tables, count));
+        enum status st = regional_may_snapshot(s, tables, count)
+                             ? ask_expected(s, &time, err)
+                             : (by_nodes ? ask_nodes : ask_partitions)(s, tables, count, &time, err);
+        if (st != ST_OK) return st;
+        t->snapshot = time;
+        data_see(s, time);
+    }
+    cursors_take_snapshot(t);
+    return ST_OK;
+}
+
+enum status txn_need_snapshot(struct data_session *s, const struct table_ref *table, struct error *err)
+{
+    return txn_snapshot(s, &table->id, 1, err);
+}
+
+void txn_will_read(struct data_session *s, uint32_t table, struct data_range range)
+{
+    struct txn *t = s->txn;
+    if (t->options.isolation != TXN_READ_COMMITTED || !data_snapshots_cover_all_tables(s->data)) return;
+    t->names_its_reads = true;
+    heartbeat_pin_range(t, table, range);
+}
+
+struct txn_suspension txn_suspend_statement(struct data_session *s)
+{
+    struct txn *t = s->txn;
+    struct txn_suspension suspension = {t->snapshot, t->suspended_snapshot, t->mark, t->names_its_reads};
+    if (t->suspended_snapshot == 0) t->suspended_snapshot = t->snapshot;
+    return suspension;
+}
+
+void txn_resume_statement(struct data_session *s, struct txn_suspension suspension)
+{
+    struct txn *t = s->txn;
+    if (t == NULL) return;
+    t->suspended_snapshot = suspension.outer_snapshot;
+    t->mark = suspension.mark;
+    t->names_its_reads = suspension.names_its_reads;
+    if (t->options.isolation == TXN_READ_COMMITTED) t->snapshot = suspension.snapshot;
+}

@@ -1,0 +1,30 @@
+/* snapshot.h - what a caller can tell the data layer, so that a snapshot and a guarded change cost less.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the session's fiber. Nothing here blocks. */
+#ifndef CAIRN_DATA_TXN_SNAPSHOT_H
+#define CAIRN_DATA_TXN_SNAPSHOT_H
+
+#include "data/data.h"
+
+/* Whether a snapshot is right for all tables, also for those that txn_snapshot was not told of. From cluster version 3. */
+bool data_snapshots_cover_all_tables(const struct data *d);
+
+/* Names a range that the current READ COMMITTED statement may read. A long statement then keeps the history of the ranges that
+ * were named, not of their whole tables. It may still read elsewhere, but that history is kept only from then on. */
+void txn_will_read(struct data_session *s, uint32_t table, struct data_range range);
+
+/* As txn_changes_guarded, but the commit visits only these ranges, of which there may be none. Whoever guards one of the changed
+ * keys must read or write in one of them. All other shards are told too, as far as they can be reached: see data_guarded_changed. */
+void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count);
+
+/* The snapshot and the mark of a statement, while other statements run inside it. Its history stays pinned. */
+struct txn_suspension {
+    hlc_t snapshot, outer_snapshot;
+    uint64_t mark;
+    bool names_its_reads;
+};
+struct txn_suspension txn_suspend_statement(struct data_session *s);
+void txn_resume_statement(struct data_session *s, struct txn_suspension suspension);
+
+#endif

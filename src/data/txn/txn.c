@@ -1,0 +1,574 @@
+/* txn.c - a transaction from its beginning to its end: buffered writes, savepoints and guards.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/changes/changes.h"
+#include "data/data_internal.h"
+#include "data/txn/deadlock.h"
+#include "data/txn/retry.h"
+#include "data/txn/rounds.h"
+
+#define RANGES_MAX      1000000u
+#define RETRY_FOR_NS    (30 * NS_PER_S)
+#define RECHECK_KEYS    1000u /* at a time */
+#define DELETE_BATCH    1000u
+#define DELETE_REST     5u  /* times as long as a batch took */
+#define PRIORITY_RANDOM 20u /* bits below the time that a transaction began */
+
+void txn_begin(struct data_session *s, struct txn_options options)
+{
+    struct data *d = s->data;
+    ASSERT(s->txn == NULL);
+    struct txn *t = s->txn = mem_zalloc(sizeof *t);
+    t->data = d;
+    t->options = options;
+    t->owner = rng_next(&d->rng) >> 1 | 2; /* never 0 or 1, and positive as a signed number */
+    t->priority = env_wall_ms(d->env) << PRIORITY_RANDOM | t->owner >> (64 - PRIORITY_RANDOM);
+    t->began_ns = env_now_ns(d->env);
+    t->snapshot = options.as_of;
+    t->waiter.node_id = gate_self(d->gate);
+    list_init(&t->cursors);
+    d->stats.open++;
+}
+
+/* The member of a cycle with the highest id is its victim (fetch.c). The id keeps 43 random bits. */
+void txn_set_deadlock_role(struct data_session *s, enum deadlock_role role)
+{
+    const uint64_t top_bits = (uint64_t)0xfffff << 43;
+    ASSERT(s->txn != NULL && s->txn->waits == 0);
+    s->txn->owner = role == DEADLOCK_VICTIM ? s->txn->owner | top_bits : s->txn->owner & ~top_bits;
+}
+
+bool txn_active(const struct data_session *s) { return s->txn != NULL; }
+
+bool txn_begin_implicit(struct data_session *s)
+{
+    bool implicit = s->txn == NULL;
+    if (implicit) txn_begin(s, (struct txn_options){0});
+    return implicit;
+}
+
+enum status txn_end_call(struct data_session *s, bool implicit, enum status st, struct error *err)
+{
+    if (st != ST_OK) s->txn->failure = st;
+    if (implicit && st == ST_OK) return txn_commit(s, err);
+    if (implicit) txn_abort(s);
+    return st;
+}
+
+enum status txn_table(struct txn *t, uint32_t table, struct table_ref *out, struct error *err)
+{
+    for (size_t i = 0; i < BUF_COUNT(t->tables, struct table_ref); i++) {
+        *out = BUF_ITEMS(t->tables, struct table_ref)[i];
+        if (out->id == table) return ST_OK;
+    }
+    enum status st = table_ref_of(t->data, table, out, err);
+    if (st == ST_OK) buf_put(&t->tables, out, sizeof *out);
+    return st;
+}
+
+/* ---- statements ---- */
+
+void txn_statement(struct data_session *s)
+{
+    struct txn *t = s->txn;
+    if (t == NULL || t->options.isolation != TXN_READ_COMMITTED) return;
+    t->snapshot = t->options.as_of;
+    t->names_its_reads = t->may_repeat = false;
+    buf_clear(&t->expected);
+}
+
+hlc_t txn_snapshot_time(const struct data_session *s) { return s->txn != NULL ? s->txn->snapshot : 0; }
+
+bool txn_reads_loosely(const struct data_session *s)
+{
+    const struct txn *t = s->txn;
+    return s->level.kind != LEVEL_STRONG && t->options.isolation == TXN_READ_COMMITTED && t->options.as_of == 0 &&
+           t->writes == NULL && t->sites.n == 0;
+}
+
+/* ---- guards ---- */
+
+/* Takes over the guard's key. */
+static void add_guard(struct buf *guards, struct guard guard)
+{
+    for (size_t i = 0; i < BUF_COUNT(*guards, struct guard); i++) {
+        struct guard *known = &BUF_ITEMS(*guards, struct guard)[i];
+        if (known->table != guard.table || known->version != guard.version ||
+            !bytes_equal(buf_view(&known->key), buf_view(&guard.key)))
+            continue;
+        known->read_at = MAX(known->read_at, guard.read_at);
+        buf_deinit(&guard.key);
+        return;
+    }
+    buf_put(guards, &guard, sizeof guard);
+}
+
+void data_guard(struct data_session *s, uint32_t table, struct bytes key, uint64_t version, hlc_t read_at)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL);
+    if (version == DATA_OWN_VERSION) return;
+    struct guard guard = {.table = table, .version = version, .sequence = ++t->sequence, .read_at = MAX(read_at, 1)};
+    buf_put_bytes(&guard.key, key);
+    add_guard(&t->guards, guard);
+}
+
+/* A rollback does not undo reads, and a guarded key says where the rows that were read are stored. Once it has changed, others
+ * write those rows elsewhere, and validating the old keys proves nothing. So the guards of a SERIALIZABLE read are set aside for
+ * the commit. Until then they are not sent, so that a transaction that only reads does not fail for them. */
+static void set_read_guards_aside(struct txn *t, uint64_t savepoint)
+{
+    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
+        struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
+        if (guard->sequence <= savepoint || guard->sequence > t->read_sequence) continue;
+        add_guard(&t->read_guards, *guard);
+        guard->key = (struct buf){0};
+    }
+}
+
+static void restore_read_guards(struct txn *t)
+{
+    for (size_t i = 0; i < BUF_COUNT(t->read_guards, struct guard); i++)
+        add_guard(&t->guards, BUF_ITEMS(t->read_guards, struct guard)[i]);
+    buf_deinit(&t->read_guards);
+}
+
+static void drop_guards_after(struct txn *t, uint64_t sequence)
+{
+    for (size_t count; (count = BUF_COUNT(t->guards, struct guard)) != 0; t->guards.n -= sizeof(struct guard)) {
+        struct guard *last = &BUF_ITEMS(t->guards, struct guard)[count - 1];
+        if (last->sequence <= sequence) return;
+        buf_deinit(&last->key);
+    }
+}
+
+void txn_changes_guarded(struct data_session *s, uint32_t table)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL);
+    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
+        const struct range_check *known = &BUF_ITEMS(t->ranges, struct range_check)[i];
+        if (known->kind == ITEM_GUARDED && known->table == table && known->lo.n == 0 && known->hi.n == 0) return;
+    }
+    buf_put(&t->ranges, &(struct range_check){.table = table, .kind = ITEM_GUARDED}, sizeof(struct range_check));
+}
+
+struct txn_header txn_header_for(const struct txn *t, uint32_t table, uint32_t flags)
+{
+    struct txn_header header = {.owner = t->owner, .attempt = t->attempt, .priority = t->priority, .flags = flags};
+    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
+        const struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
+        if (guard->table == table && (header.guard == 0 || guard->read_at < header.guard))
+            header.guard = guard->read_at;
+    }
+    return header;
+}
+
+/* ---- the write set ---- */
+
+struct bytes txn_key(struct txn *t, const struct table_ref *table, struct bytes key)
+{
+    buf_clear(&t->key);
+    buf_put_be32(&t->key, table->id);
+    buf_put_be16(&t->key, place_slot(table->by, key));
+    buf_put_bytes(&t->key, key);
+    return buf_view(&t->key);
+}
+
+static struct write_set *writes_of(struct txn *t)
+{
+    struct data *d = t->data;
+    if (t->writes == NULL)
+        t->writes = write_set_new(
+            &(struct write_set_options){d->env, d->files, d->spill_dir, d->options.txn_memory_bytes});
+    return t->writes;
+}
+
+enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct bytes key,
+                           const struct key_checks *checks, struct error *err)
+{
+    t->read_sequence = t->sequence;
+    return write_set_check(writes_of(t), txn_key(t, table, key), checks, err);
+}
+
+static bool range_has(const struct range_check *range, uint32_t table, struct bytes key)
+{
+    return range->kind == ITEM_RANGE && range->table == table && bytes_compare(buf_view(&range->lo), key) <= 0 &&
+           (range->hi.n == 0 || bytes_compare(key, buf_view(&range->hi)) < 0);
+}
+
+enum status txn_check_earlier_reads(struct txn *t, const struct table_ref *table, struct bytes key, uint64_t version,
+                                    struct error *err)
+{
+    struct key_state own = {0};
+    enum status st = t->writes != NULL ? write_set_find(t->writes, txn_key(t, table, key), &own, err) : ST_OK;
+    if (st != ST_OK) return st;
+    bool outdated = own.checks.has_version && own.checks.version != version;
+    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check) && !outdated; i++) {
+        const struct range_check *range = &BUF_ITEMS(t->ranges, struct range_check)[i];
+        outdated = range->since < version && range_has(range, table->id, key);
+    }
+    return outdated ? error_set(err, ST_CONFLICT, "a concurrent transaction changed a key that this one has read")
+                    : ST_OK;
+}
+
+enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
+                          struct error *err)
+{
+    if (t->options.as_of != 0) return error_set(err, ST_INVALID, "a transaction at a past time cannot write");
+    if (key.n > DATA_KEY_MAX) return error_set(err, ST_TOO_LARGE, "a key is longer than %u bytes", DATA_KEY_MAX);
+    if (write->value.n > DATA_VALUE_MAX)
+        return error_set(err, ST_TOO_LARGE, "a value is larger than %u MiB", DATA_VALUE_MAX >> 20);
+    t->wrote = true;
+    return write_set_write(writes_of(t), txn_key(t, table, key), ++t->sequence, write, err);
+}
+
+/* Makes the last range longer if the new one adjoins it, as the pages of a scan do. */
+static bool extend_last_range(struct txn *t, uint32_t table, struct data_range range, hlc_t since)
+{
+    if (t->ranges.n == 0) return false;
+    struct range_check *last = &BUF_ITEMS(t->ranges, struct range_check)[BUF_COUNT(t->ranges, struct range_check) - 1];
+    if (last->kind != ITEM_RANGE || last->table != table || last->since != since) return false;
+    bool after = last->hi.n != 0 && bytes_equal(buf_view(&last->hi), range.lo);
+    bool before = range.hi.n != 0 && bytes_equal(buf_view(&last->lo), range.hi);
+    if (!after && !before)
+        return bytes_equal(buf_view(&last->lo), range.lo) && bytes_equal(buf_view(&last->hi), range.hi);
+    buf_clear(after ? &last->hi : &last->lo);
+    buf_put_bytes(after ? &last->hi : &last->lo, after ? range.hi : range.lo);
+    return true;
+}
+
+enum status txn_add_range(struct txn *t, uint32_t table, enum txn_item_kind kind, struct data_range range, hlc_t since,
+                          struct error *err)
+{
+    t->read_sequence = t->sequence;
+    if (extend_last_range(t, table, range, since)) return ST_OK;
+    if (BUF_COUNT(t->ranges, struct range_check) == RANGES_MAX)
+        return error_set(err, ST_TOO_LARGE, "a transaction can validate at most %u ranges", RANGES_MAX);
+    struct range_check check = {.table = table, .kind = kind, .since = since};
+    buf_put_bytes(&check.lo, range.lo);
+    buf_put_bytes(&check.hi, range.hi);
+    buf_put(&t->ranges, &check, sizeof check);
+    heartbeat_pin_read(t, table, range);
+    return ST_OK;
+}
+
+static enum status key_exists(struct data_session *s, struct bytes key, struct error *err)
+{
+    buf_clear(&s->failed_key);
+    buf_put(&s->failed_key, key.p, MIN(key.n, TXN_KEY_SHOWN));
+    return error_set(err, ST_EXISTS, "the key already exists");
+}
+
+static enum status buffer_write(struct data_session *s, uint32_t table_id, struct bytes key, struct key_write write,
+                                struct error *err)
+{
+    struct txn *t = s->txn;
+    struct table_ref table;
+    struct key_state own = {0};
+    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
+    if (st == ST_OK && write.must_be_absent && t->wrote)
+        st = write_set_find(t->writes, txn_key(t, &table, key), &own, err);
+    if (st != ST_OK) return st;
+    if (own.write.kind != 0 && own.write.kind != ITEM_DELETE) return key_exists(s, key, err);
+    write.must_be_absent = write.must_be_absent && own.write.kind == 0;
+    /* First committer wins. SERIALIZABLE validates what was read instead, and a blind write needs no check there. */
+    if (t->options.isolation == TXN_REPEATABLE_READ && t->snapshot != 0 && !write.must_be_absent)
+        st = txn_add_checks(t, &table, key, &(struct key_checks){.unchanged_since = t->snapshot}, err);
+    return st == ST_OK ? txn_add_write(t, &table, key, &write, err) : st;
+}
+
+static enum status write_key(struct data_session *s, uint32_t table, struct bytes key, struct key_write write,
+                             struct error *err)
+{
+    bool implicit = txn_begin_implicit(s);
+    return txn_end_call(s, implicit, buffer_write(s, table, key, write, err), err);
+}
+
+enum status data_put(struct data_session *s, uint32_t table, struct bytes key, struct bytes value, struct error *err)
+{
+    return write_key(s, table, key, (struct key_write){.kind = ITEM_PUT, .value = value}, err);
+}
+
+enum status data_insert(struct data_session *s, uint32_t table, struct bytes key, struct bytes value, struct error *err)
+{
+    return write_key(s, table, key, (struct key_write){.kind = ITEM_PUT, .must_be_absent = true, .value = value}, err);
+}
+
+enum status data_delete(struct data_session *s, uint32_t table, struct bytes key, struct error *err)
+{
+    return write_key(s, table, key, (struct key_write){.kind = ITEM_DELETE}, err);
+}
+
+enum status data_touch(struct data_session *s, uint32_t table_id, struct bytes key, struct error *err)
+{
+    struct table_ref table;
+    ASSERT(s->txn != NULL);
+    enum status st = txn_table(s->txn, table_id, &table, err);
+    return st == ST_OK ? txn_add_write(s->txn, &table, key, &(struct key_write){.kind = ITEM_PUT}, err) : st;
+}
+
+struct bytes txn_failed_key(const struct data_session *s) { return buf_view(&s->failed_key); }
+
+uint64_t txn_savepoint(struct data_session *s) { return s->txn->sequence; }
+
+void txn_mark(struct data_session *s) { s->txn->mark = s->txn->sequence; }
+
+enum status txn_wrote_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, bool *out,
+                                 struct error *err)
+{
+    struct txn *t = s->txn;
+    struct table_ref table;
+    struct key_state own = {0};
+    enum status st = txn_table(t, table_id, &table, err);
+    if (st == ST_OK && t->wrote) st = write_set_find(t->writes, txn_key(t, &table, key), &own, err);
+    *out = own.sequence > t->mark;
+    return st;
+}
+
+size_t txn_memory_bytes(const struct data_session *s) { return s->data->options.txn_memory_bytes; }
+
+void txn_rollback_to(struct data_session *s, uint64_t savepoint)
+{
+    struct txn *t = s->txn;
+    ASSERT(t != NULL && t->views == NULL);
+    if (t->writes != NULL) write_set_roll_back(t->writes, savepoint, t->sequence);
+    if (t->options.isolation == TXN_SERIALIZABLE) set_read_guards_aside(t, savepoint);
+    drop_guards_after(t, savepoint);
+}
+
+/* ---- the end ---- */
+
+static void free_spilled(void *writes) { write_set_free(writes); }
+
+void txn_end(struct data_session *s)
+{
+    struct txn *t = s->txn;
+    struct data *d = s->data;
+    uint64_t spilled = t->writes != NULL ? write_set_spilled_bytes(t->writes) : 0;
+    s->txn = NULL;
+    d->stats.open--;
+    d->stats.spilled_bytes += spilled;
+    heartbeat_release_sites(t);
+    if (link_linked(&t->in_beating)) link_remove(&t->in_beating);
+    if (t->watch.lost != NULL) map_remove(&d->watched, t->owner);
+    cursors_detach(t);
+    if (spilled != 0 && !d->stopping) data_spawn(d, free_spilled, t->writes);
+    else write_set_free(t->writes);
+    for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
+        buf_deinit(&BUF_ITEMS(t->ranges, struct range_check)[i].lo);
+        buf_deinit(&BUF_ITEMS(t->ranges, struct range_check)[i].hi);
+    }
+    restore_read_guards(t);
+    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_check); i++) {
+        buf_deinit(&BUF_ITEMS(t->range_locks, struct range_check)[i].lo);
+        buf_deinit(&BUF_ITEMS(t->range_locks, struct range_check)[i].hi);
+    }
+    buf_deinit(&t->range_locks);
+    buf_deinit(&t->lenders);
+    buf_deinit(&t->awaited);
+    drop_guards_after(t, 0);
+    remote_views_free(t->views);
+    buf_deinit(&t->tables);
+    buf_deinit(&t->pinning);
+    buf_deinit(&t->expected);
+    buf_deinit(&t->pinned_ranges);
+    snapshot_forget_doubts(t, UINT64_MAX);
+    buf_deinit(&t->ranges);
+    buf_deinit(&t->guards);
+    buf_deinit(&t->key);
+    buf_deinit(&t->sites);
+    mem_free(t);
+}
+
+static enum txn_abort_cause cause_of(enum status st)
+{
+    switch (st) {
+    case ST_CONFLICT:
+    case ST_STALE: return ABORT_CONFLICT;
+    case ST_DEADLOCK: return ABORT_DEADLOCK;
+    case ST_LOCKED: return ABORT_LOCK_TIMEOUT;
+    case ST_TOO_OLD: return ABORT_TOO_OLD;
+    case ST_UNAVAILABLE:
+    case ST_OVERLOADED: return ABORT_UNAVAILABLE;
+    default: return ABORT_OTHER;
+    }
+}
+
+void txn_abort(struct data_session *s)
+{
+    if (s->txn == NULL) return;
+    s->data->stats.aborts[cause_of(s->txn->failure)]++;
+    txn_end(s);
+}
+
+/* ---- validating without the log ----
+ *
+ * A transaction that wrote nothing reads its keys a second time. If none has changed, all had their values at once, between the
+ * last first read and the first second one. The second reads follow the session's token, so that moment has the token's
+ * timestamp. */
+
+static bool still_holds(const struct key_checks *checks, const struct txn_value *now)
+{
+    if (!checks->has_version) return now->found || !checks->must_exist;
+    return checks->version != 0 ? now->found && now->version == checks->version
+                                : !now->found && now->version <= checks->read_at;
+}
+
+static enum status recheck_batch(struct data_session *s, uint32_t table_id, struct buf *states, struct error *err)
+{
+    struct table_ref table;
+    struct buf results = {0};
+    const struct key_state *all = BUF_ITEMS(*states, struct key_state);
+    size_t count = BUF_COUNT(*states, struct key_state);
+    hlc_t token = s->token;
+    struct fetch f = {
+        .table = &table, .count = count, .above = token, .flags = TXN_FLAG_KEYS_ONLY, .results = &results};
+    f.keys = mem_alloc(count * sizeof *f.keys);
+    for (size_t i = 0; i < count; i++)
+        f.keys[i] = (struct fetched){bytes_of(all[i].key.p + TXN_KEY_PREFIX, all[i].key.n - TXN_KEY_PREFIX), i};
+    enum status st = txn_table(s->txn, table_id, &table, err);
+    if (st == ST_OK) st = fetch_run(s, &f, err);
+    for (size_t i = 0; i < count && st == ST_OK; i++)
+        if (!still_holds(&all[f.keys[i].index].checks, &f.keys[i].value))
+            st = error_set(err, ST_CONFLICT, "a concurrent transaction changed a key that this one has read");
+    if (!MUTATION("recheck_moves_the_token")) s->token = token; /* the later times hold for one partition each */
+    mem_free(f.keys);
+    results_clear(&results);
+    buf_clear(states);
+    return st;
+}
+
+/* The write set has not spilled, so the keys of its states stay valid. */
+static enum status recheck_reads(struct data_session *s, bool only_present, struct error *err)
+{
+    struct write_set_iterator *it = write_set_iterate(s->txn->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
+    struct buf states = {0};
+    struct key_state state;
+    uint32_t table = 0;
+    enum status st = ST_OK;
+    while (st == ST_OK && write_set_next(it, &state, err) == ST_OK) {
+        if (only_present && state.checks.version == 0) continue;
+        if (states.n != 0 && (get_be32(state.key.p) != table || BUF_COUNT(states, struct key_state) == RECHECK_KEYS))
+            st = recheck_batch(s, table, &states, err);
+        table = get_be32(state.key.p);
+        buf_put(&states, &state, sizeof state);
+    }
+    if (st == ST_OK && states.n != 0) st = recheck_batch(s, table, &states, err);
+    buf_deinit(&states);
+    write_set_iterator_free(it);
+    return st;
+}
+
+enum status txn_recheck(struct data_session *s, struct error *err)
+{
+    struct write_set *writes = s->txn->writes;
+    return writes != NULL && write_set_spilled_bytes(writes) == 0 ? recheck_reads(s, true, err) : ST_OK;
+}
+
+static enum status commit(struct data_session *s, struct error *err)
+{
+    struct txn *t = s->txn;
+    enum status st = t->views != NULL ? remote_collect_writes(s, err) : ST_OK;
+    if (st == ST_OK && t->wrote) st = snapshot_order_commit(s, err);
+    if (st != ST_OK) return st;
+    restore_read_guards(t);
+    bool spilled = t->writes != NULL && write_set_spilled_bytes(t->writes) != 0;
+    if (t->wrote || (t->validates_reads && (spilled || t->ranges.n != 0))) return commit_logged(s, err);
+    if (t->validates_reads && t->writes != NULL) st = recheck_reads(s, false, err);
+    if (st == ST_OK) st = txn_confirm_locks(s, err);
+    s->data->stats.commits_read_only += st == ST_OK;
+    return st;
+}
+
+enum status txn_commit(struct data_session *s, struct error *err)
+{
+    ASSERT(s->txn != NULL);
+    s->committed_at = 0;
+    if (s->txn->wrote) snapshot_share_time(s);
+    enum status st = commit(s, err);
+    if (st == ST_OK && s->txn->wrote) snapshot_share_time(s);
+    if (st == ST_OK && s->txn->awaited.n != 0) st = all_replicas_await(s, err);
+    uint32_t announced = st == ST_OK ? s->txn->announces : 0;
+    if (st == ST_OUTCOME_UNKNOWN) s->data->stats.unknown++;
+    else if (st != ST_OK) s->data->stats.aborts[cause_of(st)]++;
+    txn_end(s);
+    if (announced != 0) round_announce_guarded(s, announced, s->token);
+    return st;
+}
+
+enum status txn_run(struct data_session *s, enum txn_isolation isolation,
+                    enum status (*body)(struct data_session *s, void *ctx, struct error *err), void *ctx,
+                    struct error *err)
+{
+    struct retry retry = {.deadline_ns = env_now_ns(s->data->env) + RETRY_FOR_NS};
+    for (uint64_t priority = 0;;) {
+        txn_begin(s, (struct txn_options){.isolation = isolation});
+        if (retry.failures == 0) priority = s->txn->priority;
+        s->txn->priority = priority; /* it grows older, and wins in the end */
+        enum status st = txn_end_call(s, true, body(s, ctx, err), err), interruption;
+        bool lost = st == ST_CONFLICT || st == ST_DEADLOCK || st == ST_TOO_OLD;
+        if (!retry_again(s, &retry, lost ? RETRY_CONFLICT : RETRY_NEVER, &interruption, err))
+            return interruption != ST_OK ? interruption : st;
+    }
+}
+
+/* ---- deleting a range ---- */
+
+struct range_deletion {
+    uint32_t table;
+    struct data_range range;
+    struct buf last; /* the last key of this batch */
+    size_t count;
+    struct bytes suffix;
+};
+
+static enum status delete_batch(struct data_session *s, void *ctx, struct error *err)
+{
+    struct range_deletion *r = ctx;
+    const struct data_row *rows;
+    struct data_cursor *c = data_scan(s, r->table, r->range, DATA_LATEST | DATA_KEYS_ONLY, DELETE_BATCH);
+    r->count = 0;
+    enum status st = data_next(c, &rows, &r->count, err);
+    for (size_t i = 0; i < r->count && st == ST_OK; i++) {
+        struct bytes key = rows[i].key;
+        if (key.n >= r->suffix.n && bytes_equal(bytes_of(key.p + key.n - r->suffix.n, r->suffix.n), r->suffix))
+            st = data_delete(s, r->table, key, err);
+        buf_clear(&r->last);
+        buf_put_bytes(&r->last, key);
+    }
+    data_cursor_close(c);
+    return st;
+}
+
+static enum status delete_in_batches(struct data_session *s, struct range_deletion r, struct error *err)
+{
+    struct buf from = {0};
+    enum status st = ST_OK;
+    while (st == ST_OK) {
+        uint64_t began_ns = env_now_ns(s->data->env);
+        st = txn_run(s, TXN_READ_COMMITTED, delete_batch, &r, err);
+        if (st != ST_OK || r.count == 0) break;
+        /* Nobody waits for this, and clients' requests wait behind each batch, so it rests for most of the time. */
+        st = data_sleep(s, MIN(DELETE_REST * (env_now_ns(s->data->env) - began_ns), NS_PER_S), err);
+        buf_clear(&from);
+        buf_put_bytes(&from, buf_view(&r.last));
+        buf_put_u8(&from, 0);
+        r.range.lo = buf_view(&from);
+    }
+    buf_deinit(&from);
+    buf_deinit(&r.last);
+    return st;
+}
+
+enum status data_delete_range(struct data_session *s, uint32_t table, struct data_range range, struct error *err)
+{
+    return delete_in_batches(s, (struct range_deletion){.table = table, .range = range, .suffix = BYTES_LIT("")}, err);
+}
+
+enum status delete_by_transactions(struct data_session *s, uint32_t table, struct data_range range, struct bytes suffix,
+                                   struct error *err)
+{
+    return delete_in_batches(s, (struct range_deletion){.table = table, .range = range, .suffix = suffix}, err);
+}

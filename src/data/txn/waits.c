@@ -1,0 +1,28 @@
+/* waits.c - what a session's transaction has to do with locks.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * In a cycle of waiters, the member with the highest id gets its own probe back. That probe may be left from before a
+ * queue changed its order, so the waiter sends a new one, and aborts if that comes back too. */
+#include "data/txn/waits.h"
+
+#include "data/data_internal.h"
+
+struct data_waits data_waits_of(const struct data_session *s)
+{
+    const struct txn *t = s->txn;
+    if (t == NULL || t->waits == 0) return (struct data_waits){0};
+    return (struct data_waits){t->owner, t->waiter.wait != 0, t->queued};
+}
+
+static bool ends_after(const struct data_lock_info *lock, struct bytes key)
+{
+    if (!lock->is_range) return bytes_compare(key, lock->key) <= 0;
+    return lock->range_hi.n == 0 || bytes_compare(key, lock->range_hi) < 0;
+}
+
+bool data_lock_blocks(const struct data_lock_info *held, const struct data_lock_info *wanted)
+{
+    return held->granted && held->table == wanted->table && held->transaction != wanted->transaction &&
+           lock_modes_conflict((enum lock_mode)held->mode, (enum lock_mode)wanted->mode) &&
+           ends_after(held, wanted->key) && ends_after(wanted, held->key);
+}

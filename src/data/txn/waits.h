@@ -1,0 +1,20 @@
+/* waits.h - what a session's transaction has to do with locks, for those who watch it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the session's shard, also while one of its calls is under way. Nothing blocks. */
+#ifndef CAIRN_DATA_TXN_WAITS_H
+#define CAIRN_DATA_TXN_WAITS_H
+
+#include "data/data.h"
+
+struct data_waits {
+    uint64_t transaction; /* as in struct data_lock_info; 0: none is open, or it has asked for no lock */
+    bool asking;          /* for a lock, which may be granted at once */
+    bool queued;          /* a leader has said that it must wait, which takes a quarter of a second */
+};
+struct data_waits data_waits_of(const struct data_session *s);
+
+/* Whether `held` is granted, and keeps `wanted` from being granted. */
+bool data_lock_blocks(const struct data_lock_info *held, const struct data_lock_info *wanted);
+
+#endif

@@ -1,0 +1,441 @@
+/* write_set.c - what a transaction has written and what it must validate, key by key.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The keys in memory are a skip list in an arena. A key may also have a record in any number of spilled runs; its state is folded
+ * from all of them, newest first. */
+#include "data/txn/write_set.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/spill.h"
+
+#define LEVELS          10u /* each has a quarter of the nodes of the one below */
+#define CHUNK_BYTES_MIN 2048u
+#define CHUNK_BYTES_MAX (256u << 10)
+
+struct version {
+    const struct version *older;
+    uint64_t sequence;
+    struct key_write write;
+};
+
+struct node {
+    struct bytes key;
+    struct key_checks checks;
+    const struct version *newest;
+    struct node *previous;
+    struct node *next[];
+};
+
+struct chunk {
+    struct chunk *older;
+    size_t used, size;
+    _Alignas(8) uint8_t bytes[];
+};
+
+/* The sequence numbers above `after`, up to `last`. */
+struct voided {
+    uint64_t after, last;
+};
+
+struct write_set {
+    size_t memory_max, memory;
+    struct chunk *chunk;
+    struct node *first[LEVELS];
+    struct node *finger[LEVELS]; /* on each level, the last node below the key that was searched last; NULL: none is */
+    size_t count;
+    struct voided *voided; /* ascending and apart */
+    size_t voided_count, voided_cap;
+    struct spill spill;
+    struct spill_cursor finder;
+    struct buf found; /* the value that write_set_find gave from a run */
+};
+
+struct write_set *write_set_new(const struct write_set_options *options)
+{
+    struct write_set *w = mem_zalloc(sizeof *w);
+    w->memory_max = options->memory_max;
+    w->spill = (struct spill){.env = options->env, .worker = options->worker, .dir = options->dir};
+    w->finder.spill = &w->spill;
+    return w;
+}
+
+static void clear_memory(struct write_set *w)
+{
+    for (struct chunk *c; (c = w->chunk) != NULL;) {
+        w->chunk = c->older;
+        mem_free(c);
+    }
+    memset(w->first, 0, sizeof w->first);
+    memset(w->finger, 0, sizeof w->finger);
+    w->memory = w->count = 0;
+}
+
+void write_set_free(struct write_set *w)
+{
+    if (w == NULL) return;
+    clear_memory(w);
+    spill_cursor_deinit(&w->finder);
+    spill_deinit(&w->spill);
+    buf_deinit(&w->found);
+    mem_free(w->voided);
+    mem_free(w);
+}
+
+uint64_t write_set_spilled_bytes(const struct write_set *w) { return w->spill.bytes; }
+
+/* ---- visibility ---- */
+
+void write_set_roll_back(struct write_set *w, uint64_t keep, uint64_t last)
+{
+    if (keep >= last) return;
+    for (; w->voided_count != 0 && w->voided[w->voided_count - 1].last >= keep; w->voided_count--)
+        keep = MIN(keep, w->voided[w->voided_count - 1].after);
+    if (w->voided_count == w->voided_cap) {
+        w->voided_cap = MAX(4, 2 * w->voided_cap);
+        w->voided = mem_realloc(w->voided, w->voided_cap * sizeof *w->voided);
+    }
+    w->voided[w->voided_count++] = (struct voided){keep, last};
+}
+
+static bool is_visible(const struct write_set *w, uint64_t sequence, uint64_t sequence_max)
+{
+    size_t at = 0; /* the first that ends at or above it */
+    for (size_t end = w->voided_count; at < end;) {
+        size_t middle = at + (end - at) / 2;
+        if (w->voided[middle].last < sequence) at = middle + 1;
+        else end = middle;
+    }
+    return sequence <= sequence_max && (at == w->voided_count || sequence <= w->voided[at].after);
+}
+
+static const struct version *first_visible(const struct write_set *w, const struct version *v, uint64_t sequence_max)
+{
+    while (v != NULL && !is_visible(w, v->sequence, sequence_max)) v = v->older;
+    return v;
+}
+
+/* ---- folding ---- */
+
+#define VERSION_OF_NO_KEY 1u /* a version is a commit timestamp, and none is this low */
+
+/* A transaction that has seen two versions of one key, such as its snapshot's and the newest, cannot commit: whichever the key has
+ * by then, one read was wrong. */
+static struct key_checks combine_checks(const struct key_checks *older, const struct key_checks *newer)
+{
+    struct key_checks both = older->has_version ? *older : *newer;
+    if (older->has_version && newer->has_version) {
+        if (older->version != newer->version && !MUTATION("txn_first_version_counts")) both.version = VERSION_OF_NO_KEY;
+        both.read_at = MIN(older->read_at, newer->read_at);
+    }
+    both.lock = MAX(older->lock, newer->lock);
+    both.locked_at = older->locked_at != 0 ? older->locked_at : newer->locked_at;
+    both.must_exist = older->must_exist || newer->must_exist;
+    both.unchanged_since = older->unchanged_since != 0 ? older->unchanged_since : newer->unchanged_since;
+    return both;
+}
+
+static void fold_older(struct key_state *state, const struct key_checks *checks, const struct key_write *write,
+                       uint64_t sequence)
+{
+    state->checks = combine_checks(checks, &state->checks);
+    if (write == NULL) return;
+    if (state->write.kind == 0) {
+        state->write = *write;
+        state->sequence = sequence;
+    }
+    state->write.must_be_absent = state->write.must_be_absent || write->must_be_absent;
+}
+
+static void fold_node(const struct write_set *w, const struct node *n, uint64_t sequence_max, struct key_state *state)
+{
+    const struct version *v = first_visible(w, n->newest, sequence_max);
+    fold_older(state, &n->checks, v != NULL ? &v->write : NULL, v != NULL ? v->sequence : 0);
+}
+
+/* A spilled record: the checks, then the writes, newest first. */
+static void put_record(const struct write_set *w, const struct node *n, struct buf *out)
+{
+    buf_put_u8(out, (uint8_t)n->checks.lock);
+    buf_put_u8(out, (uint8_t)(n->checks.has_version | n->checks.must_exist << 1));
+    buf_put_varint(out, n->checks.version);
+    buf_put_varint(out, n->checks.read_at);
+    buf_put_varint(out, n->checks.unchanged_since);
+    buf_put_varint(out, n->checks.locked_at);
+    for (const struct version *v = n->newest; (v = first_visible(w, v, UINT64_MAX)) != NULL; v = v->older) {
+        buf_put_varint(out, v->sequence);
+        buf_put_u8(out, (uint8_t)v->write.kind);
+        buf_put_u8(out, v->write.must_be_absent);
+        buf_put_varint(out, v->write.number);
+        buf_put_lp(out, v->write.value);
+    }
+}
+
+static void fold_record(const struct write_set *w, struct bytes record, uint64_t sequence_max, struct key_state *state)
+{
+    struct reader in = reader_of(record);
+    struct key_checks checks = {.lock = (enum lock_mode)reader_u8(&in)};
+    struct key_write write = {0};
+    uint8_t bits = reader_u8(&in);
+    uint64_t sequence = 0;
+    bool visible = false;
+    checks.has_version = bits & 1;
+    checks.must_exist = bits & 2;
+    checks.version = reader_varint(&in);
+    checks.read_at = reader_varint(&in);
+    checks.unchanged_since = reader_varint(&in);
+    checks.locked_at = reader_varint(&in);
+    while (!visible && reader_left(&in) != 0) {
+        sequence = reader_varint(&in);
+        visible = is_visible(w, sequence, sequence_max);
+        write.kind = (enum txn_item_kind)reader_u8(&in);
+        write.must_be_absent = reader_u8(&in) != 0;
+        write.number = reader_varint(&in);
+        write.value = reader_lp(&in);
+    }
+    fold_older(state, &checks, visible ? &write : NULL, sequence);
+}
+
+/* ---- the keys in memory ---- */
+
+static void *allocate(struct write_set *w, size_t size)
+{
+    size = (size + 7) & ~(size_t)7;
+    if (w->chunk == NULL || w->chunk->size - w->chunk->used < size) {
+        size_t room = MAX(size, MIN(MAX(w->memory, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX));
+        struct chunk *c = mem_alloc(sizeof *c + room);
+        *c = (struct chunk){.older = w->chunk, .size = room};
+        w->chunk = c;
+    }
+    w->memory += size;
+    w->chunk->used += size;
+    return w->chunk->bytes + w->chunk->used - size;
+}
+
+static struct bytes keep_bytes(struct write_set *w, struct bytes b)
+{
+    return b.n != 0 ? bytes_of(memcpy(allocate(w, b.n), b.p, b.n), b.n) : (struct bytes){0};
+}
+
+static struct node **link_after(struct write_set *w, struct node *n, unsigned level)
+{
+    return n != NULL ? &n->next[level] : &w->first[level];
+}
+
+static bool is_below(const struct node *n, struct bytes key, bool to_end)
+{
+    return n != NULL && (to_end || bytes_compare(n->key, key) < 0);
+}
+
+/* The last node below the key; with to_end, the last of all. Large statements go through keys in order, so a search goes on from
+ * the last one if it can, and climbs only as many levels as it has to. */
+static struct node *node_below(struct write_set *w, struct bytes key, bool to_end)
+{
+    unsigned levels = LEVELS;
+    if (is_below(w->finger[0], key, to_end))
+        for (levels = 0; levels < LEVELS && is_below(*link_after(w, w->finger[levels], levels), key, to_end);) levels++;
+    struct node *below = levels < LEVELS ? w->finger[levels] : NULL;
+    for (unsigned level = levels; level-- != 0;) {
+        while (is_below(*link_after(w, below, level), key, to_end)) below = *link_after(w, below, level);
+        w->finger[level] = below;
+    }
+    return w->finger[0];
+}
+
+static struct node *node_from(struct write_set *w, struct bytes key)
+{
+    struct node *below = node_below(w, key, false);
+    return below != NULL ? below->next[0] : w->first[0];
+}
+
+static struct node *node_for(struct write_set *w, struct bytes key)
+{
+    struct node *below = node_below(w, key, false), *next = *link_after(w, below, 0);
+    if (next != NULL && bytes_equal(next->key, key)) return next;
+    unsigned levels = 1;
+    for (uint64_t bits = hash_u64(w->count++); levels < LEVELS && (bits & 3) == 0; bits >>= 2) levels++;
+    struct node *n = allocate(w, sizeof *n + levels * sizeof(struct node *));
+    *n = (struct node){.key = keep_bytes(w, key), .previous = below};
+    for (unsigned level = 0; level < levels; level++) {
+        struct node **link = link_after(w, w->finger[level], level);
+        n->next[level] = *link;
+        *link = n;
+    }
+    if (next != NULL) next->previous = n;
+    return n;
+}
+
+struct spilling {
+    const struct write_set *set;
+    const struct node *node;
+    struct buf record;
+};
+
+static void next_to_spill(void *ctx, struct bytes *out_key, struct bytes *out_value)
+{
+    struct spilling *s = ctx;
+    buf_clear(&s->record);
+    put_record(s->set, s->node, &s->record);
+    *out_key = s->node->key;
+    *out_value = buf_view(&s->record);
+    s->node = s->node->next[0];
+}
+
+static enum status spill_if_full(struct write_set *w, struct error *err)
+{
+    if (w->memory <= w->memory_max) return ST_OK;
+    struct spilling s = {.set = w, .node = w->first[0]};
+    enum status st = spill_write_run(&w->spill, w->count, next_to_spill, &s, err);
+    buf_deinit(&s.record);
+    if (st == ST_OK) clear_memory(w);
+    return st;
+}
+
+enum status write_set_check(struct write_set *w, struct bytes key, const struct key_checks *checks, struct error *err)
+{
+    struct node *n = node_for(w, key);
+    n->checks = combine_checks(&n->checks, checks);
+    return spill_if_full(w, err);
+}
+
+enum status write_set_write(struct write_set *w, struct bytes key, uint64_t sequence, const struct key_write *write,
+                            struct error *err)
+{
+    struct node *n = node_for(w, key);
+    struct version *v = allocate(w, sizeof *v);
+    *v = (struct version){.older = first_visible(w, n->newest, UINT64_MAX), .sequence = sequence, .write = *write};
+    v->write.value = keep_bytes(w, write->value);
+    v->write.must_be_absent = write->must_be_absent || (v->older != NULL && v->older->write.must_be_absent);
+    n->newest = v;
+    return spill_if_full(w, err);
+}
+
+enum status write_set_find(struct write_set *w, struct bytes key, struct key_state *out, struct error *err)
+{
+    return write_set_find_as_of(w, key, UINT64_MAX, out, err);
+}
+
+enum status write_set_find_as_of(struct write_set *w, struct bytes key, uint64_t sequence_max, struct key_state *out,
+                                 struct error *err)
+{
+    const struct node *n = node_from(w, key);
+    *out = (struct key_state){.key = key};
+    if (n != NULL && bytes_equal(n->key, key)) fold_node(w, n, sequence_max, out);
+    if (spill_is_above_all(&w->spill, key)) return ST_OK;
+    uint64_t hash = hash64(key, 0);
+    for (size_t run = w->spill.run_count; run-- != 0;) {
+        if (!spill_may_have(&w->spill, run, key, hash)) continue;
+        bool had_write = out->write.kind != 0;
+        w->finder.valid = w->finder.valid && w->finder.run == run;
+        w->finder.run = run;
+        enum status st = spill_seek(&w->finder, key, false, err);
+        if (st != ST_OK) return st;
+        if (w->finder.valid && bytes_equal(w->finder.key, key)) fold_record(w, w->finder.value, sequence_max, out);
+        if (had_write) continue;
+        buf_clear(&w->found);
+        buf_put_bytes(&w->found, out->write.value);
+        out->write.value = buf_view(&w->found);
+    }
+    return ST_OK;
+}
+
+/* ---- iterating ---- */
+
+struct write_set_iterator {
+    struct write_set *set;
+    struct buf lo, hi;
+    bool reverse, begun;
+    uint64_t sequence_max;
+    const struct node *node; /* NULL: the keys in memory are exhausted */
+    struct spill_cursor *cursors;
+    /* The cursors that are valid. The one whose key comes next is last; of equal keys, that of the newest run. */
+    struct spill_cursor **queue;
+    size_t queued;
+    size_t given; /* how many at the end of the queue are at the key that was returned last */
+};
+
+struct write_set_iterator *write_set_iterate(struct write_set *w, struct bytes lo, struct bytes hi, bool reverse,
+                                             uint64_t sequence_max)
+{
+    struct write_set_iterator *it = mem_zalloc(sizeof *it);
+    *it = (struct write_set_iterator){.set = w, .reverse = reverse, .sequence_max = sequence_max};
+    buf_put_bytes(&it->lo, lo);
+    buf_put_bytes(&it->hi, hi);
+    it->node = reverse ? node_below(w, hi, hi.n == 0) : node_from(w, lo);
+    if (w->spill.run_count == 0) return it;
+    it->cursors = mem_zalloc(w->spill.run_count * sizeof *it->cursors);
+    it->queue = mem_alloc(w->spill.run_count * sizeof(struct spill_cursor *));
+    return it;
+}
+
+void write_set_iterator_free(struct write_set_iterator *it)
+{
+    if (it == NULL) return;
+    for (size_t i = 0; it->cursors != NULL && i < it->set->spill.run_count; i++) spill_cursor_deinit(&it->cursors[i]);
+    mem_free(it->cursors);
+    mem_free(it->queue);
+    buf_deinit(&it->lo);
+    buf_deinit(&it->hi);
+    mem_free(it);
+}
+
+/* Negative if the iterator comes to a before b. */
+static int compare_in_order(const struct write_set_iterator *it, struct bytes a, struct bytes b)
+{
+    return it->reverse ? bytes_compare(b, a) : bytes_compare(a, b);
+}
+
+static void enqueue(struct write_set_iterator *it, struct spill_cursor *c)
+{
+    size_t at = 0;
+    if (!c->valid) return;
+    for (size_t end = it->queued; at < end;) {
+        size_t middle = at + (end - at) / 2;
+        int order = compare_in_order(it, c->key, it->queue[middle]->key);
+        if (order < 0 || (order == 0 && c->run > it->queue[middle]->run)) at = middle + 1;
+        else end = middle;
+    }
+    memmove(it->queue + at + 1, it->queue + at, (it->queued++ - at) * sizeof(struct spill_cursor *));
+    it->queue[at] = c;
+}
+
+static enum status position_cursors(struct write_set_iterator *it, struct error *err)
+{
+    struct spill *spill = &it->set->spill;
+    enum status st = ST_OK;
+    for (size_t run = 0; !it->begun && run < spill->run_count && st == ST_OK; run++) {
+        if (!spill_overlaps(spill, run, buf_view(&it->lo), buf_view(&it->hi))) continue;
+        it->cursors[run] = (struct spill_cursor){.spill = spill, .run = run};
+        st = spill_seek(&it->cursors[run], buf_view(it->reverse ? &it->hi : &it->lo), it->reverse, err);
+        enqueue(it, &it->cursors[run]);
+    }
+    it->begun = true;
+    for (; it->given != 0 && st == ST_OK; it->given--) {
+        struct spill_cursor *c = it->queue[--it->queued];
+        st = spill_step(c, it->reverse, err);
+        enqueue(it, c);
+    }
+    return st;
+}
+
+enum status write_set_next(struct write_set_iterator *it, struct key_state *out, struct error *err)
+{
+    enum status st = position_cursors(it, err);
+    if (st != ST_OK) return st;
+    const struct node *n = it->node;
+    const struct spill_cursor *next = it->queued != 0 ? it->queue[it->queued - 1] : NULL;
+    if (n == NULL && next == NULL) return ST_NOT_FOUND;
+    bool in_memory = n != NULL && (next == NULL || compare_in_order(it, n->key, next->key) <= 0);
+    struct bytes key = in_memory ? n->key : next->key;
+    if (bytes_compare(key, buf_view(&it->lo)) < 0 || (it->hi.n != 0 && bytes_compare(key, buf_view(&it->hi)) >= 0))
+        return ST_NOT_FOUND;
+    *out = (struct key_state){.key = key};
+    if (in_memory) {
+        fold_node(it->set, n, it->sequence_max, out);
+        it->node = it->reverse ? n->previous : n->next[0];
+    }
+    for (; it->given < it->queued && bytes_equal(it->queue[it->queued - 1 - it->given]->key, key); it->given++)
+        fold_record(it->set, it->queue[it->queued - 1 - it->given]->value, it->sequence_max, out);
+    return ST_OK;
+}

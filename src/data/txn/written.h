@@ -1,0 +1,35 @@
+/* written.h - which keys of a range may differ between the transaction's snapshot and a copy that the caller keeps.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   asks the leaders, which list the keys in their memory (replica/txn/recent_writes.h). Unlike versions.h it needs no
+ *            hold and costs writers nothing on disk, but a new leader or many writes make the list begin anew.
+ * Threading: a fiber.
+ * Errors:    as in data.h. */
+#ifndef CAIRN_DATA_TXN_WRITTEN_H
+#define CAIRN_DATA_TXN_WRITTEN_H
+
+#include "data/data.h"
+
+struct data_written {
+    uint32_t table; /* an ordered one */
+    struct data_range
+        watched;             /* the leaders list its keys from the first call on. Callers must agree on these ranges */
+    struct data_range range; /* a part of it */
+    hlc_t copy_ts;           /* as of which the caller has that part; 0: it is about to make a copy at the snapshot */
+};
+
+enum written_outcome {
+    WRITTEN_LISTED,  /* all other keys are at the snapshot as in the copy; or a new copy can be kept up */
+    WRITTEN_UNKNOWN, /* the list does not reach back that far, or is too long */
+    /* The transaction sees something else than the range at a snapshot: it has written there, reads at a weak level, or has
+     * doubts about its snapshot. Or the cluster is below version 3. */
+    WRITTEN_PRIVATE,
+};
+
+bool data_lists_written(const struct data *d); /* from cluster version 3. Does not block */
+/* Takes the snapshot if there is none. Appends keys, each lp; they come in no order, some twice, and others may come too.
+ * Unless the outcome is WRITTEN_PRIVATE, a SERIALIZABLE transaction counts as having read the range. */
+enum status data_written(struct data_session *s, const struct data_written *request, struct buf *out_keys,
+                         enum written_outcome *out, struct error *err);
+
+#endif

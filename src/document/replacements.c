@@ -1,0 +1,65 @@
+/* replacements.c - see replacements.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "document/replacements.h"
+
+#include "base/hash.h"
+#include "document/change_stream.h"
+#include "document/collection_internal.h"
+
+/* Among the records of sessions, none of which goes on with a zero byte. */
+#define MARKS     BYTES_LIT("r\0")
+#define MARKS_END BYTES_LIT("r\1")
+
+enum { MARK_BYTES = 2 + 8 };
+
+void replacement_mark(struct collection *collection, struct bson document)
+{
+    struct doc_context *context = collection->context;
+    struct error err;
+    uint8_t hash[8];
+    if (!doc_ok(context) || !change_streams_are_on(context)) return;
+    struct bytes id_key = index_key(context, collection->indexes, bson_get(document, "_id"));
+    put_be64(hash, hash64(stored_key(context, collection->indexes, INDEX_ENTRIES, id_key), 0));
+    struct bytes mark = stored_key_join(context, MARKS, bytes_of(hash, sizeof hash));
+    doc_check_status(context, data_put(context->session, collection->table, mark, BYTES_LIT(""), &err), &err);
+}
+
+enum status replacements_read(struct replacements *r, struct data_session *session, uint32_t table, hlc_t ts,
+                              uint64_t *out_pause_ns, struct error *err)
+{
+    *out_pause_ns = 0;
+    if (ts != r->ts) {
+        map_deinit(&r->marked);
+        /* One that has fallen behind skips ahead, as the versions between may be gone. */
+        if (r->reader == NULL || (r->next != NULL ? r->next->ts : versions_resolved(r->reader)) < ts) {
+            versions_close(r->reader);
+            r->next = NULL;
+            r->reader = versions_open(session, &table, 1, (struct data_range){MARKS, MARKS_END}, ts - 1);
+        }
+        r->ts = ts;
+    }
+    for (;; r->next = NULL) {
+        enum status st = r->next == NULL && versions_resolved(r->reader) < ts ? versions_next(r->reader, &r->next, err)
+                                                                              : ST_OK;
+        const struct data_version *mark = r->next;
+        if (st != ST_OK || (mark != NULL && mark->ts > ts)) return st;
+        if (mark == NULL) break;
+        if (mark->ts == ts && mark->exists && mark->key.n == MARK_BYTES)
+            map_set(&r->marked, get_be64(mark->key.p + MARKS.n), r);
+    }
+    if (versions_resolved(r->reader) >= ts) return ST_OK;
+    versions_hurry(r->reader, ts);
+    *out_pause_ns = MAX(versions_pause_ns(r->reader), NS_PER_MS);
+    return ST_OK;
+}
+
+bool replacements_have(const struct replacements *r, struct bytes document_key)
+{
+    return map_get(&r->marked, hash64(document_key, 0)) != NULL;
+}
+
+void replacements_deinit(struct replacements *r)
+{
+    versions_close(r->reader);
+    map_deinit(&r->marked);
+}

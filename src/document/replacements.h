@@ -1,0 +1,29 @@
+/* replacements.h - tells a change stream which documents were replaced as a whole, as their versions do not show that.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a replacement writes a mark in its transaction. A stream follows the marks with a reader of their own, because a mark
+ *            may come after its document among the versions of a commit. Marks expire with the records of sessions (record.h).
+ * Ownership: a zeroed struct replacements is ready. Its reader borrows the session. */
+#ifndef CAIRN_DOCUMENT_REPLACEMENTS_H
+#define CAIRN_DOCUMENT_REPLACEMENTS_H
+
+#include "data/changes/versions.h"
+#include "document/collection.h"
+
+/* After collection_write has replaced the document. Does nothing before the cluster's first stream. */
+void replacement_mark(struct collection *collection, struct bson document);
+
+struct replacements {
+    struct version_reader *reader;
+    const struct data_version *next; /* read already, and later than `ts` */
+    hlc_t ts;
+    struct map marked; /* at that time: the hashes of the documents' keys */
+};
+
+/* Reads the marks of a commit; times must not go back. If *out_pause_ns is not 0, pause and call again. Errors as versions_next. */
+enum status replacements_read(struct replacements *r, struct data_session *session, uint32_t table, hlc_t ts,
+                              uint64_t *out_pause_ns, struct error *err);
+bool replacements_have(const struct replacements *r, struct bytes document_key);
+void replacements_deinit(struct replacements *r);
+
+#endif

@@ -1,0 +1,84 @@
+/* column_type.h - finds the type of a column, and how its numbers or dates are written, from its values.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   picks the narrowest type that holds every value without changing its meaning. One value seldom shows its
+ *            notation (1.200, 01/02/2024), so a survey keeps every notation that fits all values of a column. What the
+ *            column leaves open about numbers, the other columns of the file may decide.
+ * Ownership: a zero-initialised survey has seen no value. The formats must outlive the options.
+ * Threading: pure. */
+#ifndef CAIRN_FORMAT_COLUMN_TYPE_H
+#define CAIRN_FORMAT_COLUMN_TYPE_H
+
+#include "format/records.h"
+
+enum column_type {
+    COLUMN_UNKNOWN, /* no value so far */
+    COLUMN_BOOLEAN,
+    COLUMN_BIGINT,
+    COLUMN_NUMERIC,
+    COLUMN_DOUBLE,
+    COLUMN_DATE,
+    COLUMN_TIMESTAMP,
+    COLUMN_TIMESTAMPTZ,
+    COLUMN_JSONB,
+    COLUMN_TEXT,
+};
+
+enum notation {
+    NOTATION_PLAIN,         /* 1234.5 and ISO 8601, as SQL reads them */
+    NOTATION_DECIMAL_COMMA, /* 1.234,5 */
+    NOTATION_DECIMAL_POINT, /* 1,234.5 */
+    NOTATION_DAY_FIRST,     /* 31/12/2024, 31.12.2024, 31-12-2024, perhaps with a time */
+    NOTATION_MONTH_FIRST,   /* 12/31/2024, 12-31-2024, perhaps with a time */
+    NOTATION_FORMAT,        /* the date format or the timestamp format of the options */
+    NOTATION_COUNT
+};
+
+struct type_options {
+    uint8_t decimal;                            /* ',' or '.'; 0: detected */
+    const char *date_format, *timestamp_format; /* NULL or "": none */
+    /* The values will be stored in place of the file, so a type must keep every digit, and no time zone is assumed. */
+    bool lossless;
+};
+
+struct column_survey {
+    uint16_t forms[NOTATION_COUNT]; /* for each notation, a bit for each form that some value has in it */
+};
+
+/* What all columns of a file show about its numbers. Set the delimiter and zero the rest. */
+struct number_evidence {
+    uint8_t delimiter; /* 0: the file is not CSV */
+    bool comma, point; /* some column can only be read with this decimal separator */
+};
+
+enum column_doubt {
+    DOUBT_NONE,
+    DOUBT_DECIMAL,   /* 1.200 may be 1.2 or 1200. The reading is the plain one, and should not be used unasked */
+    DOUBT_DAY_ORDER, /* 01/02/2024 may be in January or February. The reading is text */
+};
+
+struct column_reading {
+    enum column_type type;
+    enum notation notation;
+    enum column_doubt doubt;
+};
+
+void column_survey_add(struct column_survey *survey, const struct type_options *options,
+                       const struct record_field *field);
+void number_evidence_add(struct number_evidence *evidence, const struct column_survey *survey);
+struct column_reading column_survey_decide(const struct column_survey *survey, const struct type_options *options,
+                                           struct number_evidence evidence);
+
+/* The narrowest type of one value in a notation; COLUMN_TEXT if it is not written that way. Unless the notation is plain
+ * or `out` is NULL, the value is appended to `out` in plain notation. */
+enum column_type notation_read(enum notation notation, const struct type_options *options, struct bytes text,
+                               struct buf *out);
+
+/* Whether a double would lose digits of a number that is written without an exponent. */
+bool number_exceeds_double(struct bytes text, uint8_t point);
+
+/* Whether a format such as "DD/MM/YYYY" or "%d/%m/%Y %H:%M" has a year, a month and a day, and no unknown field. */
+bool date_format_is_valid(const char *format);
+const char *column_type_name(enum column_type type);
+
+#endif

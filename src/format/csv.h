@@ -1,0 +1,82 @@
+/* csv.h - rows of delimited text, and records made of them.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Format: RFC 4180 with any delimiter. A quote inside an unquoted field is an ordinary character, and spaces may stand
+ *         around a quoted field. With tabs, a field whose quotes are not well formed is taken as it is, because most
+ *         programs write TSV without quoting. */
+#ifndef CAIRN_FORMAT_CSV_H
+#define CAIRN_FORMAT_CSV_H
+
+#include "format/text.h"
+
+struct csv_dialect {
+    uint8_t delimiter;
+    bool no_quotes;
+    uint8_t quote, escape, comment; /* as in struct record_options */
+};
+
+static inline uint8_t csv_quote(struct csv_dialect dialect) { return dialect.quote != 0 ? dialect.quote : '"'; }
+
+/* One parsed row. The fields' values point into the input, or into `unescaped`. */
+struct csv_row {
+    struct record_field *fields; /* without names */
+    size_t count, capacity;
+    struct buf unescaped;
+    size_t size;    /* bytes of input, with the line end */
+    uint64_t lines; /* line ends within `size` */
+};
+
+/* Parses the first row of `in`, which begins on `line`. ST_NOT_READY: the row may continue (never if `last`).
+ * A comment is a row without fields. */
+enum status csv_row_parse(struct csv_row *row, struct csv_dialect dialect, struct bytes in, bool last, uint64_t line,
+                          struct error *err);
+void csv_row_deinit(struct csv_row *row);
+/* The number of fields up to the last one that is not blank. */
+size_t csv_row_extent(const struct csv_row *row);
+/* Whether a space follows each delimiter of a header. The unquoted values of such a file are to be trimmed. */
+bool csv_row_is_padded(const struct csv_row *header);
+bool csv_row_is_total(const struct csv_row *row); /* labelled as a sum of the others */
+/* Digits and the punctuation of numbers, dates and times only. */
+bool csv_looks_like_number(struct bytes text);
+
+/* The offset of a row's start in a window that begins anywhere in a file; 0 if its quotes do not show one (csv_boundary.c).
+ * Odd quoting can mislead it. The text before that offset then ends in an open quote, which its reader must check. */
+size_t csv_boundary_find(struct bytes window, struct csv_dialect dialect);
+
+/* What the first row of the table is, to judge by its values and those below them. */
+enum csv_first_row { FIRST_ROW_NAMES, FIRST_ROW_DATA, FIRST_ROW_UNCLEAR };
+
+struct csv_layout {
+    struct csv_dialect dialect;
+    uint64_t header_line; /* lines before it are skipped; without a header, the first line of data */
+    size_t header_offset; /* of that line in the sample */
+    enum csv_first_row first_row;
+    bool
+        names_are_guess; /* with FIRST_ROW_NAMES: nothing tells the row from those below it, but most files have a header */
+    uint64_t rival_line; /* a later line that could as well be the header; 0: none */
+};
+
+/* Finds the delimiter and the header from the start of the text (csv_layout.c). ST_INVALID: two delimiters fit equally. */
+enum status csv_layout_detect(struct bytes sample, bool whole, const struct record_options *options, bool prefer_tab,
+                              struct csv_layout *out, struct error *err);
+
+struct csv_reader {
+    struct csv_layout layout;
+    struct csv_row row;
+    struct buf name_bytes;
+    struct record_field *fields; /* one for each column */
+    size_t columns;
+    size_t required; /* columns up to the last one with a name */
+    bool *unnamed;   /* for each column */
+    bool padded;     /* a space follows each delimiter of the header, so unquoted values are trimmed */
+    bool has_header, short_rows;
+    bool last_is_total; /* the latest row is labelled as a sum of the others */
+    uint64_t repeated_headers;
+};
+
+enum status csv_reader_init(struct csv_reader *csv, struct text *text, const struct record_options *options,
+                            bool prefer_tab, struct error *err);
+void csv_reader_deinit(struct csv_reader *csv);
+enum status csv_reader_next(struct csv_reader *csv, struct text *text, struct record *out, struct error *err);
+
+#endif

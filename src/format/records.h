@@ -1,0 +1,94 @@
+/* records.h - reads a CSV, TSV, JSON, JSON Lines or deb822 file as a stream of records.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   finds compression, encoding, format, delimiter and header by itself; each can be overridden.
+ *            docs/guides/loading-data.md has the rules.
+ * Ownership: the options' strings must outlive the reader. A record is borrowed until the next call.
+ * Threading: pure; one owner.
+ * Errors:    ST_INVALID, ST_CORRUPT, ST_UNSUPPORTED, ST_TOO_LARGE, or what the source returned. The text names the
+ *            line. After an error the reader can only be freed. */
+#ifndef CAIRN_FORMAT_RECORDS_H
+#define CAIRN_FORMAT_RECORDS_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+#define RECORD_BYTES_MAX  (32u << 20)
+#define RECORD_FIELDS_MAX 16384u
+
+struct byte_source {
+    /* Reads at least one byte and at most `max`; *out_size is 0 only at the end. */
+    enum status (*read)(void *ctx, uint8_t *out, size_t max, size_t *out_size, struct error *err);
+    void *ctx;
+};
+
+enum record_format { FORMAT_DETECT, FORMAT_CSV, FORMAT_TSV, FORMAT_JSON, FORMAT_JSONL, FORMAT_DEB822 };
+
+enum text_encoding {
+    ENCODING_DETECT,
+    ENCODING_UTF8,
+    ENCODING_UTF16LE,
+    ENCODING_UTF16BE,
+    ENCODING_WINDOWS_1252,
+    ENCODING_BYTES, /* not decoded and not checked */
+};
+
+/* Zero-initialised detects everything. */
+struct record_options {
+    const char *file_name; /* its extension is a hint; may be NULL */
+    enum record_format format;
+    enum text_encoding encoding;
+    uint8_t delimiter;    /* CSV, TSV */
+    bool no_quotes;       /* CSV, TSV: '"' is an ordinary character */
+    uint8_t quote;        /* CSV, TSV: instead of '"' */
+    uint8_t escape;       /* CSV, TSV: inside quotes it precedes a quote or itself; 0: quotes are doubled */
+    uint8_t comment;      /* CSV, TSV: lines that begin with it are skipped */
+    bool short_rows;      /* CSV, TSV: a row may have fewer fields than the header */
+    uint64_t header_line; /* CSV, TSV: counted from 1 */
+    const char *columns;  /* CSV, TSV: names separated by commas, for a file without a header */
+    const char *array;    /* JSON: the name of the member that holds the records */
+};
+
+enum field_kind {
+    FIELD_BARE,   /* text without quotes; its type is not stated */
+    FIELD_QUOTED, /* a CSV value in quotes */
+    FIELD_STRING, /* the kinds from here on are JSON's */
+    FIELD_NUMBER,
+    FIELD_BOOLEAN,
+    FIELD_NESTED, /* an object or array, as compact JSON */
+    FIELD_NULL,   /* also a CSV field that is not there; the value is empty */
+};
+
+struct record_field {
+    struct bytes name, value;
+    enum field_kind kind;
+};
+
+struct record {
+    const struct record_field *fields;
+    size_t count;
+    uint64_t line; /* where it begins */
+};
+
+struct record_reader;
+
+/* Reads the start of the input to find its layout. */
+enum status record_reader_new(struct byte_source source, const struct record_options *options,
+                              struct record_reader **out, struct error *err);
+void record_reader_free(struct record_reader *reader);
+/* ST_NOT_FOUND: the input has ended. */
+enum status record_reader_next(struct record_reader *reader, struct record *out, struct error *err);
+
+enum record_format record_reader_format(const struct record_reader *reader);
+uint8_t record_reader_delimiter(const struct record_reader *reader); /* 0 unless it is CSV or TSV */
+/* Appends what was detected so far, for people: "CSV, separated by ';', header on line 3, Windows-1252". */
+void record_reader_describe(const struct record_reader *reader, struct buf *out);
+
+/* The field with this name, or else with this name in another case; NULL if there is none. */
+const struct record_field *record_find(const struct record *record, struct bytes name);
+
+/* From names such as "jsonl" and "utf-16le"; false if unknown. */
+bool record_format_parse(const char *name, enum record_format *out);
+bool text_encoding_parse(const char *name, enum text_encoding *out);
+
+#endif

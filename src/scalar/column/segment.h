@@ -1,0 +1,83 @@
+/* segment.h - the rows of a key range as packed columns, and beside them the rows that have changed since.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    a *view* is a segment with a list of changes. Its rows are numbered: those of the segment from 0, and those of the
+ *             changes from PACKED_ROWS_MAX. A reader lists these numbers, narrows the list, and reads the columns that it needs.
+ * Ownership:  the caller owns the structs. A view borrows the segment and the changes.
+ * Threading:  pure. No call works on more than one column of one segment, so that the caller can yield in between. */
+#ifndef CAIRN_SCALAR_COLUMN_SEGMENT_H
+#define CAIRN_SCALAR_COLUMN_SEGMENT_H
+
+#include "scalar/column/packed_column.h"
+
+struct column_segment {
+    size_t row_count, column_count;
+    struct packed_column *columns; /* and after them the keys, as a further column */
+    bool *has;                     /* for each column */
+    size_t bytes;
+};
+
+/* ---- making one ---- */
+
+struct segment_draft {
+    struct column_segment segment;
+    struct column_draft *columns;
+    bool *needed;  /* other columns are left out if their values are long */
+    size_t packed; /* columns so far */
+    size_t bytes;
+};
+
+/* `has` may be NULL, for all columns. */
+void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size_t column_count, const bool *has,
+                        const bool *needed);
+void segment_draft_add(struct segment_draft *draft, struct bytes key, const struct value *values); /* keys rise */
+/* Packs one more column. After the last it moves the segment to *out, and returns false. */
+bool segment_draft_pack(struct segment_draft *draft, struct column_segment *out);
+void segment_draft_deinit(struct segment_draft *draft);
+void column_segment_deinit(struct column_segment *segment);
+
+/* ---- changes ---- */
+
+/* What a key is now, whatever the segment has for it. */
+struct segment_change {
+    struct bytes key;
+    const struct value *values; /* NULL: there is no such row */
+    uint32_t position;          /* of the segment's first row whose key is not below this one */
+    bool masks;                 /* that row has this key */
+};
+typedef const struct segment_change *change_pointer;
+
+/* Copies the key, and the values that the segment has columns for. `values` may be NULL. */
+change_pointer segment_change_new(struct arena *arena, const struct column_segment *segment, struct bytes key,
+                                  const struct value *values);
+
+struct change_list {
+    const change_pointer *items; /* by key, each key once */
+    size_t count;
+};
+/* Appends both lists as one, as change_pointer. Of two changes of a key the newer one counts. */
+void segment_changes_merge(struct change_list older, struct change_list newer, struct buf *out);
+
+/* ---- reading ---- */
+
+struct segment_view {
+    const struct column_segment *segment;
+    struct change_list changes;
+    size_t first_row, end_row; /* of the segment */
+};
+
+/* The part from the key lo up to the key hi. An empty hi is the end. */
+struct segment_view segment_view_of(const struct column_segment *segment, struct change_list changes, struct bytes lo,
+                                    struct bytes hi);
+static inline size_t segment_view_rows_max(const struct segment_view *view)
+{
+    return view->end_row - view->first_row + view->changes.count;
+}
+size_t segment_view_list(const struct segment_view *view, uint32_t *out_rows); /* in the order of their keys */
+/* The same for the segment's rows that have a mark (packed_filter.h), and for those changes that `kept` lists in ascending order. */
+size_t segment_view_list_marked(const struct segment_view *view, const uint8_t *marks, const uint32_t *kept,
+                                size_t kept_count, uint32_t *out_rows);
+/* What the changes have in a column: the `others` of packed_column.h. NULL if there are no changes. */
+const struct value *segment_view_others(const struct segment_view *view, size_t column, struct arena *arena);
+
+#endif

@@ -1,0 +1,35 @@
+/* distribution.h - how the values of a column are spread: the most common ones, and a histogram.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   summarises a sample of a column in at most about 2 KiB, and estimates conditions from that summary.
+ * Errors:    a summary that is damaged or empty tells nothing.
+ * Threading: pure. */
+#ifndef CAIRN_SCALAR_VALUE_DISTRIBUTION_H
+#define CAIRN_SCALAR_VALUE_DISTRIBUTION_H
+
+#include "scalar/value/value.h"
+
+enum { DISTRIBUTION_KEY_BYTES = 30 }; /* the histogram tells values apart by so much of their key encoding */
+
+struct sampled_value {
+    uint64_t hash;
+    float rows;     /* of the table that it stands for */
+    uint16_t block; /* rows are sampled in blocks of neighbours, which tend to be alike */
+    uint8_t key_bytes;
+    uint8_t key[DISTRIBUTION_KEY_BYTES];
+};
+/* The value is not NULL, and its type is ordered. */
+struct sampled_value sampled_value_of(uint32_t type, struct value value, float rows, uint16_t block);
+
+/* The values come in the order of their rows, and are reordered. Appends the summary, and returns the estimated number of
+ * different values in the table. */
+double distribution_build(uint32_t type, struct sampled_value *values, size_t count, struct buf *out);
+
+/* Both give a fraction of the values that are not NULL, or -1 if the summary does not tell. `value` is not NULL. */
+double distribution_equal(struct bytes summary, double distinct, uint32_t type, struct value value);
+double distribution_below(struct bytes summary, uint32_t type, struct value value, bool or_equal);
+/* The fractions of the rarest and of the most common value. False if the summary does not tell. */
+bool distribution_extremes(struct bytes summary, double distinct, uint32_t type, double *out_least,
+                           double *out_greatest);
+
+#endif

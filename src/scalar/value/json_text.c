@@ -1,0 +1,303 @@
+/* json_text.c - parses and prints JSON text (RFC 8259), with exact numbers.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/value/jsonb.h"
+#include "scalar/value/numeric.h"
+#include "scalar/value/scalar.h"
+
+struct parser {
+    struct sql_context *context;
+    struct bytes text;
+    size_t at;
+    struct jsonb_writer *writer; /* NULL: only check the syntax */
+};
+
+static int peek(const struct parser *parser) { return parser->at < parser->text.n ? parser->text.p[parser->at] : -1; }
+
+static bool take(struct parser *parser, int c)
+{
+    if (peek(parser) != c) return false;
+    parser->at++;
+    return true;
+}
+
+static void skip_space(struct parser *parser)
+{
+    for (int c = peek(parser); c == ' ' || c == '\n' || c == '\t' || c == '\r'; c = peek(parser)) parser->at++;
+}
+
+static bool fail_syntax(struct parser *parser)
+{
+    struct sql_error *error = parser->context->error;
+    sql_error_set(error, "22P02", "invalid input syntax for type json");
+    if (parser->at >= parser->text.n) return sql_detail(error, "The input string ended unexpectedly.");
+    struct bytes rest = utf8_clip(text_from(parser->text, parser->at), 20);
+    return sql_detail(error, "The text at \"%.*s\" is invalid.", SHOWN(rest));
+}
+
+static bool read_hex4(struct bytes text, size_t at, uint32_t *out)
+{
+    *out = 0;
+    for (size_t i = at; i < at + 4; i++) {
+        int digit = i < text.n ? hex_digit_value(text.p[i]) : -1;
+        if (digit < 0) return false;
+        *out = *out << 4 | (uint32_t)digit;
+    }
+    return true;
+}
+
+/* Passes over a string, and gives it with its quotes. */
+static bool scan_string(struct parser *parser, struct bytes *out)
+{
+    size_t start = parser->at;
+    *out = BYTES_LIT("\"\"");
+    if (!take(parser, '"')) return fail_syntax(parser);
+    for (; !take(parser, '"'); parser->at++) {
+        uint32_t unused;
+        if (peek(parser) < ' ') return fail_syntax(parser);
+        if (!take(parser, '\\')) continue;
+        int c = peek(parser);
+        if (c == 'u' ? !read_hex4(parser->text, parser->at + 1, &unused) : c <= 0 || strchr("\"\\/bfnrt", c) == NULL)
+            return fail_syntax(parser);
+    }
+    *out = bytes_of(parser->text.p + start, parser->at - start);
+    return true;
+}
+
+/* `*at` is at the u of \uXXXX, and is left at the last digit. */
+static bool unescape_unicode(struct sql_context *context, struct bytes text, size_t *at, struct buf *out)
+{
+    uint32_t code, low = 0;
+    read_hex4(text, *at + 1, &code);
+    *at += 4;
+    if (code == 0) {
+        sql_error_set(context->error, "22P05", "unsupported Unicode escape sequence");
+        return sql_detail(context->error, "\\u0000 cannot be converted to text.");
+    }
+    if (code >= 0xd800 && code <= 0xdfff) {
+        bool paired = code < 0xdc00 && read_hex4(text, *at + 3, &low) && text.p[*at + 1] == '\\' &&
+                      text.p[*at + 2] == 'u';
+        if (!paired || low < 0xdc00 || low > 0xdfff) {
+            sql_error_set(context->error, "22P02", "invalid input syntax for type json");
+            return sql_detail(context->error, "Unicode low surrogate must follow a high surrogate.");
+        }
+        code = 0x10000 + ((code & 0x3ff) << 10 | (low & 0x3ff));
+        *at += 6;
+    }
+    utf8_encode(code, out);
+    return true;
+}
+
+static const char escape_letters[] = "bfnrt", escaped_characters[] = "\b\f\n\r\t";
+
+bool json_text_unquote(struct sql_context *context, struct bytes quoted, struct bytes *out)
+{
+    struct bytes text = bytes_of(quoted.p + 1, quoted.n - 2);
+    *out = text;
+    if (memchr(text.p, '\\', text.n) == NULL) return true;
+    struct buf plain = {0};
+    bool ok = true;
+    for (size_t at = 0; at < text.n && ok; at++) {
+        if (text.p[at] != '\\') {
+            buf_put_u8(&plain, text.p[at]);
+        } else if (text.p[++at] == 'u') {
+            ok = unescape_unicode(context, text, &at, &plain);
+        } else {
+            const char *letter = strchr(escape_letters, text.p[at]);
+            buf_put_u8(&plain, letter != NULL ? (uint8_t)escaped_characters[letter - escape_letters] : text.p[at]);
+        }
+    }
+    struct value value;
+    if (!value_from_buf(context, ok, &plain, &value)) return false;
+    *out = value_view(value);
+    return true;
+}
+
+static bool parse_string(struct parser *parser, struct bytes *out)
+{
+    return scan_string(parser, out) && (parser->writer == NULL || json_text_unquote(parser->context, *out, out));
+}
+
+static bool take_digits(struct parser *parser)
+{
+    size_t start = parser->at;
+    while (ascii_is_digit(peek(parser))) parser->at++;
+    return parser->at > start;
+}
+
+static bool parse_number(struct parser *parser)
+{
+    size_t start = parser->at;
+    take(parser, '-');
+    bool valid = take(parser, '0') || take_digits(parser);
+    if (valid && take(parser, '.')) valid = take_digits(parser);
+    if (valid && (take(parser, 'e') || take(parser, 'E'))) {
+        if (!take(parser, '+')) take(parser, '-');
+        valid = take_digits(parser);
+    }
+    if (!valid) return fail_syntax(parser);
+    if (parser->writer == NULL) return true;
+    struct value number;
+    if (!numeric_parse(parser->context, bytes_of(parser->text.p + start, parser->at - start), &number)) return false;
+    jsonb_put_number(parser->writer, number);
+    return number.n == 0 || value_check_size(parser->context, parser->writer->bytes.n);
+}
+
+static bool parse_constant(struct parser *parser, const char *word, enum json_kind kind)
+{
+    size_t length = strlen(word);
+    if (parser->text.n - parser->at < length || memcmp(parser->text.p + parser->at, word, length) != 0)
+        return fail_syntax(parser);
+    parser->at += length;
+    if (parser->writer != NULL) jsonb_put_constant(parser->writer, kind);
+    return true;
+}
+
+static bool parse_value(struct parser *parser, int depth);
+
+static bool parse_container(struct parser *parser, int depth)
+{
+    if (depth >= JSON_NESTING_MAX)
+        return sql_fail(parser->context->error, "54001", "JSON is nested more than %d deep", JSON_NESTING_MAX);
+    bool object = parser->text.p[parser->at++] == '{';
+    struct jsonb_container container = {0};
+    if (parser->writer != NULL) container = jsonb_open(parser->writer, object ? JSON_KIND_OBJECT : JSON_KIND_ARRAY);
+    skip_space(parser);
+    for (bool first = true; !take(parser, object ? '}' : ']'); first = false) {
+        struct bytes key = {0};
+        if (!first && !take(parser, ',')) return fail_syntax(parser);
+        if (object) {
+            skip_space(parser);
+            if (!parse_string(parser, &key)) return false;
+            skip_space(parser);
+            if (!take(parser, ':')) return fail_syntax(parser);
+        }
+        if (parser->writer != NULL) jsonb_member(parser->writer, key);
+        if (!parse_value(parser, depth + 1)) return false;
+    }
+    if (parser->writer != NULL) jsonb_close(parser->writer, container);
+    return true;
+}
+
+static bool parse_value(struct parser *parser, int depth)
+{
+    struct bytes text;
+    bool ok;
+    skip_space(parser);
+    switch (peek(parser)) {
+    case '{':
+    case '[': ok = parse_container(parser, depth); break;
+    case 'n': ok = parse_constant(parser, "null", JSON_KIND_NULL); break;
+    case 't': ok = parse_constant(parser, "true", JSON_KIND_TRUE); break;
+    case 'f': ok = parse_constant(parser, "false", JSON_KIND_FALSE); break;
+    case '"':
+        ok = parse_string(parser, &text);
+        if (ok && parser->writer != NULL) jsonb_put_string(parser->writer, text);
+        break;
+    default: ok = parse_number(parser);
+    }
+    skip_space(parser);
+    return ok;
+}
+
+bool jsonb_put_parsed(struct sql_context *context, struct jsonb_writer *writer, struct bytes text)
+{
+    struct parser parser = {context, text, 0, writer};
+    return parse_value(&parser, 0) && (parser.at == text.n || fail_syntax(&parser));
+}
+
+bool json_validate(struct sql_context *context, struct bytes text) { return jsonb_put_parsed(context, NULL, text); }
+
+bool jsonb_parse(struct sql_context *context, struct bytes text, struct value *out)
+{
+    struct jsonb_writer writer = {0};
+    return jsonb_finish(context, jsonb_put_parsed(context, &writer, text), &writer, out);
+}
+
+/* ---- reading valid text ---- */
+
+enum json_kind json_text_kind(struct bytes text)
+{
+    static const char first_characters[] = "n\"0ft[{"; /* by kind */
+    const char *found = strchr(first_characters, text.p[0]);
+    return found != NULL ? (enum json_kind)(found - first_characters) : JSON_KIND_NUMBER;
+}
+
+/* Takes what lies before the next comma, colon or closing bracket of this level. */
+static struct bytes take_item(struct bytes text, size_t *position)
+{
+    size_t at = *position, start = at;
+    for (int depth = 0; depth > 0 || strchr(",:]}", text.p[at]) == NULL; at++) {
+        uint8_t c = text.p[at];
+        depth += (c == '[' || c == '{') - (c == ']' || c == '}');
+        if (c != '"') continue;
+        for (at++; text.p[at] != '"'; at++) at += text.p[at] == '\\';
+    }
+    *position = at + 1;
+    return text_trim(bytes_of(text.p + start, at - start));
+}
+
+bool json_text_next(struct bytes container, size_t *position, struct bytes *out_key, struct bytes *out_value)
+{
+    if (*position == 0) *position = 1;
+    if (*position >= container.n) return false;
+    *out_key = (struct bytes){0};
+    *out_value = take_item(container, position);
+    if (out_value->n != 0 && container.p[0] == '{') {
+        *out_key = *out_value;
+        *out_value = take_item(container, position);
+    }
+    return out_value->n != 0;
+}
+
+/* ---- output ---- */
+
+void json_quote(struct bytes text, struct buf *out)
+{
+    buf_put_u8(out, '"');
+    for (size_t i = 0; i < text.n; i++) {
+        uint8_t c = text.p[i];
+        if (c == '"' || c == '\\') buf_put_u8(out, '\\');
+        if (c >= ' ') {
+            buf_put_u8(out, c);
+            continue;
+        }
+        const char *known = strchr(escaped_characters, c);
+        if (known != NULL && c != 0) buf_printf(out, "\\%c", escape_letters[known - escaped_characters]);
+        else buf_printf(out, "\\u%04x", c);
+    }
+    buf_put_u8(out, '"');
+}
+
+/* `indent` is negative for output on one line. */
+static bool format_node(struct sql_context *context, struct bytes node, int indent, size_t start, struct buf *out)
+{
+    enum json_kind kind = jsonb_kind(node);
+    if (kind == JSON_KIND_STRING) json_quote(jsonb_string(node), out);
+    else if (kind == JSON_KIND_NUMBER) numeric_format(jsonb_number(node), out);
+    else if (kind < JSON_KIND_ARRAY)
+        buf_put_text(out, kind == JSON_KIND_NULL ? "null" : kind == JSON_KIND_TRUE ? "true" : "false");
+    if (kind < JSON_KIND_ARRAY) return out->n - start <= VALUE_BYTES_MAX || value_check_size(context, out->n - start);
+
+    buf_put_u8(out, kind == JSON_KIND_OBJECT ? '{' : '[');
+    for (size_t i = 0, count = jsonb_count(node); i < count; i++) {
+        if (i > 0) buf_put_text(out, indent < 0 ? ", " : ",");
+        if (indent >= 0) buf_printf(out, "\n%*s", indent + 4, "");
+        if (kind == JSON_KIND_OBJECT) {
+            json_quote(jsonb_key_at(node, i), out);
+            buf_put_text(out, ": ");
+        }
+        if (!format_node(context, jsonb_at(node, i), indent < 0 ? indent : indent + 4, start, out)) return false;
+    }
+    if (indent >= 0) buf_printf(out, "\n%*s", indent, "");
+    buf_put_u8(out, kind == JSON_KIND_OBJECT ? '}' : ']');
+    return true;
+}
+
+bool jsonb_format(struct sql_context *context, struct bytes node, struct buf *out)
+{
+    return format_node(context, node, -1, out->n, out);
+}
+bool jsonb_format_pretty(struct sql_context *context, struct bytes node, struct buf *out)
+{
+    return format_node(context, node, 0, out->n, out);
+}

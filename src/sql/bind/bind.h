@@ -1,0 +1,58 @@
+/* bind.h - from a syntax tree to a logical plan: names, types, casts, and the rules of SQL.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership: all results lie in the builder's arena; they point into the schema, but not into the syntax tree.
+ * Errors:    false or NULL, with the builder's error filled as PostgreSQL would fill it. */
+#ifndef CAIRN_SQL_BIND_BIND_H
+#define CAIRN_SQL_BIND_BIND_H
+
+#include "sql/bind/row_expression.h"
+#include "sql/plan/plan.h"
+
+struct bound_statement {
+    struct query_description description;
+    struct plan *plan;
+    struct column_list results;
+    struct cte **modifying_ctes; /* they run to their end whether they are read or not */
+    size_t modifying_cte_count;
+    uint32_t *grouped_tables; /* see bind_groups_by_key; an oid may repeat */
+    size_t grouped_table_count;
+
+    /* The arrays behind the description. */
+    uint32_t *parameter_types;
+    struct query_dependency *dependencies;
+};
+
+bool bind_statement(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                    struct bound_statement *out);
+
+/* Whether a view's own query groups by the table's primary key and shows columns that only this key determines. Such a
+ * view can't be bound without the key. No files are read, so a view over files may be missed. */
+bool bind_groups_by_key(const struct sql_context *context, const struct relation *view, const struct relation *table);
+
+/* A column that is about to get another name. */
+struct column_rename {
+    uint32_t relation_oid;
+    size_t position;
+    const char *name; /* NULL: there is none */
+};
+
+struct resolve_options {
+    struct column_rename rename;
+    bool no_files; /* fail rather than look into files */
+};
+
+/* The text to store for a query or an expression. It means in every session what the syntax means in this one
+ * (docs/internals/stored-sql.md). The builder must be new. */
+bool bind_resolve_query(struct builder *builder, const PgQuery__Node *select, const struct resolve_options *options,
+                        const char **out);
+bool bind_resolve_expression(struct builder *builder, const PgQuery__Node *node,
+                             const struct row_expression_options *options, const char **out);
+
+/* The relation's columns get the ids 0, 1, and so on: the builder must be new. */
+struct expr *bind_row_expression(struct builder *builder, const PgQuery__Node *node,
+                                 const struct row_expression_options *options, const char **out_name);
+
+bool bind_type_of(struct builder *builder, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod);
+
+#endif

@@ -1,0 +1,147 @@
+/* bind_files.c - the functions in FROM that read files and lake tables.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/bind/binder_internal.h"
+#include "sql/files/file_scan.h"
+#include "sql/files/source_sample.h"
+#include "sql/lake/lake.h"
+
+/* Of a lake table, `files` holds only the path and the columns. */
+struct called_scan {
+    bool is_lake;
+    struct file_scan files;
+    struct lake_scan lake;
+};
+
+static const PgQuery__FuncCall *file_call(const PgQuery__RangeFunction *syntax, struct called_scan *out)
+{
+    const PgQuery__Node *node = syntax->functions[0]->list->items[0];
+    if (!NODE_IS(node, FUNC_CALL)) return NULL;
+    const PgQuery__FuncCall *call = node->func_call;
+    bool is_ours = call->n_funcname == 1 ||
+                   (call->n_funcname == 2 && strcmp(node_string(call->funcname[0]), "cairn") == 0);
+    const char *name = node_string(call->funcname[call->n_funcname - 1]);
+    *out = (struct called_scan){0};
+    out->is_lake = lake_scan_init(&out->lake, name);
+    return is_ours && (out->is_lake || file_scan_init(&out->files, name)) ? call : NULL;
+}
+
+bool bind_reads_files(const PgQuery__RangeFunction *syntax)
+{
+    struct called_scan scan;
+    return file_call(syntax, &scan) != NULL;
+}
+
+/* The columns depend on the arguments, so those must be known when the statement is prepared. */
+static const char *constant_text(struct binder *binder, const PgQuery__Node *node, int location)
+{
+    struct expr *expr = bind_known(
+        binder, bind_in_clause(binder, node, (struct clause){"functions in FROM", .no_subqueries = true}));
+    if (expr == NULL) return NULL;
+    expr = expr_simplify(binder->builder, expr);
+    if (expr == NULL || expr->kind != EXPR_CONSTANT || expr->value.null)
+        return bind_fail(binder, location, "0A000",
+                         "the path and the options of files must be constants, and not NULL");
+    if (expr->type == TYPE_BOOL) return expr->value.i != 0 ? "true" : "false";
+    return value_describe(&binder->builder->context, expr->type, expr->value);
+}
+
+static bool bind_arguments(struct binder *binder, const PgQuery__FuncCall *call, struct called_scan *scan)
+{
+    for (size_t i = 0; i == 0 || i < call->n_args; i++) {
+        if (i == call->n_args || NODE_IS(call->args[i], NAMED_ARG_EXPR) != (i > 0))
+            return bind_false(binder, call->location, "42883",
+                              "this function takes a path, and then options as name => value");
+        const PgQuery__NamedArgExpr *option = i > 0 ? call->args[i]->named_arg_expr : NULL;
+        const char *text = constant_text(binder, option != NULL ? option->arg : call->args[0], call->location);
+        if (text == NULL) return false;
+        if (option == NULL) scan->files.path = scan->lake.path = text;
+        else if (scan->is_lake ? !lake_scan_set_option(&binder->builder->context, &scan->lake, option->name, text)
+                               : !file_scan_set_option(&scan->files, option->name, text, binder->builder->error))
+            return bind_failed_at(binder, option->location) != NULL;
+    }
+    return true;
+}
+
+static bool bind_declared_columns(struct binder *binder, const PgQuery__RangeFunction *syntax, struct file_scan *scan)
+{
+    if (syntax->n_coldeflist > RELATION_COLUMNS_MAX)
+        return bind_false(binder, -1, "54011", "column definition lists can have at most %d entries",
+                          RELATION_COLUMNS_MAX);
+    scan->declared = syntax->n_coldeflist != 0;
+    for (size_t i = 0; i < syntax->n_coldeflist; i++) {
+        const PgQuery__ColumnDef *definition = syntax->coldeflist[i]->column_def;
+        struct file_column column = {arena_strdup(binder->arena, definition->colname)};
+        if (!bind_type(binder, definition->type_name, &column.type, &column.typmod)) return false;
+        if (type_declared(column.type, column.typmod) >= TYPE_FIRST_USER || type_category(column.type) == 'P')
+            return bind_false(binder, definition->location, "0A000",
+                              "a column of files can't have type %s: read text, and cast it",
+                              bind_type_name(binder, column.type));
+        scan->columns = arena_grow(binder->arena, scan->columns, i, sizeof column);
+        scan->columns[scan->column_count++] = column;
+    }
+    return true;
+}
+
+/* As the parser cuts a long identifier. */
+static const char *identifier_of(struct binder *binder, const char *name)
+{
+    size_t length = strnlen(name, NAME_BYTES_MAX);
+    while (length > 0 && (name[length] & 0xc0) == 0x80) length--;
+    return arena_string(binder->arena, bytes_of(name, length));
+}
+
+static bool describe_files(struct binder *binder, struct file_scan *scan, struct source_scan *out)
+{
+    if (!file_scan_infer(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
+    out->class = scan->cache ? &cached_file_source : &file_source;
+    out->description = file_scan_encode(scan, binder->arena);
+    if (scan->on_error == ON_ERROR_FAIL) out->sample = source_sample; /* a reader warns of the records that it skips */
+    return true;
+}
+
+static bool describe_lake(struct binder *binder, struct lake_scan *scan, struct file_scan *shown,
+                          struct source_scan *out)
+{
+    if (shown->declared) return sql_unsupported(binder->builder->error, "a list of columns for a lake table");
+    if (!lake_scan_prepare(binder->builder->txn, binder->arena, scan, &out->rows, binder->builder->error)) return false;
+    out->class = &lake_source;
+    out->sample = source_sample;
+    out->description = lake_scan_encode(scan, binder->arena);
+    shown->columns = ARENA_ARRAY(binder->arena, struct file_column, scan->schema.shown_count + 1);
+    for (size_t i = 0; i < scan->schema.shown_count; i++) {
+        const struct parquet_field *field = &scan->schema.fields[i];
+        shown->columns[shown->column_count++] = (struct file_column){field->name, field->type, field->typmod};
+    }
+    if (scan->filename) shown->columns[shown->column_count++] = (struct file_column){"filename", TYPE_TEXT, -1};
+    return true;
+}
+
+struct plan *bind_files(struct binder *binder, const PgQuery__RangeFunction *syntax, struct from_item *item)
+{
+    struct builder *builder = binder->builder;
+    struct called_scan called;
+    const PgQuery__FuncCall *call = file_call(syntax, &called);
+    struct plan model = {.kind = PLAN_SOURCE, .source = ARENA_NEW(binder->arena, struct source_scan)};
+    if (syntax->is_rowsfrom || syntax->ordinality)
+        return bind_unsupported(binder, call->location, "ROWS FROM or WITH ORDINALITY for files");
+    if (!bind_arguments(binder, call, &called) || !bind_declared_columns(binder, syntax, &called.files)) return NULL;
+    if (binder->no_files) return bind_unsupported(binder, call->location, "reading files here");
+    if (called.is_lake ? !describe_lake(binder, &called.lake, &called.files, model.source)
+                       : !describe_files(binder, &called.files, model.source))
+        return bind_failed_at(binder, -1);
+    struct file_scan scan = called.files;
+    model.source->title = scan.path;
+    binder->statement->description.reads_files = true;
+    item->name = arena_strdup(binder->arena, syntax->alias != NULL ? syntax->alias->aliasname
+                                                                   : node_string(call->funcname[call->n_funcname - 1]));
+    for (size_t i = 0; i < scan.column_count; i++) {
+        const char *name = identifier_of(binder, scan.columns[i].name);
+        int id = builder_add_column(
+            builder, (struct column_info){name, item->name, scan.columns[i].type, scan.columns[i].typmod,
+                                          .source_rows = MAX(model.source->rows, 1.0),
+                                          .source_distinct = MIN(scan.columns[i].distinct, model.source->rows)});
+        column_list_add(binder->arena, &model.produces, id);
+        named_columns_add(binder, &item->columns, (struct named_column){name, expr_column(builder, id)});
+    }
+    return plan_make(builder, &model, NULL, NULL);
+}

@@ -1,0 +1,66 @@
+/* bind_notation.c - `row.function` and `field(row)`, which are other ways to write a call and a field.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The usual meaning is tried first. The other one is bound as a piece of syntax of its own, which stored SQL then holds. */
+#include "sql/bind/binder_internal.h"
+
+/* Brings back the first error if the second attempt also finds nothing of that name. */
+static struct expr *bind_instead(struct binder *binder, const PgQuery__Node *written, PgQuery__Node meaning)
+{
+    struct builder *builder = binder->builder;
+    const struct sql_error *first = arena_copy(binder->arena, builder->error, sizeof *first);
+    const PgQuery__Node *node = arena_copy(binder->arena, &meaning, sizeof meaning);
+    const PgQuery__Node *enclosing = binder->other_notation;
+    if (written == enclosing) return NULL;
+    builder->failed = false;
+    binder->other_notation = node;
+    struct expr *expr = builder_step(builder) ? bind_expr(binder, node) : NULL;
+    binder->other_notation = enclosing;
+    binder->other_notation_failed = expr == NULL; /* so the expressions around it need not try */
+    if (expr == NULL && strncmp(builder->error->sqlstate, "42", 2) == 0) *builder->error = *first;
+    struct note *note = expr != NULL ? bind_note(binder, written) : NULL;
+    if (note != NULL) note->meaning = node;
+    return expr;
+}
+
+static bool failed_with(const struct binder *binder, const char *sqlstate)
+{
+    return strcmp(binder->builder->error->sqlstate, sqlstate) == 0 && !binder->other_notation_failed;
+}
+
+static PgQuery__Node **list_of(struct binder *binder, const PgQuery__Node *node)
+{
+    return arena_copy(binder->arena, &node, sizeof node);
+}
+
+struct expr *bind_field_as_call(struct binder *binder, const PgQuery__Node *whole, const PgQuery__Node *row,
+                                PgQuery__Node *name)
+{
+    if (!NODE_IS(name, STRING) || !(failed_with(binder, "42703") || failed_with(binder, "42809"))) return NULL;
+    if (type_by_name(node_string(name)) != TYPE_NONE) return NULL; /* t.name is no cast */
+    PgQuery__FuncCall call = PG_QUERY__FUNC_CALL__INIT;
+    call.funcname = list_of(binder, name);
+    call.args = list_of(binder, row);
+    call.n_funcname = call.n_args = 1;
+    call.funcformat = PG_QUERY__COERCION_FORM__COERCE_EXPLICIT_CALL;
+    call.location = -1;
+    return bind_instead(binder, whole,
+                        (PgQuery__Node){.node_case = PG_QUERY__NODE__NODE_FUNC_CALL,
+                                        .func_call = arena_copy(binder->arena, &call, sizeof call)});
+}
+
+struct expr *bind_call_as_field(struct binder *binder, const PgQuery__Node *call)
+{
+    const PgQuery__FuncCall *syntax = call->func_call;
+    if (!failed_with(binder, "42883") || syntax->n_funcname != 1 || syntax->n_args != 1 || syntax->over != NULL ||
+        syntax->agg_distinct || syntax->agg_filter != NULL || syntax->n_agg_order != 0 || syntax->func_variadic ||
+        NODE_IS(syntax->args[0], NAMED_ARG_EXPR))
+        return NULL;
+    PgQuery__AIndirection selection = PG_QUERY__A__INDIRECTION__INIT;
+    selection.arg = syntax->args[0];
+    selection.indirection = syntax->funcname;
+    selection.n_indirection = 1;
+    return bind_instead(binder, call,
+                        (PgQuery__Node){.node_case = PG_QUERY__NODE__NODE_A_INDIRECTION,
+                                        .a_indirection = arena_copy(binder->arena, &selection, sizeof selection)});
+}

@@ -1,0 +1,84 @@
+/* row_expression.c - expressions over one row of one relation, for storage and for DDL.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/bind/row_expression.h"
+
+#include "scalar/expr/eval.h"
+#include "sql/bind/bind.h"
+#include "sql/catalog/txn.h"
+#include "sql/plan/planner.h"
+
+struct row_expression {
+    struct row_expression_description description;
+    const struct expr *expr;
+    struct column_set columns;
+    size_t column_count; /* of the relation */
+};
+
+bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const struct row_expression_options *options,
+                         struct arena *arena, const struct row_expression **out, struct sql_error *err)
+{
+    struct builder builder;
+    builder_init(&builder, &txn->context, arena, err);
+    struct row_expression *result = ARENA_NEW(arena, struct row_expression);
+    const char *name;
+    struct expr *expr = bind_row_expression(&builder, node, options, &name);
+    if (expr == NULL || builder.failed) return false;
+    result->column_count = options->relation != NULL ? options->relation->column_count * (options->of_trigger ? 2 : 1)
+                                                     : 0;
+    result->columns = expr->columns;
+    bool *used = ARENA_ARRAY(arena, bool, result->column_count);
+    for (size_t i = 0; i < expr->columns.count; i++) used[expr->columns.ids[i]] = true;
+    /* As in PostgreSQL, a part that constants rule out does not keep the whole from being immutable. */
+    bool immutable = (expr_simplify(&builder, expr)->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0;
+    result->description = (struct row_expression_description){
+        expr->type, expr->typmod, immutable, (expr->flags & EXPR_VOLATILE) != 0, used, name, expr->collation};
+    result->expr = plan_finish_expr(&builder, expr);
+    *out = result;
+    return !builder.failed;
+}
+
+static bool needs_session(const struct expr *expr)
+{
+    bool needs = expr->function != NULL && (expr->function->flags & (FUNCTION_ROUTINE | FUNCTION_SESSION)) != 0;
+    for (size_t i = 0; !needs && i < expr->arg_count; i++)
+        needs = expr->args[i] != NULL && needs_session(expr->args[i]);
+    return needs;
+}
+
+bool row_expression_needs_session(const struct row_expression *expression)
+{
+    return expression != NULL && needs_session(expression->expr);
+}
+
+bool row_expression_parse(struct sql_txn *txn, const char *text, const struct row_expression_options *options,
+                          struct arena *arena, const struct row_expression **out, struct sql_error *err)
+{
+    PgQuery__Node *node;
+    struct row_expression_options stored = *options;
+    stored.is_stored = true;
+    if (sql_parse_expression(text, arena, &node, err) && row_expression_bind(txn, node, &stored, arena, out, err))
+        return true;
+    err->position = 0;
+    return false;
+}
+
+const struct row_expression_description *row_expression_describe(const struct row_expression *expression)
+{
+    return &expression->description;
+}
+
+bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
+                         struct arena *scratch, struct value *out, struct sql_error *err)
+{
+    struct evaluator evaluator = {.txn = txn, .context = *sql_txn_context(txn)};
+    evaluator.context.error = err;
+    /* The cast of bytea to text counts as immutable, so an index entry must not depend on the writer's bytea_output. */
+    if (expression->description.immutable) evaluator.context.style = (struct text_style){0};
+    struct batch batch = {arena_alloc(scratch, expression->column_count * sizeof *batch.columns), 1};
+    for (size_t i = 0; i < expression->columns.count; i++)
+        batch.columns[expression->columns.ids[i]] = &row[expression->columns.ids[i]];
+    const struct value *result;
+    if (!expr_eval(&evaluator, expression->expr, &batch, scratch, &result)) return false;
+    *out = *result;
+    return true;
+}

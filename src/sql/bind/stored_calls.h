@@ -1,0 +1,11 @@
+/* stored_calls.h - which routines a stored text calls. Its names alone do not tell, since routines share names.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_BIND_STORED_CALLS_H
+#define CAIRN_SQL_BIND_STORED_CALLS_H
+
+#include "sql/catalog/txn.h"
+
+/* Appends their oids, as uint32_t. The text is one of the owner's, or NULL. */
+void stored_calls(struct sql_txn *txn, const struct relation *owner, const char *text, struct buf *out);
+
+#endif

@@ -1,0 +1,26 @@
+/* tokens.h - cuts a SQL text into tokens, without parsing it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   words, strings and comments end where PostgreSQL's scanner ends them. Each character of an operator is a token,
+ *            and a number ends before its exponent. Any bytes are accepted.
+ * Threading: pure. */
+#ifndef CAIRN_SQL_BIND_TOKENS_H
+#define CAIRN_SQL_BIND_TOKENS_H
+
+#include "base/bytes.h"
+
+enum sql_token_kind { SQL_WORD, SQL_QUOTED_NAME, SQL_NUMBER, SQL_STRING, SQL_PARAMETER, SQL_SYMBOL };
+
+struct sql_token {
+    enum sql_token_kind kind;
+    struct bytes text;
+};
+
+/* Gives the first token from `*at` on, and moves past it. False at the end. */
+bool sql_next_token(struct bytes text, size_t *at, struct sql_token *out);
+
+/* Appends the text without its comments, and with a parameter in place of each constant. Stops once it has appended bytes_max;
+ * the last token may go beyond that. */
+void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out);
+
+#endif

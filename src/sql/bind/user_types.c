@@ -1,0 +1,100 @@
+/* user_types.c - the names and fields of types, and the checks of domains.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/bind/user_types.h"
+
+#include <stdio.h>
+
+#include "scalar/expr/builder.h"
+#include "sql/bind/row_expression.h"
+#include "sql/catalog/object.h"
+#include "sql/catalog/txn.h"
+#include "sql/catalog/user_types.h"
+
+const char *user_type_name(struct sql_context *context, uint32_t type)
+{
+    struct sql_names *names = &context->txn->names;
+    uint32_t namespace_oid;
+    const char *name;
+    if (!type_identity(names, type, &namespace_oid, &name)) return NULL;
+    struct type_use visible = schema_find_type(names, NULL, name);
+    struct buf text = {0};
+    if (type_declared(visible.type, visible.modifier) != type) {
+        sql_quote_identifier(bytes_str(schema_namespace_name(names, namespace_oid)), &text);
+        buf_put_u8(&text, '.');
+    }
+    sql_quote_identifier(bytes_str(name), &text);
+    name = arena_string(context->arena, buf_view(&text));
+    buf_deinit(&text);
+    return name;
+}
+
+bool user_find_row_type(struct sql_context *context, uint32_t type, struct row_type *out)
+{
+    const struct relation *object = schema_object(&context->txn->names, type_object(type));
+    /* Reading a value recurses as deeply as types are nested. */
+    if (object == NULL || object_type_oid(object) != type || !sql_check_stack(context->error)) return false;
+    struct row_field *fields = ARENA_ARRAY(context->arena, struct row_field, object->column_count);
+    for (size_t i = 0; i < object->column_count; i++)
+        fields[i] = (struct row_field){object->columns[i].name, object->columns[i].type, object->columns[i].typmod};
+    *out = (struct row_type){fields, object->column_count};
+    return true;
+}
+
+struct domain_check {
+    const char *name;
+    const struct row_expression *condition;
+};
+
+/* They are kept with the domain, in the order of their names, in which PostgreSQL tests them. */
+static bool bind_checks(struct sql_context *context, const struct relation *domain)
+{
+    struct domain_check *checks = ARENA_ARRAY(object_arena(domain), struct domain_check, domain->constraint_count);
+    const struct row_expression_options options = {domain, "check constraints", TYPE_BOOL, -1, NULL};
+    for (size_t i = 0; i < domain->constraint_count; i++) {
+        struct domain_check check = {domain->constraints[i].name};
+        if (!row_expression_parse(context->txn, domain->constraints[i].check_sql, &options, object_arena(domain),
+                                  &check.condition, context->error))
+            return false;
+        size_t at = i;
+        for (; at > 0 && strcmp(checks[at - 1].name, check.name) > 0; at--) checks[at] = checks[at - 1];
+        checks[at] = check;
+    }
+    domain->cache->type_definition = checks;
+    return true;
+}
+
+/* Errors name the domain that was asked for, also if the constraint is one of a domain below it. */
+static bool check_domain(struct sql_context *context, uint32_t asked_oid, const struct relation *domain,
+                         bool is_explicit, struct value *value)
+{
+    struct sql_error *error = context->error;
+    const struct column *base = &domain->columns[0];
+    const struct relation *below = schema_domain(&context->txn->names, base->typmod);
+    if (!sql_check_stack(error)) return false;
+    if (value->null && base->not_null)
+        return sql_fail(error, "23502", "domain %s does not allow null values", type_format(context, asked_oid, -1));
+    if (below != NULL ? !check_domain(context, asked_oid, below, is_explicit, value)
+                      : !value_cast(context, base->type, base->type, base->typmod,
+                                    is_explicit ? CAST_EXPLICIT : CAST_ASSIGNMENT, *value, value))
+        return false;
+    if (domain->constraint_count != 0 && domain->cache->type_definition == NULL && !bind_checks(context, domain))
+        return false;
+    const struct domain_check *checks = domain->cache->type_definition;
+    for (size_t i = 0; i < domain->constraint_count; i++) {
+        struct value holds;
+        if (!row_expression_eval(context->txn, checks[i].condition, value, context->arena, &holds, error)) return false;
+        if (holds.null || holds.i != 0) continue;
+        sql_error_set(error, "23514", "value for domain %s violates check constraint \"%s\"",
+                      type_format(context, asked_oid, -1), checks[i].name);
+        snprintf(error->constraint, sizeof error->constraint, "%s", checks[i].name);
+        return false;
+    }
+    return true;
+}
+
+bool user_to_domain(struct sql_context *context, uint32_t oid, bool is_explicit, struct value *value)
+{
+    const struct relation *domain = schema_domain(&context->txn->names, -(int32_t)oid);
+    if (domain == NULL) return sql_fail(context->error, "42704", "type with OID %u does not exist", oid);
+    return check_domain(context, oid, domain, is_explicit, value) && sql_work(context, 64);
+}

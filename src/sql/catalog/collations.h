@@ -1,0 +1,58 @@
+/* collations.h - the collations of a database: its default, those that are built in, and those that users made.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a collation is an oid, and 0 stands for the default. The default is a stored object. A database without
+ *            that object has the locale C. docs/internals/collations.md has the design.
+ * Threading: one shard. */
+#ifndef CAIRN_SQL_CATALOG_COLLATIONS_H
+#define CAIRN_SQL_CATALOG_COLLATIONS_H
+
+#include "sql/catalog/schema.h"
+
+enum {
+    COLLATION_DEFAULT = 100,
+    COLLATION_C = 950,
+    COLLATION_POSIX = 951,
+    COLLATION_UCS_BASIC = 12340,
+    COLLATION_C_UTF8 = 12341,
+    COLLATION_FIRST_LOCALE = 1 << 29, /* the oid of "de-AT-x-icu" or "de_AT.utf8" spells its name; objects lie below */
+};
+
+/* What a collation does. */
+struct collation_rules {
+    const char *order;  /* an ICU locale; NULL: text sorts by its bytes */
+    const char *casing; /* an ICU locale, whose rules for case apply; else NULL */
+    bool unicode;       /* letters and their case are not only those of ASCII */
+    bool nondeterministic;
+};
+
+struct collation {
+    const char *name;
+    uint32_t namespace_oid;
+    struct collation_definition definition;
+};
+
+/* Of a database that is made without naming a locale. */
+extern const struct collation_definition usual_locale;
+
+/* False if there is none. Its texts lie in the arena or in the session's view. */
+bool collation_describe(struct sql_txn *txn, struct arena *arena, uint32_t oid, struct collation *out);
+struct collation_rules collation_rules(struct sql_txn *txn, struct arena *arena, uint32_t oid);
+/* By search_path if `schema` is NULL. 0 if there is none. */
+uint32_t collation_find(struct sql_names *names, const char *schema, const char *name);
+/* The oid of the built-in collation for ICU's locale "de_AT"; 0 if it has none. */
+uint32_t collation_of_icu_locale(const char *locale);
+/* Fails unless Cairn can follow the locales. */
+bool collation_check(const struct collation_definition *definition, struct sql_error *err);
+
+/* The default collation as an object. */
+struct relation *locale_object(const struct collation_definition *locale);
+/* True while a built-in database has usual_locale without storing it, which the first commit of DDL does. */
+bool locale_is_implied(struct sql_txn *txn);
+/* Of any database; may block. */
+bool locale_of_database(struct sql_txn *txn, struct arena *arena, uint32_t oid, struct collation_definition *out,
+                        struct sql_error *err);
+/* As sql_settings_get, but it knows lc_collate and lc_ctype. */
+const char *sql_txn_setting(struct sql_txn *txn, const char *name);
+
+#endif

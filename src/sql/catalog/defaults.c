@@ -1,0 +1,116 @@
+/* defaults.c - what ALTER DEFAULT PRIVILEGES, ALTER DATABASE SET, ALTER ROLE SET and GRANT ON DATABASE have stored.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * An entry is scope u32 | role id u64 | role name lp | privileges u8 | object kind u8 | name lp | value lp.
+ * With WIDE_PRIVILEGES in the object kind, the privileges follow as a u32. */
+#include "sql/catalog/defaults.h"
+
+#include "router/gate/gate.h"
+#include "sql/catalog/database_registry.h"
+#include "sql/catalog/schema_lease.h"
+#include "sql/catalog/txn.h"
+
+enum { LIST_BYTES_MAX = 256 << 10, WIDE_PRIVILEGES = 0x80 };
+
+static bool is_stored(struct sql_txn *txn)
+{
+    return gate_cluster_version(data_gate(txn->engine->options.data)) >= CLUSTER_VERSION_3;
+}
+
+static enum status find_table(struct sql_txn *txn, enum default_kind kind, bool create, uint32_t *out)
+{
+    struct database_table_name name;
+    *out = txn->database->table;
+    if (kind == DEFAULT_PRIVILEGES) return ST_OK;
+    return (create ? data_internal_table : data_internal_table_open)(
+        txn->side, database_table_name(&name, OID_DEFAULT_DATABASE), out, &txn->data_error);
+}
+
+bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, struct default_list *out,
+                   struct sql_error *err)
+{
+    struct catalog_key storage;
+    struct bytes key = catalog_key(&storage, PREFIX_DEFAULTS, kind);
+    struct data_value stored = {0};
+    uint32_t table;
+    *out = (struct default_list){0};
+    if (!is_stored(txn))
+        return !to_change || sql_fail(err, "0A000", "stored defaults: not until all nodes are upgraded");
+    enum status st = find_table(txn, kind, to_change, &table);
+    if (st == ST_NOT_FOUND) return true;
+    bool in_transaction = to_change || (kind != DEFAULT_SETTINGS && !txn->historic);
+    if (st == ST_OK && kind == DEFAULT_SETTINGS && !to_change) st = kept_row_get(txn, table, key, &stored);
+    else if (st == ST_OK)
+        st = data_get(in_transaction ? txn->data : txn->side, table, &key, 1, to_change ? DATA_UPDATE : DATA_NO_LOCK,
+                      DATA_LATEST, &stored, &txn->data_error);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    for (struct reader in = reader_of(stored.value); reader_left(&in) > 0 && !in.failed;) {
+        out->entries = arena_grow(&txn->arena, out->entries, out->count, sizeof *out->entries);
+        struct default_entry *entry = &out->entries[out->count++];
+        entry->scope = reader_u32(&in);
+        entry->grant.role_id = reader_u64(&in);
+        entry->grant.role_name = arena_string(&txn->arena, reader_lp(&in));
+        entry->grant.privileges = reader_u8(&in);
+        uint8_t kind_byte = reader_u8(&in);
+        entry->object_kind = (char)(kind_byte & ~WIDE_PRIVILEGES);
+        entry->name = arena_string(&txn->arena, reader_lp(&in));
+        entry->value = arena_string(&txn->arena, reader_lp(&in));
+        if ((kind_byte & WIDE_PRIVILEGES) != 0) entry->grant.privileges = reader_u32(&in);
+    }
+    return true;
+}
+
+/* Entries without privileges are left out. Those of settings have 1 there while they are in force. */
+bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_list list, struct sql_error *err)
+{
+    struct catalog_key key;
+    struct buf value = {0};
+    uint32_t table;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct default_entry *entry = &list.entries[i];
+        if (entry->grant.privileges == 0) continue;
+        buf_put_u32(&value, entry->scope);
+        buf_put_u64(&value, entry->grant.role_id);
+        buf_put_lp(&value, bytes_str(entry->grant.role_name));
+        buf_put_u8(&value, (uint8_t)entry->grant.privileges);
+        bool wide = entry->grant.privileges > UINT8_MAX;
+        buf_put_u8(&value, (uint8_t)(entry->object_kind | (wide ? WIDE_PRIVILEGES : 0)));
+        buf_put_lp(&value, bytes_str(entry->name));
+        buf_put_lp(&value, bytes_str(entry->value));
+        if (wide) buf_put_u32(&value, entry->grant.privileges);
+    }
+    enum status st = find_table(txn, kind, true, &table);
+    if (value.n > LIST_BYTES_MAX) st = error_set(&txn->data_error, ST_TOO_LARGE, "there are too many defaults");
+    if (st == ST_OK)
+        st = data_put(txn->data, table, catalog_key(&key, PREFIX_DEFAULTS, kind), buf_view(&value), &txn->data_error);
+    buf_deinit(&value);
+    return sql_txn_ok(txn, st, err);
+}
+
+struct default_entry *defaults_entry(struct sql_txn *txn, struct default_list *list, struct default_entry like)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        struct default_entry *entry = &list->entries[i];
+        if (entry->scope == like.scope && entry->grant.role_id == like.grant.role_id &&
+            entry->object_kind == like.object_kind && strcmp(entry->grant.role_name, like.grant.role_name) == 0 &&
+            strcmp(entry->name, like.name) == 0)
+            return entry;
+    }
+    like.grant.privileges = 0;
+    like.value = "";
+    list->entries = arena_grow(&txn->arena, list->entries, list->count, sizeof like);
+    list->entries[list->count] = like;
+    return &list->entries[list->count++];
+}
+
+int32_t defaults_connection_limit(struct default_list settings, uint32_t scope, const struct stored_grant *role)
+{
+    for (size_t i = 0; i < settings.count; i++) {
+        const struct default_entry *entry = &settings.entries[i];
+        int64_t limit;
+        if (default_is_connection_limit(entry) && entry->scope == scope && entry->grant.role_id == role->role_id &&
+            strcmp(entry->grant.role_name, role->role_name) == 0 && bytes_to_i64(bytes_str(entry->value), &limit))
+            return (int32_t)limit;
+    }
+    return NO_CONNECTION_LIMIT;
+}

@@ -1,0 +1,755 @@
+/* object.c - the memory and the stored form of one object of a database.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The stored form is a format byte, then the fields in the order of transfer_object. A number is a zigzag varint, a
+ * text is a varint of its length plus one (0: NULL) and its bytes, and an array is its count and its items. One
+ * function lists the fields for both directions, so that they can't disagree.
+ *
+ * Format 2, from cluster version 3, has the fields of format 1, and says that the object's SQL is resolved. Format 3
+ * appends the fields of transfer_extension, and then optional sections, each a tag byte and its fields. An object has
+ * it if it needs a section, or is a table that has a hashed or local index or is moving or has moved to another
+ * partitioning.
+ *
+ * Domains, composite types and extensions have the kinds 'd', 'c' and 'E'. An exclusion constraint has the kind 'x',
+ * and stores its operators after the text of a check. A table's list of children is complete only while it has fewer
+ * than 64 items. The name key of a routine has a zero byte before the name, and after it the name's terminating zero
+ * and each input type (u32). */
+#include "sql/catalog/object.h"
+
+#include "base/mem.h"
+#include "data/data.h"
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/publication.h"
+#include "sql/catalog/routine.h"
+#include "sql/catalog/row_security.h"
+
+/* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
+ * of transfer_extension, and is written only for an object that needs them. Optional sections may follow those. */
+enum { OBJECT_FORMAT = 1, OBJECT_FORMAT_RESOLVED = 2, OBJECT_FORMAT_EXTENDED = 3 };
+
+struct object_memory {
+    struct relation relation;
+    struct relation_cache cache;
+};
+
+/* Writes to `out`, or reads from `in` if that is NULL. */
+struct transfer {
+    struct buf *out;
+    struct reader in;
+    struct arena *arena;
+};
+
+static int64_t transfer_number(struct transfer *transfer, int64_t number)
+{
+    if (transfer->out != NULL) {
+        buf_put_varint(transfer->out, ((uint64_t)number << 1) ^ (number < 0 ? UINT64_MAX : 0));
+        return number;
+    }
+    uint64_t zigzag = reader_varint(&transfer->in);
+    return (int64_t)((zigzag >> 1) ^ ((zigzag & 1) != 0 ? UINT64_MAX : 0));
+}
+#define NUMBER(field) ((field) = (__typeof__(field))transfer_number(transfer, (int64_t)(field)))
+
+static void transfer_bytes(struct transfer *transfer, struct bytes *bytes)
+{
+    if (transfer->out != NULL) {
+        buf_put_varint(transfer->out, bytes->p != NULL ? bytes->n + 1 : 0);
+        if (bytes->p != NULL) buf_put_bytes(transfer->out, *bytes);
+        return;
+    }
+    uint64_t length = reader_varint(&transfer->in);
+    if (length == 0) return;
+    struct bytes stored = reader_bytes(&transfer->in, length - 1);
+    *bytes = bytes_of(arena_string(transfer->arena, stored), stored.n);
+}
+
+static void transfer_text(struct transfer *transfer, const char **text)
+{
+    struct bytes bytes = *text != NULL ? bytes_str(*text) : (struct bytes){0};
+    transfer_bytes(transfer, &bytes);
+    *text = (const char *)bytes.p;
+}
+#define TEXT(field) transfer_text(transfer, &(field))
+
+static void *transfer_array(struct transfer *transfer, void *items, size_t *count, size_t item_size)
+{
+    NUMBER(*count);
+    if (transfer->out != NULL) return items;
+    if (*count > reader_left(&transfer->in)) {
+        transfer->in.failed = true;
+        *count = 0;
+    }
+    return arena_zalloc(transfer->arena, *count * item_size);
+}
+#define ARRAY(items, count) ((items) = transfer_array(transfer, items, &(count), sizeof *(items)))
+
+static void transfer_column(struct transfer *transfer, struct column *column)
+{
+    TEXT(column->name);
+    NUMBER(column->number);
+    NUMBER(column->type);
+    NUMBER(column->typmod);
+    NUMBER(column->not_null);
+    NUMBER(column->identity);
+    TEXT(column->default_sql);
+    TEXT(column->generated_sql);
+    TEXT(column->comment);
+    transfer_bytes(transfer, &column->missing);
+}
+
+static void transfer_index(struct transfer *transfer, struct index *index)
+{
+    NUMBER(index->oid);
+    NUMBER(index->storage_id);
+    TEXT(index->name);
+    NUMBER(index->primary);
+    NUMBER(index->unique);
+    NUMBER(index->nulls_not_distinct);
+    NUMBER(index->valid);
+    ARRAY(index->keys, index->key_count);
+    for (size_t i = 0; i < index->key_count; i++) {
+        struct index_key *key = &index->keys[i];
+        NUMBER(key->column);
+        TEXT(key->expression_sql);
+        NUMBER(key->type);
+        NUMBER(key->descending);
+        NUMBER(key->nulls_first);
+        TEXT(key->operator_class);
+    }
+    ARRAY(index->included, index->included_count);
+    for (size_t i = 0; i < index->included_count; i++) NUMBER(index->included[i]);
+    TEXT(index->predicate_sql);
+    TEXT(index->comment);
+}
+
+static void transfer_constraint(struct transfer *transfer, struct constraint *constraint)
+{
+    NUMBER(constraint->oid);
+    TEXT(constraint->name);
+    NUMBER(constraint->kind);
+    ARRAY(constraint->columns, constraint->column_count);
+    for (size_t i = 0; i < constraint->column_count; i++) NUMBER(constraint->columns[i]);
+    NUMBER(constraint->index_oid);
+    TEXT(constraint->check_sql);
+    if (constraint->kind == CONSTRAINT_FOREIGN) {
+        NUMBER(constraint->parent_oid);
+        size_t count = constraint->column_count;
+        ARRAY(constraint->parent_numbers, count);
+        transfer->in.failed |= count != constraint->column_count;
+        for (size_t i = 0; i < count; i++) NUMBER(constraint->parent_numbers[i]);
+        NUMBER(constraint->on_delete);
+        NUMBER(constraint->on_update);
+        NUMBER(constraint->match_full);
+    }
+    if (constraint->kind == CONSTRAINT_EXCLUSION) {
+        constraint->operators = transfer_array(transfer, (void *)constraint->operators, &constraint->operator_count,
+                                               sizeof(const char *));
+        for (size_t i = 0; i < constraint->operator_count; i++) TEXT(constraint->operators[i]);
+    }
+    NUMBER(constraint->deferrable);
+    NUMBER(constraint->initially_deferred);
+    NUMBER(constraint->validated);
+    TEXT(constraint->comment);
+}
+
+static void transfer_sequence(struct transfer *transfer, struct sequence *sequence)
+{
+    NUMBER(sequence->type);
+    NUMBER(sequence->start);
+    NUMBER(sequence->increment);
+    NUMBER(sequence->min);
+    NUMBER(sequence->max);
+    NUMBER(sequence->cache);
+    NUMBER(sequence->origin);
+    NUMBER(sequence->cycle);
+    NUMBER(sequence->owner_oid);
+    NUMBER(sequence->owner_number);
+    NUMBER(sequence->of_identity);
+}
+
+static void transfer_labels(struct transfer *transfer, struct relation *object)
+{
+    ARRAY(object->labels, object->label_count);
+    for (size_t i = 0; i < object->label_count; i++) {
+        int64_t bits;
+        TEXT(object->labels[i].name);
+        memcpy(&bits, &object->labels[i].order, sizeof bits);
+        NUMBER(bits);
+        memcpy(&object->labels[i].order, &bits, sizeof bits);
+    }
+    size_t count = object->label_count;
+    ARRAY(object->label_oids, count);
+    transfer->in.failed |= count != object->label_count;
+    for (size_t i = 0; i < count; i++) NUMBER(object->label_oids[i]);
+}
+
+static void transfer_placement(struct transfer *transfer, struct placement *placement)
+{
+    NUMBER(placement->kind);
+    if (placement->kind == PLACED_IN_DATABASE) return;
+    ARRAY(placement->key_numbers, placement->key_count);
+    for (size_t i = 0; i < placement->key_count; i++) NUMBER(placement->key_numbers[i]);
+    NUMBER(placement->partitions);
+    NUMBER(placement->replicas);
+    NUMBER(placement->group_oid);
+    TEXT(placement->split_at);
+    if (placement->kind != PLACED_AT_HOME) return;
+    if (transfer->out != NULL) home_encode(&placement->home, transfer->out);
+    else if (!home_decode(&transfer->in, &placement->home)) transfer->in.failed = true;
+}
+
+static void transfer_continuous(struct transfer *transfer, struct relation *table)
+{
+    struct continuous_options *options = &table->continuous;
+    if (transfer->out == NULL && reader_left(&transfer->in) == 0) return;
+    NUMBER(table->followed);
+    NUMBER(options->state_id);
+    if (options->state_id == 0) return;
+    NUMBER(options->job);
+    NUMBER(options->interval_us);
+    NUMBER(options->watermark_us);
+    NUMBER(options->created_us);
+    TEXT(options->zone_name);
+    NUMBER(options->zone_offset_s);
+}
+
+static void transfer_object(struct transfer *transfer, struct relation *object)
+{
+    NUMBER(object->oid);
+    NUMBER(object->kind);
+    NUMBER(object->namespace_oid);
+    TEXT(object->name);
+    TEXT(object->comment);
+    NUMBER(object->temporary);
+    NUMBER(object->on_commit);
+    NUMBER(object->last_number);
+    NUMBER(object->storage_id);
+    ARRAY(object->columns, object->column_count);
+    for (size_t i = 0; i < object->column_count; i++) transfer_column(transfer, &object->columns[i]);
+    ARRAY(object->indexes, object->index_count);
+    for (size_t i = 0; i < object->index_count; i++) transfer_index(transfer, &object->indexes[i]);
+    ARRAY(object->constraints, object->constraint_count);
+    for (size_t i = 0; i < object->constraint_count; i++) transfer_constraint(transfer, &object->constraints[i]);
+    ARRAY(object->children, object->child_count);
+    for (size_t i = 0; i < object->child_count; i++) NUMBER(object->children[i]);
+    NUMBER(object->owner_shard);
+    TEXT(object->view_sql);
+    ARRAY(object->depends_on, object->depends_on_count);
+    for (size_t i = 0; i < object->depends_on_count; i++) NUMBER(object->depends_on[i]);
+    if (relation_shown_kind(object) == OBJECT_MATERIALIZED_VIEW) NUMBER(object->unpopulated);
+    if (object->kind == OBJECT_TABLE) NUMBER(object->cache_id);
+    if (object->kind == OBJECT_SEQUENCE) transfer_sequence(transfer, &object->sequence);
+    if (object->kind == OBJECT_ENUM) transfer_labels(transfer, object);
+    if (object->kind == OBJECT_TABLE) transfer_placement(transfer, &object->placement);
+    if (object->kind == OBJECT_TABLE) transfer_continuous(transfer, object);
+}
+
+static void transfer_extension(struct transfer *transfer, struct relation *table)
+{
+    NUMBER(table->sql_resolved);
+    NUMBER(table->placement.home_oid);
+    NUMBER(table->move.storage_id);
+    transfer_placement(transfer, &table->move.placement);
+    NUMBER(table->move.placement.home_oid);
+    for (size_t i = 0; i < table->index_count; i++) {
+        NUMBER(table->indexes[i].buckets);
+        NUMBER(table->indexes[i].local_id);
+        NUMBER(table->indexes[i].move_storage_id);
+    }
+}
+
+static bool has_text_fields(const struct relation *object)
+{
+    for (size_t i = 0; i < object->column_count; i++)
+        if (object->columns[i].collation != 0) return true;
+    for (size_t i = 0; i < object->index_count; i++) {
+        const struct index *index = &object->indexes[i];
+        for (size_t k = 0; k < index->key_count; k++)
+            if (index->method != INDEX_BTREE || index->keys[k].collation != 0 || index->keys[k].sort_key_version != 0)
+                return true;
+    }
+    return object->kind == OBJECT_COLLATION;
+}
+
+static void transfer_text_fields(struct transfer *transfer, struct relation *object)
+{
+    TEXT(object->collation.collate);
+    TEXT(object->collation.ctype);
+    TEXT(object->collation.icu_locale);
+    NUMBER(object->collation.nondeterministic);
+    for (size_t i = 0; i < object->column_count; i++) NUMBER(object->columns[i].collation);
+    for (size_t i = 0; i < object->index_count; i++) {
+        struct index *index = &object->indexes[i];
+        NUMBER(index->method);
+        NUMBER(index->inverted);
+        for (size_t k = 0; k < index->key_count; k++) {
+            NUMBER(index->keys[k].collation);
+            TEXT(index->keys[k].sort_locale);
+            NUMBER(index->keys[k].sort_key_version);
+        }
+    }
+}
+
+static bool has_grants(const struct relation *object)
+{
+    return object->grant_count > 0 || object->foreign_keys_disabled || object->row_security ||
+           object->forces_row_security || object->view_options != 0;
+}
+
+static void transfer_grants(struct transfer *transfer, struct relation *object)
+{
+    NUMBER(object->foreign_keys_disabled);
+    NUMBER(object->row_security);
+    NUMBER(object->forces_row_security);
+    NUMBER(object->view_options);
+    ARRAY(object->grants, object->grant_count);
+    for (size_t i = 0; i < object->grant_count; i++) {
+        NUMBER(object->grants[i].role_id);
+        TEXT(object->grants[i].role_name);
+        NUMBER(object->grants[i].privileges);
+    }
+}
+
+static bool is_routine(const struct relation *object) { return object->kind == OBJECT_ROUTINE; }
+
+static void transfer_routine(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->routine = ARENA_NEW(transfer->arena, struct routine);
+    struct routine *routine = object->routine;
+    NUMBER(routine->language);
+    TEXT(routine->body);
+    ARRAY(routine->parameters, routine->parameter_count);
+    for (size_t i = 0; i < routine->parameter_count; i++) {
+        TEXT(routine->parameters[i].name);
+        NUMBER(routine->parameters[i].type);
+        NUMBER(routine->parameters[i].domain);
+        NUMBER(routine->parameters[i].mode);
+        TEXT(routine->parameters[i].default_sql);
+    }
+    NUMBER(routine->result);
+    NUMBER(routine->result_domain);
+    NUMBER(routine->result_relation);
+    NUMBER(routine->is_procedure);
+    NUMBER(routine->returns_set);
+    NUMBER(routine->strict);
+    NUMBER(routine->leakproof);
+    NUMBER(routine->security_definer);
+    NUMBER(routine->volatility);
+    NUMBER(routine->parallel);
+    TEXT(routine->cost);
+    TEXT(routine->rows);
+    ARRAY(routine->settings, routine->setting_count);
+    for (size_t i = 0; i < routine->setting_count; i++) {
+        TEXT(routine->settings[i].name);
+        TEXT(routine->settings[i].value);
+    }
+    TEXT(routine->owner);
+    NUMBER(routine->owner_role);
+    NUMBER(routine->restricted);
+    NUMBER(routine->step_oid);
+    NUMBER(routine->final_oid);
+    NUMBER(routine->state_type);
+    TEXT(routine->step_name);
+    TEXT(routine->final_name);
+    TEXT(routine->initial_state);
+}
+
+static bool has_resolved_body(const struct relation *object)
+{
+    return object->routine != NULL && object->routine->body_resolved;
+}
+
+/* It follows the section of the routine, and has no fields. */
+static void transfer_resolved_body(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL && object->routine != NULL) object->routine->body_resolved = true;
+}
+
+static bool has_triggers(const struct relation *object) { return object->trigger_count > 0; }
+
+static void transfer_triggers(struct transfer *transfer, struct relation *table)
+{
+    ARRAY(table->triggers, table->trigger_count);
+    for (size_t t = 0; t < table->trigger_count; t++) {
+        struct trigger *trigger = &table->triggers[t];
+        NUMBER(trigger->oid);
+        TEXT(trigger->name);
+        TEXT(trigger->comment);
+        NUMBER(trigger->routine_oid);
+        NUMBER(trigger->type);
+        NUMBER(trigger->state);
+        ARRAY(trigger->column_numbers, trigger->column_count);
+        for (size_t i = 0; i < trigger->column_count; i++) NUMBER(trigger->column_numbers[i]);
+        TEXT(trigger->when_sql);
+        ARRAY(trigger->arguments, trigger->argument_count);
+        for (size_t i = 0; i < trigger->argument_count; i++) TEXT(trigger->arguments[i]);
+        TEXT(trigger->old_table);
+        TEXT(trigger->new_table);
+        NUMBER(trigger->is_constraint);
+        NUMBER(trigger->deferrable);
+        NUMBER(trigger->initially_deferred);
+        NUMBER(trigger->parent_oid);
+    }
+}
+
+static bool has_partitioning(const struct relation *object) { return object->partitioning != NULL; }
+
+static bool has_partition_expressions(const struct relation *object) { return partition_expression_count(object) != 0; }
+
+/* It follows the section of the partitioning. */
+static void transfer_partition_expressions(struct transfer *transfer, struct relation *table)
+{
+    struct partitioning unused = {0}, *partitioning = table->partitioning != NULL ? table->partitioning : &unused;
+    if (transfer->out == NULL)
+        partitioning->expressions = ARENA_ARRAY(transfer->arena, struct partition_expression, partitioning->key_count);
+    for (size_t i = 0; i < partitioning->key_count; i++) {
+        TEXT(partitioning->expressions[i].sql);
+        NUMBER(partitioning->expressions[i].type);
+    }
+}
+
+static void transfer_partitioning(struct transfer *transfer, struct relation *table)
+{
+    if (transfer->out == NULL) table->partitioning = ARENA_NEW(transfer->arena, struct partitioning);
+    struct partitioning *partitioning = table->partitioning;
+    struct partition_bound *bound = &partitioning->bound;
+    NUMBER(partitioning->strategy);
+    ARRAY(partitioning->key_numbers, partitioning->key_count);
+    for (size_t i = 0; i < partitioning->key_count; i++) NUMBER(partitioning->key_numbers[i]);
+    ARRAY(partitioning->partitions, partitioning->partition_count);
+    for (size_t i = 0; i < partitioning->partition_count; i++) NUMBER(partitioning->partitions[i]);
+    NUMBER(partitioning->parent_oid);
+    ARRAY(bound->keys, bound->key_count);
+    for (size_t i = 0; i < bound->key_count; i++) transfer_bytes(transfer, &bound->keys[i]);
+    NUMBER(bound->modulus);
+    NUMBER(bound->remainder);
+    NUMBER(bound->is_default);
+    TEXT(bound->shown);
+}
+
+static bool is_by_region(const struct relation *object)
+{
+    return object->partitioning != NULL && object->partitioning->by_region;
+}
+
+/* It follows the section of the partitioning, and has no fields. */
+static void transfer_by_region(struct transfer *transfer, struct relation *table)
+{
+    if (transfer->out == NULL && table->partitioning != NULL) table->partitioning->by_region = true;
+}
+
+static bool is_policy(const struct relation *object) { return object->kind == OBJECT_POLICY; }
+
+static void transfer_policy(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->policy = ARENA_NEW(transfer->arena, struct row_policy);
+    struct row_policy *policy = object->policy;
+    NUMBER(policy->command);
+    NUMBER(policy->restrictive);
+    NUMBER(policy->has_part[POLICY_USING]);
+    NUMBER(policy->has_part[POLICY_CHECK]);
+    ARRAY(policy->roles, policy->role_count);
+    for (size_t i = 0; i < policy->role_count; i++) TEXT(policy->roles[i]);
+}
+
+static bool has_revision(const struct relation *object) { return object->revision != 0; }
+static void transfer_revision(struct transfer *transfer, struct relation *object) { NUMBER(object->revision); }
+
+static bool has_index_options(const struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].options != NULL) return true;
+    return false;
+}
+
+static void transfer_index_options(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++) TEXT(table->indexes[i].options);
+}
+
+static bool has_included_values(const struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++)
+        if (object->indexes[i].stores_included) return true;
+    return false;
+}
+
+static void transfer_included_values(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].stores_included);
+}
+
+static bool has_owner(const struct relation *object) { return object->owner != NULL; }
+static void transfer_owner(struct transfer *transfer, struct relation *object) { TEXT(object->owner); }
+
+static bool is_publication(const struct relation *object) { return object->kind == OBJECT_PUBLICATION; }
+
+static void transfer_publication(struct transfer *transfer, struct relation *object)
+{
+    if (transfer->out == NULL) object->published = ARENA_NEW(transfer->arena, struct published);
+    struct published *published = object->published;
+    NUMBER(published->all_tables);
+    NUMBER(published->via_root);
+    NUMBER(published->actions);
+    ARRAY(published->members, published->member_count);
+    for (size_t i = 0; i < published->member_count; i++) {
+        NUMBER(published->members[i].oid);
+        NUMBER(published->members[i].target_oid);
+    }
+}
+
+static bool has_replication_fields(const struct relation *table)
+{
+    return table->replica_identity != 0 || table->truncations != 0 || table->loads != 0;
+}
+
+static void transfer_replication_fields(struct transfer *transfer, struct relation *table)
+{
+    NUMBER(table->replica_identity);
+    NUMBER(table->identity_index_oid);
+    NUMBER(table->truncations);
+    NUMBER(table->loads);
+}
+
+static bool has_grantors(const struct relation *object)
+{
+    for (size_t i = 0; i < object->grant_count; i++)
+        if (object->grants[i].grantor != NULL) return true;
+    return false;
+}
+
+static void transfer_grantors(struct transfer *transfer, struct relation *object)
+{
+    for (size_t i = 0; i < object->grant_count; i++) TEXT(object->grants[i].grantor);
+}
+
+static bool has_column_grants(const struct relation *table)
+{
+    for (size_t i = 0; i < table->grant_count; i++)
+        if (table->grants[i].column != 0) return true;
+    return false;
+}
+
+static void transfer_granted_columns(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->grant_count; i++) NUMBER(table->grants[i].column);
+}
+
+static bool has_set_columns(const struct relation *table)
+{
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].set_columns != 0) return true;
+    return false;
+}
+
+static void transfer_set_columns(struct transfer *transfer, struct relation *table)
+{
+    for (size_t i = 0; i < table->constraint_count; i++) NUMBER(table->constraints[i].set_columns);
+}
+
+static bool has_shown_settings(const struct relation *table)
+{
+    for (size_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].clustered) return true;
+    return table->options != NULL || table->unlogged;
+}
+
+static void transfer_shown_settings(struct transfer *transfer, struct relation *table)
+{
+    TEXT(table->options);
+    NUMBER(table->unlogged);
+    for (size_t i = 0; i < table->index_count; i++) NUMBER(table->indexes[i].clustered);
+}
+
+static bool has_spread_rows(const struct relation *view) { return view->continuous.spread_rows != 0; }
+
+static void transfer_spread_rows(struct transfer *transfer, struct relation *view)
+{
+    NUMBER(view->continuous.spread_rows);
+}
+
+static bool has_view_outputs(const struct relation *view)
+{
+    return view->continuous.sinks.state_id != 0 || view->continuous.stop_fails_readers;
+}
+
+static void transfer_view_outputs(struct transfer *transfer, struct relation *view)
+{
+    struct view_sinks *sinks = &view->continuous.sinks;
+    NUMBER(view->continuous.stop_fails_readers);
+    NUMBER(sinks->state_id);
+    TEXT(sinks->topic);
+    TEXT(sinks->files);
+    NUMBER(sinks->key_number);
+    NUMBER(sinks->files_interval_us);
+}
+
+/* A section is its tag, one byte, and its fields. An object has only those that it needs. */
+static const struct section {
+    uint8_t tag;
+    bool (*needed)(const struct relation *object);
+    void (*transfer)(struct transfer *transfer, struct relation *object);
+} sections[] = {
+    {'t', has_text_fields, transfer_text_fields},
+    {'g', has_grants, transfer_grants},
+    {'f', is_routine, transfer_routine},
+    {'B', has_resolved_body, transfer_resolved_body},
+    {'T', has_triggers, transfer_triggers},
+    {'p', has_partitioning, transfer_partitioning},
+    {'k', has_partition_expressions, transfer_partition_expressions},
+    {'H', is_by_region, transfer_by_region},
+    {'P', is_policy, transfer_policy},
+    {'U', is_publication, transfer_publication},
+    {'R', has_replication_fields, transfer_replication_fields},
+    {'r', has_revision, transfer_revision},
+    {'w', has_index_options, transfer_index_options},
+    {'i', has_included_values, transfer_included_values},
+    {'o', has_owner, transfer_owner},
+    {'G', has_grantors, transfer_grantors},
+    {'C', has_column_grants, transfer_granted_columns},
+    {'c', has_set_columns, transfer_set_columns},
+    {'s', has_shown_settings, transfer_shown_settings},
+    {'K', has_view_outputs, transfer_view_outputs},
+    {'Q', has_spread_rows, transfer_spread_rows},
+};
+
+static void transfer_sections(struct transfer *transfer, struct relation *object)
+{
+    for (const struct section *section = sections; section < sections + ARRAY_COUNT(sections); section++) {
+        struct reader ahead = transfer->in;
+        if (transfer->out != NULL ? !section->needed(object) : reader_u8(&ahead) != section->tag) continue;
+        if (transfer->out != NULL) buf_put_u8(transfer->out, section->tag);
+        transfer->in = ahead;
+        section->transfer(transfer, object);
+    }
+}
+
+static bool needs_extension(const struct relation *object)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(sections); i++)
+        if (sections[i].needed(object)) return true;
+    for (size_t i = 0; i < object->index_count; i++)
+        if (object->indexes[i].buckets != 0 || object->indexes[i].local_id != 0) return true;
+    return object->move.storage_id != 0 ||
+           (object->placement.kind != PLACED_IN_DATABASE && object->placement.home_oid != object->oid);
+}
+
+static struct relation *object_empty(void)
+{
+    struct object_memory *memory = mem_zalloc(sizeof *memory);
+    memory->cache.references = 1;
+    memory->relation.cache = &memory->cache;
+    memory->relation.version = DATA_OWN_VERSION;
+    return &memory->relation;
+}
+
+struct relation *object_new(enum object_kind kind, uint32_t oid, uint32_t namespace_oid, const char *name)
+{
+    struct relation *object = object_empty();
+    object->kind = kind;
+    object->sql_resolved = true;
+    object->oid = oid;
+    object->namespace_oid = namespace_oid;
+    object->name = object_text(object, name);
+    return object;
+}
+
+struct relation *object_copy(const struct relation *object)
+{
+    struct buf stored = {0};
+    object_encode(object, &stored);
+    struct relation *copy = object_decode(buf_view(&stored));
+    ASSERT(copy != NULL);
+    buf_deinit(&stored);
+    return copy;
+}
+
+const struct relation *object_ref(const struct relation *object)
+{
+    object->cache->references++;
+    return object;
+}
+
+void object_unref(const struct relation *object)
+{
+    if (object == NULL || --object->cache->references > 0) return;
+    object_unref(object->cache->moved);
+    arena_deinit(&object->cache->arena);
+    mem_free(CONTAINER_OF(object->cache, struct object_memory, cache));
+}
+
+void object_forget_move(struct relation *table)
+{
+    table->move = (struct table_move){0};
+    for (size_t i = 0; i < table->index_count; i++) table->indexes[i].move_storage_id = 0;
+}
+
+void object_finish_move(struct relation *table)
+{
+    ASSERT(table->move.storage_id != 0);
+    table->storage_id = table->move.storage_id;
+    table->placement = table->move.placement;
+    for (size_t i = 0; i < table->index_count; i++) table->indexes[i].storage_id = table->indexes[i].move_storage_id;
+    object_forget_move(table);
+}
+
+const struct relation *object_moved(const struct relation *table)
+{
+    if (table->cache->moved == NULL) {
+        struct relation *moved = object_copy(table);
+        object_finish_move(moved);
+        table->cache->moved = moved;
+    }
+    return table->cache->moved;
+}
+
+const char *object_text(const struct relation *object, const char *text)
+{
+    return text != NULL ? arena_strdup(object_arena(object), text) : NULL;
+}
+
+void *object_grow(const struct relation *object, const void *items, size_t count, size_t item_size)
+{
+    void *grown = arena_zalloc(object_arena(object), (count + 1) * item_size);
+    if (count > 0) memcpy(grown, items, count * item_size);
+    return grown;
+}
+
+void object_encode(const struct relation *object, struct buf *out)
+{
+    struct transfer transfer = {.out = out};
+    struct relation fields = *object; /* writing stores each field back unchanged */
+    bool extended = needs_extension(object);
+    buf_put_u8(out, extended ? OBJECT_FORMAT_EXTENDED : object->sql_resolved ? OBJECT_FORMAT_RESOLVED : OBJECT_FORMAT);
+    transfer_object(&transfer, &fields);
+    if (extended) transfer_extension(&transfer, &fields);
+    if (extended) transfer_sections(&transfer, &fields);
+}
+
+void object_unmark_resolved(struct buf *encoded)
+{
+    ASSERT(encoded->n > 0);
+    if (encoded->p[0] == OBJECT_FORMAT_RESOLVED) encoded->p[0] = OBJECT_FORMAT;
+}
+
+/* Has it the sections that its other fields call for? */
+static bool is_whole(const struct relation *object)
+{
+    return object->name != NULL && (!is_routine(object) || object->routine != NULL) &&
+           (!is_policy(object) || object->policy != NULL) && (!is_publication(object) || object->published != NULL);
+}
+
+struct relation *object_decode(struct bytes stored)
+{
+    struct relation *object = object_empty();
+    struct transfer transfer = {.in = reader_of(stored), .arena = object_arena(object)};
+    uint8_t format = reader_u8(&transfer.in);
+    object->sql_resolved = format == OBJECT_FORMAT_RESOLVED;
+    if (format >= OBJECT_FORMAT && format <= OBJECT_FORMAT_EXTENDED) transfer_object(&transfer, object);
+    if (object->placement.kind != PLACED_IN_DATABASE) object->placement.home_oid = object->oid;
+    if (format == OBJECT_FORMAT_EXTENDED) transfer_extension(&transfer, object);
+    if (format == OBJECT_FORMAT_EXTENDED) transfer_sections(&transfer, object);
+    if (reader_done(&transfer.in) && is_whole(object)) return object;
+    object_unref(object);
+    return NULL;
+}

@@ -1,0 +1,246 @@
+/* placement.c - the Cairn tables of SQL tables that ask for their own partitioning or replicas.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * From cluster version 3, the garbage record of a storage id (`7 u32`, the id) that is being loaded holds the oid of a
+ * placed table or 0 (u32, big-endian), and the byte 2. The collector appends a zero byte when it claims the record. */
+#include "sql/catalog/placement.h"
+
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "data/bulk/erase.h"
+#include "data/bulk/reserve.h"
+#include "data/changes/holds.h"
+#include "data/homes.h"
+#include "sql/catalog/regional.h"
+#include "sql/catalog/schema_lease.h"
+#include "sql/catalog/schema_log.h"
+#include "sql/catalog/txn.h"
+
+/* A row's key begins or ends with its storage id, which is never 0. */
+#define MARKER_KEY BYTES_LIT("\0\0\0\0")
+
+struct table_name {
+    char text[32];
+};
+
+static const char *table_name(struct table_name *name, const struct sql_database *database, uint32_t home_oid)
+{
+    snprintf(name->text, sizeof name->text, "sql.%u.%u", database->oid, home_oid);
+    return name->text;
+}
+
+/* The last byte of a garbage record, before it is claimed. */
+enum garbage_kind { GARBAGE_ROWS, GARBAGE_TABLE, GARBAGE_LOAD };
+enum { GARBAGE_AT_HOME = 0x10 }; /* beside the kind: the keys begin with the storage id */
+
+static struct bytes garbage_value(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struct placement *placement,
+                                  enum garbage_kind kind)
+{
+    put_be32(out, placement != NULL ? placement->home_oid : 0);
+    out[4] = (uint8_t)(kind | (placement != NULL && placement->kind == PLACED_AT_HOME ? GARBAGE_AT_HOME : 0));
+    return bytes_of(out, PLACEMENT_GARBAGE_BYTES);
+}
+
+struct bytes placement_garbage(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struct placement *placement,
+                               bool whole_table)
+{
+    return garbage_value(out, placement, whole_table ? GARBAGE_TABLE : GARBAGE_ROWS);
+}
+
+static enum status reserve(struct sql_txn *txn, uint32_t storage_id, const struct placement *placement,
+                           enum garbage_kind kind, uint64_t *out_version)
+{
+    struct catalog_key key;
+    uint8_t value[PLACEMENT_GARBAGE_BYTES];
+    struct garbage_record record = {txn->database->table, catalog_key(&key, PREFIX_GARBAGE, storage_id), sizeof value};
+    return data_reserve(txn->data, record, garbage_value(value, placement, kind).p, out_version, &txn->data_error);
+}
+
+bool placement_reserve(struct sql_txn *txn, uint32_t storage_id, const struct placement *placement,
+                       uint64_t *out_version, struct sql_error *err)
+{
+    return sql_txn_ok(txn, reserve(txn, storage_id, placement, GARBAGE_LOAD, out_version), err);
+}
+
+bool placement_create(struct sql_txn *txn, const struct relation *relation, struct bytes borders, struct sql_error *err)
+{
+    const struct placement *placement = &relation->placement;
+    const struct sql_database *database = txn->database;
+    struct error *cause = &txn->data_error;
+    uint64_t version;
+    enum status st = reserve(txn, placement->home_oid, placement, GARBAGE_TABLE, &version);
+    struct table_name name, base;
+    bool colocated = placement->group_oid != placement->home_oid;
+    struct data_layout layout = {.borders = borders,
+                                 .replicas = colocated ? 0 : placement->replicas,
+                                 .colocate_with = colocated ? table_name(&base, database, placement->group_oid) : NULL};
+    table_name(&name, database, placement->home_oid);
+    if (st == ST_OK && table_has_home(relation))
+        st = data_homed_table_create(txn->side, name.text, &layout, &placement->home, BYTES_LIT(""), cause);
+    else if (st == ST_OK) st = data_internal_table_create(txn->side, name.text, &layout, cause);
+    return sql_txn_ok(txn, st, err);
+}
+
+enum status placement_find(struct data_session *data, const struct sql_database *database,
+                           const struct placement *placement, uint32_t *out, struct error *err)
+{
+    struct table_name name;
+    return data_internal_table_open(data, table_name(&name, database, placement->home_oid), out, err);
+}
+
+enum status placement_find_statistics(struct data_session *data, const struct sql_database *database,
+                                      const struct relation *relation, uint32_t *out, struct error *err)
+{
+    *out = database->table;
+    return table_has_home(relation) ? placement_find(data, database, &relation->placement, out, err) : ST_OK;
+}
+
+bool placement_table(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err)
+{
+    *out = relation->placement.kind == PLACED_IN_DATABASE ? txn->database->table : relation->cache->table;
+    if (*out != 0) return true;
+    enum status st = placement_find(txn->side, txn->database, &relation->placement, out, &txn->data_error);
+    if (st == ST_OK) relation->cache->table = *out;
+    return st == ST_NOT_FOUND ? sql_txn_stale(txn, err) : sql_txn_ok(txn, st, err);
+}
+
+bool placement_is_down(struct sql_txn *txn, const struct relation *relation)
+{
+    struct sql_error ignored;
+    uint32_t table;
+    return relation->placement.kind != PLACED_IN_DATABASE && placement_table(txn, relation, &table, &ignored) &&
+           data_table_is_down(data_of(txn->data), table);
+}
+
+static struct bytes marker_value(uint8_t out[8], struct bytes stored)
+{
+    put_be64(out, hash64(stored, 0));
+    return bytes_of(out, 8);
+}
+
+static bool read_marker(struct sql_txn *txn, const struct relation *relation, uint32_t table, struct sql_error *err)
+{
+    struct bytes key = MARKER_KEY;
+    struct data_value marker;
+    data_see(txn->side, relation->version);
+    enum status st = data_get(txn->side, table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &marker, &txn->data_error);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? sql_txn_stale(txn, err) : sql_txn_ok(txn, st, err);
+    bool current = marker.found && marker.value.n == 8 && get_be64(marker.value.p) == relation->cache->stored_hash;
+    if (!current) return sql_txn_stale(txn, err);
+    if (table_has_home(relation) && marker.version > MAX(txn->catalog.version, txn->catalog.read_at)) {
+        /* It was rewritten for another object, unless a restore has given it a version of its own. */
+        if (!database_holds_lease(txn->database) && !schema_log_follow(txn, err)) return false;
+        if (txn->database->version != txn->catalog.version) return sql_txn_stale(txn, err);
+    }
+    relation->cache->marker_view = txn->catalog.version;
+    relation->cache->marker_version = marker.version;
+    relation->cache->marker_read_at = marker.read_at;
+    return true;
+}
+
+bool placement_guard(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    uint32_t table;
+    if (relation->version == DATA_OWN_VERSION || !txn_active(txn->data) || txn->catalog.past != NULL) return true;
+    if (!placement_table(txn, relation, &table, err)) return false;
+    const struct relation_cache *cache = relation->cache;
+    bool known = cache->marker_version != 0 &&
+                 (!table_has_home(relation) || cache->marker_view == txn->catalog.version);
+    if (!known && !read_marker(txn, relation, table, err)) return false;
+    data_guard(txn->data, table, MARKER_KEY, cache->marker_version, cache->marker_read_at);
+    return true;
+}
+
+bool placement_confirm(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    uint32_t table;
+    return placement_table(txn, relation, &table, err) && read_marker(txn, relation, table, err);
+}
+
+bool placement_mark_again(struct sql_txn *txn, const struct relation *relation, bool guarded, struct sql_error *err)
+{
+    uint32_t table;
+    uint8_t value[8];
+    put_be64(value, relation->cache->stored_hash);
+    if (!placement_table(txn, relation, &table, err)) return false;
+    if (guarded) txn_changes_guarded(txn->data, table);
+    return sql_txn_ok(txn, data_put(txn->data, table, MARKER_KEY, bytes_of(value, sizeof value), &txn->data_error),
+                      err);
+}
+
+bool placement_mark(struct sql_txn *txn, const struct relation *relation, struct bytes stored, struct sql_error *err)
+{
+    uint32_t table;
+    uint8_t value[8];
+    if (stored.n == 0 && placement_is_down(txn, relation)) return true;
+    if (!placement_table(txn, relation, &table, err)) return false;
+    txn_changes_guarded(txn->data, table);
+    return sql_txn_ok(txn, data_put(txn->data, table, MARKER_KEY, marker_value(value, stored), &txn->data_error), err);
+}
+
+/* ---- garbage ---- */
+
+static bool is_load(const uint8_t *value) { return (value[4] & ~GARBAGE_AT_HOME) == GARBAGE_LOAD; }
+
+static enum status erase_at_home(struct data_session *data, uint32_t table, uint32_t storage_id, hlc_t retired,
+                                 struct error *err)
+{
+    struct catalog_key key;
+    enum status st = data_erase(data, &(struct retired_keys){table, catalog_range(&key, storage_id), .since = retired},
+                                err);
+    if (st == ST_OK) st = data_delete(data, table, catalog_key(&key, PREFIX_STATISTICS, storage_id), err);
+    return st == ST_OK ? data_delete(data, table, catalog_key(&key, PREFIX_KEY_CHANGED, storage_id), err) : st;
+}
+
+enum status placement_collect(struct data_session *data, const struct sql_database *database, uint32_t storage_id,
+                              hlc_t retired, struct error *err)
+{
+    struct catalog_key key;
+    uint8_t value[PLACEMENT_GARBAGE_BYTES];
+    struct garbage_record record = {database->table, catalog_key(&key, PREFIX_GARBAGE, storage_id), sizeof value};
+    enum status st = data_claim(data, record, is_load, value, err);
+    if (st != ST_OK) return st;
+    uint32_t home_oid = get_be32(value), table;
+    if (home_oid == 0)
+        return data_erase(
+            data, &(struct retired_keys){database->table, catalog_range(&key, storage_id), .since = retired}, err);
+    bool whole_table = (value[4] & ~GARBAGE_AT_HOME) == GARBAGE_TABLE;
+    struct table_name name;
+    if (whole_table && data_is_held_before(data_of(data), database->table, retired))
+        return error_set(err, ST_NOT_READY, "a hold may still need the table");
+    if (whole_table) st = data_internal_table_drop(data, table_name(&name, database, home_oid), err);
+    if (whole_table && st != ST_DENIED) return st == ST_NOT_FOUND ? ST_OK : st;
+    /* A table that others are colocated with stays, empty, until they are gone. */
+    st = data_internal_table_open(data, table_name(&name, database, home_oid), &table, err);
+    if (st == ST_OK && (value[4] & GARBAGE_AT_HOME) != 0) st = erase_at_home(data, table, storage_id, retired, err);
+    else if (st == ST_OK)
+        st = data_erase(data, &(struct retired_keys){table, .suffix = bytes_of(key.bytes + 4, 4), .since = retired},
+                        err);
+    return st == ST_NOT_FOUND ? ST_OK : st == ST_OK && whole_table ? ST_BUSY : st;
+}
+
+size_t placement_leading_keys(const struct relation *table, const struct index *index)
+{
+    size_t count = 0;
+    for (size_t k = 0; table->placement.kind == PLACED_BY_HASH && index->primary && k < index->key_count; k++)
+        for (size_t i = 0; i < table->placement.key_count; i++)
+            if (table->columns[index->keys[k].column].number == table->placement.key_numbers[i]) count = k + 1;
+    return count;
+}
+
+uint32_t placement_buckets_read(const struct relation *table, const struct index *index, size_t equal_count)
+{
+    if (index->buckets != 0) return equal_count == index->key_count ? 1 : index->buckets;
+    for (size_t i = 0; index->local_id != 0 && i < table->placement.key_count; i++)
+        if (placement_key_position(table, index, i) >= equal_count) return table->placement.partitions;
+    return 1;
+}
+
+size_t placement_key_position(const struct relation *table, const struct index *index, size_t part)
+{
+    int column = relation_column_by_number(table, table->placement.key_numbers[part]);
+    size_t at = 0;
+    while (at < index->key_count && index->keys[at].column != column) at++;
+    return at;
+}

@@ -1,0 +1,131 @@
+/* txn.h - a SQL transaction: what every folder below session/ works with.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   holds the data transaction, the names that its statements see, and the stack of statements that run in it.
+ *            It knows nothing of clients, portals or transaction blocks. One struct serves transaction after transaction.
+ * Ownership: a session has one, and so has each worker of a distributed query.
+ * Threading: one shard. Calls that take `err` may block the fiber. */
+#ifndef CAIRN_SQL_CATALOG_TXN_H
+#define CAIRN_SQL_CATALOG_TXN_H
+
+#include "base/buf_array.h"
+#include "data/access/access.h"
+#include "data/txn/retry.h"
+#include "scalar/value/error_class.h"
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/engine.h"
+#include "sql/catalog/sql_settings.h"
+
+enum { COMMAND_TAG_BYTES = 64, STATEMENT_DEPTH_MAX = 1000 };
+
+/* One statement on the transaction's stack. The client's is at the bottom, and one that it runs lies above it. */
+struct sql_run {
+    struct sql_run *outer;
+    unsigned depth;
+    struct portal *portal; /* session/'s own: that of a utility statement while it runs; else NULL */
+    bool alone;            /* it is all of its transaction, and commits when it ends */
+    bool fresh;            /* the view was refreshed since it arrived */
+    bool stale;            /* it failed because the view was out of date */
+    bool conflicted;       /* it failed for a conflict that another attempt may not meet */
+    bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
+    bool read_latest;      /* it reads one key, so it needs no snapshot */
+    bool repeatable;       /* it is in its first attempt, and another would follow a conflict */
+    bool shares_snapshot;  /* with the statement that it runs inside */
+};
+
+struct sql_txn {
+    struct sql_engine *engine;
+    struct sql_session *session; /* opaque below session/; NULL on a worker of a distributed query */
+    uint32_t process_id;         /* the session's; 0 if it has no client */
+    struct sql_database *database;
+    struct sql_settings *settings; /* the owner's */
+    void (*notice)(struct sql_txn *txn, const char *severity, const struct sql_error *notice);
+
+    struct data_session *data;
+    struct data_session *side;    /* for what lies outside the transaction: the catalog, sequences, statistics */
+    struct data_session *waiting; /* that of an advisory lock, while it is waited for */
+    struct error data_error;
+    bool abandoned;
+    bool schema_checked; /* the view was found current at some time in the transaction */
+    bool historic;       /* cairn.as_of */
+
+    struct sql_names names;
+    struct catalog_session catalog;
+    struct storage_session *storage;  /* storage/'s own */
+    struct routine_session *routines; /* procedure/'s own; NULL until a routine runs */
+    struct buf sequences;             /* see sequence.c */
+    uint32_t last_sequence;
+
+    struct sql_run *run; /* the top of the stack */
+    struct sql_run bottom;
+    struct arena arena; /* of the client's statement */
+    struct sql_context context;
+};
+
+/* The caller sets `notice`, and `storage` (storage_session_new), which it frees again before sql_txn_free. */
+struct sql_txn *sql_txn_new(struct sql_engine *engine, struct sql_settings *settings, const struct sql_hooks *hooks);
+void sql_txn_free(struct sql_txn *txn);
+/* It may do nothing until privileges_connect has passed, unless the principal is the node. */
+void sql_txn_set_principal(struct sql_txn *txn, struct principal principal);
+void sql_txn_cancel(struct sql_txn *txn);  /* what waits now fails with 57014 */
+void sql_txn_abandon(struct sql_txn *txn); /* and so does all that follows */
+
+/* ---- the stack of statements ---- */
+
+/* `run` is the caller's until it is popped. Too deep a stack is error 54001. */
+bool sql_txn_push(struct sql_txn *txn, struct sql_run *run, struct sql_error *err);
+/* What decides whether a statement is run again passes to the statement below it. */
+void sql_txn_pop(struct sql_txn *txn, struct sql_run *run);
+
+bool sql_txn_check_writable(struct sql_txn *txn, const char *command, struct sql_error *err);
+bool sql_txn_check_alone(struct sql_txn *txn, const char *command, struct sql_error *err);
+/* Commits what a statement has done so far, and begins its next transaction. Only for one that runs alone. */
+bool sql_txn_restart(struct sql_txn *txn, struct sql_error *err);
+
+/* retry_again for a statement. `err` keeps the statement's error, unless the pause was cut short. */
+bool sql_txn_retry(struct sql_txn *txn, struct retry *retry, enum retry_cause cause, struct sql_error *err);
+/* For a step that does no harm if it is done twice, so that an unknown outcome counts as a conflict. */
+enum retry_cause idempotent_retry_cause(const struct sql_error *err);
+
+/* ---- errors and notices ---- */
+
+/* True for ST_OK. Otherwise turns the status and txn->data_error into a SQL error. */
+bool sql_txn_ok(struct sql_txn *txn, enum status st, struct sql_error *err);
+bool sql_txn_stale(struct sql_txn *txn, struct sql_error *err); /* fails, asking for another attempt */
+void sql_txn_notice(struct sql_txn *txn, const char *severity, const char *sqlstate, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* ---- what statements and functions ask ---- */
+
+/* The members of struct sql_hooks that need no schema. */
+bool sql_txn_keep_going(struct sql_context *context);
+void sql_txn_random(struct sql_context *context, void *out, size_t size);
+int64_t sql_txn_context_clock_us(struct sql_context *context);
+
+/* What SQL functions see: time zone, transaction time, and so on. */
+static inline struct sql_context *sql_txn_context(struct sql_txn *txn) { return &txn->context; }
+/* A copy of it, with this arena and error. */
+struct sql_context sql_txn_local_context(const struct sql_txn *txn, struct arena *arena, struct sql_error *err);
+
+static inline const struct sql_settings *sql_txn_settings(const struct sql_txn *txn) { return txn->settings; }
+static inline const struct query_settings *sql_txn_query_settings(const struct sql_txn *txn)
+{
+    return &txn->settings->query;
+}
+static inline struct query_budget *sql_txn_budget(struct sql_txn *txn)
+{
+    return txn->engine->options.budget;
+} /* or NULL */
+static inline struct data_session *sql_txn_data(struct sql_txn *txn) { return txn->data; }
+static inline const char *sql_txn_user(const struct sql_txn *txn) { return txn->names.user; }
+static inline const char *sql_txn_database(const struct sql_txn *txn) { return txn->names.database_name; }
+size_t sql_txn_node_count(struct sql_txn *txn); /* that are up */
+
+/* Called for each batch of rows. Lets the event loop run if the fiber has used its time, and fails if the statement
+ * was cancelled or timed out. */
+bool sql_txn_poll(struct sql_txn *txn, struct sql_error *err);
+
+int64_t sql_txn_clock_us(const struct sql_txn *txn); /* now, as a timestamp */
+uint64_t sql_txn_clock_ns(struct sql_txn *txn);      /* monotonic, read afresh: for EXPLAIN ANALYZE */
+
+#endif

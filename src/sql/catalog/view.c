@@ -1,0 +1,418 @@
+/* view.c - all objects of a database at one moment, and how names are found in it.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hash.h"
+#include "base/mem.h"
+#include "sql/catalog/routine.h"
+#include "sql/catalog/shared_tree.h"
+#include "sql/catalog/txn.h"
+
+enum { SEARCH_PATH_MAX = 64, LOOKUPS_MAX = 64 };
+
+static const struct {
+    uint32_t oid;
+    const char *name;
+} system_namespaces[] = {
+    {OID_NAMESPACE_CATALOG, "pg_catalog"},
+    {OID_NAMESPACE_INFORMATION, "information_schema"},
+    {OID_NAMESPACE_CAIRN, "cairn"},
+};
+
+static const struct index *index_named(const struct relation *table, const char *name)
+{
+    for (size_t i = 0; i < table->index_count; i++)
+        if (strcmp(table->indexes[i].name, name) == 0) return &table->indexes[i];
+    return NULL;
+}
+
+/* ---- the objects ---- */
+
+typedef const struct relation *object_pointer;
+
+struct schema_view {
+    size_t references;
+    struct shared_tree objects; /* by oid */
+    struct shared_tree links;   /* keys alone: a link, then the oid of an object that has it */
+    object_pointer *list;       /* of all objects; NULL until it is asked for */
+};
+
+static uint64_t link_key(uint32_t link, uint32_t oid) { return (uint64_t)link << 32 | oid; }
+
+const struct relation *schema_view_next(const struct schema_view *view, uint32_t after_oid)
+{
+    struct shared_item item;
+    return shared_tree_seek(&view->objects, (uint64_t)after_oid + 1, &item) ? item.value : NULL;
+}
+
+const struct relation *schema_view_object(const struct schema_view *view, uint32_t oid)
+{
+    struct shared_item item;
+    return shared_tree_seek(&view->objects, oid, &item) && item.key == oid ? item.value : NULL;
+}
+
+static const struct relation *next_linked(const struct schema_view *view, uint32_t link, uint32_t *after_oid)
+{
+    const struct relation *object = NULL;
+    struct shared_item item;
+    while (object == NULL && shared_tree_seek(&view->links, link_key(link, *after_oid) + 1, &item) &&
+           item.key >> 32 == link) {
+        *after_oid = (uint32_t)item.key;
+        object = schema_view_object(view, *after_oid);
+    }
+    return object;
+}
+
+/* Within a statement of DDL two objects may have one name for a moment. The older is then found. */
+const struct relation *schema_view_find(const struct schema_view *view, uint32_t namespace_oid, const char *name)
+{
+    uint32_t link = link_of_name(LINK_NAME, namespace_oid, name), after = 0;
+    for (const struct relation *object; (object = next_linked(view, link, &after)) != NULL;)
+        if (object->namespace_oid == namespace_oid && object->kind != OBJECT_ROUTINE &&
+            (strcmp(object->name, name) == 0 || index_named(object, name) != NULL))
+            return object;
+    return NULL;
+}
+
+struct schema_view *schema_view_copy(const struct schema_view *view)
+{
+    struct schema_view *copy = mem_zalloc(sizeof *copy);
+    copy->references = 1;
+    if (view == NULL) return copy;
+    copy->objects = shared_tree_copy(&view->objects);
+    copy->links = shared_tree_copy(&view->links);
+    return copy;
+}
+
+bool schema_view_is_private(const struct schema_view *view) { return view->references == 1 && view->list == NULL; }
+
+void schema_view_set(struct schema_view *view, uint32_t oid, const struct relation *object)
+{
+    ASSERT(view->references == 1);
+    ASSERT(object == NULL || object->oid == oid);
+    const struct relation *old = schema_view_object(view, oid);
+    struct buf before = {0}, after = {0};
+    if (old != NULL) links_of_object(old, &before);
+    if (object != NULL) links_of_object(object, &after);
+    const uint32_t *gone = BUF_ITEMS(before, uint32_t), *come = BUF_ITEMS(after, uint32_t);
+    size_t come_count = BUF_COUNT(after, uint32_t);
+    for (size_t i = 0, k = 0; i < BUF_COUNT(before, uint32_t); i++) {
+        while (k < come_count && come[k] < gone[i]) k++;
+        if (k == come_count || come[k] != gone[i]) shared_tree_remove(&view->links, link_key(gone[i], oid));
+    }
+    for (size_t k = 0; k < come_count; k++) shared_tree_set(&view->links, link_key(come[k], oid), NULL);
+    buf_deinit(&before);
+    buf_deinit(&after);
+    if (object != NULL) shared_tree_set(&view->objects, oid, object);
+    else shared_tree_remove(&view->objects, oid);
+    mem_free(view->list);
+    view->list = NULL;
+}
+
+struct schema_view *schema_view_ref(struct schema_view *view)
+{
+    view->references++;
+    return view;
+}
+
+void schema_view_unref(struct schema_view *view)
+{
+    if (view == NULL || --view->references > 0) return;
+    shared_tree_deinit(&view->objects);
+    shared_tree_deinit(&view->links);
+    mem_free(view->list);
+    mem_free(view);
+}
+
+/* ---- look-ups, and their record ----
+ *
+ * All that a statement learns of a view passes through look_up or note_listing. So a plan holds for any view in which its
+ * look-ups find the same objects, the names that were not found included. */
+
+struct lookup {
+    uint32_t oid; /* with a name: of the namespace */
+    bool by_name;
+    char name[NAME_BYTES_MAX + 2]; /* a name that is too long is cut to one that still is */
+    const struct relation *found;
+    uint64_t routines; /* not 0: it was for the routines of a name, and this is their routines_hash */
+};
+
+/* An oid finds an object, or the table of an index. */
+static const struct relation *find_in_view(const struct schema_view *view, uint32_t oid, const char *name)
+{
+    if (name != NULL) return schema_view_find(view, oid, name);
+    const struct relation *object = schema_view_object(view, oid);
+    if (object != NULL || oid < OID_FIRST_USER) return object;
+    for (uint32_t after = 0; (object = next_linked(view, link_of_id(LINK_PART, oid), &after)) != NULL;)
+        for (size_t i = 0; i < object->index_count; i++)
+            if (object->indexes[i].oid == oid) return object;
+    return NULL;
+}
+
+static uint64_t routines_hash(const struct schema_view *view, uint32_t namespace_oid, const char *name)
+{
+    uint64_t hash = 0;
+    uint32_t link = link_of_name(LINK_ROUTINE, namespace_oid, name), after = 0;
+    for (const struct relation *object; (object = next_linked(view, link, &after)) != NULL;)
+        hash = hash_u64(hash + (uintptr_t)object);
+    return hash | 1;
+}
+
+static void note_lookup(struct schema_lookups *lookups, struct lookup lookup, const char *name)
+{
+    if (name != NULL) memcpy(lookup.name, name, strnlen(name, sizeof lookup.name - 1));
+    const struct lookup *earlier = BUF_ITEMS(lookups->items, struct lookup);
+    size_t count = BUF_COUNT(lookups->items, struct lookup);
+    for (size_t i = 0; i < count; i++)
+        if (earlier[i].oid == lookup.oid && earlier[i].by_name == lookup.by_name &&
+            earlier[i].routines == lookup.routines && strcmp(earlier[i].name, lookup.name) == 0)
+            return;
+    if (count == LOOKUPS_MAX) lookups->incomplete = true;
+    else buf_put(&lookups->items, &lookup, sizeof lookup);
+}
+
+static const struct relation *look_up(struct sql_names *names, uint32_t oid, const char *name)
+{
+    const struct relation *found = find_in_view(names->view, oid, name);
+    struct schema_lookups *lookups = names->lookups;
+    if (lookups == NULL || lookups->incomplete) return found;
+    note_lookup(lookups, (struct lookup){.oid = oid, .by_name = name != NULL, .found = found}, name);
+    return found;
+}
+
+static void note_listing(struct sql_names *names)
+{
+    if (names->lookups != NULL) names->lookups->incomplete = true;
+}
+
+bool schema_lookups_hold(const struct schema_lookups *lookups, const struct schema_view *view)
+{
+    for (size_t i = 0; !lookups->incomplete && i < BUF_COUNT(lookups->items, struct lookup); i++) {
+        const struct lookup *lookup = &BUF_ITEMS(lookups->items, struct lookup)[i];
+        if (lookup->routines != 0
+                ? routines_hash(view, lookup->oid, lookup->name) != lookup->routines
+                : find_in_view(view, lookup->oid, lookup->by_name ? lookup->name : NULL) != lookup->found)
+            return false;
+    }
+    return !lookups->incomplete;
+}
+
+const struct relation *schema_next_linked(struct sql_names *names, uint32_t link, uint32_t *after_oid)
+{
+    note_listing(names);
+    return next_linked(names->view, link, after_oid);
+}
+
+/* ---- names ---- */
+
+static uint32_t temporary_namespace(struct sql_names *names)
+{
+    uint32_t oid = names->temporary_namespace;
+    return oid != 0 && look_up(names, oid, NULL) != NULL ? oid : 0;
+}
+
+uint32_t schema_find_namespace(struct sql_names *names, const char *name)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(system_namespaces); i++)
+        if (strcmp(system_namespaces[i].name, name) == 0) return system_namespaces[i].oid;
+    if (strcmp(name, "pg_temp") == 0) return temporary_namespace(names);
+    const struct relation *object = look_up(names, 0, name);
+    return object != NULL ? object->oid : 0;
+}
+
+const char *schema_namespace_name(struct sql_names *names, uint32_t oid)
+{
+    for (size_t i = 0; i < ARRAY_COUNT(system_namespaces); i++)
+        if (system_namespaces[i].oid == oid) return system_namespaces[i].name;
+    const struct relation *object = look_up(names, oid, NULL);
+    return object != NULL && object->kind == OBJECT_NAMESPACE ? object->name : NULL;
+}
+
+/* Takes the next name off a list such as `"$user", public`. */
+static bool next_path_name(const char **list, char name[NAME_BYTES_MAX + 1])
+{
+    const char *at = *list + strspn(*list, ", \t");
+    if (*at == 0) return false;
+    bool quoted = *at == '"';
+    size_t length = 0;
+    for (at += quoted; *at != 0 && (quoted || strchr(", \t", *at) == NULL); at++) {
+        if (quoted && *at == '"' && *++at != '"') break;
+        if (length < NAME_BYTES_MAX) name[length++] = (char)(!quoted && *at >= 'A' && *at <= 'Z' ? *at + 32 : *at);
+    }
+    name[length] = 0;
+    *list = at;
+    return true;
+}
+
+static size_t add_once(uint32_t *oids, size_t count, size_t max, uint32_t oid)
+{
+    for (size_t i = 0; i < count; i++)
+        if (oids[i] == oid) return count;
+    if (oid != 0 && count < max) oids[count++] = oid;
+    return count;
+}
+
+size_t schema_search_path(struct sql_names *names, bool implicit, uint32_t *out, size_t out_max)
+{
+    uint32_t named[SEARCH_PATH_MAX];
+    size_t named_count = 0, count = 0;
+    char name[NAME_BYTES_MAX + 1];
+    for (const char *list = names->settings->search_path; next_path_name(&list, name);) {
+        uint32_t oid = schema_find_namespace(names, strcmp(name, "$user") == 0 ? names->user : name);
+        /* A user called cairn must not find the system schema of that name in place of public. */
+        if (oid != OID_NAMESPACE_CAIRN || strcmp(name, "$user") != 0)
+            named_count = add_once(named, named_count, SEARCH_PATH_MAX, oid);
+    }
+    const uint32_t first[] = {temporary_namespace(names), OID_NAMESPACE_CATALOG};
+    for (size_t i = 0; implicit && i < ARRAY_COUNT(first); i++) {
+        bool listed = false;
+        for (size_t k = 0; k < named_count; k++) listed = listed || named[k] == first[i];
+        if (!listed) count = add_once(out, count, out_max, first[i]);
+    }
+    for (size_t i = 0; i < named_count; i++) count = add_once(out, count, out_max, named[i]);
+    return count;
+}
+
+bool schema_path_begins_temporary(struct sql_names *names)
+{
+    char name[NAME_BYTES_MAX + 1];
+    for (const char *list = names->settings->search_path; next_path_name(&list, name);) {
+        if (strcmp(name, "pg_temp") == 0) return true;
+        uint32_t oid = schema_find_namespace(names, strcmp(name, "$user") == 0 ? names->user : name);
+        if (oid != 0 && (oid != OID_NAMESPACE_CAIRN || strcmp(name, "$user") != 0)) break;
+    }
+    return false;
+}
+
+static bool is_system_namespace(uint32_t oid) { return oid < OID_FIRST_USER && oid != OID_NAMESPACE_PUBLIC; }
+
+static const struct relation *find_in(struct sql_names *names, uint32_t namespace_oid, const char *name)
+{
+    if (!is_system_namespace(namespace_oid)) return look_up(names, namespace_oid, name);
+    if (namespace_oid == OID_NAMESPACE_CATALOG && strncmp(name, "pg_", 3) != 0) return NULL;
+    const struct relation *relation;
+    for (size_t i = 0; (relation = system_relation_at(i)) != NULL; i++)
+        if (relation->namespace_oid == namespace_oid && strcmp(relation->name, name) == 0) return relation;
+    return NULL;
+}
+
+static const struct relation *find(struct sql_names *names, const char *namespace_name, const char *name, bool type)
+{
+    uint32_t path[SEARCH_PATH_MAX + 2];
+    size_t count = 1;
+    if (namespace_name != NULL && *namespace_name != 0) path[0] = schema_find_namespace(names, namespace_name);
+    else count = schema_search_path(names, true, path, ARRAY_COUNT(path));
+    for (size_t i = 0; i < count && path[i] != 0; i++) {
+        const struct relation *object = find_in(names, path[i], name);
+        if (object != NULL && object->kind == OBJECT_COLLATION) object = NULL;
+        if (object != NULL && (object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN) == type) return object;
+        if (!is_system_namespace(path[i]) && path[i] != names->temporary_namespace) names->shadowable = true;
+    }
+    return NULL;
+}
+
+const struct relation *schema_find_relation(struct sql_names *names, const char *namespace_name, const char *name)
+{
+    const struct relation *object = find(names, namespace_name, name, false);
+    return object != NULL && strcmp(object->name, name) == 0 ? object : NULL;
+}
+
+const struct relation *schema_find_enum(struct sql_names *names, const char *namespace_name, const char *name)
+{
+    names->shadowable = true; /* no guard covers a type that a statement only names */
+    return find(names, namespace_name, name, true);
+}
+
+const struct relation *schema_find_collation(struct sql_names *names, uint32_t namespace_oid, const char *name)
+{
+    names->shadowable = true; /* no guard covers it */
+    const struct relation *object = look_up(names, namespace_oid, name);
+    return object != NULL && object->kind == OBJECT_COLLATION ? object : NULL;
+}
+
+const struct relation *schema_find_extension(struct sql_names *names, const char *name)
+{
+    names->shadowable = true; /* no guard covers it */
+    return look_up(names, OID_NAMESPACE_EXTENSIONS, name);
+}
+
+const struct relation *const *schema_find_routines(struct sql_names *names, struct arena *arena,
+                                                   const char *namespace_name, const char *name, size_t *out_count)
+{
+    uint32_t path[SEARCH_PATH_MAX];
+    size_t count = 1;
+    if (namespace_name != NULL && *namespace_name != 0) path[0] = schema_find_namespace(names, namespace_name);
+    else count = schema_search_path(names, false, path, ARRAY_COUNT(path));
+    object_pointer *found = NULL;
+    *out_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        bool is_named = namespace_name != NULL && *namespace_name != 0;
+        if (is_system_namespace(path[i]) || (!is_named && path[i] == names->temporary_namespace)) continue;
+        if (names->lookups != NULL && !names->lookups->incomplete)
+            note_lookup(names->lookups,
+                        (struct lookup){.oid = path[i], .routines = routines_hash(names->view, path[i], name)}, name);
+        uint32_t link = link_of_name(LINK_ROUTINE, path[i], name), after = 0;
+        for (const struct relation *object; (object = next_linked(names->view, link, &after)) != NULL;) {
+            if (object->kind != OBJECT_ROUTINE || object->namespace_oid != path[i] || strcmp(object->name, name) != 0)
+                continue;
+            found = arena_grow(arena, found, *out_count, sizeof(object_pointer));
+            found[(*out_count)++] = object;
+            names->shadowable = true; /* no guard covers it */
+        }
+    }
+    return found;
+}
+
+const struct index *schema_find_index(struct sql_names *names, const char *namespace_name, const char *name,
+                                      const struct relation **out_table)
+{
+    const struct relation *table = find(names, namespace_name, name, false);
+    if (out_table != NULL) *out_table = table;
+    return table != NULL ? index_named(table, name) : NULL;
+}
+
+const struct relation *schema_object(struct sql_names *names, uint32_t oid)
+{
+    const struct relation *object = look_up(names, oid, NULL);
+    if (object != NULL || oid >= OID_FIRST_USER) return object != NULL && object->oid == oid ? object : NULL;
+    for (size_t i = 0; (object = system_relation_at(i)) != NULL; i++)
+        if (object->oid == oid) return object;
+    return NULL;
+}
+
+const struct index *schema_index(struct sql_names *names, uint32_t oid, const struct relation **out_table)
+{
+    const struct relation *table = look_up(names, oid, NULL);
+    if (out_table != NULL) *out_table = table;
+    for (size_t i = 0; table != NULL && i < table->index_count; i++)
+        if (table->indexes[i].oid == oid) return &table->indexes[i];
+    return NULL;
+}
+
+const struct relation *const *schema_objects(struct sql_names *names, size_t *out_count)
+{
+    struct schema_view *view = names->view;
+    note_listing(names);
+    *out_count = view->objects.count;
+    if (view->list != NULL) return view->list;
+    view->list = mem_alloc((*out_count + 1) * sizeof(object_pointer));
+    shared_tree_values(&view->objects, view->list);
+    return view->list;
+}
+
+int relation_find_column(const struct relation *relation, const char *name)
+{
+    for (size_t i = 0; i < relation->column_count; i++)
+        if (strcmp(relation->columns[i].name, name) == 0) return (int)i;
+    return -1;
+}
+
+int relation_column_by_number(const struct relation *relation, int16_t number)
+{
+    for (size_t i = 0; i < relation->column_count; i++)
+        if (relation->columns[i].number == number) return (int)i;
+    return -1;
+}
+
+const struct index *relation_primary(const struct relation *relation)
+{
+    return relation->index_count > 0 && relation->indexes[0].primary ? &relation->indexes[0] : NULL;
+}

@@ -1,0 +1,31 @@
+/* checkpoint.h - the row that says how far a continuous view has come.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   each epoch locks it first, and writes it in the transaction that writes the state and the view.
+ * Threading: the session's fiber. */
+#ifndef CAIRN_SQL_CONTINUOUS_CHECKPOINT_H
+#define CAIRN_SQL_CONTINUOUS_CHECKPOINT_H
+
+#include "sql/continuous/state.h"
+
+/* The spaces of a view's state that belong to no operator. */
+enum { OPERATORS_MAX = 1000, SPACE_CHECKPOINT = 0xf000, SPACE_LATE_ROWS, SPACE_WORK };
+
+struct checkpoint {
+    uint64_t number; /* 0: there is none yet */
+    uint64_t fingerprint;
+    uint64_t written_ms;
+    uint64_t complete_ms; /* the view has all input that had arrived by this wall time */
+    uint64_t input_rows, late_rows, skipped_rows;
+    bool has_watermark;
+    int64_t watermark_us; /* the lowest */
+    struct position *positions;
+    size_t position_count;
+};
+
+void checkpoint_encode(const struct checkpoint *checkpoint, struct buf *out);
+bool checkpoint_decode(struct bytes stored, struct arena *arena, struct checkpoint *out); /* zero it first */
+bool checkpoint_read(const struct state *state, enum data_lock lock, struct arena *arena, struct checkpoint *out);
+bool checkpoint_write(const struct state *state, const struct checkpoint *checkpoint);
+
+#endif

@@ -1,0 +1,810 @@
+/* compile.c - from the bound query of a view to the operators that maintain it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The planner is not used: its choices follow statistics, and the stored state needs the same operators for ever. Tables are
+ * joined in the order in which they are written. Conditions move down as far as they can, and unused columns are left out.
+ * The fingerprint covers every choice, so that state is never read by operators that did not write it. */
+#include "base/hash.h"
+#include "router/gate/gate.h"
+#include "scalar/func/time_windows.h"
+#include "sql/bind/bind.h"
+#include "sql/catalog/partitions.h"
+#include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/rewrite.h"
+#include "sql/continuous/stream_rows.h"
+#include "sql/continuous/time_bounds.h"
+#include "sql/continuous/topic_rows.h"
+#include "sql/plan/planner.h"
+
+enum { FRAME_ROWS_MAX = 10000 };
+
+struct compiler {
+    struct dataflow *flow;
+    struct builder *builder;
+    struct arena *arena;
+    const struct rewriting *rewriting;
+    bool has_window, drops_order;
+    /* The view has a watermark, and no tumble or hop. Beside those, joins have always kept all rows and taken none for late. */
+    bool watermark_is_of_rows;
+    struct flow_operator *sessions, *sessions_over; /* the last that were made */
+    bool needs_version_3;                           /* earlier releases refuse the query */
+    int *ordinals; /* by column id: in which order the fingerprint met it. Ids shift when a table gets a new column */
+    int ordinal_count;
+};
+
+/* What the operator above asks of a subtree. */
+struct demand {
+    struct column_set columns;
+    struct expr_list conditions; /* that its rows must satisfy */
+    /* For a function in FROM: the plan to its left, whose rows it takes in place of its own single one. */
+    const struct plan *lateral;
+};
+
+static struct flow_operator *compile(struct compiler *c, const struct plan *plan, struct demand demand);
+
+static void *refuse(struct compiler *c, const char *what, const char *hint)
+{
+    return flow_refuse(c->builder, what, hint);
+}
+
+/* ---- the fingerprint ---- */
+
+static void note_number(struct compiler *c, uint64_t number)
+{
+    c->flow->fingerprint = hash_u64(c->flow->fingerprint ^ number);
+}
+
+static void note_bytes(struct compiler *c, struct bytes bytes) { note_number(c, hash64(bytes, 0)); }
+
+static void note_columns(struct compiler *c, const int *ids, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (c->ordinals[ids[i]] == 0) c->ordinals[ids[i]] = ++c->ordinal_count;
+        note_number(c, (uint64_t)c->ordinals[ids[i]] << 32 | flow_type(c->flow, ids[i]));
+    }
+}
+
+/* ---- expressions ---- */
+
+/* A row must give the same result when it goes as when it came. The time zone is fixed, so it may matter. */
+static bool check_function(struct compiler *c, const struct function *function)
+{
+    size_t parameters = function_parameter_count(function);
+    bool reads_clock = parameters == 0 || (parameters == 1 && strcmp(function->name, "age") == 0);
+    note_bytes(c, bytes_str(function->name));
+    if ((function->flags & (FUNCTION_VOLATILE | FUNCTION_SESSION)) == 0 &&
+        !((function->flags & FUNCTION_STABLE) != 0 && reads_clock))
+        return true;
+    refuse(c, arena_printf(c->arena, "a call of %s(), whose result changes by itself", function->name),
+           "Call it in the query that reads the view.");
+    return false;
+}
+
+static bool check_expr(struct compiler *c, const struct expr *expr)
+{
+    if (!builder_step(c->builder)) return false;
+    if (expr->kind == EXPR_SUBQUERY) refuse(c, "a subquery in this place", "Write it as a join.");
+    if (c->builder->failed || (expr->function != NULL && !check_function(c, expr->function))) return false;
+    note_number(c, (uint64_t)expr->kind << 32 | expr->type);
+    if (expr->kind == EXPR_CONSTANT) note_number(c, value_hash(expr->type, expr->value, 0));
+    if (expr->kind == EXPR_COLUMN) note_columns(c, &expr->number, 1);
+    for (size_t i = 0; i < expr->arg_count; i++)
+        if (!check_expr(c, expr->args[i])) return false;
+    return true;
+}
+
+/* After an error the result is not to be used; the caller looks at builder->failed. */
+static struct flow_expr *compile_exprs(struct compiler *c, struct expr *const *exprs, size_t count)
+{
+    struct flow_expr *compiled = ARENA_ARRAY(c->arena, struct flow_expr, count);
+    for (size_t i = 0; i < count && check_expr(c, exprs[i]); i++) {
+        compiled[i].columns = exprs[i]->columns;
+        compiled[i].expr = plan_finish_expr(c->builder, exprs[i]);
+        if (!c->builder->failed) compiled[i].sites = ARENA_ARRAY(c->arena, void *, compiled[i].expr->size);
+    }
+    return compiled;
+}
+
+static struct column_set with_columns_of(struct compiler *c, struct column_set columns, struct expr_list exprs)
+{
+    for (size_t i = 0; i < exprs.count; i++) columns = column_set_union(c->arena, columns, exprs.items[i]->columns);
+    return columns;
+}
+
+static struct column_set only_those_in(struct compiler *c, struct column_set columns, struct column_set allowed)
+{
+    return column_set_minus(c->arena, columns, column_set_minus(c->arena, columns, allowed));
+}
+
+static struct column_list list_of(struct compiler *c, struct column_set columns)
+{
+    struct column_list list = {0};
+    column_list_add_all(c->arena, &list, columns.ids, columns.count);
+    note_columns(c, list.ids, list.count);
+    return list;
+}
+
+/* Adds what the call reads to `columns`. */
+static struct flow_call compile_call(struct compiler *c, const struct plan_call *call, struct column_set *columns)
+{
+    struct flow_call compiled = {.resolved = call->resolved,
+                                 .args = compile_exprs(c, call->args.items, call->argument_count),
+                                 .argument_count = call->argument_count,
+                                 .result_count = call->result_count,
+                                 .distinct = call->distinct};
+    check_function(c, call->resolved.function);
+    note_number(c, call->distinct);
+    *columns = with_columns_of(c, *columns, call->args);
+    if (call->filter == NULL) return compiled;
+    compiled.filter = compile_exprs(c, &call->filter, 1);
+    *columns = column_set_union(c->arena, *columns, call->filter->columns);
+    return compiled;
+}
+
+/* Takes the conditions that read only these columns off the list. */
+static struct expr_list take_conditions(struct compiler *c, struct expr_list *conditions, struct column_set columns)
+{
+    struct expr_list taken = {0}, left = {0};
+    for (size_t i = 0; i < conditions->count; i++)
+        expr_list_add(c->builder, column_set_within(conditions->items[i]->columns, columns) ? &taken : &left,
+                      conditions->items[i]);
+    *conditions = left;
+    return taken;
+}
+
+static bool is_time(uint32_t type) { return type == TYPE_DATE || type == TYPE_TIMESTAMP || type == TYPE_TIMESTAMPTZ; }
+
+/* Whether it is now(), or is made from that in a way that keeps its order. */
+static bool follows_clock(struct compiler *c, const struct expr *expr)
+{
+    const char *name = expr->kind == EXPR_CALL ? expr->function->name : "";
+    if (!is_time(expr->type) || expr->columns.count != 0 || !builder_step(c->builder)) return false;
+    if (expr->kind == EXPR_CAST) return follows_clock(c, expr->args[0]);
+    if (expr->arg_count == 0) return strcmp(name, "now") == 0 || strcmp(name, "transaction_timestamp") == 0;
+    bool adds = strcmp(name, "+") == 0;
+    return expr->arg_count == 2 && (((adds || strcmp(name, "-") == 0) && follows_clock(c, expr->args[0])) ||
+                                    ((adds || strcmp(name, "date_trunc") == 0 || strcmp(name, "timezone") == 0) &&
+                                     follows_clock(c, expr->args[1])));
+}
+
+/* Checks what is added to the clock, as any expression. */
+static void check_clock(struct compiler *c, const struct expr *expr)
+{
+    note_number(c, (uint64_t)expr->kind << 32 | expr->type);
+    if (expr->function != NULL) note_bytes(c, bytes_str(expr->function->name));
+    for (size_t i = 0; i < expr->arg_count; i++) {
+        if (follows_clock(c, expr->args[i])) check_clock(c, expr->args[i]);
+        else check_expr(c, expr->args[i]);
+    }
+}
+
+/* Which operand of a comparison follows the clock, or -1. */
+static int clock_side(struct compiler *c, const struct expr *condition)
+{
+    if (expr_comparison(condition) < COMPARE_LT) return -1;
+    return follows_clock(c, condition->args[1]) ? 1 : follows_clock(c, condition->args[0]) ? 0 : -1;
+}
+
+static struct flow_operator *compile_clock(struct compiler *c, struct flow_operator *input, struct expr *condition,
+                                           struct column_set kept)
+{
+    static const enum comparison mirrored[] = {
+        [COMPARE_LT] = COMPARE_GT, [COMPARE_LE] = COMPARE_GE, [COMPARE_GT] = COMPARE_LT, [COMPARE_GE] = COMPARE_LE};
+    int side = clock_side(c, condition);
+    enum comparison comparison = side == 1 ? expr_comparison(condition) : mirrored[expr_comparison(condition)];
+    struct evaluator now = c->flow->evaluator;
+    const struct value *bound;
+    check_clock(c, condition->args[side]);
+    note_number(c, comparison);
+    c->needs_version_3 = true;
+    struct flow_expr *time = compile_exprs(c, &condition->args[1 - side], 1);
+    if (c->builder->failed) return NULL;
+    int64_t created_us = c->builder->context.transaction_time_us;
+    c->builder->context.transaction_time_us = now.context.transaction_time_us = c->flow->now_us;
+    const struct expr *finished = plan_finish_expr(c->builder, condition->args[side]);
+    c->builder->context.transaction_time_us = created_us;
+    if (c->builder->failed) return NULL;
+    now.sites = ARENA_ARRAY(c->arena, void *, finished->size);
+    c->builder->failed = !expr_eval(&now, finished, &(struct batch){NULL, 1}, c->arena, &bound);
+    if (c->builder->failed || bound->null) return refuse(c, "a comparison with a time that is NULL", NULL);
+    return flow_clock(input, *time, comparison, bound->i, list_of(c, kept));
+}
+
+/* Applies the conditions that are left. Those on the clock come last, as they keep the rows that they get. */
+static struct flow_operator *satisfy(struct compiler *c, struct flow_operator *op, struct demand demand)
+{
+    if (op == NULL || c->builder->failed) return NULL;
+    struct expr_list plain = {0}, timed = {0};
+    for (size_t i = 0; i < demand.conditions.count; i++)
+        expr_list_add(c->builder, clock_side(c, demand.conditions.items[i]) >= 0 ? &timed : &plain,
+                      demand.conditions.items[i]);
+    if (plain.count != 0) {
+        struct expr *all = expr_combine(c->builder, EXPR_AND, plain);
+        struct flow_expr *condition = compile_exprs(c, &all, 1);
+        op = c->builder->failed ? NULL : flow_filter(op, *condition, with_columns_of(c, demand.columns, timed));
+    }
+    while (op != NULL && timed.count != 0) {
+        struct expr *condition = timed.items[--timed.count];
+        op = compile_clock(c, op, condition, with_columns_of(c, demand.columns, timed));
+    }
+    return op;
+}
+
+static struct column_set columns_for(struct compiler *c, struct demand demand)
+{
+    return with_columns_of(c, demand.columns, demand.conditions);
+}
+
+/* ---- leaves ---- */
+
+static struct flow_operator *compile_scan(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    const struct relation *table = plan->scan->relation;
+    struct column_set wanted = columns_for(c, demand);
+    struct column_list positions = {0};
+    if (table->kind != OBJECT_TABLE || table->unpopulated)
+        return refuse(c, arena_printf(c->arena, "\"%s\" as a source: it has no stored rows", table->name), NULL);
+    if (table->placement.kind != PLACED_IN_DATABASE || relation_is_partitioned(table)) c->needs_version_3 = true;
+    note_number(c, table->oid);
+    for (size_t i = 0; i < wanted.count; i++) {
+        column_list_add(c->arena, &positions, column_list_find(plan->produces, wanted.ids[i]));
+        if ((size_t)positions.ids[i] >= table->column_count) return refuse(c, "a system column", NULL);
+        note_number(c, (uint64_t)table->columns[positions.ids[i]].number);
+    }
+    bool of_cql = false;
+    for (size_t i = 0; i < c->rewriting->cql_scan_count; i++)
+        of_cql = of_cql || c->rewriting->cql_scans[i] == plan->scan;
+    return satisfy(c, flow_table(c->flow, table, list_of(c, wanted), positions, of_cql), demand);
+}
+
+static bool reads_collection(const struct plan *plan)
+{
+    return plan->kind == PLAN_EXPAND && plan->call_count == 1 && plan->inputs[0]->kind == PLAN_VALUES &&
+           plan->inputs[0]->row_count == 1 && plan->inputs[0]->produces.count == 0 &&
+           strcmp(plan->calls[0].resolved.function->name, "cairn.documents") == 0;
+}
+
+static struct flow_operator *compile_collection(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    const char *names[2];
+    if (plan->calls[0].argument_count > ARRAY_COUNT(names))
+        return refuse(c, "a filter in cairn.documents", "Write it in WHERE.");
+    if (plan->produces.count != plan->calls[0].result_count) return refuse(c, "a collection WITH ORDINALITY", NULL);
+    for (size_t i = 0; i < ARRAY_COUNT(names); i++) {
+        const struct expr *name = expr_simplify(c->builder, plan->calls[0].args.items[i]);
+        if (name == NULL || name->kind != EXPR_CONSTANT || name->value.null)
+            return refuse(c, "a collection whose name is not constant", NULL);
+        names[i] = arena_string(c->arena, value_view(name->value));
+        note_bytes(c, value_view(name->value));
+    }
+    c->needs_version_3 = true;
+    struct flow_operator *source = flow_collection(c->flow, names[0], names[1], list_of(c, columns_for(c, demand)),
+                                                   plan->produces.ids[0]);
+    if (source == NULL) c->builder->failed = true;
+    return satisfy(c, source, demand);
+}
+
+static struct flow_operator *compile_source(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    bool is_topic = plan->source->class == &topic_source;
+    if (plan->source->class != &stream_source && !is_topic)
+        return refuse(c, "files as a source", "Load them into a table, and let the view read that.");
+    note_bytes(c, plan->source->description);
+    note_columns(c, plan->produces.ids, plan->produces.count);
+    struct flow_operator *stream = (is_topic ? flow_topic : flow_stream)(c->flow, plan->source->description,
+                                                                         plan->produces);
+    if (stream == NULL) c->builder->failed = true;
+    return satisfy(c, stream, demand);
+}
+
+static struct flow_operator *compile_values(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    if (demand.lateral != NULL) return compile(c, demand.lateral, (struct demand){demand.columns, demand.conditions});
+    struct flow_expr *exprs = compile_exprs(c, plan->exprs.items, plan->exprs.count);
+    note_columns(c, plan->produces.ids, plan->produces.count);
+    return satisfy(c, flow_values(c->flow, plan->produces, exprs, plan->row_count), demand);
+}
+
+/* ---- operators of one input ---- */
+
+static struct column_set columns_below(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_set columns = plan->inputs[0]->outputs;
+    return demand.lateral != NULL ? column_set_union(c->arena, columns, demand.lateral->outputs) : columns;
+}
+
+static struct flow_operator *compile_map(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_set below = columns_below(c, plan, demand);
+    struct expr_list pushed = take_conditions(c, &demand.conditions, below), exprs = {0};
+    struct column_set wanted = columns_for(c, demand);
+    struct column_list produced = {0};
+    for (size_t i = 0; i < plan->produces.count; i++) {
+        if (!column_set_has(wanted, plan->produces.ids[i])) continue;
+        column_list_add(c->arena, &produced, plan->produces.ids[i]);
+        expr_list_add(c->builder, &exprs, plan->exprs.items[i]);
+    }
+    wanted = only_those_in(c, with_columns_of(c, wanted, exprs), below);
+    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){wanted, pushed, demand.lateral});
+    if (input == NULL || exprs.count == 0) return satisfy(c, input, demand);
+    note_columns(c, produced.ids, produced.count);
+    return satisfy(c, flow_map(input, compile_exprs(c, exprs.items, exprs.count), produced), demand);
+}
+
+/* The columns of tables and streams among these, without the keys of rows: all that is kept of a late row. */
+static struct column_set source_columns(struct compiler *c, struct column_set columns)
+{
+    struct column_list kept = {0};
+    for (size_t i = 0; i < columns.count; i++) {
+        const struct column_info *info = &c->builder->columns[columns.ids[i]];
+        bool is_row_key = info->relation == NULL && info->type == TYPE_BYTEA && info->name != NULL &&
+                          strcmp(info->name, "key") == 0;
+        if (info->table != NULL && !is_row_key) column_list_add(c->arena, &kept, columns.ids[i]);
+    }
+    return column_set_of(c->arena, kept);
+}
+
+static struct flow_operator *add_watermark(struct compiler *c, struct flow_operator *expand, const struct plan *plan,
+                                           const struct flow_call *call)
+{
+    struct watermark model = {.closed_us = INT64_MIN,
+                              .start_column = plan->produces.ids[TIME_WINDOW_START],
+                              .end_column = plan->produces.ids[TIME_WINDOW_END]};
+    const struct expr *size = call->args[1].expr;
+    c->builder->columns[model.start_column].name = call->resolved.function->columns[TIME_WINDOW_START].name;
+    c->builder->columns[model.end_column].name = call->resolved.function->columns[TIME_WINDOW_END].name;
+    c->has_window = true;
+    if (size->kind == EXPR_CONSTANT && !size->value.null &&
+        !time_window_length(size->value, &model.size_us, c->builder->error))
+        c->builder->failed = true;
+    return flow_window(expand, call->args[0], model, expand->row_columns);
+}
+
+/* Compiles a plan, and takes out the rows that are late by one of its columns. The result is of flow_window. */
+static struct flow_operator *compile_timely(struct compiler *c, const struct plan *plan, struct demand demand,
+                                            int time_column)
+{
+    struct expr *time = expr_column(c->builder, time_column);
+    demand.columns = column_set_union(c->arena, demand.columns, source_columns(c, plan->outputs));
+    struct flow_operator *input = compile(c, plan, demand);
+    const struct flow_expr *event_time = compile_exprs(c, &time, 1);
+    if (input == NULL || c->builder->failed) return NULL;
+    c->has_window = c->needs_version_3 = true;
+    return flow_window(input, *event_time,
+                       (struct watermark){.closed_us = INT64_MIN, .end_column = time_column, .of_instants = true},
+                       list_of(c, demand.columns));
+}
+
+static struct flow_operator *compile_expand(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_set below = columns_below(c, plan, demand), read = {0};
+    struct expr_list pushed = take_conditions(c, &demand.conditions, below);
+    struct column_set kept = only_those_in(c, columns_for(c, demand), below);
+    struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
+    bool has_watermark = false;
+    for (size_t i = 0; i < plan->call_count; i++) {
+        calls[i] = compile_call(c, &plan->calls[i], &read);
+        has_watermark = has_watermark || (function_is_time_window(calls[i].resolved.function) &&
+                                          c->flow->view->continuous.watermark_us >= 0);
+    }
+    if (has_watermark && plan->call_count != 1) return refuse(c, "tumble or hop beside another function", NULL);
+    if (has_watermark)
+        kept = column_set_union(c->arena, column_set_union(c->arena, kept, read), source_columns(c, below));
+    struct flow_operator *op = compile(c, plan->inputs[0],
+                                       (struct demand){column_set_union(c->arena, kept, read), pushed, demand.lateral});
+    if (op == NULL || c->builder->failed) return NULL;
+    note_columns(c, plan->produces.ids, plan->produces.count);
+    op = flow_expand(op, calls, plan->call_count, plan->produces, kept);
+    return satisfy(c, has_watermark ? add_watermark(c, op, plan, calls) : op, demand);
+}
+
+/* The aggregates that take NULL are those that list their rows. */
+static bool lists_rows(const struct function *function)
+{
+    return function->aggregate->combine == NULL || (function->flags & FUNCTION_TAKES_NULL) != 0;
+}
+
+static void add_order(struct compiler *c, const struct plan_call *plan, struct flow_call *call)
+{
+    c->needs_version_3 = call->lists = true;
+    call->order = plan->order;
+    call->order_count = plan->args.count - plan->argument_count;
+    call->args = compile_exprs(c, plan->args.items, plan->args.count);
+    for (size_t k = 0; k < call->order_count; k++) note_number(c, flow_key_flags(&call->order[k]));
+    if (call->order_count == 0 && c->drops_order)
+        refuse(c,
+               arena_printf(c->arena, "%s() without ORDER BY beside a sorted subquery", call->resolved.function->name),
+               "Give the aggregate its own ORDER BY.");
+}
+
+/* Also for DISTINCT, which is a grouping without aggregates. */
+static struct flow_operator *compile_groups(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct column_list keys = {0}, results = {0};
+    struct column_set wanted = columns_for(c, demand);
+    if (plan->grouping_sets != NULL) return refuse(c, "GROUPING SETS, ROLLUP or CUBE", "Use UNION ALL.");
+    for (size_t k = 0; k < plan->keys.count; k++)
+        if (column_list_find(keys, plan->keys.items[k].column->number) < 0)
+            column_list_add(c->arena, &keys, plan->keys.items[k].column->number);
+    bool of_sessions = c->watermark_is_of_rows && order_session_keys(c->builder, plan->inputs[0], &keys);
+    struct column_set read = column_set_of(c->arena, keys);
+    if (plan->kind == PLAN_UNIQUE && !column_set_within(wanted, read)) return refuse(c, "DISTINCT ON", NULL);
+    struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
+    for (size_t i = 0; i < plan->call_count; i++) {
+        int result = plan->produces.ids[plan->keys.count + i];
+        if (!column_set_has(wanted, result)) continue;
+        calls[results.count] = compile_call(c, &plan->calls[i], &read);
+        if (c->builder->failed) return NULL;
+        if (lists_rows(plan->calls[i].resolved.function)) add_order(c, &plan->calls[i], &calls[results.count]);
+        column_list_add(c->arena, &results, result);
+    }
+    note_columns(c, keys.ids, keys.count);
+    note_columns(c, results.ids, results.count);
+    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){read});
+    if (input == NULL) return NULL;
+    struct flow_operator *groups = flow_aggregate(input, keys, calls, results);
+    if (of_sessions) flow_sessions_attach(c->sessions, c->sessions_over, groups);
+    return satisfy(c, groups, demand);
+}
+
+/* ---- window functions ---- */
+
+/* The value of a column that a projection below has made from a constant, if it is a number of rows. */
+static bool constant_rows(struct compiler *c, const struct plan *plan, const struct expr *column, int64_t *out)
+{
+    const struct expr *value = plan_constant_column(c->builder, plan, column);
+    if (value == NULL) return false;
+    *out = value->value.i;
+    note_number(c, (uint64_t)*out);
+    return *out >= 0 && *out <= FRAME_ROWS_MAX;
+}
+
+static bool read_frame(struct compiler *c, const struct plan *plan, const struct frame *frame, struct over_call *out)
+{
+    note_number(c, (uint64_t)frame->unit << 8 | frame->start << 4 | frame->end);
+    if (frame->exclusion != EXCLUDE_NOTHING) return false;
+    if (frame->start == FRAME_UNBOUNDED) {
+        out->preceding = -1;
+        out->end = frame->end == FRAME_UNBOUNDED ? OVER_PARTITION : frame->unit == FRAME_ROWS ? OVER_ROWS : OVER_PEERS;
+        return frame->end == FRAME_UNBOUNDED || frame->end == FRAME_CURRENT;
+    }
+    return frame->unit == FRAME_ROWS &&
+           (frame->start == FRAME_CURRENT ||
+            (frame->start == FRAME_PRECEDING && constant_rows(c, plan, frame->start_offset, &out->preceding))) &&
+           (frame->end == FRAME_CURRENT ||
+            (frame->end == FRAME_FOLLOWING && constant_rows(c, plan, frame->end_offset, &out->following)));
+}
+
+static bool can_maintain(struct compiler *c, const struct plan *plan, const struct plan_call *call,
+                         struct over_call *out)
+{
+    const struct function *function = call->resolved.function;
+    if (function->kind == FUNCTION_AGGREGATE)
+        return (!lists_rows(function) || function_is_session(function)) && read_frame(c, plan, &call->frame, out);
+    if (function->variant != WINDOW_LAG && function->variant != WINDOW_LEAD)
+        return function->variant <= WINDOW_DENSE_RANK;
+    int64_t *offset = function->variant == WINDOW_LAG ? &out->preceding : &out->following;
+    *offset = 1;
+    return call->args.count < 2 || constant_rows(c, plan, call->args.items[1], offset);
+}
+
+static int kept_position(struct compiler *c, struct flow_over *over, const struct expr *column)
+{
+    if (column_list_find(over->columns, column->number) < 0) column_list_add(c->arena, &over->columns, column->number);
+    note_columns(c, &column->number, 1);
+    return column_list_find(over->columns, column->number);
+}
+
+static void add_over_call(struct compiler *c, const struct plan *plan, const struct plan_call *call,
+                          struct flow_over *over)
+{
+    struct over_call *out = &over->calls[over->call_count++];
+    *out = (struct over_call){call->resolved,
+                              .filter = call->filter != NULL ? kept_position(c, over, call->filter) : -1};
+    for (size_t a = 0; a < call->args.count; a++)
+        column_list_add(c->arena, &out->arguments, kept_position(c, over, call->args.items[a]));
+    if (call->resolved.function->kind == FUNCTION_AGGREGATE) check_function(c, call->resolved.function);
+    else note_bytes(c, bytes_str(call->resolved.function->name));
+    if (!c->builder->failed && !can_maintain(c, plan, call, out))
+        refuse(c, arena_printf(c->arena, "%s() over this window", call->resolved.function->name),
+               "Call it in the query that reads the view.");
+    over->rows_behind = MAX(over->rows_behind, out->preceding);
+    over->rows_ahead = MAX(over->rows_ahead, out->following);
+    over->needs_peers |= out->end == OVER_PEERS || is_window_function(call, WINDOW_RANK);
+    over->needs_partition |= out->end == OVER_PARTITION;
+}
+
+/* Takes a condition such as `row_number <= 10` off the list, and returns the position of its call, or -1. */
+static int take_limit(struct compiler *c, const struct plan *plan, struct expr_list *conditions, int64_t *out_limit)
+{
+    for (size_t i = 0; i < plan->call_count; i++)
+        if (plan->calls[i].resolved.function->kind == FUNCTION_AGGREGATE && plan->calls[i].frame.end == FRAME_UNBOUNDED)
+            return -1;
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *condition = conditions->items[i];
+        enum comparison comparison = expr_comparison(condition);
+        if (comparison != COMPARE_EQ && comparison != COMPARE_LT && comparison != COMPARE_LE) continue;
+        const struct expr *number = condition->args[0], *bound = expr_simplify(c->builder, condition->args[1]);
+        int at = number->kind == EXPR_COLUMN ? column_list_find(plan->produces, number->number) : -1;
+        if (at < 0 || bound == NULL || bound->kind != EXPR_CONSTANT || bound->value.null ||
+            type_representation(bound->type) != REPR_INTEGER || bound->value.i < 1 || bound->value.i > INT32_MAX ||
+            !(is_window_function(&plan->calls[at], WINDOW_ROW_NUMBER) ||
+              is_window_function(&plan->calls[at], WINDOW_RANK)))
+            continue;
+        *out_limit = bound->value.i - (comparison == COMPARE_LT);
+        if (comparison == COMPARE_EQ && *out_limit != 1) return at;
+        struct expr_list rest = {0};
+        for (size_t k = 0; k < conditions->count; k++)
+            if (k != i) expr_list_add(c->builder, &rest, conditions->items[k]);
+        *conditions = rest;
+        return at;
+    }
+    return -1;
+}
+
+/* A number that only serves as a limit is not given, so that a row which moves within the limit is no change. */
+static struct flow_operator *compile_window(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct flow_over over = {plan->keys, plan->partition_count, .limit = -1};
+    struct column_list results = {0}, keys = {0};
+    int limited = take_limit(c, plan, &demand.conditions, &over.limit);
+    struct column_set wanted = columns_for(c, demand);
+    over.columns = list_of(c, only_those_in(c, wanted, plan->inputs[0]->outputs));
+    over.calls = ARENA_ARRAY(c->arena, struct over_call, plan->call_count);
+    for (int is_shown = 1; is_shown >= 0; is_shown--) {
+        for (size_t i = 0; i < plan->call_count; i++) {
+            if (column_set_has(wanted, plan->produces.ids[i]) != is_shown || (!is_shown && (int)i != limited)) continue;
+            if ((int)i == limited) over.limited_call = over.call_count;
+            if (is_shown) column_list_add(c->arena, &results, plan->produces.ids[i]);
+            add_over_call(c, plan, &plan->calls[i], &over);
+        }
+    }
+    over.shown_count = results.count;
+    for (size_t k = 0; k < plan->keys.count; k++) {
+        column_list_add(c->arena, &keys, plan->keys.items[k].column->number);
+        note_number(c, flow_key_flags(&plan->keys.items[k]) << 1 | (k < plan->partition_count));
+    }
+    note_columns(c, keys.ids, keys.count);
+    note_columns(c, results.ids, results.count);
+    note_number(c, (uint64_t)over.limit);
+    c->needs_version_3 = true;
+    column_list_add_all(c->arena, &keys, over.columns.ids, over.columns.count);
+    struct demand below = {column_set_of(c->arena, keys)};
+    int64_t gap_us;
+    bool forgets = c->watermark_is_of_rows && find_session_gap(c->builder, plan, &gap_us);
+    struct flow_operator *input = forgets ? compile_timely(c, plan->inputs[0], below, keys.ids[plan->partition_count])
+                                          : compile(c, plan->inputs[0], below);
+    if (input == NULL) return NULL;
+    if (!forgets) return satisfy(c, flow_over(input, &over, results), demand);
+    c->sessions = flow_sessions(input, plan->keys, gap_us);
+    c->sessions_over = flow_over(c->sessions, &over, results);
+    flow_sessions_attach(c->sessions, c->sessions_over, NULL);
+    return satisfy(c, c->sessions_over, demand);
+}
+
+/* ---- operators of several inputs ---- */
+
+static struct flow_operator *compile_sets(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct flow_operator *inputs[2];
+    struct column_list renamed[2] = {0};
+    size_t width = plan->produces.count;
+    c->needs_version_3 = true;
+    note_number(c, (uint64_t)plan->kind << 1 | plan->all);
+    note_columns(c, plan->produces.ids, width);
+    for (size_t side = 0; side < 2; side++) {
+        for (size_t k = 0; k < width; k++)
+            column_list_add(c->arena, &renamed[side], plan->exprs.items[side * width + k]->number);
+        note_columns(c, renamed[side].ids, width);
+        inputs[side] = compile(c, plan->inputs[side], (struct demand){column_set_of(c->arena, renamed[side])});
+        if (inputs[side] == NULL) return NULL;
+    }
+    return satisfy(c, flow_sets(inputs, renamed, plan->produces, plan->kind == PLAN_EXCEPT, plan->all), demand);
+}
+
+struct cte_use {
+    struct builder *builder;
+    const struct plan *scan;
+};
+
+static struct expr *name_in_cte(void *context, struct expr *expr)
+{
+    const struct cte_use *use = context;
+    int at = expr->kind == EXPR_COLUMN ? column_list_find(use->scan->produces, expr->number) : -1;
+    return at >= 0 ? expr_column(use->builder, use->scan->cte->results.ids[at]) : NULL;
+}
+
+/* A window is cheaper if it knows of a limit on its rows. */
+static struct expr_list push_into_cte(struct compiler *c, const struct plan *scan, struct expr_list *conditions)
+{
+    const struct plan *top = scan->cte->plan;
+    struct expr_list pushed = {0};
+    while (top->kind == PLAN_MAP) top = top->inputs[0];
+    if (top->kind != PLAN_WINDOW) return pushed;
+    for (size_t i = 0; i < conditions->count; i++)
+        expr_list_add(c->builder, &pushed,
+                      expr_rewrite(c->builder, conditions->items[i], name_in_cte, &(struct cte_use){c->builder, scan}));
+    *conditions = (struct expr_list){0};
+    return pushed;
+}
+
+/* UNION ALL, or the use of a WITH query, which is computed anew for each use. */
+static struct flow_operator *compile_union(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    bool is_cte = plan->kind == PLAN_CTE_SCAN;
+    size_t count = is_cte ? 1 : plan->input_count, width = plan->produces.count;
+    struct flow_operator **inputs = ARENA_ARRAY(c->arena, struct flow_operator *, count);
+    struct column_list *renamed = ARENA_ARRAY(c->arena, struct column_list, count);
+    struct expr_list pushed = is_cte ? push_into_cte(c, plan, &demand.conditions) : (struct expr_list){0};
+    struct column_list produced = list_of(c, columns_for(c, demand));
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < produced.count; k++) {
+            size_t at = (size_t)column_list_find(plan->produces, produced.ids[k]);
+            column_list_add(c->arena, &renamed[i],
+                            is_cte ? plan->cte->results.ids[at] : plan->exprs.items[i * width + at]->number);
+        }
+        note_columns(c, renamed[i].ids, renamed[i].count);
+        inputs[i] = compile(c, is_cte ? plan->cte->plan : plan->inputs[i],
+                            (struct demand){column_set_of(c->arena, renamed[i]), pushed});
+        if (inputs[i] == NULL) return NULL;
+    }
+    return satisfy(c, flow_union(inputs, count, renamed, produced), demand);
+}
+
+/* Functions, and what is computed from them, without any table. */
+static bool is_function_item(const struct plan *plan)
+{
+    while (plan->kind == PLAN_MAP || (plan->kind == PLAN_EXPAND && !reads_collection(plan)) ||
+           plan->kind == PLAN_FILTER)
+        plan = plan->inputs[0];
+    return plan->kind == PLAN_VALUES && plan->row_count == 1 && plan->produces.count == 0;
+}
+
+/* Moves each `left = right` of the conditions to the keys. */
+static void take_keys(struct compiler *c, const struct plan *plan, struct expr_list *conditions,
+                      struct expr_list keys[2])
+{
+    struct expr_list rest = {0};
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *condition = conditions->items[i];
+        size_t left = 0;
+        while (left < 2 && expr_comparison(condition) == COMPARE_EQ &&
+               !(condition->args[0]->columns.count != 0 && condition->args[1]->columns.count != 0 &&
+                 column_set_within(condition->args[left]->columns, plan->inputs[0]->outputs) &&
+                 column_set_within(condition->args[1 - left]->columns, plan->inputs[1]->outputs)))
+            left++;
+        if (left == 2 || expr_comparison(condition) != COMPARE_EQ) {
+            expr_list_add(c->builder, &rest, condition);
+            continue;
+        }
+        expr_list_add(c->builder, &keys[0], condition->args[left]);
+        expr_list_add(c->builder, &keys[1], condition->args[1 - left]);
+    }
+    *conditions = rest;
+}
+
+static struct flow_operator *compile_equijoin(struct compiler *c, const struct plan *plan, struct demand demand,
+                                              struct expr_list on)
+{
+    struct join_side sides[2] = {{.preserved = plan->join != JOIN_INNER}, {.preserved = plan->join == JOIN_FULL}};
+    struct expr_list pushed[2] = {0}, keys[2] = {0};
+    for (size_t side = 0; side < 2; side++) {
+        struct column_set columns = plan->inputs[side]->outputs;
+        if (!sides[1 - side].preserved) pushed[side] = take_conditions(c, &demand.conditions, columns);
+        else if (!sides[side].preserved) pushed[side] = take_conditions(c, &on, columns);
+    }
+    take_keys(c, plan, plan->join == JOIN_INNER ? &demand.conditions : &on, keys);
+    if (keys[0].count == 0)
+        return refuse(c, "a join without an equality between its two sides",
+                      "Tables are joined in the order in which they are written.");
+    struct column_set wanted = with_columns_of(c, columns_for(c, demand), on);
+    struct join_interval interval;
+    bool forgets = c->watermark_is_of_rows &&
+                   find_join_interval(c->builder, plan, plan->join == JOIN_INNER ? demand.conditions : on, &interval);
+    note_number(c, plan->join);
+    for (size_t side = 0; side < 2; side++) {
+        struct column_set kept = only_those_in(c, wanted, plan->inputs[side]->outputs);
+        sides[side].columns = list_of(c, kept);
+        sides[side].keys = compile_exprs(c, keys[side].items, keys[side].count);
+        struct demand below = {with_columns_of(c, kept, keys[side]), pushed[side]};
+        sides[side].input = forgets ? compile_timely(c, plan->inputs[side], below, interval.time_columns[side])
+                                    : compile(c, plan->inputs[side], below);
+        if (sides[side].input == NULL) return NULL;
+        sides[side].watermark = forgets ? flow_window_watermark(sides[side].input) : NULL;
+        sides[side].reach_us = forgets ? interval.reach_us[side] : 0;
+    }
+    struct expr *rest = on.count != 0 ? expr_combine(c->builder, EXPR_AND, on) : NULL;
+    return satisfy(c, flow_join(sides, keys[0].count, rest != NULL ? compile_exprs(c, &rest, 1) : NULL), demand);
+}
+
+static struct flow_operator *compile_join(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    struct expr_list on = {0};
+    if (plan->filter != NULL)
+        expr_split(c->builder, EXPR_AND, plan->filter, plan->join == JOIN_INNER ? &demand.conditions : &on);
+    if (plan->join == JOIN_INNER && is_function_item(plan->inputs[1])) {
+        demand.lateral = plan->inputs[0];
+        return compile(c, plan->inputs[1], demand);
+    }
+    if (plan->inputs[1]->outer.count != 0)
+        return refuse(c, "a LATERAL subquery, or an outer join with a function of its left side", NULL);
+    return compile_equijoin(c, plan, demand, on);
+}
+
+/* The binder marks the rows on the nullable side of an outer join, in case the query uses one as a whole. A mark that
+ * nobody reads must not count in the fingerprint, as stored state may come from a version that made none. */
+static bool is_unread_mark(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    if (plan->kind != PLAN_MAP || plan->produces.count != 1) return false;
+    int id = plan->produces.ids[0];
+    const char *name = c->builder->columns[id].name;
+    return name != NULL && name[0] == 0 && !column_set_has(with_columns_of(c, demand.columns, demand.conditions), id);
+}
+
+static struct flow_operator *compile(struct compiler *c, const struct plan *plan, struct demand demand)
+{
+    while (is_unread_mark(c, plan, demand)) plan = plan->inputs[0];
+    if (!builder_step(c->builder)) return NULL;
+    if (c->flow->operator_count > OPERATORS_MAX) return refuse(c, "so many operators", "Divide it into several views.");
+    note_number(c, 1);
+    demand.conditions.capacity = 0; /* the list is the caller's */
+    switch (plan->kind) {
+    case PLAN_SCAN: return compile_scan(c, plan, demand);
+    case PLAN_SOURCE: return compile_source(c, plan, demand);
+    case PLAN_VALUES: return compile_values(c, plan, demand);
+    case PLAN_FILTER:
+        expr_split(c->builder, EXPR_AND, plan->filter, &demand.conditions);
+        return compile(c, plan->inputs[0], demand);
+    case PLAN_MAP: return compile_map(c, plan, demand);
+    case PLAN_EXPAND: return (reads_collection(plan) ? compile_collection : compile_expand)(c, plan, demand);
+    case PLAN_JOIN: return compile_join(c, plan, demand);
+    case PLAN_AGGREGATE:
+    case PLAN_UNIQUE: return compile_groups(c, plan, demand);
+    case PLAN_APPEND:
+    case PLAN_CTE_SCAN: return compile_union(c, plan, demand);
+    case PLAN_SORT: return refuse(c, "ORDER BY without LIMIT", "Sort in the query that reads the view.");
+    case PLAN_WINDOW: return compile_window(c, plan, demand);
+    case PLAN_INTERSECT:
+    case PLAN_EXCEPT: return compile_sets(c, plan, demand);
+    case PLAN_RECURSE: return refuse(c, "a recursive query", NULL);
+    default: return refuse(c, "a query that changes or locks rows", NULL);
+    }
+}
+
+bool flow_compile(struct dataflow *flow)
+{
+    const struct relation *view = flow->view;
+    struct compiler c = {.flow = flow, .builder = &flow->builder, .arena = &flow->arena};
+    struct bound_statement statement = {0};
+    PgQuery__ParseResult *tree;
+    bool bound = sql_parse(bytes_str(view->view_sql), c.arena, &tree, flow->state.err) &&
+                 bind_statement(c.builder, tree->stmts[0]->stmt, &(struct query_options){.no_parameters = true},
+                                &statement);
+    flow->state.err->position = 0; /* it would be one in the stored text */
+    if (!bound) return false;
+    bool fits = statement.results.count >= view->column_count;
+    statement.results.count = view->column_count;
+    for (size_t i = 0; fits && i < view->column_count; i++)
+        fits = flow_type(flow, statement.results.ids[i]) == view->columns[i].type;
+    if (!fits) return sql_fail(flow->state.err, "42P16", "the query of \"%s\" now has other columns", view->name);
+    struct rewriting rewriting = {c.builder};
+    statement.plan = flow_rewrite(&rewriting, statement.plan);
+    if (statement.plan == NULL) return false;
+    c.needs_version_3 = rewriting.changed;
+    c.rewriting = &rewriting;
+    c.drops_order = rewriting.drops_order;
+    c.watermark_is_of_rows = view->continuous.watermark_us >= 0 && !plan_has_time_window(c.builder, statement.plan);
+    c.ordinals = ARENA_ARRAY(c.arena, int, c.builder->column_count);
+    note_columns(&c, statement.results.ids, statement.results.count);
+    struct flow_operator *root = compile(&c, statement.plan,
+                                         (struct demand){column_set_of(c.arena, statement.results)});
+    flow->state.err->position = 0;
+    if (root == NULL || c.builder->failed) return false;
+    if (c.needs_version_3 && gate_cluster_version(data_gate(flow->state.txn->engine->options.data)) < CLUSTER_VERSION_3)
+        return sql_fail(flow->state.err, "0A000", "this query in a continuous view: not until all nodes are upgraded");
+    flow_output(root, statement.results);
+    return c.has_window || view->continuous.watermark_us < 0 ||
+           sql_fail(
+               flow->state.err, "22023",
+               "a watermark needs windows: call tumble, hop or session_start, or join two sources within an interval");
+}

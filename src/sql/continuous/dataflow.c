@@ -1,0 +1,202 @@
+/* dataflow.c - what all operators share: evaluating expressions, and passing rows on.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/continuous/dataflow_internal.h"
+#include "sql/distribute/service.h"
+
+enum { HELD_BYTES_MAX = 4 << 20, MESSAGES_MAX = 1000, ORDER_BYTES_MAX = 8192 };
+
+void *flow_add_operator(struct dataflow *flow, const struct flow_class *class, size_t size,
+                        struct flow_operator *const *inputs, size_t input_count)
+{
+    struct flow_operator *op = arena_zalloc(&flow->arena, size);
+    op->class = class;
+    op->flow = flow;
+    op->number = (uint16_t)flow->operator_count;
+    for (size_t i = 0; i < input_count; i++) {
+        inputs[i]->parent = op;
+        inputs[i]->side = i;
+    }
+    flow->operators = arena_grow(&flow->arena, flow->operators, flow->operator_count, sizeof(void *));
+    flow->operators[flow->operator_count++] = op;
+    return op;
+}
+
+void flow_inherit(struct flow_operator *op, const struct flow_operator *input)
+{
+    op->append_only = input->append_only;
+    op->in_stream_order = input->in_stream_order;
+    op->is_unique = input->is_unique;
+    op->unique_columns = input->unique_columns;
+    op->watermark = input->watermark;
+}
+
+struct sql_context flow_context(const struct dataflow *flow, struct arena *arena)
+{
+    struct sql_context context = flow->evaluator.context;
+    context.arena = arena;
+    return context;
+}
+
+const struct value **flow_columns(struct flow_operator *op, const struct delta *copied)
+{
+    size_t size = op->flow->builder.column_count * sizeof(void *);
+    return copied != NULL ? arena_copy(&op->scratch, copied->rows.columns, size) : arena_zalloc(&op->scratch, size);
+}
+
+bool flow_eval(struct flow_operator *op, const struct flow_expr *exprs, size_t count, const struct batch *rows,
+               const struct value **out)
+{
+    struct evaluator *evaluator = &op->flow->evaluator;
+    for (size_t i = 0; i < count; i++) {
+        evaluator->sites = exprs[i].sites;
+        if (expr_eval(evaluator, exprs[i].expr, rows, &op->scratch, &out[i])) continue;
+        op->flow->failed_on_rows = op;
+        return false;
+    }
+    return true;
+}
+
+bool flow_select(struct flow_operator *op, const struct flow_expr *condition, const struct batch *rows,
+                 uint32_t **out_rows, size_t *out_count)
+{
+    op->flow->evaluator.sites = condition->sites;
+    if (expr_select(&op->flow->evaluator, condition->expr, rows, &op->scratch, out_rows, out_count)) return true;
+    op->flow->failed_on_rows = op;
+    return false;
+}
+
+struct deferred_error {
+    struct memo_entry memo; /* its message; empty for all that come after MESSAGES_MAX others */
+    struct sql_error error;
+    int64_t weight;
+};
+
+/* Class 2 has the errors of data, cardinality and constraints. */
+static bool is_error_of_row(const struct sql_error *error) { return error->sqlstate[0] == '2'; }
+
+/* A committed epoch has no such row, so each that goes has come in this one, and no weight is negative at the end. */
+static void add_error(struct dataflow *flow, const struct sql_error *error, int64_t weight)
+{
+    struct bytes key = bytes_str(error->message);
+    if (memo_count(&flow->errors) >= MESSAGES_MAX && bytes_map_get(&flow->errors.by_key, key) == NULL) key.n = 0;
+    struct deferred_error *deferred = memo_find(&flow->errors, &flow->arena, key, sizeof *deferred, NULL);
+    deferred->error = *error;
+    deferred->weight = weight_sum(deferred->weight, weight);
+}
+
+bool flow_defer_error(struct dataflow *flow, int64_t weight)
+{
+    if (!is_error_of_row(flow->state.err)) return false;
+    add_error(flow, flow->state.err, weight);
+    return true;
+}
+
+void flow_encode_errors(const struct dataflow *flow, struct buf *out)
+{
+    for (size_t i = 0; i < memo_count(&flow->errors); i++) {
+        const struct deferred_error *deferred = memo_at(&flow->errors, i);
+        if (deferred->weight == 0) continue;
+        buf_put_varint(out, (uint64_t)deferred->weight);
+        sql_error_encode(&deferred->error, out);
+    }
+}
+
+bool flow_merge_errors(struct dataflow *flow, struct reader *in)
+{
+    while (reader_left(in) != 0 && !in->failed) {
+        int64_t weight = (int64_t)reader_varint(in);
+        struct sql_error error;
+        sql_error_decode(in, &error);
+        add_error(flow, &error, weight);
+    }
+    return !in->failed;
+}
+
+bool flow_check_errors(struct dataflow *flow)
+{
+    for (size_t i = 0; i < memo_count(&flow->errors); i++) {
+        const struct deferred_error *deferred = memo_at(&flow->errors, i);
+        if (deferred->weight == 0) continue;
+        *flow->state.err = deferred->error;
+        return false;
+    }
+    return true;
+}
+
+bool flow_check_order_key(const struct dataflow *flow, size_t bytes)
+{
+    return bytes <= ORDER_BYTES_MAX ||
+           sql_fail(flow->state.err, "54000", "a view can't sort by values of more than %d bytes", ORDER_BYTES_MAX);
+}
+
+bool flow_values_identical(struct value a, struct value b)
+{
+    if (a.null || b.null) return a.null == b.null;
+    return a.scale == b.scale && a.n == b.n && (a.n != 0 ? memcmp(a.p, b.p, a.n) == 0 : a.i == b.i);
+}
+
+static bool push_halves(struct flow_operator *from, const struct delta *delta)
+{
+    struct arena arena = {0};
+    size_t column_count = from->flow->builder.column_count, half = delta->rows.count / 2;
+    const struct value **later = ARENA_ARRAY(&arena, const struct value *, column_count);
+    for (size_t c = 0; c < column_count; c++)
+        later[c] = delta->rows.columns[c] != NULL ? delta->rows.columns[c] + half : NULL;
+    bool ok = flow_push(from, &(struct delta){{delta->rows.columns, half}, delta->weights}) &&
+              flow_push(from, &(struct delta){{later, delta->rows.count - half}, delta->weights + half});
+    arena_deinit(&arena);
+    return ok;
+}
+
+bool flow_push(struct flow_operator *from, const struct delta *delta)
+{
+    if (delta->rows.count == 0) return true;
+    bool ok = from->parent->class->push(from->parent, from->side, delta);
+    arena_reset(&from->parent->scratch);
+    bool may_retry = !ok && from->flow->failed_on_rows == from->parent && is_error_of_row(from->flow->state.err);
+    from->flow->failed_on_rows = NULL;
+    if (may_retry)
+        return delta->rows.count > 1 ? push_halves(from, delta) : flow_defer_error(from->flow, delta->weights[0]);
+    return ok && evaluator_work(&from->flow->evaluator, delta->rows.count);
+}
+
+bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight)
+{
+    size_t width = op->row_columns.count;
+    if (op->held == NULL) {
+        op->held = arena_alloc(&op->flow->arena, width * DELTA_ROWS * sizeof *op->held);
+        op->held_weights = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof *op->held_weights);
+    }
+    for (size_t c = 0; c < width; c++) op->held[c * DELTA_ROWS + op->held_count] = value_copy(&op->held_arena, row[c]);
+    op->held_weights[op->held_count++] = weight;
+    return (op->held_count < DELTA_ROWS && op->held_arena.bytes < HELD_BYTES_MAX) || flow_emit_rest(op);
+}
+
+bool flow_emit_rest(struct flow_operator *op)
+{
+    if (op->held_count == 0) return true;
+    const struct value **columns = ARENA_ARRAY(&op->held_arena, const struct value *, op->flow->builder.column_count);
+    for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = op->held + c * DELTA_ROWS;
+    bool ok = flow_push(op, &(struct delta){{columns, op->held_count}, op->held_weights});
+    op->held_count = 0;
+    arena_reset(&op->held_arena);
+    return ok;
+}
+
+void flow_encode_row(const struct dataflow *flow, struct column_list columns, const struct value *row, struct buf *out)
+{
+    for (size_t c = 0; c < columns.count; c++) value_encode(flow_type(flow, columns.ids[c]), row[c], out);
+}
+
+bool flow_decode_row(const struct dataflow *flow, struct column_list columns, struct reader *in, struct arena *arena,
+                     struct value *out)
+{
+    for (size_t c = 0; c < columns.count; c++)
+        if (!value_decode(arena, flow_type(flow, columns.ids[c]), in, &out[c])) return state_corrupt(&flow->state);
+    return true;
+}
+
+void flow_read_row(const struct delta *delta, struct column_list columns, size_t row, struct value *out)
+{
+    for (size_t c = 0; c < columns.count; c++) out[c] = delta->rows.columns[columns.ids[c]][row];
+}

@@ -1,0 +1,307 @@
+/* dataflow_internal.h - the operators that turn changes of a view's sources into changes of the view.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a dataflow is a tree of operators. Sources push changes up to their parents, and the root writes the view.
+ *            A busy epoch has several tasks, each with a copy of the tree (tasks.h).
+ * Ownership: a dataflow lives for one epoch. All that lasts is in the state, or in the operators' positions.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in flow->state.err. */
+#ifndef CAIRN_SQL_CONTINUOUS_DATAFLOW_INTERNAL_H
+#define CAIRN_SQL_CONTINUOUS_DATAFLOW_INTERNAL_H
+
+#include "scalar/expr/eval.h"
+#include "sql/catalog/schema.h"
+#include "sql/catalog/txn.h"
+#include "sql/continuous/checkpoint.h"
+#include "sql/continuous/row_feed.h"
+#include "sql/continuous/weight.h"
+#include "sql/plan/plan.h"
+
+enum { DELTA_ROWS = 1024 };
+
+/* Rows that came (a positive weight: so many times) or went. There is at least one. */
+struct delta {
+    struct batch rows; /* columns by id; only the sender's outputs are set */
+    const int64_t *weights;
+};
+
+struct flow_expr {
+    const struct expr *expr;
+    struct column_set columns; /* that it reads */
+    void **sites;
+};
+
+/* A call of an aggregate or of a set-returning function. */
+struct flow_call {
+    struct resolved_call resolved;
+    struct flow_expr *args, *filter;
+    size_t argument_count, result_count;
+    bool distinct;
+    /* An aggregate that lists its rows, or needs them in order. Its sort keys follow the arguments in `args`. */
+    bool lists;
+    const struct sort_key *order;
+    size_t order_count;
+};
+
+/* The watermark of a call of tumble or hop, or of the times of rows themselves. */
+struct watermark {
+    int64_t closed_us; /* windows that end at or before this take no more rows */
+    int64_t size_us;   /* of each window; 0: it varies */
+    int start_column, end_column;
+    bool of_instants;     /* end_column has the row's own time, which is late only before closed_us */
+    int64_t committed_us; /* closed_us at the last checkpoint; valid once the operator has finished */
+};
+
+/* Where an operator runs in an epoch that has several tasks. */
+enum flow_place {
+    FLOW_IN_FIRST_TASK, /* which gets all its rows, and alone calls its finish */
+    FLOW_ANYWHERE,      /* it takes rows where they are */
+    FLOW_BY_KEY, /* all rows with equal keys meet in one task, and its state for them is apart from that for others */
+    FLOW_IN_ALL_TASKS, /* it divides the work itself */
+};
+
+/* The key of the rows of one input: these expressions, and then these columns. */
+struct flow_routing {
+    const struct flow_expr *exprs;
+    size_t expr_count;
+    struct column_list keys, others; /* the others are all else that the operator reads */
+    bool reads_all;                  /* and so `others` is not set */
+    bool is_by_content;              /* keys count as equal only if they are identical, and may have any type */
+};
+
+struct flow_operator;
+
+struct flow_class {
+    bool (*push)(struct flow_operator *op, size_t side, const struct delta *delta);
+    /* Once in an epoch, after its inputs: a source reads now, and others pass on what they have held back. May be NULL. */
+    bool (*finish)(struct flow_operator *op);
+    void (*deinit)(struct flow_operator *op); /* may be NULL */
+    /* In the first task, before the snapshot is taken: adds the stored rows that it will read. Its position then begins with a snapshot. May be NULL. */
+    bool (*prepare)(struct flow_operator *op, struct feed_parts *parts);
+};
+
+struct flow_operator {
+    const struct flow_class *class;
+    struct dataflow *flow;
+    struct flow_operator *parent;
+    size_t side;     /* which input of its parent it is */
+    uint16_t number; /* its space in the state, and the index of its position */
+    struct arena scratch;
+    enum flow_place place;
+    struct flow_routing *routing;   /* of each side, for FLOW_BY_KEY */
+    struct flow_operator *exchange; /* its parent, if its rows change tasks there */
+
+    /* What is known of the changes that it gives. */
+    bool append_only;
+    bool in_stream_order; /* they follow the order of one stream, however that is cut into epochs */
+    bool is_unique;       /* no two of its rows agree in unique_columns, and a row goes before its successor comes */
+    struct column_list unique_columns;
+    const struct watermark *watermark; /* no row has a window that is closed; or NULL */
+
+    /* The rows that flow_emit has collected. */
+    struct column_list row_columns;
+    struct value *held;
+    int64_t *held_weights;
+    size_t held_count;
+    struct arena held_arena;
+};
+
+struct dataflow {
+    struct arena arena;
+    struct builder builder; /* for the types and names of columns */
+    struct evaluator evaluator;
+    struct time_zone time_zone;
+    const struct relation *view;
+    struct state state;
+    uint8_t prefix[4];
+    struct flow_operator **operators; /* inputs before their parents */
+    size_t operator_count, stream_count;
+    const struct relation **tables; /* that it reads */
+    size_t table_count;
+    uint64_t fingerprint; /* of all that gives the stored state its meaning */
+    uint64_t hash_seed;
+
+    struct checkpoint checkpoint;
+    bool is_first;          /* no epoch has been committed */
+    bool has_backlog;       /* a stream has not been read to its end */
+    uint64_t reading_ns;    /* for how long each stream may be read; 0: to its end */
+    bool has_clock_changes; /* rows or state have come or gone as time has passed */
+    uint64_t missed_entries;
+    int64_t now_us;
+    int64_t net_rows; /* of the view */
+    uint64_t changed_rows;
+
+    struct feed_parts parts; /* all stored rows that it reads */
+    uint64_t pace_rows;      /* that it takes from each topic, if reading_ns is not 0 */
+    bool is_paced;           /* a topic had more */
+    uint64_t rows_alone;     /* how many more it may read before it is to begin again with several tasks */
+    bool wants_tasks;        /* it has failed for that reason */
+    struct team *team;       /* NULL: this task is the only one */
+    size_t task, task_count;
+    uint64_t received_rows;
+    struct buf late_rows; /* that are yet to be sent to the first task */
+
+    const struct flow_operator *failed_on_rows; /* in its expressions, before it has done anything with its delta */
+    struct memo errors;                         /* see flow_defer_error */
+};
+
+static inline uint32_t flow_type(const struct dataflow *flow, int column) { return flow->builder.columns[column].type; }
+static inline struct position *flow_position(const struct flow_operator *op)
+{
+    return &op->flow->checkpoint.positions[op->number];
+}
+
+static inline unsigned flow_key_flags(const struct sort_key *key)
+{
+    return (key->descending ? KEY_DESCENDING : 0u) | (key->nulls_first ? KEY_NULLS_FIRST : 0u);
+}
+
+/* ---- dataflow.c ---- */
+
+/* `size` is that of a struct that begins with struct flow_operator. */
+void *flow_add_operator(struct dataflow *flow, const struct flow_class *class, size_t size,
+                        struct flow_operator *const *inputs, size_t input_count);
+void flow_inherit(struct flow_operator *op, const struct flow_operator *input); /* all that is known of its changes */
+struct sql_context flow_context(const struct dataflow *flow, struct arena *arena);
+const struct value **flow_columns(struct flow_operator *op,
+                                  const struct delta *copied); /* in scratch; may be of NULL */
+/* These two are for a push that has done nothing else with its delta yet. If they fail, it gets the rows again in smaller parts. */
+bool flow_eval(struct flow_operator *op, const struct flow_expr *exprs, size_t count, const struct batch *rows,
+               const struct value **out); /* in scratch */
+bool flow_select(struct flow_operator *op, const struct flow_expr *condition, const struct batch *rows,
+                 uint32_t **out_rows, size_t *out_count);
+/* A row that causes an error may exist only in passing, as when it has met the old version of its partner. So the caller leaves
+ * it out, and the error gets the row's weight. False if the error is not one of a row. */
+bool flow_defer_error(struct dataflow *flow, int64_t weight);
+bool flow_check_errors(
+    struct dataflow *flow); /* at the end of an epoch: fails with one whose rows have not gone again */
+void flow_encode_errors(const struct dataflow *flow, struct buf *out);
+bool flow_merge_errors(struct dataflow *flow, struct reader *in); /* those of another task; false if they are corrupt */
+bool flow_check_order_key(const struct dataflow *flow, size_t bytes); /* such a key can't be shortened */
+bool flow_values_identical(struct value a, struct value b);
+bool flow_push(struct flow_operator *from, const struct delta *delta);
+/* Copies a row with the columns of op->row_columns, and pushes once enough are collected. */
+bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight);
+bool flow_emit_rest(struct flow_operator *op);
+void flow_encode_row(const struct dataflow *flow, struct column_list columns, const struct value *row, struct buf *out);
+bool flow_decode_row(const struct dataflow *flow, struct column_list columns, struct reader *in, struct arena *arena,
+                     struct value *out);
+void flow_read_row(const struct delta *delta, struct column_list columns, size_t row, struct value *out);
+
+/* ---- exchange.c, tasks.c ---- */
+
+enum { CHANNEL_ROWS, CHANNEL_SHARED, CHANNEL_OWN, CHANNEL_OWN_SECOND, CHANNELS };
+static inline uint32_t flow_channel(const struct flow_operator *op, unsigned which)
+{
+    return (uint32_t)op->number * CHANNELS + which;
+}
+
+void flow_route(struct flow_operator *op, size_t side, struct flow_routing routing); /* makes it FLOW_BY_KEY */
+void flow_add_exchanges(struct dataflow *flow);
+size_t flow_owner(const struct dataflow *flow, struct bytes key); /* the task whose bucket has the key */
+bool flow_take_rows(void *op, struct bytes message);              /* of another task; they go to the parent of `op` */
+/* Each of these three must be called by all tasks. The first closes a channel, and takes all that comes on it. */
+bool flow_drain(struct dataflow *flow, uint32_t channel, bool (*take)(void *ctx, struct bytes message), void *ctx);
+bool flow_share(struct flow_operator *op, struct bytes own, struct bytes **out_all); /* what each task has given */
+bool flow_share_highest(struct flow_operator *op, int64_t *number);
+bool flow_keep_late_row(struct dataflow *flow, struct bytes row); /* counts and stores it */
+
+/* ---- compile.c ---- */
+
+/* Makes the operators for flow->view, or fails with the reason why its query can't be maintained. */
+bool flow_compile(struct dataflow *flow);
+
+/* ---- sources.c, topic_source.c, collection_source.c ---- */
+
+/* A source calls it before it passes rows on. False, without an error, if the epoch turns out to be too much for one task. */
+bool flow_will_read(void *flow, size_t rows);
+/* For a struct row_feed whose images are rows of op->row_columns. */
+bool flow_emit_image(void *op, struct bytes image, int64_t weight);
+struct feed_sharing flow_sharing(const struct flow_operator *op);
+/* Passes on new rows: page[c] has the values of op->row_columns.ids[c]. */
+bool flow_push_page(struct flow_operator *op, const struct value **page, size_t count);
+
+/* The positions in the table of the columns that are given. */
+struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
+                                 struct column_list positions, bool of_cql);
+struct flow_operator *flow_collection(struct dataflow *flow, const char *database, const char *name,
+                                      struct column_list columns, int id_column);
+struct flow_operator *flow_topic(struct dataflow *flow, struct bytes description, struct column_list columns);
+struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns);
+struct flow_operator *flow_values(struct dataflow *flow, struct column_list columns, const struct flow_expr *exprs,
+                                  size_t row_count);
+
+/* ---- stateless.c ---- */
+
+struct flow_operator *flow_filter(struct flow_operator *input, struct flow_expr condition, struct column_set kept);
+struct flow_operator *flow_map(struct flow_operator *input, const struct flow_expr *exprs, struct column_list produced);
+/* renamed[i] has the columns of input i that become `produced`. */
+struct flow_operator *flow_union(struct flow_operator *const *inputs, size_t count, const struct column_list *renamed,
+                                 struct column_list produced);
+/* `produced` has the results of the calls, and then perhaps an ordinality. */
+struct flow_operator *flow_expand(struct flow_operator *input, const struct flow_call *calls, size_t call_count,
+                                  struct column_list produced, struct column_set kept);
+
+/* ---- window.c, join.c, aggregate.c, output.c ---- */
+
+/* Follows a call of tumble or hop, and takes out the rows that are late. `shown` is what is kept of those. */
+struct flow_operator *flow_window(struct flow_operator *input, struct flow_expr event_time, struct watermark model,
+                                  struct column_list shown);
+
+const struct watermark *flow_window_watermark(const struct flow_operator *window);
+
+/* Stands between flow_window and the flow_over of session_start, whose state it prunes. It also prunes that of a grouping whose first
+ * keys are the partition and the session's start, if one is attached. */
+struct flow_operator *flow_sessions(struct flow_operator *window, struct sort_keys keys, int64_t gap_us);
+void flow_sessions_attach(struct flow_operator *sessions, const struct flow_operator *over,
+                          struct flow_operator *groups);
+
+struct join_side {
+    struct flow_operator *input;
+    struct column_list columns;
+    struct flow_expr *keys;
+    bool preserved; /* its rows are given also without a match */
+    /* Of an interval join: that of a column in `columns`, and by how much a partner may be later. Otherwise NULL. */
+    const struct watermark *watermark;
+    int64_t reach_us;
+};
+/* `condition` is what must hold beside equal keys; it may be NULL. */
+struct flow_operator *flow_join(const struct join_side sides[2], size_t key_count, const struct flow_expr *condition);
+
+/* `results` has a column for each call. */
+struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_list keys,
+                                     const struct flow_call *calls, struct column_list results);
+bool flow_take_groups(void *ctx, struct bytes message); /* of another task, for the aggregate `ctx` */
+void flow_output(struct flow_operator *input, struct column_list results);
+
+/* ---- over.c, clock.c, sets.c ---- */
+
+struct over_call {
+    struct resolved_call resolved;
+    struct column_list arguments; /* positions in flow_over.columns, as is the filter if it is not -1 */
+    int filter;
+    /* How far a frame, lag or lead reaches. A frame from the partition's start has -1 rows preceding, and none following. */
+    int64_t preceding, following;
+    enum { OVER_ROWS, OVER_PEERS, OVER_PARTITION } end;
+};
+
+struct flow_over {
+    struct sort_keys keys;
+    size_t partition_count;
+    struct column_list columns; /* of the input that it keeps and gives */
+    struct over_call *calls;
+    size_t call_count, shown_count; /* the results of the first calls are given */
+    int64_t limit; /* unless it is -1, only rows are given for which a row_number or rank is at most this */
+    size_t limited_call;
+    int64_t rows_behind, rows_ahead; /* the most that any call looks at */
+    bool needs_peers, needs_partition;
+};
+
+struct flow_operator *flow_over(struct flow_operator *input, const struct flow_over *over, struct column_list results);
+/* Passes the rows for which `time comparison bound` holds. Both are dates or timestamps. */
+struct flow_operator *flow_clock(struct flow_operator *input, struct flow_expr time, enum comparison comparison,
+                                 int64_t bound, struct column_list kept);
+struct flow_operator *flow_sets(struct flow_operator *const inputs[2], const struct column_list renamed[2],
+                                struct column_list produced, bool is_except, bool all);
+
+#endif

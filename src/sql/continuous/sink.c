@@ -1,0 +1,238 @@
+/* sink.c - captures the changes of a view, and queues them for each of its sinks.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each step is one transaction that locks the row of progress. A capture moves the position in the view's changes and queues
+ * them as one numbered batch. A sink deletes from its queue in the transaction that appends to the topic or enters the file. So each
+ * change is written once, and a sink that fails holds up neither the view nor the other sink.
+ *
+ *   progress   format u8 | the numbers of struct progress, as varints
+ *   a queue    key: batch (8) | 0 for rows that went, 1 for those that came | a rising number (4);  value: encoded rows */
+#include "sql/continuous/sink_internal.h"
+#include "sql/continuous/table_feed.h"
+
+enum { FORMAT = 1, CHUNK_BYTES = 32 << 10, CHUNK_KEY_BYTES = 13 };
+enum { IDLE_CAPTURE_MS = 2000 }; /* without changes, the position is written only this often */
+enum { SPACE_PROGRESS, SPACE_TOPIC_QUEUE, SPACE_FILE_QUEUE, SPACE_IMAGES };
+
+struct progress {
+    struct position position;
+    uint64_t last_batch, captured_ms;
+    uint64_t topic_batch, files_batch; /* the first that may wait for each */
+    uint64_t files_ms;                 /* when the last file was written */
+};
+
+struct sinks {
+    const struct relation *view;
+    struct state state;
+    struct progress progress;
+    uint64_t now_ms;
+    struct buf key;
+    struct buf chunks[2]; /* of a capture: rows that went, and rows that came */
+    uint32_t chunk_count;
+};
+
+static bool lock_progress(struct sinks *sinks)
+{
+    struct progress *progress = &sinks->progress;
+    struct bytes stored;
+    state_key_begin(&sinks->state, SPACE_PROGRESS, &sinks->key);
+    *progress = (struct progress){.topic_batch = 1, .files_batch = 1};
+    if (!state_lock(&sinks->state, buf_view(&sinks->key), DATA_UPDATE, &stored)) return false;
+    if (stored.p == NULL) return true;
+    struct reader in = reader_of(stored);
+    uint8_t format = reader_u8(&in);
+    progress->position.major = reader_varint(&in);
+    progress->position.minor = reader_varint(&in);
+    progress->last_batch = reader_varint(&in);
+    progress->captured_ms = reader_varint(&in);
+    progress->topic_batch = reader_varint(&in);
+    progress->files_batch = reader_varint(&in);
+    progress->files_ms = reader_varint(&in);
+    return (format == FORMAT && reader_done(&in)) || state_corrupt(&sinks->state);
+}
+
+static bool commit_progress(struct sinks *sinks)
+{
+    const struct progress *progress = &sinks->progress;
+    const uint64_t numbers[] = {progress->position.major, progress->position.minor, progress->last_batch,
+                                progress->captured_ms,    progress->topic_batch,    progress->files_batch,
+                                progress->files_ms};
+    struct sql_txn *txn = sinks->state.txn;
+    struct buf value = {0};
+    buf_put_u8(&value, FORMAT);
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(&value, numbers[i]);
+    state_key_begin(&sinks->state, SPACE_PROGRESS, &sinks->key);
+    bool ok = state_put(&sinks->state, buf_view(&sinks->key), buf_view(&value));
+    buf_deinit(&value);
+    return ok && txn->engine->callbacks->commit(txn, sinks->state.err);
+}
+
+/* ---- capturing ---- */
+
+static bool queue_chunk(struct sinks *sinks, bool came)
+{
+    const struct view_sinks *options = &sinks->view->continuous.sinks;
+    struct buf *chunk = &sinks->chunks[came];
+    if (chunk->n == 0) return true;
+    sinks->chunk_count++;
+    for (uint16_t space = SPACE_TOPIC_QUEUE; space <= SPACE_FILE_QUEUE; space++) {
+        if ((space == SPACE_TOPIC_QUEUE ? options->topic : options->files) == NULL) continue;
+        state_key_begin(&sinks->state, space, &sinks->key);
+        buf_put_be64(&sinks->key, sinks->progress.last_batch + 1);
+        buf_put_u8(&sinks->key, came);
+        buf_put_be32(&sinks->key, sinks->chunk_count);
+        if (!state_put(&sinks->state, buf_view(&sinks->key), buf_view(chunk))) return false;
+    }
+    buf_clear(chunk);
+    return true;
+}
+
+static bool make_image(void *ctx, const struct value *row, struct buf *out)
+{
+    const struct relation *view = ((const struct sinks *)ctx)->view;
+    for (size_t c = 0; c < view->column_count; c++) value_encode(view->columns[c].type, row[c], out);
+    return true;
+}
+
+static bool note_change(void *ctx, struct bytes image, int64_t weight)
+{
+    struct sinks *sinks = ctx;
+    buf_put_lp(&sinks->chunks[weight > 0], image);
+    return sinks->chunks[weight > 0].n < CHUNK_BYTES || queue_chunk(sinks, weight > 0);
+}
+
+/* The row of progress is locked before the snapshot is taken, so snapshots rise from one batch to the next. */
+static bool capture(struct sinks *sinks)
+{
+    struct progress *progress = &sinks->progress;
+    struct table_feed feed = {.state = &sinks->state,
+                              .space = SPACE_IMAGES,
+                              .table = sinks->view,
+                              .image = make_image,
+                              .change = note_change,
+                              .ctx = sinks};
+    txn_statement(sinks->state.txn->data);
+    if (!table_feed_read(&feed, &progress->position) || !queue_chunk(sinks, false) || !queue_chunk(sinks, true))
+        return false;
+    if (sinks->chunk_count == 0 && sinks->now_ms - progress->captured_ms < IDLE_CAPTURE_MS) return true;
+    progress->last_batch += sinks->chunk_count != 0;
+    progress->captured_ms = sinks->now_ms;
+    return commit_progress(sinks);
+}
+
+/* ---- taking from a queue ---- */
+
+struct taking {
+    struct sink_queue *queue;
+    size_t bytes_left;
+    bool (*each)(void *ctx, const struct value *change);
+    void *ctx;
+    struct arena scratch;
+};
+
+static bool give_chunk(struct taking *taking, struct bytes chunk, int64_t weight)
+{
+    const struct sink_queue *queue = taking->queue;
+    size_t width = queue->view->column_count;
+    arena_reset(&taking->scratch);
+    struct value *change = ARENA_ARRAY(&taking->scratch, struct value, width + SINK_OWN_COLUMNS);
+    change[width] = value_int(weight);
+    change[width + 1] = value_int((int64_t)queue->first_batch);
+    for (struct reader rows = reader_of(chunk); reader_left(&rows) != 0;) {
+        struct reader in = reader_of(reader_lp(&rows));
+        for (size_t c = 0; c < width; c++)
+            if (!value_decode(&taking->scratch, queue->view->columns[c].type, &in, &change[c]))
+                return state_corrupt(queue->state);
+        if (!taking->each(taking->ctx, change)) return false;
+    }
+    return sql_txn_poll(queue->state->txn, queue->state->err);
+}
+
+static bool take_page(struct state_scan *scan, const struct data_row *rows, size_t count)
+{
+    struct taking *taking = scan->ctx;
+    for (const struct data_row *row = rows; row < rows + count && !scan->done; row++) {
+        const uint8_t *numbers = row->key.p + row->key.n - CHUNK_KEY_BYTES;
+        taking->queue->first_batch = get_be64(numbers);
+        if (!give_chunk(taking, row->value, numbers[8] != 0 ? 1 : -1) || !state_delete(taking->queue->state, row->key))
+            return false;
+        taking->bytes_left -= MIN(taking->bytes_left, row->value.n);
+        scan->done = taking->bytes_left == 0;
+    }
+    return true;
+}
+
+bool sink_queue_take(struct sink_queue *queue, size_t bytes_max, bool (*each)(void *ctx, const struct value *change),
+                     void *ctx)
+{
+    struct taking taking = {queue, bytes_max, each, ctx};
+    struct buf lo = {0}, hi = {0};
+    state_key_begin(queue->state, queue->space, &lo);
+    state_key_begin(queue->state, queue->space, &hi);
+    buf_put_be64(&lo, queue->first_batch);
+    buf_put_be64(&hi, queue->last_batch + 1);
+    struct state_scan scan = {.lo = buf_view(&lo), .hi = buf_view(&hi), .page = take_page, .ctx = &taking};
+    bool ok = state_scan(queue->state, &scan);
+    if (!scan.done) queue->first_batch = queue->last_batch + 1;
+    arena_deinit(&taking.scratch);
+    buf_deinit(&lo);
+    buf_deinit(&hi);
+    return ok;
+}
+
+/* ---- the steps ---- */
+
+static void find_due(const struct sinks *sinks, bool due[SINK_STEPS])
+{
+    const struct view_sinks *options = &sinks->view->continuous.sinks;
+    const struct progress *progress = &sinks->progress;
+    due[SINK_TOPIC] = options->topic != NULL && progress->topic_batch <= progress->last_batch;
+    due[SINK_FILES] = options->files != NULL && progress->files_batch <= progress->last_batch &&
+                      sinks->now_ms - progress->files_ms >= (uint64_t)options->files_interval_us / 1000;
+}
+
+static bool write_queue(struct sinks *sinks, enum sink_step step)
+{
+    struct progress *progress = &sinks->progress;
+    uint64_t *first_batch = step == SINK_TOPIC ? &progress->topic_batch : &progress->files_batch;
+    struct sink_queue queue = {&sinks->state, sinks->view, step == SINK_TOPIC ? SPACE_TOPIC_QUEUE : SPACE_FILE_QUEUE,
+                               *first_batch, progress->last_batch};
+    if (!(step == SINK_TOPIC ? topic_sink_write(&queue) : file_sink_write(&queue))) return false;
+    *first_batch = queue.first_batch;
+    if (step == SINK_FILES) progress->files_ms = sinks->now_ms;
+    return commit_progress(sinks);
+}
+
+bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, bool due[SINK_STEPS], struct sql_error *err)
+{
+    const struct relation *view = schema_object(&txn->names, oid);
+    uint8_t prefix[4];
+    memset(due, 0, SINK_STEPS * sizeof *due);
+    if (view == NULL || view->continuous.sinks.state_id == 0) return true;
+    put_be32(prefix, view->continuous.sinks.state_id);
+    struct sinks sinks = {
+        .view = object_ref(view), /* it is used after the commit */
+        .state = {.txn = txn, .table = txn->database->table, .prefix = bytes_of(prefix, 4), .err = err}};
+    catalog_guard(txn, view);
+    bool ok = lock_progress(&sinks);
+    sinks.now_ms = env_wall_ms(txn->engine->env);
+    if (ok) find_due(&sinks, due);
+    ok = ok && (step == SINK_CAPTURE ? capture(&sinks) : !due[step] || write_queue(&sinks, step));
+    if (ok) find_due(&sinks, due);
+    object_unref(view);
+    buf_deinit(&sinks.key);
+    buf_deinit(&sinks.chunks[0]);
+    buf_deinit(&sinks.chunks[1]);
+    return ok;
+}
+
+bool sinks_prepare(struct sql_txn *txn, const struct relation *view, struct sql_error *err)
+{
+    const struct view_sinks *options = &view->continuous.sinks;
+    for (size_t c = view->column_count; c < view->column_count + SINK_OWN_COLUMNS; c++)
+        if (relation_find_column(view, sink_column(view, c).name) >= 0)
+            return sql_fail(err, "42701", "a view that writes to a topic or to files can't have a column \"%s\"",
+                            sink_column(view, c).name);
+    return (options->files == NULL || file_sink_prepare(txn, view, err)) &&
+           (options->topic == NULL || topic_sink_prepare(txn, view, err));
+}

@@ -1,0 +1,40 @@
+/* sink_internal.h - the queue of changes that wait for a sink, and the two sinks.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_CONTINUOUS_SINK_INTERNAL_H
+#define CAIRN_SQL_CONTINUOUS_SINK_INTERNAL_H
+
+#include "sql/catalog/txn.h"
+#include "sql/continuous/sink.h"
+#include "sql/continuous/state.h"
+
+/* A change is a row of the view and then these columns, both of type bigint. */
+#define SINK_WEIGHT_NAME "_weight"
+#define SINK_BATCH_NAME  "_batch"
+enum { SINK_OWN_COLUMNS = 2 };
+
+static inline struct column sink_column(const struct relation *view, size_t position)
+{
+    if (position < view->column_count) return view->columns[position];
+    return (struct column){
+        .name = position == view->column_count ? SINK_WEIGHT_NAME : SINK_BATCH_NAME, .type = TYPE_INT8, .typmod = -1};
+}
+
+struct sink_queue {
+    const struct state *state;
+    const struct relation *view;
+    uint16_t space;
+    uint64_t first_batch; /* no earlier one waits */
+    uint64_t last_batch;
+};
+
+/* Gives the changes in order and deletes them, until about `bytes_max` of them have been taken. */
+bool sink_queue_take(struct sink_queue *queue, size_t bytes_max, bool (*each)(void *ctx, const struct value *change),
+                     void *ctx);
+
+bool topic_sink_prepare(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+bool topic_sink_write(struct sink_queue *queue);
+
+bool file_sink_prepare(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+bool file_sink_write(struct sink_queue *queue);
+
+#endif

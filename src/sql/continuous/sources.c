@@ -1,0 +1,182 @@
+/* sources.c - the leaves of a dataflow: tables, streams and constant rows.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/cql_names.h"
+#include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/stream_rows.h"
+#include "sql/continuous/table_feed.h"
+
+bool flow_will_read(void *flow, size_t rows)
+{
+    struct dataflow *reader = flow;
+    reader->wants_tasks = rows > reader->rows_alone;
+    if (!reader->wants_tasks) reader->rows_alone -= rows;
+    return !reader->wants_tasks;
+}
+
+/* ---- tables ---- */
+
+struct table_source {
+    struct flow_operator base;
+    const struct relation *table;
+    struct column_list positions;
+    struct value *row;
+    bool of_cql;
+};
+
+static bool make_image(void *ctx, const struct value *stored, struct buf *out)
+{
+    struct table_source *source = ctx;
+    for (size_t c = 0; c < source->positions.count; c++) source->row[c] = stored[source->positions.ids[c]];
+    flow_encode_row(source->base.flow, source->base.row_columns, source->row, out);
+    return true;
+}
+
+bool flow_emit_image(void *op, struct bytes image, int64_t weight)
+{
+    struct flow_operator *source = op;
+    struct reader in = reader_of(image);
+    arena_reset(&source->scratch);
+    struct value *row = arena_alloc(&source->scratch, source->row_columns.count * sizeof *row);
+    source->flow->checkpoint.input_rows++;
+    return flow_decode_row(source->flow, source->row_columns, &in, &source->scratch, row) &&
+           flow_emit(source, row, weight);
+}
+
+struct feed_sharing flow_sharing(const struct flow_operator *op)
+{
+    return (struct feed_sharing){op->flow->team, flow_channel(op, CHANNEL_OWN), flow_will_read, op->flow};
+}
+
+static bool prepare_table(struct flow_operator *op, struct feed_parts *parts)
+{
+    const struct state *state = &op->flow->state;
+    return table_feed_parts(state->txn, ((struct table_source *)op)->table, &op->flow->arena, parts, state->err);
+}
+
+static bool read_table(struct flow_operator *op)
+{
+    struct table_source *source = (struct table_source *)op;
+    bool *wanted = ARENA_ARRAY(&op->flow->arena, bool, source->table->column_count);
+    for (size_t c = 0; c < source->positions.count; c++) wanted[source->positions.ids[c]] = true;
+    if (source->of_cql) wanted[STORED_MARKER] = wanted[STORED_EXPIRY] = true;
+    struct table_feed feed = {&op->flow->state, op->number, source->table,    wanted,        make_image,
+                              flow_emit_image,  source,     flow_sharing(op), source->of_cql};
+    return table_feed_read(&feed, flow_position(op)) && flow_emit_rest(op);
+}
+
+struct flow_operator *flow_table(struct dataflow *flow, const struct relation *table, struct column_list columns,
+                                 struct column_list positions, bool of_cql)
+{
+    static const struct flow_class class = {.finish = read_table, .prepare = prepare_table};
+    struct table_source *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
+    source->base.row_columns = columns;
+    source->base.place = FLOW_IN_ALL_TASKS;
+    source->table = table;
+    source->positions = positions;
+    source->of_cql = of_cql;
+    source->row = ARENA_ARRAY(&flow->arena, struct value, columns.count);
+    flow->tables = arena_grow(&flow->arena, flow->tables, flow->table_count, sizeof(void *));
+    flow->tables[flow->table_count++] = table;
+    return &source->base;
+}
+
+/* ---- streams ---- */
+
+struct stream_operator {
+    struct flow_operator base;
+    struct stream_rows rows;
+};
+
+bool flow_push_page(struct flow_operator *op, const struct value **page, size_t count)
+{
+    const struct value **columns = flow_columns(op, NULL);
+    int64_t *weights = arena_alloc(&op->scratch, DELTA_ROWS * sizeof *weights);
+    for (size_t r = 0; r < DELTA_ROWS; r++) weights[r] = 1;
+    op->flow->checkpoint.input_rows += count;
+    for (size_t first = 0; first < count; first += DELTA_ROWS) {
+        for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = page[c] + first;
+        if (!flow_push(op, &(struct delta){{columns, MIN(count - first, (size_t)DELTA_ROWS)}, weights})) return false;
+    }
+    return true;
+}
+
+static bool read_stream(struct flow_operator *op)
+{
+    struct dataflow *flow = op->flow;
+    struct stream_rows *rows = &((struct stream_operator *)op)->rows;
+    struct sql_context context = flow_context(flow, &op->scratch);
+    uint64_t deadline_ns = sql_txn_clock_ns(flow->state.txn) + flow->reading_ns;
+    uint64_t missed;
+    rows->reader.position = *flow_position(op);
+    if (!stream_resume(&rows->reader, &flow->state, op->number, &missed)) return false;
+    do {
+        arena_reset(&op->scratch);
+        const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
+        size_t count;
+        if (!stream_rows_next(rows, &context, page, &count) || !flow_will_read(flow, count) ||
+            !flow_push_page(op, page, count))
+            return false;
+    } while (!rows->reader.at_end && (flow->reading_ns == 0 || sql_txn_clock_ns(flow->state.txn) < deadline_ns));
+    *flow_position(op) = rows->reader.position;
+    flow->checkpoint.skipped_rows += rows->skipped + missed;
+    flow->missed_entries += missed;
+    if (!rows->reader.at_end) {
+        flow->has_backlog = true;
+        flow->checkpoint.complete_ms = MIN(flow->checkpoint.complete_ms, rows->reader.position.major);
+    }
+    return stream_suspend(&rows->reader, &flow->state, op->number);
+}
+
+static void close_stream(struct flow_operator *op)
+{
+    stream_reader_deinit(&((struct stream_operator *)op)->rows.reader);
+}
+
+struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns)
+{
+    static const struct flow_class class = {.finish = read_stream, .deinit = close_stream};
+    struct stream_operator *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
+    struct stream_rows *rows = &source->rows;
+    source->base.row_columns = columns;
+    source->base.append_only = source->base.in_stream_order = true;
+    flow->stream_count++;
+    if (!stream_description_decode(description, &flow->arena, &rows->description, flow->state.err) ||
+        !stream_check_privilege(flow->state.txn, rows->description.name, flow->state.err))
+        return NULL;
+    rows->reader = (struct stream_reader){.txn = flow->state.txn, .name = rows->description.name};
+    return &source->base;
+}
+
+/* ---- VALUES ---- */
+
+struct values_source {
+    struct flow_operator base;
+    const struct flow_expr *exprs;
+    size_t row_count;
+};
+
+static bool give_values(struct flow_operator *op)
+{
+    const struct values_source *source = (struct values_source *)op;
+    size_t width = op->row_columns.count;
+    const struct value **results = ARENA_ARRAY(&op->scratch, const struct value *, width);
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, width);
+    for (size_t r = 0; op->flow->is_first && r < source->row_count; r++) {
+        if (!flow_eval(op, source->exprs + r * width, width, &(struct batch){NULL, 1}, results)) return false;
+        for (size_t c = 0; c < width; c++) row[c] = results[c][0];
+        if (!flow_emit(op, row, 1)) return false;
+    }
+    return flow_emit_rest(op);
+}
+
+struct flow_operator *flow_values(struct dataflow *flow, struct column_list columns, const struct flow_expr *exprs,
+                                  size_t row_count)
+{
+    static const struct flow_class class = {.finish = give_values};
+    struct values_source *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
+    source->base.row_columns = columns;
+    source->base.append_only = true;
+    source->exprs = exprs;
+    source->row_count = row_count;
+    return &source->base;
+}

@@ -1,0 +1,232 @@
+/* stream.c - reads and appends to Redis streams.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/continuous/stream.h"
+
+#include <inttypes.h>
+
+#include "model/kv/stream/kv_build_stream.h"
+#include "scalar/value/jsonb.h"
+#include "sql/catalog/txn.h"
+
+enum { PAGE_BYTES = 1 << 20, APPEND_ENTRIES = 256, SHOWN_BYTES = 100 };
+
+#define SHOWN_TEXT(text) (int)MIN((text).n, (size_t)SHOWN_BYTES), (const char *)(text).p
+
+/* A key-value table belongs to no database, so the user needs the grant itself, also through a view. */
+bool stream_check_privilege(struct sql_txn *txn, struct stream_name name, struct sql_error *err)
+{
+    struct access_object table = {ON_TABLE, arena_string(&txn->arena, name.table)};
+    struct error refusal;
+    enum status st = data_authorize(txn->data, table, MAY_READ, &refusal);
+    return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", refusal.text);
+}
+
+static bool run_op(struct sql_txn *txn, struct stream_name name, uint16_t opcode, uint8_t flags, struct bytes body,
+                   struct buf *out_answer, struct sql_error *err)
+{
+    uint32_t table;
+    buf_clear(out_answer);
+    enum status st = data_table(txn->side, name.table, &table, &txn->data_error);
+    if (st == ST_OK) st = data_run(txn->side, table, opcode, flags, body, out_answer, &txn->data_error);
+    if (st == ST_NOT_FOUND)
+        return sql_fail(err, "42P01", "key-value table \"%.*s\" does not exist", SHOWN_TEXT(name.table));
+    return sql_txn_ok(txn, st, err);
+}
+
+static bool refused(struct stream_name name, const struct result *answer, struct sql_error *err)
+{
+    struct bytes why = answer->tag == 'e' ? answer->bytes : BYTES_LIT("it is no plain stream");
+    return sql_fail(err, "42809", "stream \"%.*s\" can't be used: %.*s", SHOWN_TEXT(name.key), SHOWN_TEXT(why));
+}
+
+bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql_error *err)
+{
+    struct kv_id first = {reader->position.major, reader->position.minor + 1};
+    struct buf body = {0};
+    reader->entries_left = 0;
+    reader->at_end = true;
+    if (first.seq == 0 && first.ms++ == UINT64_MAX) return true;
+    kv_build_xpart(&body, reader->name.key, false, first, KV_ID_MAX, count_max, PAGE_BYTES);
+    bool ok = run_op(reader->txn, reader->name, KV_XPART, OP_READ, buf_view(&body), &reader->page, err);
+    buf_deinit(&body);
+    if (!ok) return false;
+    struct result head = {0}, skipped, more, list;
+    struct reader *in = &reader->rest;
+    *in = reader_of(buf_view(&reader->page));
+    if (!result_next(in, &head) || head.tag != 'a' || !result_next(in, &skipped) || !result_next(in, &skipped) ||
+        !result_next(in, &more) || !result_next(in, &list))
+        return refused(reader->name, &head, err);
+    reader->entries_left = list.count;
+    reader->at_end = more.number == 0;
+    return true;
+}
+
+static struct position position_of_id(struct bytes id)
+{
+    struct position position = {0};
+    uint64_t *part = &position.major;
+    for (size_t i = 0; i < id.n; i++) {
+        if (id.p[i] == '-') part = &position.minor;
+        else *part = *part * 10 + (uint64_t)(id.p[i] - '0');
+    }
+    return position;
+}
+
+bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out)
+{
+    struct result pair, fields;
+    if (reader->entries_left == 0 || !result_next(&reader->rest, &pair)) return false;
+    reader->entries_left--;
+    reader->passed++;
+    out->id = stream_next_field(&reader->rest);
+    if (!result_next(&reader->rest, &fields)) return false;
+    reader->position = position_of_id(out->id);
+    out->time_ms = reader->position.major;
+    out->field_count = result_inner(&fields) / 2;
+    out->fields = reader->rest;
+    for (size_t i = 0; i < 2 * out->field_count; i++) stream_next_field(&reader->rest);
+    return true;
+}
+
+void stream_reader_deinit(struct stream_reader *reader) { buf_deinit(&reader->page); }
+
+/* ---- entries that were removed before they were read ---- */
+
+/* All zero for a stream that does not exist. */
+struct stream_summary {
+    uint64_t length, added;
+    struct position first, last;
+};
+
+static int compare_ids(struct position a, struct position b)
+{
+    if (a.major != b.major) return a.major < b.major ? -1 : 1;
+    return (a.minor > b.minor) - (a.minor < b.minor);
+}
+
+/* If the key holds no stream, reading its first page says so. */
+static bool read_summary(struct stream_reader *reader, struct stream_summary *out, struct sql_error *err)
+{
+    struct buf body = {0};
+    buf_put_lp(&body, reader->name.key);
+    buf_put_u8(&body, false); /* not FULL */
+    buf_put_u64(&body, 1);
+    bool ok = run_op(reader->txn, reader->name, KV_XINFO_STREAM, OP_READ, buf_view(&body), &reader->page, err);
+    buf_deinit(&body);
+    struct reader in = reader_of(buf_view(&reader->page));
+    struct result map, name, value;
+    *out = (struct stream_summary){0};
+    if (!ok || !result_next(&in, &map) || map.tag != 'm') return ok;
+    while (result_next(&in, &name) && result_next(&in, &value) && result_inner(&value) == 0) {
+        if (bytes_equal(name.bytes, BYTES_LIT("length"))) out->length = (uint64_t)value.number;
+        if (bytes_equal(name.bytes, BYTES_LIT("entries-added"))) out->added = (uint64_t)value.number;
+        if (bytes_equal(name.bytes, BYTES_LIT("recorded-first-entry-id"))) out->first = position_of_id(value.bytes);
+        if (bytes_equal(name.bytes, BYTES_LIT("last-generated-id"))) out->last = position_of_id(value.bytes);
+    }
+    return true;
+}
+
+static bool load_passed(struct stream_reader *reader, const struct state *state, uint16_t space)
+{
+    struct arena arena = {0};
+    struct buf key = {0};
+    struct bytes *stored;
+    state_key_begin(state, space, &key);
+    bool ok = state_get(state, (struct bytes[]){buf_view(&key)}, 1, &arena, &stored);
+    struct reader in = reader_of(stored[0]);
+    reader->knows_passed = stored[0].p != NULL;
+    reader->passed = reader->knows_passed ? reader_varint(&in) : 0;
+    buf_deinit(&key);
+    arena_deinit(&arena);
+    return ok;
+}
+
+/* The stream tells how many entries lie behind the reader only if that has taken all that it holds, or none of them. */
+bool stream_resume(struct stream_reader *reader, const struct state *state, uint16_t space, uint64_t *out_missed)
+{
+    struct stream_summary stream;
+    *out_missed = 0;
+    if (!load_passed(reader, state, space) || !read_summary(reader, &stream, state->err)) return false;
+    int end_order = compare_ids(stream.last, reader->position);
+    if (end_order < 0 && stream.length != 0 && reader->knows_passed)
+        return sql_fail(state->err, "55000",
+                        "stream \"%.*s\" has begun anew with ids below %" PRIu64 "-%" PRIu64
+                        ", which has been read: refresh the view, or run the topology again",
+                        SHOWN_TEXT(reader->name.key), reader->position.major, reader->position.minor);
+    bool holds_only_new = stream.length == 0 || compare_ids(stream.first, reader->position) > 0;
+    bool starts_ahead = end_order < 0 && !reader->knows_passed;
+    if (starts_ahead || (end_order != 0 && !holds_only_new)) return true;
+    uint64_t passed = holds_only_new ? stream.added - stream.length : stream.added;
+    if (reader->knows_passed && passed > reader->passed) *out_missed = passed - reader->passed;
+    reader->passed = passed;
+    reader->knows_passed = true;
+    return true;
+}
+
+bool stream_suspend(const struct stream_reader *reader, const struct state *state, uint16_t space)
+{
+    struct buf key = {0}, value = {0};
+    if (!reader->knows_passed) return true;
+    state_key_begin(state, space, &key);
+    buf_put_varint(&value, reader->passed);
+    bool ok = state_put(state, buf_view(&key), buf_view(&value));
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return ok;
+}
+
+/* ---- appending ---- */
+
+static bool build_entry(struct sql_context *context, struct bytes key, struct bytes object, struct buf *out)
+{
+    size_t count = jsonb_count(object);
+    struct bytes *pairs = ARENA_ARRAY(context->arena, struct bytes, 2 * count);
+    for (size_t i = 0; i < count; i++) {
+        struct bytes member = jsonb_at(object, i);
+        bool is_string = jsonb_kind(member) == JSON_KIND_STRING;
+        buf_clear(out);
+        if (!is_string && !jsonb_format(context, member, out)) return false;
+        pairs[2 * i] = jsonb_key_at(object, i);
+        pairs[2 * i + 1] = is_string ? jsonb_string(member) : bytes_in_arena(context->arena, buf_view(out));
+    }
+    buf_clear(out);
+    kv_build_xadd(out, key, 0, KV_ID_AUTO, (struct kv_id){0}, &(struct kv_trim){0}, pairs, count);
+    return true;
+}
+
+static bool check_appended(struct stream_name name, struct bytes answer, struct sql_error *err)
+{
+    struct reader in = reader_of(answer);
+    struct result list = {0}, id = {0};
+    if (!result_next(&in, &list) || list.tag != 'a') return refused(name, &list, err);
+    for (uint64_t i = 0; i < list.count; i++)
+        if (!result_next(&in, &id) || id.tag != 'b') return refused(name, &id, err);
+    return true;
+}
+
+bool stream_append(struct sql_txn *txn, struct stream_name name, const struct bytes *objects, size_t count,
+                   struct sql_error *err)
+{
+    struct arena scratch = {0};
+    struct sql_context context = sql_txn_local_context(txn, &scratch, err);
+    struct buf body = {0}, entry = {0}, answer = {0};
+    bool ok = true;
+    for (size_t first = 0, end = 0; ok && first < count; first = end) {
+        for (size_t bytes = 0; end < count && end - first < APPEND_ENTRIES && bytes < PAGE_BYTES; end++)
+            bytes += objects[end].n;
+        buf_clear(&body);
+        kv_build_multi(&body, NULL, 0, end - first);
+        for (size_t i = first; ok && i < end; i++) {
+            ok = build_entry(&context, name.key, objects[i], &entry);
+            kv_build_multi_op(&body, KV_XADD, 0, buf_view(&entry));
+        }
+        ok = ok && run_op(txn, name, KV_MULTI, 0, buf_view(&body), &answer, err) &&
+             check_appended(name, buf_view(&answer), err);
+        arena_reset(&scratch);
+    }
+    buf_deinit(&body);
+    buf_deinit(&entry);
+    buf_deinit(&answer);
+    arena_deinit(&scratch);
+    return ok;
+}

@@ -1,0 +1,61 @@
+/* stream.h - reads the entries of a Redis stream, page by page.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   a stream is read outside any transaction: its entries do not change, and new ones have higher ids.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in err. A stream that does not exist is empty. */
+#ifndef CAIRN_SQL_CONTINUOUS_STREAM_H
+#define CAIRN_SQL_CONTINUOUS_STREAM_H
+
+#include "model/result.h"
+#include "sql/continuous/state.h"
+#include "sql/plan/stream_description.h"
+
+struct stream_entry {
+    struct bytes id; /* as text */
+    uint64_t time_ms;
+    size_t field_count;
+    struct reader fields; /* for stream_next_field */
+};
+
+/* Zero it, and set the first three members. */
+struct stream_reader {
+    struct sql_txn *txn;
+    struct stream_name name;
+    struct position position; /* the id of the last entry that was taken */
+    bool at_end;              /* the page is the last one for now */
+    size_t entries_left;      /* in the page */
+    struct buf page;
+    struct reader rest;
+
+    /* Of the entries that were ever added to the stream, so many have been taken, or removed before that. */
+    uint64_t passed;
+    bool knows_passed;
+};
+
+bool stream_check_privilege(struct sql_txn *txn, struct stream_name name, struct sql_error *err);
+
+/* Reads up to count_max entries after the position. */
+bool stream_read_page(struct stream_reader *reader, size_t count_max, struct sql_error *err);
+/* Takes the next entry off the page, and moves the position. It is valid until the next page is read. */
+bool stream_next_entry(struct stream_reader *reader, struct stream_entry *out);
+void stream_reader_deinit(struct stream_reader *reader);
+
+/* A job calls these before and after an epoch's reading. They keep `passed` in a space of its state, and so find how many
+ * entries were removed unread since the last call. Fails if the stream has begun anew with ids below the position. */
+bool stream_resume(struct stream_reader *reader, const struct state *state, uint16_t space, uint64_t *out_missed);
+bool stream_suspend(const struct stream_reader *reader, const struct state *state, uint16_t space);
+
+static inline struct bytes stream_next_field(struct reader *fields)
+{
+    struct result result = {0};
+    if (!result_next_short_bulk(fields, &result.bytes)) result_next(fields, &result);
+    return result.bytes;
+}
+
+/* Appends entries, each given as a jsonb object that has at least one member. Strings are stored as they are, and other
+ * values as JSON. Not in the session's transaction. */
+bool stream_append(struct sql_txn *txn, struct stream_name name, const struct bytes *objects, size_t count,
+                   struct sql_error *err);
+
+#endif

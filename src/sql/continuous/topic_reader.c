@@ -1,0 +1,99 @@
+/* topic_reader.c - see topic_reader.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/continuous/topic_reader.h"
+
+#include "base/mem.h"
+#include "sql/catalog/txn.h"
+
+enum { PAGE_BYTES = 1 << 20 };
+
+bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
+{
+    if (st == ST_NOT_FOUND || st == ST_INVALID) return sql_fail(err, "42P01", "%s", txn->data_error.text);
+    if (st == ST_DENIED) return sql_fail(err, "42501", "permission denied: %s", txn->data_error.text);
+    return sql_txn_ok(txn, st, err);
+}
+
+/* A topic belongs to no database, so the user needs the grant itself, also through a view. */
+bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err)
+{
+    return topic_status_ok(txn, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
+}
+
+bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err)
+{
+    *reader = (struct topic_reader){.txn = txn, .round_ms = UINT64_MAX};
+    if (!topic_check_readable(txn, name, &reader->topic, err)) return false;
+    uint32_t count = reader->topic.partition_count;
+    struct topic_log *logs = mem_alloc(count * sizeof *logs);
+    struct topic_head *heads = mem_alloc(count * sizeof *heads);
+    reader->places = mem_zalloc(count * sizeof *reader->places);
+    for (uint32_t i = 0; i < count; i++) logs[i] = (struct topic_log){txn->side, &reader->topic, i};
+    enum status st = topic_log_heads(logs, count, heads, &txn->data_error);
+    for (uint32_t i = 0; st == ST_OK && i < count; i++) {
+        reader->places[i] = (struct topic_place){heads[i].start, heads[i].end};
+        if (!heads[i].exists) st = error_set(&txn->data_error, ST_NOT_FOUND, "the topic has been deleted");
+    }
+    reader->session = data_session_fork(txn->side);
+    data_set_level(reader->session, (struct level){LEVEL_SESSION});
+    data_see(reader->session, data_token(txn->side));
+    mem_free(heads);
+    mem_free(logs);
+    return topic_status_ok(txn, st, err);
+}
+
+void topic_reader_close(struct topic_reader *reader)
+{
+    record_cursor_deinit(&reader->cursor);
+    buf_deinit(&reader->page);
+    mem_free(reader->places);
+    data_session_close(reader->session);
+}
+
+static bool add_to_page(void *ctx, const struct stored_batch *stored)
+{
+    struct topic_reader *reader = ctx;
+    struct topic_place *place = &reader->places[reader->partition];
+    place->next_ms = stored->appended_ms;
+    if (stored->appended_ms > reader->round_ms) return false;
+    buf_put_lp(&reader->page, stored->encoded);
+    place->next = stored->end;
+    return reader->page.n < PAGE_BYTES;
+}
+
+static enum status read_page(struct topic_reader *reader, const struct topic_log *log, struct error *err)
+{
+    struct topic_place *place = &reader->places[reader->partition];
+    struct topic_head head;
+    buf_clear(&reader->page);
+    reader->page_from = place->next;
+    enum status st = topic_log_read(log, place->next, place->end, add_to_page, reader, err);
+    reader->page_rest = reader_of(buf_view(&reader->page));
+    if (st == ST_OK && reader->page.n < PAGE_BYTES && place->next_ms <= reader->round_ms) place->next = place->end;
+    if (st != ST_TOO_OLD) return st;
+    st = topic_log_head(log, &head, err);
+    if (st != ST_OK) return st;
+    reader->missed += (uint64_t)(MIN(head.start, place->end) - place->next);
+    place->next = MIN(head.start, place->end);
+    return ST_OK;
+}
+
+bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bool *out_found, struct sql_error *err)
+{
+    struct sql_txn *txn = reader->txn;
+    enum status st = ST_OK;
+    *out_found = false;
+    while (st == ST_OK && !*out_found && reader->partition < reader->topic.partition_count) {
+        const struct topic_place *place = &reader->places[reader->partition];
+        struct topic_log log = {reader->session, &reader->topic, reader->partition};
+        struct record_batch batch;
+        if (record_cursor_next(&reader->cursor, out)) *out_found = out->offset >= reader->page_from;
+        else if (reader_left(&reader->page_rest) != 0 && record_batch_parse(reader_lp(&reader->page_rest), &batch))
+            st = topic_log_open_batch(&log, &batch, &reader->cursor, &txn->data_error);
+        else if (place->next < place->end && place->next_ms <= reader->round_ms)
+            st = read_page(reader, &log, &txn->data_error);
+        else reader->partition++;
+        if (st == ST_OK) st = data_yield(txn->side, &txn->data_error);
+    }
+    return topic_status_ok(txn, st, err);
+}

@@ -1,0 +1,46 @@
+/* topic_reader.h - reads the records of all partitions of a Kafka topic, for SQL.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   reads up to the ends that the partitions had when it was opened, outside any transaction. It takes from every
+ *            partition what had arrived by one time, so no partition runs ahead of the others.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in err. */
+#ifndef CAIRN_SQL_CONTINUOUS_TOPIC_READER_H
+#define CAIRN_SQL_CONTINUOUS_TOPIC_READER_H
+
+#include "scalar/value/value.h"
+#include "topic/topic_log.h"
+
+struct sql_txn;
+
+struct topic_place {
+    int64_t next, end;
+    uint64_t next_ms; /* the batch at `next` did not arrive earlier */
+};
+
+struct topic_reader {
+    struct sql_txn *txn;
+    struct data_session *session; /* reads batches from any replica that is as new as the heads */
+    struct topic topic;
+    struct topic_place *places; /* one for each partition; they begin at its start */
+    uint64_t missed;            /* offsets that retention took before they were read */
+
+    uint64_t round_ms; /* it takes what had arrived by then; the caller sets it */
+    uint32_t partition;
+    struct buf page; /* batches of that partition, each lp */
+    struct reader page_rest;
+    int64_t page_from;
+    struct record_cursor cursor;
+};
+
+bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err); /* sql_txn_ok for calls on topics */
+bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err);
+/* Close it whatever this returns. */
+bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err);
+void topic_reader_close(struct topic_reader *reader);
+
+/* The next record, which is in reader->partition and valid until the next call. At the end, *out_found is
+ * false. */
+bool topic_reader_next(struct topic_reader *reader, struct topic_record *out, bool *out_found, struct sql_error *err);
+
+#endif

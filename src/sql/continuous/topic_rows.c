@@ -1,0 +1,199 @@
+/* topic_rows.c - turns the records of a topic into rows.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/continuous/topic_rows.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "scalar/func/json_populate.h"
+#include "scalar/value/datetime.h"
+#include "scalar/value/jsonb.h"
+#include "sql/catalog/txn.h"
+#include "sql/continuous/state.h"
+#include "sql/continuous/stream_rows.h"
+
+enum { PAGE_VALUES = 16384, PAGE_BYTES = 4 << 20, HEADERS_MAX = 10000 };
+
+static bool read_bytes(struct sql_context *context, const struct stream_column *column, struct bytes bytes,
+                       struct value *out)
+{
+    if (bytes.p == NULL) return true;
+    bytes = bytes_in_arena(context->arena, bytes);
+    if (column->type != TYPE_BYTEA) return value_from_text(context, column->type, column->typmod, bytes, out);
+    *out = value_bytes(bytes);
+    return true;
+}
+
+static bool read_headers(struct sql_context *context, struct bytes headers, struct value *out)
+{
+    struct jsonb_writer writer = {0};
+    struct jsonb_container object = jsonb_open(&writer, JSON_KIND_OBJECT);
+    struct reader in = reader_of(headers);
+    struct bytes name, value;
+    bool ok = true;
+    for (size_t count = 1; topic_record_next_header(&in, &name, &value); count++) {
+        ok = (count <= HEADERS_MAX ||
+              sql_fail(context->error, "22023", "a record has more than %d headers", HEADERS_MAX)) &&
+             sql_check_utf8(name, context->error) && sql_check_utf8(value, context->error);
+        if (!ok) break;
+        jsonb_member(&writer, name);
+        if (value.p != NULL) jsonb_put_string(&writer, value);
+        else jsonb_put_constant(&writer, JSON_KIND_NULL);
+    }
+    jsonb_close(&writer, object);
+    return jsonb_finish(context, ok, &writer, out);
+}
+
+/* *object is the record's value, which is parsed when it is first needed. */
+static bool read_member(struct sql_context *context, const struct stream_column *column, struct bytes text,
+                        struct value *object, struct value *out)
+{
+    struct bytes member;
+    if (text.p == NULL) return true;
+    if (object->null && !value_from_text(context, TYPE_JSONB, -1, text, object)) return false;
+    if (jsonb_kind(value_view(*object)) != JSON_KIND_OBJECT)
+        return sql_fail(context->error, "22023", "the value of a record is not a JSON object");
+    if (!jsonb_find(value_view(*object), column->name, &member) || jsonb_kind(member) == JSON_KIND_NULL) return true;
+    if (jsonb_kind(member) == JSON_KIND_STRING && column->type != TYPE_JSONB && column->type != TYPE_JSON)
+        return value_from_text(context, column->type, column->typmod, jsonb_string(member), out);
+    struct buf formatted = {0};
+    struct row_field field = {"", column->type, column->typmod};
+    bool ok = jsonb_format(context, member, &formatted) &&
+              value_from_json(context, &field, value_null(), bytes_in_arena(context->arena, buf_view(&formatted)), out);
+    buf_deinit(&formatted);
+    return ok;
+}
+
+struct page {
+    const enum topic_part *parts; /* of each column */
+    struct value *values;         /* values[column * capacity + row] */
+    size_t capacity, count;
+};
+
+/* On failure, *column is the one that could not be read. */
+static bool read_record(const struct topic_rows *rows, struct sql_context *context, const struct topic_record *record,
+                        const struct page *page, size_t *column)
+{
+    struct value object = value_null();
+    for (*column = 0; *column < rows->description.column_count; ++*column) {
+        const struct stream_column *wanted = &rows->description.columns[*column];
+        struct value *out = &page->values[*column * page->capacity + page->count];
+        bool ok = true;
+        *out = value_null();
+        switch (page->parts[*column]) {
+        case TOPIC_PART_PARTITION: *out = value_int(rows->reader.partition); break;
+        case TOPIC_PART_OFFSET: *out = value_int(record->offset); break;
+        case TOPIC_PART_TIME:
+            ok = record->time_ms == -1 ||
+                 timestamp_result(context, (__int128)record->time_ms * 1000 - SQL_EPOCH_UNIX_US, out);
+            break;
+        case TOPIC_PART_KEY: ok = read_bytes(context, wanted, record->key, out); break;
+        case TOPIC_PART_VALUE: ok = read_bytes(context, wanted, record->value, out); break;
+        case TOPIC_PART_HEADERS: ok = read_headers(context, record->headers, out); break;
+        case TOPIC_PART_MEMBER: ok = read_member(context, wanted, record->value, &object, out); break;
+        }
+        if (!ok) return false;
+    }
+    return true;
+}
+
+static bool blame_record(const struct topic_rows *rows, int64_t offset, size_t column, struct sql_error *err)
+{
+    struct bytes name = rows->description.columns[column].name;
+    snprintf(err->context, sizeof err->context, "topic \"%.100s\", partition %u, offset %" PRId64 ", column \"%.*s\"",
+             rows->reader.topic.name, rows->reader.partition, offset, (int)name.n, (const char *)name.p);
+    return is_malformed_input(err) && sql_hint(err, "Give read_topic the argument on_error => 'skip'.");
+}
+
+bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const struct value **columns,
+                     size_t *out_count)
+{
+    size_t width = rows->description.column_count;
+    enum topic_part *parts = ARENA_ARRAY(context->arena, enum topic_part, width);
+    struct page page = {parts, .capacity = MAX(PAGE_VALUES / width, (size_t)1)};
+    page.values = arena_alloc(context->arena, page.capacity * width * sizeof *page.values);
+    for (size_t c = 0; c < width; c++) {
+        parts[c] = topic_part_named(rows->description.columns[c].name);
+        columns[c] = page.values + c * page.capacity;
+    }
+    size_t bytes_max = context->arena->bytes + PAGE_BYTES;
+    for (bool found = true; found && page.count < page.capacity && context->arena->bytes < bytes_max;) {
+        struct topic_record record;
+        size_t column;
+        if (!topic_reader_next(&rows->reader, &record, &found, context->error)) return false;
+        rows->round_has_ended = !found;
+        if (!found) break;
+        if (read_record(rows, context, &record, &page, &column)) page.count++;
+        else if (rows->description.skips_malformed && is_malformed_input(context->error)) rows->skipped++;
+        else return blame_record(rows, record.offset, column, context->error);
+    }
+    *out_count = page.count;
+    return true;
+}
+
+/* ---- in plain queries: one round takes everything ---- */
+
+struct query_reader {
+    struct topic_rows rows;
+    struct arena arena, page_arena;
+};
+
+static bool list_splits(struct sql_txn *txn, struct bytes encoded, struct arena *arena, struct split **out,
+                        size_t *out_count, struct sql_error *err)
+{
+    struct stream_description description;
+    struct topic topic;
+    *out = ARENA_NEW(arena, struct split);
+    (*out)->node_id = engine_node_id(txn->engine);
+    *out_count = 1;
+    return stream_description_decode(encoded, arena, &description, err) &&
+           topic_check_readable(txn, description.name.key, &topic, err);
+}
+
+static void close_reader(void *ctx)
+{
+    struct query_reader *reader = ctx;
+    topic_reader_close(&reader->rows.reader);
+    arena_deinit(&reader->page_arena);
+    arena_deinit(&reader->arena);
+    mem_free(reader);
+}
+
+static bool open_reader(struct sql_txn *txn, struct bytes encoded, struct bytes split, const bool *wanted,
+                        void **out_reader, struct sql_error *err)
+{
+    struct query_reader *reader = mem_zalloc(sizeof *reader);
+    struct topic_rows *rows = &reader->rows;
+    if (!stream_description_decode(encoded, &reader->arena, &rows->description, err) ||
+        !topic_reader_open(&rows->reader, txn, rows->description.name.key, err)) {
+        close_reader(reader);
+        return false;
+    }
+    *out_reader = reader;
+    return true;
+}
+
+static bool next_rows(void *ctx, const struct value **columns, size_t *out_count, struct sql_error *err)
+{
+    struct query_reader *reader = ctx;
+    struct topic_rows *rows = &reader->rows;
+    struct sql_context context = sql_txn_local_context(rows->reader.txn, &reader->page_arena, err);
+    for (*out_count = 0; *out_count == 0 && !rows->round_has_ended;) {
+        arena_reset(&reader->page_arena);
+        if (!topic_rows_next(rows, &context, columns, out_count)) return false;
+    }
+    if (rows->round_has_ended && rows->skipped != 0) {
+        sql_txn_notice(rows->reader.txn, "NOTICE", "00000", "malformed records of the topic were skipped: %" PRIu64,
+                       rows->skipped);
+        rows->skipped = 0;
+    }
+    return true;
+}
+
+const struct split_source topic_source = {.name = TOPIC_SOURCE_NAME,
+                                          .list = list_splits,
+                                          .open = open_reader,
+                                          .next = next_rows,
+                                          .close = close_reader,
+                                          .takes_no_conditions = true};

@@ -1,0 +1,165 @@
+/* topic_source.c - a Kafka topic as a leaf of a dataflow.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The position is the topic's id and the sum of the offsets. The offsets themselves are one value of the state, as varints.
+ *
+ * Each task reads some of the partitions. An epoch takes from all of them what had arrived by one time, so that the watermark, which
+ * moves when it ends, passes no record that arrived earlier in another partition. That time is the earliest at which a partition
+ * has given its part of the epoch's rows. */
+#include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/topic_rows.h"
+
+struct topic_operator {
+    struct flow_operator base;
+    struct topic_rows rows;
+    struct buf key, offsets;
+};
+
+static bool is_own(const struct topic_operator *source, uint32_t partition)
+{
+    return (partition + source->base.number) % source->base.flow->task_count == source->base.flow->task;
+}
+
+static bool resume_topic(struct topic_operator *source)
+{
+    struct dataflow *flow = source->base.flow;
+    struct topic_reader *reader = &source->rows.reader;
+    const struct position *position = flow_position(&source->base);
+    struct bytes *stored;
+    state_key_begin(&flow->state, source->base.number, &source->key);
+    if (position->major == 0) return true;
+    if (position->major != reader->topic.id)
+        return sql_fail(flow->state.err, "55000", "topic \"%s\" has been deleted and created again: refresh the view",
+                        reader->topic.name);
+    if (!state_get(&flow->state, (struct bytes[]){buf_view(&source->key)}, 1, &flow->arena, &stored)) return false;
+    struct reader in = reader_of(stored[0]);
+    for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
+        struct topic_place *place = &reader->places[i];
+        int64_t next = reader_left(&in) != 0 ? (int64_t)reader_varint(&in) : 0;
+        if (next < place->next && is_own(source, i)) reader->missed += (uint64_t)(place->next - next);
+        place->next = MAX(place->next, next);
+    }
+    return true;
+}
+
+/* Sets the time up to which the epoch reads, and leaves the reader only this task's partitions. */
+static bool choose_end(struct topic_operator *source)
+{
+    struct dataflow *flow = source->base.flow;
+    struct sql_txn *txn = flow->state.txn;
+    struct topic_reader *reader = &source->rows.reader;
+    int64_t unread = 0, busy_partitions = 0, end_ms = INT64_MAX;
+    for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
+        struct topic_place *place = &reader->places[i];
+        unread += MAX(place->end - place->next, 0);
+        busy_partitions += place->next < place->end;
+        if (!is_own(source, i)) place->end = place->next;
+    }
+    if (!flow_will_read(flow, (uint64_t)unread)) return false;
+    if (flow->reading_ns == 0) return true;
+    int64_t quota = (int64_t)flow->pace_rows / MAX(busy_partitions, 1);
+    for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
+        struct topic_place *place = &reader->places[i];
+        if (place->next + quota >= place->end) continue;
+        struct topic_log log = {reader->session, &reader->topic, i};
+        uint64_t arrival_ms;
+        enum status st = topic_log_peek(&log, place->next + quota, place->end, &arrival_ms, &place->end,
+                                        &txn->data_error);
+        if (!sql_txn_ok(txn, st, flow->state.err)) return false;
+        end_ms = (int64_t)MIN((uint64_t)end_ms, arrival_ms);
+    }
+    int64_t negated = -end_ms;
+    if (!flow_share_highest(&source->base, &negated)) return false;
+    if (-negated == INT64_MAX) return true;
+    reader->round_ms = (uint64_t)-negated;
+    flow->has_backlog = flow->is_paced = true;
+    flow->checkpoint.complete_ms = MIN(flow->checkpoint.complete_ms, reader->round_ms);
+    return true;
+}
+
+/* Each task tells the topic's id and its number of partitions, and the offsets of its own. */
+static bool share_offsets(struct topic_operator *source)
+{
+    struct dataflow *flow = source->base.flow;
+    struct topic_reader *reader = &source->rows.reader;
+    uint32_t count = reader->topic.partition_count;
+    struct bytes *all;
+    buf_put_varint(&source->offsets, reader->topic.id);
+    buf_put_varint(&source->offsets, count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!is_own(source, i)) continue;
+        buf_put_varint(&source->offsets, i);
+        buf_put_varint(&source->offsets, (uint64_t)reader->places[i].next);
+    }
+    if (!flow_share(&source->base, buf_view(&source->offsets), &all)) return false;
+    for (size_t task = 0; task < flow->task_count; task++) {
+        struct reader in = reader_of(all[task]);
+        if (reader_varint(&in) != reader->topic.id || reader_varint(&in) != count)
+            return sql_fail(flow->state.err, "40001", "topic \"%s\" has just been changed", reader->topic.name);
+        while (reader_left(&in) != 0) {
+            uint64_t partition = reader_varint(&in);
+            if (in.failed || partition >= count) return state_corrupt(&flow->state);
+            reader->places[partition].next = (int64_t)reader_varint(&in);
+        }
+    }
+    return true;
+}
+
+static bool suspend_topic(struct topic_operator *source)
+{
+    const struct topic_reader *reader = &source->rows.reader;
+    struct position reached = {reader->topic.id}, *position = flow_position(&source->base);
+    buf_clear(&source->offsets);
+    for (uint32_t i = 0; i < reader->topic.partition_count; i++) {
+        buf_put_varint(&source->offsets, (uint64_t)reader->places[i].next);
+        reached.minor += (uint64_t)reader->places[i].next;
+    }
+    if (source->base.flow->task != 0 || (reached.major == position->major && reached.minor == position->minor))
+        return true;
+    *position = reached;
+    return state_put(&source->base.flow->state, buf_view(&source->key), buf_view(&source->offsets));
+}
+
+static bool read_topic(struct flow_operator *op)
+{
+    struct topic_operator *source = (struct topic_operator *)op;
+    struct topic_reader *reader = &source->rows.reader;
+    struct dataflow *flow = op->flow;
+    struct sql_context context = flow_context(flow, &op->scratch);
+    if (!topic_reader_open(reader, flow->state.txn, source->rows.description.name.key, flow->state.err) ||
+        !resume_topic(source) || !choose_end(source))
+        return false;
+    do {
+        arena_reset(&op->scratch);
+        const struct value **page = ARENA_ARRAY(&op->scratch, const struct value *, op->row_columns.count);
+        size_t count;
+        if (!topic_rows_next(&source->rows, &context, page, &count) || !flow_push_page(op, page, count)) return false;
+    } while (!source->rows.round_has_ended);
+    flow->checkpoint.skipped_rows += source->rows.skipped + reader->missed;
+    flow->missed_entries += reader->missed;
+    return share_offsets(source) && suspend_topic(source);
+}
+
+static void close_topic(struct flow_operator *op)
+{
+    struct topic_operator *source = (struct topic_operator *)op;
+    topic_reader_close(&source->rows.reader);
+    buf_deinit(&source->key);
+    buf_deinit(&source->offsets);
+}
+
+struct flow_operator *flow_topic(struct dataflow *flow, struct bytes description, struct column_list columns)
+{
+    static const struct flow_class class = {.finish = read_topic, .deinit = close_topic};
+    struct topic_operator *source = flow_add_operator(flow, &class, sizeof *source, NULL, 0);
+    struct stream_description *decoded = &source->rows.description;
+    struct topic topic;
+    source->base.row_columns = columns;
+    source->base.append_only = true;
+    source->base.place = FLOW_IN_ALL_TASKS;
+    flow->stream_count++;
+    if (!stream_description_decode(description, &flow->arena, decoded, flow->state.err) ||
+        !topic_check_readable(flow->state.txn, decoded->name.key, &topic, flow->state.err))
+        return NULL;
+    return &source->base;
+}

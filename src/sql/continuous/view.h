@@ -1,0 +1,43 @@
+/* view.h - continuous views: materialized views that follow their sources, epoch by epoch.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   an epoch reads what has changed since the view's checkpoint, and writes the view's rows, the operators' state
+ *            and the next checkpoint in one transaction. Nothing is kept in memory between epochs, so any node can run the
+ *            next one, and two that run at once are ordered by the lock of the checkpoint.
+ * Threading: the session's fiber.
+ * Errors:    false, with the error in err. */
+#ifndef CAIRN_SQL_CONTINUOUS_VIEW_H
+#define CAIRN_SQL_CONTINUOUS_VIEW_H
+
+#include "sql/catalog/schema.h"
+#include "sql/continuous/checkpoint.h"
+
+/* For a statement that runs alone, before it stores a view that it will fill. Making a table tell its changes holds up its writers
+ * until the commit. So for a large table this commits just that, and fails in a way that has the statement run again. */
+bool continuous_view_follow_early(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
+
+/* For DDL, after the view is stored: checks that its query can be maintained, and makes its tables tell their changes.
+ * With `fill` it also runs the first epoch, in the statement's transaction. */
+bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct sql_error *err);
+
+struct view_progress {
+    bool gone; /* the view was dropped, or has another job now */
+    uint64_t pause_ns;
+    uint64_t missed_entries;      /* found in this epoch to have left a stream before they were read */
+    struct checkpoint checkpoint; /* the newest, without its positions */
+};
+
+/* Runs one epoch in a job's open transaction, and commits that if the epoch has done anything. */
+bool continuous_view_epoch(struct sql_txn *txn, uint32_t oid, uint64_t job, struct view_progress *out,
+                           struct sql_error *err);
+
+/* Runs one of the other tasks of an epoch, in an open transaction in the order's database. Abort that afterwards. */
+struct team;
+bool continuous_task_database(struct bytes order, char out[NAME_BYTES_MAX + 1], struct sql_error *err);
+bool continuous_view_task(struct sql_txn *txn, struct team *team, struct bytes order, struct sql_error *err);
+
+/* The view's state, for reading. `prefix` must outlive the result. */
+struct state continuous_view_state(struct sql_txn *txn, const struct relation *view, uint8_t prefix[4],
+                                   struct sql_error *err);
+
+#endif

@@ -1,0 +1,212 @@
+/* collation.c - statements that define or name collations.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/ddl/collation.h"
+
+#include <strings.h>
+
+#include "scalar/func/collator.h"
+#include "scalar/value/scalar.h"
+#include "sql/catalog/collations.h"
+#include "sql/ddl/owners.h"
+
+static bool find_any(struct ddl *ddl, PgQuery__Node *const *names, size_t count, uint32_t *out)
+{
+    const char *name = string_of(names[count - 1]);
+    *out = collation_find(&ddl->txn->names, count > 1 ? string_of(names[count - 2]) : NULL, name);
+    return *out != 0 || sql_fail(ddl->err, "42704", "collation \"%s\" for encoding \"UTF8\" does not exist", name);
+}
+
+bool ddl_find_collation(struct ddl *ddl, const PgQuery__List *names, bool missing_ok, const struct relation **out)
+{
+    const char *name = string_of(names->items[names->n_items - 1]);
+    uint32_t oid;
+    *out = NULL;
+    if (!find_any(ddl, names->items, names->n_items, &oid)) {
+        if (missing_ok) sql_txn_notice(ddl->txn, "NOTICE", "00000", "collation \"%s\" does not exist, skipping", name);
+        return missing_ok;
+    }
+    if (oid != COLLATION_DEFAULT) *out = ddl_object(ddl, oid);
+    if (*out != NULL) return ddl_check_owner(ddl, *out);
+    return sql_fail(ddl->err, "2BP01", "collation \"%s\" is required by the database system", name);
+}
+
+/* Below version 3 every database has the locale C, so a collation that does the same need not be stored. */
+static bool use_collation(struct ddl *ddl, uint32_t *oid)
+{
+    if (*oid == 0 || *oid == COLLATION_DEFAULT) return true;
+    if (ddl_cluster_version(ddl) < CLUSTER_VERSION_3 && !collation_rules(ddl->txn, ddl->arena, *oid).unicode) {
+        *oid = 0;
+        return true;
+    }
+    const struct relation *object = ddl_object(ddl, *oid);
+    return ddl_require_version_3(ddl, "a collation") &&
+           (object == NULL || catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err));
+}
+
+bool ddl_collation_named(struct ddl *ddl, PgQuery__Node *const *names, size_t count, uint32_t type, uint32_t *out)
+{
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    *out = 0;
+    if (count == 0) return true;
+    if (!find_any(ddl, names, count, out)) return false;
+    if (!type_is_collatable(type))
+        return sql_fail(ddl->err, "42804", "collations are not supported by type %s", type_format(&context, type, -1));
+    if (*out == COLLATION_DEFAULT) *out = 0;
+    return use_collation(ddl, out);
+}
+
+bool column_take_collation(struct ddl *ddl, struct column *column, uint32_t collation)
+{
+    if (column == NULL) return false;
+    if (collation == COLLATION_UNDECIDED || collation == COLLATION_MISMATCH)
+        return sql_fail(ddl->err, "42P22", "no collation was derived for column \"%s\"", column->name);
+    bool is_usual = collation == COLLATION_DEFAULT || (column->type == TYPE_NAME && collation == COLLATION_C);
+    column->collation = is_usual ? 0 : collation;
+    return use_collation(ddl, &column->collation);
+}
+
+bool collation_is_nondeterministic(struct ddl *ddl, uint32_t collation)
+{
+    return collation != 0 && collation_rules(ddl->txn, ddl->arena, collation).nondeterministic;
+}
+
+bool index_choose_sort_keys(struct ddl *ddl, struct relation *table, struct index *index)
+{
+    for (struct index_key *key = index->keys; key < index->keys + index->key_count; key++) {
+        uint32_t collation = key->collation;
+        const struct row_expression *expression;
+        struct row_expression_options options = {.relation = table, .clause = "index expressions"};
+        if (collation == 0 && key->column >= 0) {
+            collation = table->columns[key->column].collation;
+        } else if (collation == 0 && type_is_collatable(key->type)) {
+            if (!row_expression_parse(ddl->txn, key->expression_sql, &options, ddl->arena, &expression, ddl->err))
+                return false;
+            collation = row_expression_describe(expression)->collation;
+        }
+        if (collation == COLLATION_UNDECIDED || collation == COLLATION_MISMATCH)
+            return sql_fail(ddl->err, "42P22", "could not determine which collation to use for index expression");
+        bool keyed = collation_is_nondeterministic(ddl, collation);
+        if (keyed && (type_is_array(key->type) || index->inverted))
+            return sql_unsupported(ddl->err, "a nondeterministic collation in this kind of index");
+        key->sort_locale = keyed ? object_text(table, collation_rules(ddl->txn, ddl->arena, collation).order) : NULL;
+        key->sort_key_version = keyed ? collator_version() : 0;
+    }
+    return true;
+}
+
+/* ---- definitions ---- */
+
+static const char *find_option(struct ddl *ddl, PgQuery__Node *const *options, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__DefElem *option = options[i]->def_elem;
+        if (strcmp(option->defname, name) != 0) continue;
+        if (!NODE_IS(option->arg, TYPE_NAME)) return option_text(option, ddl->arena);
+        return string_of(option->arg->type_name->names[option->arg->type_name->n_names - 1]);
+    }
+    return NULL;
+}
+
+static const char *either(const char *first, const char *second) { return first != NULL ? first : second; }
+
+static bool is_icu(struct ddl *ddl, const char *provider, bool *out)
+{
+    *out = provider != NULL && strcasecmp(provider, "icu") == 0;
+    return *out || provider == NULL || strcasecmp(provider, "libc") == 0 ||
+           sql_fail(ddl->err, "42P17", "unrecognized collation provider: %s", provider);
+}
+
+static bool copy_definition(struct ddl *ddl, const PgQuery__Node *from, struct collation_definition *out)
+{
+    struct collation source;
+    uint32_t oid;
+    if (!NODE_IS(from, LIST)) return sql_fail(ddl->err, "42601", "argument of from must be a name");
+    if (!find_any(ddl, from->list->items, from->list->n_items, &oid)) return false;
+    if (oid == COLLATION_DEFAULT) return sql_fail(ddl->err, "42P17", "collation \"default\" cannot be copied");
+    collation_describe(ddl->txn, ddl->arena, oid, &source);
+    *out = source.definition;
+    return true;
+}
+
+static bool read_definition(struct ddl *ddl, PgQuery__Node *const *options, size_t count,
+                            struct collation_definition *out)
+{
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__DefElem *option = options[i]->def_elem;
+        if (count == 1 && strcmp(option->defname, "from") == 0) return copy_definition(ddl, option->arg, out);
+        if (strstr(" locale lc_collate lc_ctype provider deterministic version ",
+                   arena_printf(ddl->arena, " %s ", option->defname)) == NULL)
+            return sql_fail(ddl->err, "42601", "collation attribute \"%s\" not recognized", option->defname);
+        for (size_t k = 0; k < i; k++)
+            if (strcmp(options[k]->def_elem->defname, option->defname) == 0)
+                return sql_fail(ddl->err, "42601", "conflicting or redundant options");
+    }
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    const char *locale = find_option(ddl, options, count, "locale");
+    struct value deterministic;
+    bool icu;
+    if (!is_icu(ddl, find_option(ddl, options, count, "provider"), &icu) ||
+        !bool_parse(&context, bytes_str(either(find_option(ddl, options, count, "deterministic"), "true")),
+                    &deterministic))
+        return false;
+    *out = (struct collation_definition){.icu_locale = icu ? locale : NULL, .nondeterministic = deterministic.i == 0};
+    if (icu) return locale != NULL || sql_fail(ddl->err, "42P17", "parameter \"locale\" must be specified");
+    if (locale != NULL &&
+        either(find_option(ddl, options, count, "lc_collate"), find_option(ddl, options, count, "lc_ctype")) != NULL)
+        return sql_fail(ddl->err, "42601", "conflicting or redundant options");
+    out->collate = either(find_option(ddl, options, count, "lc_collate"), locale);
+    out->ctype = either(find_option(ddl, options, count, "lc_ctype"), locale);
+    if (out->collate == NULL || out->ctype == NULL)
+        return sql_fail(ddl->err, "42P17", "parameter \"%s\" must be specified",
+                        out->collate == NULL ? "lc_collate" : "lc_ctype");
+    return !out->nondeterministic ||
+           sql_fail(ddl->err, "0A000", "nondeterministic collations not supported with this provider");
+}
+
+bool create_collation(struct ddl *ddl, const PgQuery__DefineStmt *node)
+{
+    PgQuery__RangeVar name = ddl_name_of(node->defnames, node->n_defnames);
+    struct collation_definition definition;
+    uint32_t namespace_oid;
+    if (!ddl_require_version_3(ddl, "CREATE COLLATION") || !ddl_creation_namespace(ddl, &name, &namespace_oid) ||
+        !read_definition(ddl, node->definition, node->n_definition, &definition) ||
+        !collation_check(&definition, ddl->err))
+        return false;
+    if (schema_find_collation(&ddl->txn->names, namespace_oid, name.relname) != NULL) {
+        if (!node->if_not_exists) return sql_fail(ddl->err, "42710", "collation \"%s\" already exists", name.relname);
+        sql_txn_notice(ddl->txn, "NOTICE", "42710", "collation \"%s\" already exists, skipping", name.relname);
+        return true;
+    }
+    struct relation *object = ddl_new(ddl, OBJECT_COLLATION, namespace_oid, name.relname);
+    if (object == NULL) return false;
+    object->collation = (struct collation_definition){
+        object_text(object, definition.collate), object_text(object, definition.ctype),
+        object_text(object, definition.icu_locale), definition.nondeterministic};
+    return ddl_store(ddl, object);
+}
+
+bool is_locale_option(const char *name)
+{
+    return strstr(name, "locale") != NULL || strcmp(name, "lc_collate") == 0 || strcmp(name, "lc_ctype") == 0;
+}
+
+bool read_database_locale(struct ddl *ddl, const PgQuery__CreatedbStmt *node, struct collation_definition *out)
+{
+    const char *locale = find_option(ddl, node->options, node->n_options, "locale");
+    bool icu, stored = ddl_cluster_version(ddl) >= CLUSTER_VERSION_3;
+    *out = (struct collation_definition){
+        either(find_option(ddl, node->options, node->n_options, "lc_collate"), either(locale, usual_locale.collate)),
+        either(find_option(ddl, node->options, node->n_options, "lc_ctype"), either(locale, usual_locale.ctype)),
+        find_option(ddl, node->options, node->n_options, "icu_locale")};
+    if (!is_icu(ddl, find_option(ddl, node->options, node->n_options, "locale_provider"), &icu)) return false;
+    if (icu != (out->icu_locale != NULL))
+        return sql_fail(ddl->err, icu ? "22023" : "42P17",
+                        icu ? "ICU locale must be specified"
+                            : "ICU locale cannot be specified unless locale provider is ICU");
+    if (!collation_check(out, ddl->err)) return false;
+    if (stored) return true;
+    if (icu || strchr(out->collate, '_') != NULL || strchr(out->ctype, '_') != NULL)
+        return ddl_require_version_3(ddl, "the locale of a language");
+    *out = (struct collation_definition){0};
+    return true;
+}

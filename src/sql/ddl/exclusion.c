@@ -1,0 +1,80 @@
+/* exclusion.c - defines exclusion constraints.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/ddl/exclusion.h"
+
+#include "sql/catalog/exclusions.h"
+#include "sql/catalog/partitions.h"
+
+/* These are all the commutative operators that PostgreSQL's operator classes have for our types. */
+static bool add_operator(struct ddl *ddl, struct relation *table, struct constraint *constraint,
+                         enum index_method method, const PgQuery__List *name)
+{
+    const char *sign = string_of(name->items[name->n_items - 1]);
+    bool is_spatial = method == INDEX_GIST || method == INDEX_SPGIST;
+    if (strcmp(sign, "=") != 0 &&
+        !(is_spatial && (strcmp(sign, "<>") == 0 || strcmp(sign, "&&") == 0 || strcmp(sign, "-|-") == 0)))
+        return sql_fail(ddl->err, "42809", "operator %s is not commutative, or does not belong to the index method",
+                        sign);
+    constraint->operators = object_grow(table, (const void *)constraint->operators, constraint->operator_count,
+                                        sizeof sign);
+    constraint->operators[constraint->operator_count++] = object_text(table, sign);
+    return true;
+}
+
+static bool define(struct ddl *ddl, struct relation *table, struct constraint *constraint, struct index *index,
+                   const PgQuery__Constraint *node)
+{
+    PgQuery__IndexStmt definition = {
+        .idxname = node->conname,
+        .access_method = node->access_method,
+        .index_params = ARENA_ARRAY(ddl->arena, PgQuery__Node *, node->n_exclusions),
+        .n_index_params = node->n_exclusions,
+        .options = node->options,
+        .n_options = node->n_options,
+        .where_clause = node->where_clause,
+        .isconstraint = true,
+    };
+    for (size_t i = 0; i < node->n_exclusions; i++) definition.index_params[i] = node->exclusions[i]->list->items[0];
+    if (!index_define(ddl, table, index, &definition)) return false;
+    if (index->method != INDEX_BTREE && index->method != INDEX_HASH && index->method != INDEX_GIST &&
+        index->method != INDEX_SPGIST)
+        return sql_fail(ddl->err, "0A000", "access method \"%s\" does not support exclusion constraints",
+                        node->access_method);
+    if (index->buckets != 0 || index->local_id != 0 || index_is_of_elements(index))
+        return sql_unsupported(ddl->err, "an exclusion constraint with this kind of index");
+    for (size_t i = 0; i < node->n_including; i++)
+        if (!index_add_included(ddl, table, index, string_of(node->including[i]))) return false;
+    for (size_t i = 0; i < node->n_exclusions; i++)
+        if (!add_operator(ddl, table, constraint, index->method, node->exclusions[i]->list->items[1]->list))
+            return false;
+    return true;
+}
+
+bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *constraint,
+                   const PgQuery__Constraint *node)
+{
+    if (relation_is_partitioned(table))
+        return sql_unsupported(ddl->err, "an exclusion constraint on a table with PARTITION BY");
+    if (table->continuous.state_id != 0)
+        return sql_unsupported(ddl->err, "an exclusion constraint on a continuous view");
+    struct index *index = ddl_require_version_3(ddl, "an exclusion constraint") ? index_append(ddl, table) : NULL;
+    if (index == NULL || !define(ddl, table, constraint, index, node)) return false;
+    if (constraint->name == NULL)
+        constraint->name = object_text(
+            table, ddl_choose_name(ddl, table->namespace_oid, table->name, index_key_names(ddl, table, index), "excl"));
+    index->name = constraint->name;
+    constraint->kind = CONSTRAINT_EXCLUSION;
+    constraint->index_oid = index->oid;
+    constraint->deferrable = node->deferrable;
+    constraint->initially_deferred = node->initdeferred;
+    const struct index_key *written = arena_copy(ddl->arena, index->keys, index->key_count * sizeof *written);
+    for (size_t i = 0; i < index->key_count; i++) index->keys[exclusion_key_of(constraint, i)] = written[i];
+    return index_finish(ddl, table) && constraint_validate(ddl, table, constraint);
+}
+
+void exclusion_copy(struct relation *table, struct constraint *to, const struct constraint *from)
+{
+    to->operators = ARENA_ARRAY(object_arena(table), const char *, from->operator_count);
+    to->operator_count = from->operator_count;
+    for (size_t i = 0; i < from->operator_count; i++) to->operators[i] = object_text(table, from->operators[i]);
+}

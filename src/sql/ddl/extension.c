@@ -1,0 +1,129 @@
+/* extension.c - CREATE, ALTER and DROP EXTENSION.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/ddl/extension.h"
+
+#include "scalar/func/extension.h"
+#include "scalar/value/type_io.h"
+#include "sql/catalog/extensions.h"
+#include "sql/ddl/owners.h"
+
+/* Every database has it, and dumps of old servers create it. */
+static bool is_plpgsql(const char *name) { return strcmp(name, "plpgsql") == 0; }
+
+static bool check_version(struct ddl *ddl, const struct extension *extension, const char *version)
+{
+    if (strcmp(version, extension->version) == 0) return true;
+    sql_error_set(ddl->err, "0A000", "version \"%s\" of extension \"%s\" is not supported", version, extension->name);
+    return sql_hint(ddl->err, "The version that is built in is \"%s\".", extension->version);
+}
+
+/* Its types must not hide those that the schema has, nor be hidden by them. */
+static bool set_schema(struct ddl *ddl, struct relation *object, const char *schema)
+{
+    uint32_t oid = OID_NAMESPACE_CATALOG;
+    PgQuery__RangeVar name = ddl_name_of(NULL, 0);
+    name.schemaname = (char *)schema;
+    name.relname = (char *)object->name;
+    if (strcmp(schema, "pg_temp") == 0) return sql_unsupported(ddl->err, "an extension in a temporary schema");
+    if (strcmp(schema, "pg_catalog") != 0 && (!ddl_creation_namespace(ddl, &name, &oid) ||
+                                              !catalog_lock(ddl->txn, ddl_object(ddl, oid), DATA_SHARE, ddl->err)))
+        return false;
+    const struct type_info *type;
+    for (size_t i = 0; (type = type_info_at(i)) != NULL; i++)
+        if (type->extension != NULL && strcmp(type->extension, object->name) == 0 &&
+            schema_view_find(ddl->txn->names.view, oid, type->name) != NULL)
+            return sql_fail(ddl->err, "42710", "type \"%s\" already exists", type->name);
+    object->depends_on_count = 0;
+    uint32_t *added = OBJECT_APPEND(object, object->depends_on, object->depends_on_count);
+    *added = oid;
+    return ddl_store(ddl, object);
+}
+
+bool create_extension(struct ddl *ddl, const PgQuery__CreateExtensionStmt *node)
+{
+    const char *name = node->extname, *schema = "";
+    if (is_plpgsql(name) || schema_find_extension(&ddl->txn->names, name) != NULL) {
+        if (!node->if_not_exists) return sql_fail(ddl->err, "42710", "extension \"%s\" already exists", name);
+        sql_txn_notice(ddl->txn, "NOTICE", "42710", "extension \"%s\" already exists, skipping", name);
+        return true;
+    }
+    const struct extension *extension = extension_named(name);
+    if (extension == NULL) {
+        sql_error_set(ddl->err, "0A000", "extension \"%s\" is not available", name);
+        return sql_hint(ddl->err, "pg_available_extensions lists the extensions that are built in.");
+    }
+    for (size_t i = 0; i < node->n_options; i++) {
+        const PgQuery__DefElem *option = node->options[i]->def_elem;
+        if (strcmp(option->defname, "schema") == 0) schema = string_of(option->arg);
+        if (strcmp(option->defname, "new_version") == 0 && !check_version(ddl, extension, string_of(option->arg)))
+            return false;
+    }
+    if (!ddl_require_version_3(ddl, "CREATE EXTENSION") || !ddl_check_in_database(ddl, MAY_CREATE)) return false;
+    struct relation *object = ddl_new(ddl, OBJECT_EXTENSION, OID_NAMESPACE_EXTENSIONS, name);
+    if (object != NULL) object->comment = object_text(object, extension->comment);
+    return object != NULL && set_schema(ddl, object, schema);
+}
+
+bool ddl_find_extension(struct ddl *ddl, const char *name, bool missing_ok, const struct relation **out)
+{
+    *out = schema_find_extension(&ddl->txn->names, name);
+    if (is_plpgsql(name)) return sql_unsupported(ddl->err, "changing the extension plpgsql");
+    if (*out == NULL && missing_ok)
+        sql_txn_notice(ddl->txn, "NOTICE", "00000", "extension \"%s\" does not exist, skipping", name);
+    if (*out != NULL) return ddl_check_owner(ddl, *out);
+    return missing_ok || sql_fail(ddl->err, "42704", "extension \"%s\" does not exist", name);
+}
+
+bool update_extension(struct ddl *ddl, const PgQuery__AlterExtensionStmt *node)
+{
+    const struct relation *object;
+    if (!ddl_find_extension(ddl, node->extname, false, &object)) return false;
+    const struct extension *extension = extension_named(node->extname);
+    if (node->n_options > 0 && !check_version(ddl, extension, string_of(node->options[0]->def_elem->arg))) return false;
+    sql_txn_notice(ddl->txn, "NOTICE", "00000", "version \"%s\" of extension \"%s\" is already installed",
+                   extension->version, extension->name);
+    return true;
+}
+
+bool move_extension(struct ddl *ddl, const char *name, const char *schema)
+{
+    const struct relation *found;
+    if (!ddl_find_extension(ddl, name, false, &found)) return false;
+    const char *from = extension_schema(&ddl->txn->names, name);
+    struct relation *object = ddl_edit(ddl, found->oid);
+    return object != NULL && catalog_refresh(ddl->txn, ddl->err) && set_schema(ddl, object, schema) &&
+           texts_move_extension(ddl, name, from, schema);
+}
+
+bool ddl_lock_extension(struct ddl *ddl, const char *name)
+{
+    const struct relation *object = name != NULL ? schema_find_extension(&ddl->txn->names, name) : NULL;
+    return object == NULL || catalog_lock(ddl->txn, object, DATA_SHARE, ddl->err);
+}
+
+static struct member_name qualified(PgQuery__Node **names, size_t count, bool is_type)
+{
+    if (count < 2) return (struct member_name){0};
+    return (struct member_name){&names[count - 2], string_of(names[count - 1]), is_type};
+}
+
+struct member_name member_name_in(ProtobufCMessage *message)
+{
+    const PgQuery__FuncCall *call = (PgQuery__FuncCall *)message;
+    const PgQuery__AExpr *operation = (PgQuery__AExpr *)message;
+    const PgQuery__TypeName *type = (PgQuery__TypeName *)message;
+    if (message->descriptor == &pg_query__func_call__descriptor)
+        return qualified(call->funcname, call->n_funcname, false);
+    if (message->descriptor == &pg_query__a__expr__descriptor)
+        return qualified(operation->name, operation->n_name, false);
+    if (message->descriptor == &pg_query__type_name__descriptor) return qualified(type->names, type->n_names, true);
+    return (struct member_name){0};
+}
+
+bool is_member_of(struct member_name name, const char *extension)
+{
+    if (name.schema == NULL) return false;
+    if (!name.is_type) return extension_has_function(extension_named(extension), name.name);
+    const char *owner = type_extension(extension_type_by_name(name.name));
+    return owner != NULL && strcmp(owner, extension) == 0;
+}

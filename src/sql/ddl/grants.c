@@ -1,0 +1,245 @@
+/* grants.c - the grants that are stored with an object, and default privileges.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/ddl/grants.h"
+
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/routine.h"
+#include "sql/ddl/ddl_internal.h"
+
+enum { PASSED_ON_MAX = 256, STORED_GRANTS_MAX = 8192 };
+
+static bool same_name(const char *a, const char *b) { return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0; }
+
+static size_t find_grant(const struct relation *object, struct stored_grant grant)
+{
+    size_t at = 0;
+    while (at < object->grant_count &&
+           (object->grants[at].role_id != grant.role_id || object->grants[at].column != grant.column ||
+            !same_name(object->grants[at].role_name, grant.role_name) ||
+            !same_name(object->grants[at].grantor, grant.grantor)))
+        at++;
+    return at;
+}
+
+void grants_change(struct relation *object, struct stored_grant grant, bool add)
+{
+    size_t at = find_grant(object, grant);
+    if (at == object->grant_count) {
+        object->grants = object_grow(object, object->grants, object->grant_count++, sizeof grant);
+        object->grants[at] = (struct stored_grant){grant.role_id, object_text(object, grant.role_name), 0,
+                                                   object_text(object, grant.grantor), grant.column};
+    }
+    unsigned *privileges = &object->grants[at].privileges;
+    *privileges = add ? *privileges | grant.privileges : *privileges & ~grant.privileges;
+    if (*privileges == 0) OBJECT_REMOVE(object->grants, object->grant_count, at);
+}
+
+/* ---- GRANT and REVOKE ---- */
+
+static unsigned options_in(unsigned privileges) { return privileges >> GRANT_OPTION_SHIFT; }
+
+/* Of the roles that the user is a member of, the one with the most of these grant options is the grantor. */
+static void choose_grantor(struct sql_txn *txn, const struct relation *object, struct grant_change *change)
+{
+    unsigned asked = change->privileges;
+    change->privileges = 0;
+    for (const struct stored_grant *grant = object->grants; grant < object->grants + object->grant_count; grant++) {
+        unsigned options = options_in(grant->privileges) & asked;
+        if (options == 0 || (grant->column != 0 && grant->column != change->column) ||
+            !privileges_role_exists(txn, grant) || !privileges_user_inherits(txn, sql_txn_user(txn), grant->role_name))
+            continue;
+        if (same_name(change->grantor, grant->role_name)) options |= change->privileges;
+        if (__builtin_popcount(options) <= __builtin_popcount(change->privileges)) continue;
+        change->privileges = options;
+        change->grantor = arena_strdup(&txn->arena, grant->role_name);
+    }
+}
+
+bool grants_begin_change(struct sql_txn *txn, const struct relation *object, const PgQuery__GrantStmt *node,
+                         unsigned privileges, int16_t column, struct grant_change *out, struct sql_error *err)
+{
+    unsigned held = privileges_held(txn, object), all = privileges_all_on(object->kind);
+    *out = (struct grant_change){node->is_grant,
+                                 node->grant_option,
+                                 node->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE,
+                                 privileges & all,
+                                 NULL,
+                                 column};
+    if ((held & MAY_OWN) != 0) return true;
+    bool held_by_all = object->kind == OBJECT_NAMESPACE || (object->routine != NULL && !object->routine->restricted);
+    if (column != 0) held |= privileges_on_column(txn, sql_txn_user(txn), object, column);
+    if ((held & all) == 0 && !held_by_all)
+        return sql_fail(err, "42501", "permission denied for %s %s", ddl_kind_name(object->kind), object->name);
+    if (object->grant_count > 0) choose_grantor(txn, object, out);
+    else out->privileges = 0;
+    if (out->privileges == 0 || (out->privileges != (privileges & all) && node->n_privileges != 0))
+        sql_txn_notice(txn, "WARNING", node->is_grant ? "01007" : "01006", "%s privileges %s for \"%s\"",
+                       out->privileges == 0 ? "no" : "not all", node->is_grant ? "were granted" : "could be revoked",
+                       object->name);
+    return true;
+}
+
+unsigned grant_change_bits(struct grant_change change)
+{
+    return (change.add || !change.option ? change.privileges : 0) |
+           (!change.add || change.option ? grant_options_for(change.privileges) : 0);
+}
+
+/* Takes away what was passed on by roles that have lost the option. An option counts only if a chain of grants leads to
+ * it from the owner, so roles that granted it to each other do not keep it. */
+static bool revoke_dependents(struct sql_txn *txn, struct relation *object, bool cascade, struct sql_error *err)
+{
+    struct stored_grant *grants = object->grants;
+    size_t count = object->grant_count;
+    unsigned *founded = ARENA_ARRAY(&txn->arena, unsigned, count);
+    for (size_t i = 0; i < count; i++) founded[i] = grants[i].grantor == NULL ? grants[i].privileges : 0;
+    for (bool grew = true; grew;) {
+        grew = false;
+        for (size_t i = 0; i < count; i++) {
+            if (founded[i] == grants[i].privileges) continue;
+            unsigned options = 0, before = founded[i];
+            for (size_t k = 0; k < count; k++)
+                if (same_name(grants[k].role_name, grants[i].grantor) &&
+                    (grants[k].column == 0 || grants[k].column == grants[i].column))
+                    options |= options_in((founded[k] & MAY_OWN) != 0 ? ~0u : founded[k]);
+            founded[i] = grants[i].privileges & (options | grant_options_for(options));
+            grew |= founded[i] != before;
+            if (!sql_txn_poll(txn, err)) return false;
+        }
+    }
+    for (size_t i = count; i-- > 0;) {
+        if (founded[i] != grants[i].privileges && !cascade) {
+            sql_error_set(err, "2BP01", "dependent privileges exist");
+            return sql_hint(err, "Use CASCADE to revoke them too.");
+        }
+        grants[i].privileges = founded[i];
+        if (founded[i] == 0) OBJECT_REMOVE(object->grants, object->grant_count, i);
+    }
+    return true;
+}
+
+static bool check_limits(const struct relation *object, struct sql_error *err)
+{
+    size_t count = 0;
+    if (object->grant_count > STORED_GRANTS_MAX)
+        return sql_fail(err, "54000", "an object can have at most %d grants", STORED_GRANTS_MAX);
+    for (size_t i = 0; i < object->grant_count; i++) count += object->grants[i].grantor != NULL;
+    return count <= PASSED_ON_MAX ||
+           sql_fail(err, "54000", "an object can have at most %d grants that come from grant options", PASSED_ON_MAX);
+}
+
+/* What is revoked on a table is revoked on its columns too. */
+static bool is_on_column_of(const struct stored_grant *grant, struct stored_grant of_table)
+{
+    return of_table.column == 0 && grant->column != 0 && same_name(grant->role_name, of_table.role_name) &&
+           same_name(grant->grantor, of_table.grantor);
+}
+
+static bool store_change(struct sql_txn *txn, const struct relation *object, struct stored_grant grant,
+                         struct grant_change change, struct sql_error *err)
+{
+    if (!ddl_require_version_3(&(struct ddl){.txn = txn, .err = err}, "this kind of grant") ||
+        !sql_txn_check_writable(txn, "GRANT", err) || !catalog_lock(txn, object, DATA_EXCLUSIVE, err))
+        return false;
+    struct relation *copy = object_copy(object);
+    grants_change(copy, grant, change.add);
+    for (size_t i = 0; !change.add && i < copy->grant_count;
+         i++) /* revoke_dependents removes those that are left empty */
+        if (is_on_column_of(&copy->grants[i], grant)) copy->grants[i].privileges &= ~grant.privileges;
+    bool ok = (change.add ? check_limits(copy, err) : revoke_dependents(txn, copy, change.cascade, err)) &&
+              catalog_store(txn, copy, err);
+    object_unref(copy);
+    return ok;
+}
+
+bool grants_change_stored(struct sql_txn *txn, uint32_t oid, const char *grantee, struct grant_change change,
+                          struct sql_error *err)
+{
+    const struct relation *object = schema_object(&txn->names, oid);
+    struct stored_grant grant = {privileges_role_id(txn, grantee), grantee, grant_change_bits(change), change.grantor,
+                                 change.column};
+    if (*grantee == 0 && change.add && change.option)
+        return sql_fail(err, "0LP01", "grant options can only be granted to roles");
+    if (*grantee != 0 &&
+        grant.role_id == 0) /* without users, the one that logged in is no role, and may do everything */
+        return strcmp(grantee, sql_settings_get(txn->settings, "cairn.login", NULL)) == 0 ||
+               sql_fail(err, "42704", "role \"%s\" does not exist", grantee);
+    size_t at = find_grant(object, grant);
+    unsigned held = at < object->grant_count ? object->grants[at].privileges : 0;
+    for (size_t i = 0; i < object->grant_count; i++)
+        if (!change.add && is_on_column_of(&object->grants[i], grant)) held |= object->grants[i].privileges;
+    return (held & grant.privileges) == (change.add ? grant.privileges : 0) ||
+           store_change(txn, object, grant, change, err);
+}
+
+bool grants_revoke_all(struct sql_txn *txn, uint32_t oid, const char *role, struct sql_error *err)
+{
+    for (;;) {
+        const struct relation *object = schema_object(&txn->names, oid);
+        size_t at = 0;
+        while (at < object->grant_count && strcmp(object->grants[at].role_name, role) != 0) at++;
+        if (at == object->grant_count) return true;
+        if (!store_change(txn, object, object->grants[at], (struct grant_change){.cascade = true}, err)) return false;
+    }
+}
+
+/* ---- default privileges ---- */
+
+static bool forget_in(struct sql_txn *txn, enum default_kind kind, const char *role, struct sql_error *err)
+{
+    struct default_list list;
+    bool any = false;
+    if (!defaults_read(txn, kind, true, &list, err)) return false;
+    for (size_t i = 0; i < list.count; i++) {
+        struct default_entry *entry = &list.entries[i];
+        if ((kind == DEFAULT_DATABASE_GRANTS && entry->scope != txn->database->oid) ||
+            (strcmp(entry->grant.role_name, role) != 0 && strcmp(entry->name, role) != 0))
+            continue;
+        entry->grant.privileges &= MAY_OWN;
+        any = true;
+    }
+    return !any || defaults_write(txn, kind, list, err);
+}
+
+bool grants_forget_defaults(struct sql_txn *txn, const char *role, struct sql_error *err)
+{
+    return forget_in(txn, DEFAULT_PRIVILEGES, role, err) && forget_in(txn, DEFAULT_DATABASE_GRANTS, role, err);
+}
+
+static void apply_defaults(struct ddl *ddl, struct relation *object, struct default_list list, bool adds)
+{
+    for (size_t i = 0; i < list.count; i++) {
+        const struct default_entry *entry = &list.entries[i];
+        if (default_is_of_owner(entry) != adds && (entry->scope == 0 || entry->scope == object->namespace_oid) &&
+            strcmp(entry->name, sql_txn_user(ddl->txn)) == 0 &&
+            entry->object_kind == (char)(object->kind == OBJECT_VIEW ? OBJECT_TABLE : object->kind) &&
+            privileges_role_exists(ddl->txn, &entry->grant))
+            grants_change(object, entry->grant, adds);
+    }
+}
+
+static bool take_defaults(struct ddl *ddl, struct relation *object)
+{
+    struct default_list list;
+    if (!defaults_read(ddl->txn, DEFAULT_PRIVILEGES, false, &list, ddl->err)) return false;
+    apply_defaults(ddl, object, list, false);
+    apply_defaults(ddl, object, list, true);
+    return true;
+}
+
+bool grants_take_defaults(struct ddl *ddl, struct relation *object)
+{
+    return object->temporary ||
+           (object->kind != OBJECT_TABLE && object->kind != OBJECT_VIEW && object->kind != OBJECT_SEQUENCE &&
+            (object->kind != OBJECT_NAMESPACE || *object->name == 0)) ||
+           take_defaults(ddl, object);
+}
+
+bool grants_take_routine_defaults(struct ddl *ddl, struct relation *object)
+{
+    struct stored_grant revoked = {0, "", MAY_EXECUTE}; /* see struct default_entry */
+    if (!take_defaults(ddl, object)) return false;
+    object->routine->restricted = find_grant(object, revoked) < object->grant_count;
+    grants_change(object, revoked, false);
+    return true;
+}

@@ -1,0 +1,163 @@
+/* index_method.c - what Cairn makes of GIN, GiST, hash, BRIN and SP-GiST indexes: an inverted index or a B-tree.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/ddl/index_method.h"
+
+#include "scalar/search/terms.h"
+#include "sql/catalog/extensions.h"
+#include "sql/catalog/operator_classes.h"
+#include "sql/ddl/extension.h"
+#include "sql/ddl/owners.h"
+#include "sql/ddl/tuning.h"
+
+bool index_set_method(struct ddl *ddl, struct index *index, const PgQuery__IndexStmt *node)
+{
+    const char *name = node->access_method;
+    size_t method = 0;
+    while (method < ARRAY_COUNT(index_methods) && strcmp(index_methods[method].name, name) != 0) method++;
+    if (method == ARRAY_COUNT(index_methods))
+        return sql_fail(ddl->err, "0A000", "the index method \"%s\" is not supported", name);
+    if (index_methods[method].extension != NULL &&
+        extension_schema(&ddl->txn->names, index_methods[method].extension) == NULL)
+        return sql_fail(ddl->err, "42704", "access method \"%s\" does not exist", name);
+    index->method = method;
+    if (method == INDEX_BTREE) return true;
+    const char *lacking = node->unique ? "unique indexes" : NULL;
+    if (node->n_index_params > 1 && (method == INDEX_HASH || (method >= INDEX_SPGIST && method != INDEX_BLOOM)))
+        lacking = "multicolumn indexes";
+    if (node->n_index_including_params != 0 && method != INDEX_GIST && method != INDEX_SPGIST)
+        lacking = "included columns";
+    for (size_t i = 0; i < node->n_index_params; i++)
+        if (node->index_params[i]->index_elem->ordering != PG_QUERY__SORT_BY_DIR__SORTBY_DEFAULT ||
+            node->index_params[i]->index_elem->nulls_ordering != PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_DEFAULT)
+            lacking = "ASC/DESC or NULLS FIRST/LAST options";
+    if (lacking != NULL) return sql_fail(ddl->err, "0A000", "access method \"%s\" does not support %s", name, lacking);
+    return ddl_require_version_3(ddl, "an index method other than btree");
+}
+
+static bool class_exists(struct ddl *ddl, enum index_method method, const char *name)
+{
+    struct index_class class;
+    for (size_t position = 0; index_class_next(ddl->arena, &position, &class);)
+        if (class.method == method && strcmp(class.name, name) == 0)
+            return class.extension == NULL || extension_schema(&ddl->txn->names, class.extension) != NULL;
+    return false;
+}
+
+/* They tune summaries that Cairn does not keep. */
+static bool is_option_of_class(enum index_method method, const char *name)
+{
+    if (method == INDEX_GIST) return strcmp(name, "siglen") == 0;
+    return method == INDEX_BRIN && (strcmp(name, "n_distinct_per_range") == 0 ||
+                                    strcmp(name, "false_positive_rate") == 0 || strcmp(name, "values_per_range") == 0);
+}
+
+bool index_set_class(struct ddl *ddl, struct relation *table, const struct index *index, struct index_key *key,
+                     const PgQuery__IndexElem *element)
+{
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    const char *method = index_methods[index->method].name, *name = key->operator_class;
+    if (element != NULL && element->n_opclass != 0) name = string_of(element->opclass[element->n_opclass - 1]);
+    for (size_t i = 0; element != NULL && i < element->n_opclassopts; i++) {
+        const char *option = element->opclassopts[i]->def_elem->defname;
+        if (!is_option_of_class(index->method, option))
+            return sql_fail(ddl->err, "22023", "unrecognized parameter \"%s\"", option);
+    }
+    if (name == NULL && index->method == INDEX_IVFFLAT) name = "vector_l2_ops";
+    struct index_class class;
+    if (index_class_find(ddl->arena, index->method, key->type, name, &class) &&
+        (class.extension == NULL || extension_schema(&ddl->txn->names, class.extension) != NULL)) {
+        key->operator_class = class.is_default ? NULL : object_text(table, name);
+        return ddl_lock_extension(ddl, class.extension);
+    }
+    if (name == NULL)
+        return sql_fail(ddl->err, "42704", "data type %s has no default operator class for access method \"%s\"",
+                        type_format(&context, key->type, -1), method);
+    if (class_exists(ddl, index->method, name))
+        return sql_fail(ddl->err, "42804", "operator class \"%s\" does not accept data type %s", name,
+                        type_format(&context, key->type, -1));
+    return sql_fail(ddl->err, "42704", "operator class \"%s\" does not exist for access method \"%s\"", name, method);
+}
+
+/* A B-tree also serves ranges, order and joins, but the size of its keys is bounded, and that of these methods' is not. */
+void index_choose_layout(struct ddl *ddl, struct index *index)
+{
+    index->inverted = index->method == INDEX_GIN || index->method == INDEX_BLOOM;
+    for (size_t i = 0; index->method != INDEX_BTREE && i < index->key_count; i++) {
+        const struct index_key *key = &index->keys[i];
+        enum representation representation = type_representation(key->type);
+        bool is_short = type_length(key->type) > 0 || representation == REPR_NUMERIC || representation == REPR_RANGE ||
+                        key->type == TYPE_INET || key->type == TYPE_CIDR;
+        enum term_kind kind = term_kind_of(key->type, key->operator_class);
+        index->inverted |= !is_short || kind != TERMS_SCALAR;
+        bool has_more = representation == REPR_RANGE ||
+                        (index->method != INDEX_GIN && (key->type == TYPE_INET || key->type == TYPE_CIDR));
+        if (kind == TERMS_NONE || (has_more && index->method != INDEX_HASH))
+            sql_txn_notice(ddl->txn, "NOTICE", "00000",
+                           "key %zu of index \"%s\" speeds up %s; other conditions read the table", i + 1, index->name,
+                           kind == TERMS_NONE ? "no condition" : "only equality");
+    }
+}
+
+bool index_needs_extension(struct ddl *ddl, const struct index *index, const char *extension)
+{
+    struct index_class class;
+    for (size_t i = 0; index->method != INDEX_BTREE && i < index->key_count; i++)
+        if (index_class_of(ddl->arena, index, &index->keys[i], &class) && class.extension != NULL &&
+            strcmp(class.extension, extension) == 0)
+            return true;
+    return false;
+}
+
+static bool is_option_of_method(const struct index *index, const char *name)
+{
+    if (index->method == INDEX_GIN)
+        return strcmp(name, "fastupdate") == 0 || strcmp(name, "gin_pending_list_limit") == 0;
+    if (index->method == INDEX_BRIN) return strcmp(name, "pages_per_range") == 0 || strcmp(name, "autosummarize") == 0;
+    uint64_t column;
+    if (index->method == INDEX_BLOOM)
+        return strcmp(name, "length") == 0 ||
+               (strncmp(name, "col", 3) == 0 && bytes_to_u64(bytes_str(name + 3), &column) && column >= 1 &&
+                column <= INDEX_KEYS_MAX);
+    if (index->method == INDEX_HNSW) return strcmp(name, "m") == 0 || strcmp(name, "ef_construction") == 0;
+    if (index->method == INDEX_IVFFLAT) return strcmp(name, "lists") == 0;
+    return index->method == INDEX_GIST && strcmp(name, "buffering") == 0;
+}
+
+/* Takes the option off the index, and adds it at the end unless `resets`. */
+bool index_keep_option(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *option,
+                       bool resets)
+{
+    const char *name = (*option)->def_elem->defname;
+    bool is_known = is_option_of_method(index, name) || strcmp(name, "fillfactor") == 0 ||
+                    strcmp(name, "deduplicate_items") == 0;
+    return is_known ? tuning_keep_option(ddl, table, &index->options, (*option)->def_elem, resets)
+                    : ddl_check_storage_options(ddl, option, 1);
+}
+
+bool alter_index(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
+{
+    const struct relation *found;
+    const char *name = node->relation->relname;
+    const struct index *old = schema_find_index(&ddl->txn->names, node->relation->schemaname, name, &found);
+    if (old == NULL) return node->missing_ok || sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist", name);
+    ptrdiff_t position = old - found->indexes;
+    struct relation *table = ddl_check_owner(ddl, found) ? ddl_edit(ddl, found->oid) : NULL;
+    if (table == NULL) return false;
+    for (size_t i = 0; i < node->n_cmds; i++) {
+        const PgQuery__AlterTableCmd *command = node->cmds[i]->alter_table_cmd;
+        bool resets = command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions;
+        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner)
+            continue; /* an index has its table's owner */
+        if (command->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_SetTableSpace &&
+            strcmp(command->name, "pg_default") == 0)
+            continue;
+        if (!resets && command->subtype != PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions)
+            return sql_unsupported(ddl->err, "this form of ALTER INDEX");
+        for (size_t k = 0; k < command->def->list->n_items; k++) {
+            PgQuery__Node *const *option = &command->def->list->items[k];
+            if (strcmp((*option)->def_elem->defname, "cache") == 0) return sql_unsupported(ddl->err, "a cached index");
+            if (!index_keep_option(ddl, table, &table->indexes[position], option, resets)) return false;
+        }
+    }
+    return ddl_store(ddl, table);
+}

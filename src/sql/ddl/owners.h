@@ -1,0 +1,28 @@
+/* owners.h - who owns an object, and who may create, alter and drop one. See catalog/privileges.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_DDL_OWNERS_H
+#define CAIRN_SQL_DDL_OWNERS_H
+
+#include "sql/catalog/privileges.h"
+#include "sql/ddl/ddl_internal.h"
+
+/* These fail with 42501. */
+bool ddl_check_owner(struct ddl *ddl, const struct relation *object);                         /* NULL passes */
+bool ddl_check_privilege(struct ddl *ddl, const struct relation *object, unsigned privilege); /* or on any column */
+bool ddl_check_in_database(struct ddl *ddl, unsigned privilege);
+bool ddl_check_administrator(struct ddl *ddl);
+/* Whoever decides what a SECURITY DEFINER routine does must have its owner's rights, which reach beyond the database. */
+bool ddl_check_definer(struct ddl *ddl, const struct relation *routine);
+
+/* Runs a step that calls the owner's functions, with the owner's rights (storage/as_owner.h). */
+bool ddl_run_as_owner(struct ddl *ddl, const struct relation *object, bool (*step)(struct ddl *ddl, const void *ctx),
+                      const void *ctx);
+
+void object_take_creator(struct ddl *ddl, struct relation *object); /* of a new object */
+void object_take_owner_of(struct relation *object, const struct relation *from);
+/* OWNER TO. It does nothing below cluster version 3. */
+bool object_change_owner(struct ddl *ddl, uint32_t oid, const PgQuery__RoleSpec *role);
+bool reassign_owned(struct ddl *ddl, const PgQuery__ReassignOwnedStmt *node);
+bool drop_owned(struct ddl *ddl, const PgQuery__DropOwnedStmt *node);
+
+#endif

@@ -1,0 +1,516 @@
+/* partition_ddl.c - keeps a table with PARTITION BY and its partitions alike.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A parent is changed as any table is, which costs nothing as it has no rows. Its partitions then follow. No link is stored
+ * between the indexes or constraints of the two: see partition_index. */
+#include "sql/ddl/partition_ddl.h"
+
+#include "sql/ddl/owners.h"
+#include "sql/ddl/regional_ddl.h"
+#include "sql/ddl/routine.h"
+#include "sql/storage/routing.h"
+
+#define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
+
+static const struct relation *partition_of(struct ddl *ddl, uint32_t parent_oid, size_t index)
+{
+    const struct relation *parent = ddl_object(ddl, parent_oid);
+    return index < partition_count(parent) ? partition_at(&ddl->txn->names, parent, index) : NULL;
+}
+
+/* ---- following the parent ---- */
+
+static void *copy_for(const struct relation *table, const void *items, size_t bytes)
+{
+    return bytes > 0 ? arena_copy(object_arena(table), items, bytes) : NULL;
+}
+
+/* An identity stays the parent's, as in PostgreSQL. */
+static struct column *copy_column(struct ddl *ddl, struct relation *table, const struct column *from)
+{
+    struct column *column = column_append(ddl, table, from->name, from->type, from->typmod);
+    if (column == NULL) return NULL;
+    column->not_null = from->not_null;
+    column->collation = from->collation;
+    column->default_sql = from->identity == 0 ? object_text(table, from->default_sql) : NULL;
+    column->generated_sql = object_text(table, from->generated_sql);
+    return column;
+}
+
+static struct constraint *copy_constraint(struct ddl *ddl, struct relation *table, const struct constraint *from,
+                                          const char *name)
+{
+    struct constraint *constraint = OBJECT_APPEND(table, table->constraints, table->constraint_count);
+    *constraint = *from;
+    constraint->name = object_text(table, name);
+    constraint->comment = NULL;
+    constraint->check_sql = object_text(table, from->check_sql);
+    constraint->columns = copy_for(table, from->columns, from->column_count * sizeof *from->columns);
+    if (from->kind == CONSTRAINT_FOREIGN)
+        constraint->parent_numbers = copy_for(table, from->parent_numbers,
+                                              from->column_count * sizeof *from->parent_numbers);
+    return catalog_new_oid(ddl->txn, &constraint->oid, ddl->err) ? constraint : NULL;
+}
+
+static bool follow_index(struct ddl *ddl, uint32_t oid, const struct relation *parent, const struct index *from)
+{
+    struct relation *table = ddl_edit(ddl, oid);
+    struct index *index = table != NULL ? index_append(ddl, table) : NULL;
+    if (index == NULL) return false;
+    struct index fresh = *index;
+    *index = *from;
+    index->oid = fresh.oid;
+    index->storage_id = fresh.storage_id;
+    index->comment = NULL;
+    index->clustered = false;
+    index->predicate_sql = object_text(table, from->predicate_sql);
+    index->options = object_text(table, from->options);
+    index->included = copy_for(table, from->included, from->included_count * sizeof *from->included);
+    index->keys = copy_for(table, from->keys, from->key_count * sizeof *from->keys);
+    for (size_t i = 0; i < index->key_count; i++) {
+        index->keys[i].expression_sql = object_text(table, from->keys[i].expression_sql);
+        index->keys[i].operator_class = object_text(table, from->keys[i].operator_class);
+    }
+    const struct constraint *key = constraint_find(parent, from->name);
+    if (key != NULL && key->index_oid != from->oid) key = NULL;
+    index->name = object_text(table, ddl_choose_name(ddl, table->namespace_oid, table->name,
+                                                     index->primary ? NULL : index_key_names(ddl, table, index),
+                                                     index->primary ? "pkey"
+                                                     : key != NULL  ? "key"
+                                                                    : "idx"));
+    struct constraint *constraint = key != NULL ? copy_constraint(ddl, table, key, index->name) : NULL;
+    if (constraint != NULL) constraint->index_oid = index->oid;
+    return (key == NULL || constraint != NULL) && (index->primary || placement_check(ddl, table)) &&
+           index_finish(ddl, table);
+}
+
+static bool follow_constraint(struct ddl *ddl, uint32_t oid, const struct constraint *from)
+{
+    struct relation *table = ddl_edit(ddl, oid);
+    if (table == NULL) return false;
+    bool taken = constraint_find(table, from->name) != NULL;
+    if (taken && from->kind == CONSTRAINT_CHECK)
+        return sql_fail(ddl->err, "42804", "child table \"%s\" has different definition for check constraint \"%s\"",
+                        table->name, from->name);
+    const char *columns = NULL;
+    for (size_t i = 0; taken && i < from->column_count; i++)
+        columns = arena_printf(ddl->arena, "%s%s%s", i > 0 ? columns : "", i > 0 ? "_" : "",
+                               table->columns[from->columns[i]].name);
+    struct constraint *constraint = copy_constraint(
+        ddl, table, from,
+        taken ? ddl_choose_name(ddl, table->namespace_oid, table->name, columns, "fkey") : from->name);
+    if (constraint == NULL) return false;
+    if (from->kind == CONSTRAINT_FOREIGN) {
+        struct relation *referenced = from->parent_oid == oid ? table : ddl_edit(ddl, from->parent_oid);
+        if (referenced == NULL) return false;
+        foreign_add_child(ddl, referenced, oid);
+        if (referenced != table && !ddl_store(ddl, referenced)) return false;
+    }
+    return ddl_store(ddl, table) && constraint_validate(ddl, table, constraint);
+}
+
+/* Each partition checks only its own rows, so equal keys must lie in one. Those of a table by region check all. */
+static bool check_parent(struct ddl *ddl, const struct relation *parent)
+{
+    if (parent->placement.kind != PLACED_IN_DATABASE || parent->cache_id != 0 || relation_has_deferrable_key(parent))
+        return sql_unsupported(ddl->err,
+                               "a placement, a cache or a deferrable unique constraint on a table with PARTITION BY");
+    for (const struct index *index = parent->indexes; index < parent->indexes + parent->index_count; index++) {
+        for (size_t i = 0; index->unique && !parent->partitioning->by_region && i < parent->partitioning->key_count;
+             i++) {
+            size_t k = 0;
+            while (k < index->key_count &&
+                   (index->keys[k].column != partition_key_column(parent, i) || index->keys[k].sort_key_version != 0))
+                k++;
+            if (k == index->key_count)
+                return sql_fail(ddl->err, "0A000",
+                                "unique constraint on partitioned table must include all partitioning columns");
+        }
+    }
+    return true;
+}
+
+static bool follow_parent(struct ddl *ddl, const struct relation *parent, uint32_t oid)
+{
+    for (size_t i = 0; i < parent->index_count; i++)
+        if (partition_index(ddl_object(ddl, oid), &parent->indexes[i]) == NULL &&
+            !follow_index(ddl, oid, parent, &parent->indexes[i]))
+            return false;
+    for (size_t i = 0; i < parent->constraint_count; i++) {
+        const struct constraint *constraint = &parent->constraints[i];
+        bool has_index = constraint->kind != CONSTRAINT_CHECK && constraint->kind != CONSTRAINT_FOREIGN;
+        if (!has_index && partition_constraint(ddl_object(ddl, oid), parent, constraint) == NULL &&
+            !follow_constraint(ddl, oid, constraint))
+            return false;
+    }
+    return sql_txn_poll(ddl->txn, ddl->err) && partitions_follow(ddl, oid, true);
+}
+
+bool partitions_follow(struct ddl *ddl, uint32_t oid, bool recurse)
+{
+    const struct relation *parent = ddl_object(ddl, oid);
+    if (!relation_is_partitioned(parent)) return true;
+    if (!check_parent(ddl, parent)) return false;
+    for (size_t i = 0; recurse && i < partition_count(parent); i++)
+        if (!follow_parent(ddl, parent, parent->partitioning->partitions[i])) return false;
+    return true;
+}
+
+/* ---- attaching and detaching ---- */
+
+static size_t levels_below(struct ddl *ddl, const struct relation *table)
+{
+    size_t levels = 0;
+    for (size_t i = 0; i < partition_count(table); i++) {
+        size_t own = 1 + levels_below(ddl, partition_of(ddl, table->oid, i));
+        levels = MAX(levels, own);
+    }
+    return levels;
+}
+
+static bool check_can_attach(struct ddl *ddl, const struct relation *parent, const struct relation *table)
+{
+    size_t levels = levels_below(ddl, table);
+    if (!relation_is_partitioned(parent))
+        return sql_fail(ddl->err, "42P17", "table \"%s\" is not partitioned", parent->name);
+    if (partition_parent_oid(table) != 0)
+        return sql_fail(ddl->err, "42809", "\"%s\" is already a partition", table->name);
+    if (parent->temporary != table->temporary)
+        return sql_fail(ddl->err, "42809", "a temporary and a permanent table can't be parent and partition");
+    for (const struct relation *above = parent; above != NULL;
+         above = partition_parent_oid(above) != 0 ? ddl_object(ddl, partition_parent_oid(above)) : NULL, levels++)
+        if (above->oid == table->oid) return sql_fail(ddl->err, "42P07", "circular inheritance not allowed");
+    if (levels > PARTITION_LEVELS_MAX || partition_count(parent) == PARTITIONS_MAX)
+        return sql_fail(ddl->err, "54000", "a table can have at most %d partitions, in %d levels", PARTITIONS_MAX,
+                        PARTITION_LEVELS_MAX);
+    if (table->column_count != parent->column_count)
+        return sql_fail(ddl->err, "42804", "table \"%s\" does not have the columns of \"%s\"", table->name,
+                        parent->name);
+    for (size_t i = 0; i < parent->column_count; i++) {
+        const struct column *wanted = &parent->columns[i], *own = &table->columns[i];
+        int position = relation_find_column(table, wanted->name);
+        if (position >= 0 && position != (int)i)
+            return sql_unsupported(ddl->err, "a partition whose columns are in another order");
+        if (position < 0 || own->type != wanted->type || own->typmod != wanted->typmod ||
+            own->collation != wanted->collation || own->not_null < wanted->not_null ||
+            (own->generated_sql == NULL) != (wanted->generated_sql == NULL))
+            return sql_fail(ddl->err, "42804", "column \"%s\" of table \"%s\" differs from its parent's", wanted->name,
+                            table->name);
+    }
+    return true;
+}
+
+/* Storing a table again makes the transactions fail that have added rows to it meanwhile, which the check can't see. */
+static bool check_rows(struct ddl *ddl, uint32_t oid)
+{
+    struct relation *table = ddl_edit(ddl, oid);
+    if (table == NULL || !ddl_store(ddl, table)) return false;
+    for (size_t i = 0; i < partition_count(table); i++)
+        if (!check_rows(ddl, table->partitioning->partitions[i])) return false;
+    return oid == ddl->empty_table || partition_check_rows(ddl->txn, table, ddl->err);
+}
+
+static bool attach(struct ddl *ddl, uint32_t parent_oid, uint32_t oid, const PgQuery__PartitionBoundSpec *bound)
+{
+    struct relation *parent = ddl_edit(ddl, parent_oid), *table = parent != NULL ? ddl_edit(ddl, oid) : NULL;
+    if (table == NULL || !check_can_attach(ddl, parent, table) || !partition_read_bound(ddl, parent, table, bound))
+        return false;
+    table->partitioning->parent_oid = parent_oid;
+    uint32_t *added = OBJECT_APPEND(parent, parent->partitioning->partitions, parent->partitioning->partition_count);
+    *added = oid;
+    if (!ddl_store(ddl, table) || !ddl_store(ddl, parent)) return false;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = partition_of(ddl, parent_oid, i);
+        if ((partition->oid == oid || partition->partitioning->bound.is_default) && !check_rows(ddl, partition->oid))
+            return false;
+    }
+    return follow_parent(ddl, parent, oid) && partition_follow_triggers(ddl, parent, oid);
+}
+
+bool partition_attach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)
+{
+    const struct relation *table, *parent = ddl_object(ddl, parent_oid);
+    if (!ddl_find(ddl, command->name, OBJECT_TABLE, false, &table)) return false;
+    for (size_t i = 0; relation_is_partitioned(parent) && i < parent->constraint_count; i++)
+        if (parent->constraints[i].kind == CONSTRAINT_CHECK &&
+            constraint_find(table, parent->constraints[i].name) == NULL)
+            return sql_fail(ddl->err, "42804", "child table is missing constraint \"%s\"", parent->constraints[i].name);
+    return attach(ddl, parent_oid, table->oid, command->bound);
+}
+
+bool partition_attach_again(struct ddl *ddl, uint32_t oid, const struct partitioning *had)
+{
+    PgQuery__ParseResult *parsed;
+    const char *text = arena_printf(ddl->arena, "CREATE TABLE t PARTITION OF p %s", had->bound.shown);
+    return sql_parse(bytes_str(text), ddl->arena, &parsed, ddl->err) && partition_follow_triggers(ddl, NULL, oid) &&
+           attach(ddl, had->parent_oid, oid, parsed->stmts[0]->stmt->create_stmt->partbound);
+}
+
+static bool remove_from_parent(struct ddl *ddl, const struct relation *table)
+{
+    struct relation *parent = ddl_edit(ddl, partition_parent_oid(table));
+    for (size_t i = parent != NULL ? partition_count(parent) : 0; i-- > 0;)
+        if (parent->partitioning->partitions[i] == table->oid)
+            OBJECT_REMOVE(parent->partitioning->partitions, parent->partitioning->partition_count, i);
+    return parent != NULL && ddl_store(ddl, parent);
+}
+
+/* After a partition has left. Storing a child again makes the transactions fail that have added rows to it meanwhile. */
+static bool check_references(struct ddl *ddl, uint32_t parent_oid)
+{
+    const struct relation *parent = ddl_object(ddl, parent_oid);
+    uint32_t position = 0;
+    for (const struct relation *found; (found = schema_next_child(&ddl->txn->names, parent, &position)) != NULL;) {
+        struct relation *child = ddl_edit(ddl, found->oid);
+        if (child == NULL || !ddl_store(ddl, child)) return false;
+        for (size_t i = 0; i < child->constraint_count; i++)
+            if (child->constraints[i].parent_oid == parent_oid &&
+                !storage_validate_foreign(ddl->txn, child, &child->constraints[i], ddl->err))
+                return false;
+    }
+    return partition_parent_oid(parent) == 0 || check_references(ddl, partition_parent_oid(parent));
+}
+
+bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)
+{
+    const struct relation *found;
+    if ((command->concurrent && !sql_txn_check_alone(ddl->txn, "ALTER TABLE ... DETACH CONCURRENTLY", ddl->err)) ||
+        !ddl_find(ddl, command->name, OBJECT_TABLE, false, &found))
+        return false;
+    if (partition_parent_oid(found) != parent_oid)
+        return sql_fail(ddl->err, "42P01", "relation \"%s\" is not a partition of relation \"%s\"", found->name,
+                        ddl_object(ddl, parent_oid)->name);
+    struct relation *table = remove_from_parent(ddl, found) ? ddl_edit(ddl, found->oid) : NULL;
+    if (table == NULL) return false;
+    table->partitioning->parent_oid = 0;
+    table->partitioning->bound = (struct partition_bound){0};
+    if (!relation_is_partitioned(table)) table->partitioning = NULL;
+    return ddl_store(ddl, table) && partition_follow_triggers(ddl, NULL, table->oid) &&
+           check_references(ddl, parent_oid);
+}
+
+bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent, const PgQuery__RangeVar *of_partition)
+{
+    const struct relation *parent, *table;
+    const struct index *above = schema_find_index(&ddl->txn->names, of_parent->schemaname, of_parent->relname, &parent);
+    const struct index *below = schema_find_index(&ddl->txn->names, of_partition->schemaname, of_partition->relname,
+                                                  &table);
+    if (above == NULL || below == NULL)
+        return sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist",
+                        (above == NULL ? of_parent : of_partition)->relname);
+    if (!ddl_check_owner(ddl, parent)) return false;
+    struct index wanted = *below;
+    wanted.primary = above->primary; /* a primary key also serves as a unique index */
+    return (partition_parent_oid(table) == parent->oid && partition_index(table, above) != NULL &&
+            partition_index(parent, &wanted) == partition_index(parent, above)) ||
+           sql_fail(ddl->err, "42P17", "cannot attach index \"%s\" as a partition of index \"%s\"", below->name,
+                    above->name);
+}
+
+bool partition_copy_columns(struct ddl *ddl, struct relation *table, const PgQuery__CreateStmt *node)
+{
+    const struct relation *parent;
+    if (!ddl_find(ddl, node->inh_relations[0]->range_var, OBJECT_TABLE, false, &parent)) return false;
+    for (size_t i = 0; i < parent->column_count; i++)
+        if (copy_column(ddl, table, &parent->columns[i]) == NULL) return false;
+    return true;
+}
+
+bool partition_finish_create(struct ddl *ddl, uint32_t oid, const PgQuery__CreateStmt *node)
+{
+    const struct relation *parent;
+    if (node->partbound == NULL) return partitions_follow(ddl, oid, false);
+    return ddl_find(ddl, node->inh_relations[0]->range_var, OBJECT_TABLE, false, &parent) &&
+           attach(ddl, parent->oid, oid, node->partbound);
+}
+
+/* ---- dropping ---- */
+
+bool partitions_before_drop(struct ddl *ddl, const struct relation *object)
+{
+    for (size_t i = partition_count(object); i-- > 0;)
+        if (!drop_object(ddl, object->partitioning->partitions[i])) return false;
+    for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++)
+        if (BUF_ITEMS(ddl->dropping, uint32_t)[i] == partition_parent_oid(object)) return true;
+    return partition_parent_oid(object) == 0 || remove_from_parent(ddl, object);
+}
+
+static bool drop_index_below(struct ddl *ddl, const struct relation *table, const struct index *index)
+{
+    bool has_twin = partition_index(table, index) != index; /* which still needs those of the partitions */
+    for (const struct index *other = index + 1; other < table->indexes + table->index_count; other++)
+        has_twin |= partition_index(table, other) == index;
+    for (size_t i = 0; !has_twin && i < partition_count(table); i++) {
+        const struct relation *partition = partition_of(ddl, table->oid, i);
+        const struct index *own = partition_index(partition, index);
+        if (own != NULL && !drop_index_below(ddl, partition, own)) return false;
+    }
+    return drop_index(ddl, index->oid);
+}
+
+bool partitions_drop_index(struct ddl *ddl, uint32_t index_oid)
+{
+    const struct relation *table;
+    const struct index *index = schema_index(&ddl->txn->names, index_oid, &table);
+    const struct index *above = index != NULL ? partition_parent_index(&ddl->txn->names, table, index) : NULL;
+    if (above != NULL)
+        return sql_fail(ddl->err, "2BP01", "cannot drop index %s because index %s requires it", index->name,
+                        above->name);
+    return index == NULL || drop_index_below(ddl, table, index);
+}
+
+bool partition_check_column_free(struct ddl *ddl, const struct relation *table, const char *name)
+{
+    int position = relation_find_column(table, name);
+    for (size_t i = 0; position >= 0 && relation_is_partitioned(table) && i < table->partitioning->key_count; i++) {
+        bool used = partition_key_column(table, i) == position;
+        if (table->partitioning->key_numbers[i] == 0 &&
+            !expression_uses_column(ddl, table, table->partitioning->expressions[i].sql, position, &used))
+            return false;
+        if (used)
+            return sql_fail(ddl->err, "42P16", "column \"%s\" is part of the partition key of relation \"%s\"", name,
+                            table->name);
+    }
+    return true;
+}
+
+/* ---- ALTER TABLE ---- */
+
+static bool follow_new_column(struct ddl *ddl, const struct relation *parent)
+{
+    const struct column *from = &parent->columns[parent->column_count - 1];
+    if (from->identity != 0 && partition_count(parent) > 0)
+        return sql_fail(ddl->err, "42P16", "cannot recursively add identity column to table that has child tables");
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        struct relation *table = ddl_edit(ddl, parent->partitioning->partitions[i]);
+        struct column *column = table != NULL && views_follow_column(ddl, table, table->column_count, from->name)
+                                    ? copy_column(ddl, table, from)
+                                    : NULL;
+        if (column == NULL || !fill_new_column(ddl, table, column) ||
+            !follow_new_column(ddl, ddl_object(ddl, table->oid)))
+            return false;
+    }
+    return true;
+}
+
+/* For the commands that a partition repeats. A constraint may have another name there. */
+static bool alter_all(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command)
+{
+    const struct relation *table = ddl_object(ddl, oid), *partition;
+    bool sets_timing = command->subtype == COMMAND(AlterConstraint);
+    bool of_constraint = sets_timing || command->subtype == COMMAND(DropConstraint) ||
+                         command->subtype == COMMAND(ValidateConstraint);
+    const struct constraint *constraint = of_constraint
+                                              ? constraint_find(table, sets_timing ? command->def->constraint->conname
+                                                                                   : command->name)
+                                              : NULL;
+    if (command->subtype == COMMAND(AlterColumnType) && !partition_check_column_free(ddl, table, command->name))
+        return false;
+    for (size_t i = 0; (partition = partition_of(ddl, oid, i)) != NULL; i++) {
+        PgQuery__AlterTableCmd own = *command;
+        const struct constraint *below = constraint != NULL ? partition_constraint(partition, table, constraint) : NULL;
+        size_t retyped = ddl->retyped.n;
+        if (below != NULL) own.name = arena_strdup(ddl->arena, below->name);
+        if (below != NULL && sets_timing) {
+            own.def = arena_copy(ddl->arena, own.def, sizeof *own.def);
+            own.def->constraint = arena_copy(ddl->arena, own.def->constraint, sizeof *own.def->constraint);
+            own.def->constraint->conname = own.name;
+        }
+        if ((!of_constraint || below != NULL) && !alter_all(ddl, partition->oid, &own)) return false;
+        ddl->retyped.n = retyped;
+    }
+    return alter_table_command(ddl, ddl_object(ddl, oid), command, false);
+}
+
+static bool set_all_trigger_states(struct ddl *ddl, const struct relation *table, const PgQuery__AlterTableCmd *command)
+{
+    for (size_t i = 0; i < partition_count(table); i++) {
+        const struct relation *partition = partition_of(ddl, table->oid, i);
+        const struct trigger *own = trigger_named(partition, command->name);
+        if ((*command->name == 0 || (own != NULL && own->parent_oid != 0)) &&
+            !set_all_trigger_states(ddl, partition, command))
+            return false;
+    }
+    return alter_table_command(ddl, table, command, false);
+}
+
+static bool check_not_inherited(struct ddl *ddl, const struct relation *table, const PgQuery__AlterTableCmd *command)
+{
+    const struct relation *parent = ddl_object(ddl, partition_parent_oid(table));
+    const struct constraint *constraint = command->subtype == COMMAND(DropConstraint)
+                                              ? constraint_find(table, command->name)
+                                          : command->subtype == COMMAND(AlterConstraint)
+                                              ? constraint_find(table, command->def->constraint->conname)
+                                              : NULL;
+    int column = relation_find_column(parent, command->name);
+    if (command->subtype == COMMAND(AddColumn)) return sql_fail(ddl->err, "42809", "cannot add column to a partition");
+    bool inherited = command->subtype == COMMAND(DropColumn) || command->subtype == COMMAND(AlterColumnType) ||
+                             command->subtype == COMMAND(DropExpression)
+                         ? column >= 0
+                     : command->subtype == COMMAND(DropNotNull)
+                         ? column >= 0 && parent->columns[column].not_null
+                         : constraint != NULL &&
+                               partition_parent_constraint(&ddl->txn->names, table, constraint) != NULL;
+    return !inherited ||
+           sql_fail(ddl->err, "42P16", "\"%s\" of partition \"%s\" is inherited", command->name, table->name);
+}
+
+/* After ONLY ... ADD PRIMARY KEY, which makes the parent's columns NOT NULL. */
+static bool check_partitions_not_null(struct ddl *ddl, const struct relation *parent)
+{
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = partition_of(ddl, parent->oid, i);
+        for (size_t k = 0; k < parent->column_count; k++)
+            if (parent->columns[k].not_null && !partition->columns[k].not_null)
+                return sql_fail(ddl->err, "42P16", "column \"%s\" of partition \"%s\" must be NOT NULL too",
+                                parent->columns[k].name, partition->name);
+    }
+    return true;
+}
+
+bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool recurse,
+                      bool is_only_command)
+{
+    const struct relation *table = ddl_object(ddl, oid);
+    if (locality_handles(table, command)) return locality_alter(ddl, oid, command, is_only_command);
+    if (partition_parent_oid(table) != 0 && !check_not_inherited(ddl, table, command)) return false;
+    if (!relation_is_partitioned(table)) return alter_table_command(ddl, table, command, is_only_command);
+    if (recurse && command_sets_trigger_state(command)) return set_all_trigger_states(ddl, table, command);
+    switch (command->subtype) {
+    case COMMAND(ColumnDefault):
+    case COMMAND(DropColumn):
+    case COMMAND(AlterColumnType):
+    case COMMAND(SetNotNull):
+    case COMMAND(DropNotNull):
+    case COMMAND(DropExpression):
+    case COMMAND(DropConstraint):
+    case COMMAND(ValidateConstraint):
+        if (recurse) return alter_all(ddl, oid, command);
+        if (command->subtype == COMMAND(ColumnDefault) || partition_count(table) == 0) break;
+        return sql_fail(ddl->err, "42P16", "this change must be made to the partitions too");
+    case COMMAND(AddColumn):
+        if (!recurse && partition_count(table) > 0)
+            return sql_fail(ddl->err, "42P16", "column must be added to child tables too");
+        return alter_table_command(ddl, table, command, false) &&
+               (ddl_object(ddl, oid)->column_count == table->column_count ||
+                follow_new_column(ddl, ddl_object(ddl, oid))) &&
+               partitions_follow(ddl, oid, true);
+    case COMMAND(AddConstraint): {
+        PgQuery__ConstrType kind = command->def->constraint->contype;
+        bool has_index = kind == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY || kind == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
+        if (kind == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN && (!recurse || command->def->constraint->skip_validation))
+            return sql_fail(ddl->err, "42809",
+                            "a foreign key on partitioned table \"%s\" cannot have ONLY or NOT VALID", table->name);
+        if (kind == PG_QUERY__CONSTR_TYPE__CONSTR_CHECK && !recurse && partition_count(table) > 0)
+            return sql_fail(ddl->err, "42P16", "constraint must be added to child tables too");
+        if (*command->def->constraint->indexname != 0)
+            return sql_unsupported(ddl->err, "USING INDEX on a table with PARTITION BY");
+        return alter_table_command(ddl, table, command, false) && partitions_follow(ddl, oid, recurse || !has_index) &&
+               check_partitions_not_null(ddl, ddl_object(ddl, oid));
+    }
+    case COMMAND(AlterConstraint): return alter_all(ddl, oid, command);
+    case COMMAND(SetRelOptions): return sql_unsupported(ddl->err, "this ALTER of a table with PARTITION BY");
+    default: break;
+    }
+    return alter_table_command(ddl, table, command, false);
+}

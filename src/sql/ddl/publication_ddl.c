@@ -1,0 +1,230 @@
+/* publication_ddl.c - the statements on publications, and REPLICA IDENTITY.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/ddl/publication_ddl.h"
+
+#include <strings.h>
+
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/publication.h"
+
+#define MEMBER_TYPE(kind) PG_QUERY__PUBLICATION_OBJ_SPEC_TYPE__PUBLICATIONOBJ_##kind
+#define ACTION(kind)      PG_QUERY__ALTER_PUBLICATION_ACTION__AP_##kind##Objects
+
+/* ---- options ---- */
+
+static bool read_actions(struct ddl *ddl, const char *list, unsigned *out)
+{
+    static const char *const names[] = {"insert", "update", "delete", "truncate"};
+    *out = 0;
+    for (list += strspn(list, " "); *list != 0; list += strspn(list, " ")) {
+        size_t length = strcspn(list, ", "), i = 0;
+        while (i < ARRAY_COUNT(names) && (strlen(names[i]) != length || strncasecmp(list, names[i], length) != 0)) i++;
+        if (i == ARRAY_COUNT(names))
+            return sql_fail(ddl->err, "42601", "unrecognized value for publication option \"publish\": \"%.*s\"",
+                            (int)MIN(length, (size_t)NAME_BYTES_MAX), list);
+        *out |= 1u << i;
+        list += length;
+        list += strspn(list, " ");
+        list += *list == ',';
+    }
+    return true;
+}
+
+static bool apply_options(struct ddl *ddl, struct published *published, PgQuery__Node *const *options, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__DefElem *option = options[i]->def_elem;
+        for (size_t k = 0; k < i; k++)
+            if (strcmp(options[k]->def_elem->defname, option->defname) == 0)
+                return sql_fail(ddl->err, "42601", "conflicting or redundant options");
+        if (strcmp(option->defname, "publish_via_partition_root") == 0) {
+            if (!option_bool(option, ddl->arena, &published->via_root, ddl->err)) return false;
+            continue;
+        }
+        if (strcmp(option->defname, "publish") != 0)
+            return sql_fail(ddl->err, "42601", "unrecognized publication parameter: \"%s\"", option->defname);
+        const char *list = option_text(option, ddl->arena);
+        if (list == NULL) return sql_fail(ddl->err, "42601", "publish requires a parameter");
+        if (!read_actions(ddl, list, &published->actions)) return false;
+    }
+    return true;
+}
+
+/* ---- members ---- */
+
+static bool find_table(struct ddl *ddl, const PgQuery__PublicationTable *node, const struct relation **out)
+{
+    if (node->where_clause != NULL) return sql_unsupported(ddl->err, "a row filter in a publication");
+    if (node->n_columns != 0) return sql_unsupported(ddl->err, "a column list in a publication");
+    if (!ddl_find_relation(ddl->txn, node->relation, false, out, ddl->err)) return false;
+    return table_is_publishable(*out) ||
+           sql_fail(ddl->err, "22023", "cannot add relation \"%s\" to publication", (*out)->name);
+}
+
+static bool find_schema(struct ddl *ddl, const PgQuery__PublicationObjSpec *node, const struct relation **out)
+{
+    struct sql_names *names = &ddl->txn->names;
+    uint32_t oid = 0;
+    if (node->pubobjtype == MEMBER_TYPE(TABLES_IN_SCHEMA)) oid = schema_find_namespace(names, node->name);
+    else if (schema_search_path(names, false, &oid, 1) == 0)
+        return sql_fail(ddl->err, "3F000", "no schema has been selected for CURRENT_SCHEMA");
+    if (oid == 0) return sql_fail(ddl->err, "3F000", "schema \"%s\" does not exist", node->name);
+    *out = ddl_object(ddl, oid);
+    return (*out != NULL && !(*out)->temporary) ||
+           sql_fail(ddl->err, "22023", "cannot add schema \"%s\" to publication", schema_namespace_name(names, oid));
+}
+
+static size_t member_position(const struct published *published, uint32_t target_oid)
+{
+    size_t i = 0;
+    while (i < published->member_count && published->members[i].target_oid != target_oid) i++;
+    return i;
+}
+
+static bool change_members(struct ddl *ddl, struct relation *object, PgQuery__Node *const *nodes, size_t count,
+                           PgQuery__AlterPublicationAction action)
+{
+    struct published *published = object->published;
+    if (action == ACTION(Set)) published->member_count = 0;
+    size_t earlier = published->member_count;
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__PublicationObjSpec *node = nodes[i]->publication_obj_spec;
+        const struct relation *target;
+        bool is_table = node->pubobjtype == MEMBER_TYPE(TABLE);
+        if (!(is_table ? find_table(ddl, node->pubtable, &target) : find_schema(ddl, node, &target))) return false;
+        const char *kind = is_table ? "relation" : "schema";
+        size_t at = member_position(published, target->oid);
+        if (action == ACTION(Drop)) {
+            if (at == published->member_count)
+                return sql_fail(ddl->err, "42704", "%s \"%s\" is not part of the publication", kind, target->name);
+            OBJECT_REMOVE(published->members, published->member_count, at);
+        } else if (at < earlier) {
+            return sql_fail(ddl->err, "42710", "%s \"%s\" is already member of publication \"%s\"", kind, target->name,
+                            object->name);
+        } else if (at == published->member_count) {
+            struct published_member *member = OBJECT_APPEND(object, published->members, published->member_count);
+            member->target_oid = target->oid;
+            if (!catalog_new_oid(ddl->txn, &member->oid, ddl->err)) return false;
+        }
+    }
+    return true;
+}
+
+/* ---- statements ---- */
+
+static bool check_name_is_free(struct ddl *ddl, const char *name)
+{
+    return schema_find_publication(&ddl->txn->names, name) == NULL ||
+           sql_fail(ddl->err, "42710", "publication \"%s\" already exists", name);
+}
+
+static struct relation *edit_publication(struct ddl *ddl, const char *name)
+{
+    const struct relation *found = schema_find_publication(&ddl->txn->names, name);
+    if (found == NULL) sql_error_set(ddl->err, "42704", "publication \"%s\" does not exist", name);
+    return found != NULL ? ddl_edit(ddl, found->oid) : NULL;
+}
+
+static bool create_publication(struct ddl *ddl, const PgQuery__CreatePublicationStmt *node)
+{
+    if (!ddl_require_version_3(ddl, "CREATE PUBLICATION") || !check_name_is_free(ddl, node->pubname)) return false;
+    struct relation *object = ddl_new(ddl, OBJECT_PUBLICATION, OID_NAMESPACE_PUBLICATIONS, node->pubname);
+    if (object == NULL) return false;
+    object->published = ARENA_NEW(object_arena(object), struct published);
+    *object->published = (struct published){.all_tables = node->for_all_tables, .actions = PUBLISH_ALL};
+    return apply_options(ddl, object->published, node->options, node->n_options) &&
+           change_members(ddl, object, node->pubobjects, node->n_pubobjects, ACTION(Add)) && ddl_store(ddl, object);
+}
+
+static bool alter_publication(struct ddl *ddl, const PgQuery__AlterPublicationStmt *node)
+{
+    struct relation *object = edit_publication(ddl, node->pubname);
+    if (object == NULL) return false;
+    if (node->n_options != 0)
+        return apply_options(ddl, object->published, node->options, node->n_options) && ddl_store(ddl, object);
+    if (object->published->all_tables)
+        return sql_fail(ddl->err, "55000", "publication \"%s\" is defined as FOR ALL TABLES", object->name);
+    return change_members(ddl, object, node->pubobjects, node->n_pubobjects, node->action) && ddl_store(ddl, object);
+}
+
+static bool drop_publications(struct ddl *ddl, const PgQuery__DropStmt *node)
+{
+    for (size_t i = 0; i < node->n_objects; i++) {
+        const char *name = string_of(node->objects[i]);
+        if (node->missing_ok && schema_find_publication(&ddl->txn->names, name) == NULL) {
+            sql_txn_notice(ddl->txn, "NOTICE", "00000", "publication \"%s\" does not exist, skipping", name);
+            continue;
+        }
+        const struct relation *object = edit_publication(ddl, name);
+        if (object == NULL || !catalog_remove(ddl->txn, object, ddl->err)) return false;
+    }
+    return true;
+}
+
+static bool rename_publication(struct ddl *ddl, const PgQuery__RenameStmt *node)
+{
+    struct relation *object = edit_publication(ddl, string_of(node->object));
+    if (object == NULL || !check_name_is_free(ddl, node->newname)) return false;
+    object->name = object_text(object, node->newname);
+    return ddl_store(ddl, object);
+}
+
+const char *publication_statement_tag(const PgQuery__Node *node)
+{
+    if (NODE_IS(node, CREATE_PUBLICATION_STMT)) return "CREATE PUBLICATION";
+    if (NODE_IS(node, DROP_STMT) && node->drop_stmt->remove_type == OBJECT_TYPE(PUBLICATION)) return "DROP PUBLICATION";
+    bool alters = NODE_IS(node, ALTER_PUBLICATION_STMT) ||
+                  (NODE_IS(node, RENAME_STMT) && node->rename_stmt->rename_type == OBJECT_TYPE(PUBLICATION)) ||
+                  (NODE_IS(node, ALTER_OWNER_STMT) && node->alter_owner_stmt->object_type == OBJECT_TYPE(PUBLICATION));
+    return alters ? "ALTER PUBLICATION" : NULL;
+}
+
+bool publication_statement_run(struct ddl *ddl, const PgQuery__Node *node)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_CREATE_PUBLICATION_STMT: return create_publication(ddl, node->create_publication_stmt);
+    case PG_QUERY__NODE__NODE_ALTER_PUBLICATION_STMT: return alter_publication(ddl, node->alter_publication_stmt);
+    case PG_QUERY__NODE__NODE_DROP_STMT: return drop_publications(ddl, node->drop_stmt);
+    case PG_QUERY__NODE__NODE_RENAME_STMT: return rename_publication(ddl, node->rename_stmt);
+    default: return edit_publication(ddl, string_of(node->alter_owner_stmt->object)) != NULL; /* it has no owner */
+    }
+}
+
+/* ---- REPLICA IDENTITY ---- */
+
+static bool check_identity_index(struct ddl *ddl, const struct relation *table, const struct index *index)
+{
+    const char *fault = index_deferrable_key(table, index) != NULL ? "non-immediate"
+                        : index->predicate_sql != NULL             ? "partial"
+                                                                   : NULL;
+    if (fault == NULL && !index->unique)
+        return sql_fail(ddl->err, "42809", "cannot use non-unique index \"%s\" as replica identity", index->name);
+    for (size_t i = 0; i < index->key_count; i++)
+        if (index->keys[i].column < 0) fault = "expression";
+    if (fault != NULL)
+        return sql_fail(ddl->err, "0A000", "cannot use %s index \"%s\" as replica identity", fault, index->name);
+    for (size_t i = 0; i < index->key_count; i++) {
+        const struct column *column = &table->columns[index->keys[i].column];
+        if (!column->not_null)
+            return sql_fail(ddl->err, "42809",
+                            "index \"%s\" cannot be used as replica identity because column \"%s\" is nullable",
+                            index->name, column->name);
+    }
+    return true;
+}
+
+bool set_replica_identity(struct ddl *ddl, struct relation *table, const PgQuery__ReplicaIdentityStmt *node)
+{
+    char letter = node->identity_type[0];
+    if (letter != 'd' && !ddl_require_version_3(ddl, "REPLICA IDENTITY")) return false;
+    table->replica_identity = (char)(letter != 'd' ? letter : 0);
+    table->identity_index_oid = 0;
+    for (size_t i = 0; letter == 'i' && i < table->index_count; i++) {
+        if (strcmp(table->indexes[i].name, node->name) != 0) continue;
+        if (!check_identity_index(ddl, table, &table->indexes[i])) return false;
+        table->identity_index_oid = table->indexes[i].oid;
+    }
+    if (letter == 'i' && table->identity_index_oid == 0)
+        return sql_fail(ddl->err, "42704", "index \"%s\" for table \"%s\" does not exist", node->name, table->name);
+    return ddl_store(ddl, table);
+}

@@ -1,0 +1,13 @@
+/* publication_ddl.h - the statements on publications, and REPLICA IDENTITY.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_DDL_PUBLICATION_DDL_H
+#define CAIRN_SQL_DDL_PUBLICATION_DDL_H
+
+#include "sql/ddl/ddl_internal.h"
+
+const char *publication_statement_tag(const PgQuery__Node *node); /* NULL if the statement is not about one */
+bool publication_statement_run(struct ddl *ddl, const PgQuery__Node *node);
+/* For a table that is being edited; stores it. */
+bool set_replica_identity(struct ddl *ddl, struct relation *table, const PgQuery__ReplicaIdentityStmt *node);
+
+#endif

@@ -1,0 +1,237 @@
+/* assignment.c - deals the partitions and splits that a query reads to its workers.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A share's pieces cover all keys of its table, whatever the partitions are. The map only says where a piece is read
+ * cheaply, so a stale one costs remote reads and never rows. Colocated tables have one share. */
+#include "router/gate/gate.h"
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/placement.h"
+#include "sql/catalog/txn.h"
+#include "sql/distribute/distribute_internal.h"
+
+uint32_t share_id_of(const struct scan *scan)
+{
+    const struct placement *placement = &scan->relation->placement;
+    bool with_rows = scan->index == NULL || scan->index->primary || scan->index->local_id != 0;
+    return with_rows && placement->kind != PLACED_IN_DATABASE ? placement->group_oid : SHARE_OF_DATABASE;
+}
+
+const struct share *assignment_share(const struct assignment *assignment, bool of_source, uint32_t id)
+{
+    for (size_t i = 0; i < assignment->share_count; i++)
+        if (assignment->shares[i].of_source == of_source && assignment->shares[i].id == id)
+            return &assignment->shares[i];
+    return NULL;
+}
+
+/* ---- listing ---- */
+
+struct listing {
+    struct exec_operator *gather;
+    struct arena *arena;
+    struct assignment *assignment;
+    struct share *share;
+    bool hashed;
+};
+
+static void add_share(struct listing *listing, bool of_source, uint32_t id)
+{
+    struct assignment *assignment = listing->assignment;
+    assignment->shares = arena_grow(listing->arena, assignment->shares, assignment->share_count, sizeof(struct share));
+    listing->share = &assignment->shares[assignment->share_count++];
+    *listing->share = (struct share){of_source, id};
+}
+
+static void add_piece(struct listing *listing, struct piece piece)
+{
+    struct share *share = listing->share;
+    share->pieces = arena_grow(listing->arena, share->pieces, share->piece_count, sizeof piece);
+    share->pieces[share->piece_count++] = piece;
+}
+
+/* The rows of one hash stay with one worker, although a split may have fallen among them. */
+static void add_span(void *context, struct data_range span, uint64_t leader_node)
+{
+    struct listing *listing = context;
+    size_t length = listing->share->piece_count == 0 ? 0 : listing->hashed ? 2 : span.lo.n;
+    uint8_t *first = arena_zalloc(listing->arena, length);
+    if (length != 0) memcpy(first, span.lo.p, MIN(length, span.lo.n));
+    add_piece(listing, (struct piece){bytes_of(first, length), leader_node, listing->share->id != SHARE_OF_DATABASE});
+}
+
+static void mark_needed(const struct share *share, const struct scan *scan)
+{
+    struct catalog_key key;
+    bool reads_rows = scan->index == NULL || scan->index->primary;
+    struct data_range range = catalog_range(&key, reads_rows ? scan->relation->storage_id : scan->index->storage_id);
+    for (size_t i = 0; i < share->piece_count; i++)
+        share->pieces[i].needed |= bytes_compare(share->pieces[i].bytes, range.hi) < 0 &&
+                                   (i + 1 == share->piece_count ||
+                                    bytes_compare(share->pieces[i + 1].bytes, range.lo) > 0);
+}
+
+static bool list_partitions(struct listing *listing, const struct scan *scan)
+{
+    struct sql_txn *txn = exec_evaluator(listing->gather)->txn;
+    uint32_t id = share_id_of(scan), table;
+    listing->assignment->has_sources |= scan_is_cached(scan);
+    if (assignment_share(listing->assignment, false, id) == NULL) {
+        static const struct relation unplaced;
+        if (!placement_table(txn, id != SHARE_OF_DATABASE ? scan->relation : &unplaced, &table,
+                             exec_error(listing->gather)))
+            return false;
+        add_share(listing, false, id);
+        listing->hashed = id != SHARE_OF_DATABASE && scan->relation->placement.kind == PLACED_BY_HASH;
+        data_spans(data_of(sql_txn_data(txn)), table, (struct data_range){0}, add_span, listing);
+        if (listing->share->piece_count == 0) add_span(listing, (struct data_range){0}, 0);
+    }
+    if (id == SHARE_OF_DATABASE) mark_needed(assignment_share(listing->assignment, false, id), scan);
+    return true;
+}
+
+static bool list_splits(struct listing *listing, const struct plan *plan)
+{
+    struct split *splits;
+    size_t count;
+    if (!plan->source->class->list(exec_evaluator(listing->gather)->txn, plan->source->description, listing->arena,
+                                   &splits, &count, exec_error(listing->gather)))
+        return false;
+    listing->assignment->has_sources = true;
+    add_share(listing, true, (uint32_t)plan->number);
+    for (size_t i = 0; i < count; i++) add_piece(listing, (struct piece){splits[i].bytes, splits[i].node_id, true});
+    return true;
+}
+
+static bool list_below(struct listing *listing, const struct plan *plan)
+{
+    if (plan->shared)
+        return plan->kind == PLAN_SCAN ? list_partitions(listing, plan->scan) : list_splits(listing, plan);
+    for (size_t i = 0; i < plan->input_count; i++)
+        if (!sql_check_stack(exec_error(listing->gather)) || !list_below(listing, plan->inputs[i])) return false;
+    return true;
+}
+
+bool assignment_list(struct exec_operator *gather, struct arena *arena, struct assignment *out)
+{
+    return list_below(&(struct listing){gather, arena, out}, gather->plan);
+}
+
+/* ---- dealing ---- */
+
+static size_t pieces_at(const struct assignment *assignment, uint64_t node_id)
+{
+    size_t count = 0;
+    for (size_t s = 0; s < assignment->share_count; s++) {
+        const struct share *share = &assignment->shares[s];
+        size_t in_share = 0;
+        for (size_t i = 0; i < share->piece_count; i++) {
+            const struct piece *piece = &share->pieces[i];
+            in_share += piece->needed && (piece->node_id == node_id ||
+                                          (share->of_source && piece->node_id == 0 && share->piece_count > 1));
+        }
+        count = MAX(count, in_share);
+    }
+    return count;
+}
+
+size_t assignment_nodes(const struct assignment *assignment, struct query_service *service, bool all_nodes,
+                        struct node_offer *out)
+{
+    struct gate_map map;
+    size_t count = 0;
+    gate_map(data_gate(service->data), TABLE_DEFAULT, &map);
+    for (const struct gate_node *node = map.nodes; node < map.nodes + map.node_count && count < WORKERS_MAX; node++)
+        if ((node->up || node->self) && (all_nodes || pieces_at(assignment, node->node_id) != 0))
+            out[count++] = (struct node_offer){node->node_id};
+    return count;
+}
+
+/* Of the workers on the piece's node, or of all if it has none, the one with the fewest pieces of this share. */
+static uint16_t choose_worker(const struct assignment *assignment, const struct piece *piece, const size_t *loads)
+{
+    size_t best = 0;
+    for (size_t w = 1; w < assignment->worker_count; w++) {
+        bool near = assignment->workers[w].node_id == piece->node_id;
+        bool best_near = assignment->workers[best].node_id == piece->node_id;
+        if (near != best_near ? near : loads[w] < loads[best]) best = w;
+    }
+    return (uint16_t)best;
+}
+
+void assignment_deal(struct assignment *assignment, const struct node_offer *nodes, size_t node_count, uint64_t seed)
+{
+    for (const struct node_offer *node = nodes; node < nodes + node_count; node++) {
+        size_t count = MIN(MAX(pieces_at(assignment, node->node_id), 1),
+                           MIN(node->shard_count, WORKERS_MAX / node_count));
+        for (size_t i = 0; i < count; i++)
+            assignment->workers[assignment->worker_count++] = (struct worker_address){
+                node->node_id, (uint16_t)((seed % node->shard_count + i) % node->shard_count)};
+    }
+    for (size_t s = 0; s < assignment->share_count; s++) {
+        struct share *share = &assignment->shares[s];
+        size_t loads[WORKERS_MAX] = {0};
+        for (size_t i = 0; i < share->piece_count; i++) {
+            struct piece *piece = &share->pieces[i];
+            piece->worker = choose_worker(assignment, piece, loads);
+            loads[piece->worker] += piece->needed;
+        }
+    }
+}
+
+/* ---- as bytes ---- */
+
+void assignment_put_workers(const struct assignment *assignment, struct buf *out)
+{
+    buf_put_u32(out, assignment->moves);
+    buf_put_varint(out, assignment->worker_count);
+    for (size_t i = 0; i < assignment->worker_count; i++) {
+        buf_put_varint(out, assignment->workers[i].node_id);
+        buf_put_u16(out, assignment->workers[i].shard);
+    }
+}
+
+void assignment_put(const struct assignment *assignment, size_t worker, struct buf *out)
+{
+    buf_put_u8(out, assignment->is_repeatable);
+    assignment_put_workers(assignment, out);
+    buf_put_varint(out, assignment->share_count);
+    for (size_t s = 0; s < assignment->share_count; s++) {
+        const struct share *share = &assignment->shares[s];
+        buf_put_u8(out, share->of_source);
+        buf_put_u32(out, share->id);
+        for (size_t i = 0; i < share->piece_count; i++) {
+            if (share->of_source && share->pieces[i].worker != worker) continue;
+            buf_put_varint(out, share->pieces[i].worker + 1u);
+            buf_put_lp(out, share->pieces[i].bytes);
+        }
+        buf_put_varint(out, 0);
+    }
+}
+
+bool assignment_get_workers(struct reader *in, struct assignment *out)
+{
+    out->moves = reader_u32(in);
+    uint64_t worker_count = reader_varint(in);
+    if (worker_count == 0 || worker_count > WORKERS_MAX) return false;
+    for (; out->worker_count < worker_count; out->worker_count++) {
+        out->workers[out->worker_count].node_id = reader_varint(in);
+        out->workers[out->worker_count].shard = reader_u16(in);
+    }
+    return !in->failed;
+}
+
+bool assignment_get(struct reader *in, struct arena *arena, struct assignment *out)
+{
+    struct listing listing = {.arena = arena, .assignment = out};
+    out->is_repeatable = reader_u8(in) != 0;
+    if (!assignment_get_workers(in, out)) return false;
+    for (uint64_t left = reader_varint(in); left != 0 && !in->failed; left--) {
+        bool of_source = reader_u8(in) != 0;
+        add_share(&listing, of_source, reader_u32(in));
+        for (uint64_t worker; (worker = reader_varint(in)) != 0;) {
+            if (worker > out->worker_count) return false;
+            add_piece(&listing, (struct piece){reader_lp(in), .worker = (uint16_t)(worker - 1)});
+        }
+    }
+    return !in->failed;
+}

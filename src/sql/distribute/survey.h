@@ -1,0 +1,20 @@
+/* survey.h - asks every shard of every node that is up one question.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: a fiber asks. A responder runs outside any fiber, and may be asked the same question several times. */
+#ifndef CAIRN_SQL_DISTRIBUTE_SURVEY_H
+#define CAIRN_SQL_DISTRIBUTE_SURVEY_H
+
+#include "sql/distribute/service.h"
+
+void survey_set_responder(struct query_service *service,
+                          void (*respond)(struct sql_engine *engine, struct bytes question, struct buf *answer));
+/* Appends the answers to `out`, in no order. Below cluster version 3 it asks this node alone. It warns the
+ * client if nodes were left out. */
+bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, struct sql_error *err);
+/* The two halves of survey_ask. *out_missed counts the nodes that were left out. */
+bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, size_t *out_missed,
+                   struct sql_error *err);
+void survey_warn(struct sql_txn *txn, size_t missed);
+
+#endif

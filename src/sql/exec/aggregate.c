@@ -1,0 +1,448 @@
+/* aggregate.c - GROUP BY and aggregates, by hashing.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A group is a row of a table: its keys, with grouping sets the number of its set, and the states of its aggregates.
+ * An aggregate with DISTINCT or ORDER BY first collects its arguments, and takes them in when the input has ended.
+ * Once the table is full, the rows of other groups are put aside, each with the number of its set, for a later pass.
+ * The first of two phases gives its groups instead, and starts anew. It also does so if a large table saves it few rows.
+ * Groups are given in the order of their first rows, so those of a presorted input keep its order. */
+#include "scalar/expr/heavy.h"
+#include "sql/exec/key_repeats.h"
+#include "sql/exec/segments.h"
+#include "sql/exec/spill.h"
+
+enum { RUNS_MAX = 32, CACHED_GROUPS_MAX = 1 << 15, FOUND_ONE_IN = 8 };
+
+struct running_aggregate {
+    const struct plan_call *plan;
+    struct call call;
+    size_t state_slot;
+    struct row_sorter collected; /* the group's number, the arguments, the sort keys; or it has no table */
+};
+
+struct aggregate_state {
+    struct exec_operator base;
+    struct row_table *groups;
+    struct running_aggregate *aggregates;
+    struct sql_context context;
+    size_t position;
+    struct spill_parts parts;
+    struct segment_reader segments;
+    struct key_repeats repeats;
+    size_t searches, finds; /* of groups, in the last batch */
+    bool full;
+    bool has_input_left; /* of a first phase that gives its groups early */
+};
+
+/* The rows of a group come in the order of the call, and with DISTINCT equal ones come together. */
+static void set_up_collecting(struct exec_operator *op, struct running_aggregate *aggregate)
+{
+    const struct plan_call *call = aggregate->plan;
+    size_t sort_count = call->args.count - call->argument_count,
+           distinct_count = call->distinct ? call->argument_count : 0;
+    struct row_table *table = row_table_new(op->execution, 1 + call->args.count,
+                                            call->distinct ? 1 + distinct_count : 0);
+    struct row_order *order = ARENA_ARRAY(op->execution->arena, struct row_order, 1 + sort_count + distinct_count);
+    table->memory_kind = MEMORY_SPILLABLE;
+    for (size_t k = 0; k < table->index.key_count; k++)
+        row_table_set_key(table, k, k == 0 ? TYPE_INT8 : call->args.items[k - 1]->type);
+    for (size_t k = 0; k < sort_count + distinct_count; k++) {
+        size_t arg = k < sort_count ? call->argument_count + k : k - sort_count;
+        order[1 + k] = (struct row_order){(int)arg + 1, type_representation(call->args.items[arg]->type),
+                                          k < sort_count && call->order[k].descending,
+                                          k < sort_count && call->order[k].nulls_first};
+    }
+    order[0] = (struct row_order){0, REPR_INTEGER};
+    aggregate->collected = (struct row_sorter){op, table, order, 1 + sort_count + distinct_count};
+}
+
+static void set_up(struct aggregate_state *state)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan *plan = op->plan;
+    size_t key_count = plan->keys.count + (plan->grouping_sets != NULL), width = key_count;
+    state->aggregates = ARENA_ARRAY(op->execution->arena, struct running_aggregate, plan->call_count);
+    for (size_t i = 0; i < plan->call_count; i++) {
+        const struct plan_call *call = &plan->calls[i];
+        struct running_aggregate *aggregate = &state->aggregates[i];
+        *aggregate = (struct running_aggregate){call,
+                                                {&state->context, call->resolved.function,
+                                                 call->resolved.argument_types, call->argument_count,
+                                                 call->resolved.result_type, op->execution->arena},
+                                                width};
+        width += call->resolved.function->aggregate->state_count;
+        if (plan->phase == AGGREGATE_WHOLE && (call->distinct || call->args.count != call->argument_count))
+            set_up_collecting(op, aggregate);
+    }
+    state->groups = row_table_new(op->execution, width, key_count);
+    state->groups->memory_kind = key_count != 0 ? MEMORY_SPILLABLE : MEMORY_PINNED;
+    for (size_t k = 0; k < key_count; k++)
+        row_table_set_key(state->groups, k, k < plan->keys.count ? plan->keys.items[k].column->type : TYPE_INT4);
+    for (size_t i = 0; i < plan->call_count; i++) state->aggregates[i].call.state_arena = &state->groups->arena;
+}
+
+static bool set_has_key(const struct plan *plan, size_t set, size_t key)
+{
+    return plan->grouping_sets == NULL || plan->grouping_sets[set * plan->keys.count + key];
+}
+
+static const struct value *repeat(struct arena *arena, struct value value, size_t count)
+{
+    struct value *column = arena_alloc(arena, count * sizeof *column);
+    for (size_t r = 0; r < count; r++) column[r] = value;
+    return column;
+}
+
+/* The columns of the keys by which the rows are grouped in one set. */
+static const struct value **key_columns(struct aggregate_state *state, size_t set, const struct batch *in)
+{
+    const struct plan *plan = state->base.plan;
+    struct arena *scratch = &state->base.scratch;
+    const struct value **keys = ARENA_ARRAY(scratch, const struct value *, state->groups->index.key_count);
+    for (size_t k = 0; k < plan->keys.count; k++)
+        keys[k] = set_has_key(plan, set, k) ? in->columns[plan->keys.items[k].column->slot]
+                                            : repeat(scratch, value_null(), in->count);
+    if (plan->grouping_sets != NULL) keys[plan->keys.count] = repeat(scratch, value_int((int64_t)set + 1), in->count);
+    return keys;
+}
+
+static bool step(struct aggregate_state *state, struct running_aggregate *aggregate, uint32_t group,
+                 const struct value *arguments)
+{
+    const struct aggregate *class = aggregate->call.function->aggregate;
+    return (state->base.plan->phase == AGGREGATE_FINAL ? class->combine : class->step)(
+        &aggregate->call, state->groups->rows[group] + aggregate->state_slot, arguments);
+}
+
+/* The group of each row of a batch in each set. */
+struct batch_groups {
+    size_t count;
+    uint32_t *numbers;                    /* at set * count + row; NO_ROW if the row belongs to another pass */
+    struct value **first_rows;            /* those of the first set as rows of the table, which most aggregates share */
+    size_t run_count, run_ends[RUNS_MAX]; /* as in struct aggregate_batch */
+    const uint16_t *run_rows;
+};
+
+/* `selected` has the rows of the batch that are wanted; NULL: the first `count`. */
+static void find_group_rows(const struct aggregate_state *state, const uint32_t *numbers, const uint32_t *selected,
+                            size_t count, struct value **out)
+{
+    struct value **rows = state->groups->rows;
+    for (size_t r = 0; r < count; r++) {
+        uint32_t group = numbers[selected != NULL ? selected[r] : r];
+        out[r] = group != NO_ROW ? rows[group] : NULL;
+    }
+}
+
+static bool step_all(struct aggregate_state *state, struct running_aggregate *aggregate,
+                     const struct batch_groups *groups, const uint32_t *selected, const struct batch *args)
+{
+    struct exec_operator *op = &state->base;
+    struct value **rows = NULL;
+    for (size_t set = 0; set < op->plan->set_count; set++) {
+        if (set != 0 || selected != NULL) {
+            if (rows == NULL) rows = arena_alloc(&op->scratch, args->count * sizeof *rows);
+            find_group_rows(state, groups->numbers + set * groups->count, selected, args->count, rows);
+        }
+        struct aggregate_batch batch = {
+            rows != NULL ? rows : groups->first_rows, aggregate->state_slot, args->columns,   args->count,
+            rows == NULL ? groups->run_count : 0,     groups->run_ends,      groups->run_rows};
+        if (!aggregate->call.function->aggregate->step_all(&aggregate->call, batch)) return false;
+    }
+    return true;
+}
+
+static bool step_each(struct aggregate_state *state, struct running_aggregate *aggregate,
+                      const struct batch_groups *groups, const uint32_t *selected, const struct batch *args)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan_call *call = aggregate->plan;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, 1 + call->args.count);
+    bool takes_null = (call->resolved.function->flags & FUNCTION_TAKES_NULL) != 0 || op->plan->phase == AGGREGATE_FINAL;
+    size_t skips_null = takes_null ? 0 : call->argument_count;
+    struct row_table *collected = aggregate->collected.table;
+    for (size_t r = 0; r < args->count; r++) {
+        bool skipped = false, added;
+        batch_read_row(args->columns, call->args.count, r, row + 1);
+        for (size_t a = 0; a < skips_null; a++) skipped |= row[1 + a].null;
+        for (size_t a = 1; a <= call->args.count; a++)
+            if (row[a].n >= 256 && !evaluator_work(exec_evaluator(op), row[a].n / 64)) return false;
+        for (size_t set = 0; set < op->plan->set_count && !skipped; set++) {
+            uint32_t group = groups->numbers[set * groups->count + (selected != NULL ? selected[r] : r)];
+            row[0] = value_int(group);
+            if (group == NO_ROW) continue;
+            if (call->distinct) row_table_intern(collected, row, &added);
+            else if (collected != NULL) row_table_add(collected, row, 0);
+            else if (!step(state, aggregate, group, row + 1)) return false;
+        }
+    }
+    return collected == NULL || row_sorter_make_room(&aggregate->collected);
+}
+
+/* The final phase has neither filters nor grouping sets. */
+static bool combine_each(struct aggregate_state *state, struct running_aggregate *aggregate,
+                         const struct batch_groups *groups, const struct batch *args)
+{
+    const struct aggregate *class = aggregate->call.function->aggregate;
+    struct value *other = ARENA_ARRAY(&state->base.scratch, struct value, class->state_count);
+    for (size_t r = 0; r < args->count; r++) {
+        batch_read_row(args->columns, class->state_count, r, other);
+        if (groups->first_rows[r] != NULL &&
+            !class->combine(&aggregate->call, groups->first_rows[r] + aggregate->state_slot, other))
+            return false;
+    }
+    return true;
+}
+
+/* Whether the arguments are too large to be taken without a break. */
+static bool are_large(const struct plan_call *call, const struct batch *args)
+{
+    size_t bytes = 0;
+    for (size_t a = 0; a < call->args.count; a++) {
+        if (call->args.items[a]->type != TYPE_VOID && type_representation(call->args.items[a]->type) <= REPR_FLOAT)
+            continue;
+        const struct value *column = args->columns[a];
+        for (size_t r = 0, count = args->count; r < count; r++) bytes += column[r].n;
+    }
+    return bytes > 8 * HEAVY_INPUT_BYTES;
+}
+
+static bool accumulate(struct aggregate_state *state, struct running_aggregate *aggregate, const struct batch *in,
+                       const struct batch_groups *groups)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan_call *call = aggregate->plan;
+    struct batch rows = *in;
+    uint32_t *selected = NULL;
+    if (call->filter != NULL) {
+        size_t width = op->plan->inputs[0]->layout.count;
+        if (!expr_select(exec_evaluator(op), call->filter, in, &op->scratch, &selected, &rows.count)) return false;
+        if (rows.count == 0) return true;
+        rows.columns = ARENA_ARRAY(&op->scratch, const struct value *, width);
+        batch_gather(&op->scratch, in->columns, width, selected, rows.count, rows.columns);
+    }
+    struct batch args = {ARENA_ARRAY(&op->scratch, const struct value *, call->args.count), rows.count};
+    if (!expr_eval_all(exec_evaluator(op), call->args.items, call->args.count, &rows, &op->scratch, args.columns))
+        return false;
+    if (op->plan->phase == AGGREGATE_FINAL && !are_large(call, &args))
+        return combine_each(state, aggregate, groups, &args) && evaluator_work(exec_evaluator(op), rows.count);
+    bool at_once = call->resolved.function->aggregate->step_all != NULL && op->plan->phase != AGGREGATE_FINAL &&
+                   aggregate->collected.table == NULL && !are_large(call, &args);
+    return (at_once ? step_all : step_each)(state, aggregate, groups, selected, &args) &&
+           evaluator_work(exec_evaluator(op), rows.count * op->plan->set_count);
+}
+
+/* Runs on disk may repeat a row that is distinct within each. `last` lies in the arena. */
+static bool repeats(const struct row_sorter *sorter, const struct value *row, struct value **last, struct arena *arena)
+{
+    if (*last != NULL && row_compare(sorter->order, sorter->key_count, *last, row) == 0) return true;
+    arena_reset(arena);
+    *last = ARENA_ARRAY(arena, struct value, sorter->table->width);
+    for (size_t c = 0; c < sorter->table->width; c++) (*last)[c] = value_copy(arena, row[c]);
+    return false;
+}
+
+static bool take_collected(struct aggregate_state *state, struct running_aggregate *aggregate)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan_call *call = aggregate->plan;
+    struct row_sorter *sorter = &aggregate->collected;
+    bool spilled = sorter->run_count != 0;
+    bool ok = (!spilled && call->args.count == call->argument_count) || row_sorter_finish(sorter);
+    struct arena last_arena = {0};
+    struct value *last = NULL;
+    for (size_t r = 0; ok; r++) {
+        const struct value *row = r < sorter->table->count ? sorter->table->rows[r] : NULL;
+        if (spilled) ok = row_merger_next(&sorter->merger, &row);
+        if (!ok || row == NULL) break;
+        bool skipped = spilled && call->distinct && repeats(sorter, row, &last, &last_arena);
+        ok = (skipped || step(state, aggregate, (uint32_t)row[0].i, row + 1)) && evaluator_work(exec_evaluator(op), 1);
+        if (r % BATCH_ROWS != BATCH_ROWS - 1) continue;
+        arena_reset(&op->scratch);
+        ok = ok && row_table_check_memory(state->groups);
+    }
+    arena_deinit(&last_arena);
+    row_sorter_clear(sorter);
+    return ok;
+}
+
+static void count_finds(struct aggregate_state *state, const uint32_t *groups, size_t count)
+{
+    size_t finds = 0;
+    for (size_t i = 0; i < count; i++) finds += groups[i] != NO_ROW;
+    state->searches = count;
+    state->finds = finds;
+}
+
+/* groups[row] becomes the group of each row in this set, or NO_ROW if the row belongs to another pass. */
+static bool find_groups(struct aggregate_state *state, size_t set, const struct batch *in, uint32_t *groups)
+{
+    struct exec_operator *op = &state->base;
+    size_t width = op->plan->inputs[0]->layout.count;
+    struct value *aside = ARENA_ARRAY(&op->scratch, struct value, width + 1);
+    const struct value *sets = state->parts.current.depth != 0 ? in->columns[width] : NULL;
+    struct arena_mark mark = arena_mark(&op->scratch); /* there may be thousands of sets */
+    const struct value **keys = key_columns(state, set, in);
+    const uint32_t *hashes = row_table_find_all(state->groups, keys, in->count, &op->scratch, groups);
+    count_finds(state, groups, in->count);
+    for (size_t r = 0, count = in->count; r < count; r++) {
+        if (sets != NULL && (size_t)sets[r].i != set) {
+            groups[r] = NO_ROW;
+        } else if (groups[r] == NO_ROW && !state->full) {
+            groups[r] = row_table_intern_keys(state->groups, keys, r, hashes[r]);
+        } else if (groups[r] == NO_ROW) {
+            batch_read_row(in->columns, width, r, aside);
+            aside[width] = value_int((int64_t)set);
+            if (!spill_parts_add(op, &state->parts, 0, hashes[r], aside, width + 1)) return false;
+        }
+    }
+    if (op->plan->grouping_sets != NULL) arena_release(&op->scratch, mark);
+    return evaluator_work(exec_evaluator(op), in->count) && row_table_check_memory(state->groups);
+}
+
+/* Searches only for the rows that repeat no other. False if that is not possible, or not worth it. */
+static bool find_repeating_groups(struct aggregate_state *state, const struct batch *in, struct batch_groups *out)
+{
+    struct exec_operator *op = &state->base;
+    struct key_repeats *repeats = &state->repeats;
+    size_t key_count = op->plan->keys.count;
+    if (op->plan->grouping_sets != NULL || state->full) return false;
+    const struct value **keys = key_columns(state, 0, in);
+    if (!key_repeats_find(repeats, keys, key_count, in->count, &op->scratch)) return false;
+    uint32_t *groups = arena_alloc(&op->scratch, repeats->first_count * sizeof *groups);
+    batch_gather(&op->scratch, keys, key_count, repeats->firsts, repeats->first_count, keys);
+    const uint32_t *hashes = row_table_find_all(state->groups, keys, repeats->first_count, &op->scratch, groups);
+    count_finds(state, groups, repeats->first_count);
+    for (size_t i = 0; i < repeats->first_count; i++)
+        if (groups[i] == NO_ROW) groups[i] = row_table_intern_keys(state->groups, keys, i, hashes[i]);
+    for (size_t r = 0, count = in->count; r < count; r++) out->numbers[r] = groups[repeats->first_of[r]];
+    if (repeats->first_count > RUNS_MAX || op->plan->call_count < 2) return true;
+    out->run_count = repeats->first_count;
+    out->run_rows = key_repeats_sort(repeats, in->count, &op->scratch, out->run_ends);
+    return true;
+}
+
+static bool consume(struct aggregate_state *state, const struct batch *in)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan *plan = op->plan;
+    struct batch_groups groups = {in->count, ARENA_ARRAY(&op->scratch, uint32_t, plan->set_count * in->count),
+                                  arena_alloc(&op->scratch, in->count * sizeof *groups.first_rows)};
+    if (state->groups->index.key_count == 0) {
+        groups.run_ends[groups.run_count++] = in->count;
+    } else if (!find_repeating_groups(state, in, &groups)) {
+        for (size_t set = 0; set < plan->set_count; set++)
+            if (!find_groups(state, set, in, groups.numbers + set * in->count)) return false;
+    }
+    find_group_rows(state, groups.numbers, NULL, in->count, groups.first_rows);
+    for (size_t i = 0; i < plan->call_count; i++)
+        if (!accumulate(state, &state->aggregates[i], in, &groups)) return false;
+    if (!row_table_check_memory(state->groups)) return false;
+    state->full |= row_table_is_full(state->groups);
+    return true;
+}
+
+static bool gives_groups_early(const struct aggregate_state *state)
+{
+    const struct plan *plan = state->base.plan;
+    return plan->phase == AGGREGATE_PARTIAL && plan->presorted.count == 0 &&
+           (state->full ||
+            (state->groups->count >= CACHED_GROUPS_MAX && state->finds * FOUND_ONE_IN < state->searches));
+}
+
+/* Reads the input, or a part that was put aside: to its end, unless it sets has_input_left. */
+static bool run_pass(struct aggregate_state *state)
+{
+    struct exec_operator *op = &state->base;
+    for (state->has_input_left = false; !state->has_input_left; state->has_input_left = gives_groups_early(state)) {
+        struct batch in;
+        arena_reset(&op->scratch);
+        if (!(op->plan->presorted.count != 0 && state->parts.current.depth == 0
+                  ? segments_input(op, &state->segments, &in)
+                  : spill_parts_input(op, &state->parts, 0, op->plan->inputs[0]->layout.count + 1, BATCH_ROWS, &in)))
+            return false;
+        if (in.count == 0) break;
+        if (!consume(state, &in)) return false;
+    }
+    for (size_t i = 0; i < op->plan->call_count; i++)
+        if (state->aggregates[i].collected.table != NULL && !take_collected(state, &state->aggregates[i])) return false;
+    return true;
+}
+
+static void forget_groups(struct aggregate_state *state)
+{
+    row_table_clear(state->groups);
+    state->position = 0;
+    state->full = false;
+}
+
+static void aggregate_close(struct exec_operator *op)
+{
+    struct aggregate_state *state = (struct aggregate_state *)op;
+    spill_parts_clear(op, &state->parts);
+    for (size_t i = 0; state->aggregates != NULL && i < op->plan->call_count; i++)
+        row_sorter_clear(&state->aggregates[i].collected);
+}
+
+static bool aggregate_start(struct exec_operator *op)
+{
+    struct aggregate_state *state = (struct aggregate_state *)op;
+    const struct plan *plan = op->plan;
+    if (state->groups == NULL) set_up(state);
+    aggregate_close(op);
+    forget_groups(state);
+    state->context = exec_context(op, &op->scratch);
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, state->groups->width);
+    /* A set without keys has its group even if there are no rows. */
+    for (size_t set = 0; set < plan->set_count; set++) {
+        size_t k = 0;
+        while (k < plan->keys.count && !set_has_key(plan, set, k)) k++;
+        if (k != plan->keys.count) continue;
+        bool added;
+        for (k = 0; k < plan->keys.count; k++) row[k] = value_null();
+        if (plan->grouping_sets != NULL) row[plan->keys.count] = value_int((int64_t)set + 1);
+        row_table_intern(state->groups, row, &added);
+    }
+    if (plan->presorted.count == 0) return run_pass(state);
+    segments_rewind(op, &state->segments);
+    return true;
+}
+
+static bool aggregate_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct aggregate_state *state = (struct aggregate_state *)op;
+    const struct plan *plan = op->plan;
+    state->context = exec_context(op, &op->scratch);
+    for (bool more; state->position == state->groups->count;) {
+        forget_groups(state);
+        more = state->has_input_left;
+        if (!more && !spill_parts_next(op, &state->parts, &more)) return false;
+        if (!more && plan->presorted.count != 0) {
+            spill_parts_clear(op, &state->parts);
+            if (!segments_next(op, &state->segments, wanted, &more)) return false;
+        }
+        if (!more) return true;
+        if (!run_pass(state)) return false;
+    }
+    if (plan->phase == AGGREGATE_PARTIAL) {
+        row_table_give(state->groups, plan->width, &state->position, wanted, &op->scratch, out);
+        return true;
+    }
+    size_t count = out->count = MIN(wanted, state->groups->count - state->position);
+    struct value *values = batch_allocate(&op->scratch, out->columns, plan->width, count);
+    for (size_t r = 0; r < count; r++) {
+        const struct value *group = state->groups->rows[state->position++];
+        for (size_t k = 0; k < plan->keys.count; k++) values[k * count + r] = group[k];
+        for (size_t i = 0; i < plan->call_count; i++) {
+            struct running_aggregate *aggregate = &state->aggregates[i];
+            if (!heavy_finish(&aggregate->call, group + aggregate->state_slot,
+                              &values[(plan->keys.count + i) * count + r]))
+                return false;
+        }
+        if (plan->grouping_sets != NULL) values[(plan->width - 1) * count + r] = group[plan->keys.count];
+    }
+    return true;
+}
+
+const struct operator_class aggregate_operator = {sizeof(struct aggregate_state), aggregate_start, aggregate_next,
+                                                  aggregate_close};

@@ -1,0 +1,353 @@
+/* query.c - prepared statements and their cursors.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/exec/query.h"
+
+#include "base/mem.h"
+#include "env/fiber.h"
+#include "env/fiber_times.h"
+#include "sql/bind/bind.h"
+#include "sql/catalog/txn.h"
+#include "sql/exec/distribution.h"
+#include "sql/exec/operator.h"
+#include "sql/exec/reach.h"
+
+#define PREPARE_BYTES_MAX ((size_t)1 << 30)
+
+struct query {
+    struct arena arena;
+    size_t references;
+    struct bound_statement statement;
+    struct query_description description; /* differs from the statement's for EXPLAIN */
+    struct finished_plan plan;
+    struct column_info *columns;
+    size_t column_count;
+    struct explain_options explain;
+};
+
+struct query_cursor {
+    struct arena arena;
+    struct query *query;
+    struct execution execution;
+    const struct value **columns;
+    /* A statement that changes rows, or EXPLAIN, runs to its end first; then these rows are given. */
+    struct row_table *results;
+    size_t position;
+    struct arena scratch;
+};
+
+/* ---- preparing ---- */
+
+/* It changes the schema: ddl/undo.h. */
+static bool calls_undo(const PgQuery__FuncCall *call)
+{
+    return call->n_funcname == 2 && strcmp(call->funcname[0]->string->sval, "cairn") == 0 &&
+           strcmp(call->funcname[1]->string->sval, "undo") == 0;
+}
+
+bool query_handles(const PgQuery__Node *statement)
+{
+    switch (statement->node_case) {
+    case PG_QUERY__NODE__NODE_SELECT_STMT:
+    case PG_QUERY__NODE__NODE_INSERT_STMT:
+    case PG_QUERY__NODE__NODE_UPDATE_STMT:
+    case PG_QUERY__NODE__NODE_MERGE_STMT:
+    case PG_QUERY__NODE__NODE_DELETE_STMT:
+    case PG_QUERY__NODE__NODE_EXPLAIN_STMT: return true;
+    case PG_QUERY__NODE__NODE_CALL_STMT: return !calls_undo(statement->call_stmt->funccall);
+    default: return false;
+    }
+}
+
+static bool read_switch(struct builder *builder, const PgQuery__DefElem *option, bool *out)
+{
+    const PgQuery__Node *arg = option->arg;
+    struct value value = value_bool(true);
+    if (arg != NULL && arg->node_case == PG_QUERY__NODE__NODE_INTEGER) value = value_bool(arg->integer->ival != 0);
+    else if (arg != NULL && (arg->node_case != PG_QUERY__NODE__NODE_STRING ||
+                             !value_from_text(&builder->context, TYPE_BOOL, -1, bytes_str(arg->string->sval), &value)))
+        return sql_fail(builder->error, "42601", "%s requires a Boolean value", option->defname);
+    *out = value.i != 0;
+    return true;
+}
+
+static bool read_explain_option(struct builder *builder, const PgQuery__DefElem *option, struct explain_options *out)
+{
+    const struct {
+        const char *name;
+        bool *place;
+    } switches[] = {{"analyze", &out->analyze},
+                    {"costs", &out->costs},
+                    {"timing", &out->timing},
+                    {"summary", &out->summary},
+                    {"verbose", &out->verbose}};
+    const char *name = option->defname;
+    for (size_t i = 0; i < ARRAY_COUNT(switches); i++)
+        if (strcmp(name, switches[i].name) == 0) return read_switch(builder, option, switches[i].place);
+    if (strcmp(name, "format") == 0) {
+        const char *format = option->arg != NULL && option->arg->node_case == PG_QUERY__NODE__NODE_STRING
+                                 ? option->arg->string->sval
+                                 : "";
+        out->json = strcmp(format, "json") == 0;
+        return out->json || strcmp(format, "text") == 0 ||
+               sql_fail(builder->error, "0A000", "EXPLAIN format \"%s\" is not supported: use text or json", format);
+    }
+    if (strcmp(name, "buffers") != 0 && strcmp(name, "wal") != 0 && strcmp(name, "settings") != 0)
+        return sql_fail(builder->error, "42601", "unrecognized EXPLAIN option \"%s\"", name);
+    bool
+        wanted; /* PostgreSQL leaves out the counts of buffers and of its log where they are zero, and Cairn has neither */
+    return read_switch(builder, option, &wanted) &&
+           (!wanted || strcmp(name, "settings") != 0 ||
+            sql_fail(builder->error, "0A000", "EXPLAIN option \"%s\" is not supported", name));
+}
+
+static void describe_explain(struct query *query)
+{
+    struct query_column column = {"QUERY PLAN", query->explain.json ? TYPE_JSON : TYPE_TEXT, -1};
+    struct query_description *description = &query->description;
+    description->kind = QUERY_EXPLAIN;
+    description->returns_rows = true;
+    description->writes &= query->explain.analyze;
+    description->columns = arena_copy(&query->arena, &column, sizeof column);
+    description->column_count = 1;
+}
+
+bool sql_error_is_of_values(const struct sql_error *error)
+{
+    static const char *const others[] = {"08", "25", "40", "53", "55", "57", "58", "72", "XX"};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (strncmp(error->sqlstate, others[i], 2) == 0) return false;
+    return true;
+}
+
+static bool take_values(struct builder *builder, const struct query_description *description,
+                        const struct query_values *values)
+{
+    size_t count = description->parameter_count;
+    bool same = count == values->description->parameter_count;
+    struct value *copies = ARENA_ARRAY(builder->arena, struct value, count);
+    for (size_t i = 0; same && i < count; i++) {
+        same = description->parameter_types[i] == values->description->parameter_types[i];
+        copies[i] = value_copy(builder->arena, values->parameters[i]);
+    }
+    builder->parameters = copies;
+    return same || sql_fail(builder->error, "42804", "the parameters changed while the statement was planned");
+}
+
+static bool prepare(struct builder *builder, const PgQuery__Node *node, const struct query_options *options,
+                    const struct query_values *values, struct query *query)
+{
+    struct bound_statement *statement = &query->statement;
+    bool explains = node->node_case == PG_QUERY__NODE__NODE_EXPLAIN_STMT;
+    query->explain = (struct explain_options){.costs = true, .timing = true, .summary = true};
+    for (size_t i = 0; explains && i < node->explain_stmt->n_options; i++)
+        if (!read_explain_option(builder, node->explain_stmt->options[i]->def_elem, &query->explain)) return false;
+    if (explains) node = node->explain_stmt->query;
+    if (explains && node->node_case == PG_QUERY__NODE__NODE_SELECT_STMT && node->select_stmt->into_clause != NULL)
+        return sql_unsupported(builder->error, "EXPLAIN of SELECT INTO");
+    if (!bind_statement(builder, node, options, statement)) return false;
+    if (values != NULL && !take_values(builder, &statement->description, values)) return false;
+    if (!options->describe_only && !plan_finish(builder, statement->plan, statement->results, statement->modifying_ctes,
+                                                statement->modifying_cte_count, &query->plan))
+        return false;
+    query->description = statement->description;
+    query->description.point = query->plan.point;
+    if (statement->description.calls_routines) query->plan.one_scan = false;
+    query->columns = builder->columns;
+    query->column_count = builder->column_count;
+    if (explains) describe_explain(query);
+    return true;
+}
+
+bool query_prepare(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
+                   struct query **out, struct sql_error *err)
+{
+    return query_prepare_for(txn, statement, options, NULL, out, err);
+}
+
+bool query_wants_values(const struct query *query)
+{
+    return query->plan.wants_values && query->description.parameter_count != 0 && !query->description.reads_files;
+}
+
+bool query_prepare_for(struct sql_txn *txn, const PgQuery__Node *statement, const struct query_options *options,
+                       const struct query_values *values, struct query **out, struct sql_error *err)
+{
+    struct query *query = mem_zalloc(sizeof *query);
+    query->references = 1;
+    arena_init(&query->arena, PREPARE_BYTES_MAX);
+    struct builder builder;
+    builder_init(&builder, &txn->context, &query->arena, err);
+    if (!prepare(&builder, statement, options, values, query)) {
+        query_unref(query);
+        return false;
+    }
+    *out = query;
+    return true;
+}
+
+const struct query_description *query_describe(const struct query *query) { return &query->description; }
+
+struct planned_run query_planned_run(const struct query *query, const struct value *parameters)
+{
+    bool only_explains = query->description.kind == QUERY_EXPLAIN && !query->explain.analyze;
+    return (struct planned_run){&query->description, only_explains ? NULL : &query->plan, parameters};
+}
+
+size_t query_size_bytes(const struct query *query) { return sizeof *query + query->arena.bytes; }
+
+struct query *query_ref(struct query *query)
+{
+    query->references++;
+    return query;
+}
+
+void query_unref(struct query *query)
+{
+    if (query == NULL || --query->references != 0) return;
+    arena_deinit(&query->arena);
+    mem_free(query);
+}
+
+bool query_resolve_type(struct sql_txn *txn, const PgQuery__TypeName *name, uint32_t *out_type, int32_t *out_typmod,
+                        struct sql_error *err)
+{
+    struct arena arena = {0};
+    struct builder builder;
+    builder_init(&builder, &txn->context, &arena, err);
+    bool ok = bind_type_of(&builder, name, out_type, out_typmod);
+    arena_deinit(&arena);
+    return ok;
+}
+
+/* ---- running ---- */
+
+struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const struct value *parameters)
+{
+    ASSERT(query->plan.root != NULL);
+    struct query_cursor *cursor = mem_zalloc(sizeof *cursor);
+    cursor->query = query_ref(query);
+    execution_init(&cursor->execution, txn, &query->plan, query->column_count, &cursor->arena);
+    struct value *copies = ARENA_ARRAY(&cursor->arena, struct value, query->description.parameter_count);
+    for (size_t i = 0; i < query->description.parameter_count; i++)
+        copies[i] = value_copy(&cursor->arena, parameters[i]);
+    cursor->execution.evaluator.parameters = copies;
+    cursor->execution.row_by_row = query->description.calls_volatile;
+    cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *, query->description.column_count);
+    return cursor;
+}
+
+/* Keeps the rows in `results` unless that is NULL. */
+static bool run_to_end(struct query_cursor *cursor, struct row_table *results)
+{
+    struct execution *execution = &cursor->execution;
+    const struct query *query = cursor->query;
+    struct batch batch;
+    do {
+        if (!exec_pull(execution, query->plan.root, BATCH_ROWS, &batch)) return false;
+        if (results != NULL && !row_table_add_batch(results, &batch, query->plan.result_slots)) return false;
+    } while (batch.count != 0);
+    for (size_t i = 0; i < query->statement.modifying_cte_count; i++)
+        if (!exec_finish_cte(execution, query->statement.modifying_ctes[i])) return false;
+    return true;
+}
+
+static bool explain(struct query_cursor *cursor, struct sql_error *err)
+{
+    struct execution *execution = &cursor->execution;
+    struct sql_txn *txn = execution->evaluator.txn;
+    const struct query *query = cursor->query;
+    uint64_t began_ns = sql_txn_clock_ns(txn);
+    struct fiber_times times = {0};
+    if (query->explain.analyze) {
+        bool is_timed = fiber_current() != NULL; /* unit tests run plans without one */
+        if (is_timed) times = fiber_times(began_ns);
+        execution->counts = ARENA_ARRAY(&cursor->arena, struct operator_counts, query->plan.operator_count);
+        if (!run_to_end(cursor, NULL) || !exec_distribution(execution)->report(execution)) return false;
+        if (is_timed) times = fiber_times_since(&times, sql_txn_clock_ns(txn));
+    }
+    struct builder builder;
+    builder_init(&builder, &txn->context, &cursor->arena, err);
+    builder.columns = query->columns;
+    builder.column_count = query->column_count;
+    struct buf text = {0}, reach = {0};
+    struct explain_options options = query->explain;
+    reach_explain(txn, (struct planned_run){&query->description, &query->plan, execution->evaluator.parameters},
+                  &reach);
+    options.leaves_region = buf_view(&reach);
+    options.times = &times;
+    bool ok = plan_explain(&builder, &query->plan, &options, execution->counts, sql_txn_clock_ns(txn) - began_ns,
+                           &text);
+    for (size_t start = 0, end = 0; ok && end < text.n; end++) {
+        if (text.p[end] != '\n') continue;
+        struct value line = value_bytes(bytes_of(text.p + start, end - start));
+        row_table_add(cursor->results, &line, 0);
+        start = end + 1;
+    }
+    buf_deinit(&text);
+    buf_deinit(&reach);
+    return ok;
+}
+
+bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql_error *err)
+{
+    struct execution *execution = &cursor->execution;
+    const struct query *query = cursor->query;
+    const struct query_description *description = &query->description;
+    execution->evaluator.context = *sql_txn_context(execution->evaluator.txn);
+    execution->evaluator.context.arena = NULL;
+    execution->evaluator.context.error = err;
+    if (cursor->results == NULL && (description->kind != QUERY_SELECT || query->statement.modifying_cte_count != 0)) {
+        cursor->results = row_table_new(execution, description->column_count, 0);
+        bool ok = description->kind == QUERY_EXPLAIN
+                      ? explain(cursor, err)
+                      : run_to_end(cursor, description->returns_rows ? cursor->results : NULL);
+        if (!ok) return false;
+    }
+    struct batch batch = {cursor->columns};
+    if (cursor->results != NULL) {
+        arena_reset(&cursor->scratch);
+        if (cursor->position < cursor->results->count)
+            row_table_give(cursor->results, description->column_count, &cursor->position, BATCH_ROWS, &cursor->scratch,
+                           &batch);
+    } else {
+        if (!exec_pull(execution, query->plan.root, BATCH_ROWS, &batch)) return false;
+        for (size_t c = 0; c < description->column_count; c++)
+            cursor->columns[c] = batch.columns[query->plan.result_slots[c]];
+    }
+    *out = (struct query_batch){cursor->columns, batch.count};
+    return true;
+}
+
+uint64_t query_rows_changed(const struct query_cursor *cursor) { return cursor->execution.rows_changed; }
+
+void query_close(struct query_cursor *cursor)
+{
+    if (cursor == NULL) return;
+    execution_deinit(&cursor->execution);
+    arena_deinit(&cursor->scratch);
+    arena_deinit(&cursor->arena);
+    query_unref(cursor->query);
+    mem_free(cursor);
+}
+
+bool statement_is_query(const PgQuery__Node *node)
+{
+    if (node == NULL || !query_handles(node)) return false;
+    if (node->node_case != PG_QUERY__NODE__NODE_SELECT_STMT) return true;
+    const PgQuery__SelectStmt *first = node->select_stmt;
+    while (first->larg != NULL) first = first->larg;
+    return first->into_clause == NULL;
+}
+
+const struct expr *query_lone_expression(const struct query *query)
+{
+    const struct plan *root = query->plan.root;
+    if (root == NULL || root->kind != PLAN_MAP || root->exprs.count != 1 || root->filter != NULL ||
+        query->description.kind != QUERY_SELECT || query->description.column_count != 1 ||
+        query->plan.subquery_count != 0 || query->plan.cte_count != 0)
+        return NULL;
+    const struct plan *input = root->inputs[0];
+    return input->kind == PLAN_VALUES && input->row_count == 1 && input->produces.count == 0 && input->filter == NULL
+               ? root->exprs.items[0]
+               : NULL;
+}

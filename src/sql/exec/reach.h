@@ -1,0 +1,31 @@
+/* reach.h - which regions a statement will have to ask.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   finds the tables that a plan reads with these parameters, so that its snapshot asks only them, and tells EXPLAIN
+ *            whether it leaves this node's region.
+ * Threading: the session's fiber. */
+#ifndef CAIRN_SQL_EXEC_REACH_H
+#define CAIRN_SQL_EXEC_REACH_H
+
+#include "sql/catalog/description.h"
+
+struct buf;
+struct finished_plan;
+struct plan;
+struct query;
+
+struct planned_run {
+    const struct query_description *description;
+    const struct finished_plan *plan; /* NULL: it is only explained */
+    const struct value *parameters;
+};
+struct planned_run query_planned_run(const struct query *query, const struct value *parameters); /* query.c */
+
+/* *out_regional: all that the statement reads has a home, and its snapshot has been seen to. */
+bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *out_regional, struct sql_error *err);
+/* The column that a plain INSERT into a table by region fills by gen_random_uuid(); or NULL. */
+const struct column *reach_random_column(struct sql_txn *txn, const struct plan *plan);
+/* Appends "no", "yes (why)" or "perhaps (why)"; nothing if none of its tables has a home. */
+void reach_explain(struct sql_txn *txn, struct planned_run run, struct buf *out);
+
+#endif

@@ -1,0 +1,107 @@
+/* sort.c - ORDER BY, which with a LIMIT keeps only the rows that can still matter.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/exec/segments.h"
+#include "sql/exec/spill.h"
+
+struct sort_state {
+    struct exec_operator base;
+    struct row_sorter sorter;
+    struct row_table *spare;
+    size_t position;
+    size_t needed; /* rows; 0: all */
+    struct segment_reader segments;
+};
+
+/* Keeps the first `needed` rows, and frees the others. */
+static bool cut(struct sort_state *state, size_t needed)
+{
+    struct row_table *all = state->sorter.table;
+    if (!row_table_sort(all, state->sorter.order, state->sorter.key_count)) return false;
+    for (size_t i = 0; i < needed; i++) row_table_add(state->spare, all->rows[i], 0);
+    row_table_clear(all);
+    state->spare->sorted_types = all->sorted_types;
+    state->sorter.table = state->spare;
+    state->spare = all;
+    return true;
+}
+
+/* After a cut, the last row that was kept is one that each later row must beat. */
+static bool add_better_rows(struct sort_state *state, const struct batch *batch, size_t needed)
+{
+    struct exec_operator *op = &state->base;
+    struct row_table *table = state->sorter.table;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->plan->width);
+    for (size_t r = 0; r < batch->count; r++) {
+        batch_read_row(batch->columns, op->plan->width, r, row);
+        if (!row_table_check_keys(table, state->sorter.order, state->sorter.key_count, &row, 1)) return false;
+        if (row_compare(state->sorter.order, state->sorter.key_count, row, table->rows[needed - 1]) < 0)
+            row_table_add(table, row, 0);
+    }
+    arena_reset(&op->scratch);
+    return true;
+}
+
+static void sort_close(struct exec_operator *op) { row_sorter_clear(&((struct sort_state *)op)->sorter); }
+
+/* Sorts the input, or its current segment. */
+static bool sort_rows(struct sort_state *state)
+{
+    struct exec_operator *op = &state->base;
+    struct row_sorter *sorter = &state->sorter;
+    size_t needed = state->needed;
+    for (bool was_cut = false;;) {
+        struct batch in;
+        if (!(op->plan->presorted.count != 0 ? segments_input(op, &state->segments, &in)
+                                             : exec_input(op, 0, BATCH_ROWS, &in)))
+            return false;
+        bool cuts = needed != 0 && sorter->run_count == 0;
+        if (in.count == 0)
+            return cuts && sorter->table->count > needed ? cut(state, needed) : row_sorter_finish(sorter);
+        if (!(cuts && was_cut ? add_better_rows(state, &in, needed) : row_table_add_batch(sorter->table, &in, NULL)))
+            return false;
+        if (cuts && sorter->table->count >= 2 * needed + BATCH_ROWS / 2) {
+            if (!cut(state, needed)) return false;
+            was_cut = true;
+        }
+        if (!row_sorter_make_room(sorter)) return false;
+    }
+}
+
+static bool sort_start(struct exec_operator *op)
+{
+    struct sort_state *state = (struct sort_state *)op;
+    struct row_sorter *sorter = &state->sorter;
+    if (sorter->table == NULL) {
+        *sorter = (struct row_sorter){op, row_table_new(op->execution, op->plan->width, 0),
+                                      row_order_of(op->execution->arena, op->plan->keys), op->plan->keys.count};
+        state->spare = row_table_new(op->execution, op->plan->width, 0);
+        sorter->table->memory_kind = state->spare->memory_kind = MEMORY_SPILLABLE;
+    }
+    row_sorter_clear(sorter);
+    state->position = 0;
+    int64_t limit = -1, offset = 0;
+    if (op->plan->exprs.count != 0 && !exec_limit_values(op, &limit, &offset)) return false;
+    state->needed = limit > 0 && limit < INT32_MAX && offset < INT32_MAX ? (size_t)(limit + offset) : 0;
+    if (op->plan->presorted.count == 0) return sort_rows(state);
+    segments_rewind(op, &state->segments);
+    return true;
+}
+
+static bool sort_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    struct sort_state *state = (struct sort_state *)op;
+    for (;;) {
+        if (state->sorter.run_count == 0)
+            row_table_give(state->sorter.table, op->plan->width, &state->position, wanted, &op->scratch, out);
+        else if (!row_merger_give(&state->sorter.merger, wanted, &op->scratch, out)) return false;
+        if (out->count != 0) return true;
+        sort_close(op);
+        state->position = 0;
+        bool more = false;
+        if (op->plan->presorted.count != 0 && !segments_next(op, &state->segments, wanted, &more)) return false;
+        if (!more) return true;
+        if (!sort_rows(state)) return false;
+    }
+}
+
+const struct operator_class sort_operator = {sizeof(struct sort_state), sort_start, sort_next, sort_close};

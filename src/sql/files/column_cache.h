@@ -1,0 +1,76 @@
+/* column_cache.h - a shard's memory for columns: those of files' splits, and the segments of tables.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    keeps items within one budget, and drops the least recently used to make room. It also stands before another
+ *             split source: each column of a split is read when a query first wants it. A split that does not fit is read
+ *             without the cache. storage/segment_cache.h has the items of tables.
+ * Ownership:  each shard's engine has one cache. An item is freed once it is neither listed nor held.
+ * Threading:  the shard.
+ * Invariants: a split is never invalidated. Its key names one version of the rows, so a change leads to other keys. */
+#ifndef CAIRN_SQL_FILES_COLUMN_CACHE_H
+#define CAIRN_SQL_FILES_COLUMN_CACHE_H
+
+#include "base/list.h"
+#include "sql/plan/split_source.h"
+
+struct column_cache;
+
+struct column_cache *column_cache_new(size_t bytes_max);
+void column_cache_free(struct column_cache *cache); /* after all readers are closed; NULL is fine */
+
+/* One column of one split or segment. */
+struct cached_column_info {
+    const char *title;
+    size_t column;
+    uint64_t rows, bytes, hits;
+};
+typedef void cached_column_fn(void *ctx, const struct cached_column_info *info);
+void column_cache_each(const struct column_cache *cache, cached_column_fn *each, void *ctx);
+
+/* ---- items ---- */
+
+struct cache_item;
+struct cache_item_class {
+    void (*describe)(const struct cache_item *item, cached_column_fn *each, void *ctx); /* may be NULL */
+    void (*unlisted)(struct cache_item *item);                                          /* may be NULL */
+    void (*free)(struct cache_item *item);
+};
+
+/* The maker sets the first four fields, and holds the item. */
+struct cache_item {
+    const struct cache_item_class *class;
+    struct column_cache *cache;
+    struct bytes key; /* empty: it is not found by a key */
+    size_t holders;
+    struct link link; /* while it is listed */
+    size_t bytes;
+    uint64_t used_at; /* by column_cache_clock */
+};
+
+struct cache_item *cache_item_find(struct column_cache *cache, struct bytes key); /* holds it; or NULL */
+void cache_item_hold(struct cache_item *item);
+void cache_item_release(struct cache_item *item); /* NULL is fine */
+void cache_item_list(struct cache_item *item);    /* does nothing if another has its key */
+void cache_item_unlist(struct cache_item *item);
+static inline bool cache_item_is_listed(const struct cache_item *item) { return link_linked(&item->link); }
+/* Counts its new size. To keep the budget, it drops items that nobody holds and that were last used before a time. False if
+ * that was not enough. */
+bool cache_item_resize(struct cache_item *item, size_t bytes, uint64_t used_before);
+uint64_t column_cache_clock(const struct column_cache *cache); /* above the time of all uses so far */
+
+/* ---- splits ---- */
+
+struct cached_split {
+    const struct split_source *source;
+    struct bytes description, split; /* for the source's `open` */
+    struct bytes key;                /* empty: the cache is passed by */
+    const char *title;               /* for people */
+    size_t column_count;
+    const bool *wanted;
+};
+
+bool column_cache_open(struct sql_txn *txn, const struct cached_split *split, void **out_reader, struct sql_error *err);
+bool column_cache_next(void *state, const struct value **columns, size_t *out_count, struct sql_error *err);
+void column_cache_close(void *state);
+
+#endif

@@ -1,0 +1,503 @@
+/* text_records.c - splits of CSV, JSON and text files.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/files/text_records.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/pairs.h"
+#include "format/decompress.h"
+#include "format/json_records.h"
+#include "sql/catalog/schema.h"
+#include "sql/catalog/txn.h"
+
+#define UTF8_MARK BYTES_LIT("\xef\xbb\xbf")
+
+enum { SURVEYED_LINES = 100 };
+enum { FIRST_PIECE_BYTES = 128 << 10, PIECE_BYTES_MAX = 4 << 20, BOUNDARY_WINDOW_BYTES = 64 << 10 };
+
+/* ---- the text of a range ---- */
+
+static enum status read_range(void *ctx, uint8_t *out, size_t max, size_t *out_size, struct error *err)
+{
+    struct text_records *records = ctx;
+    if (records->piece_at == records->piece.n && records->position < records->end) {
+        uint64_t length = MIN(records->piece_bytes, records->end - records->position);
+        buf_clear(&records->piece);
+        records->piece_at = 0;
+        records->read_failed = !input_read(records->input, records->position, length, &records->piece,
+                                           &records->read_error);
+        if (records->read_failed) return error_set(err, ST_IO, "%s", records->read_error.message);
+        records->position += length;
+        records->piece_bytes = MIN(4 * records->piece_bytes, (size_t)PIECE_BYTES_MAX);
+    }
+    *out_size = MIN(max, records->piece.n - records->piece_at);
+    if (*out_size != 0) memcpy(out, records->piece.p + records->piece_at, *out_size);
+    records->piece_at += *out_size;
+    return ST_OK;
+}
+
+/* A small compressed file can hold gigabytes of blanks without a record, so other work gets its turn here. */
+static enum status read_decompressed(void *ctx, uint8_t *out, size_t max, size_t *out_size, struct error *err)
+{
+    struct text_records *records = ctx;
+    struct byte_source source = decompressor_source(records->decompressor);
+    if (sql_txn_poll(records->txn, &records->read_error)) return source.read(source.ctx, out, max, out_size, err);
+    records->read_failed = true;
+    return error_set(err, ST_IO, "%s", records->read_error.message);
+}
+
+/* The errors of format begin with a line, which is taken off here. */
+static bool format_failed(struct text_records *records, const struct error *cause, struct sql_error *err)
+{
+    const char *text = cause->text;
+    if (strncmp(text, "line ", 5) == 0) {
+        char *rest;
+        uint64_t line = strtoull(text + 5, &rest, 10);
+        if (!records->json_lines) records->line = line;
+        text = rest + strspn(rest, ": ");
+    }
+    if (records->read_failed) *err = records->read_error;
+    else sql_error_set(err, cause->status == ST_TOO_LARGE ? "54000" : "22P04", "%s", text);
+    return false;
+}
+
+static bool more_text(struct text_records *records, struct sql_error *err)
+{
+    struct error cause;
+    return text_more(&records->text, &cause) == ST_OK || format_failed(records, &cause, err);
+}
+
+static bool begin_range(struct text_records *records, uint64_t start, uint64_t end, enum text_encoding encoding,
+                        struct sql_error *err)
+{
+    struct byte_source source = {read_range, records};
+    struct error cause;
+    text_deinit(&records->text);
+    buf_clear(&records->piece);
+    decompressor_free(records->decompressor);
+    records->decompressor = NULL;
+    records->start = records->position = start;
+    records->end = end;
+    records->piece_at = 0;
+    records->piece_bytes = FIRST_PIECE_BYTES;
+    if (start == 0 && decompressor_new(source, &records->decompressor, &cause) != ST_OK)
+        return format_failed(records, &cause, err);
+    text_init(&records->text, start == 0 ? (struct byte_source){read_decompressed, records} : source, encoding);
+    records->text.line_ends = LINE_ENDS_LF; /* carriage returns stay as they are, in every split alike */
+    records->text.keep_invalid = true;      /* UTF-8 is checked value by value */
+    records->text.started = start != 0;     /* only the start of the file can have a byte-order mark */
+    if (!more_text(records, err)) return false;
+    struct bytes head = text_peek(&records->text);
+    if (start == 0 && head.n >= 3 && memcmp(head.p, "\xef\xbb\xbf", 3) == 0) text_consume(&records->text, 3, 0);
+    return true;
+}
+
+static void consume(struct text_records *records, size_t size, uint64_t lines)
+{
+    records->line = records->text.line;
+    records->bytes_taken += size;
+    text_consume(&records->text, size, lines);
+}
+
+/* ---- records ---- */
+
+static enum record_step next_line(struct text_records *records, struct bytes *out, struct sql_error *err)
+{
+    for (;;) {
+        struct bytes in = text_peek(&records->text);
+        const uint8_t *end = memchr(in.p, '\n', in.n);
+        if (end == NULL && !records->text.ended) {
+            if (more_text(records, err)) continue;
+            return RECORD_FAILED;
+        }
+        if (in.n == 0) return RECORD_END;
+        *out = bytes_of(in.p, end != NULL ? (size_t)(end - in.p) : in.n);
+        consume(records, out->n + (end != NULL), 1);
+        out->n -= out->n != 0 && out->p[out->n - 1] == '\r';
+        return RECORD_READ;
+    }
+}
+
+static enum record_step bad_quotes(struct text_records *records, const struct error *cause, struct sql_error *err)
+{
+    struct bytes ignored;
+    if (cause->status != ST_INVALID) {
+        format_failed(records, cause, err);
+        return RECORD_FAILED;
+    }
+    bool is_open = strstr(cause->text, ": the quote is never closed") != NULL;
+    if (next_line(records, &ignored, err) == RECORD_FAILED) return RECORD_FAILED;
+    sql_error_set(err, "22P04", is_open ? "a quote is not closed" : "a quote inside a quoted value is not doubled");
+    sql_error_hint(err, "Give quotes => false if quotes are ordinary text, or escape => '\\' if that precedes them.");
+    return RECORD_MALFORMED;
+}
+
+/* The next split may begin inside this value, so it can't be skipped. */
+static enum record_step quote_open_at_boundary(struct text_records *records, struct sql_error *err)
+{
+    records->line = records->text.line;
+    sql_error_set(err, "22P04", "a quote is not closed");
+    sql_error_hint(err, "If the value is very long, give a split_size above the file's size. "
+                        "Give quotes => false if quotes are ordinary text.");
+    return RECORD_FAILED;
+}
+
+static struct bytes without_mark(struct bytes text)
+{
+    bool marked = text.n >= UTF8_MARK.n && memcmp(text.p, UTF8_MARK.p, UTF8_MARK.n) == 0;
+    return marked ? bytes_of(text.p + UTF8_MARK.n, text.n - UTF8_MARK.n) : text;
+}
+
+/* `text` is that of records->row. In a file of one column an empty line is a NULL, and a value may equal the name. */
+static bool is_record(const struct text_records *records, struct bytes text)
+{
+    const struct csv_row *row = &records->row;
+    if (row->count == 0 || records->name_count == 1) return row->count != 0;
+    if (csv_row_extent(row) == 0) return records->keeps_empty_rows && (row->count > 1 || records->is_exported);
+    return records->header.n == 0 || !bytes_equal(text_trim_blanks(without_mark(text)), records->header);
+}
+
+static enum record_step next_row(struct text_records *records, struct sql_error *err)
+{
+    struct text *text = &records->text;
+    struct csv_row *row = &records->row;
+    for (struct error cause;;) {
+        struct bytes in = text_peek(text);
+        if (in.n == 0 && text->ended) return RECORD_END;
+        bool at_boundary = text->ended && records->end < records->input->file.size;
+        enum status st = csv_row_parse(row, records->dialect, in, text->ended && !at_boundary, text->line, &cause);
+        if (st == ST_NOT_READY && at_boundary) return quote_open_at_boundary(records, err);
+        if (st == ST_NOT_READY && !more_text(records, err)) return RECORD_FAILED;
+        if (st == ST_NOT_READY) continue;
+        if (st != ST_OK) return bad_quotes(records, &cause, err);
+        consume(records, row->size, row->lines);
+        if (is_record(records, bytes_of(in.p, row->size))) return RECORD_READ;
+    }
+}
+
+static enum record_step next_csv(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    enum record_step step = next_row(records, err);
+    struct csv_row *row = &records->row;
+    *out = (struct record){row->fields, MIN(row->count, records->name_count)};
+    if (step != RECORD_READ) return step;
+    records->last_is_total = !records->is_exported && csv_row_is_total(row);
+    for (size_t i = 0; records->is_padded && i < row->count; i++)
+        if (row->fields[i].kind == FIELD_BARE) row->fields[i].value = text_trim_blanks(row->fields[i].value);
+    bool too_many = row->count > records->name_count && csv_row_extent(row) > records->name_count;
+    if (!too_many && (row->count >= records->required || records->scan->short_rows)) return RECORD_READ;
+    sql_error_set(err, "22P04", "the row has %zu field%s, but the file has %zu column%s", row->count,
+                  row->count == 1 ? "" : "s", records->name_count, records->name_count == 1 ? "" : "s");
+    sql_error_hint(err, too_many ? "Put quotes around values that contain the delimiter, or give delimiter or skip."
+                                 : "Give short_rows => true to fill it with NULLs, or on_error => 'skip'.");
+    return RECORD_MALFORMED;
+}
+
+static enum record_step next_json_line(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    struct bytes line = {0};
+    struct error cause;
+    while (line.n == 0) {
+        enum record_step step = next_line(records, &line, err);
+        if (step != RECORD_READ) return step;
+        line = text_trim_blanks(line);
+    }
+    if (json_reader_line(records->json, line, out, &cause) == ST_OK) return RECORD_READ;
+    json_reader_free(records->json);
+    records->json = json_reader_new(FORMAT_JSONL, NULL);
+    format_failed(records, &cause, err);
+    return RECORD_MALFORMED;
+}
+
+static enum record_step next_json_element(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    struct error cause;
+    enum status st = json_reader_next(records->json, &records->text, out, &cause);
+    if (st == ST_NOT_FOUND) return RECORD_END;
+    if (st != ST_OK) {
+        format_failed(records, &cause, err);
+        return RECORD_FAILED;
+    }
+    records->line = out->line;
+    records->bytes_taken += 2;
+    for (size_t i = 0; i < out->count; i++) records->bytes_taken += out->fields[i].name.n + out->fields[i].value.n + 4;
+    return RECORD_READ;
+}
+
+enum record_step text_records_next(struct text_records *records, struct record *out, struct sql_error *err)
+{
+    if (records->start == records->end) return RECORD_END;
+    if (records->scan->format == FILE_CSV) return next_csv(records, out, err);
+    if (records->scan->format == FILE_JSON)
+        return records->json_lines ? next_json_line(records, out, err) : next_json_element(records, out, err);
+    *out = (struct record){&records->line_field, 1};
+    return next_line(records, &records->line_field.value, err);
+}
+
+/* ---- boundaries ---- */
+
+/* Moves an offset forward to where a record begins, or to the end of the file. The head stays in the first split: in the
+ * file it is no longer than as text, but for a byte-order mark. */
+static bool find_boundary(struct text_records *records, uint64_t *offset, struct sql_error *err)
+{
+    uint64_t size = records->input->file.size;
+    if (*offset != 0) *offset = MIN(MAX(*offset, records->head_bytes + UTF8_MARK.n), size);
+    uint64_t first = *offset;
+    struct buf *window = &records->piece;
+    for (size_t length = BOUNDARY_WINDOW_BYTES; *offset != 0 && *offset < size; length = PIECE_BYTES_MAX) {
+        if (*offset - first > RECORD_BYTES_MAX)
+            return sql_fail(err, "54000", "a line is longer than %u MiB", RECORD_BYTES_MAX >> 20);
+        buf_clear(window);
+        if (!input_read(records->input, *offset, MIN(length, size - *offset), window, err)) return false;
+        bool has_quotes = records->scan->format == FILE_CSV && records->scan->quotes && *offset == first;
+        size_t skipped = has_quotes ? csv_boundary_find(buf_view(window), records->dialect) : 0;
+        bool is_last = has_quotes && *offset + window->n == size && memchr(window->p, '"', window->n) != NULL;
+        const uint8_t *newline = memchr(window->p, '\n', window->n);
+        if (skipped == 0 && newline != NULL && !is_last) skipped = (size_t)(newline - window->p) + 1;
+        *offset += skipped != 0 ? skipped : window->n;
+        if (skipped != 0) break;
+    }
+    return true;
+}
+
+/* ---- the start of the file ---- */
+
+static bool has_name(const struct text_records *records, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(records->names[i], name) == 0) return true;
+    return false;
+}
+
+static bool skip_text(struct text_records *records, uint64_t size, struct sql_error *err)
+{
+    while (size != 0) {
+        struct bytes in = text_peek(&records->text);
+        if (in.n == 0 && records->text.ended) break;
+        if (in.n == 0 && !more_text(records, err)) return false;
+        in.n = MIN(in.n, size);
+        consume(records, in.n, text_count_lines(in));
+        size -= in.n;
+    }
+    return true;
+}
+
+/* Each line is parsed as a row, because a carriage return alone also ends one. */
+static bool skip_lines(struct text_records *records, uint64_t count, struct sql_error *err)
+{
+    struct text *text = &records->text;
+    while (count != 0 && (text_peek(text).n != 0 || !text->ended)) {
+        struct csv_dialect whole_lines = {.delimiter = 0xff, .no_quotes = true};
+        struct error cause;
+        enum status st = csv_row_parse(&records->row, whole_lines, text_peek(text), text->ended, text->line, &cause);
+        if (st == ST_NOT_READY && !more_text(records, err)) return false;
+        if (st == ST_NOT_READY) continue;
+        if (st != ST_OK) return format_failed(records, &cause, err);
+        consume(records, records->row.size, 1);
+        count--;
+    }
+    return true;
+}
+
+/* A column without a name is named by its position, which also sets a repeated name apart. */
+static bool read_names(struct text_records *records, struct sql_error *err)
+{
+    const struct csv_row *row = &records->row;
+    records->head_bytes = records->bytes_taken;
+    enum record_step step = next_row(records, err);
+    if (step != RECORD_READ) return step == RECORD_END;
+    if (row->count > RELATION_COLUMNS_MAX)
+        return sql_fail(err, "54011", "the file has more than %d columns", RELATION_COLUMNS_MAX);
+    records->names = ARENA_ARRAY(&records->arena, const char *, row->count);
+    for (size_t i = 0; i < row->count; i++) {
+        struct bytes given = records->has_header ? text_trim_blanks(row->fields[i].value) : BYTES_LIT("");
+        if (!sql_check_utf8(given, err))
+            return sql_hint(err, "Give the file's encoding, such as encoding => 'latin1'.");
+        const char *name = given.n != 0 ? arena_string(&records->arena, given)
+                                        : arena_printf(&records->arena, "column%zu", i + 1);
+        records->names[i] = has_name(records, i, name) ? arena_printf(&records->arena, "%s_%zu", name, i + 1) : name;
+    }
+    records->name_count = records->required = row->count;
+    if (records->has_header) records->head_bytes = records->bytes_taken;
+    if (records->has_header && !records->is_exported) {
+        struct bytes text = text_trim_blanks(bytes_of(text_peek(&records->text).p - row->size, row->size));
+        records->header = bytes_of(arena_string(&records->arena, text), text.n);
+        records->required = csv_row_extent(row);
+        records->is_padded = csv_row_is_padded(row);
+    }
+    if (records->has_header) return true;
+    bool follows_head = records->bytes_taken - row->size == records->head_bytes;
+    if (!follows_head) /* the empty lines before the row may be NULLs */
+        return begin_range(records, 0, records->end, records->text.encoding, err) &&
+               skip_text(records, records->head_bytes, err);
+    records->text.at -= row->size; /* the row is data */
+    records->text.line = records->line;
+    return true;
+}
+
+/* The query's options go before what COPY has noted. */
+static void take_exported_layout(struct text_records *records, const char *noted)
+{
+    struct csv_dialect *dialect = &records->dialect;
+    records->is_exported = records->keeps_empty_rows = true;
+    if (!records->scan->header_stated) records->has_header = noted[CSV_HEADER_AT] == 'H';
+    if (dialect->delimiter == 0) dialect->delimiter = (uint8_t)noted[CSV_DELIMITER_AT];
+    if (dialect->quote == 0) dialect->quote = (uint8_t)noted[CSV_QUOTE_AT];
+    if (dialect->escape == 0) dialect->escape = (uint8_t)noted[CSV_ESCAPE_AT];
+    if (records->null_text.n == 0) records->null_text = bytes_str(noted + CSV_NULL_AT);
+}
+
+/* A row that has the name of a declared column is the header, whatever else it looks like. */
+static bool names_declared_column(struct text_records *records)
+{
+    const struct file_scan *scan = records->scan;
+    struct csv_row *row = &records->row;
+    if (!scan->declared || csv_row_parse(row, records->dialect, text_peek(&records->text), true, 1, NULL) != ST_OK)
+        return false;
+    for (size_t i = 0; i < MIN(row->count, (size_t)RELATION_COLUMNS_MAX); i++) {
+        struct bytes name = text_trim_blanks(row->fields[i].value);
+        for (size_t k = 0; k < scan->column_count; k++)
+            if (strlen(scan->columns[k].name) == name.n &&
+                strncasecmp(scan->columns[k].name, (const char *)name.p, name.n) == 0)
+                return true;
+    }
+    return false;
+}
+
+/* Finds the delimiter, passes over a title, and decides whether the row after it has names. */
+static bool detect_layout(struct text_records *records, struct sql_error *err)
+{
+    const struct file_scan *scan = records->scan;
+    struct text *text = &records->text;
+    struct record_options options = {.delimiter = scan->delimiter,
+                                     .no_quotes = !scan->quotes,
+                                     .quote = scan->quote,
+                                     .escape = scan->escape,
+                                     .comment = scan->comment,
+                                     .header_line = scan->skip_stated,
+                                     .columns = scan->header ? NULL : ""};
+    struct csv_layout layout;
+    struct bytes sample = text_peek(text);
+    bool whole = text->ended;
+    if (text_count_lines(sample) <= SURVEYED_LINES) sample = text_sample(text, &whole);
+    if (csv_layout_detect(sample, whole, &options, strstr(records->input->input->name.path, ".tsv") != NULL, &layout,
+                          NULL) != ST_OK) {
+        sql_error_set(err, "22P04", "several characters could be the delimiter");
+        return sql_hint(err, "Give it, such as delimiter => ';'.");
+    }
+    records->dialect = layout.dialect;
+    consume(records, layout.header_offset, layout.header_line - 1);
+    records->header_is_guess = layout.first_row == FIRST_ROW_NAMES && layout.names_are_guess && scan->header &&
+                               !scan->header_stated && !names_declared_column(records);
+    bool is_clear = layout.rival_line == 0 && layout.first_row == FIRST_ROW_NAMES;
+    bool may_hide_header = layout.header_offset != 0 && layout.first_row != FIRST_ROW_NAMES && !scan->skip_stated;
+    if (is_clear || !scan->header || (scan->header_stated && !may_hide_header) || names_declared_column(records))
+        return true;
+    records->has_header = false;
+    if (layout.first_row == FIRST_ROW_DATA) return true;
+    records->line = text->line;
+    if (layout.rival_line != 0)
+        sql_error_set(err, "22P04", "this line or line %" PRIu64 " could be the header", layout.rival_line);
+    else sql_error_set(err, "22P04", "this line could be the header or data");
+    return sql_hint(err,
+                    layout.rival_line != 0 || may_hide_header
+                        ? "Give header => true or false, and the number of lines before the table, such as skip => 0."
+                        : "Give header => true or header => false.");
+}
+
+static bool read_csv_head(struct text_records *records, struct sql_error *err)
+{
+    const struct file_scan *scan = records->scan;
+    const char *noted = pairs_get(records->input->file.attributes, ATTRIBUTE_CSV);
+    records->dialect = (struct csv_dialect){scan->delimiter, !scan->quotes, scan->quote, scan->escape, scan->comment};
+    records->null_text = bytes_str(scan->null_text);
+    records->has_header = scan->header;
+    records->keeps_empty_rows = scan->keep_empty_rows || !scan->header;
+    if (noted != NULL && strlen(noted) >= CSV_NULL_AT) take_exported_layout(records, noted);
+    return skip_lines(records, scan->skip, err) && (records->is_exported || detect_layout(records, err)) &&
+           read_names(records, err);
+}
+
+/* JSON Lines begins with an object, and has a line that is a whole one. */
+static bool is_json_lines(struct bytes head)
+{
+    head = text_trim_blanks(head);
+    if (head.n == 0 || head.p[0] == '[') return false;
+    for (size_t at = 0, length; at < head.n; at += length + 1) {
+        const uint8_t *end = memchr(head.p + at, '\n', head.n - at);
+        length = end != NULL ? (size_t)(end - head.p) - at : head.n - at;
+        struct bytes line = text_trim_blanks(bytes_of(head.p + at, length));
+        if (head.p[at] == '{' && line.p[line.n - 1] == '}') return true;
+    }
+    return false;
+}
+
+static bool read_head(struct text_records *records, struct sql_error *err)
+{
+    const struct file_scan *scan = records->scan;
+    uint64_t size = records->input->file.size;
+    if (!begin_range(records, 0, size, scan->encoding, err)) return false;
+    struct bytes head = text_peek(&records->text);
+    bool is_utf16 = scan->encoding == ENCODING_BYTES && head.n >= 2 &&
+                    (get_u16(head.p) == 0xfeff || get_u16(head.p) == 0xfffe);
+    if (is_utf16 && !begin_range(records, 0, size, ENCODING_DETECT, err)) return false;
+    if (scan->format == FILE_JSON) {
+        records->json_lines = scan->array[0] == 0 && is_json_lines(text_peek(&records->text));
+        records->json = json_reader_new(FORMAT_JSONL, scan->array[0] != 0 ? scan->array : NULL);
+    }
+    return scan->format != FILE_CSV || read_csv_head(records, err);
+}
+
+bool text_records_open(struct text_records *records, struct sql_txn *txn, const struct file_scan *scan,
+                       struct input_reader *input, uint64_t start, uint64_t end, struct sql_error *err)
+{
+    *records = (struct text_records){txn, scan, input, .lines_before = UINT64_MAX};
+    if (!read_head(records, err)) return text_records_blame(records, err);
+    enum text_encoding encoding = records->text.encoding;
+    if (start == 0 && end == input->file.size) return true;
+    if (decompressor_name(records->decompressor) != NULL || encoding == ENCODING_UTF16LE ||
+        encoding == ENCODING_UTF16BE || (scan->format == FILE_JSON && !records->json_lines)) {
+        if (start != 0) records->start = records->end;
+        return true;
+    }
+    if (!find_boundary(records, &start, err) || !find_boundary(records, &end, err))
+        return input_blame(input->input, 0, err);
+    if (end < start) {
+        sql_error_set(err, "22P04", "its quotes do not show where records begin");
+        sql_error_hint(err, "Give a split_size above the file's size.");
+        return input_blame(input->input, 0, err);
+    }
+    bool ok = begin_range(records, start, end, encoding, err) &&
+              (start != 0 || skip_text(records, records->head_bytes, err));
+    return ok || text_records_blame(records, err);
+}
+
+/* The lines before a split are counted only for an error. */
+bool text_records_blame(struct text_records *records, struct sql_error *err)
+{
+    struct buf piece = {0};
+    struct sql_error ignored;
+    uint64_t lines = 0;
+    bool known = !records->read_failed;
+    for (uint64_t at = 0; known && records->lines_before == UINT64_MAX && at < records->start; at += piece.n) {
+        buf_clear(&piece);
+        known = input_read(records->input, at, MIN((uint64_t)PIECE_BYTES_MAX, records->start - at), &piece, &ignored);
+        lines += text_count_lines(buf_view(&piece));
+    }
+    buf_deinit(&piece);
+    if (known && records->lines_before == UINT64_MAX) records->lines_before = lines;
+    return input_blame(records->input->input, known && records->line != 0 ? records->lines_before + records->line : 0,
+                       err);
+}
+
+void text_records_close(struct text_records *records)
+{
+    json_reader_free(records->json);
+    csv_row_deinit(&records->row);
+    text_deinit(&records->text);
+    decompressor_free(records->decompressor);
+    buf_deinit(&records->piece);
+    arena_deinit(&records->arena);
+}

@@ -1,0 +1,70 @@
+/* text_records.h - the records of one split of a CSV, JSON or text file.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    a split is a range of bytes. Its two ends are moved forward to where a record begins, by a rule that
+ *             depends on the file alone, so neighbours agree. A file that can't be entered in the middle (compressed,
+ *             UTF-16, one JSON document) belongs to its first split as a whole.
+ * Threading:  the session's fiber.
+ * Invariants: if a boundary falls inside a quoted CSV value after all, the split before it fails. No row is ever wrong. */
+#ifndef CAIRN_SQL_FILES_TEXT_RECORDS_H
+#define CAIRN_SQL_FILES_TEXT_RECORDS_H
+
+#include "format/csv.h"
+#include "sql/files/file_scan.h"
+#include "sql/files/inputs.h"
+
+enum record_step { RECORD_READ, RECORD_MALFORMED, RECORD_END, RECORD_FAILED };
+
+struct text_records {
+    struct sql_txn *txn;
+    const struct file_scan *scan;
+    struct input_reader *input;
+    struct arena arena;
+    const char **names; /* CSV: of the file's columns */
+    size_t name_count;
+    size_t required; /* the columns up to the last one that has a name */
+    struct csv_dialect dialect;
+    struct bytes null_text;
+    bool has_header;
+    bool header_is_guess; /* the first row could as well be data */
+    bool is_exported;     /* COPY has written the file, and ATTRIBUTE_CSV describes it */
+    bool is_padded;       /* unquoted values are trimmed */
+    bool keeps_empty_rows;
+    bool last_is_total;   /* the latest record is labelled as a sum of the others */
+    struct bytes header;  /* the text of that row, which files that were joined repeat */
+    uint64_t head_bytes;  /* of the text before the first record */
+    uint64_t bytes_taken; /* of the text, by the records so far */
+    struct decompressor *decompressor;
+
+    uint64_t start, position, end; /* in the file */
+    struct buf piece;
+    size_t piece_at, piece_bytes;
+    bool read_failed;
+    struct sql_error read_error;
+    struct text text;
+    uint64_t line;         /* of the last record, where the split's first line is 1 */
+    uint64_t lines_before; /* the split; UINT64_MAX until they are counted */
+    struct csv_row row;
+    struct json_reader *json;
+    bool json_lines;
+    struct record_field line_field;
+};
+
+/* Close it also if this fails. */
+bool text_records_open(struct text_records *records, struct sql_txn *txn, const struct file_scan *scan,
+                       struct input_reader *input, uint64_t start, uint64_t end, struct sql_error *err);
+/* The record is borrowed until the next call. The fields of CSV and text have no names, and a CSV record may lack
+ * the last ones. RECORD_MALFORMED and
+ * RECORD_FAILED fill the error, but only after the first can reading go on. */
+enum record_step text_records_next(struct text_records *records, struct record *out, struct sql_error *err);
+/* Puts the file and the line of the last record into the error. Returns false. */
+bool text_records_blame(struct text_records *records, struct sql_error *err);
+void text_records_close(struct text_records *records);
+
+static inline bool field_is_null(const struct text_records *records, const struct record_field *field)
+{
+    if (records->scan->format != FILE_CSV || field->kind != FIELD_BARE) return field->kind == FIELD_NULL;
+    return bytes_equal(field->value, records->null_text);
+}
+
+#endif

@@ -1,0 +1,30 @@
+/* explain.h - a finished plan as EXPLAIN shows it.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_PLAN_EXPLAIN_H
+#define CAIRN_SQL_PLAN_EXPLAIN_H
+
+#include "sql/plan/planner.h"
+
+struct fiber_times;
+
+struct explain_options {
+    bool analyze, costs, timing, summary, verbose, json;
+    struct bytes leaves_region;      /* see exec/reach.h; empty: it is not shown */
+    const struct fiber_times *times; /* of the run, for the summary; may be NULL */
+};
+
+/* What one operator did while the statement ran, in all its runs together. */
+struct operator_counts {
+    uint64_t rows, runs, time_ns;
+    uint64_t spilled_bytes;
+    uint64_t sent_bytes;   /* of an exchange: between different nodes */
+    uint64_t workers;      /* of a gather */
+    uint64_t rows_read;    /* of a scan in the client's session: what storage gave it, before its filter */
+    uint64_t segment_rows; /* of any scan: how many rows it read from column segments */
+};
+
+/* Appends lines of text, or one JSON document. With `analyze` there are counts for each plan.number. */
+bool plan_explain(struct builder *builder, const struct finished_plan *plan, const struct explain_options *options,
+                  const struct operator_counts *counts, uint64_t total_ns, struct buf *out);
+
+#endif

@@ -1,0 +1,394 @@
+/* optimize.c - makes the physical plan of each operator, and moves conditions and wishes for an order down.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <math.h>
+
+#include "sql/plan/planner_internal.h"
+#include "sql/plan/source_condition.h"
+
+#define SUBSTITUTED_SIZE_MAX 500    /* nodes of a condition that is moved below a projection */
+#define KEPT_ROWS_MAX        100000 /* of a table that a correlated subquery keeps in memory without a key */
+#define COST_WORTH_DIVIDING  200.0  /* of an index scan, beyond which the alternatives of an OR are tried */
+#define ALTERNATIVES_MAX     32     /* of an OR that is read through several indexes */
+#define ATTEMPTS_MAX         64
+#define UNKNOWN_LIMIT        100.0
+#define ROWS_OF_A_SET        100.0
+#define ROWS_OF_A_ROUND      10.0
+
+static const struct expr_list no_conditions;
+static const struct goal no_goal;
+
+bool may_plan_again(struct planner *planner) { return planner->attempts++ < ATTEMPTS_MAX; }
+
+static struct plan *add_filter(struct planner *planner, struct plan *input, struct expr_list conditions, bool once)
+{
+    if (conditions.count == 0) return input;
+    struct plan model = {
+        .kind = PLAN_FILTER,
+        .filter = join_conditions(planner->builder, conditions),
+        .once = once,
+        .ordered = input->ordered,
+        .skipped = input->skipped,
+        .rows = once ? input->rows
+                     : estimate_clamp(input->rows * estimate_selectivity(planner, conditions, input->outputs)),
+        .cost = input->cost + rows_taken(input) * COST_OPERATOR};
+    return plan_make(planner->builder, &model, input, NULL);
+}
+
+/* The conditions of a subquery that compare its rows with those of an enclosing query, and the others. */
+static void split_correlated(struct builder *builder, struct expr_list conditions, struct column_set own,
+                             struct expr_list *correlated, struct expr_list *local)
+{
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        bool is_local = column_set_within(condition->columns, own) && (condition->flags & EXPR_VOLATILE) == 0;
+        expr_list_add(builder, is_local ? local : correlated, condition);
+    }
+}
+
+static bool has_outer_columns(struct expr_list conditions, struct column_set own)
+{
+    for (size_t i = 0; i < conditions.count; i++)
+        if (!column_set_within(conditions.items[i]->columns, own)) return true;
+    return false;
+}
+
+/* Decorrelation. A correlated filter over rows that never change becomes a hash join of one row, the outer values,
+ * with those rows. The join keeps its table from one run to the next, so the input is read once. NULL if the rows are
+ * too many to keep. */
+static struct plan *probe_kept_rows(struct planner *planner, struct plan *input, struct expr_list correlated)
+{
+    struct join_side side = {.logical = &(struct plan){.kind = PLAN_VALUES, .outputs = input->outputs},
+                             .physical = input};
+    struct join_choice choice = choose_join(planner, JOIN_INNER, 1, (struct column_set){0}, &side, correlated);
+    struct expr_list keys = choice.keys;
+    for (size_t i = 1; i < keys.count; i += 2)
+        if (!column_set_within(keys.items[i]->columns, input->outputs)) return NULL;
+    if (keys.count == 0 && input->rows > KEPT_ROWS_MAX) return NULL;
+    choice.cost = (keys.count == 0 ? input->rows : choice.rows) * COST_OPERATOR + 1;
+    return make_join(planner, JOIN_INNER, plan_one_row(planner->builder), choice, true);
+}
+
+struct plan *apply_conditions(struct planner *planner, struct plan *physical, struct expr_list conditions)
+{
+    struct builder *builder = planner->builder;
+    struct expr_list once = {0}, each = {0}, correlated = {0}, local = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        bool fixed = !column_set_overlaps(condition->columns, physical->outputs) &&
+                     (condition->flags & EXPR_VOLATILE) == 0;
+        expr_list_add(builder, fixed ? &once : &each, condition);
+    }
+    struct plan *plan = NULL;
+    if (!planner->no_kept_rows && physical->outer.count == 0 && !physical->is_volatile &&
+        has_outer_columns(each, physical->outputs)) {
+        split_correlated(builder, each, physical->outputs, &correlated, &local);
+        plan = probe_kept_rows(planner, add_filter(planner, physical, local, false), correlated);
+    }
+    return add_filter(planner, plan != NULL ? plan : add_filter(planner, physical, each, false), once, true);
+}
+
+static bool uses_outer_key(const struct scan *scan)
+{
+    for (size_t i = 0; i < scan->key_count; i++)
+        if (scan->keys[i].value != NULL && scan->keys[i].value->columns.count != 0) return true;
+    for (size_t i = 0; i < scan->term_count; i++)
+        if (scan->terms[i].value != NULL && scan->terms[i].value->columns.count != 0) return true;
+    return (scan->low != NULL && scan->low->columns.count != 0) ||
+           (scan->high != NULL && scan->high->columns.count != 0);
+}
+
+static bool reads_all_rows(const struct scan *scan) { return scan->index == NULL && scan->system_key == NULL; }
+
+/* a = 1 OR b = 2 as one scan for each alternative, which leaves out the rows of those before it. The scans give the
+ * same columns in the same order, so they keep their ids. NULL if it costs more than `cost_max`. */
+static struct plan *scan_alternatives(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                      size_t chosen, double cost_max)
+{
+    struct builder *builder = planner->builder;
+    const struct expr *either = conditions.items[chosen];
+    struct plan model = {.kind = PLAN_APPEND,
+                         .produces = logical->produces,
+                         .inputs = ARENA_ARRAY(builder->arena, struct plan *, either->arg_count)};
+    struct expr_list before = {0};
+    for (size_t i = 0; i < conditions.count; i++)
+        if (i != chosen) expr_list_add(builder, &before, conditions.items[i]);
+    for (size_t a = 0; a < either->arg_count; a++) {
+        struct expr_list own = {before.items, before.count};
+        expr_split(builder, EXPR_AND, either->args[a], &own);
+        struct plan *scan = model.inputs[model.input_count++] = plan_scan(planner, logical, own, no_conditions,
+                                                                          no_goal);
+        model.rows += scan->rows;
+        model.cost += scan->cost;
+        if ((reads_all_rows(scan->scan) && scan->scan->term_count == 0) || model.cost >= cost_max) return NULL;
+        for (size_t c = 0; c < model.produces.count; c++)
+            expr_list_add(builder, &model.exprs, expr_column(builder, model.produces.ids[c]));
+        expr_list_add(builder, &before,
+                      expr_test(builder, EXPR_NOT, expr_test(builder, EXPR_IS_TRUE, either->args[a])));
+    }
+    return plan_make(builder, &model, NULL, NULL);
+}
+
+static struct plan *optimize_scan(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                  struct goal goal)
+{
+    struct plan *direct = plan_scan(planner, logical, conditions, no_conditions, goal);
+    bool is_costly = reads_all_rows(direct->scan) || direct->cost > COST_WORTH_DIVIDING;
+    for (size_t i = 0; i < MIN(conditions.count, ALTERNATIVES_MAX) && is_costly && !direct->is_volatile; i++) {
+        if (conditions.items[i]->kind != EXPR_OR || conditions.items[i]->arg_count > ALTERNATIVES_MAX ||
+            !builder_step(planner->builder))
+            continue;
+        struct plan *scans = scan_alternatives(planner, logical, conditions, i, direct->cost);
+        if (scans != NULL) return scans;
+    }
+    if (direct->outer.count == 0 || planner->no_kept_rows) return direct;
+    bool indexed = uses_outer_key(direct->scan);
+    if (indexed && (planner->runs < RUNS_WORTH_KEEPING || goal.rows != 0 || goal.order.count != 0)) return direct;
+    struct expr_list correlated = {0}, local = {0};
+    split_correlated(planner->builder, conditions, logical->outputs, &correlated, &local);
+    struct plan *kept = plan_scan(planner, logical, local, no_conditions, no_goal);
+    struct plan *probe = probe_kept_rows(planner, kept, correlated);
+    if (probe == NULL) return direct;
+    if (!indexed) { /* without a key, a run that finds nothing passes over all rows either way */
+        bool stops_early = probe->exprs.count == 0 && direct->skipped != 0 && planner->runs != 0;
+        return stops_early && 2 * planner->runs * direct->cost < kept->cost ? direct : probe;
+    }
+    bool keeps = probe->exprs.count != 0 && fits_in_memory(planner, kept->rows) &&
+                 kept->cost + kept->rows * COST_KEPT_ROW + planner->runs * probe->cost < planner->runs * direct->cost;
+    return keeps ? probe : direct;
+}
+
+/* ---- moving expressions below the operator that computes their columns ---- */
+
+struct substitution {
+    struct column_list columns;
+    struct expr *const *values;
+    bool refused;
+};
+
+static struct expr *substitute_column(void *context, struct expr *expr)
+{
+    struct substitution *substitution = context;
+    if (expr->columns.count == 0) return expr;
+    int at = expr->kind == EXPR_COLUMN ? column_list_find(substitution->columns, expr->number) : -1;
+    if (at < 0) return NULL;
+    struct expr *value = substitution->values[at];
+    substitution->refused |= (value->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) != 0;
+    return value;
+}
+
+struct expr *substitute_columns(struct builder *builder, struct expr *expr, struct column_list columns,
+                                struct expr *const *values)
+{
+    struct substitution substitution = {columns, values};
+    struct expr *result = expr_rewrite(builder, expr, substitute_column, &substitution);
+    return substitution.refused || (result->size > expr->size && result->size > SUBSTITUTED_SIZE_MAX) ? NULL : result;
+}
+
+struct plan *with_input(struct planner *planner, const struct plan *logical, struct plan *input)
+{
+    struct plan *plan = plan_copy(planner->builder, logical);
+    plan->inputs[0] = input;
+    plan->rows = input->rows;
+    plan->skipped = input->skipped;
+    plan->cost = input->cost + rows_taken(input) * COST_OPERATOR;
+    plan_derive(planner->builder, plan);
+    return plan;
+}
+
+static struct plan *optimize_map(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                                 struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    struct expr_list below = {0}, above = {0};
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *moved = substitute_columns(builder, conditions.items[i], logical->produces, logical->exprs.items);
+        if (moved == NULL) expr_list_add(builder, &above, conditions.items[i]);
+        else split_condition(builder, moved, &below);
+    }
+    struct goal wish = goal_before(planner, goal, above, logical->outputs);
+    wish.order.items = ARENA_ARRAY(builder->arena, struct sort_key, goal.order.count);
+    for (size_t i = 0; i < MIN(wish.order.count, goal.order.count); i++) {
+        wish.order.items[i] = goal.order.items[i];
+        wish.order.items[i].column = substitute_columns(builder, goal.order.items[i].column, logical->produces,
+                                                        logical->exprs.items);
+        if (wish.order.items[i].column == NULL) wish = goal_prefix(wish, i);
+    }
+    struct plan *plan = with_input(planner, logical, optimize(planner, logical->inputs[0], below, wish));
+    plan->ordered = plan->inputs[0]->ordered;
+    return apply_conditions(planner, plan, above);
+}
+
+struct plan *optimize_through(struct planner *planner, const struct plan *logical, struct expr_list *conditions,
+                              struct column_set passing, struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    struct column_set stopped = column_set_minus(builder->arena, logical->outputs, passing);
+    struct expr_list below = {0}, above = {0};
+    for (size_t i = 0; i < conditions->count; i++) {
+        struct expr *condition = conditions->items[i];
+        bool moves = passing.count != 0 && (condition->flags & EXPR_VOLATILE) == 0 &&
+                     !column_set_overlaps(condition->columns, stopped);
+        expr_list_add(builder, moves ? &below : &above, condition);
+    }
+    *conditions = above;
+    return with_input(planner, logical, optimize(planner, logical->inputs[0], below, goal));
+}
+
+struct column_set key_columns(struct builder *builder, struct sort_keys keys, size_t count)
+{
+    struct column_list columns = {0};
+    for (size_t i = 0; i < count; i++) column_list_add(builder->arena, &columns, keys.items[i].column->number);
+    return column_set_of(builder->arena, columns);
+}
+
+/* Below a LIMIT, each row of the input is taken to give one row at least. */
+static struct plan *optimize_expansion(struct planner *planner, const struct plan *logical,
+                                       struct expr_list *conditions, struct goal goal)
+{
+    struct column_set own = column_set_of(planner->builder->arena, logical->produces);
+    size_t input_keys = 0;
+    while (input_keys < goal.order.count && !column_set_overlaps(goal.order.items[input_keys].column->columns, own))
+        input_keys++;
+    for (size_t i = 0; i < conditions->count; i++)
+        if (column_set_overlaps(conditions->items[i]->columns, own)) goal.rows = 0;
+    struct plan *plan = optimize_through(planner, logical, conditions, logical->inputs[0]->outputs,
+                                         goal.rows != 0 ? goal_prefix(goal, input_keys) : no_goal);
+    plan->ordered = plan->inputs[0]->ordered;
+    plan->rows = estimate_clamp(plan->rows * ROWS_OF_A_SET);
+    return plan;
+}
+
+static struct plan *optimize_limit(struct planner *planner, const struct plan *logical)
+{
+    struct expr *count = expr_simplify(planner->builder, logical->exprs.items[0]),
+                *offset = expr_simplify(planner->builder, logical->exprs.items[1]);
+    double wanted = count->kind == EXPR_CONSTANT ? fmax(1, (double)count->value.i) : UNKNOWN_LIMIT;
+    double skipped = offset->kind == EXPR_CONSTANT ? fmax(0, (double)offset->value.i) : UNKNOWN_LIMIT;
+    bool limited = !expr_is_null(count);
+    struct plan *plan = with_input(
+        planner, logical,
+        optimize(planner, logical->inputs[0], no_conditions, (struct goal){.rows = limited ? wanted + skipped : 0}));
+    if (limited) plan->rows = fmin(plan->rows, wanted);
+    plan->skipped = 0;
+    struct plan *below = plan->inputs[0];
+    while (below->kind == PLAN_MAP) below = below->inputs[0];
+    if (below->kind == PLAN_SORT && limited && logical->keys.count == 0 &&
+        ((count->flags | offset->flags) & EXPR_VOLATILE) == 0) {
+        expr_list_add(planner->builder, &below->exprs, count);
+        expr_list_add(planner->builder, &below->exprs, offset);
+    }
+    return plan;
+}
+
+static struct plan *optimize_set_operation(struct planner *planner, const struct plan *logical,
+                                           struct expr_list *conditions, struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    struct plan *plan = plan_copy(builder, logical);
+    struct expr_list moving = {0}, above = {0};
+    for (size_t i = 0; i < conditions->count; i++) {
+        bool moves = logical->kind != PLAN_RECURSE &&
+                     (conditions->items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0;
+        expr_list_add(builder, moves ? &moving : &above, conditions->items[i]);
+    }
+    *conditions = above;
+    struct expr_list *below = ARENA_ARRAY(builder->arena, struct expr_list, logical->input_count);
+    for (size_t i = 0; i < logical->input_count; i++)
+        for (size_t c = 0; c < moving.count; c++)
+            expr_list_add(builder, &below[i],
+                          substitute_columns(builder, moving.items[c], logical->produces,
+                                             logical->exprs.items + i * logical->produces.count));
+    goal = logical->kind == PLAN_APPEND ? goal_before(planner, goal, above, logical->outputs) : no_goal;
+    struct plan *merged = merge_inputs(planner, logical, below, goal);
+    if (merged != NULL) return merged;
+    for (size_t i = 0; i < logical->input_count; i++) {
+        plan->inputs[i] = optimize(planner, logical->inputs[i], below[i], goal_prefix(goal, 0));
+        double rounds = logical->kind == PLAN_RECURSE && i == 1 ? ROWS_OF_A_ROUND : 1;
+        if (i == 0 || logical->kind == PLAN_APPEND || logical->kind == PLAN_RECURSE)
+            plan->rows += rounds * plan->inputs[i]->rows;
+        plan->cost += rounds * plan->inputs[i]->cost;
+    }
+    plan_derive(builder, plan);
+    return plan;
+}
+
+/* A WITH query that is read once, and is free of side effects, is planned as a subquery in FROM would be. */
+static const struct plan *merge_cte(struct builder *builder, const struct plan *scan)
+{
+    struct plan rename = {.kind = PLAN_MAP, .produces = scan->produces};
+    for (size_t i = 0; i < scan->produces.count; i++)
+        expr_list_add(builder, &rename.exprs, expr_column(builder, scan->cte->results.ids[i]));
+    return plan_make(builder, &rename, scan->cte->plan, NULL);
+}
+
+static struct plan *optimize_leaf(struct planner *planner, const struct plan *logical)
+{
+    struct plan *plan = plan_copy(planner->builder, logical);
+    plan->rows = logical->kind == PLAN_VALUES ? (double)logical->row_count : ROWS_OF_A_ROUND;
+    if (logical->kind == PLAN_CTE_SCAN) {
+        struct cte *cte = logical->cte;
+        if (cte->finished == NULL) cte->finished = optimize(planner, cte->plan, no_conditions, no_goal);
+        plan->rows = cte->finished->rows;
+    }
+    if (logical->kind == PLAN_SOURCE) plan->rows = estimate_clamp(logical->source->rows);
+    plan->cost = plan->rows * (logical->kind == PLAN_SOURCE ? 1 : COST_OPERATOR);
+    return plan;
+}
+
+static struct plan *optimize_change(struct planner *planner, const struct plan *logical, struct goal goal)
+{
+    struct goal wish = {.rows = logical->kind == PLAN_LOCK && goal.order.count == 0 ? goal.rows : 0};
+    struct plan *input = optimize(planner, logical->inputs[0], no_conditions, wish);
+    if ((logical->kind == PLAN_UPDATE || logical->kind == PLAN_DELETE) && input->kind == PLAN_SCAN) {
+        input->scan->will_lock = input->scan->point && input->scan->exact;
+        input->scan->will_delete = logical->kind == PLAN_DELETE;
+    }
+    return with_input(planner, logical, input);
+}
+
+struct plan *optimize(struct planner *planner, const struct plan *logical, struct expr_list conditions,
+                      struct goal goal)
+{
+    struct builder *builder = planner->builder;
+    struct plan *plan = NULL;
+    if (!builder_step(builder)) return plan_one_row(builder);
+    switch (logical->kind) {
+    case PLAN_FILTER:
+    case PLAN_JOIN: return optimize_inner_joins(planner, logical, conditions, goal);
+    case PLAN_SCAN:
+        for (size_t i = 0; i < conditions.count; i++) /* one that names no column of it is checked once */
+            if (!column_set_overlaps(conditions.items[i]->columns, logical->outputs) &&
+                (conditions.items[i]->flags & EXPR_VOLATILE) == 0)
+                return optimize_inner_joins(planner, logical, conditions, goal);
+        return optimize_scan(planner, logical, conditions, goal);
+    case PLAN_MAP: return optimize_map(planner, logical, conditions, goal);
+    case PLAN_CTE_SCAN:
+        if (logical->cte->references == 1 && !logical->cte->materialized)
+            return optimize_map(planner, merge_cte(builder, logical), conditions, goal);
+        plan = optimize_leaf(planner, logical);
+        break;
+    case PLAN_SOURCE:
+        estimate_note_source(planner, logical);
+        plan = optimize_leaf(planner, logical);
+        source_conditions_append(builder, plan, &conditions);
+        break;
+    case PLAN_VALUES:
+    case PLAN_WORK_SCAN: plan = optimize_leaf(planner, logical); break;
+    case PLAN_EXPAND: plan = optimize_expansion(planner, logical, &conditions, goal); break;
+    case PLAN_AGGREGATE:
+    case PLAN_UNIQUE: plan = optimize_groups(planner, logical, &conditions, goal); break;
+    case PLAN_WINDOW: plan = optimize_window(planner, logical, &conditions, goal); break;
+    case PLAN_SORT: plan = optimize_sort(planner, logical, &conditions, goal); break;
+    case PLAN_LIMIT: plan = optimize_limit(planner, logical); break;
+    case PLAN_APPEND:
+    case PLAN_INTERSECT:
+    case PLAN_EXCEPT:
+    case PLAN_RECURSE: plan = optimize_set_operation(planner, logical, &conditions, goal); break;
+    case PLAN_LOCK:
+    case PLAN_UPDATE:
+    case PLAN_DELETE:
+    case PLAN_INSERT: plan = optimize_change(planner, logical, goal); break;
+    case PLAN_EXCHANGE: ASSERT(!"only a physical plan has exchanges");
+    }
+    return apply_conditions(planner, plan, conditions);
+}

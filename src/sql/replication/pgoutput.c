@@ -1,0 +1,376 @@
+/* pgoutput.c - the changes that some publications send, as messages of PostgreSQL's logical replication protocol.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/replication/pgoutput.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/mem.h"
+#include "scalar/expr/heavy.h"
+#include "scalar/value/datetime.h"
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/publication.h"
+#include "sql/catalog/slots.h"
+#include "sql/catalog/user_types.h"
+#include "sql/replication/unique_updates.h"
+#include "sql/storage/row.h"
+
+enum { PROTOCOL_MAX = 3, MESSAGE_BYTES_MAX = 1 << 30, KEPT_BYTES = 1 << 20 };
+
+/* How the publications send one definition of a table. */
+struct sent_table {
+    const struct relation *as; /* NULL: they don't */
+    unsigned actions;
+    bool *is_key; /* for each column; NULL: the table has no identity, or the whole row is its identity */
+};
+
+struct pgoutput {
+    struct sql_txn *txn;
+    struct pgoutput_client client;
+    struct buf publications; /* their names, each with its zero */
+    bool binary;
+    struct map tables;    /* the address of a definition → struct sent_table */
+    struct map described; /* oid → the definition that the client was last sent */
+    struct arena schema_arena, row_arena;
+    struct buf message;
+    struct unique_updates held;
+    bool began;
+};
+
+/* ---- options ---- */
+
+/* Takes names off a list such as `a, "B"`. */
+static bool read_publications(struct pgoutput *p, const char *list, struct sql_error *err)
+{
+    for (const char *at = list; at != NULL; at = *at == ',' ? at + 1 : NULL) {
+        size_t start = p->publications.n;
+        at += strspn(at, " ");
+        bool quoted = *at == '"', closed = !quoted;
+        for (at += quoted; *at != 0 && (quoted || (*at != ',' && *at != ' ')); at++) {
+            if (quoted && *at == '"' && (closed = *++at != '"')) break;
+            buf_put_u8(&p->publications, (uint8_t)(!quoted && *at >= 'A' && *at <= 'Z' ? *at - 'A' + 'a' : *at));
+        }
+        at += strspn(at, " ");
+        if (!closed || p->publications.n == start || (*at != 0 && *at != ','))
+            return sql_fail(err, "42602", "invalid publication_names syntax");
+        buf_put_u8(&p->publications, 0);
+        const char *name = (const char *)p->publications.p + start;
+        if (schema_find_publication(&p->txn->names, name) == NULL)
+            return sql_fail(err, "42704", "publication \"%.63s\" does not exist", name);
+    }
+    return true;
+}
+
+static bool read_boolean(const struct pgoutput_option *option, bool *out, struct sql_error *err)
+{
+    static const char *const words[] = {"false", "true", "off", "on", "0", "1"};
+    for (size_t i = 0; i < ARRAY_COUNT(words); i++) {
+        *out = i % 2 == 1;
+        if (strcasecmp(option->value != NULL ? option->value : "true", words[i]) == 0) return true;
+    }
+    return sql_fail(err, "42601", "%s requires a Boolean value", option->name);
+}
+
+/* Cairn has neither logical messages nor prepared transactions, and streaming is up to the server. */
+static bool read_options(struct pgoutput *p, const struct pgoutput_option *options, size_t count, struct sql_error *err)
+{
+    long version = 0;
+    for (const struct pgoutput_option *option = options; option < options + count; option++) {
+        const char *name = option->name, *value = option->value != NULL ? option->value : "";
+        bool unused, ok = true;
+        if (strcmp(name, "proto_version") == 0) version = strtol(value, NULL, 10);
+        else if (strcmp(name, "publication_names") == 0) ok = read_publications(p, value, err);
+        else if (strcmp(name, "binary") == 0) ok = read_boolean(option, &p->binary, err);
+        else if (strcmp(name, "messages") == 0 || strcmp(name, "streaming") == 0 || strcmp(name, "two_phase") == 0)
+            ok = read_boolean(option, &unused, err);
+        else ok = sql_fail(err, "0A000", "the option \"%.63s\" of pgoutput is not supported", name);
+        if (!ok) return false;
+    }
+    if (version < 1 || version > PROTOCOL_MAX)
+        return sql_fail(err, "0A000", "proto_version must be from 1 to %d", PROTOCOL_MAX);
+    return p->publications.n != 0 || sql_fail(err, "22023", "publication_names parameter missing");
+}
+
+/* ---- what is sent ---- */
+
+static unsigned depth_of(struct sql_names *names, const struct relation *table)
+{
+    unsigned depth = 0;
+    while ((table = partition_parent(names, table)) != NULL) depth++;
+    return depth;
+}
+
+static const struct sent_table *sent_table(struct pgoutput *p, const struct relation *table)
+{
+    struct sql_names *names = &p->txn->names;
+    struct sent_table *sent = map_get(&p->tables, (uintptr_t)table);
+    if (sent != NULL) return sent;
+    sent = ARENA_NEW(&p->schema_arena, struct sent_table);
+    map_set(&p->tables, (uintptr_t)table, sent);
+    for (size_t at = 0; at < p->publications.n; at += strlen((const char *)p->publications.p + at) + 1) {
+        const struct relation *publication = schema_find_publication(names, (const char *)p->publications.p + at);
+        const struct relation *as = publication != NULL ? publication_sends_as(names, publication, table) : NULL;
+        if (as == NULL || (relation_is_partitioned(table) && !publication->published->via_root)) continue;
+        sent->actions |= publication->published->actions;
+        if (sent->as == NULL || depth_of(names, as) < depth_of(names, sent->as)) sent->as = as;
+    }
+    const struct index *identity = table_identity_index(table);
+    if (identity != NULL) sent->is_key = ARENA_ARRAY(&p->schema_arena, bool, table->column_count);
+    for (size_t i = 0; identity != NULL && i < identity->key_count; i++) sent->is_key[identity->keys[i].column] = true;
+    return sent;
+}
+
+static bool wants(void *ctx, const struct relation *table) { return sent_table(ctx, table)->as != NULL; }
+
+static void schema_changed(void *ctx)
+{
+    struct pgoutput *p = ctx;
+    map_deinit(&p->tables);
+    map_deinit(&p->described);
+    arena_reset(&p->schema_arena);
+}
+
+/* ---- messages ---- */
+
+static void put_string(struct buf *out, const char *text) { buf_put(out, text, strlen(text) + 1); }
+
+static void put_time(struct buf *out, hlc_t ts)
+{
+    buf_put_be64(out, (uint64_t)((int64_t)hlc_ms(ts) * 1000 - SQL_EPOCH_UNIX_US));
+}
+
+static bool send_message(struct pgoutput *p, uint64_t lsn, struct sql_error *err)
+{
+    bool ok = p->client.send(p->client.ctx, lsn, buf_view(&p->message), err);
+    buf_clear_keep(&p->message, KEPT_BYTES);
+    return ok;
+}
+
+static bool begin(struct pgoutput *p, hlc_t ts, struct sql_error *err)
+{
+    enum { FIRST_XID = 3 };
+    if (p->began) return true;
+    p->began = true;
+    buf_put_u8(&p->message, 'B');
+    buf_put_be64(&p->message, ts);
+    put_time(&p->message, ts);
+    buf_put_be32(&p->message, (uint32_t)(ts % (UINT32_MAX - FIRST_XID - 1)) + FIRST_XID);
+    return send_message(p, ts, err);
+}
+
+static bool commit(struct pgoutput *p, hlc_t ts, struct sql_error *err)
+{
+    if (!p->began) return true;
+    p->began = false;
+    buf_put_u8(&p->message, 'C');
+    buf_put_u8(&p->message, 0);
+    buf_put_be64(&p->message, ts);
+    buf_put_be64(&p->message, lsn_after(ts));
+    put_time(&p->message, ts);
+    return send_message(p, lsn_after(ts), err);
+}
+
+static uint16_t sent_column_count(const struct relation *table)
+{
+    uint16_t count = 0;
+    for (size_t i = 0; i < table->column_count; i++) count += table->columns[i].generated_sql == NULL;
+    return count;
+}
+
+static void put_namespace(struct pgoutput *p, uint32_t oid)
+{
+    const char *name = oid != OID_NAMESPACE_CATALOG ? schema_namespace_name(&p->txn->names, oid) : NULL;
+    put_string(&p->message, name != NULL ? name : "");
+}
+
+static bool describe_type(struct pgoutput *p, hlc_t ts, const struct column *column, struct sql_error *err)
+{
+    uint32_t declared = type_declared(column->type, column->typmod), namespace_oid = OID_NAMESPACE_CATALOG;
+    const char *name;
+    if (declared < TYPE_FIRST_USER) return true;
+    bool is_array = type_is_array(column->type);
+    if (!type_identity(&p->txn->names, is_array ? type_element(column->type) : column->type, &namespace_oid, &name))
+        return true;
+    buf_put_u8(&p->message, 'Y');
+    buf_put_be32(&p->message, declared);
+    put_namespace(p, namespace_oid);
+    if (is_array) buf_put_u8(&p->message, '_');
+    put_string(&p->message, name);
+    return send_message(p, ts, err);
+}
+
+/* Begins the transaction if need be, and tells the client of a table that it does not know in this form. */
+static bool describe(struct pgoutput *p, hlc_t ts, const struct relation *table, struct sql_error *err)
+{
+    struct buf *out = &p->message;
+    if (!begin(p, ts, err)) return false;
+    if (map_set(&p->described, table->oid, (void *)table) == table) return true;
+    if (privileges_under_policies(p->txn, table))
+        return sql_fail(err, "42501", "row-level security keeps this user from following table \"%s\"", table->name);
+    const bool *is_key = sent_table(p, table)->is_key;
+    for (size_t i = 0; i < table->column_count; i++)
+        if (!describe_type(p, ts, &table->columns[i], err)) return false;
+    buf_put_u8(out, 'R');
+    buf_put_be32(out, table->oid);
+    put_namespace(p, table->namespace_oid);
+    put_string(out, table->name);
+    buf_put_u8(out, (uint8_t)table_identity_letter(table));
+    buf_put_be16(out, sent_column_count(table));
+    for (size_t i = 0; i < table->column_count; i++) {
+        const struct column *column = &table->columns[i];
+        if (column->generated_sql != NULL) continue;
+        buf_put_u8(out, table->replica_identity == 'f' || (is_key != NULL && is_key[i]));
+        put_string(out, column->name);
+        buf_put_be32(out, type_declared(column->type, column->typmod));
+        buf_put_be32(out, (uint32_t)modifier_declared(column->typmod));
+    }
+    return send_message(p, ts, err);
+}
+
+struct printed_value {
+    uint32_t type;
+    struct value value;
+    bool binary;
+};
+
+static bool print_value(struct sql_context *context, const void *ctx, struct buf *out)
+{
+    const struct printed_value *v = ctx;
+    return (v->binary ? value_to_binary : value_to_text)(context, v->type, v->value, out);
+}
+
+/* Columns that are not wanted are sent as NULL. */
+static bool put_row(struct pgoutput *p, char kind, const struct relation *table, struct bytes stored,
+                    const bool *wanted, struct sql_error *err)
+{
+    struct sql_context context = sql_txn_local_context(p->txn, &p->row_arena, err);
+    struct buf *out = &p->message;
+    struct value *values;
+    if (!row_decode(table, stored, wanted, &p->row_arena, &values, err)) return false;
+    buf_put_u8(out, (uint8_t)kind);
+    buf_put_be16(out, sent_column_count(table));
+    for (size_t i = 0; i < table->column_count; i++) {
+        struct printed_value v = {table->columns[i].type, values[i], p->binary};
+        if (table->columns[i].generated_sql != NULL) continue;
+        buf_put_u8(out, v.value.null ? 'n' : p->binary ? 'b' : 't');
+        if (v.value.null) continue;
+        buf_put_be32(out, 0);
+        size_t start = out->n;
+        if (!heavy_put(&context, v.value.n, print_value, &v, out)) return false;
+        if (out->n > MESSAGE_BYTES_MAX) return sql_fail(err, "54000", "a changed row is larger than 1 GiB");
+        put_be32(out->p + start - 4, (uint32_t)(out->n - start));
+    }
+    return true;
+}
+
+/* An update has its old key only if that has changed. The primary key never does. */
+static bool put_old_row(struct pgoutput *p, const struct relation *table, struct bytes before, struct bytes after,
+                        struct sql_error *err)
+{
+    const bool *is_key = sent_table(p, table)->is_key;
+    struct buf *out = &p->message;
+    size_t start = out->n;
+    if (is_key == NULL) return put_row(p, 'O', table, before, NULL, err);
+    if (after.p != NULL && table->replica_identity == 0) return true;
+    if (!put_row(p, 'K', table, before, is_key, err)) return false;
+    if (after.p == NULL) return true;
+    size_t end = out->n;
+    if (!put_row(p, 'K', table, after, is_key, err)) return false;
+    out->n = bytes_equal(bytes_of(out->p + start, end - start), bytes_of(out->p + end, out->n - end)) ? start : end;
+    return true;
+}
+
+static bool send_row(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
+                     struct sql_error *err)
+{
+    struct pgoutput *p = ctx;
+    const struct sent_table *sent = sent_table(p, table);
+    enum published_action action = before.p == NULL  ? PUBLISH_INSERT
+                                   : after.p == NULL ? PUBLISH_DELETE
+                                                     : PUBLISH_UPDATE;
+    if (!(sent->actions & action)) return true;
+    if (!describe(p, ts, sent->as, err)) return false;
+    arena_reset(&p->row_arena);
+    buf_put_u8(&p->message, action == PUBLISH_INSERT ? 'I' : action == PUBLISH_DELETE ? 'D' : 'U');
+    buf_put_be32(&p->message, sent->as->oid);
+    return (before.p == NULL || put_old_row(p, table, before, after, err)) &&
+           (after.p == NULL || put_row(p, 'N', table, after, NULL, err)) && send_message(p, ts, err);
+}
+
+static bool send_held(struct pgoutput *p, hlc_t ts, struct sql_error *err)
+{
+    return unique_updates_release(&p->held, ts, (struct row_change_sink){p, .row = send_row}, err);
+}
+
+/* A transaction's deletions come first, and its insertions last. */
+static bool row(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
+                struct sql_error *err)
+{
+    enum { ROW_ACTIONS = PUBLISH_INSERT | PUBLISH_UPDATE | PUBLISH_DELETE };
+    struct pgoutput *p = ctx;
+    bool held = false;
+    if (before.p == NULL && !send_held(p, ts, err)) return false;
+    if (before.p != NULL && after.p != NULL && (sent_table(p, table)->actions & ROW_ACTIONS) == ROW_ACTIONS &&
+        !unique_updates_hold(&p->held, table, before, after, &held, err))
+        return false;
+    return held || send_row(p, ts, table, before, after, err);
+}
+
+static bool committed(void *ctx, hlc_t ts, struct sql_error *err)
+{
+    return send_held(ctx, ts, err) && commit(ctx, ts, err);
+}
+
+static bool truncated(void *ctx, hlc_t ts, const struct relation *const *tables, size_t count, struct sql_error *err)
+{
+    struct pgoutput *p = ctx;
+    struct buf oids = {0};
+    bool ok = send_held(p, ts, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        const struct sent_table *sent = sent_table(p, tables[i]);
+        if (sent->as != tables[i] || !(sent->actions & PUBLISH_TRUNCATE)) continue;
+        buf_put_be32(&oids, tables[i]->oid);
+        ok = describe(p, ts, tables[i], err);
+    }
+    if (ok && oids.n != 0) {
+        buf_put_u8(&p->message, 'T');
+        buf_put_be32(&p->message, (uint32_t)(oids.n / 4));
+        buf_put_u8(&p->message, 0);
+        buf_put_bytes(&p->message, buf_view(&oids));
+        ok = send_message(p, ts, err);
+    }
+    buf_deinit(&oids);
+    return ok;
+}
+
+struct row_change_sink pgoutput_sink(struct pgoutput *p)
+{
+    return (struct row_change_sink){p, wants, row, truncated, committed, schema_changed};
+}
+
+bool pgoutput_new(struct sql_txn *txn, const struct pgoutput_option *options, size_t count,
+                  struct pgoutput_client client, struct pgoutput **out, struct sql_error *err)
+{
+    struct pgoutput *p = mem_alloc(sizeof *p);
+    *p = (struct pgoutput){.txn = txn, .client = client, .held.txn = txn};
+    if (!read_options(p, options, count, err)) {
+        pgoutput_free(p);
+        return false;
+    }
+    *out = p;
+    return true;
+}
+
+void pgoutput_free(struct pgoutput *p)
+{
+    if (p == NULL) return;
+    unique_updates_clear(&p->held);
+    map_deinit(&p->tables);
+    map_deinit(&p->described);
+    arena_deinit(&p->schema_arena);
+    arena_deinit(&p->row_arena);
+    buf_deinit(&p->publications);
+    buf_deinit(&p->message);
+    mem_free(p);
+}

@@ -1,0 +1,276 @@
+/* row_changes.c - the changes of a database's rows, in the order of commits.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Every commit of DDL writes the database's version key, so that key's history tells beforehand which transactions change the schema.
+ * Such a transaction is read with two schemas, that before it and that after it. Where it has given a table other storage, the versions
+ * do not tell what happened, as bulk runs write none:
+ *
+ *   the table was       versions of its old storage   at the end of the transaction
+ *   created             -                             its rows, as insertions
+ *   brought back        -                             a truncation, as a subscriber still has its rows; then its rows
+ *   truncated           left out                      the truncation, then its rows
+ *   loaded while empty  given                         its rows
+ *   rewritten           given                         nothing: storage/writer.c refuses changes that follow a rewrite
+ *
+ * Tables with partitions of their own come and go with such transactions, so the reader is opened anew around them. */
+#include "sql/replication/row_changes.h"
+
+#include "base/mem.h"
+#include "data/changes/versions.h"
+#include "sql/catalog/placement.h"
+#include "sql/catalog/schema_log.h"
+
+enum { VERSIONS_PER_STEP = 1024, STORAGE_ID_BYTES = 4 };
+#define UNAVAILABLE_PAUSE_NS (200 * NS_PER_MS)
+
+typedef const struct relation *table_pointer;
+
+struct row_changes {
+    struct sql_txn *txn;
+    struct row_change_sink sink;
+    struct schema_view *own_view; /* the transaction's, to give back */
+    struct schema_view *view;     /* after the transaction at hand */
+    struct schema_view *before;   /* before it, if it changes the schema; else NULL */
+    struct map tables;            /* storage id → the table whose versions are given */
+    struct buf homes;             /* uint32_t: the Cairn tables that the reader reads */
+    struct map rotated;           /* those of them whose keys end with the storage id */
+    struct version_reader *reader;
+    struct data_session *past; /* for reads as of a time */
+    hlc_t done, open_ts;       /* open_ts: of the transaction at hand; 0: none */
+    hlc_t surveyed_to;         /* `schema_changes` has all up to here */
+    struct buf schema_changes; /* hlc_t: those still to come, the latest first */
+};
+
+hlc_t row_changes_done(const struct row_changes *c) { return c->done; }
+
+/* ---- the schema ---- */
+
+/* Goes back through the version key's history, from the present. */
+static bool survey_schema(struct row_changes *c, hlc_t at_least, struct sql_error *err)
+{
+    struct sql_txn *txn = c->txn;
+    struct catalog_key space;
+    struct bytes key = catalog_key(&space, PREFIX_VERSION, 0);
+    struct data_value found;
+    data_see(c->past, at_least);
+    enum status st = data_get(c->past, txn->database->table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &found,
+                              &txn->data_error);
+    hlc_t present = st == ST_OK ? found.read_at : 0;
+    while (st == ST_OK && found.version > c->surveyed_to) {
+        if (found.version <= present) buf_put(&c->schema_changes, &found.version, sizeof(hlc_t));
+        txn_begin(c->past, (struct txn_options){.as_of = found.version - 1});
+        st = data_get(c->past, txn->database->table, &key, 1, DATA_NO_LOCK, 0, &found, &txn->data_error);
+        txn_abort(c->past);
+    }
+    c->surveyed_to = MAX(c->surveyed_to, present);
+    return sql_txn_ok(txn, st, err) && sql_txn_poll(txn, err);
+}
+
+static bool changes_schema(struct row_changes *c, hlc_t ts, bool *out, struct sql_error *err)
+{
+    while (c->schema_changes.n == 0 && c->surveyed_to < ts)
+        if (!survey_schema(c, ts, err)) return false;
+    size_t count = BUF_COUNT(c->schema_changes, hlc_t);
+    hlc_t next = count != 0 ? BUF_ITEMS(c->schema_changes, hlc_t)[count - 1] : UINT64_MAX;
+    if (next < ts) return sql_fail(err, "XX000", "a change of the schema is missing among the database's changes");
+    *out = next == ts;
+    if (*out) c->schema_changes.n -= sizeof(hlc_t);
+    return true;
+}
+
+static bool has_rows(const struct relation *object) { return object != NULL && object->kind == OBJECT_TABLE; }
+
+static bool add_table(struct row_changes *c, const struct relation *table, struct buf *homes, struct sql_error *err)
+{
+    uint32_t home;
+    if (!c->sink.wants(c->sink.ctx, table)) return true;
+    map_set(&c->tables, table->storage_id, (void *)table);
+    if (table->placement.kind == PLACED_IN_DATABASE) return true;
+    if (!placement_table(c->txn, table, &home, err)) return false;
+    buf_put(homes, &home, sizeof home);
+    if (placement_rotates_keys(&table->placement)) map_set(&c->rotated, home, c);
+    return true;
+}
+
+/* The definition with which the versions of a table's old storage are read; NULL if they are left out. */
+static const struct relation *definition_for_versions(const struct row_changes *c, const struct relation *old)
+{
+    const struct relation *now = schema_view_object(c->view, old->oid);
+    if (now == NULL || now->truncations != old->truncations) return NULL;
+    return now->storage_id == old->storage_id ? now : old;
+}
+
+/* *out_reopened: the reader begins again after `c->done`. */
+static bool adopt_schema(struct row_changes *c, bool *out_reopened, struct sql_error *err)
+{
+    struct buf homes = {0};
+    bool ok = true;
+    c->txn->names.view = c->view;
+    c->sink.schema_changed(c->sink.ctx);
+    map_deinit(&c->tables);
+    buf_put(&homes, &c->txn->database->table, sizeof(uint32_t));
+    const struct schema_view *listed = c->before != NULL ? c->before : c->view;
+    for (table_pointer old = schema_view_next(listed, 0); ok && old != NULL; old = schema_view_next(listed, old->oid)) {
+        const struct relation *table = has_rows(old) ? definition_for_versions(c, old) : NULL;
+        ok = (table == NULL || add_table(c, table, &homes, err)) && sql_txn_poll(c->txn, err);
+    }
+    *out_reopened = ok && !bytes_equal(buf_view(&homes), buf_view(&c->homes));
+    if (*out_reopened) {
+        versions_close(c->reader);
+        c->reader = versions_open(c->txn->side, BUF_ITEMS(homes, uint32_t), BUF_COUNT(homes, uint32_t),
+                                  (struct data_range){0}, c->done);
+    }
+    buf_deinit(&c->homes);
+    c->homes = homes;
+    return ok;
+}
+
+/* ---- tables that have got other storage ---- */
+
+static uint32_t storage_id_of(struct bytes key, bool rotated)
+{
+    if (key.n < STORAGE_ID_BYTES) return 0;
+    return get_be32(rotated ? key.p + key.n - STORAGE_ID_BYTES : key.p);
+}
+
+static bool give_all_rows(struct row_changes *c, const struct relation *table, struct sql_error *err)
+{
+    struct sql_txn *txn = c->txn;
+    struct catalog_key key;
+    uint32_t home;
+    if (!placement_table(txn, table, &home, err)) return false;
+    txn_begin(c->past, (struct txn_options){.as_of = c->open_ts});
+    struct data_cursor *cursor = data_scan(c->past, home, catalog_rows_range(&key, table), 0, 0);
+    bool ok = true;
+    for (size_t count = 1; ok && count != 0;) {
+        const struct data_row *rows;
+        ok = sql_txn_ok(txn, data_next(cursor, &rows, &count, &txn->data_error), err);
+        for (size_t i = 0; ok && i < count; i++)
+            if (storage_id_of(rows[i].key, placement_rotates_keys(&table->placement)) == table->storage_id)
+                ok = c->sink.row(c->sink.ctx, c->open_ts, table, (struct bytes){0}, rows[i].value, err) &&
+                     sql_txn_poll(txn, err);
+    }
+    data_cursor_close(cursor);
+    txn_abort(c->past);
+    return ok;
+}
+
+static bool give_new_storage(struct row_changes *c, struct sql_error *err)
+{
+    struct buf truncated = {0}, filled = {0};
+    for (table_pointer now = schema_view_next(c->view, 0); now != NULL; now = schema_view_next(c->view, now->oid)) {
+        const struct relation *old = schema_view_object(c->before, now->oid);
+        if (!has_rows(now) || old == now) continue;
+        bool was_truncated = now->truncations != (old != NULL ? old->truncations : 0);
+        if (was_truncated) buf_put(&truncated, &now, sizeof(table_pointer));
+        if ((old == NULL || was_truncated || old->loads != now->loads) && c->sink.wants(c->sink.ctx, now))
+            buf_put(&filled, &now, sizeof(table_pointer));
+    }
+    bool ok = truncated.n == 0 || c->sink.truncated(c->sink.ctx, c->open_ts, BUF_ITEMS(truncated, table_pointer),
+                                                    BUF_COUNT(truncated, table_pointer), err);
+    for (size_t i = 0; ok && i < BUF_COUNT(filled, table_pointer); i++)
+        ok = give_all_rows(c, BUF_ITEMS(filled, table_pointer)[i], err);
+    buf_deinit(&truncated);
+    buf_deinit(&filled);
+    return ok;
+}
+
+/* ---- transactions ---- */
+
+static bool begin_transaction(struct row_changes *c, hlc_t ts, bool *out_reopened, struct sql_error *err)
+{
+    struct schema_view *after;
+    bool has_ddl;
+    c->open_ts = ts;
+    c->done = ts - 1;
+    if (!changes_schema(c, ts, &has_ddl, err)) return false;
+    if (!has_ddl) return true;
+    if (!schema_view_at(c->txn, c->view, ts, &after, err)) return false;
+    c->before = c->view;
+    c->view = after;
+    return adopt_schema(c, out_reopened, err);
+}
+
+static bool end_transaction(struct row_changes *c, bool *out_reopened, struct sql_error *err)
+{
+    struct schema_view *before = c->before;
+    if ((before != NULL && !give_new_storage(c, err)) || !c->sink.committed(c->sink.ctx, c->open_ts, err)) return false;
+    c->done = c->open_ts;
+    c->open_ts = 0;
+    c->before = NULL;
+    bool ok = before == NULL || adopt_schema(c, out_reopened, err);
+    schema_view_unref(before);
+    return ok;
+}
+
+static bool take_version(struct row_changes *c, const struct data_version *v, struct sql_error *err)
+{
+    hlc_t ts = v->ts;
+    bool reopened = false; /* which ends the life of `v`, and gives it again */
+    if (c->open_ts != 0 && c->open_ts != ts && !end_transaction(c, &reopened, err)) return false;
+    if (!reopened && c->open_ts == 0 && !begin_transaction(c, ts, &reopened, err)) return false;
+    const struct relation *table = reopened ? NULL
+                                            : map_get(&c->tables,
+                                                      storage_id_of(v->key, map_get(&c->rotated, v->table) != NULL));
+    return table == NULL || c->sink.row(c->sink.ctx, ts, table, v->existed ? v->before : (struct bytes){0},
+                                        v->exists ? v->after : (struct bytes){0}, err);
+}
+
+bool row_changes_step(struct row_changes *c, uint64_t *out_pause_ns, struct sql_error *err)
+{
+    *out_pause_ns = 0;
+    for (int i = 0; i < VERSIONS_PER_STEP; i++) {
+        const struct data_version *v;
+        enum status st = versions_next(c->reader, &v, &c->txn->data_error);
+        bool waits = st == ST_UNAVAILABLE || st == ST_OVERLOADED;
+        if (!waits && !sql_txn_ok(c->txn, st, err)) return false;
+        if (v != NULL) {
+            if (!take_version(c, v, err)) return false;
+            continue;
+        }
+        hlc_t resolved = versions_resolved(c->reader);
+        bool reopened = false;
+        *out_pause_ns = waits ? UNAVAILABLE_PAUSE_NS : versions_pause_ns(c->reader);
+        if (c->open_ts != 0 && resolved >= c->open_ts && !end_transaction(c, &reopened, err)) return false;
+        if (c->open_ts == 0 && !reopened) c->done = MAX(c->done, resolved);
+        break;
+    }
+    return true;
+}
+
+bool row_changes_open(struct sql_txn *txn, hlc_t after, struct row_change_sink sink, struct row_changes **out,
+                      struct sql_error *err)
+{
+    struct schema_view *view;
+    bool reopened;
+    if (!schema_view_at(txn, txn->names.view, after, &view, err)) return false;
+    struct row_changes *c = mem_alloc(sizeof *c);
+    *c = (struct row_changes){.txn = txn,
+                              .sink = sink,
+                              .own_view = txn->names.view,
+                              .view = view,
+                              .past = data_session_fork(txn->side),
+                              .done = after,
+                              .surveyed_to = after};
+    if (!adopt_schema(c, &reopened, err)) {
+        row_changes_close(c);
+        return false;
+    }
+    *out = c;
+    return true;
+}
+
+void row_changes_close(struct row_changes *c)
+{
+    if (c == NULL) return;
+    c->txn->names.view = c->own_view;
+    versions_close(c->reader);
+    data_session_close(c->past);
+    schema_view_unref(c->view);
+    schema_view_unref(c->before);
+    map_deinit(&c->rotated);
+    map_deinit(&c->tables);
+    buf_deinit(&c->homes);
+    buf_deinit(&c->schema_changes);
+    mem_free(c);
+}

@@ -1,0 +1,32 @@
+/* row_changes.h - the changes of a database's rows, in the order of commits.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   gives each transaction's net effect: a changed primary key is a deletion and an insertion. A hold must keep the versions.
+ * Ownership: while it is open, the transaction's names show the schema of the change at hand, so the transaction can run no statement.
+ * Threading: the transaction's fiber. After an error it can only be closed. */
+#ifndef CAIRN_SQL_REPLICATION_ROW_CHANGES_H
+#define CAIRN_SQL_REPLICATION_ROW_CHANGES_H
+
+#include "sql/catalog/txn.h"
+
+/* All calls but `wants` may block. Rows are stored ones, for row_decode; p == NULL: there is none. */
+struct row_change_sink {
+    void *ctx;
+    bool (*wants)(void *ctx, const struct relation *table); /* its rows; asked once for each table and schema */
+    bool (*row)(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
+                struct sql_error *err);
+    bool (*truncated)(void *ctx, hlc_t ts, const struct relation *const *tables, size_t count, struct sql_error *err);
+    bool (*committed)(void *ctx, hlc_t ts, struct sql_error *err); /* also after a transaction that gave nothing */
+    void (*schema_changed)(void *ctx);                             /* the tables that were given so far may be gone */
+};
+
+struct row_changes;
+
+bool row_changes_open(struct sql_txn *txn, hlc_t after, struct row_change_sink sink, struct row_changes **out,
+                      struct sql_error *err);
+void row_changes_close(struct row_changes *c); /* NULL is fine */
+/* Passes some changes on. *out_pause_ns is 0 if there may be more at once. */
+bool row_changes_step(struct row_changes *c, uint64_t *out_pause_ns, struct sql_error *err);
+hlc_t row_changes_done(const struct row_changes *c); /* all commits up to this time have been passed on */
+
+#endif

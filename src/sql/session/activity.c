@@ -1,0 +1,315 @@
+/* activity.c - what sessions are doing, on all nodes.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/session/activity.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "scalar/func/support.h"
+#include "scalar/value/datetime.h"
+#include "sql/bind/tokens.h"
+#include "sql/distribute/survey.h"
+#include "sql/session/answers.h"
+#include "sql/session/blocking.h"
+#include "sql/session/connection_limits.h"
+#include "sql/session/session_internal.h"
+#include "sql/session/stored_settings.h"
+#include "sql/session/usage_views.h"
+
+enum { SESSION_PID = 2, SESSION_USER, SESSION_FIRST_PRIVATE = 5, SESSION_QUERY = 14 };
+const struct function_column activity_session_columns[] = {{"datid", TYPE_OID},
+                                                           {"datname", TYPE_NAME},
+                                                           {"pid", TYPE_INT4},
+                                                           {"usename", TYPE_NAME},
+                                                           {"application_name", TYPE_TEXT},
+                                                           {"backend_start", TYPE_TIMESTAMPTZ},
+                                                           {"xact_start", TYPE_TIMESTAMPTZ},
+                                                           {"query_start", TYPE_TIMESTAMPTZ},
+                                                           {"state", TYPE_TEXT},
+                                                           {"client_host", TYPE_TEXT},
+                                                           {"client_port", TYPE_INT4},
+                                                           {"wait_event_type", TYPE_TEXT},
+                                                           {"wait_event", TYPE_TEXT},
+                                                           {"query_id", TYPE_INT8},
+                                                           {"query", TYPE_TEXT},
+                                                           {"backend_type", TYPE_TEXT},
+                                                           {0}};
+
+static void put_client(const char *host, struct buf *out)
+{
+    const char *colon = strrchr(host, ':');
+    size_t brackets = *host == '[';
+    if (colon == NULL) {
+        answer_put_null(out);
+        answer_put_null(out);
+        return;
+    }
+    answer_put_text(out, bytes_of(host + brackets, (size_t)(colon - host) - 2 * brackets));
+    answer_put_number(out, strtol(colon + 1, NULL, 10));
+}
+
+static void put_wait(const struct sql_session *session, struct buf *out)
+{
+    const char *lock = session->active ? blocking_wait_event(session) : NULL;
+    answer_put_text_or_null(out, !session->active ? "Client" : lock != NULL ? "Lock" : NULL);
+    answer_put_text_or_null(out, !session->active ? "ClientRead" : lock);
+}
+
+static void put_session(const struct sql_session *session, struct buf *out)
+{
+    static const char *const states[] = {
+        [BLOCK_NONE] = "idle", [BLOCK_OPEN] = "idle in transaction", [BLOCK_FAILED] = "idle in transaction (aborted)"};
+    const struct sql_txn *txn = session->txn;
+    answer_put_number(out, txn->database->oid);
+    answer_put_text(out, bytes_str(sql_txn_database(txn)));
+    answer_put_number(out, session->key.process_id);
+    answer_put_text(out, bytes_str(sql_txn_user(txn)));
+    answer_put_text(
+        out, utf8_clip(bytes_str(sql_settings_get(&session->settings, "application_name", NULL)), NAME_BYTES_MAX));
+    answer_put_number(out, session->started_us);
+    if (session->active || session->transaction.block != BLOCK_NONE)
+        answer_put_number(out, txn->context.transaction_time_us);
+    else answer_put_null(out);
+    answer_put_number(out, txn->context.statement_time_us);
+    answer_put_text(out, bytes_str(session->active ? "active" : states[session->transaction.block]));
+    put_client(session->client, out);
+    put_wait(session, out);
+    if (session->last_query_id != 0) answer_put_number(out, (int64_t)session->last_query_id);
+    else answer_put_null(out);
+    answer_put_foreign_text(out, session->last_query,
+                            sizeof session->last_query); /* it may have been refused as not UTF-8 */
+    answer_put_text(out, BYTES_LIT("client backend"));
+}
+
+/* ---- the clients of other protocols ---- */
+
+struct backend_rows {
+    struct data *data;
+    struct buf *out;
+};
+
+static void put_backend_time(const struct backend_rows *rows, uint64_t ns)
+{
+    answer_put_number_if(rows->out, ns != 0, backends_unix_us(rows->data, ns) - SQL_EPOCH_UNIX_US);
+}
+
+static void put_backend_wait(const struct backend_view *view, struct buf *out)
+{
+    static const char *const waits[][2] = {
+        {"Client", "ClientRead"}, {"Lock", "transactionid"}, {"IPC", "MessageQueueReceive"}, {NULL, NULL}};
+    size_t wait = view->state != BACKEND_ACTIVE ? 0 : view->waits_for_lock ? 1 : view->waits_for_data ? 2 : 3;
+    answer_put_text_or_null(out, waits[wait][0]);
+    answer_put_text_or_null(out, waits[wait][1]);
+}
+
+/* It has no database and is no "client backend", so programs that count or end a database's sessions pass it by. */
+static void put_backend(void *ctx, const struct backend_view *view)
+{
+    static const char *const states[] = {
+        [BACKEND_IDLE] = "idle", [BACKEND_IDLE_IN_TRANSACTION] = "idle in transaction", [BACKEND_ACTIVE] = "active"};
+    const struct backend_rows *rows = ctx;
+    struct buf *out = rows->out;
+    char type[32];
+    if (out->n >= ANSWER_BYTES_MAX) return;
+    answer_put_null(out);
+    answer_put_null(out);
+    answer_put_number(out, view->process_id);
+    answer_put_text_or_null(out, view->user);
+    answer_put_foreign_text(out, view->application, NAME_BYTES_MAX);
+    put_backend_time(rows, view->began_ns);
+    put_backend_time(rows, view->is_transaction          ? view->began_ns
+                           : view->state != BACKEND_IDLE ? view->request_began_ns
+                                                         : 0);
+    put_backend_time(rows, view->request_began_ns);
+    answer_put_text(out, bytes_str(states[view->state]));
+    put_client(view->peer, out);
+    put_backend_wait(view, out);
+    answer_put_null(out);
+    answer_put_foreign_text(out, view->request, FOREIGN_TEXT_BYTES_MAX);
+    snprintf(type, sizeof type, "%s%s", protocol_name(view->protocol), view->is_transaction ? " transaction" : "");
+    answer_put_text(out, bytes_str(type));
+}
+
+/* ---- locks ---- */
+
+const struct function_column activity_lock_columns[] = {
+    {"database", TYPE_OID},  {"classid", TYPE_OID},       {"objid", TYPE_OID},
+    {"objsubid", TYPE_INT2}, {"pid", TYPE_INT4},          {"mode", TYPE_TEXT},
+    {"granted", TYPE_BOOL},  {"transactionid", TYPE_XID}, {0}};
+
+static void put_locks(const struct sql_session *session, struct buf *out)
+{
+    struct advisory_request lock;
+    for (size_t i = 0; advisory_at(session, i, &lock); i++) {
+        answer_put_number(out, session->txn->database->oid);
+        answer_put_number(out, (int64_t)((uint64_t)lock.number >> 32));
+        answer_put_number(out, (uint32_t)lock.number);
+        answer_put_number(out, 1 + lock.pair);
+        answer_put_number(out, session->key.process_id);
+        answer_put_text(out, bytes_str(lock.shared ? "ShareLock" : "ExclusiveLock"));
+        answer_put_number(out, !lock.wait);
+        answer_put_null(out);
+    }
+}
+
+/* As in PostgreSQL, a transaction holds a lock on its own id, and whoever waits for one of its rows asks for that lock. */
+static void put_transaction_lock(void *ctx, uint32_t database, uint32_t process_id, uint64_t transaction, bool granted)
+{
+    struct buf *out = ctx;
+    answer_put_number(out, database);
+    for (int i = 0; i < 3; i++) answer_put_null(out);
+    answer_put_number(out, process_id);
+    answer_put_text(out, bytes_str(granted ? "ExclusiveLock" : "ShareLock"));
+    answer_put_number(out, granted);
+    answer_put_number(out, (uint32_t)transaction);
+}
+
+static bool keep_locks(struct call *call, struct set_state *state)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct buf rows = {0};
+    bool ok = answers_ask(txn, ASK_LOCKS, 0, &rows, call->context->error) &&
+              blocking_each_transaction_lock(session_of_txn(txn), put_transaction_lock, &rows, call->context->error);
+    return answers_keep(call, state, &rows) && ok;
+}
+
+/* ---- questions of other shards ---- */
+
+void activity_respond(struct sql_engine *engine, struct bytes question, struct buf *answer)
+{
+    struct reader in = reader_of(question);
+    enum question kind = reader_u8(&in);
+    uint64_t id = reader_u32(&in);
+    void *session;
+    if (kind == ASK_TO_CANCEL || kind == ASK_TO_TERMINATE) {
+        answer_put_number(answer, map_get(&engine->registry->sessions, id) != NULL
+                                      ? SIGNAL_DELIVERED
+                                      : backends_signal(engine->options.data, (uint32_t)id, kind == ASK_TO_TERMINATE));
+        sql_engine_signal(engine,
+                          &(struct sql_signal){(uint32_t)id, .trusted = true, .terminate = kind == ASK_TO_TERMINATE});
+        return;
+    }
+    if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
+    if (kind == ASK_USAGE) usage_respond(engine, question, answer);
+    if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
+    if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);
+    void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session
+                                                            : kind == ASK_LOCKS        ? put_locks
+                                                            : kind == ASK_TRANSACTIONS ? blocking_put_transactions
+                                                            : kind == ASK_CLIENTS      ? connection_limits_put_client
+                                                                                       : NULL;
+    for (size_t at = 0;
+         put != NULL && answer->n < ANSWER_BYTES_MAX && map_each(&engine->registry->sessions, &at, &id, &session);)
+        if (((struct sql_session *)session)->txn->database != NULL) put(session, answer);
+    struct data *data = engine->options.data;
+    if (kind == ASK_SESSIONS) backends_each(data, put_backend, &(struct backend_rows){data, answer});
+    if (kind == ASK_TRANSACTIONS) backends_each_session(data, blocking_put_foreign_transaction, answer);
+}
+
+bool activity_signal(struct sql_session *session, const struct sql_signal *signal, enum signal_outcome *out,
+                     struct sql_error *err)
+{
+    struct buf answer = {0};
+    size_t missed;
+    bool ok = answers_gather(session->txn, signal->terminate ? ASK_TO_TERMINATE : ASK_TO_CANCEL, signal->process_id,
+                             &answer, &missed, err);
+    *out = SIGNAL_NOT_FOUND;
+    for (struct reader in = reader_of(buf_view(&answer)); reader_left(&in) != 0 && !in.failed;) {
+        enum signal_outcome of_shard = (enum signal_outcome)answer_get(&in).i;
+        *out = MAX(*out, of_shard);
+    }
+    buf_deinit(&answer);
+    if (ok && *out == SIGNAL_NOT_FOUND) {
+        survey_warn(session->txn, missed);
+        sql_txn_notice(session->txn, "WARNING", "01000", "PID %d is not a PostgreSQL backend process%s",
+                       (int)signal->process_id, missed != 0 ? " on the nodes that answered" : "");
+    }
+    return ok;
+}
+
+/* ---- the functions: the first call makes all rows ---- */
+
+/* As in PostgreSQL, what another user's session does is for administrators alone. */
+bool activity_sessions(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error ignored;
+    if (state->data == NULL && !answers_ask_and_keep(call, state, ASK_SESSIONS)) return false;
+    while (answers_take_row(call, state, row)) {
+        if (!arguments[0].null && arguments[0].i != row[SESSION_PID].i) continue;
+        if ((!row[SESSION_USER].null && bytes_equal(value_view(row[SESSION_USER]), bytes_str(sql_txn_user(txn)))) ||
+            privileges_check_cluster(txn, MAY_ADMINISTER, &ignored))
+            return true;
+        if (row[1].null || !bytes_equal(value_view(row[1]), bytes_str(sql_txn_database(txn)))) continue;
+        row[SESSION_USER] = value_null(); /* such a user may not list users */
+        for (size_t i = SESSION_FIRST_PRIVATE; i < SESSION_QUERY; i++) row[i] = value_null();
+        row[SESSION_QUERY] = value_string("<insufficient privilege>");
+        return true;
+    }
+    return end_of_set(state);
+}
+
+bool activity_locks(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error ignored;
+    if (state->data == NULL && !keep_locks(call, state)) return false;
+    while (answers_take_row(call, state, row))
+        if (row[0].i == txn->database->oid || privileges_check_cluster(txn, MAY_ADMINISTER, &ignored)) return true;
+    return end_of_set(state);
+}
+
+const struct function_column activity_prepared_columns[] = {
+    {"name", TYPE_TEXT}, {"statement", TYPE_TEXT}, {"parameter_types", TYPE_TEXT}, {0}};
+
+static void put_source(struct buf *rows, const struct source *source)
+{
+    struct buf masked = {0};
+    struct bytes text = utf8_clip(source->text, rows->n < ANSWER_BYTES_MAX ? ANSWER_BYTES_MAX : 0);
+    if (source->has_secret) sql_normalize(text, text.n, &masked);
+    answer_put_text(rows, source->has_secret ? buf_view(&masked) : text);
+    buf_deinit(&masked);
+}
+
+bool activity_prepared(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
+{
+    struct sql_session *session = session_of_txn(call->context->txn);
+    struct buf rows = {0};
+    uint64_t hash;
+    void *found;
+    for (size_t at = 0; state->data == NULL && map_each(&session->prepared, &at, &hash, &found);) {
+        const struct prepared *prepared = found;
+        if (prepared->name[0] == 0) continue;
+        answer_put_text(&rows, bytes_str(prepared->name));
+        put_source(&rows, prepared->statement->source);
+        struct buf types = {0};
+        for (size_t i = 0; i < prepared->parameter_count && rows.n < ANSWER_BYTES_MAX; i++)
+            buf_printf(&types, "%s%u", i > 0 ? "," : "", prepared->parameter_types[i]);
+        answer_put_text(&rows, buf_view(&types));
+        buf_deinit(&types);
+    }
+    return (state->data != NULL || answers_keep(call, state, &rows)) &&
+           (answers_take_row(call, state, row) || end_of_set(state));
+}
+
+const struct function_column activity_cursor_columns[] = {{"name", TYPE_TEXT},          {"statement", TYPE_TEXT},
+                                                          {"is_holdable", TYPE_BOOL},   {"is_binary", TYPE_BOOL},
+                                                          {"is_scrollable", TYPE_BOOL}, {0}};
+
+bool activity_cursors(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
+{
+    struct list *portals = &session_of_txn(call->context->txn)->portals;
+    struct buf rows = {0};
+    for (struct link *link = list_first(portals); state->data == NULL && link != NULL;
+         link = list_next(portals, link)) {
+        const struct portal *portal = CONTAINER_OF(link, struct portal, link);
+        if (portal->name[0] == 0) continue;
+        answer_put_text(&rows, bytes_str(portal->name));
+        put_source(&rows, portal->statement->source);
+        answer_put_number(&rows, portal->hold);
+        answer_put_number(&rows, portal->binary);
+        answer_put_number(&rows, portal->scroll);
+    }
+    return (state->data != NULL || answers_keep(call, state, &rows)) &&
+           (answers_take_row(call, state, row) || end_of_set(state));
+}

@@ -1,0 +1,148 @@
+/* advisory.c - advisory locks.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each is a lock on a key that is never written. One that ends with the transaction is taken by the transaction. One
+ * that the session holds has a transaction of its own, so that it can be given up alone. The session's commits rely on it, and
+ * a session that loses it is ended, as it would be by a failover of PostgreSQL. */
+#include "data/txn/advisory.h"
+#include "sql/session/session_internal.h"
+
+enum { ADVISORY_LOCKS_MAX = 10000 };
+
+struct advisory_lock {
+    int64_t number;
+    bool pair;
+    struct data_session *holder;            /* NULL: the session's transaction */
+    uint32_t shared_count, exclusive_count; /* for the session */
+    bool for_transaction;
+    bool asked_exclusive;
+};
+
+static struct advisory_lock *find_lock(struct sql_session *session, struct advisory_request request)
+{
+    struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
+        if (locks[i].number == request.number && locks[i].pair == request.pair) return &locks[i];
+    return NULL;
+}
+
+bool advisory_at(const struct sql_session *session, size_t index, struct advisory_request *out)
+{
+    if (index >= BUF_COUNT(session->advisory_locks, struct advisory_lock)) return false;
+    const struct advisory_lock *lock = &BUF_ITEMS(session->advisory_locks, struct advisory_lock)[index];
+    bool granted = lock->for_transaction || lock->shared_count + lock->exclusive_count > 0;
+    *out = (struct advisory_request){lock->number, lock->pair, !lock->asked_exclusive, lock->for_transaction, !granted};
+    return true;
+}
+
+const struct data_session *advisory_holder(const struct sql_session *session, size_t index)
+{
+    return BUF_ITEMS(session->advisory_locks, struct advisory_lock)[index].holder;
+}
+
+static void release_unused(struct sql_session *session)
+{
+    struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
+    size_t kept = 0;
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++) {
+        if (locks[i].for_transaction || locks[i].shared_count + locks[i].exclusive_count > 0) locks[kept++] = locks[i];
+        else data_session_close(locks[i].holder);
+    }
+    session->advisory_locks.n = kept * sizeof *locks;
+}
+
+static void on_lock_lost(void *ctx)
+{
+    struct sql_session *session = ctx;
+    struct sql_error cause;
+    sql_error_set(&cause, "57P01", "terminating connection because its advisory lock was lost");
+    session->frontend->terminate(session->frontend_ctx, &cause);
+}
+
+static enum status acquire(struct sql_session *session, struct advisory_lock *lock, struct advisory_request request)
+{
+    uint8_t bytes[13];
+    put_be32(bytes, PREFIX_ADVISORY);
+    bytes[4] = request.pair;
+    put_be64(bytes + 5, (uint64_t)request.number);
+    struct bytes key = bytes_of(bytes, sizeof bytes);
+    if (lock->holder != NULL) {
+        data_set_deadline(lock->holder, session->settings.statement_timeout_ns);
+        data_set_lock_timeout(lock->holder, session->settings.lock_timeout_ns);
+    }
+    lock->asked_exclusive |= !request.shared;
+    session->txn->waiting = lock->holder;
+    enum status st = data_lock_advisory(
+        lock->holder != NULL ? lock->holder : session->txn->data, session->txn->database->table, key,
+        request.shared ? DATA_SHARE : DATA_EXCLUSIVE, request.wait ? 0u : DATA_NOWAIT, &session->txn->data_error);
+    session->txn->waiting = NULL;
+    return st;
+}
+
+bool advisory_lock(struct sql_session *session, struct advisory_request request, bool *out_granted,
+                   struct sql_error *err)
+{
+    if (!sql_txn_poll(session->txn, err)) return false;
+    struct advisory_lock *lock = find_lock(session, request);
+    if (lock == NULL) {
+        if (BUF_COUNT(session->advisory_locks, struct advisory_lock) >= ADVISORY_LOCKS_MAX)
+            return sql_fail(err, "53200", "a session can hold at most %d advisory locks", ADVISORY_LOCKS_MAX);
+        lock = (struct advisory_lock *)(void *)buf_extend(&session->advisory_locks, sizeof *lock);
+        *lock = (struct advisory_lock){.number = request.number, .pair = request.pair};
+        if (!request.for_transaction) {
+            lock->holder = data_session_fork(session->txn->data);
+            txn_begin(lock->holder, (struct txn_options){0});
+            txn_watch_locks(lock->holder, on_lock_lost, session);
+        }
+    }
+    if (lock->holder == NULL && !request.for_transaction)
+        return sql_unsupported(err, "taking an advisory lock for the session while the transaction holds it");
+    enum status st = acquire(session, lock, request);
+    *out_granted = st == ST_OK;
+    if (st != ST_OK) release_unused(session);
+    else if (request.for_transaction) lock->for_transaction = true;
+    else if (request.shared) lock->shared_count++;
+    else lock->exclusive_count++;
+    session->txn->run->irrevocable = session->txn->run->irrevocable ||
+                                     (st == ST_OK && !request.for_transaction); /* it would be counted twice */
+    return (st == ST_LOCKED && !request.wait) || sql_txn_ok(session->txn, st, err);
+}
+
+bool advisory_unlock(struct sql_session *session, struct advisory_request request, bool *out_held,
+                     struct sql_error *err)
+{
+    struct advisory_lock *lock = find_lock(session, request);
+    uint32_t *count = lock == NULL ? NULL : request.shared ? &lock->shared_count : &lock->exclusive_count;
+    *out_held = count != NULL && *count != 0;
+    if (!*out_held) return true;
+    /* What the session did under the lock must not look protected if it was not. */
+    data_set_deadline(lock->holder, session->settings.statement_timeout_ns);
+    if (!sql_txn_ok(session->txn, txn_confirm_locks(lock->holder, &session->txn->data_error), err)) return false;
+    --*count;
+    session->txn->run->irrevocable = true;
+    release_unused(session);
+    return true;
+}
+
+void advisory_unlock_all(struct sql_session *session)
+{
+    struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
+        locks[i].shared_count = locks[i].exclusive_count = 0;
+    release_unused(session);
+}
+
+void advisory_before_commit(struct sql_session *session)
+{
+    const struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
+        if (locks[i].holder != NULL) txn_rely_on_locks(session->txn->data, locks[i].holder);
+}
+
+void advisory_end_transaction(struct sql_session *session)
+{
+    struct advisory_lock *locks = BUF_ITEMS(session->advisory_locks, struct advisory_lock);
+    for (size_t i = 0; i < BUF_COUNT(session->advisory_locks, struct advisory_lock); i++)
+        locks[i].for_transaction = false;
+    release_unused(session);
+}

@@ -1,0 +1,30 @@
+/* blocking.h - which sessions wait for which, on all nodes.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   partitions' leaders know which transactions wait for which, and shards know whose transactions these are.
+ * Threading: those that can fail need the session's fiber; the others run anywhere on its shard. */
+#ifndef CAIRN_SQL_SESSION_BLOCKING_H
+#define CAIRN_SQL_SESSION_BLOCKING_H
+
+#include "scalar/func/func.h"
+
+struct data_session;
+struct sql_session;
+struct wait_graph;
+
+void wait_graph_free(struct wait_graph *graph); /* NULL is fine */
+
+const char *blocking_wait_event(const struct sql_session *session);                 /* NULL: it is in no lock's queue */
+void blocking_put_transactions(const struct sql_session *session, struct buf *out); /* answers ASK_TRANSACTIONS */
+/* The same for a request of another protocol, as backends_each_session calls it. `out` is a struct buf. */
+void blocking_put_foreign_transaction(void *out, uint32_t process_id, const struct data_session *data);
+
+bool blocking_pids(struct call *call, const struct value *arguments, struct value *out); /* pg_blocking_pids */
+/* Calls `each` for every session's transaction that has asked for a lock, as granted; and as not granted for the transaction
+ * that a session waits for, unless it waits for an advisory lock. */
+bool blocking_each_transaction_lock(struct sql_session *session,
+                                    void (*each)(void *ctx, uint32_t database, uint32_t process_id,
+                                                 uint64_t transaction, bool granted),
+                                    void *ctx, struct sql_error *err);
+
+#endif

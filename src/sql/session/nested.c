@@ -1,0 +1,260 @@
+/* nested.c - statements that a routine runs, inside the session's own.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A routine may be called while its caller has writes pending and scans open. Before its first SQL statement it
+ * suspends the caller (`storage_suspend`):
+ *
+ * - For a VOLATILE routine, the caller's pending writes go to the transaction, so that the routine sees them. The
+ *   caller's scans go on reading the state before its mark, so it never sees the routine's writes. If it then changes a
+ *   row that the routine has changed, that is error `27000`.
+ * - Any other routine reads at the caller's snapshot, and must not write.
+ *
+ * A statement that is all of its transaction usually leaves uniqueness to the commit. With triggers or writing routines
+ * it checks at once, so that no trigger fires for a row that is refused, and a handler can catch the error. */
+#include "sql/session/nested.h"
+
+#include <stdlib.h>
+
+#include "base/mutation.h"
+#include "scalar/expr/eval.h"
+#include "sql/session/session_internal.h"
+
+typedef struct statement *statement_pointer;
+
+static struct source *hold_blame(struct sql_session *session)
+{
+    if (session->error_source != NULL) session->error_source->references++;
+    return session->error_source;
+}
+
+static bool restore_blame(struct sql_session *session, struct source *blamed, bool ok, struct sql_error *err)
+{
+    source_blame(session, blamed);
+    source_unref(blamed);
+    if (!ok) err->position = 0;
+    return ok;
+}
+
+bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, struct statement ***out,
+                  size_t *out_count, struct sql_error *err)
+{
+    struct sql_session *session = session_of_txn(txn);
+    struct source *blamed = hold_blame(session), *source;
+    if (!restore_blame(session, blamed, source_parse(session, text, &source, err), err)) return false;
+    *out_count = source->tree->n_stmts;
+    *out = ARENA_ARRAY(arena, statement_pointer, *out_count);
+    for (size_t i = 0; i < *out_count; i++)
+        (*out)[i] = statement_new(source, source->tree->stmts[i]->stmt, NULL, 0, true);
+    source_unref(source);
+    return true;
+}
+
+void nested_release(struct statement *statement) { statement_unref(statement); }
+const PgQuery__Node *nested_syntax(const struct statement *statement) { return statement->node; }
+
+/* The statement's plan, if that is of a lone expression and fits the variables. Otherwise *out is NULL. A loop comes here for each
+ * of its expressions, so the last plan is tried first, which reads the variables only once. */
+static bool plan_expression(struct sql_session *session, struct statement *statement, struct variable_source *variables,
+                            struct arena *arena, struct plan **out, struct value **out_parameters,
+                            struct sql_error *err)
+{
+    struct plan *plan = statement->plan;
+    if (plan != NULL && plan->expression != NULL && plan->description->dependency_count == 0 &&
+        plan_is_current(session, plan)) {
+        *out_parameters = arena_alloc(arena, plan->description->parameter_count * sizeof(struct value));
+        if (variables_read(variables, plan->description, *out_parameters)) {
+            plan->references++;
+            *out = plan;
+            return true;
+        }
+    }
+    *out = NULL;
+    if (statement->node->node_case != PG_QUERY__NODE__NODE_SELECT_STMT ||
+        statement->node->select_stmt->n_from_clause != 0 || !statement_is_query(statement->node) ||
+        statement->node == statement->source->misnamed)
+        return true;
+    if (!statement_plan(session, statement, variables, &plan, err)) {
+        err->position = 0;
+        return false;
+    }
+    plan->expression = query_lone_expression(plan->query);
+    *out_parameters = arena_alloc(arena, plan->description->parameter_count * sizeof(struct value));
+    if (plan->expression != NULL && variables_read(variables, plan->description, *out_parameters)) *out = plan;
+    else plan_unref(plan);
+    return true;
+}
+
+bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
+                     bool (*prepare)(struct variable_source *variables), struct arena *arena,
+                     struct query_column *out_column, struct value *out, struct sql_error *err)
+{
+    struct plan *plan;
+    struct value *parameters;
+    *out_column = (struct query_column){0};
+    if (!plan_expression(session_of_txn(txn), statement, variables, arena, &plan, &parameters, err)) return false;
+    if (plan == NULL) return true;
+    const struct query_description *description = plan->description;
+    bool ok = true;
+    /* With a function of a view that may be out of date, it takes the long way, which refreshes that. */
+    if (!description->calls_routines || txn->run->fresh) {
+        struct evaluator evaluator = {.txn = txn, .context = txn->context, .parameters = parameters};
+        evaluator.context.error = err;
+        ok = (!description->calls_routines || prepare(variables)) &&
+             expr_eval_once(&evaluator, plan->expression, arena, out);
+        if (ok) *out = value_copy(arena, *out);
+        out_column->type = description->columns[0].type;
+        out_column->field_collations = field_collations_copy(arena, description->columns[0].field_collations);
+    }
+    plan_unref(plan);
+    return ok;
+}
+
+const struct expr *nested_built_in_expression(struct sql_txn *txn, const struct statement *statement,
+                                              const struct variable_use **out_variables)
+{
+    const struct plan *plan = statement->plan;
+    if (plan == NULL || plan->description->dependency_count != 0 || plan->description->calls_routines ||
+        !plan_is_current(session_of_txn(txn), plan))
+        return NULL;
+    *out_variables = plan->description->variables;
+    return plan->expression;
+}
+
+static bool check_allowed(const PgQuery__Node *node, const struct portal *portal, bool read_only, struct sql_error *err)
+{
+    if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT)
+        return sql_unsupported(err, "this transaction command inside a function");
+    if (node->node_case == PG_QUERY__NODE__NODE_COPY_STMT && node->copy_stmt->filename[0] == 0)
+        return sql_unsupported(err, "COPY to or from the client inside a function");
+    if (node->node_case == PG_QUERY__NODE__NODE_DISCARD_STMT) return sql_unsupported(err, "DISCARD inside a function");
+    bool writes = portal->plan != NULL ? query_describe(portal->plan->query)->writes
+                                       : node->node_case != PG_QUERY__NODE__NODE_VARIABLE_SHOW_STMT;
+    return !read_only || !writes ||
+           sql_fail(
+               err, "0A000",
+               "a statement that changes or locks anything is not allowed in a non-volatile function, or in one that it calls");
+}
+
+static bool start(struct sql_session *session, struct portal *portal, struct nested_options options,
+                  struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    if (!options.read_only) txn_statement(txn->data);
+    if (!statement_check_names(session, portal->statement, err) || !portal_plan(session, portal, true, err) ||
+        !check_allowed(portal->statement->node, portal, options.read_only, err))
+        return false;
+    if (portal->plan != NULL)
+        return portal_start(session, portal, err) && (!options.stored || portal_store(session, portal, err));
+    bool ok = utility_run(session, portal, err) && storage_finish_statement(txn, err);
+    portal->state = PORTAL_STORED;
+    const char *count = strrchr(portal->tag, ' ');
+    portal->rows_changed = count != NULL ? strtoull(count, NULL, 10) : 0;
+    session_apply_settings(session);
+    return ok;
+}
+
+bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_options options, struct portal **out,
+                struct sql_error *err)
+{
+    struct sql_session *session = session_of_txn(txn);
+    struct sql_run run;
+    struct portal *portal = NULL;
+    if (!sql_txn_push(txn, &run, err)) return false;
+    run.alone = false;
+    run.shares_snapshot = options.read_only;
+    struct source *blamed = hold_blame(session);
+    struct arena_mark mark = arena_mark(&txn->arena);
+    struct sql_error *outer_error = txn->context.error;
+    bool marked = txn->storage->marked, ok = portal_new(session, options.cursor, statement, &portal, err);
+    txn->context.error = err;
+    if (ok) {
+        portal->variables = options.variables;
+        portal->scroll = options.cursor != NULL;
+        portal->in_use = true;
+        ok = start(session, portal, options, err);
+        portal->in_use = false;
+    }
+    txn->context.error = outer_error;
+    txn->storage->marked = marked && options.read_only;
+    arena_release(&txn->arena, mark);
+    sql_txn_pop(txn, &run);
+    if (ok) *out = portal;
+    else portal_free(session, portal);
+    return restore_blame(session, blamed, ok, err);
+}
+
+bool nested_describe(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
+                     struct arena *arena, uint32_t **out_types, size_t *out_count, struct sql_error *err)
+{
+    struct query *query;
+    *out_count = SIZE_MAX;
+    if (!statement_is_query(statement->node)) return true;
+    if (!statement_check_names(session_of_txn(txn), statement, err) ||
+        !query_prepare(txn, statement->node, &(struct query_options){.describe_only = true, .variables = variables},
+                       &query, err)) {
+        err->position = 0;
+        return false;
+    }
+    const struct query_description *description = query_describe(query);
+    if (description->returns_rows) *out_count = description->column_count;
+    *out_types = ARENA_ARRAY(arena, uint32_t, description->column_count);
+    for (size_t i = 0; i < description->column_count; i++) (*out_types)[i] = description->columns[i].type;
+    query_unref(query);
+    return true;
+}
+
+bool nested_columns(const struct portal *portal, const struct query_column **out, size_t *out_count)
+{
+    *out = portal->shape.columns;
+    *out_count = portal->shape.column_count;
+    return portal->shape.returns_rows;
+}
+
+bool nested_step(struct sql_txn *txn, struct portal *portal, bool forward, const struct value **out_row,
+                 struct sql_error *err)
+{
+    if (!portal_step(session_of_txn(txn), portal, forward, err)) return false;
+    *out_row = portal->row;
+    return true;
+}
+
+uint64_t nested_position(const struct portal *portal) { return portal->position; }
+uint64_t nested_rows_changed(const struct portal *portal) { return portal->rows_changed; }
+
+const struct query_description *nested_description(const struct portal *portal)
+{
+    return portal->plan != NULL ? query_describe(portal->plan->query) : NULL;
+}
+
+struct portal *nested_find_cursor(struct sql_txn *txn, const char *name)
+{
+    struct portal *portal = *name != 0 ? portal_find(session_of_txn(txn), name) : NULL;
+    return portal != NULL && !portal->in_use && portal->state == PORTAL_STORED ? portal : NULL;
+}
+
+void nested_close(struct sql_txn *txn, struct portal *portal) { portal_free(session_of_txn(txn), portal); }
+
+bool nested_try(struct sql_txn *txn, bool (*body)(void *ctx), void *ctx)
+{
+    struct sql_session *session = session_of_txn(txn);
+    struct savepoint mark = transaction_mark(session);
+    bool marked = txn->storage->marked;
+    if (body(ctx)) return true;
+    if (!MUTATION("sql_handler_keeps_writes")) transaction_roll_back(session, &mark);
+    txn->storage->marked = marked;
+    session_apply_settings(session);
+    return false;
+}
+
+bool nested_end_transaction(struct sql_txn *txn, bool commit, struct sql_error *err)
+{
+    return transaction_end_in_routine(session_of_txn(txn), commit, err);
+}
+
+bool nested_send_notices(struct sql_txn *txn, struct sql_error *err)
+{
+    const struct sql_session *session = session_of_txn(txn);
+    return session->frontend->drain == NULL || session->frontend->drain(session->frontend_ctx, err);
+}
+
+void nested_settings_changed(struct sql_txn *txn) { session_apply_settings(session_of_txn(txn)); }

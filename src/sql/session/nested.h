@@ -1,0 +1,59 @@
+/* nested.h - statements that a routine runs, inside the session's own.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership: the caller releases each statement and closes each portal. A named portal is the session's, as a cursor is.
+ * Errors:    they have no position, as that would be taken for one in the client's text. */
+#ifndef CAIRN_SQL_SESSION_NESTED_H
+#define CAIRN_SQL_SESSION_NESTED_H
+
+#include "sql/bind/parse.h"
+#include "sql/bind/variables.h"
+
+struct expr;
+struct portal;
+struct statement;
+
+/* The array lies in the arena. */
+bool nested_parse(struct sql_txn *txn, struct bytes text, struct arena *arena, struct statement ***out,
+                  size_t *out_count, struct sql_error *err);
+void nested_release(struct statement *statement); /* NULL is fine */
+const PgQuery__Node *nested_syntax(const struct statement *statement);
+bool nested_send_notices(struct sql_txn *txn, struct sql_error *err); /* waits for a client that reads slowly */
+
+/* Computes `SELECT expression` if that needs no executor; else out_column->type is TYPE_NONE. Before it calls a user's
+ * function, it calls `prepare`. */
+bool nested_evaluate(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
+                     bool (*prepare)(struct variable_source *variables), struct arena *arena,
+                     struct query_column *out_column, struct value *out, struct sql_error *err);
+/* What nested_evaluate last computed, if that depends on no user's object; else NULL. Valid until the statement is used again. */
+const struct expr *nested_built_in_expression(struct sql_txn *txn, const struct statement *statement,
+                                              const struct variable_use **out_variables);
+
+struct nested_options {
+    struct variable_source *variables;
+    bool read_only;     /* it must change nothing, and reads at the snapshot of the statement around it */
+    bool stored;        /* all rows are computed now, so that other statements may run while they are read */
+    const char *cursor; /* the name of a cursor that it is to be, or NULL */
+};
+
+bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_options options, struct portal **out,
+                struct sql_error *err);
+/* Binds a query without running it, and gives the types of its results; *out_count is SIZE_MAX if it has none. */
+bool nested_describe(struct sql_txn *txn, struct statement *statement, struct variable_source *variables,
+                     struct arena *arena, uint32_t **out_types, size_t *out_count, struct sql_error *err);
+bool nested_columns(const struct portal *portal, const struct query_column **out,
+                    size_t *out_count); /* false: it returns no rows */
+bool nested_step(struct sql_txn *txn, struct portal *portal, bool forward, const struct value **out_row,
+                 struct sql_error *err); /* NULL: beyond the end */
+uint64_t nested_position(const struct portal *portal);
+uint64_t nested_rows_changed(const struct portal *portal);
+const struct query_description *nested_description(const struct portal *portal); /* NULL unless it is a query */
+struct portal *nested_find_cursor(struct sql_txn *txn, const char *name);        /* or NULL */
+void nested_close(struct sql_txn *txn, struct portal *portal);                   /* NULL is fine */
+
+/* Runs `body`. If it fails, all that it did to the transaction is undone. */
+bool nested_try(struct sql_txn *txn, bool (*body)(void *ctx), void *ctx);
+bool nested_end_transaction(struct sql_txn *txn, bool commit, struct sql_error *err);
+void nested_settings_changed(struct sql_txn *txn);
+
+#endif

@@ -1,0 +1,429 @@
+/* portal.c - a statement with its parameters, and the reading of its rows.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A portal streams its rows from the executor. It stores the rest of them in memory when it must outlive its snapshot:
+ * when another statement runs, when its transaction commits, or when it may be read backward. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "data/txn/snapshot.h"
+#include "document/collection.h"
+#include "sql/bind/variables.h"
+#include "sql/catalog/regional.h"
+#include "sql/catalog/schema_lease.h"
+#include "sql/continuous/stopped.h"
+#include "sql/exec/reach.h"
+#include "sql/session/session_internal.h"
+#include "sql/storage/routing.h"
+
+enum { PORTALS_MAX = 1000 };
+
+static struct portal *portal_of(struct link *link)
+{
+    return link != NULL ? CONTAINER_OF(link, struct portal, link) : NULL;
+}
+
+struct portal *portal_find(struct sql_session *session, const char *name)
+{
+    for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link))
+        if (!portal_of(link)->dropped && strncmp(portal_of(link)->name, name, NAME_BYTES_MAX) == 0)
+            return portal_of(link);
+    return NULL;
+}
+
+/* A NULL name makes a portal that only its caller knows. */
+bool portal_new(struct sql_session *session, const char *name, struct statement *statement, struct portal **out,
+                struct sql_error *err)
+{
+    if (name != NULL && portal_find(session, name) != NULL)
+        return sql_fail(err, "42P03", "cursor \"%s\" already exists", name);
+    if (name != NULL && session->portal_count >= PORTALS_MAX)
+        return sql_fail(err, "54000", "a session can have at most %d open cursors", PORTALS_MAX);
+    struct portal *portal = mem_zalloc(sizeof *portal);
+    portal->statement = statement;
+    statement->references++;
+    portal->savepoint_depth = BUF_COUNT(session->transaction.savepoints, struct savepoint);
+    if (name != NULL) {
+        snprintf(portal->name, sizeof portal->name, "%s", name);
+        list_push_back(&session->portals, &portal->link);
+        session->portal_count++;
+    }
+    *out = portal;
+    return true;
+}
+
+void portal_rewind(struct portal *portal)
+{
+    query_close(portal->cursor);
+    portal->cursor = NULL;
+    portal->batch.row_count = portal->batch_at = 0;
+    buf_deinit(&portal->rows);
+    portal->position = portal->stored_from = portal->stored_count = 0;
+    portal->state = PORTAL_READY;
+}
+
+/* A portal whose statement is running is only marked; whoever runs it frees it afterwards. */
+void portal_free(struct sql_session *session, struct portal *portal)
+{
+    if (portal == NULL) return;
+    portal->dropped = true;
+    if (portal->in_use) return;
+    portal_rewind(portal);
+    if (link_linked(&portal->link)) {
+        link_remove(&portal->link);
+        session->portal_count--;
+    }
+    plan_unref(portal->plan);
+    statement_unref(portal->statement);
+    arena_deinit(&portal->arena);
+    mem_free(portal);
+}
+
+void sql_session_close_portal(struct sql_session *session, const char *name)
+{
+    portal_free(session, portal_find(session, name));
+}
+
+static bool set_formats(struct portal *portal, struct sql_error *err)
+{
+    size_t given = portal->binary_result_count, count = portal->shape.column_count;
+    if (given == 0 || !portal->shape.returns_rows) return true;
+    if (given > 1 && given != count)
+        return sql_fail(err, "08P01", "bind message has %zu result formats but query has %zu columns", given, count);
+    bool *binary = ARENA_ARRAY(&portal->arena, bool, count);
+    for (size_t i = 0; i < count; i++) binary[i] = portal->binary_results[given > 1 ? i : 0];
+    portal->shape.binary = binary;
+    return true;
+}
+
+static bool replan(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    plan_unref(portal->plan);
+    portal->plan = NULL;
+    return statement_plan(session, portal->statement, portal->variables, &portal->plan, err);
+}
+
+bool portal_plan(struct sql_session *session, struct portal *portal, bool current, struct sql_error *err)
+{
+    const PgQuery__Node *node = portal->statement->node;
+    if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT &&
+        !utility_resolve_execute(session, portal, err))
+        return false;
+    source_blame(session, portal->statement->source);
+    if (!statement_is_query(portal->statement->node))
+        return utility_describe(session, portal, err) && set_formats(portal, err);
+    if (!replan(session, portal, err)) return false;
+    if (current && !portal->plan->self_checking &&
+        (!session->txn->run->fresh || database_is_cut_off(session->txn->database))) {
+        if (!catalog_refresh_for(session->txn, portal->plan->description, err)) return false;
+        if (!plan_fits_view(session, portal->plan) && !replan(session, portal, err)) return false;
+    }
+    const struct query_description *description = query_describe(portal->plan->query);
+    if (portal->shape_hash != 0 && portal->shape_hash != result_shape_hash(description)) {
+        sql_error_set(err, "0A000", "cached plan must not change result type");
+        snprintf(err->routine, sizeof err->routine, "RevalidateCachedQuery"); /* drivers then prepare again */
+        return false;
+    }
+    portal->shape = (struct sql_result_shape){description->returns_rows, description->columns,
+                                              description->column_count, NULL};
+    return set_formats(portal, err);
+}
+
+/* ---- starting ---- */
+
+/* A change of the schema since the parameters were bound may have changed the types that the plan infers for them. */
+static bool adapt_parameters(struct sql_session *session, struct portal *portal,
+                             const struct query_description *description, struct sql_error *err)
+{
+    if (description->parameter_count > portal->parameter_count)
+        return sql_fail(err, "42P02", "there is no parameter $%zu", description->parameter_count);
+    struct sql_context context = sql_txn_local_context(session->txn, &portal->arena, err);
+    for (size_t i = 0; i < description->parameter_count; i++) {
+        uint32_t from = portal->parameter_types[i], to = description->parameter_types[i];
+        if (from == to) continue;
+        if (!cast_allowed(from, to, CAST_EXPLICIT))
+            return sql_fail(err, "0A000", "cached plan must not change the type of parameter $%zu", i + 1);
+        if (!value_cast(&context, from, to, -1, CAST_EXPLICIT, portal->parameters[i], &portal->parameters[i]))
+            return false;
+        portal->parameter_types[i] = to;
+    }
+    return true;
+}
+
+static const char *command_of(const struct query_description *description)
+{
+    static const char *const commands[] = {[QUERY_SELECT] = "SELECT FOR UPDATE",
+                                           [QUERY_INSERT] = "INSERT",
+                                           [QUERY_UPDATE] = "UPDATE",
+                                           [QUERY_DELETE] = "DELETE",
+                                           [QUERY_EXPLAIN] = "EXPLAIN ANALYZE"};
+    return commands[description->kind];
+}
+
+/* A snapshot that a read takes by itself is current only for the Cairn table of that read. */
+static bool snapshot_placed_tables(struct sql_session *session, struct planned_run run, struct sql_error *err)
+{
+    typedef const struct relation *relation_pointer;
+    const struct query_description *description = run.description;
+    bool loose = session->settings.level.kind != LEVEL_STRONG && !description->writes, regional;
+    if (session->txn->run->read_latest || loose) return true;
+    if (!reach_prepare_snapshot(session->txn, run, &regional, err)) return false;
+    bool placed = session->txn->storage->placed.n != 0;
+    for (size_t i = 0; i < description->dependency_count; i++)
+        placed = placed || table_is_by_region(description->dependencies[i].relation);
+    if (regional || !placed) return true;
+    relation_pointer *read = ARENA_ARRAY(&session->txn->arena, relation_pointer, description->dependency_count);
+    size_t count = 0;
+    for (size_t i = 0; i < description->dependency_count; i++)
+        if (description->dependencies[i].scanned) read[count++] = description->dependencies[i].relation;
+    return count == 0 || storage_snapshot(session->txn, read, count, err);
+}
+
+/* The same for the table of collections. A snapshot of two tables is current for all, where cairn.documents shares it. */
+static bool snapshot_documents(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)
+{
+    uint32_t tables[] = {txn->database->table, 0};
+    if (!description->reads_documents || !data_snapshots_cover_all_tables(data_of(txn->data))) return true;
+    enum status st = data_internal_table_open(txn->data, DOCUMENT_TABLE, &tables[1], &txn->data_error);
+    if (st == ST_NOT_FOUND) return true;
+    return sql_txn_ok(txn, st == ST_OK ? txn_snapshot(txn->data, tables, ARRAY_COUNT(tables), &txn->data_error) : st,
+                      err);
+}
+
+/* So that a long statement does not keep the history of the rest of its database. */
+static void name_ranges_read(struct sql_txn *txn, const struct relation *relation, uint32_t table)
+{
+    struct catalog_key key;
+    txn_will_read(txn->data, table, catalog_rows_range(&key, relation));
+    for (size_t i = 0; i < relation->index_count && relation->placement.kind == PLACED_IN_DATABASE; i++)
+        if (relation->indexes[i].storage_id != 0)
+            txn_will_read(txn->data, table, catalog_range(&key, relation->indexes[i].storage_id));
+}
+
+static void offer_load(struct sql_txn *txn, const struct query_description *description)
+{
+    const struct relation *written = NULL;
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        if (!description->dependencies[i].written) continue;
+        if (written != NULL) return;
+        written = description->dependencies[i].relation;
+    }
+    if (written == NULL || description->writers != 1 || txn->storage->suspended > 0) return;
+    progress_begin(txn, PROGRESS_INSERT, written, NULL);
+    storage_offer_load(txn, written, NULL, LOAD_INTO_EMPTY);
+}
+
+/* The rows of a table with PARTITION BY can be read under the name of its parent or of a partition, too. */
+static bool reads_rows_of(struct sql_txn *txn, const struct query_description *description,
+                          const struct query_dependency *written)
+{
+    if (written->relation->partitioning == NULL) return written->scanned;
+    uint32_t root_oid = partition_root_oid(txn, written->relation);
+    for (size_t i = 0; i < description->dependency_count; i++)
+        if (description->dependencies[i].scanned &&
+            partition_root_oid(txn, description->dependencies[i].relation) == root_oid)
+            return true;
+    return false;
+}
+
+static bool prepare_storage(struct sql_session *session, struct planned_run run, struct sql_error *err)
+{
+    const struct query_description *description = run.description;
+    bool writes_lasting = false;
+    session->txn->storage->streaming = description->kind == QUERY_INSERT;
+    session->txn->storage->routines_read = description->calls_routines;
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        const struct query_dependency *dependency = &description->dependencies[i];
+        if (dependency->written && reads_rows_of(session->txn, description, dependency))
+            session->txn->storage->streaming = false;
+        if (dependency->written && (!dependency->relation->temporary || session->txn->historic)) writes_lasting = true;
+        uint32_t table;
+        bool is_table = dependency->relation->kind == OBJECT_TABLE;
+        if (is_table && !table_attach(session->txn, dependency->relation, &table, err)) return false;
+        if (is_table && dependency->scanned && !description->point)
+            name_ranges_read(session->txn, dependency->relation, table);
+        if (dependency->relation->continuous.state_id != 0 && !session->txn->historic &&
+            !stopped_view_check(session->txn, dependency->relation, err))
+            return false;
+        if (dependency->relation->unpopulated) {
+            sql_error_set(err, "55000", "materialized view \"%s\" has not been populated", dependency->relation->name);
+            return sql_hint(err, "Use the REFRESH MATERIALIZED VIEW command.");
+        }
+    }
+    if (session->txn->storage->streaming) offer_load(session->txn, description);
+    session->txn->run->read_latest = description->point && !description->calls_routines &&
+                                     !session->txn->run->shares_snapshot &&
+                                     session->settings.isolation == SQL_READ_COMMITTED && !session->txn->historic;
+    return (!description->writes || !writes_lasting ||
+            sql_txn_check_writable(session->txn, command_of(description), err)) &&
+           snapshot_documents(session->txn, description, err) && snapshot_placed_tables(session, run, err);
+}
+
+static bool next_batch(struct portal *portal, struct sql_error *err)
+{
+    portal->batch_at = 0;
+    if (!query_next(portal->cursor, &portal->batch, err)) {
+        portal->batch.row_count = 0;
+        portal->state = PORTAL_FAILED;
+        return false;
+    }
+    if (portal->batch.row_count > 0) return true;
+    enum query_kind kind = query_describe(portal->plan->query)->kind;
+    portal->rows_changed = query_rows_changed(portal->cursor);
+    if (query_describe(portal->plan->query)->procedure_oid != 0) snprintf(portal->tag, sizeof portal->tag, "CALL");
+    else if (kind == QUERY_EXPLAIN) snprintf(portal->tag, sizeof portal->tag, "EXPLAIN");
+    else if (kind != QUERY_SELECT)
+        snprintf(portal->tag, sizeof portal->tag, "%s %s%" PRIu64,
+                 portal->statement->node->node_case == PG_QUERY__NODE__NODE_MERGE_STMT
+                     ? "MERGE"
+                     : command_of(query_describe(portal->plan->query)),
+                 kind == QUERY_INSERT ? "0 " : "", portal->rows_changed);
+    query_close(portal->cursor);
+    portal->cursor = NULL;
+    portal->state = PORTAL_STORED;
+    portal->stored_from = portal->position;
+    return true;
+}
+
+static bool read_variables(struct portal *portal, const struct query_description *description, struct sql_error *err)
+{
+    portal->parameters = ARENA_ARRAY(&portal->arena, struct value, description->parameter_count);
+    bool fit = variables_read(portal->variables, description, portal->parameters);
+    portal->variables = NULL;
+    return fit || sql_fail(err, "42804", "a variable has changed its type while its statement was planned");
+}
+
+bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    const struct query_description *description = query_describe(portal->plan->query);
+    if (!privileges_check_query(session->txn, description, err)) return false;
+    struct variable_source *variables = portal->variables;
+    if (!(portal->variables != NULL ? read_variables(portal, description, err)
+                                    : adapt_parameters(session, portal, description, err)) ||
+        !prepare_storage(session, query_planned_run(portal->plan->query, portal->parameters), err))
+        return false;
+    struct query *query;
+    if (!portal_query(session, portal, variables, &query, err)) return false;
+    portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
+    portal->cursor = query_open(session->txn, query, portal->parameters);
+    query_unref(query);
+    portal->state = PORTAL_RUNNING;
+    if (!next_batch(portal, err)) return false;
+    bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
+    if ((changes_rows || portal->scroll || (description->writes && session->txn->run->alone)) &&
+        !portal_store(session, portal, err))
+        return false;
+    return !(description->writes || description->calls_volatile) || storage_finish_statement(session->txn, err);
+}
+
+/* ---- rows ---- */
+
+void portal_add_row(struct portal *portal, const struct value *values)
+{
+    for (size_t i = 0; i < portal->shape.column_count; i++) {
+        struct value copy = value_copy(&portal->arena, values[i]);
+        buf_put(&portal->rows, &copy, sizeof copy);
+    }
+    portal->stored_count++;
+}
+
+static void take_batch_row(struct portal *portal)
+{
+    for (size_t i = 0; i < portal->shape.column_count; i++)
+        portal->row_buffer[i] = portal->batch.columns[i][portal->batch_at];
+    portal->batch_at++;
+}
+
+/* The session's cursors share one limit, and large ones also count against the node's budget. */
+static bool check_stored_bytes(struct sql_session *session, const struct portal *portal, struct sql_error *err)
+{
+    size_t bytes = portal->arena.bytes + portal->rows.n, bytes_max = session->settings.query.memory_bytes_max;
+    for (struct link *link = list_first(&session->portals); link != NULL && portal->rows.n > 0;
+         link = list_next(&session->portals, link))
+        if (portal_of(link) != portal) bytes += portal_of(link)->arena.bytes + portal_of(link)->rows.n;
+    if (bytes > bytes_max)
+        return sql_fail(err, "53200",
+                        "the rows that cursors or a RETURNING clause must keep do not fit into cairn.statement_memory");
+    return arena_check(
+        &(struct arena){.bytes = portal->arena.bytes, .bytes_max = bytes_max, .budget = portal->arena.budget}, 0, err);
+}
+
+bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err)
+{
+    if (sql_txn_budget(session->txn) != NULL) portal->arena.budget = &sql_txn_budget(session->txn)->values;
+    while (portal->state == PORTAL_RUNNING) {
+        while (portal->batch_at < portal->batch.row_count) {
+            take_batch_row(portal);
+            portal_add_row(portal, portal->row_buffer);
+        }
+        if (!check_stored_bytes(session, portal, err)) {
+            portal->state = PORTAL_FAILED;
+            return false;
+        }
+        if (!next_batch(portal, err)) return false;
+    }
+    return true;
+}
+
+bool portal_step(struct sql_session *session, struct portal *portal, bool forward, struct sql_error *err)
+{
+    static const struct value no_columns;
+    portal->row = NULL;
+    if (portal->state == PORTAL_FAILED) return sql_fail(err, "55000", "portal \"%s\" cannot be run", portal->name);
+    if (!forward && !portal->scroll) {
+        sql_error_set(err, "55000", "cursor can only scan forward");
+        return sql_hint(err, "Declare it with SCROLL option to enable backward scan.");
+    }
+    if (portal->state == PORTAL_RUNNING && portal->batch_at == portal->batch.row_count && !next_batch(portal, err))
+        return false;
+    if (portal->state == PORTAL_RUNNING) {
+        take_batch_row(portal);
+        portal->row = portal->row_buffer;
+        portal->position++;
+        return true;
+    }
+    uint64_t last = portal->stored_from + portal->stored_count;
+    if (forward && portal->position <= last) portal->position++;
+    if (!forward && portal->position > 0) portal->position--;
+    if (portal->position <= portal->stored_from || portal->position > last) return true;
+    size_t width = portal->shape.column_count;
+    portal->row = width > 0
+                      ? BUF_ITEMS(portal->rows, struct value) + (portal->position - portal->stored_from - 1) * width
+                      : &no_columns;
+    return true;
+}
+
+/* ---- all portals of a session ---- */
+
+bool portals_store_running(struct sql_session *session, const struct portal *except, bool held_only,
+                           struct sql_error *err)
+{
+    for (struct link *link = list_first(&session->portals); link != NULL; link = list_next(&session->portals, link)) {
+        struct portal *portal = portal_of(link);
+        if (portal != except && (portal->hold || !held_only) && !portal_store(session, portal, err)) return false;
+    }
+    return true;
+}
+
+void portals_end_transaction(struct sql_session *session, bool committed)
+{
+    for (struct link *link = list_first(&session->portals), *next; link != NULL; link = next) {
+        struct portal *portal = portal_of(link);
+        next = list_next(&session->portals, link);
+        portal->savepoint_depth = 0;
+        if (portal->hold && (committed || portal->committed)) portal->committed = true;
+        else portal_free(session, portal);
+    }
+}
+
+void portals_leave_savepoint(struct sql_session *session, size_t depth, bool rolled_back)
+{
+    for (struct link *link = list_first(&session->portals), *next; link != NULL; link = next) {
+        struct portal *portal = portal_of(link);
+        next = list_next(&session->portals, link);
+        if (portal->savepoint_depth < depth) continue;
+        if (rolled_back) portal_free(session, portal);
+        else portal->savepoint_depth = depth - 1;
+    }
+}

@@ -1,0 +1,121 @@
+/* replication.c - what a replication connection needs of its session, and the SQL functions on slots.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/session/replication.h"
+
+#include <inttypes.h>
+
+#include "sql/catalog/slots.h"
+#include "sql/session/session_internal.h"
+
+bool replication_begin_command(struct sql_session *session, bool streams, struct sql_error *err)
+{
+    struct sql_txn *txn = session->txn;
+    session_begin_message(session, err);
+    if (session->transaction.block == BLOCK_FAILED)
+        return sql_fail(err, "25P02",
+                        "current transaction is aborted, commands ignored until end of transaction block");
+    if (streams && session->transaction.block != BLOCK_NONE)
+        return sql_fail(err, "25001", "START_REPLICATION cannot run inside a transaction block");
+    if (streams && !txn->abandoned) {
+        data_set_deadline(txn->data, 0);
+        data_set_deadline(txn->side, 0);
+    }
+    return slots_check_access(txn, err);
+}
+
+bool replication_may_use_snapshot(struct sql_session *session, struct sql_error *err)
+{
+    return (session->transaction.block == BLOCK_OPEN && session->settings.isolation == SQL_REPEATABLE_READ &&
+            !session->settings.transaction_started) ||
+           sql_fail(err, "25001", "a slot's snapshot can be used only at the start of a REPEATABLE READ transaction");
+}
+
+void replication_use_snapshot(struct sql_session *session, hlc_t time)
+{
+    session->transaction.imported_snapshot = time;
+}
+
+const char *replication_snapshot_name(struct arena *arena, hlc_t time)
+{
+    return arena_printf(arena, "%016" PRIX64 "-1", time);
+}
+
+/* ---- functions. What they do to slots is no part of the transaction ---- */
+
+const struct function_column created_slot_columns[] = {{"slot_name", TYPE_NAME}, {"lsn", TYPE_TEXT}, {0}};
+const struct function_column advanced_slot_columns[] = {{"slot_name", TYPE_NAME}, {"end_lsn", TYPE_TEXT}, {0}};
+
+static const char *text_of(struct call *call, struct value value)
+{
+    return arena_string(call->context->arena, value_view(value));
+}
+
+static struct value lsn_value(struct call *call, hlc_t position)
+{
+    struct lsn_text lsn;
+    return value_string(arena_strdup(call->context->arena, lsn_format(&lsn, lsn_after(position))));
+}
+
+static void give_slot(struct call *call, struct slot *slot, struct value *row)
+{
+    call->context->txn->run->irrevocable = true;
+    row[0] = value_string(arena_strdup(call->context->arena, slot->name));
+    row[1] = lsn_value(call, slot->hold.position);
+}
+
+bool replication_create_slot(struct call *call, const struct value *arguments, struct set_state *state,
+                             struct value *row)
+{
+    struct sql_error *err = call->context->error;
+    struct slot slot;
+    state->done = state->position++ != 0;
+    if (state->done) return true;
+    if (call->argument_count > 2 && arguments[2].i != 0)
+        return sql_unsupported(err, "a temporary slot outside a replication connection");
+    if (!slot_create(call->context->txn, text_of(call, arguments[0]), text_of(call, arguments[1]), false, &slot, err))
+        return false;
+    give_slot(call, &slot, row);
+    slot_release(&slot);
+    return true;
+}
+
+bool replication_advance_slot(struct call *call, const struct value *arguments, struct set_state *state,
+                              struct value *row)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error;
+    struct slot slot;
+    uint64_t lsn;
+    hlc_t now;
+    state->done = state->position++ != 0;
+    if (state->done) return true;
+    if (!lsn_parse(value_view(arguments[1]), &lsn)) return sql_fail(err, "22P02", "invalid input syntax for an LSN");
+    if (!slot_acquire(txn, text_of(call, arguments[0]), false, &slot, err)) return false;
+    bool ok = slot_check(txn, &slot, err) && slots_current_time(txn, &now, err) &&
+              (ts_before_lsn(lsn) >= slot.hold.position ||
+               sql_fail(err, "55000", "replication slot \"%s\" is already past that LSN", slot.name)) &&
+              slot_advance(txn, &slot, MIN(ts_before_lsn(lsn), now), err);
+    if (ok) give_slot(call, &slot, row);
+    slot_release(&slot);
+    return ok;
+}
+
+bool replication_drop_slot(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct slot slot;
+    bool ok = slot_acquire(txn, text_of(call, arguments[0]), false, &slot, call->context->error) &&
+              slot_drop(txn, &slot, call->context->error);
+    slot_release(&slot);
+    txn->run->irrevocable |= ok;
+    *out = value_string("");
+    return ok;
+}
+
+bool replication_current_lsn(struct call *call, const struct value *arguments, struct value *out)
+{
+    hlc_t now;
+    if (!slots_current_time(call->context->txn, &now, call->context->error)) return false;
+    *out = lsn_value(call, now);
+    return true;
+}

@@ -1,0 +1,303 @@
+/* session.c - the engine of a shard, and the life of a session.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "data/backends.h"
+#include "scalar/expr/heavy.h"
+#include "sql/catalog/routine.h"
+#include "sql/catalog/usage.h"
+#include "sql/ddl/ddl.h"
+#include "sql/distribute/service.h"
+#include "sql/distribute/team.h"
+#include "sql/files/column_cache.h"
+#include "sql/session/activity.h"
+#include "sql/session/blocking.h"
+#include "sql/session/home_keeper.h"
+#include "sql/session/job_session.h"
+#include "sql/session/listen.h"
+#include "sql/session/session_internal.h"
+#include "sql/session/stored_settings.h"
+
+#define CLEAN_UP_TIMEOUT_NS (10 * NS_PER_S)
+
+/* ---- the engine ---- */
+
+struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
+{
+    struct sql_engine *engine = mem_zalloc(sizeof *engine);
+    engine->options = *options;
+    engine->env = env_loop_env(options->loop);
+    engine->callbacks = &session_callbacks;
+    engine->registry = mem_zalloc(sizeof *engine->registry);
+    request_kinds_init(&engine->registry->statement_stats.kinds);
+    engine->usage = mem_zalloc(sizeof *engine->usage);
+    engine->column_cache = column_cache_new(options->column_cache_bytes);
+    engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
+    engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
+    survey_set_responder(engine->service, activity_respond);
+    home_keeper_start(engine);
+    team_offer(engine->service, TEAM_VIEW, job_session_view_task, engine);
+    return engine;
+}
+
+void sql_engine_deliver(struct sql_engine *engine, const struct mesh_frame *frame)
+{
+    query_service_deliver(engine->service, frame);
+}
+
+void sql_engine_free(struct sql_engine *engine)
+{
+    if (engine == NULL) return;
+    ASSERT(engine->registry->sessions.count == 0);
+    query_service_free(engine->service);
+    for (size_t i = 0; i < STATEMENT_CACHE_SLOTS; i++) statement_unref(engine->registry->cache[i].statement);
+    uint64_t oid;
+    void *database;
+    for (size_t at = 0; map_each(&engine->databases, &at, &oid, &database);) database_free(database);
+    map_deinit(&engine->databases);
+    buf_deinit(&engine->kept_rows);
+    usage_free(engine->usage);
+    heavy_pool_free(engine->heavy);
+    column_cache_free(engine->column_cache);
+    map_deinit(&engine->registry->sessions);
+    map_deinit(&engine->registry->followers);
+    statement_stats_deinit(&engine->registry->statement_stats);
+    mem_free(engine->registry);
+    mem_free(engine);
+}
+
+static void terminate(struct sql_session *session, const char *sqlstate, const char *why)
+{
+    struct sql_error cause;
+    sql_error_set(&cause, sqlstate, "terminating connection due to %s", why);
+    session->frontend->terminate(session->frontend_ctx, &cause);
+}
+
+void sql_engine_stats(const struct sql_engine *engine, struct sql_stats *out)
+{
+    *out = engine->stats;
+    out->sessions = engine->registry->sessions.count;
+}
+
+void sql_engine_signal(struct sql_engine *engine, const struct sql_signal *signal)
+{
+    struct sql_session *session = map_get(&engine->registry->sessions, signal->process_id);
+    if (session == NULL || (!signal->trusted && signal->secret != session->key.secret)) return;
+    if (signal->terminate) terminate(session, "57P01", "administrator command");
+    else if (session->active) sql_txn_cancel(session->txn);
+}
+
+void sql_engine_broadcast(struct sql_engine *engine, const struct sql_signal *signal)
+{
+    engine->options.broadcast(engine->options.ctx, signal);
+}
+
+struct bytes sql_session_error_text(const struct sql_session *session)
+{
+    return session->error_source != NULL ? session->error_source->text : (struct bytes){0};
+}
+
+/* ---- a session ---- */
+
+static void on_idle_timeout(struct env_timer *timer)
+{
+    struct sql_session *session = CONTAINER_OF(timer, struct sql_session, idle_timer);
+    if (session->transaction.block == BLOCK_NONE) terminate(session, "57P05", "idle-session timeout");
+    else terminate(session, "25P03", "idle-in-transaction timeout");
+}
+
+/* Seven bits of the node's id, then a number that no other session of the node has. */
+static uint32_t new_process_id(struct sql_engine *engine)
+{
+    const struct sql_engine_options *options = &engine->options;
+    for (;;) {
+        uint32_t turn = engine->registry->sessions_opened++ % (BACKEND_ID_BIT / options->shard_count - 1) + 1;
+        uint32_t id = (uint32_t)(engine_node_id(engine) & 0x7f) << 24 | (turn * options->shard_count + options->shard);
+        if (map_get(&engine->registry->sessions, id) == NULL) return id;
+    }
+}
+
+static void pass_notice(struct sql_txn *txn, const char *severity, const struct sql_error *notice)
+{
+    txn->session->frontend->notice(txn->session->frontend_ctx, severity, notice);
+}
+
+struct sql_txn *sql_session_txn(struct sql_session *session) { return session->txn; }
+const struct sql_context *sql_session_value_context(const struct sql_session *session)
+{
+    return &session->txn->context;
+}
+
+struct sql_session *sql_session_new(struct sql_engine *engine, const struct sql_frontend *frontend, void *ctx)
+{
+    struct sql_session *session = mem_zalloc(sizeof *session);
+    session->engine = engine;
+    session->frontend = frontend;
+    session->frontend_ctx = ctx;
+    session->key = (struct sql_signal){.process_id = new_process_id(engine),
+                                       .secret = (uint32_t)env_random_u64(engine->env)};
+    map_set(&engine->registry->sessions, session->key.process_id, session);
+    sql_settings_init(&session->settings);
+    session->txn = sql_txn_new(engine, &session->settings, &session_hooks);
+    session->txn->session = session;
+    session->txn->process_id = session->key.process_id;
+    session->txn->notice = pass_notice;
+    session->started_us = sql_txn_clock_us(session->txn);
+    session->txn->storage = storage_session_new();
+    list_init(&session->portals);
+    env_timer_init(engine->options.loop, &session->idle_timer, on_idle_timeout);
+    return session;
+}
+
+bool sql_session_configure(struct sql_session *session, const char *name, const char *value, struct sql_error *err)
+{
+    return sql_settings_set(&session->settings, name, value, SETTING_STARTUP, err);
+}
+
+void sql_session_set_principal(struct sql_session *session, struct principal principal)
+{
+    sql_txn_set_principal(session->txn, principal);
+}
+
+void sql_session_set_client(struct sql_session *session, const char *address)
+{
+    snprintf(session->client, sizeof session->client, "%s", address);
+}
+
+bool sql_session_start(struct sql_session *session, const char *user, const char *database, struct sql_error *err)
+{
+    snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s", user);
+    snprintf(session->txn->names.database_name, sizeof session->txn->names.database_name, "%s", database);
+    if (!sql_session_configure(session, "session_authorization", session->txn->names.user, err) ||
+        !sql_session_configure(session, "cairn.login", session->txn->names.user, err))
+        return false;
+    char clients_max[24];
+    snprintf(clients_max, sizeof clients_max, "%zu", session->engine->options.clients_max);
+    if (!sql_session_configure(session, "max_connections", clients_max, err)) return false;
+    session_begin_message(session, err);
+    data_set_deadline(session->txn->side, 0); /* statement_timeout is not meant for this */
+    struct sql_error ignored;
+    return privileges_connect(session->txn, err) &&
+           sql_session_configure(session, "is_superuser",
+                                 privileges_check_cluster(session->txn, MAY_ADMINISTER, &ignored) ? "on" : "off",
+                                 err) &&
+           database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
+           stored_settings_apply(session, err) &&
+           (session->settings.role == NULL || privileges_check_set_role(session->txn, session->settings.role, err)) &&
+           catalog_begin_statement(session->txn, err);
+}
+
+static void session_apply_role(struct sql_session *session)
+{
+    const char *role = session->settings.role != NULL ? session->settings.role : "";
+    if (strcmp(role, session->applied_role) == 0) return;
+    snprintf(session->applied_role, sizeof session->applied_role, "%s", role);
+    snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s",
+             *role != 0 ? role : sql_settings_get(&session->settings, "session_authorization", NULL));
+}
+
+void session_apply_settings(struct sql_session *session)
+{
+    session->txn->context.extra_float_digits = session->settings.extra_float_digits;
+    session->txn->context.style = session->settings.style;
+    session_apply_role(session);
+    data_set_lock_timeout(session->txn->data, session->settings.lock_timeout_ns);
+    data_set_level(session->txn->data, session->settings.level);
+}
+
+void session_begin_message(struct sql_session *session, struct sql_error *err)
+{
+    env_timer_stop(&session->idle_timer);
+    catalog_end_statement(session->txn);
+    arena_reset(&session->txn->arena);
+    ASSERT(session->txn->run == &session->txn->bottom);
+    session->txn->bottom = (struct sql_run){0};
+    session->active = true;
+    session->txn->context.error = err;
+    session->txn->context.statement_time_us = sql_txn_clock_us(session->txn);
+    if (!session->transaction.timed)
+        session->txn->context.transaction_time_us = session->txn->context.statement_time_us;
+    if (session->reload.n != 0 && !session->transaction.timed) stored_settings_follow_reload(session);
+    session->transaction.timed = true;
+    session_apply_settings(session);
+    data_set_deadline(session->txn->data, session->settings.statement_timeout_ns);
+    data_set_deadline(session->txn->side, session->settings.statement_timeout_ns);
+    if (session->txn->abandoned) sql_txn_cancel(session->txn);
+}
+
+char sql_session_ready(struct sql_session *session)
+{
+    enum block_state block = session->transaction.block;
+    uint64_t timeout_ns = block == BLOCK_NONE ? session->settings.idle_session_timeout_ns
+                                              : session->settings.idle_in_transaction_timeout_ns;
+    session->active = false;
+    wait_graph_free(session->wait_graph);
+    session->wait_graph = NULL;
+    source_blame(session, NULL);
+    catalog_end_statement(session->txn);
+    if (block == BLOCK_NONE) session->transaction.timed = false;
+    if (timeout_ns != 0) env_timer_start(&session->idle_timer, timeout_ns);
+    static const char letters[] = {[BLOCK_NONE] = 'I', [BLOCK_OPEN] = 'T', [BLOCK_FAILED] = 'E'};
+    return letters[block];
+}
+
+bool sql_session_is_idle(const struct sql_session *session)
+{
+    return !session->active && session->transaction.block == BLOCK_NONE;
+}
+
+struct sql_signal sql_session_cancel_key(const struct sql_session *session) { return session->key; }
+
+void sql_session_abandon(struct sql_session *session) { sql_txn_abandon(session->txn); }
+
+bool sql_session_next_report(struct sql_session *session, const char **out_name, const char **out_value)
+{
+    return sql_settings_next_report(&session->settings, out_name, out_value);
+}
+
+/* Temporary tables that can't be dropped now are found by the next session that makes one. */
+void sql_session_end(struct sql_session *session)
+{
+    transaction_abort(session);
+    advisory_unlock_all(session);
+    listen_stop(session);
+    if (session->txn->names.temporary_namespace == 0) return;
+    struct sql_error err;
+    session->txn->abandoned = false;
+    sql_settings_reset_all(&session->settings);
+    if (!sql_settings_set(&session->settings, "role", "none", SETTING_SESSION, &err)) return;
+    session_begin_message(session, &err);
+    session->active = false;
+    data_set_deadline(session->txn->data, CLEAN_UP_TIMEOUT_NS);
+    data_set_deadline(session->txn->side, CLEAN_UP_TIMEOUT_NS);
+    if (transaction_enter(session, &err) && catalog_refresh(session->txn, &err) &&
+        ddl_drop_temporary(session->txn, &err))
+        transaction_commit(session, &err);
+}
+
+void sql_session_free(struct sql_session *session)
+{
+    if (session == NULL) return;
+    transaction_abort(session);
+    while (!list_empty(&session->portals))
+        portal_free(session, CONTAINER_OF(list_first(&session->portals), struct portal, link));
+    advisory_unlock_all(session);
+    listen_stop(session);
+    routine_session_free(session->txn);
+    prepared_remove_all(session);
+    sql_session_close_statement(session, "");
+    source_blame(session, NULL);
+    env_timer_stop(&session->idle_timer);
+    map_remove(&session->engine->registry->sessions, session->key.process_id);
+    storage_session_free(session->txn->storage);
+    sql_txn_free(session->txn);
+    sql_settings_deinit(&session->settings);
+    buf_deinit(&session->reload);
+    buf_deinit(&session->advisory_locks);
+    map_deinit(&session->prepared);
+    buf_deinit(&session->audited_statements);
+    buf_deinit(&session->audited_texts);
+    wait_graph_free(session->wait_graph);
+    mem_free(session);
+}

@@ -1,0 +1,417 @@
+/* statement.c - parsed statements, their plans, the shard's cache of both, and a session's names for them.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+#include <strings.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "scalar/value/scalar.h"
+#include "sql/bind/qualified.h"
+#include "sql/bind/tokens.h"
+#include "sql/bind/variables.h"
+#include "sql/catalog/row_security.h"
+#include "sql/catalog/schema_lease.h"
+#include "sql/session/session_internal.h"
+
+enum { CACHED_TEXT_BYTES_MAX = 8192, PREPARED_MAX = 100000, LOOP_PARSE_BYTES_MAX = 32 << 10 };
+#define PLAN_LIFE_NS (30 * NS_PER_S) /* of a plan that depends on statistics, which other nodes may have renewed */
+
+struct parse_job {
+    struct source *source;
+    const char *database;
+    struct sql_error *err;
+    bool ok;
+};
+
+static void run_parser(void *ctx)
+{
+    struct parse_job *job = ctx;
+    struct source *source = job->source;
+    job->ok = sql_check_utf8(source->text, job->err) &&
+              sql_parse(source->text, &source->arena, &source->tree, job->err);
+    for (size_t i = 0; job->ok && source->misnamed == NULL && i < source->tree->n_stmts; i++) {
+        struct sql_error ignored;
+        if (!sql_check_qualified_names(source->tree->stmts[i]->stmt, job->database, &ignored))
+            source->misnamed = source->tree->stmts[i]->stmt;
+    }
+}
+
+bool statement_check_names(const struct sql_session *session, const struct statement *statement, struct sql_error *err)
+{
+    return statement->node == NULL || statement->node != statement->source->misnamed ||
+           sql_check_qualified_names(statement->node, sql_txn_database(session->txn), err);
+}
+
+/* The parser does not yield, so a long text is parsed on a worker. */
+static bool parse(struct sql_session *session, struct source *source, struct sql_error *err)
+{
+    struct parse_job job = {.source = source, .database = sql_txn_database(session->txn), .err = err};
+    struct query_budget *budget = session->txn->engine->options.budget;
+    source->arena.budget = budget != NULL ? &budget->values : NULL;
+    enum status st = ST_OK;
+    if (source->text.n <= LOOP_PARSE_BYTES_MAX) run_parser(&job);
+    else st = data_offload(session->txn->data, run_parser, &job, &session->txn->data_error);
+    return sql_txn_ok(session->txn, st, err) && job.ok;
+}
+
+enum { SEARCHED_BYTES_MAX = 8192 }; /* of a text; far less of it is ever shown */
+
+/* A misspelt statement has a password too, so either word is enough if the text has one or a URI. */
+static bool may_hold_connection(const char *text)
+{
+    if (strcasestr(text, "connection") == NULL && strcasestr(text, "subscription") == NULL) return false;
+    return strcasestr(text, "password") != NULL || strstr(text, "://") != NULL ||
+           (strcasestr(text, "connection") != NULL && strcasestr(text, "subscription") != NULL);
+}
+
+/* The word PASSWORD before a string constant, as in CREATE ROLE, or before format()'s place for one. */
+static bool may_hold_password(const char *text)
+{
+    while ((text = strcasestr(text, "password")) != NULL) {
+        text += strlen("password");
+        text += strspn(text, " \t\r\n\f");
+        text += strspn(text, "EeUu&");
+        if (*text == '\'' || *text == '$' || *text == '%') return true;
+    }
+    return false;
+}
+
+static bool may_hold(const struct source *source, bool (*matches)(const char *text))
+{
+    char start[SEARCHED_BYTES_MAX + 1];
+    if (source->text.n <= SEARCHED_BYTES_MAX) return matches((const char *)source->text.p);
+    start[SEARCHED_BYTES_MAX] = 0;
+    return matches(memcpy(start, source->text.p, SEARCHED_BYTES_MAX));
+}
+
+bool source_parse(struct sql_session *session, struct bytes text, struct source **out, struct sql_error *err)
+{
+    struct source *source = mem_zalloc(sizeof *source);
+    source->references = 1;
+    source->database_oid = session->txn->database->oid;
+    source->text = bytes_of(arena_string(&source->arena, text), text.n);
+    bool has_connection = may_hold(source, may_hold_connection);
+    source->has_secret = has_connection || may_hold(source, may_hold_password);
+    source_blame(session, source);
+    if (!parse(session, source, err)) {
+        char *quoted = has_connection ? strstr(err->message, " at or near ") : NULL;
+        if (quoted != NULL) *quoted = 0;
+        source_unref(source);
+        return false;
+    }
+    *out = source;
+    return true;
+}
+
+void source_unref(struct source *source)
+{
+    if (source == NULL || --source->references > 0) return;
+    arena_deinit(&source->arena);
+    mem_free(source);
+}
+
+void source_blame(struct sql_session *session, struct source *source)
+{
+    if (source != NULL) source->references++;
+    source_unref(session->error_source);
+    session->error_source = source;
+    if (source == NULL || session->txn->run != &session->txn->bottom) return;
+    struct buf masked = {0};
+    struct bytes shown = utf8_clip(source->text, sizeof session->last_query - 1);
+    if (source->has_secret) {
+        sql_normalize(shown, shown.n, &masked);
+        shown = utf8_clip(buf_view(&masked), sizeof session->last_query - 1);
+    }
+    if (shown.n > 0) memcpy(session->last_query, shown.p, shown.n);
+    session->last_query[shown.n] = 0;
+    if (source->has_secret) buf_deinit(&masked);
+}
+
+struct statement *statement_new(struct source *source, PgQuery__Node *node, const uint32_t *types, size_t type_count,
+                                bool no_parameters)
+{
+    struct statement *statement = mem_zalloc(sizeof *statement);
+    source->references++;
+    *statement = (struct statement){
+        .references = 1, .source = source, .node = node, .declared_count = type_count, .no_parameters = no_parameters};
+    if (type_count > 0) statement->declared_types = mem_copy(types, type_count * sizeof *types);
+    return statement;
+}
+
+void statement_unref(struct statement *statement)
+{
+    if (statement == NULL || --statement->references > 0) return;
+    plan_unref(statement->plan);
+    source_unref(statement->source);
+    mem_free(statement->declared_types);
+    mem_free(statement);
+}
+
+/* A literal such as 'now' or 'today' gets its value when the statement is planned. */
+static bool names_the_time(const char *text)
+{
+    static const char *const words[] = {"now", "today", "tomorrow", "yesterday"};
+    for (const char *quote = strchr(text, '\''); quote != NULL; quote = strchr(quote + 1, '\''))
+        for (size_t i = 0; i < ARRAY_COUNT(words); i++)
+            if (strncasecmp(quote + 1, words[i], strlen(words[i])) == 0) return true;
+    return false;
+}
+
+static bool is_cacheable(const struct statement *statement)
+{
+    const PgQuery__Node *node = statement->node;
+    if (node == NULL || statement->source->text.n > CACHED_TEXT_BYTES_MAX) return false;
+    if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT) return true;
+    return statement_is_query(node) && !names_the_time((const char *)statement->source->text.p);
+}
+
+static bool is_same(const struct statement *statement, struct bytes text, struct bytes types, bool no_parameters)
+{
+    return bytes_equal(statement->source->text, text) && statement->no_parameters == no_parameters &&
+           bytes_equal(bytes_of(statement->declared_types, statement->declared_count * sizeof(uint32_t)), types);
+}
+
+/* A text enters the cache when it is seen for the second time, so that texts which come once displace nothing. */
+bool statement_get(struct sql_session *session, struct bytes text, const uint32_t *types, size_t type_count,
+                   bool no_parameters, struct statement **out, struct source **out_source, struct sql_error *err)
+{
+    struct bytes type_bytes = bytes_of(types, type_count * sizeof *types);
+    uint64_t hash = hash64(text, hash64(type_bytes, (uint64_t)session->txn->database->oid << 1 | no_parameters));
+    struct cache_slot *slot = &session->engine->registry->cache[hash % STATEMENT_CACHE_SLOTS];
+    *out = NULL;
+    if (slot->statement != NULL && slot->statement->source->database_oid == session->txn->database->oid &&
+        is_same(slot->statement, text, type_bytes, no_parameters)) {
+        *out = slot->statement;
+        slot->statement->references++;
+        return true;
+    }
+    struct source *source;
+    if (!source_parse(session, text, &source, err)) return false;
+    if (source->tree->n_stmts > 1) {
+        *out_source = source;
+        return true;
+    }
+    *out = statement_new(source, source->tree->n_stmts == 1 ? source->tree->stmts[0]->stmt : NULL, types, type_count,
+                         no_parameters);
+    source_unref(source);
+    if (slot->hash == hash && is_cacheable(*out)) {
+        statement_unref(slot->statement);
+        slot->statement = *out;
+        slot->statement->references++;
+    }
+    slot->hash = hash;
+    return true;
+}
+
+/* ---- plans ---- */
+
+void plan_unref(struct plan *plan)
+{
+    if (plan == NULL || --plan->references > 0) return;
+    query_unref(plan->query);
+    schema_view_unref(plan->view);
+    buf_deinit(&plan->lookups.items);
+    mem_free(plan);
+}
+
+bool plan_fits_view(struct sql_session *session, struct plan *plan)
+{
+    struct schema_view *view = session->txn->names.view;
+    if (plan->view == view) return true;
+    if (!schema_lookups_hold(&plan->lookups, view)) return false;
+    schema_view_unref(plan->view); /* the new one holds every object that the plan points at */
+    plan->view = schema_view_ref(view);
+    return true;
+}
+
+static uint64_t plan_settings_hash(const struct sql_session *session)
+{
+    return session->settings.plan_hash + session->txn->names.temporary_namespace;
+}
+
+static bool plan_fits_settings(const struct sql_session *session, const struct plan *plan)
+{
+    return plan->settings_hash == plan_settings_hash(session) && strcmp(plan->user, session->txn->names.user) == 0;
+}
+
+static bool plan_is_usable(struct sql_session *session, struct plan *plan)
+{
+    if (!plan_fits_settings(session, plan) || !plan_fits_view(session, plan)) return false;
+    const struct query_description *description = query_describe(plan->query);
+    if (description->reads_files || plan->policies_hash != row_security_hash(session->txn, description)) return false;
+    if (description->point || (description->dependency_count == 0 && description->kind == QUERY_SELECT)) return true;
+    return description->kind != QUERY_EXPLAIN && plan->statistics_epoch == session->txn->database->statistics_epoch &&
+           sql_txn_clock_ns(session->txn) < plan->made_ns + PLAN_LIFE_NS;
+}
+
+bool statement_plan(struct sql_session *session, struct statement *statement, struct variable_source *variables,
+                    struct plan **out, struct sql_error *err)
+{
+    if (statement->plan != NULL && plan_is_usable(session, statement->plan) &&
+        (variables == NULL || variables_read(variables, query_describe(statement->plan->query), NULL))) {
+        *out = statement->plan;
+        statement->plan->references++;
+        return true;
+    }
+    struct query_options options = {.parameter_types = statement->declared_types,
+                                    .parameter_count = statement->declared_count,
+                                    .no_parameters = statement->no_parameters,
+                                    .variables = variables};
+    struct query *query;
+    struct sql_names *names = &session->txn->names;
+    struct schema_lookups lookups = {0}, *outer = names->lookups;
+    const struct schema_view *first_view = names->view;
+    names->shadowable = false;
+    names->lookups = &lookups;
+    session->engine->stats.plans++;
+    bool ok = query_prepare(session->txn, statement->node, &options, &query, err);
+    names->lookups = outer;
+    if (outer != NULL) outer->incomplete = true;
+    if (names->view != first_view) lookups.incomplete = true;
+    if (!ok) {
+        buf_deinit(&lookups.items);
+        return false;
+    }
+    const struct query_description *description = query_describe(query);
+    struct plan *plan = mem_alloc(sizeof *plan);
+    *plan = (struct plan){.references = 2,
+                          .query = query,
+                          .description = description,
+                          .view = schema_view_ref(session->txn->names.view),
+                          .lookups = lookups,
+                          .settings_hash = plan_settings_hash(session),
+                          .policies_hash = row_security_hash(session->txn, description),
+                          .statistics_epoch = session->txn->database->statistics_epoch,
+                          .made_ns = sql_txn_clock_ns(session->txn)};
+    memcpy(plan->user, session->txn->names.user, sizeof plan->user);
+    plan->self_checking = !session->txn->names.shadowable && description->kind != QUERY_EXPLAIN &&
+                          description->dependency_count == 1 &&
+                          description->dependencies[0].relation->kind == OBJECT_TABLE &&
+                          !description->dependencies[0].relation->unpopulated;
+    plan_unref(statement->plan);
+    *out = statement->plan = plan;
+    return true;
+}
+
+bool plan_is_current(const struct sql_session *session, const struct plan *plan)
+{
+    return plan->view == session->txn->names.view && plan_fits_settings(session, plan);
+}
+
+bool portal_query(struct sql_session *session, const struct portal *portal, struct variable_source *variables,
+                  struct query **out, struct sql_error *err)
+{
+    const struct statement *statement = portal->statement;
+    struct query *own = NULL;
+    if (query_wants_values(portal->plan->query) && plan_is_current(session, portal->plan)) {
+        struct query_options options = {.parameter_types = statement->declared_types,
+                                        .parameter_count = statement->declared_count,
+                                        .variables = variables};
+        struct query_values values = {query_describe(portal->plan->query), portal->parameters};
+        struct sql_error error;
+        session->engine->stats.plans++;
+        /* A value may make an expression fail that the run never computes. The run decides. */
+        if (!query_prepare_for(session->txn, statement->node, &options, &values, &own, &error) &&
+            !sql_error_is_of_values(&error)) {
+            *err = error;
+            return false;
+        }
+    }
+    /* With the same schema and settings it has the same result and dependencies, and the portal's plan keeps them alive. */
+    *out = query_ref(own != NULL && plan_is_current(session, portal->plan) ? own : portal->plan->query);
+    query_unref(own);
+    return true;
+}
+
+uint64_t result_shape_hash(const struct query_description *description)
+{
+    uint64_t hash = 1;
+    for (size_t i = 0; i < description->column_count; i++) hash = hash_u64(hash + description->columns[i].type);
+    return hash | 1;
+}
+
+/* ---- names ---- */
+
+/* Names count with their first NAME_BYTES_MAX bytes, as in PostgreSQL. */
+static uint64_t name_hash(const char *name) { return hash64(bytes_of(name, strnlen(name, NAME_BYTES_MAX)), 0); }
+
+static void prepared_free(struct prepared *prepared)
+{
+    if (prepared == NULL) return;
+    statement_unref(prepared->statement);
+    mem_free(prepared->parameter_types);
+    mem_free(prepared);
+}
+
+struct prepared *prepared_find(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    struct prepared *prepared = map_get(&session->prepared, name_hash(name));
+    if (prepared != NULL) return prepared;
+    if (*name == 0) sql_error_set(err, "26000", "unnamed prepared statement does not exist");
+    else sql_error_set(err, "26000", "prepared statement \"%s\" does not exist", name);
+    return NULL;
+}
+
+/* The unnamed statement is planned on the cached view if that works; running it then shows whether the view was current. */
+static bool plan_to_prepare(struct sql_session *session, struct statement *statement, bool named, struct plan **out,
+                            struct sql_error *err)
+{
+    if (!catalog_begin_statement(session->txn, err)) return false;
+    if (!named && statement_plan(session, statement, NULL, out, err)) return true;
+    if (!session->txn->run->fresh && !catalog_refresh_if_reachable(session->txn, err)) return false;
+    if (!session->txn->run->fresh && statement_plan(session, statement, NULL, out, err))
+        return true; /* it is cut off */
+    return (session->txn->run->fresh || catalog_refresh(session->txn, err)) &&
+           statement_plan(session, statement, NULL, out, err);
+}
+
+bool prepared_add(struct sql_session *session, const char *name, struct statement *statement, struct sql_error *err)
+{
+    if (map_get(&session->prepared, name_hash(name)) != NULL)
+        return sql_fail(err, "42P05", "prepared statement \"%s\" already exists", name);
+    if (session->prepared.count >= PREPARED_MAX)
+        return sql_fail(err, "54000", "a session can have at most %d prepared statements", PREPARED_MAX);
+    if (!statement_check_names(session, statement, err)) return false;
+    struct plan *plan = NULL;
+    PgQuery__Node *node = statement->node;
+    bool ok = true;
+    if (statement_is_query(node)) {
+        ok = plan_to_prepare(session, statement, *name != 0, &plan, err);
+    } else if (utility_inner_query(node) != NULL) { /* its parameters are those of the query in it */
+        struct statement *inner = statement_new(statement->source, utility_inner_query(node), statement->declared_types,
+                                                statement->declared_count, false);
+        ok = plan_to_prepare(session, inner, true, &plan, err);
+        statement_unref(inner);
+    }
+    if (!ok) return false;
+    struct prepared *prepared = mem_zalloc(sizeof *prepared);
+    const struct query_description *description = plan != NULL ? query_describe(plan->query) : NULL;
+    snprintf(prepared->name, sizeof prepared->name, "%s", name);
+    prepared->statement = statement;
+    statement->references++;
+    prepared->parameter_count = plan != NULL ? description->parameter_count : statement->declared_count;
+    if (prepared->parameter_count > 0)
+        prepared->parameter_types = mem_copy(plan != NULL ? description->parameter_types : statement->declared_types,
+                                             prepared->parameter_count * sizeof(uint32_t));
+    if (*name != 0 && plan != NULL && statement_is_query(node)) prepared->shape_hash = result_shape_hash(description);
+    plan_unref(plan);
+    map_set(&session->prepared, name_hash(name), prepared);
+    return true;
+}
+
+void sql_session_close_statement(struct sql_session *session, const char *name)
+{
+    prepared_free(map_remove(&session->prepared, name_hash(name)));
+}
+
+/* The unnamed statement stays. */
+void prepared_remove_all(struct sql_session *session)
+{
+    struct prepared *unnamed = map_remove(&session->prepared, name_hash(""));
+    uint64_t hash;
+    void *prepared;
+    for (size_t at = 0; map_each(&session->prepared, &at, &hash, &prepared);) prepared_free(prepared);
+    map_deinit(&session->prepared);
+    session->prepared = (struct map){0};
+    if (unnamed != NULL) map_set(&session->prepared, name_hash(""), unnamed);
+}

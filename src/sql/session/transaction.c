@@ -1,0 +1,371 @@
+/* transaction.c - transaction blocks and savepoints.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <stdio.h>
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/mutation.h"
+#include "data/txn/snapshot.h"
+#include "scalar/func/func.h"
+#include "sql/ddl/ddl.h"
+#include "sql/session/audit_ddl.h"
+#include "sql/session/listen.h"
+#include "sql/session/replication.h"
+#include "sql/session/session_internal.h"
+#include "sql/session/usage_views.h"
+#include "sql/storage/past.h"
+
+enum { SAVEPOINTS_MAX = 100000 };
+
+/* cairn.as_of is a timestamp, or an interval before now such as '-10s'. */
+static bool read_as_of(struct sql_session *session, hlc_t *out, struct sql_error *err)
+{
+    const char *setting = session->settings.as_of;
+    struct buf text = {0};
+    buf_printf(&text, "%s", setting[0] == '-' ? "now() + interval " : "timestamptz ");
+    sql_quote_literal(bytes_str(setting), &text);
+    const char *sql = arena_string(&session->txn->arena, buf_view(&text));
+    buf_deinit(&text);
+    const struct row_expression *expression;
+    struct value time;
+    if (!row_expression_parse(session->txn, sql, &(struct row_expression_options){.clause = "cairn.as_of"},
+                              &session->txn->arena, &expression, err) ||
+        !row_expression_eval(session->txn, expression, NULL, &session->txn->arena, &time, err)) {
+        err->position = 0;
+        return sql_hint(err, "cairn.as_of takes a timestamp, or a negative interval such as '-10s'.");
+    }
+    if (time.i <= 0 || time.i > sql_txn_clock_us(session->txn))
+        return sql_fail(err, "22023", "cairn.as_of must lie in the recent past");
+    *out = hlc_from_ms((uint64_t)(time.i + SQL_EPOCH_UNIX_US) / 1000);
+    return true;
+}
+
+/* Definitions hold grants and policies, so only an administrator may see earlier ones. */
+static bool sees_past_definitions(struct sql_session *session)
+{
+    struct sql_error ignored;
+    return session->settings.as_of[0] != 0 && past_is_retained(session->txn) &&
+           past_check_access(session->txn, &ignored);
+}
+
+bool transaction_enter(struct sql_session *session, struct sql_error *err)
+{
+    static const enum txn_isolation levels[] = {[SQL_READ_COMMITTED] = TXN_READ_COMMITTED,
+                                                [SQL_REPEATABLE_READ] = TXN_REPEATABLE_READ,
+                                                [SQL_SERIALIZABLE] = TXN_SERIALIZABLE};
+    session->transaction.used = session->settings.transaction_started = true;
+    usage_forget_gathered(session);
+    if (txn_active(session->txn->data)) {
+        txn_statement(session->txn->data);
+        return true;
+    }
+    struct txn_options options = {.isolation = levels[session->settings.isolation]};
+    session->txn->historic = session->settings.as_of[0] != 0;
+    if (session->txn->historic && !read_as_of(session, &options.as_of, err)) return false;
+    if (session->transaction.imported_snapshot != 0) options.as_of = session->transaction.imported_snapshot;
+    session->txn->historic = options.as_of != 0;
+    if (sees_past_definitions(session) && !catalog_enter_past(session->txn, options.as_of, err)) return false;
+    txn_begin(session->txn->data, options);
+    /* Savepoints that were set before the first statement mark the transaction's beginning. */
+    for (size_t i = 0; i < BUF_COUNT(session->transaction.savepoints, struct savepoint); i++)
+        BUF_ITEMS(session->transaction.savepoints, struct savepoint)[i].data = txn_savepoint(session->txn->data);
+    if (options.isolation == TXN_READ_COMMITTED || options.as_of != 0) return true;
+    /* A snapshot that asks partitions must ask those of every placed table, also of one that this node has not heard of yet. */
+    bool covers_all = data_snapshots_cover_all_tables(data_of(session->txn->data));
+    if (!(covers_all ? catalog_begin_statement : catalog_refresh)(session->txn, err)) return false;
+    const struct schema_view *view = session->txn->names.view;
+    if (storage_snapshot_all(session->txn, err)) return true;
+    /* A placed table may have been dropped since. */
+    if (!catalog_refresh(session->txn, err) || view == session->txn->names.view) return false;
+    return storage_snapshot_all(session->txn, err);
+}
+
+/* A snapshot's name is its timestamp, at which any session may read, as with cairn.as_of. */
+bool transaction_export_snapshot(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    if (txn_snapshot_time(txn->data) == 0 && !storage_snapshot_all(txn, call->context->error)) return false;
+    *out = value_string(replication_snapshot_name(call->context->arena, txn_snapshot_time(txn->data)));
+    return true;
+}
+
+bool transaction_import_snapshot(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    enum { DIGITS = 16, CLOCKS_APART_MS = 1000 };
+    if (session->settings.transaction_started)
+        return sql_fail(err, "25001", "SET TRANSACTION SNAPSHOT must be called before any query");
+    if (session->settings.isolation == SQL_READ_COMMITTED)
+        return sql_fail(err, "0A000",
+                        "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ");
+    hlc_t time = strspn(name, "0123456789ABCDEF") == DIGITS && strcmp(name + DIGITS, "-1") == 0
+                     ? strtoull(name, NULL, 16)
+                     : 0;
+    if (time == 0 ||
+        time > hlc_from_ms((uint64_t)(sql_txn_clock_us(session->txn) + SQL_EPOCH_UNIX_US) / 1000 + CLOCKS_APART_MS))
+        return sql_fail(err, "22023", "invalid snapshot identifier: \"%.64s\"", name);
+    session->transaction.imported_snapshot = time;
+    return true;
+}
+
+/* Leaves the session's own part of the transaction open: its block, settings and portals. */
+static bool commit_data(struct sql_session *session, struct sql_error *err)
+{
+    bool ok = true, changed_schema = false;
+    if (txn_active(session->txn->data)) {
+        ok = storage_check_deferred(session->txn, err) && ddl_before_commit(session->txn, err) &&
+             listen_before_commit(session, err) && catalog_prepare_commit(session->txn, err);
+        changed_schema = session->txn->catalog.changes.n > 0;
+        advisory_before_commit(session);
+        enum status st = ok ? txn_commit(session->txn->data, &session->txn->data_error) : ST_CANCELLED;
+        audit_ddl_commit(session, st);
+        ok = ok && sql_txn_ok(session->txn, st, err);
+        txn_abort(session->txn->data);
+    }
+    storage_end_transaction(session->txn, ok);
+    catalog_end_transaction(session->txn);
+    listen_end_transaction(session, ok);
+    if (ok && changed_schema) {
+        struct sql_error ignored; /* the guards of the next statement ask for the refresh again */
+        catalog_refresh(session->txn, &ignored);
+        database_collect_garbage(session->txn->database);
+    }
+    return ok;
+}
+
+static void end_transaction(struct sql_session *session, bool committed)
+{
+    if (session->transaction.used || session->transaction.block != BLOCK_NONE)
+        usage_add_to_database(session->txn, committed ? USAGE_COMMITS : USAGE_ROLLBACKS);
+    portals_end_transaction(session, committed);
+    usage_forget_gathered(session);
+    if (!committed) sql_settings_roll_back(&session->settings, 0);
+    sql_settings_end_transaction(&session->settings);
+    advisory_end_transaction(session);
+    buf_deinit(&session->transaction.savepoints);
+    session->txn->schema_checked = session->txn->historic = false;
+    session->transaction = (struct sql_transaction){.several = session->transaction.several};
+}
+
+bool transaction_commit(struct sql_session *session, struct sql_error *err)
+{
+    if (!portals_store_running(session, NULL, true, err)) {
+        transaction_abort(session);
+        return false;
+    }
+    bool ok = commit_data(session, err);
+    end_transaction(session, ok);
+    return ok;
+}
+
+static void abort_data(struct sql_session *session)
+{
+    txn_abort(session->txn->data);
+    if (session->txn->catalog.changes.n > 0)
+        database_collect_garbage(session->txn->database); /* a placed table that it made */
+    storage_end_transaction(session->txn, false);
+    listen_end_transaction(session, false);
+    catalog_end_transaction(session->txn);
+}
+
+void transaction_abort(struct sql_session *session)
+{
+    abort_data(session);
+    end_transaction(session, false);
+}
+
+bool session_restart_transaction(struct sql_session *session, struct sql_error *err)
+{
+    ASSERT(session->txn->run->alone);
+    if (!commit_data(session, err)) return false;
+    session->txn->run->irrevocable = true;
+    txn_begin(session->txn->data, (struct txn_options){0});
+    return true;
+}
+
+bool transaction_end_in_routine(struct sql_session *session, bool commit, struct sql_error *err)
+{
+    ASSERT(session->txn->bottom.alone);
+    session->txn->run->irrevocable = true;
+    if (!commit) abort_data(session);
+    else if (!commit_data(session, err)) return false;
+    usage_add_to_database(session->txn, commit ? USAGE_COMMITS : USAGE_ROLLBACKS);
+    if (!commit) sql_settings_roll_back(&session->settings, 0);
+    sql_settings_end_transaction(&session->settings);
+    advisory_end_transaction(session);
+    session->txn->context.transaction_time_us = sql_txn_clock_us(session->txn);
+    session->transaction.id = 0;
+    for (struct sql_run *run = session->txn->run; run != NULL; run = run->outer) run->fresh = false;
+    return transaction_enter(session, err) && catalog_begin_statement(session->txn, err);
+}
+
+struct savepoint transaction_mark(struct sql_session *session)
+{
+    return (struct savepoint){.data = txn_active(session->txn->data) ? txn_savepoint(session->txn->data) : 0,
+                              .catalog = catalog_mark(session->txn),
+                              .deferred_bytes = session->txn->storage->deferred.n,
+                              .listen_bytes = session->listen_requests.n,
+                              .deferred_trigger_bytes = session->txn->storage->deferred_triggers.n,
+                              .timing_bytes = session->txn->storage->timings.n,
+                              .settings_undo = session->settings.undo_count,
+                              .read_only = session->settings.read_only};
+}
+
+void transaction_roll_back(struct sql_session *session, const struct savepoint *mark)
+{
+    if (txn_active(session->txn->data)) txn_rollback_to(session->txn->data, mark->data);
+    storage_discard_statement(session->txn);
+    session->txn->storage->deferred.n = MIN(session->txn->storage->deferred.n, mark->deferred_bytes);
+    if (!MUTATION("notification_outlives_savepoint"))
+        session->listen_requests.n = MIN(session->listen_requests.n, mark->listen_bytes);
+    session->txn->storage->deferred_triggers.n = MIN(session->txn->storage->deferred_triggers.n,
+                                                     mark->deferred_trigger_bytes);
+    session->txn->storage->timings.n = MIN(session->txn->storage->timings.n, mark->timing_bytes);
+    catalog_roll_back(session->txn, mark->catalog);
+    sql_settings_roll_back(&session->settings, mark->settings_undo);
+}
+
+/* Without a savepoint to return to, the locks go at once, so that the others of a deadlock can go on. */
+void sql_session_fail(struct sql_session *session)
+{
+    session->engine->stats.errors++;
+    if (session->transaction.block == BLOCK_NONE) {
+        transaction_abort(session);
+        return;
+    }
+    session->transaction.block = BLOCK_FAILED;
+    storage_discard_statement(session->txn);
+    if (session->transaction.savepoints.n == 0) abort_data(session);
+}
+
+bool sql_session_sync(struct sql_session *session, struct sql_error *err)
+{
+    if (session->transaction.block != BLOCK_NONE) return true;
+    if (session->transaction.used) session_begin_message(session, err);
+    return transaction_commit(session, err);
+}
+
+bool transaction_check_usable(struct sql_session *session, const PgQuery__Node *node, struct sql_error *err)
+{
+    /* Every statement passes here, so a user that has lost the database can do nothing more in it. */
+    if (!privileges_check_database(session->txn, MAY_CONNECT, err)) return false;
+    if (session->transaction.block != BLOCK_FAILED || node == NULL) return true;
+    if (node->node_case == PG_QUERY__NODE__NODE_TRANSACTION_STMT) {
+        PgQuery__TransactionStmtKind kind = node->transaction_stmt->kind;
+        if (kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT ||
+            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK ||
+            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO ||
+            kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_PREPARE)
+            return true;
+    }
+    return sql_fail(err, "25P02", "current transaction is aborted, commands ignored until end of transaction block");
+}
+
+bool transaction_set_modes(struct sql_session *session, PgQuery__Node *const *options, size_t count, bool as_default,
+                           struct sql_error *err)
+{
+    for (size_t i = 0; i < count; i++) {
+        const PgQuery__DefElem *option = options[i]->def_elem;
+        const char *name = arena_printf(&session->txn->arena, "%s%s", as_default ? "default_" : "", option->defname);
+        if (!sql_settings_set(&session->settings, name, option_text(option, &session->txn->arena),
+                              as_default ? SETTING_SESSION : SETTING_LOCAL, err))
+            return false;
+    }
+    return true;
+}
+
+static bool end_block(struct sql_session *session, bool commit, bool chain, char *tag, struct sql_error *err)
+{
+    static const char *const levels[] = {"read committed", "repeatable read", "serializable"};
+    const char *level = levels[session->settings.isolation], *read_only = session->settings.read_only ? "on" : "off";
+    bool deferrable = chain && strcmp(sql_settings_get(&session->settings, "transaction_deferrable", NULL), "on") == 0;
+    if (session->transaction.block == BLOCK_NONE) {
+        if (chain)
+            return sql_fail(err, "25P01", "%s AND CHAIN can only be used in transaction blocks",
+                            commit ? "COMMIT" : "ROLLBACK");
+        sql_txn_notice(session->txn, "WARNING", "25P01", "there is no transaction in progress");
+    }
+    commit = commit && session->transaction.block != BLOCK_FAILED;
+    snprintf(tag, COMMAND_TAG_BYTES, "%s", commit ? "COMMIT" : "ROLLBACK");
+    if (!commit) transaction_abort(session);
+    else if (!transaction_commit(session, err)) return false;
+    if (!chain) return true;
+    session->transaction.block = BLOCK_OPEN;
+    return sql_settings_set(&session->settings, "transaction_isolation", level, SETTING_LOCAL, err) &&
+           sql_settings_set(&session->settings, "transaction_deferrable", deferrable ? "on" : "off", SETTING_LOCAL,
+                            err) &&
+           sql_settings_set(&session->settings, "transaction_read_only", read_only, SETTING_LOCAL, err);
+}
+
+static bool check_in_block(struct sql_session *session, const char *command, struct sql_error *err)
+{
+    return session->transaction.block != BLOCK_NONE ||
+           sql_fail(err, "25P01", "%s can only be used in transaction blocks", command);
+}
+
+static bool add_savepoint(struct sql_session *session, const char *name, struct sql_error *err)
+{
+    if (!check_in_block(session, "SAVEPOINT", err)) return false;
+    if (BUF_COUNT(session->transaction.savepoints, struct savepoint) >= SAVEPOINTS_MAX)
+        return sql_fail(err, "54000", "a transaction can have at most %d savepoints", SAVEPOINTS_MAX);
+    struct savepoint savepoint = transaction_mark(session);
+    snprintf(savepoint.name, sizeof savepoint.name, "%s", name);
+    buf_put(&session->transaction.savepoints, &savepoint, sizeof savepoint);
+    return true;
+}
+
+/* Unlike other settings, READ ONLY ends with the savepoint under which it was set. */
+static bool allow_writes_again(struct sql_settings *settings, struct sql_error *err)
+{
+    bool started = settings->transaction_started;
+    settings->transaction_started = false;
+    bool ok = sql_settings_set(settings, "transaction_read_only", "off", SETTING_LOCAL, err);
+    settings->transaction_started = started;
+    return ok;
+}
+
+static bool leave_savepoint(struct sql_session *session, const char *name, bool roll_back, struct sql_error *err)
+{
+    if (!check_in_block(session, roll_back ? "ROLLBACK TO SAVEPOINT" : "RELEASE SAVEPOINT", err)) return false;
+    struct savepoint *savepoints = BUF_ITEMS(session->transaction.savepoints, struct savepoint);
+    size_t depth = BUF_COUNT(session->transaction.savepoints, struct savepoint);
+    while (depth > 0 && strcmp(savepoints[depth - 1].name, name) != 0) depth--;
+    if (depth == 0) return sql_fail(err, "3B001", "savepoint \"%s\" does not exist", name);
+    portals_leave_savepoint(session, depth, roll_back);
+    if (roll_back) transaction_roll_back(session, &savepoints[depth - 1]);
+    if (session->settings.read_only && !savepoints[depth - 1].read_only && !allow_writes_again(&session->settings, err))
+        return false;
+    session->transaction.savepoints.n = (roll_back ? depth : depth - 1) * sizeof *savepoints;
+    session->transaction.block = BLOCK_OPEN;
+    return true;
+}
+
+bool transaction_control(struct sql_session *session, const PgQuery__TransactionStmt *node, char *tag,
+                         struct sql_error *err)
+{
+    switch (node->kind) {
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN:
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_START:
+        snprintf(tag, COMMAND_TAG_BYTES, "%s",
+                 node->kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN ? "BEGIN" : "START TRANSACTION");
+        if (session->transaction.block != BLOCK_NONE)
+            sql_txn_notice(session->txn, "WARNING", "25001", "there is already a transaction in progress");
+        session->transaction.block = BLOCK_OPEN;
+        return transaction_set_modes(session, node->options, node->n_options, false, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_COMMIT: return end_block(session, true, node->chain, tag, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK: return end_block(session, false, node->chain, tag, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_SAVEPOINT:
+        snprintf(tag, COMMAND_TAG_BYTES, "SAVEPOINT");
+        return add_savepoint(session, node->savepoint_name, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_RELEASE:
+        snprintf(tag, COMMAND_TAG_BYTES, "RELEASE");
+        return leave_savepoint(session, node->savepoint_name, false, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO:
+        snprintf(tag, COMMAND_TAG_BYTES, "ROLLBACK");
+        return leave_savepoint(session, node->savepoint_name, true, err);
+    case PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_PREPARE:
+        transaction_abort(session); /* a PREPARE that fails ends its transaction */
+        return sql_unsupported(err, "PREPARE TRANSACTION");
+    default: return sql_unsupported(err, "two-phase commit (PREPARE TRANSACTION)");
+    }
+}

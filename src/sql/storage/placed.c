@@ -1,0 +1,120 @@
+/* placed.c - the keys of rows that lie in a Cairn table of their own.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The rest of storage knows a row's key as its storage id, then a hash if the table has one, then the primary key. As it
+ * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. A table
+ * with a home keeps its keys as the database's table would. */
+#include "data/txn/snapshot.h"
+#include "sql/catalog/placement.h"
+#include "sql/catalog/regional.h"
+#include "sql/storage/storage_internal.h"
+
+static void note_placed(struct sql_txn *txn, uint32_t storage_id, uint32_t table, bool rotated)
+{
+    uint8_t prefix[PREFIX_BYTES];
+    put_be32(prefix, storage_id);
+    struct placed_storage placed = {storage_id, table, rotated};
+    if (placed_storage_of(txn, bytes_of(prefix, sizeof prefix)) == NULL)
+        buf_put(&txn->storage->placed, &placed, sizeof placed);
+}
+
+bool table_attach(struct sql_txn *txn, const struct relation *relation, uint32_t *out_table, struct sql_error *err)
+{
+    catalog_guard(txn, relation);
+    if (!placement_table(txn, relation, out_table, err)) return false;
+    if (relation->placement.kind == PLACED_IN_DATABASE) return true;
+    for (size_t i = 0; i < BUF_COUNT(txn->storage->left_out, uint32_t); i++)
+        if (BUF_ITEMS(txn->storage->left_out, uint32_t)[i] == relation->oid)
+            return sql_fail(err, "40001", "table \"%s\" was unavailable when this transaction began", relation->name);
+    bool rotated = placement_rotates_keys(&relation->placement);
+    note_placed(txn, relation->storage_id, *out_table, rotated);
+    for (size_t i = 0; i < relation->index_count; i++)
+        if (rotated ? relation->indexes[i].local_id != 0 : !relation->indexes[i].primary)
+            note_placed(txn, relation->indexes[i].storage_id, *out_table, rotated);
+    return placement_guard(txn, relation, err);
+}
+
+bool storage_snapshot(struct sql_txn *txn, const struct relation *const *objects, size_t count, struct sql_error *err)
+{
+    size_t table_count = 1, count_max = count + 1;
+    for (size_t i = 0; i < count; i++) count_max += table_is_by_region(objects[i]) ? partition_count(objects[i]) : 0;
+    uint32_t *tables = ARENA_ARRAY(&txn->arena, uint32_t, count_max);
+    tables[0] = txn->database->table;
+    for (size_t i = 0; i < count; i++) {
+        if (objects[i]->placement.kind != PLACED_IN_DATABASE &&
+            !placement_table(txn, objects[i], &tables[table_count++], err))
+            return false;
+        for (size_t p = 0; table_is_by_region(objects[i]) && p < partition_count(objects[i]); p++) {
+            const struct relation *partition = partition_at(&txn->names, objects[i], p);
+            if (partition != NULL && !placement_table(txn, partition, &tables[table_count++], err)) return false;
+        }
+    }
+    return sql_txn_ok(txn, txn_snapshot(txn->data, tables, table_count, &txn->data_error), err);
+}
+
+bool storage_snapshot_all(struct sql_txn *txn, struct sql_error *err)
+{
+    typedef const struct relation *relation_pointer;
+    size_t placed_count, count = 0;
+    const relation_pointer *placed = schema_linked(&txn->names, &txn->arena, link_of_id(LINK_PLACED, 0), &placed_count);
+    relation_pointer *available = ARENA_ARRAY(&txn->arena, relation_pointer, placed_count);
+    bool needs_every_partition = !data_snapshots_cover_all_tables(data_of(txn->data));
+    buf_clear(&txn->storage->left_out);
+    for (size_t i = 0; i < placed_count; i++) {
+        const struct relation *object = placed[i];
+        if (needs_every_partition && placement_is_down(txn, object))
+            buf_put(&txn->storage->left_out, &object->oid, sizeof object->oid);
+        else available[count++] = object;
+    }
+    return storage_snapshot(txn, available, count, err);
+}
+
+bool storage_uses_table_that_is_down(const struct sql_txn *txn)
+{
+    const struct placed_storage *placed = BUF_ITEMS(txn->storage->placed, struct placed_storage);
+    for (size_t i = 0; i < BUF_COUNT(txn->storage->placed, struct placed_storage); i++)
+        if (data_table_is_down(data_of(txn->data), placed[i].table)) return true;
+    return false;
+}
+
+const struct placed_storage *placed_storage_of(const struct sql_txn *txn, struct bytes key)
+{
+    const struct placed_storage *all = BUF_ITEMS(txn->storage->placed, struct placed_storage);
+    for (size_t i = 0; i < BUF_COUNT(txn->storage->placed, struct placed_storage); i++)
+        if (all[i].storage_id == get_be32(key.p)) return &all[i];
+    return NULL;
+}
+
+uint32_t storage_table_of(const struct sql_txn *txn, struct bytes key)
+{
+    const struct placed_storage *placed = placed_storage_of(txn, key);
+    return placed != NULL ? placed->table : txn->database->table;
+}
+
+static struct bytes rotate(struct arena *arena, struct bytes key, size_t first_bytes)
+{
+    uint8_t *rotated = arena_alloc(arena, key.n);
+    memcpy(rotated, key.p + first_bytes, key.n - first_bytes);
+    memcpy(rotated + key.n - first_bytes, key.p, first_bytes);
+    return bytes_of(rotated, key.n);
+}
+
+struct bytes placed_key_to_stored(struct arena *arena, struct bytes key) { return rotate(arena, key, PREFIX_BYTES); }
+
+struct bytes placed_key_from_stored(struct arena *arena, struct bytes stored)
+{
+    return rotate(arena, stored, stored.n - PREFIX_BYTES);
+}
+
+void placed_put_hash(const struct relation *table, const struct index *primary, const struct value *values,
+                     struct buf *out)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < table->placement.key_count; i++) {
+        int column = relation_column_by_number(table, table->placement.key_numbers[i]);
+        size_t at = primary != NULL ? 0 : i;
+        while (primary != NULL && primary->keys[at].column != column) at++;
+        hash = value_hash(table->columns[column].type, values[at], hash);
+    }
+    buf_put_be16(out, placement_hash_of(hash));
+}

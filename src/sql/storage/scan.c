@@ -1,0 +1,863 @@
+/* scan.c - reads and locks the rows of tables, sequences and virtual relations.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mem.h"
+#include "data/changes/changes.h"
+#include "data/txn/cursors.h"
+#include "router/gate/gate.h"
+#include "scalar/expr/builder.h"
+#include "sql/catalog/covering.h"
+#include "sql/catalog/placement.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/regional.h"
+#include "sql/catalog/system_keys.h"
+#include "sql/catalog/usage.h"
+#include "sql/storage/buckets.h"
+#include "sql/storage/inverted.h"
+#include "sql/storage/pruning.h"
+#include "sql/storage/routing.h"
+#include "sql/storage/skipping.h"
+#include "sql/storage/storage_internal.h"
+
+enum {
+    STARTED_SPANS_MAX = 128, /* whose first pages are asked for together */
+    STARTED_PAGE_ROWS = 64,
+    FOLLOWED_ROWS_MIN = 32,
+    STARTED_BYTES_MAX = 8 << 20, /* of the rows that table_scans_start fetches */
+};
+
+/* Keys and values of the table or of an index. */
+struct entries {
+    struct data_row *items;
+    size_t count;
+};
+
+/* The keys that one struct table_range stands for. */
+struct span {
+    struct data_range range;
+    bool single;                /* range.lo alone */
+    bool all_buckets;           /* of a hashed or local index; otherwise the one that the range names */
+    struct data_cursor *cursor; /* if it was opened before the scan reached it */
+};
+
+struct virtual_rows {
+    struct arena *arena;
+    size_t column_count;
+    struct buf rows; /* of struct table_row */
+    struct system_lookup lookup;
+};
+
+struct table_scan {
+    struct sql_txn *txn;
+    const struct relation *relation;
+    const struct index *through;  /* not NULL: the spans hold entries of this index, not rows */
+    const struct index *covering; /* not NULL: this index, whose entries give the wanted columns */
+    enum data_lock lock;          /* taken as whole primary keys are read */
+    bool placed;                  /* the spans hold the stored keys of a placed table */
+    uint32_t table;               /* that has the spans; 0 until the first read */
+    bool only_read;               /* table_scan_set_only_read */
+    const bool *wanted;
+    const struct column_limit *limits; /* which entries must be within */
+    size_t limit_count;
+    const struct skipping *skipping; /* or NULL */
+    unsigned flags;
+    size_t rows_hint, rows_followed;
+    struct arena arena, batch_arena;
+
+    struct span *spans;
+    size_t span_count, span_capacity, next_span;
+    size_t opened_spans;    /* those from next_span up to here have their cursors */
+    struct entries started; /* read by table_scans_start, and not yet given */
+    struct data_cursor *cursor;
+    struct term_cursor *terms;  /* not NULL: it names the rows, and stands for the first span */
+    struct bucket_scan buckets; /* for a hashed or local index; otherwise its index is NULL */
+    struct bucket_cursor *bucket_cursor;
+    const struct data_row *page; /* the rest of the cursor's last page */
+    size_t page_left;
+
+    /* For pg_stat_user_tables. The scan counts when it is first read. */
+    enum scan_counting counting;
+    const struct index *counted_index; /* NULL: the whole table, unless there are `terms` */
+    uint64_t uncounted_scans;
+    const struct index **searched; /* the indexes of `terms` */
+    size_t searched_count;
+
+    struct routed_scan *routed; /* for a table with PARTITION BY; nothing else is then used */
+
+    struct virtual_rows computed;
+    bool is_computed;
+    size_t next_computed;
+};
+
+/* Invariant 2: see pending.c. */
+unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags)
+{
+    return txn->storage->marked ? flags | DATA_BEFORE_MARK : flags;
+}
+
+bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
+                         enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err)
+{
+    const struct placed_storage *placed = count > 0 ? placed_storage_of(txn, keys[0]) : NULL;
+    struct arena arena = {0};
+    struct bytes *stored = placed != NULL && placed->rotated ? arena_alloc(&arena, count * sizeof *stored) : NULL;
+    for (size_t i = 0; stored != NULL && i < count; i++) stored[i] = placed_key_to_stored(&arena, keys[i]);
+    enum status st = data_get(data, placed != NULL ? placed->table : txn->database->table,
+                              stored != NULL ? stored : keys, count, lock, flags, out, &txn->data_error);
+    arena_deinit(&arena);
+    return sql_txn_ok(txn, st, err);
+}
+
+bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock, unsigned flags,
+                 struct data_value *out, struct sql_error *err)
+{
+    if (!storage_get_through(txn, txn->data, keys, count, lock, storage_read_flags(txn, flags), out, err)) return false;
+    if (count > 0) txn->schema_checked = true;
+    return true;
+}
+
+/* No key encoding begins with 0xff, so `prefix + 0xff` lies after all keys that continue the prefix with a value. A
+ * hidden row id does not begin with it either. But an entry of a secondary index ends with its row's key, which in a
+ * hashed table begins with two bytes of any value. */
+static struct bytes bound_key(struct table_scan *scan, struct buf *key, const struct index_key *part,
+                              const struct value *value, bool after)
+{
+    size_t length = key->n;
+    if (value != NULL) value_encode_key(part->type, *value, index_key_flags(part), key);
+    if (after) buf_put(key, "\xff\xff\xff", scan->through != NULL ? 3 : 1);
+    struct bytes copy = arena_bytes(&scan->arena, buf_view(key));
+    key->n = length;
+    return copy;
+}
+
+static struct span span_of(struct table_scan *scan, const struct index *index, const struct table_range *range,
+                           struct buf *key)
+{
+    buf_clear(key);
+    index_put_keys(scan->relation, index, range->equal, index != NULL ? range->equal_count : 0, key);
+    if (index == NULL && range->equal_count != 0) placed_put_hash(scan->relation, NULL, range->equal, key);
+    if (index != NULL && index_keys_are_unique(index, range->equal, range->equal_count))
+        return (struct span){.range.lo = arena_bytes(&scan->arena, buf_view(key)), .single = true};
+    if (index == NULL || (range->low == NULL && range->high == NULL && !range->not_null))
+        return (struct span){
+            .range = {bound_key(scan, key, NULL, NULL, false), bound_key(scan, key, NULL, NULL, true)}};
+    if ((range->low != NULL && range->low->null) || (range->high != NULL && range->high->null)) return (struct span){0};
+
+    const struct index_key *part = range->equal_count < index->key_count ? &index->keys[range->equal_count]
+                                                                         : &relation_primary(scan->relation)->keys[0];
+    const struct value *first = part->descending ? range->high : range->low,
+                       *last = part->descending ? range->low : range->high;
+    bool first_inclusive = part->descending ? range->high_inclusive : range->low_inclusive;
+    bool last_inclusive = part->descending ? range->low_inclusive : range->high_inclusive;
+    const struct value null = value_null();
+    struct span span = {0};
+    if (first != NULL) span.range.lo = bound_key(scan, key, part, first, !first_inclusive);
+    else span.range.lo = bound_key(scan, key, part, part->nulls_first ? &null : NULL, part->nulls_first);
+    if (last != NULL) span.range.hi = bound_key(scan, key, part, last, last_inclusive);
+    else span.range.hi = bound_key(scan, key, part, part->nulls_first ? NULL : &null, part->nulls_first);
+    return span;
+}
+
+static void reserve_spans(struct table_scan *scan, size_t capacity)
+{
+    struct span *spans = arena_alloc(&scan->arena, capacity * sizeof *spans);
+    if (scan->span_count != 0) memcpy(spans, scan->spans, scan->span_count * sizeof *spans);
+    scan->spans = spans;
+    scan->span_capacity = capacity;
+}
+
+static void add_span(struct table_scan *scan, struct span span)
+{
+    if (!span.single && span.range.hi.n != 0 && bytes_compare(span.range.lo, span.range.hi) >= 0) return;
+    if (scan->span_count == scan->span_capacity) reserve_spans(scan, 2 * scan->span_count + 1);
+    scan->spans[scan->span_count++] = span;
+}
+
+static void add_share_of_span(struct table_scan *scan, struct span span, const struct table_share *share)
+{
+    bool placed = scan->placed || (scan->buckets.index != NULL && scan->buckets.index->local_id != 0);
+    struct bytes key = span.single && placed ? placed_key_to_stored(&scan->arena, span.range.lo) : span.range.lo;
+    for (const struct data_range *own = share->ranges; own < share->ranges + share->count; own++) {
+        bool from_own = bytes_compare(own->lo, key) > 0;
+        if (own->hi.n != 0 && bytes_compare(own->hi, key) <= 0) continue;
+        struct span part = span;
+        if (from_own) part.range.lo = arena_bytes(&scan->arena, own->lo);
+        if (own->hi.n != 0 && (span.range.hi.n == 0 || bytes_compare(own->hi, span.range.hi) < 0))
+            part.range.hi = arena_bytes(&scan->arena, own->hi);
+        if (!span.single || !from_own) add_span(scan, part);
+    }
+}
+
+static void prepare_buckets(struct table_scan *scan, const struct table_scan_options *options)
+{
+    scan->buckets = (struct bucket_scan){scan->relation, options->index, .flags = scan->flags,
+                                         .rows_hint = scan->rows_hint};
+    if (options->share == NULL) return;
+    struct data_range *ranges = ARENA_ARRAY(&scan->arena, struct data_range, options->share->count);
+    for (size_t i = 0; i < options->share->count; i++)
+        ranges[i] = (struct data_range){arena_bytes(&scan->arena, options->share->ranges[i].lo),
+                                        arena_bytes(&scan->arena, options->share->ranges[i].hi)};
+    scan->buckets.share = arena_copy(&scan->arena, &(struct table_share){ranges, options->share->count},
+                                     sizeof(struct table_share));
+}
+
+/* Adds the spans of all rows of a table that has local indexes, which lie between them. False if it has none. */
+static bool add_spans_around_entries(struct table_scan *scan, const struct table_share *share)
+{
+    const struct relation *table = scan->relation;
+    size_t at = 0;
+    while (at < table->index_count && table->indexes[at].local_id == 0) at++;
+    for (size_t i = 0; at < table->index_count && i <= table->placement.partitions; i++) {
+        struct span span = {bucket_gap(&scan->arena, table, i)};
+        if (share != NULL) add_share_of_span(scan, span, share);
+        else add_span(scan, span);
+    }
+    return at < table->index_count;
+}
+
+static struct system_lookup lookup_of(struct arena *arena, const struct table_scan_options *options)
+{
+    struct value *values = ARENA_ARRAY(arena, struct value, options->range_count);
+    bool is_prefix = options->ranges[0].equal_count == 0;
+    for (size_t i = 0; i < options->range_count; i++)
+        values[i] = value_copy(arena, is_prefix ? *options->ranges[i].low : options->ranges[i].equal[0]);
+    const bool *wanted = options->wanted != NULL ? arena_copy(arena, options->wanted, options->relation->column_count)
+                                                 : NULL;
+    return (struct system_lookup){options->system_key, values, options->range_count, is_prefix, wanted};
+}
+
+struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags)
+{
+    const struct relation *relation = options->relation;
+    struct table_scan *scan = mem_zalloc(sizeof *scan);
+    scan->txn = txn;
+    scan->relation = relation;
+    if (options->index != NULL && !options->index->primary) scan->through = options->index;
+    if (options->index_only && index_covers(relation, options->index, options->wanted)) scan->covering = options->index;
+    if (options->will_lock && scan->through == NULL) scan->lock = options->will_delete ? DATA_EXCLUSIVE : DATA_UPDATE;
+    scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
+    scan->rows_hint = (size_t)options->rows_hint;
+    if (relation->kind != OBJECT_VIRTUAL) catalog_guard(txn, relation);
+    if (options->system_key != NULL) scan->computed.lookup = lookup_of(&scan->arena, options);
+    if (relation->kind != OBJECT_TABLE) return scan;
+    if (options->wanted != NULL && relation->column_count > 0)
+        scan->wanted = arena_copy(&scan->arena, options->wanted, relation->column_count);
+
+    if (options->limit_count != 0 && scan->through != NULL && scan->covering == NULL)
+        scan->limits = limits_for_entries(options, &scan->arena, &scan->limit_count);
+
+    static const struct table_range whole = {0};
+    bool by_hash = relation->placement.kind == PLACED_BY_HASH && relation_primary(relation) == NULL;
+    size_t count = options->index != NULL || by_hash ? options->range_count : 0;
+    struct buf key = {0};
+    scan->counting = options->counting;
+    scan->counted_index = options->counting == COUNTED_BY_INDEX ? options->index : NULL;
+    scan->uncounted_scans = scan->counted_index != NULL ? MAX(count, (size_t)1)
+                                                        : 1; /* as PostgreSQL: one for each key */
+    scan->placed = placement_rotates_keys(&relation->placement) && scan->through == NULL;
+    if (scan->placed && relation->placement.replicas == PLACEMENT_ALL_NODES) scan->flags |= DATA_NEARBY;
+    if (index_has_buckets(options->index)) prepare_buckets(scan, options);
+    if (options->limit_count != 0 && options->index != NULL && !scan->placed && scan->buckets.index == NULL)
+        scan->skipping = skipping_of(options, &scan->arena);
+    if (scan->placed && count == 0 && add_spans_around_entries(scan, options->share)) return scan;
+    if (count > 1) reserve_spans(scan, count);
+    for (size_t i = 0; i < MAX(count, (size_t)1); i++) {
+        if (i % 1024 == 1023) fiber_yield(); /* an IN list can have millions of keys */
+        struct span span = span_of(scan, options->index, count > 0 ? &options->ranges[i] : &whole, &key);
+        if (!span.single && bytes_compare(span.range.lo, span.range.hi) >= 0) continue;
+        if (!span.single && scan->placed)
+            span.range = count == 0 ? (struct data_range){BYTES_LIT(""), BYTES_LIT("")}
+                                    : (struct data_range){key_without_prefix(span.range.lo),
+                                                          key_without_prefix(span.range.hi)};
+        bool in_buckets = !span.single && scan->buckets.index != NULL; /* the cursor takes the share of those */
+        span.all_buckets = in_buckets && placement_buckets_read(relation, options->index,
+                                                                count > 0 ? options->ranges[i].equal_count : 0) > 1;
+        if (options->share != NULL && !in_buckets) add_share_of_span(scan, span, options->share);
+        else add_span(scan, span);
+    }
+    if (options->share != NULL) scan->uncounted_scans = MIN(scan->uncounted_scans, MAX(scan->span_count, (size_t)1));
+    buf_deinit(&key);
+    return scan;
+}
+
+static void list_searched_indexes(struct table_scan *scan, const struct term_search *search)
+{
+    struct sql_error too_deep;
+    if (search == NULL || !sql_check_stack(&too_deep)) return;
+    if (search->kind == SEARCH_SOME) {
+        for (size_t i = 0; i < search->count; i++) list_searched_indexes(scan, search->children[i]);
+        return;
+    }
+    for (size_t i = 0; i < scan->searched_count; i++)
+        if (scan->searched[i]->storage_id == search->storage_id) return;
+    for (size_t i = 0; i < scan->relation->index_count; i++) {
+        if (scan->relation->indexes[i].storage_id != search->storage_id) continue;
+        scan->searched = arena_grow(&scan->arena, scan->searched, scan->searched_count, sizeof(const struct index *));
+        scan->searched[scan->searched_count++] = &scan->relation->indexes[i];
+    }
+}
+
+bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    hlc_t snapshot = txn_snapshot_time(txn->data);
+    if (relation->kind == OBJECT_TABLE && snapshot != 0 && relation->version != DATA_OWN_VERSION &&
+        snapshot < relation->version)
+        return sql_fail(err, "40001", "table \"%s\" was created or altered after the snapshot of this transaction",
+                        relation->name);
+    return true;
+}
+
+bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct table_scan **out,
+                     struct sql_error *err)
+{
+    if (!options->authorized && !privileges_check_open(txn, options->relation, false, err)) return false;
+    const struct relation *relation = options->relation;
+    if (!scan_check_snapshot(txn, relation, err)) return false;
+    if (relation_is_partitioned(relation)) {
+        struct table_scan *scan = mem_zalloc(sizeof *scan);
+        bool ok = routed_scan_open(txn, options, &scan->routed, err);
+        if (ok) *out = scan;
+        else table_scan_close(scan);
+        return ok;
+    }
+    /* Invariant 2: writes are passed on early only if the statement does not read their table. */
+    ASSERT(!txn->storage->streaming || relation->kind != OBJECT_TABLE ||
+           relation->storage_id != txn->storage->streamed_id);
+    *out = scan_open(txn, options, txn->run->read_latest ? DATA_LATEST : 0u);
+    list_searched_indexes(*out, options->search);
+    if (options->search == NULL ||
+        term_cursor_open(txn, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err))
+        return true;
+    table_scan_close(*out);
+    *out = NULL;
+    return false;
+}
+
+void table_scan_close(struct table_scan *scan)
+{
+    if (scan == NULL) return;
+    routed_scan_close(scan->routed);
+    data_cursor_close(scan->cursor);
+    for (size_t i = scan->next_span; i < scan->opened_spans; i++) data_cursor_close(scan->spans[i].cursor);
+    bucket_cursor_close(scan->bucket_cursor);
+    buf_deinit(&scan->computed.rows);
+    arena_deinit(&scan->arena);
+    arena_deinit(&scan->batch_arena);
+    mem_free(scan);
+}
+
+/* ---- rows that are computed ---- */
+
+void virtual_rows_add(struct virtual_rows *rows, const struct value *values)
+{
+    struct table_row row = {.values = arena_alloc(rows->arena, rows->column_count * sizeof *values)};
+    for (size_t i = 0; i < rows->column_count; i++) row.values[i] = value_copy(rows->arena, values[i]);
+    buf_put(&rows->rows, &row, sizeof row);
+}
+
+const struct system_lookup *virtual_rows_lookup(const struct virtual_rows *rows)
+{
+    return rows != NULL && rows->lookup.key != NULL ? &rows->lookup : NULL;
+}
+
+static bool compute_rows(struct table_scan *scan, struct sql_error *err)
+{
+    const struct relation *relation = scan->relation;
+    scan->is_computed = true;
+    scan->computed.arena = &scan->arena;
+    scan->computed.column_count = relation->column_count;
+    if (relation->kind == OBJECT_VIRTUAL && relation->produce == NULL)
+        return sql_fail(err, "0A000", "reading %s is not supported", relation->name);
+    if (relation->kind == OBJECT_VIRTUAL) return relation->produce(scan->txn, &scan->arena, &scan->computed, err);
+    ASSERT(relation->kind == OBJECT_SEQUENCE && relation->column_count == 3);
+    struct sequence_position at;
+    if (!sequence_position(scan->txn, relation, &at, err)) return false;
+    virtual_rows_add(&scan->computed, (struct value[]){value_int(at.last_value), value_int(0), value_bool(at.called)});
+    return true;
+}
+
+/* ---- rows that are stored ---- */
+
+/* Replaces each value by that of its key, and leaves out the keys that are absent. */
+static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lock lock, unsigned flags,
+                  struct sql_error *err)
+{
+    struct arena *arena = &scan->batch_arena;
+    struct bytes *keys = arena_alloc(arena, entries->count * sizeof *keys);
+    struct data_value *found = arena_alloc(arena, entries->count * sizeof *found);
+    for (size_t i = 0; i < entries->count; i++) keys[i] = entries->items[i].key;
+    if (!storage_get(scan->txn, keys, entries->count, lock, flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), found,
+                     err))
+        return false;
+    size_t kept = 0;
+    for (size_t i = 0; i < entries->count; i++) {
+        if (!found[i].found || found[i].skipped) continue;
+        if (lock != DATA_NO_LOCK) pending_note_locked(scan->txn, keys[i], &found[i]);
+        if (lock == DATA_EXCLUSIVE) pending_find(scan->txn, keys[i])->exclusive = true;
+        entries->items[kept++] = (struct data_row){keys[i], arena_bytes(arena, found[i].value), found[i].version};
+    }
+    entries->count = kept;
+    return true;
+}
+
+static bool next_single_keys(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    size_t count = 0;
+    const struct span *spans = scan->spans + scan->next_span;
+    while (scan->next_span + count < scan->span_count && spans[count].single && count < TABLE_BATCH_ROWS) count++;
+    scan->next_span += count;
+    *out = (struct entries){arena_alloc(&scan->batch_arena, count * sizeof *out->items), count};
+    for (size_t i = 0; i < count; i++) out->items[i].key = spans[i].range.lo;
+    return fetch(scan, out, scan->lock, scan->flags, err);
+}
+
+static bool next_in_buckets(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    const struct data_row *rows;
+    scan->buckets.range = scan->spans[scan->next_span].range;
+    scan->buckets.all_buckets = scan->spans[scan->next_span].all_buckets;
+    if (scan->bucket_cursor == NULL) scan->bucket_cursor = bucket_cursor_open(scan->txn, &scan->buckets);
+    if (!bucket_cursor_next(scan->bucket_cursor, &rows, &out->count, err)) return false;
+    if (out->count != 0) {
+        out->items = arena_copy(&scan->batch_arena, rows, out->count * sizeof *rows);
+        return true;
+    }
+    bucket_cursor_close(scan->bucket_cursor);
+    scan->bucket_cursor = NULL;
+    scan->next_span++;
+    return true;
+}
+
+/* The batches grow, so that a LIMIT reads little. */
+static bool next_found_rows(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    size_t wanted = scan->rows_hint != 0 ? MIN(scan->rows_hint, (size_t)TABLE_BATCH_ROWS) : TABLE_BATCH_ROWS;
+    scan->rows_hint = 2 * wanted;
+    *out = (struct entries){arena_alloc(&scan->batch_arena, wanted * sizeof *out->items)};
+    for (struct bytes key; out->count < wanted && scan->next_span < scan->span_count;) {
+        if (!term_cursor_next(scan->terms, &key, err)) return false;
+        if (key.p == NULL) scan->next_span = scan->span_count;
+        else out->items[out->count++].key = storage_row_key(&scan->batch_arena, scan->relation, key);
+    }
+    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags, err);
+}
+
+static struct data_cursor *open_next_span(struct table_scan *scan, size_t expected_rows)
+{
+    struct sql_txn *txn = scan->txn;
+    struct span *span = &scan->spans[scan->opened_spans++];
+    bool with_rows = scan->placed || table_has_home(scan->relation);
+    return span->cursor = data_scan(txn->data, with_rows ? scan->table : txn->database->table, span->range,
+                                    storage_read_flags(txn, scan->flags), expected_rows);
+}
+
+/* Opens the next span, and with it some that follow. A scan that may soon be stopped begins with one. */
+static bool open_spans(struct table_scan *scan, struct sql_error *err)
+{
+    struct data_cursor *cursors[STARTED_SPANS_MAX];
+    size_t count = MIN(scan->span_count - scan->next_span, (size_t)STARTED_SPANS_MAX), opened = 0;
+    if (scan->rows_hint != 0) count = MIN(count, 3 * scan->next_span + 1);
+    size_t expected_rows = scan->rows_hint == 0 && scan->span_count > 8 ? STARTED_PAGE_ROWS : scan->rows_hint;
+    scan->opened_spans = scan->next_span;
+    while (opened < count && !scan->spans[scan->opened_spans].single)
+        cursors[opened++] = open_next_span(scan, expected_rows);
+    return sql_txn_ok(scan->txn, data_cursors_start(cursors, opened, &scan->txn->data_error), err);
+}
+
+/* At most `room`. It may give none although there are more. */
+static bool next_entries(struct table_scan *scan, size_t room, struct entries *out, struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    if (scan->table == 0 && !table_attach(txn, scan->relation, &scan->table, err)) return false;
+    if (scan->terms != NULL) return next_found_rows(scan, out, err);
+    if (scan->cursor == NULL && scan->spans[scan->next_span].single) return next_single_keys(scan, out, err);
+    if (scan->buckets.index != NULL) return next_in_buckets(scan, out, err);
+    if (scan->cursor == NULL) {
+        if (scan->next_span >= scan->opened_spans && !open_spans(scan, err)) return false;
+        scan->cursor = scan->spans[scan->next_span].cursor;
+        scan->spans[scan->next_span].cursor = NULL;
+        if (scan->only_read) data_cursor_set_only_read(scan->cursor);
+    }
+    if (scan->page_left == 0) {
+        if (!sql_txn_ok(txn, data_next(scan->cursor, &scan->page, &scan->page_left, &txn->data_error), err))
+            return false;
+        txn->schema_checked = true;
+        if (scan->skipping != NULL) skip_after_page(scan->skipping, scan->cursor, scan->page, scan->page_left);
+    }
+    size_t count = MIN(scan->page_left, room);
+    *out = (struct entries){.count = count};
+    if (count == 0) {
+        data_cursor_close(scan->cursor);
+        scan->cursor = NULL;
+        scan->next_span++;
+        return true;
+    }
+    out->items = arena_copy(&scan->batch_arena, scan->page, count * sizeof *out->items);
+    scan->page += count;
+    scan->page_left -= count;
+    if (!scan->placed) return true;
+    out->count = 0;
+    for (const struct data_row *row = out->items; row < out->items + count; row++)
+        if (placed_key_belongs(row->key, scan->relation->storage_id))
+            out->items[out->count++] = (struct data_row){placed_key_from_stored(&scan->batch_arena, row->key),
+                                                         row->value, row->version};
+    return true;
+}
+
+struct bytes storage_row_key(struct arena *arena, const struct relation *table, struct bytes entry_value)
+{
+    uint8_t *key = arena_alloc(arena, PREFIX_BYTES + entry_value.n);
+    put_be32(key, table->storage_id);
+    memcpy(key + PREFIX_BYTES, entry_value.p, entry_value.n);
+    return bytes_of(key, PREFIX_BYTES + entry_value.n);
+}
+
+static bool has_entries_at_hand(const struct table_scan *scan)
+{
+    if (scan->next_span >= scan->opened_spans) return false;
+    return scan->page_left != 0 ||
+           data_cursor_is_ready(scan->cursor != NULL ? scan->cursor : scan->spans[scan->next_span].cursor);
+}
+
+/* Adds the entries of further spans that have been read already, so that all their rows are fetched together. */
+static bool gather_entries(struct table_scan *scan, struct entries *entries, struct sql_error *err)
+{
+    struct arena *arena = &scan->batch_arena;
+    struct entries all = {0};
+    for (struct entries more = *entries;;) {
+        for (size_t i = 0; i < more.count; i++) { /* their page goes with its cursor */
+            all.items = arena_grow(arena, all.items, all.count, sizeof *all.items);
+            all.items[all.count++] = (struct data_row){arena_bytes(arena, more.items[i].key),
+                                                       arena_bytes(arena, more.items[i].value), more.items[i].version};
+        }
+        if (all.count == TABLE_BATCH_ROWS || !has_entries_at_hand(scan)) break;
+        if (!next_entries(scan, TABLE_BATCH_ROWS - all.count, &more, err)) return false;
+    }
+    *entries = all;
+    return true;
+}
+
+static bool follows_entries(const struct table_scan *scan) { return scan->through != NULL && scan->covering == NULL; }
+
+void table_scan_set_only_read(struct table_scan *scan)
+{
+    scan->only_read = scan->routed == NULL && scan->span_count == 1 && !follows_entries(scan) &&
+                      !scan->txn->run->shares_snapshot;
+}
+
+static bool decode_keys(struct table_scan *scan, const struct index *index, struct bytes encoded, size_t head_bytes,
+                        struct value *values)
+{
+    struct reader in = reader_of(encoded);
+    reader_bytes(&in, head_bytes);
+    for (size_t k = 0; index != NULL && k < index->key_count && index_key_gives_column(&index->keys[k]); k++)
+        value_decode_key(&scan->batch_arena, index->keys[k].type, index_key_flags(&index->keys[k]), &in,
+                         &values[index->keys[k].column]);
+    return !in.failed;
+}
+
+static bool decode_entry(struct table_scan *scan, const struct data_row *entry, struct table_row *out,
+                         struct sql_error *err)
+{
+    const struct relation *table = scan->relation;
+    struct bytes owner = entry_value_owner(scan->through, entry->value);
+    out->key = storage_row_key(&scan->batch_arena, table, owner);
+    out->values = arena_alloc(&scan->batch_arena, table->column_count * sizeof *out->values);
+    for (size_t c = 0; c < table->column_count; c++) out->values[c] = value_null();
+    size_t hash_bytes = table->placement.kind == PLACED_BY_HASH ? 2 : 0;
+    return (decode_keys(scan, scan->through, entry->key, PREFIX_BYTES + bucket_head_bytes(scan->through),
+                        out->values) &&
+            decode_keys(scan, relation_primary(table), owner, hash_bytes, out->values) &&
+            entry_value_decode(table, scan->through, entry->value, &scan->batch_arena, out->values)) ||
+           sql_fail(err, "XX002", "an entry of index \"%s\" is corrupt", scan->through->name);
+}
+
+/* An entry that can't be decoded is kept: its row tells. */
+static bool may_be_wanted(struct table_scan *scan, const struct data_row *entry)
+{
+    struct arena_mark mark = arena_mark(&scan->batch_arena);
+    struct table_row row;
+    struct sql_error ignored;
+    bool wanted = true, decoded = decode_entry(scan, entry, &row, &ignored);
+    for (size_t i = 0; decoded && wanted && i < scan->limit_count; i++)
+        wanted = limit_admits(&scan->limits[i], scan->relation, row.values);
+    arena_release(&scan->batch_arena, mark);
+    return wanted;
+}
+
+/* Gives each entry the key of its row, and leaves out those that are not within the limits. */
+static void name_rows(struct table_scan *scan, struct entries *entries)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < entries->count; i++) {
+        struct data_row entry = entries->items[i];
+        if (scan->limit_count != 0 && !may_be_wanted(scan, &entry)) continue;
+        entry.key = storage_row_key(&scan->batch_arena, scan->relation, entry_value_owner(scan->through, entry.value));
+        entries->items[kept++] = entry;
+    }
+    entries->count = kept;
+}
+
+static bool next_rows(struct table_scan *scan, struct entries *out, struct sql_error *err)
+{
+    arena_reset(&scan->batch_arena);
+    /* A row costs ten times as much as its entry, so below a LIMIT the rows are fetched in smaller steps than the pages. */
+    bool saves = follows_entries(scan) && scan->rows_hint != 0;
+    size_t room = saves ? MIN(MAX(MAX(scan->rows_hint, scan->rows_followed), (size_t)FOLLOWED_ROWS_MIN),
+                              (size_t)TABLE_BATCH_ROWS)
+                        : TABLE_BATCH_ROWS;
+    if (!next_entries(scan, room, out, err)) return false;
+    if (!follows_entries(scan)) return true;
+    scan->rows_followed += out->count;
+    if (scan->next_span + 1 < scan->opened_spans && !gather_entries(scan, out, err)) return false;
+    name_rows(scan, out);
+    return out->count == 0 || fetch(scan, out, DATA_NO_LOCK, scan->flags & ~(unsigned)DATA_VALIDATE, err);
+}
+
+/* ---- scans that start together ---- */
+
+/* As fetch, for the `started` entries of several scans. */
+static bool fetch_started(struct table_scan *const *scans, size_t count, unsigned flags, size_t *bytes,
+                          struct sql_error *err)
+{
+    struct arena *arena = &scans[0]->batch_arena;
+    size_t total = 0;
+    for (size_t s = 0; s < count; s++) total += scans[s]->started.count;
+    if (total == 0) return true;
+    struct bytes *keys = arena_alloc(arena, total * sizeof *keys), *key = keys;
+    struct data_value *found = arena_alloc(arena, total * sizeof *found);
+    for (size_t s = 0; s < count; s++)
+        for (size_t i = 0; i < scans[s]->started.count; i++) *key++ = scans[s]->started.items[i].key;
+    if (!storage_get(scans[0]->txn, keys, total, DATA_NO_LOCK, flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), found,
+                     err))
+        return false;
+    for (size_t s = 0; s < count; s++) {
+        struct entries *entries = &scans[s]->started;
+        size_t kept = 0;
+        for (size_t i = 0; i < entries->count; i++, found++) {
+            if (!found->found) continue;
+            entries->items[kept++] = (struct data_row){
+                entries->items[i].key, arena_bytes(&scans[s]->batch_arena, found->value), found->version};
+            *bytes += found->value.n;
+        }
+        entries->count = kept;
+    }
+    return true;
+}
+
+static bool start_single_keys(struct table_scan *const *scans, size_t count, struct sql_error *err)
+{
+    size_t bytes = 0;
+    for (size_t s = 0; s < count; s++) {
+        struct data_row entry = {scans[s]->spans[scans[s]->next_span++].range.lo};
+        scans[s]->started = (struct entries){arena_copy(&scans[s]->batch_arena, &entry, sizeof entry), 1};
+    }
+    if (!fetch_started(scans, count, scans[0]->flags, &bytes, err)) return false;
+    if (!follows_entries(scans[0])) return true;
+    for (size_t s = 0; s < count; s++) name_rows(scans[s], &scans[s]->started);
+    return fetch_started(scans, count, scans[0]->flags & ~(unsigned)DATA_VALIDATE, &bytes, err);
+}
+
+static bool start_ranges(struct table_scan *const *scans, size_t count, struct sql_error *err)
+{
+    struct data_cursor *cursors[STARTED_SPANS_MAX];
+    size_t hint = scans[0]->rows_hint, bytes = 0;
+    for (size_t s = 0; s < count; s++) cursors[s] = open_next_span(scans[s], hint != 0 ? hint : STARTED_PAGE_ROWS);
+    if (!sql_txn_ok(scans[0]->txn, data_cursors_start(cursors, count, &scans[0]->txn->data_error), err)) return false;
+    for (size_t first = 0, end = 0; follows_entries(scans[0]) && first < count && bytes < STARTED_BYTES_MAX;
+         first = end) {
+        for (size_t total = 0; end < count && total < TABLE_BATCH_ROWS; end++) {
+            struct table_scan *scan = scans[end];
+            if (has_entries_at_hand(scan) && !next_entries(scan, TABLE_BATCH_ROWS, &scan->started, err)) return false;
+            name_rows(scan, &scan->started);
+            total += scan->started.count;
+        }
+        if (!fetch_started(scans + first, end - first, scans[0]->flags & ~(unsigned)DATA_VALIDATE, &bytes, err))
+            return false;
+    }
+    return true;
+}
+
+/* Partitions may differ in their indexes, and in the Cairn tables that have their rows. */
+static bool start_alike(const struct table_scan *a, const struct table_scan *b)
+{
+    return a->spans[0].single == b->spans[0].single && follows_entries(a) == follows_entries(b) &&
+           (a->relation == b->relation ||
+            (a->relation->placement.kind == PLACED_IN_DATABASE && b->relation->placement.kind == PLACED_IN_DATABASE));
+}
+
+bool table_scans_start(struct table_scan *const *scans, size_t count, struct sql_error *err)
+{
+    struct table_scan *alike[STARTED_SPANS_MAX];
+    size_t alike_count = 0;
+    for (size_t s = 0; s < count && alike_count < STARTED_SPANS_MAX; s++) {
+        struct table_scan *scan = scans[s];
+        if (scan == NULL || scan->span_count != 1 || scan->lock != DATA_NO_LOCK ||
+            (scan->buckets.index != NULL && !scan->spans[0].single) || scan->terms != NULL ||
+            (alike_count != 0 && !start_alike(scan, alike[0])))
+            continue;
+        ASSERT(scan->table == 0);
+        if (!table_attach(scan->txn, scan->relation, &scan->table, err)) return false;
+        alike[alike_count++] = scan;
+    }
+    return alike_count == 0 || (alike[0]->spans[0].single ? start_single_keys : start_ranges)(alike, alike_count, err);
+}
+
+/* ---- giving rows ---- */
+
+/* A search that gives up and reads the whole table counts for both: it may have read entries to find that out. */
+static void count_rows(struct table_scan *scan, uint64_t rows)
+{
+    struct sql_txn *txn = scan->txn;
+    uint64_t scans = scan->uncounted_scans;
+    scan->uncounted_scans = 0;
+    if (scan->counting == NOT_COUNTED) return;
+    for (size_t i = 0; i < scan->searched_count; i++)
+        usage_add_reading(txn, scan->relation, scan->searched[i],
+                          (struct usage_reading){scans, scan->terms != NULL ? rows : 0});
+    if (scan->terms != NULL) usage_add(txn, scan->relation->oid, USAGE_FETCHED, rows);
+    else
+        usage_add_reading(txn, scan->relation, scan->counted_index,
+                          (struct usage_reading){scans, rows, scan->covering == NULL ? rows : 0});
+}
+
+bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
+                     struct sql_error *err)
+{
+    if (scan->routed != NULL) return routed_scan_next(scan->routed, out_rows, out_count, err);
+    if (scan->relation->kind != OBJECT_TABLE) {
+        if (!scan->is_computed && !compute_rows(scan, err)) return false;
+        *out_count = MIN(BUF_COUNT(scan->computed.rows, struct table_row) - scan->next_computed,
+                         (size_t)TABLE_BATCH_ROWS);
+        *out_rows = *out_count > 0 ? BUF_ITEMS(scan->computed.rows, struct table_row) + scan->next_computed : NULL;
+        scan->next_computed += *out_count;
+        return true;
+    }
+    struct entries entries = scan->started;
+    scan->started.count = 0;
+    while (entries.count == 0 && scan->next_span < scan->span_count)
+        if (!next_rows(scan, &entries, err)) return false;
+    count_rows(scan, entries.count);
+    struct table_row *rows = arena_alloc(&scan->batch_arena, entries.count * sizeof *rows);
+    for (size_t i = 0; i < entries.count; i++) {
+        rows[i].key = entries.items[i].key;
+        if (!(scan->covering != NULL ? decode_entry(scan, &entries.items[i], &rows[i], err)
+                                     : row_decode(scan->relation, entries.items[i].value, scan->wanted,
+                                                  &scan->batch_arena, &rows[i].values, err)))
+            return false;
+    }
+    *out_rows = rows;
+    *out_count = entries.count;
+    return true;
+}
+
+/* ---- locks ---- */
+
+bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
+                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
+                     enum row_lock_outcome *outcomes, struct sql_error *err)
+{
+    static const enum data_lock locks[] = {[ROW_LOCK_KEY_SHARE] = DATA_KEY_SHARE,
+                                           [ROW_LOCK_SHARE] = DATA_SHARE,
+                                           [ROW_LOCK_UPDATE] = DATA_UPDATE,
+                                           [ROW_LOCK_EXCLUSIVE] = DATA_EXCLUSIVE};
+    if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
+    uint32_t table;
+    if (relation_is_partitioned(relation)) {
+        if (!routed_lock_rows(txn, rows, count, mode, wait, arena, outcomes, err)) return false;
+        /* A statement that asks for one key has no snapshot, and the row may have taken that key to another region. */
+        bool may_have_moved = txn->run->read_latest && count == 1 && outcomes[0] == ROW_GONE &&
+                              wait != ROW_SKIP_LOCKED && index_crosses_regions(relation, relation_primary(relation));
+        return sql_txn_ok(txn, may_have_moved ? ST_CONFLICT : ST_OK, err);
+    }
+    if (relation->placement.kind != PLACED_IN_DATABASE && !table_attach(txn, relation, &table, err)) return false;
+    struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
+    size_t *positions = arena_alloc(arena, count * sizeof *positions);
+    size_t asked = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct pending *pending = pending_find(txn, rows[i].key);
+        outcomes[i] = ROW_GONE;
+        if (pending != NULL && pending->removes) continue;
+        if (pending != NULL && pending->seen.p != NULL && (mode != ROW_LOCK_EXCLUSIVE || pending->exclusive)) {
+            outcomes[i] = ROW_LOCKED;
+            if (!row_decode(relation, arena_bytes(arena, pending->seen), NULL, arena, &rows[i].values, err))
+                return false;
+            continue;
+        }
+        keys[asked] = rows[i].key;
+        positions[asked++] = i;
+    }
+    if (asked == 0) return true;
+    struct data_value *found = arena_alloc(arena, asked * sizeof *found);
+    unsigned flags = wait == ROW_NOWAIT ? DATA_NOWAIT : wait == ROW_SKIP_LOCKED ? DATA_SKIP_LOCKED : 0u;
+    if (!storage_get(txn, keys, asked, locks[mode], flags, found, err)) {
+        if (wait == ROW_NOWAIT && strcmp(err->sqlstate, "55P03") == 0)
+            sql_error_set(err, "55P03", "could not obtain lock on row in relation \"%s\"", relation->name);
+        return false;
+    }
+    hlc_t snapshot = txn_snapshot_time(txn->data);
+    for (size_t k = 0; k < asked; k++) {
+        size_t i = positions[k];
+        if (!found[k].found || found[k].skipped) continue;
+        outcomes[i] = found[k].version != DATA_OWN_VERSION && found[k].version > snapshot ? ROW_CHANGED : ROW_LOCKED;
+        if (!row_decode(relation, arena_bytes(arena, found[k].value), NULL, arena, &rows[i].values, err)) return false;
+    }
+    return true;
+}
+
+bool table_row_was_changed(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err)
+{
+    const struct pending *pending = pending_find(txn, key);
+    *out = pending != NULL && pending->removes;
+    return *out || pending_was_passed_on(txn, key, out, err);
+}
+
+bool table_update_changes_key(const struct relation *relation, const struct value *old_values,
+                              const struct value *new_values)
+{
+    for (size_t i = 0; i < relation->index_count; i++) {
+        const struct index *index = &relation->indexes[i];
+        for (size_t k = 0; index->unique && index->predicate_sql == NULL && k < index->key_count; k++) {
+            int column = index->keys[k].column;
+            if (column < 0 || relation->columns[column].generated_sql != NULL) continue;
+            if (value_compare(relation->columns[column].type, old_values[column], new_values[column]) != 0) return true;
+        }
+    }
+    return false;
+}
+
+/* ---- changed keys ----
+ *
+ * A row whose key is changed is deleted and inserted, and nothing leads from the old key to the new one. So each table has one key
+ * whose version is the last commit that did this. It is written by that very commit, so whoever has seen the row vanish sees it. */
+
+bool storage_note_key_change(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    if (gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3) return true;
+    struct catalog_key key;
+    uint32_t home = txn->database->table;
+    if (table_has_home(table) && !placement_table(txn, table, &home, err)) return false;
+    enum status st = data_touch(txn->data, home, catalog_key(&key, PREFIX_KEY_CHANGED, table->storage_id),
+                                &txn->data_error);
+    return sql_txn_ok(txn, st, err);
+}
+
+bool table_check_keys_kept(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    /* Without a snapshot the statement has asked for one key, which a row with another key does not match. At the higher
+     * levels, the lock has reported the conflict. */
+    hlc_t snapshot = txn_snapshot_time(txn->data);
+    if (snapshot == 0 || txn->settings->isolation != SQL_READ_COMMITTED) return true;
+    for (size_t i = 0; i < partition_count(relation); i++)
+        if (partition_at(&txn->names, relation, i) != NULL &&
+            !table_check_keys_kept(txn, partition_at(&txn->names, relation, i), err))
+            return false;
+    struct catalog_key key;
+    uint32_t home = storage_table_of(txn, catalog_range(&key, relation->storage_id).lo);
+    if (table_is_by_region(relation) || (table_has_home(relation) && home == txn->database->table))
+        return true; /* it has no rows, or the transaction has not read it */
+    if (!table_has_home(relation)) home = txn->database->table;
+    struct bytes marker = catalog_key(&key, PREFIX_KEY_CHANGED, relation->storage_id);
+    struct data_value last; /* read outside the transaction, whose own write would hide those of others */
+    enum status st = data_get(txn->side, home, &marker, 1, DATA_NO_LOCK, DATA_LATEST, &last, &txn->data_error);
+    return sql_txn_ok(txn, st == ST_OK && last.version > snapshot ? ST_CONFLICT : st, err);
+}

@@ -1,0 +1,154 @@
+/* segment_cache.c - tables and their segments as items of the column cache.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/storage/segment_cache.h"
+
+#include "base/buf_array.h"
+#include "base/mem.h"
+
+typedef struct cached_segment *segment_pointer;
+
+/* ---- tables ---- */
+
+static void free_table(struct cache_item *item)
+{
+    struct segment_table *table = CONTAINER_OF(item, struct segment_table, item);
+    ASSERT(table->segments.n == 0);
+    buf_deinit(&table->segments);
+    arena_deinit(&table->arena);
+    mem_free(table);
+}
+
+static const struct cache_item_class table_class = {.free = free_table};
+
+/* All that decides how stored rows become values. */
+static void put_table_key(uint32_t rows_table, const struct relation *relation, struct buf *out)
+{
+    buf_put_u8(out, 't');
+    buf_put_u32(out, rows_table);
+    buf_put_u32(out, relation->storage_id);
+    for (const struct column *column = relation->columns; column < relation->columns + relation->column_count;
+         column++) {
+        buf_put_u16(out, (uint16_t)column->number);
+        buf_put_u32(out, column->type);
+        buf_put_lp(out, column->missing);
+    }
+    buf_put_bytes(out, bytes_str(relation->name));
+}
+
+static struct segment_table *new_table(struct column_cache *cache, struct bytes key, const struct relation *relation)
+{
+    struct segment_table *table = mem_zalloc(sizeof *table);
+    table->item = (struct cache_item){&table_class, cache, bytes_of(arena_copy(&table->arena, key.p, key.n), key.n), 1};
+    table->name = arena_strdup(&table->arena, relation->name);
+    table->types = ARENA_ARRAY(&table->arena, uint32_t, relation->column_count + 1);
+    table->needed = ARENA_ARRAY(&table->arena, bool, relation->column_count + 1);
+    table->builds_from = 2;
+    for (size_t c = 0; c < relation->column_count; c++) table->types[c] = relation->columns[c].type;
+    if (cache_item_resize(&table->item, sizeof *table + table->arena.bytes, UINT64_MAX)) cache_item_list(&table->item);
+    return table;
+}
+
+struct segment_table *segment_table_of(struct column_cache *cache, uint32_t rows_table, const struct relation *relation)
+{
+    struct buf key = {0};
+    put_table_key(rows_table, relation, &key);
+    struct cache_item *item = cache_item_find(cache, buf_view(&key));
+    struct segment_table *table = item != NULL ? CONTAINER_OF(item, struct segment_table, item)
+                                               : new_table(cache, buf_view(&key), relation);
+    buf_deinit(&key);
+    return table;
+}
+
+static segment_pointer *segments_of(const struct segment_table *table)
+{
+    return BUF_ITEMS(table->segments, segment_pointer);
+}
+
+static size_t segment_count(const struct segment_table *table) { return BUF_COUNT(table->segments, segment_pointer); }
+
+static size_t position_of(const struct segment_table *table, struct bytes key)
+{
+    size_t low = 0, high = segment_count(table);
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        struct bytes hi = buf_view(&segments_of(table)[middle]->hi);
+        if (hi.n == 0 || bytes_compare(key, hi) < 0) high = middle;
+        else low = middle + 1;
+    }
+    return low;
+}
+
+struct cached_segment *segment_table_find(const struct segment_table *table, struct bytes key)
+{
+    size_t at = position_of(table, key);
+    return at < segment_count(table) ? segments_of(table)[at] : NULL;
+}
+
+/* ---- segments ---- */
+
+static void describe_segment(const struct cache_item *item, cached_column_fn *each, void *ctx)
+{
+    const struct cached_segment *segment = CONTAINER_OF(item, struct cached_segment, item);
+    const struct column_segment *columns = &segment->columns;
+    for (size_t c = 0; c < columns->column_count; c++)
+        if (columns->has[c])
+            each(ctx, &(struct cached_column_info){segment->table->name, c, columns->row_count,
+                                                   columns->columns[c].bytes, segment->hits});
+}
+
+static void remove_segment(struct cache_item *item)
+{
+    struct cached_segment *segment = CONTAINER_OF(item, struct cached_segment, item);
+    struct segment_table *table = segment->table;
+    size_t at = position_of(table, buf_view(&segment->lo));
+    ASSERT(at < segment_count(table) && segments_of(table)[at] == segment);
+    table->segments.n -= sizeof(segment_pointer);
+    for (; at < segment_count(table); at++) segments_of(table)[at] = segments_of(table)[at + 1];
+}
+
+static void free_segment(struct cache_item *item)
+{
+    struct cached_segment *segment = CONTAINER_OF(item, struct cached_segment, item);
+    cache_item_release(&segment->table->item);
+    column_segment_deinit(&segment->columns);
+    buf_deinit(&segment->lo);
+    buf_deinit(&segment->hi);
+    buf_deinit(&segment->changes);
+    arena_deinit(&segment->arena);
+    mem_free(segment);
+}
+
+static const struct cache_item_class segment_class = {describe_segment, remove_segment, free_segment};
+
+struct cached_segment *cached_segment_new(struct segment_table *table, struct bytes lo)
+{
+    struct cached_segment *segment = mem_alloc(sizeof *segment);
+    *segment = (struct cached_segment){{&segment_class, table->item.cache, .holders = 1}, table};
+    cache_item_hold(&table->item);
+    buf_put_bytes(&segment->lo, lo);
+    return segment;
+}
+
+bool cached_segment_recount(struct cached_segment *segment, uint64_t used_before)
+{
+    size_t bytes = sizeof *segment + segment->lo.cap + segment->hi.cap + segment->columns.bytes + segment->changes.cap +
+                   segment->arena.bytes;
+    if (cache_item_resize(&segment->item, bytes, used_before)) return true;
+    cache_item_unlist(&segment->item);
+    return false;
+}
+
+void cached_segment_list(struct cached_segment *segment)
+{
+    struct segment_table *table = segment->table;
+    struct data_range range = cached_segment_range(segment);
+    if (!cache_item_is_listed(&table->item)) return;
+    size_t at = position_of(table, range.lo);
+    while (at < segment_count(table) &&
+           (range.hi.n == 0 || bytes_compare(buf_view(&segments_of(table)[at]->lo), range.hi) < 0))
+        cache_item_unlist(&segments_of(table)[at]->item);
+    buf_extend(&table->segments, sizeof(segment_pointer));
+    for (size_t i = segment_count(table) - 1; i > at; i--) segments_of(table)[i] = segments_of(table)[i - 1];
+    segments_of(table)[at] = segment;
+    cache_item_list(&segment->item);
+}

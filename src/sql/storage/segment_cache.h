@@ -1,0 +1,56 @@
+/* segment_cache.h - the column segments that a shard has of each table.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Ownership:  tables and segments are items of the column cache. A segment holds its table. What these functions return is held
+ *             for the caller, who ends that with cache_item_release.
+ * Threading:  the shard. Nothing here blocks, but any listed segment may be replaced or dropped while the caller waits.
+ * Invariants: the listed segments of a table do not overlap. */
+#ifndef CAIRN_SQL_STORAGE_SEGMENT_CACHE_H
+#define CAIRN_SQL_STORAGE_SEGMENT_CACHE_H
+
+#include "data/data.h"
+#include "scalar/column/segment.h"
+#include "sql/catalog/schema.h"
+#include "sql/files/column_cache.h"
+
+/* One storage id, with one list of columns. */
+struct segment_table {
+    struct cache_item item;
+    struct arena arena;
+    const char *name;
+    uint32_t *types;
+    bool *needed;         /* some scan has wanted the column */
+    uint64_t scans;       /* so far */
+    uint64_t builds_from; /* the first of them that may make segments */
+    uint64_t scanned_at;  /* by column_cache_clock: when the last one began; 0: never */
+    struct buf segments;  /* struct cached_segment *, by key */
+};
+
+struct cached_segment {
+    struct cache_item item;
+    struct segment_table *table;
+    struct buf lo, hi; /* of stored keys; an empty hi is the end */
+    struct column_segment columns;
+    /* With these changes it has the range as of this time. Both are replaced together. */
+    struct buf changes; /* change_pointer */
+    hlc_t as_of;
+    struct arena arena;  /* has every change that it ever had, as views may still use them */
+    size_t change_total; /* in the arena */
+    uint64_t hits;
+};
+
+struct segment_table *segment_table_of(struct column_cache *cache, uint32_t rows_table,
+                                       const struct relation *relation);
+/* The first segment that ends above the key, or NULL. It is not held. */
+struct cached_segment *segment_table_find(const struct segment_table *table, struct bytes key);
+
+struct cached_segment *cached_segment_new(struct segment_table *table, struct bytes lo);
+static inline struct data_range cached_segment_range(const struct cached_segment *segment)
+{
+    return (struct data_range){buf_view(&segment->lo), buf_view(&segment->hi)};
+}
+/* Counts its size again, and unlists it if there is no room. `used_before` as for cache_item_resize. */
+bool cached_segment_recount(struct cached_segment *segment, uint64_t used_before);
+void cached_segment_list(struct cached_segment *segment); /* in place of those that it overlaps */
+
+#endif

@@ -1,0 +1,566 @@
+/* segment_scan.c - goes through the keys of a table: by segments where they are exact, and by rows elsewhere.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each call that waits lets other scans of the shard change the cache. So a scan holds the segment that it works on, takes its
+ * changes and their time together before it waits, and looks for the next segment afresh. */
+#include "sql/storage/segment_scan.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "data/txn/written.h"
+#include "scalar/expr/builder.h"
+#include "sql/catalog/regional.h"
+#include "sql/catalog/usage.h"
+#include "sql/storage/pruning.h"
+#include "sql/storage/segment_cache.h"
+#include "sql/storage/storage_internal.h"
+
+enum {
+    DRAFT_BYTES_MAX = 32 << 20, /* of a segment before it is packed; less in a small cache */
+    FETCHED_KEYS = 512,
+    FOLDED_ROWS = 256,  /* at a time */
+    FOLDS_PER_SCAN = 2, /* that could wait: segments that fill up together should not all delay one query */
+    SCANS_AFTER_WASTE = 4,
+};
+
+typedef const struct relation *relation_pointer;
+
+struct segment_scan {
+    struct sql_txn *txn;
+    const bool *wanted;
+    bool at_once;
+    struct arena arena, scratch;
+    struct buf relations; /* relation_pointer, each with a reference: the tables that have the rows */
+    size_t next_relation;
+    struct table_share share;
+    unsigned folds;
+    bool by_primary_key; /* the plan relies on its order, so the scan counts as one of that index */
+
+    /* The table at hand. */
+    const struct relation *relation;
+    struct segment_table *table; /* NULL: it is read by rows alone */
+    uint32_t rows_table;
+    struct catalog_key all_key;
+    struct data_range all; /* of its stored keys */
+    size_t next_range;     /* of the share */
+    uint64_t used_before;  /* it may drop what has not been used since */
+    bool may_build;
+
+    /* The keys of the share's range that no stretch has begun on. */
+    struct buf at, end;
+    bool has_keys_left;
+
+    /* The stretch at hand. */
+    struct table_scan *rows;
+    struct buf rows_lo, rows_hi;  /* what is left of it */
+    const struct table_row *page; /* read for a segment, and not yet put there */
+    size_t page_left;
+    enum { ROWS_GIVEN, ROWS_BUILD } rows_use;
+    struct cached_segment *segment;
+    struct buf changes;        /* change_pointer: the segment's, at the snapshot */
+    struct arena change_arena; /* those that the segment has not taken over */
+};
+
+static void set_key(struct buf *to, struct bytes key)
+{
+    buf_clear(to);
+    buf_put_bytes(to, key);
+}
+
+static bool is_below(struct bytes key, struct bytes hi) { return hi.n == 0 || bytes_compare(key, hi) < 0; }
+static struct bytes lower_end(struct bytes a, struct bytes b) { return a.n != 0 && is_below(a, b) ? a : b; }
+static hlc_t snapshot_of(const struct segment_scan *scan) { return txn_snapshot_time(scan->txn->data); }
+static bool is_placed(const struct segment_scan *scan) { return placement_rotates_keys(&scan->relation->placement); }
+
+static struct change_list list_of(const struct buf *changes)
+{
+    return (struct change_list){BUF_ITEMS(*changes, const change_pointer), BUF_COUNT(*changes, change_pointer)};
+}
+
+static size_t draft_bytes_max(const struct segment_scan *scan)
+{
+    return MIN(scan->txn->engine->options.column_cache_bytes / 4, (size_t)DRAFT_BYTES_MAX);
+}
+
+/* ---- opening ---- */
+
+static bool add_relations(struct segment_scan *scan, struct table_scan_options options, struct sql_error *err)
+{
+    const struct relation *relation = options.relation, **partitions;
+    size_t count;
+    if (!sql_check_stack(err) || !scan_check_snapshot(scan->txn, relation, err)) return false;
+    catalog_guard(scan->txn, relation);
+    if (!relation_is_partitioned(relation)) {
+        object_ref(relation);
+        buf_put(&scan->relations, (const void *)&relation, sizeof(relation_pointer));
+        return true;
+    }
+    if (!prune_partitions(&scan->txn->names, &options, &scan->arena, &partitions, &count))
+        return sql_txn_stale(scan->txn, err);
+    for (size_t i = 0; i < count; i++) {
+        options.relation = partitions[i];
+        if (!add_relations(scan, options, err)) return false;
+    }
+    return true;
+}
+
+bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *options, bool at_once,
+                       struct segment_scan **out, struct sql_error *err)
+{
+    ASSERT(options->authorized && options->range_count == 0 && !options->backward);
+    struct segment_scan *scan = mem_alloc(sizeof *scan);
+    *scan = (struct segment_scan){txn, options->wanted, at_once, .by_primary_key = options->index != NULL};
+    size_t count = options->share != NULL ? options->share->count : 1;
+    struct data_range *ranges = ARENA_ARRAY(&scan->arena, struct data_range, count);
+    for (size_t i = 0; options->share != NULL && i < count; i++)
+        ranges[i] = (struct data_range){arena_bytes(&scan->arena, options->share->ranges[i].lo),
+                                        arena_bytes(&scan->arena, options->share->ranges[i].hi)};
+    scan->share = (struct table_share){ranges, count};
+    bool ok = add_relations(scan, *options, err);
+    if (ok) *out = scan;
+    else segment_scan_close(scan);
+    return ok;
+}
+
+static void release_segment(struct segment_scan *scan)
+{
+    if (scan->segment != NULL) cache_item_release(&scan->segment->item);
+    scan->segment = NULL;
+    buf_clear(&scan->changes);
+    arena_deinit(&scan->change_arena);
+}
+
+static void close_rows(struct segment_scan *scan)
+{
+    table_scan_close(scan->rows);
+    scan->rows = NULL;
+    scan->page_left = 0;
+}
+
+static void release_table(struct segment_scan *scan)
+{
+    if (scan->table != NULL) cache_item_release(&scan->table->item);
+    scan->table = NULL;
+}
+
+void segment_scan_close(struct segment_scan *scan)
+{
+    if (scan == NULL) return;
+    close_rows(scan);
+    release_segment(scan);
+    release_table(scan);
+    for (size_t i = 0; i < BUF_COUNT(scan->relations, relation_pointer); i++)
+        object_unref(BUF_ITEMS(scan->relations, relation_pointer)[i]);
+    struct buf *buffers[] = {&scan->relations, &scan->at, &scan->end, &scan->rows_lo, &scan->rows_hi, &scan->changes};
+    for (size_t i = 0; i < ARRAY_COUNT(buffers); i++) buf_deinit(buffers[i]);
+    arena_deinit(&scan->arena);
+    arena_deinit(&scan->scratch);
+    mem_free(scan);
+}
+
+static void count_reading(struct segment_scan *scan, uint64_t scans, uint64_t rows)
+{
+    usage_add_reading(scan->txn, scan->relation, scan->by_primary_key ? relation_primary(scan->relation) : NULL,
+                      (struct usage_reading){scans, rows, rows});
+}
+
+static size_t rows_in_view(const struct segment_view *view)
+{
+    size_t rows = view->end_row - view->first_row;
+    for (size_t i = 0; i < view->changes.count; i++)
+        rows = rows + (view->changes.items[i]->values != NULL) - view->changes.items[i]->masks;
+    return rows;
+}
+
+/* A scan drops only what nobody has used since the table's previous scan began. So a table that is too large for the cache keeps
+ * the part that it has, and tables that are read in turn do not push each other out. */
+static bool begin_table(struct segment_scan *scan, struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    const struct relation *relation = BUF_ITEMS(scan->relations, relation_pointer)[scan->next_relation++];
+    release_table(scan);
+    scan->relation = relation;
+    scan->all = catalog_rows_range(&scan->all_key, relation);
+    scan->next_range = 0;
+    if (!table_attach(txn, relation, &scan->rows_table, err)) return false;
+    count_reading(scan, 1, 0);
+    if (txn->historic || txn->run->read_latest) return true;
+    if (table_is_global(relation)) return true; /* only its leader could say that a segment is current */
+    uint64_t now = column_cache_clock(txn->engine->column_cache);
+    struct segment_table *table = scan->table = segment_table_of(txn->engine->column_cache, scan->rows_table, relation);
+    scan->used_before = table->scanned_at != 0 ? table->scanned_at : now;
+    scan->may_build = ++table->scans >= table->builds_from || scan->at_once;
+    table->scanned_at = now;
+    for (size_t c = 0; c < relation->column_count; c++) table->needed[c] |= scan->wanted[c];
+    return true;
+}
+
+static void begin_range(struct segment_scan *scan)
+{
+    struct data_range own = scan->share.ranges[scan->next_range++];
+    set_key(&scan->at, bytes_compare(own.lo, scan->all.lo) > 0 ? own.lo : scan->all.lo);
+    set_key(&scan->end, lower_end(own.hi, scan->all.hi));
+    scan->has_keys_left = is_below(buf_view(&scan->at), buf_view(&scan->end));
+}
+
+/* The next stretch begins at `hi`. */
+static void pass_keys(struct segment_scan *scan, struct bytes hi)
+{
+    scan->has_keys_left = hi.n != 0 && is_below(hi, buf_view(&scan->end));
+    set_key(&scan->at, hi);
+}
+
+static bool ask_written(struct segment_scan *scan, struct data_range range, hlc_t copy_ts, struct buf *out_keys,
+                        enum written_outcome *out, struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    struct data_written request = {scan->rows_table, scan->all, range, copy_ts};
+    if (!sql_txn_ok(txn, data_written(txn->data, &request, out_keys, out, &txn->data_error), err)) return false;
+    txn->schema_checked |= *out != WRITTEN_PRIVATE;
+    return true;
+}
+
+/* ---- making segments ---- */
+
+struct build {
+    struct cached_segment *segment; /* NULL: none is being made */
+    struct segment_draft draft;
+    size_t rows_max;
+};
+
+static void end_build(struct build *build)
+{
+    if (build->segment != NULL) cache_item_release(&build->segment->item);
+    build->segment = NULL;
+    segment_draft_deinit(&build->draft);
+}
+
+/* The draft counts against the cache with its largest size. False if there is no room for that. */
+static bool begin_build(struct segment_scan *scan, struct bytes lo, const bool *has, struct build *build)
+{
+    build->segment = cached_segment_new(scan->table, lo);
+    if (!cache_item_resize(&build->segment->item, draft_bytes_max(scan), scan->used_before)) {
+        end_build(build);
+        return false;
+    }
+    segment_draft_init(&build->draft, scan->table->types, scan->relation->column_count, has, scan->table->needed);
+    return true;
+}
+
+static bool build_is_full(const struct segment_scan *scan, const struct build *build)
+{
+    size_t rows = build->draft.segment.row_count;
+    return rows == build->rows_max || (rows != 0 && build->draft.bytes >= draft_bytes_max(scan));
+}
+
+/* The segment is listed only if the transaction has still written nothing in its range: a routine may have, since the rows' scan
+ * was opened. */
+static bool finish_build(struct segment_scan *scan, struct build *build, struct bytes hi, struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    struct cached_segment *segment = build->segment;
+    bool shared;
+    set_key(&segment->hi, hi);
+    segment->as_of = snapshot_of(scan);
+    while (segment_draft_pack(&build->draft, &segment->columns))
+        if (!sql_txn_poll(txn, err)) return false;
+    enum status st = txn_share_range(txn->data, scan->rows_table, cached_segment_range(segment), &shared,
+                                     &txn->data_error);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    if (cached_segment_recount(segment, scan->used_before) && shared) cached_segment_list(segment);
+    return true;
+}
+
+static struct bytes stored_key(struct segment_scan *scan, struct bytes key)
+{
+    return is_placed(scan) ? placed_key_to_stored(&scan->scratch, key) : key;
+}
+
+/* Ends with the first row that does not fit, or with the stretch. */
+static bool fill_from_rows(struct segment_scan *scan, struct build *build, struct sql_error *err)
+{
+    for (;; scan->page++, scan->page_left--) {
+        if (scan->page_left == 0) {
+            arena_reset(&scan->scratch);
+            if (!sql_txn_poll(scan->txn, err) || !table_scan_next(scan->rows, &scan->page, &scan->page_left, err))
+                return false;
+        }
+        if (scan->page_left == 0) {
+            close_rows(scan);
+            return finish_build(scan, build, buf_view(&scan->rows_hi), err);
+        }
+        struct bytes key = stored_key(scan, scan->page->key);
+        if (build_is_full(scan, build)) {
+            set_key(&scan->rows_lo, key);
+            return finish_build(scan, build, key, err);
+        }
+        segment_draft_add(&build->draft, key, scan->page->values);
+    }
+}
+
+/* Without room for a segment, the rest of the stretch is given as rows. */
+static bool next_of_rows(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err)
+{
+    struct build build = {.rows_max = PACKED_ROWS_MAX};
+    if (scan->rows_use == ROWS_BUILD && begin_build(scan, buf_view(&scan->rows_lo), NULL, &build)) {
+        bool ok = fill_from_rows(scan, &build, err);
+        if (ok) {
+            cache_item_hold(&build.segment->item);
+            scan->segment = build.segment;
+            out->view = (struct segment_view){&scan->segment->columns, .end_row = scan->segment->columns.row_count};
+        }
+        end_build(&build);
+        return ok;
+    }
+    scan->rows_use = ROWS_GIVEN;
+    out->rows = scan->page;
+    out->row_count = scan->page_left;
+    scan->page_left = 0;
+    if (out->row_count == 0 && !table_scan_next(scan->rows, &out->rows, &out->row_count, err)) return false;
+    if (out->row_count == 0) close_rows(scan);
+    return true;
+}
+
+static bool open_rows(struct segment_scan *scan, struct bytes hi, bool builds, struct sql_error *err)
+{
+    set_key(&scan->rows_lo, buf_view(&scan->at));
+    set_key(&scan->rows_hi, hi);
+    struct data_range range = {buf_view(&scan->rows_lo), buf_view(&scan->rows_hi)};
+    struct build trial = {0};
+    builds = builds && begin_build(scan, range.lo, NULL, &trial);
+    end_build(&trial);
+    scan->rows_use = builds ? ROWS_BUILD : ROWS_GIVEN;
+    pass_keys(scan, range.hi);
+    struct table_scan_options options = {scan->relation, .share = &(struct table_share){&range, 1},
+                                         .wanted = builds ? NULL : scan->wanted, .authorized = true,
+                                         .counting = NOT_COUNTED};
+    return table_scan_open(scan->txn, &options, &scan->rows, err);
+}
+
+struct first_span {
+    struct buf *hi;
+    bool found;
+};
+
+static void take_first_span(void *ctx, struct data_range span, uint64_t leader_node)
+{
+    struct first_span *first = ctx;
+    if (!first->found) set_key(first->hi, span.hi);
+    first->found = true;
+}
+
+/* No segment has the keys from scan->at up to `hi`. New ones end with their partitions, as do the shares of workers. */
+static bool open_gap(struct segment_scan *scan, struct bytes hi, struct sql_error *err)
+{
+    struct buf end = {0}, partition_end = {0}, no_keys = {0};
+    enum written_outcome outcome;
+    struct bytes at = buf_view(&scan->at);
+    data_spans(data_of(scan->txn->data), scan->rows_table, (struct data_range){at, hi}, take_first_span,
+               &(struct first_span){&partition_end});
+    set_key(&end, is_below(at, buf_view(&partition_end)) ? lower_end(buf_view(&partition_end), hi) : hi);
+    bool ok = ask_written(scan, (struct data_range){at, buf_view(&end)}, 0, &no_keys, &outcome, err) &&
+              open_rows(scan, buf_view(&end), scan->may_build && outcome == WRITTEN_LISTED, err);
+    buf_deinit(&end);
+    buf_deinit(&partition_end);
+    buf_deinit(&no_keys);
+    return ok;
+}
+
+/* ---- folding a segment's changes into new segments ---- */
+
+static bool fold_rows(struct segment_scan *scan, const struct value *cells, size_t count, struct build *build,
+                      struct sql_error *err)
+{
+    const struct column_segment *old = &scan->segment->columns;
+    struct value *row = ARENA_ARRAY(&scan->scratch, struct value, old->column_count + 1);
+    for (size_t r = 0; r < count && build->segment != NULL; r++) {
+        for (size_t c = 0; c <= old->column_count; c++)
+            if (old->has[c]) row[c] = cells[c * count + r];
+        struct bytes key = value_view(row[old->column_count]);
+        if (build_is_full(scan, build)) {
+            if (!finish_build(scan, build, key, err)) return false;
+            end_build(build);
+            if (!begin_build(scan, key, old->has, build)) break;
+        }
+        segment_draft_add(&build->draft, key, row);
+    }
+    return sql_txn_poll(scan->txn, err);
+}
+
+/* The scan goes on with the old segment. */
+static bool fold(struct segment_scan *scan, struct sql_error *err)
+{
+    const struct column_segment *old = &scan->segment->columns;
+    struct segment_view view = {old, list_of(&scan->changes), .end_row = old->row_count};
+    size_t width = old->column_count + 1;
+    arena_reset(&scan->scratch);
+    uint32_t *rows = ARENA_ARRAY(&scan->scratch, uint32_t, segment_view_rows_max(&view) + 1);
+    size_t count = segment_view_list(&view, rows), pieces = count / (PACKED_ROWS_MAX + 1) + 1;
+    struct build build = {.rows_max = MIN(count / pieces + 1, (size_t)PACKED_ROWS_MAX)};
+    if (!begin_build(scan, buf_view(&scan->segment->lo), old->has, &build)) return true;
+    const struct value **others = ARENA_ARRAY(&scan->scratch, const struct value *, width);
+    struct value *cells = ARENA_ARRAY(&scan->scratch, struct value, width * FOLDED_ROWS);
+    for (size_t c = 0; c < width; c++)
+        if (old->has[c]) others[c] = segment_view_others(&view, c, &scan->scratch);
+    bool ok = true;
+    for (size_t first = 0; ok && first < count && build.segment != NULL; first += FOLDED_ROWS) {
+        size_t some = MIN(count - first, (size_t)FOLDED_ROWS);
+        for (size_t c = 0; c < width; c++)
+            if (old->has[c]) packed_column_read(&old->columns[c], others[c], rows + first, some, cells + c * some);
+        ok = fold_rows(scan, cells, some, &build, err);
+    }
+    ok = ok && (build.segment == NULL || finish_build(scan, &build, buf_view(&scan->segment->hi), err));
+    end_build(&build);
+    return ok;
+}
+
+static bool is_due_for_folding(struct segment_scan *scan)
+{
+    const struct cached_segment *segment = scan->segment;
+    size_t rows = segment->columns.row_count;
+    if (!cache_item_is_listed(&segment->item) || segment->as_of != snapshot_of(scan)) return false;
+    if (segment->change_total > rows / 4 + 8 || segment->arena.bytes > draft_bytes_max(scan)) return true;
+    return segment->change_total > rows / 16 + 4 && scan->folds++ < FOLDS_PER_SCAN;
+}
+
+/* ---- bringing a segment to the snapshot ---- */
+
+static int by_key(const void *a, const void *b)
+{
+    return bytes_compare(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+/* The keys of the table's rows among those that were written: sorted, and each once. */
+static size_t sort_row_keys(struct segment_scan *scan, struct bytes written, struct buf *out)
+{
+    for (struct reader in = reader_of(written); reader_left(&in) != 0;) {
+        struct bytes key = reader_lp(&in);
+        if (!is_placed(scan) || placed_key_belongs(key, scan->relation->storage_id)) buf_put(out, &key, sizeof key);
+    }
+    struct bytes *keys = BUF_ITEMS(*out, struct bytes);
+    size_t count = 0;
+    if (out->n != 0) qsort(keys, BUF_COUNT(*out, struct bytes), sizeof *keys, by_key);
+    for (size_t i = 0; i < BUF_COUNT(*out, struct bytes); i++)
+        if (count == 0 || !bytes_equal(keys[count - 1], keys[i])) keys[count++] = keys[i];
+    return count;
+}
+
+static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, size_t count, struct buf *out,
+                          struct sql_error *err)
+{
+    struct sql_txn *txn = scan->txn;
+    const struct column_segment *columns = &scan->segment->columns;
+    arena_reset(&scan->scratch);
+    struct data_value *found = ARENA_ARRAY(&scan->scratch, struct data_value, count);
+    enum status st = data_get(txn->data, scan->rows_table, keys, count, DATA_NO_LOCK, 0, found, &txn->data_error);
+    if (!sql_txn_ok(txn, st, err)) return false;
+    for (size_t i = 0; i < count; i++) {
+        struct value *values = NULL;
+        ASSERT(found[i].version != DATA_OWN_VERSION);
+        if (found[i].found && !row_decode(scan->relation, found[i].value, columns->has, &scan->scratch, &values, err))
+            return false;
+        change_pointer change = segment_change_new(&scan->change_arena, columns, keys[i], values);
+        buf_put(out, (const void *)&change, sizeof(change_pointer));
+    }
+    return sql_txn_poll(txn, err);
+}
+
+/* Later scans then start from this one's snapshot. */
+static void leave_changes(struct segment_scan *scan, size_t new_count)
+{
+    struct cached_segment *segment = scan->segment;
+    if (snapshot_of(scan) <= segment->as_of) return;
+    set_key(&segment->changes, buf_view(&scan->changes));
+    segment->as_of = snapshot_of(scan);
+    segment->change_total += new_count;
+    arena_adopt(&segment->arena, &scan->change_arena);
+    cached_segment_recount(segment, scan->used_before);
+}
+
+/* Sets scan->changes. */
+static bool catch_up(struct segment_scan *scan, enum written_outcome *out, struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment;
+    struct buf older = {0}, written = {0}, keys = {0}, newer = {0};
+    buf_put_bytes(&older, buf_view(&segment->changes));
+    bool ok = ask_written(scan, cached_segment_range(segment), segment->as_of, &written, out, err);
+    size_t count = ok && *out == WRITTEN_LISTED ? sort_row_keys(scan, buf_view(&written), &keys) : 0;
+    if (count > segment->columns.row_count / 2 + FETCHED_KEYS) *out = WRITTEN_UNKNOWN; /* a scan costs less */
+    for (size_t i = 0; ok && *out == WRITTEN_LISTED && i < count; i += FETCHED_KEYS) {
+        if (scan->change_arena.bytes > draft_bytes_max(scan)) *out = WRITTEN_UNKNOWN;
+        else
+            ok = fetch_changes(scan, BUF_ITEMS(keys, struct bytes) + i, MIN(count - i, (size_t)FETCHED_KEYS), &newer,
+                               err);
+    }
+    if (ok && *out == WRITTEN_LISTED) {
+        segment_changes_merge(list_of(&older), list_of(&newer), &scan->changes);
+        leave_changes(scan, count);
+    }
+    buf_deinit(&older);
+    buf_deinit(&written);
+    buf_deinit(&keys);
+    buf_deinit(&newer);
+    return ok;
+}
+
+static bool has_wanted_columns(const struct segment_scan *scan, const struct cached_segment *segment)
+{
+    for (size_t c = 0; c < segment->columns.column_count; c++)
+        if (scan->wanted[c] && !segment->columns.has[c]) return false;
+    return true;
+}
+
+/* The segment has the key scan->at. Gives no view if it has dropped the segment, or has opened the rows in its place. */
+static bool read_segment(struct segment_scan *scan, struct cached_segment *segment, struct segment_view *out,
+                         struct sql_error *err)
+{
+    enum written_outcome outcome;
+    cache_item_hold(&segment->item);
+    scan->segment = segment;
+    if (!catch_up(scan, &outcome, err)) return false;
+    struct bytes hi = lower_end(buf_view(&segment->hi), buf_view(&scan->end));
+    if (outcome == WRITTEN_UNKNOWN && snapshot_of(scan) >= segment->as_of) {
+        /* A table that changes too much between its scans is not worth packing each time. */
+        if (segment->hits == 0) scan->table->builds_from = scan->table->scans + SCANS_AFTER_WASTE;
+        cache_item_unlist(&segment->item);
+        return true;
+    }
+    if (outcome != WRITTEN_LISTED) return open_rows(scan, hi, false, err);
+    segment->hits++;
+    if (is_due_for_folding(scan) && !fold(scan, err)) return false;
+    *out = segment_view_of(&segment->columns, list_of(&scan->changes), buf_view(&scan->at), hi);
+    pass_keys(scan, hi);
+    return true;
+}
+
+/* ---- going through the keys ---- */
+
+static bool begin_stretch(struct segment_scan *scan, struct segment_view *out, struct sql_error *err)
+{
+    struct bytes at = buf_view(&scan->at), end = buf_view(&scan->end);
+    if (scan->table == NULL) return open_rows(scan, end, false, err);
+    struct cached_segment *segment = segment_table_find(scan->table, at);
+    if (segment == NULL) return open_gap(scan, end, err);
+    if (bytes_compare(buf_view(&segment->lo), at) > 0)
+        return open_gap(scan, lower_end(buf_view(&segment->lo), end), err);
+    if (has_wanted_columns(scan, segment)) return read_segment(scan, segment, out, err);
+    cache_item_unlist(&segment->item);
+    return true;
+}
+
+bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err)
+{
+    bool ok = true;
+    *out = (struct scan_stretch){0};
+    while (ok && out->view.segment == NULL && out->row_count == 0) {
+        release_segment(scan);
+        if (scan->rows != NULL) ok = next_of_rows(scan, out, err);
+        else if (scan->has_keys_left) ok = begin_stretch(scan, &out->view, err);
+        else if (scan->relation != NULL && scan->next_range < scan->share.count) begin_range(scan);
+        else if (scan->next_relation < BUF_COUNT(scan->relations, relation_pointer)) ok = begin_table(scan, err);
+        else return true;
+    }
+    if (ok) count_reading(scan, 0, out->view.segment != NULL ? rows_in_view(&out->view) : out->row_count);
+    return ok;
+}

@@ -1,0 +1,415 @@
+/* statistics.c - what a shard knows of the size of tables and of their columns' values, kept fresh without being asked.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A table's statistics are one row that all nodes share (analyze.h). Each shard counts the rows that its transactions change,
+ * and adds them to that row once they are 1/256 of the table. The shard whose report takes the sum past a fifth of the table
+ * samples it again, slowly. Below cluster version 3 nothing is reported, and a shard goes by its own changes.
+ *
+ * A small table has no such row; whoever plans a query on it reads its first rows. */
+#include "base/mem.h"
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/placement.h"
+#include "sql/catalog/regional.h"
+#include "sql/catalog/system_keys.h"
+#include "sql/storage/analyze.h"
+#include "sql/storage/storage_internal.h"
+
+enum {
+    SMALL_ROWS = 512,
+    CACHED_TABLES_MAX = 10000,
+    CHANGES_IGNORED = 20,
+    REPORT_ONE_IN = 256,
+    SAMPLE_ONE_IN = 5,
+};
+#define RELOAD_NS       (30 * NS_PER_S)
+#define REPORT_DELAY_NS NS_PER_S  /* gathers changes, and lets the ANALYZE after a load go first */
+#define READ_PAUSE_NS   NS_PER_MS /* between the reads of a sample in the background */
+
+struct changes {
+    uint64_t rows;
+    int64_t net_rows;
+    hlc_t last_at;
+};
+
+struct estimate {
+    double rows;
+    double planned_rows; /* when the statistics epoch last rose for this table */
+    struct changes unreported;
+    uint64_t loaded_ns; /* 0: never */
+    bool small;         /* `stored` comes from all of its rows, and not from the shared row */
+    bool refreshing;
+    struct buf stored;
+};
+
+struct change_count {
+    uint32_t oid, storage_id;
+    int64_t net_rows;
+    uint64_t changed_rows;
+};
+
+void statistics_free(struct sql_database *database)
+{
+    uint64_t id;
+    void *value;
+    for (size_t at = 0; map_each(&database->statistics, &at, &id, &value);) {
+        buf_deinit(&((struct estimate *)value)->stored);
+        mem_free(value);
+    }
+    map_deinit(&database->statistics);
+    database->statistics = (struct map){0};
+}
+
+/* Valid until the fiber next waits. Entries of dropped tables go when the whole cache is emptied. */
+static struct estimate *estimate_of(struct sql_database *database, uint32_t storage_id)
+{
+    struct estimate *estimate = map_get(&database->statistics, storage_id);
+    if (estimate != NULL) return estimate;
+    if (database->statistics.count >= CACHED_TABLES_MAX) statistics_free(database);
+    estimate = mem_zalloc(sizeof *estimate);
+    map_set(&database->statistics, storage_id, estimate);
+    return estimate;
+}
+
+static void set_rows(struct sql_database *database, struct estimate *estimate, double rows)
+{
+    estimate->rows = MAX(rows, 0);
+    if (estimate->rows < 2 * estimate->planned_rows + 20 && estimate->planned_rows < 2 * estimate->rows + 20) return;
+    estimate->planned_rows = estimate->rows;
+    database->statistics_epoch++;
+}
+
+static void remember(struct sql_database *database, uint32_t storage_id, struct bytes stored, bool small)
+{
+    struct estimate *estimate = estimate_of(database, storage_id);
+    struct stored_statistics statistics;
+    estimate->loaded_ns = env_now_ns(database->engine->env) | 1;
+    estimate->small = small;
+    if (!statistics_decode(stored, &statistics)) return;
+    if (small || estimate->unreported.last_at < statistics.sampled_at) estimate->unreported = (struct changes){0};
+    buf_clear(&estimate->stored);
+    buf_put_bytes(&estimate->stored, stored);
+    set_rows(database, estimate,
+             (double)statistics.rows + (double)statistics.net_rows + (double)estimate->unreported.net_rows);
+}
+
+static struct change_count *own_changes(struct sql_txn *txn, uint32_t storage_id)
+{
+    struct change_count *counts = BUF_ITEMS(txn->storage->counts, struct change_count);
+    for (size_t i = 0; i < BUF_COUNT(txn->storage->counts, struct change_count); i++)
+        if (counts[i].storage_id == storage_id) return &counts[i];
+    return NULL;
+}
+
+bool statistics_analyze(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    struct sql_database *database = txn->database;
+    struct buf stored = {0};
+    struct catalog_key key;
+    estimate_of(database, table->storage_id)->unreported = (struct changes){0};
+    enum status st = analyze_table(txn->data, database, table, 0, &stored, &txn->data_error);
+    uint32_t home;
+    if (st == ST_OK) st = placement_find_statistics(txn->side, database, table, &home, &txn->data_error);
+    if (st == ST_OK)
+        st = data_put(txn->data, home, catalog_key(&key, PREFIX_STATISTICS, table->storage_id), buf_view(&stored),
+                      &txn->data_error);
+    if (st == ST_OK) {
+        struct change_count *sampled = own_changes(txn, table->storage_id);
+        if (sampled != NULL) *sampled = (struct change_count){table->oid, table->storage_id};
+        remember(database, table->storage_id, buf_view(&stored), false);
+        database->statistics_epoch++;
+    }
+    buf_deinit(&stored);
+    return sql_txn_ok(txn, st, err);
+}
+
+/* For a table without a shared row. If it is not small, its size is guessed. */
+static enum status read_first_rows(struct data_session *data, struct sql_database *database,
+                                   const struct relation *table, bool *out_small, struct error *err)
+{
+    struct buf stored = {0};
+    struct stored_statistics first;
+    enum status st = analyze_first_rows(data, database, table, SMALL_ROWS, &stored, err);
+    if (st == ST_OK && statistics_decode(buf_view(&stored), &first)) {
+        double known_rows = estimate_of(database, table->storage_id)->rows;
+        *out_small = first.rows < SMALL_ROWS;
+        remember(database, table->storage_id, buf_view(&stored), *out_small);
+        if (!*out_small)
+            set_rows(database, estimate_of(database, table->storage_id), MAX(known_rows, 20.0 * SMALL_ROWS));
+    }
+    buf_deinit(&stored);
+    return st;
+}
+
+/* ---- in the background ---- */
+
+struct refresh {
+    struct sql_database *database;
+    const struct relation *table;
+    bool unsampled;           /* the table is not small, and has no shared row */
+    struct changes changes;   /* that it reports */
+    struct buf stored;        /* the shared row as it last saw it; empty if there is none */
+    bool stale;               /* this shard has to sample the table */
+    int64_t sampled_net_rows; /* the reported ones that its sample holds */
+    struct buf sample;
+    uint32_t home; /* the Cairn table that has the shared row */
+};
+
+static bool must_report(struct data *data, const struct estimate *estimate)
+{
+    double one_in = estimate->small || !statistics_are_shared(data) ? SAMPLE_ONE_IN : REPORT_ONE_IN;
+    return (double)estimate->unreported.rows > estimate->rows / one_in + CHANGES_IGNORED;
+}
+
+/* `out` is valid until the session's next call. */
+static enum status lock_shared_row(struct data_session *data, const struct refresh *job, bool *out_found,
+                                   struct stored_statistics *out, struct error *err)
+{
+    struct catalog_key key;
+    struct bytes stored_key = catalog_key(&key, PREFIX_STATISTICS, job->table->storage_id);
+    struct data_value value;
+    enum status st = data_get(data, job->home, &stored_key, 1, DATA_UPDATE, DATA_LATEST, &value, err);
+    *out_found = st == ST_OK && value.found && statistics_decode(value.value, out);
+    return st;
+}
+
+static enum status put_shared_row(struct data_session *data, const struct refresh *job, struct error *err)
+{
+    struct catalog_key key;
+    return data_put(data, job->home, catalog_key(&key, PREFIX_STATISTICS, job->table->storage_id),
+                    buf_view(&job->stored), err);
+}
+
+/* The shard that finds the statistics stale sets the sum back, so that no other samples the table too. */
+static enum status report_changes(struct data_session *data, void *ctx, struct error *err)
+{
+    struct refresh *job = ctx;
+    struct stored_statistics shared;
+    bool found;
+    buf_clear(&job->stored);
+    enum status st = lock_shared_row(data, job, &found, &shared, err);
+    if (!found) return st;
+    if (job->changes.last_at >= shared.sampled_at) {
+        shared.changed_rows += job->changes.rows;
+        shared.net_rows += job->changes.net_rows;
+    }
+    job->stale = shared.changed_rows > shared.rows / SAMPLE_ONE_IN + CHANGES_IGNORED ||
+                 (!shared.has_distributions && statistics_are_shared(data_of(data)));
+    job->sampled_net_rows = shared.net_rows;
+    if (job->stale) shared.changed_rows = 0;
+    statistics_encode(&shared, &job->stored);
+    return shared.has_distributions ? put_shared_row(data, job, err) : ST_OK;
+}
+
+/* A sample takes seconds. One that began later is kept instead, and so are the reports that came meanwhile. */
+static enum status store_sample(struct data_session *data, void *ctx, struct error *err)
+{
+    struct refresh *job = ctx;
+    struct stored_statistics shared, sample;
+    bool found;
+    enum status st = lock_shared_row(data, job, &found, &shared, err);
+    if (st != ST_OK) return st;
+    statistics_decode(buf_view(&job->sample), &sample);
+    bool overtaken = found && shared.sampled_at > sample.sampled_at;
+    if (found) {
+        sample.changed_rows = shared.changed_rows;
+        sample.net_rows = shared.net_rows - job->sampled_net_rows;
+    }
+    buf_clear(&job->stored);
+    statistics_encode(overtaken ? &shared : &sample, &job->stored);
+    return overtaken ? ST_OK : put_shared_row(data, job, err);
+}
+
+/* Unless an ANALYZE on this shard has found something newer, which it may not have committed yet. */
+static void remember_shared_row(const struct refresh *job)
+{
+    const struct estimate *estimate = estimate_of(job->database, job->table->storage_id);
+    struct stored_statistics known, shared;
+    if (statistics_decode(buf_view(&estimate->stored), &known) && statistics_decode(buf_view(&job->stored), &shared) &&
+        known.sampled_at > shared.sampled_at)
+        return;
+    remember(job->database, job->table->storage_id, buf_view(&job->stored), false);
+}
+
+static enum status refresh_once(struct data_session *data, struct refresh *job, struct error *err)
+{
+    struct estimate *estimate = estimate_of(job->database, job->table->storage_id);
+    bool small = false;
+    job->changes = estimate->unreported;
+    job->sampled_net_rows = 0;
+    job->unsampled = false;
+    estimate->unreported = (struct changes){0};
+    enum status st = placement_find_statistics(data, job->database, job->table, &job->home, err);
+    if (st == ST_OK) st = txn_run(data, TXN_READ_COMMITTED, report_changes, job, err);
+    if (st != ST_OK) return st;
+    if (job->stored.n != 0) remember_shared_row(job);
+    else if (estimate_of(job->database, job->table->storage_id)->rows < SMALL_ROWS)
+        st = read_first_rows(data, job->database, job->table, &small, err);
+    if (st != ST_OK || (job->stored.n != 0 ? !job->stale : small)) return st;
+    buf_clear(&job->sample);
+    st = analyze_table(data, job->database, job->table, READ_PAUSE_NS, &job->sample, err);
+    if (st == ST_OK) st = txn_run(data, TXN_READ_COMMITTED, store_sample, job, err);
+    if (st == ST_OK) remember_shared_row(job);
+    return st;
+}
+
+/* After a failure, further changes start it again. */
+static void refresh_in_background(void *ctx)
+{
+    struct refresh *job = ctx;
+    struct data_session *data = data_session_open(job->database->engine->options.data, PRINCIPAL_NODE);
+    struct error err;
+    while (data_sleep(data, REPORT_DELAY_NS, &err) == ST_OK &&
+           (job->unsampled || must_report(data_of(data), estimate_of(job->database, job->table->storage_id))) &&
+           refresh_once(data, job, &err) == ST_OK)
+        continue;
+    estimate_of(job->database, job->table->storage_id)->refreshing = false;
+    data_session_close(data);
+    object_unref(job->table);
+    buf_deinit(&job->stored);
+    buf_deinit(&job->sample);
+    mem_free(job);
+}
+
+static void start_refresh(struct sql_database *database, const struct relation *table, bool unsampled)
+{
+    struct estimate *estimate = estimate_of(database, table->storage_id);
+    struct data *data = database->engine->options.data;
+    if (estimate->refreshing || data_stopping(data)) return;
+    estimate->refreshing = true;
+    struct refresh job = {database, object_ref(table), unsampled};
+    data_spawn(data, refresh_in_background, mem_copy(&job, sizeof job));
+}
+
+/* ---- for transactions ---- */
+
+static void load(struct sql_txn *txn, const struct relation *table)
+{
+    struct sql_database *database = txn->database;
+    struct catalog_key key;
+    struct bytes stored_key = catalog_key(&key, PREFIX_STATISTICS, table->storage_id);
+    struct data_value stored;
+    bool small = false;
+    uint32_t home;
+    if (placement_find_statistics(txn->side, database, table, &home, &txn->data_error) != ST_OK ||
+        data_get(txn->side, home, &stored_key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &txn->data_error) != ST_OK)
+        return;
+    if (stored.found) remember(database, table->storage_id, stored.value, false);
+    else if (read_first_rows(txn->side, database, table, &small, &txn->data_error) == ST_OK && !small)
+        start_refresh(database, table, true);
+}
+
+/* A column whose values were nearly all different is taken to stay so as the table grows. */
+static const struct column_statistics *column_estimates(const struct relation *table, struct bytes stored, double rows,
+                                                        struct arena *arena)
+{
+    struct stored_statistics statistics;
+    if (!statistics_decode(stored, &statistics) || statistics.rows == 0) return NULL;
+    double counted = (double)statistics.rows;
+    struct column_statistics *columns = ARENA_ARRAY(arena, struct column_statistics, table->column_count);
+    for (size_t c = 0; c < table->column_count; c++) columns[c].distinct = 1;
+    struct reader in = reader_of(statistics.columns);
+    for (struct stored_column column; statistics_next_column(&statistics, &in, &column);) {
+        int position = relation_column_by_number(table, column.number);
+        double distinct = (double)column.distinct;
+        if (distinct > counted / 2) distinct *= rows / counted;
+        if (position >= 0)
+            columns[position] = (struct column_statistics){MAX(distinct, 1), (double)column.nulls / counted,
+                                                           column.distribution};
+    }
+    return columns;
+}
+
+static struct table_statistics system_statistics(struct sql_txn *txn, const struct relation *relation)
+{
+    size_t count;
+    const struct system_key *keys = system_keys_of(relation, &count);
+    if (count == 0) return (struct table_statistics){.rows = 200};
+    struct column_statistics *columns = ARENA_ARRAY(&txn->arena, struct column_statistics, relation->column_count);
+    for (size_t c = 0; c < relation->column_count; c++) columns[c] = (struct column_statistics){20, 0.05};
+    for (size_t k = 0; k < count; k++)
+        columns[relation_find_column(relation, keys[k].column)].distinct = SYSTEM_ROWS_ASSUMED / keys[k].rows;
+    return (struct table_statistics){SYSTEM_ROWS_ASSUMED, columns};
+}
+
+/* A few partitions stand for all, and the largest of those for the spread of values, except in the partition key.
+ * The partitions in other regions are not asked, and taken to be large. */
+static struct table_statistics parent_statistics(struct sql_txn *txn, const struct relation *parent)
+{
+    size_t count = partition_count(parent), step = count / 8 + 1, largest = 0;
+    double rows = 1, largest_rows = 0;
+    bool only_here = regional_nearest(txn, parent) != NULL;
+    size_t elsewhere = 0;
+    if (only_here) step = 1;
+    for (size_t i = 0; i < count; i += step) {
+        const struct relation *partition = partition_at(&txn->names, parent, i);
+        if (only_here && partition != NULL && !table_is_here(txn, partition)) {
+            elsewhere++;
+            continue;
+        }
+        double own = partition != NULL ? table_statistics(txn, partition).rows : 0;
+        rows += (double)MIN(step, count - i) * own;
+        if (own > largest_rows) largest = i;
+        largest_rows = MAX(largest_rows, own);
+    }
+    rows += (double)elsewhere * MAX(largest_rows, 20.0 * SMALL_ROWS);
+    const struct relation *model = largest_rows != 0 ? partition_at(&txn->names, parent, largest) : NULL;
+    const struct column_statistics *known = model != NULL ? table_statistics(txn, model).columns : NULL;
+    if (known == NULL || model->column_count != parent->column_count || (elsewhere != 0 && largest_rows < SMALL_ROWS))
+        return (struct table_statistics){rows};
+    struct column_statistics *columns = arena_copy(&txn->arena, known, parent->column_count * sizeof *known);
+    for (size_t c = 0; c < parent->column_count; c++) {
+        bool is_key = false; /* a column whose values hardly repeat tends to rise with the key, as ids do */
+        for (size_t k = 0; k < parent->partitioning->key_count; k++)
+            is_key |= partition_key_column(parent, k) == (int)c;
+        if (is_key || columns[c].distinct > largest_rows / 2)
+            columns[c] = (struct column_statistics){columns[c].distinct * rows / largest_rows,
+                                                    columns[c].null_fraction};
+        if (is_key && only_here) columns[c].distinct = (double)count;
+    }
+    return (struct table_statistics){rows, columns};
+}
+
+struct table_statistics table_statistics(struct sql_txn *txn, const struct relation *relation)
+{
+    if (relation->kind == OBJECT_SEQUENCE) return (struct table_statistics){.rows = 1};
+    if (relation->kind != OBJECT_TABLE) return system_statistics(txn, relation);
+    if (relation_is_partitioned(relation)) return parent_statistics(txn, relation);
+    struct sql_database *database = txn->database;
+    uint64_t loaded_ns = estimate_of(database, relation->storage_id)->loaded_ns;
+    if (loaded_ns == 0 || env_now_ns(txn->engine->env) > loaded_ns + RELOAD_NS) load(txn, relation);
+    const struct estimate *estimate = estimate_of(database, relation->storage_id);
+    const struct change_count *own = own_changes(txn, relation->storage_id);
+    double rows = MAX(estimate->rows + (own != NULL ? (double)own->net_rows : 0), 1);
+    return (struct table_statistics){rows, column_estimates(relation, buf_view(&estimate->stored), rows, &txn->arena)};
+}
+
+void statistics_note_changes(struct sql_txn *txn, const struct relation *table, int64_t net_rows, uint64_t changed_rows)
+{
+    struct change_count *count = own_changes(txn, table->storage_id),
+                        added = {table->oid, table->storage_id, net_rows, changed_rows};
+    if (count == NULL) {
+        buf_put(&txn->storage->counts, &added, sizeof added);
+        return;
+    }
+    count->net_rows += net_rows;
+    count->changed_rows += changed_rows;
+}
+
+void statistics_end_transaction(struct sql_txn *txn, bool committed)
+{
+    for (size_t i = 0; committed && i < BUF_COUNT(txn->storage->counts, struct change_count); i++) {
+        const struct change_count *count = &BUF_ITEMS(txn->storage->counts, struct change_count)[i];
+        const struct relation *table = schema_object(&txn->names, count->oid);
+        if (table == NULL || table->storage_id != count->storage_id) continue;
+        struct estimate *estimate = estimate_of(txn->database, count->storage_id);
+        estimate->unreported.rows += count->changed_rows;
+        estimate->unreported.net_rows += count->net_rows;
+        estimate->unreported.last_at = MAX(estimate->unreported.last_at, data_token(txn->data));
+        set_rows(txn->database, estimate, estimate->rows + (double)count->net_rows);
+        if (!must_report(data_of(txn->data), estimate)) continue;
+        bool small = estimate->rows < SMALL_ROWS && (estimate->small || estimate->stored.n == 0);
+        if (small) estimate->loaded_ns = 0; /* the next plan reads it */
+        if (!small || !estimate->small) start_refresh(txn->database, table, false);
+    }
+    buf_clear(&txn->storage->counts);
+}

@@ -1,0 +1,120 @@
+/* storage_internal.h - what the files of storage/ share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_STORAGE_STORAGE_INTERNAL_H
+#define CAIRN_SQL_STORAGE_STORAGE_INTERNAL_H
+
+#include "sql/storage/routing.h"
+#include "sql/storage/row.h"
+
+/* ---- placed.c ---- */
+
+struct placed_storage {
+    uint32_t storage_id, table;
+    bool rotated; /* its keys are stored with the storage id last */
+};
+uint32_t storage_table_of(const struct sql_txn *txn, struct bytes key); /* the Cairn table that has the key */
+/* NULL if the key lies in the database's table. */
+const struct placed_storage *placed_storage_of(const struct sql_txn *txn, struct bytes key);
+struct bytes placed_key_to_stored(struct arena *arena, struct bytes key);
+struct bytes placed_key_from_stored(struct arena *arena, struct bytes stored);
+static inline bool placed_key_belongs(struct bytes stored, uint32_t storage_id)
+{
+    return stored.n > PREFIX_BYTES && get_be32(stored.p + stored.n - PREFIX_BYTES) == storage_id;
+}
+/* `values` are the leading keys of `primary`, or of a local index; if that is NULL, the partition key. */
+void placed_put_hash(const struct relation *table, const struct index *primary, const struct value *values,
+                     struct buf *out);
+
+/* ---- upkeep.c ---- */
+
+/* Adds to the pending writes what the change of a row does to an index. Either row may be NULL. */
+bool index_keep(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                const struct table_row *old_row, const struct table_row *new_row, struct entry_scratch *scratch,
+                struct sql_error *err);
+
+/* ---- scan.c ---- */
+
+/* Fails if the snapshot is older than the definition, as it may lack the rows or index entries that this promises. */
+bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
+/* These data_read_flags, and those that hide what the statement has passed on already. */
+unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags);
+/* As storage_get, in another session than the transaction's. */
+bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
+                         enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err);
+/* table_scan_open, with data_read_flags of the caller's. */
+struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags);
+/* The transaction gives a row of the table another key: see table_check_keys_kept. */
+bool storage_note_key_change(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
+/* The key of the row that an index entry with this value points at. */
+struct bytes storage_row_key(struct arena *arena, const struct relation *table, struct bytes entry_value);
+
+/* ---- pending.c ---- */
+
+/* What the statement does to one key. */
+struct pending {
+    struct bytes key, value;
+    bool removes; /* what was there when the statement began */
+    bool adds;    /* `value` */
+    bool unique;  /* adding it is an error if it exists */
+    bool crosses; /* … in any region (across.h) */
+    bool locked;  /* by this statement, which found `seen`; p == NULL if it was absent */
+    struct bytes seen;
+    bool exclusive; /* the lock is DATA_EXCLUSIVE */
+};
+
+struct pending *pending_find(const struct sql_txn *txn, struct bytes key);
+void pending_note_locked(struct sql_txn *txn, struct bytes key, const struct data_value *found);
+void pending_remove(struct sql_txn *txn, struct bytes key);
+bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool unique, struct sql_error *err);
+bool pending_make_room(struct sql_txn *txn, struct sql_error *err); /* after each row */
+/* Passes all of them on in the middle of a statement, whose own reads still do not see them. */
+bool pending_pass_on_early(struct sql_txn *txn, struct sql_error *err);
+bool pending_flush(struct sql_txn *txn, struct sql_error *err);
+/* Whether the statement has written the key, and passed that on early. A locking read shows this by `skipped`. */
+bool pending_was_passed_on(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err);
+bool pending_has_writes(const struct storage_session *storage);
+void pending_clear(struct storage_session *storage);
+
+/* ---- build.c ---- */
+
+/* Scans the newest rows of a table that the transaction has made, or has locked with catalog_lock. */
+bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
+                      struct sql_error *err);
+
+/* ---- load.c ---- */
+
+bool load_begin(struct sql_txn *txn, struct sql_error *err); /* takes up the offer, or drops it */
+/* Waits until nobody loads the table, and keeps that so. The session's view may then have a newer definition. */
+bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
+/* It leaves the keys of a partition that can't be loaded to the caller. */
+bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool *out_taken, struct sql_error *err);
+/* At its end, so that the writer need not note them. */
+bool load_checks_foreign_keys(const struct sql_txn *txn, const struct relation *table);
+/* Does nothing without a load. The statement may go on writing, under the definitions that load_successor gives. */
+bool load_finish(struct sql_txn *txn, struct sql_error *err);
+/* The definition with which a finished load has replaced this one, or else `table`. */
+const struct relation *load_successor(struct sql_txn *txn, const struct relation *table);
+void load_forget_renewed(struct storage_session *storage);
+uint64_t load_keys_stored(const struct sql_txn *txn);
+void load_discard(struct sql_txn *txn);
+
+/* ---- writer.c, foreign.c, statistics.c ---- */
+
+/* The rows were in the table before: foreign keys, and checks that are NOT VALID, are not applied to them. */
+void writer_set_rewriting(struct table_writer *writer);
+/* False under session_replication_role = replica and DISABLE TRIGGER ALL. Unique keys are checked all the same. */
+bool foreign_keys_enabled(const struct sql_txn *txn, const struct relation *table);
+/* One of the rows is NULL for an insert or a delete. */
+bool foreign_note_change(struct sql_txn *txn, const struct relation *table, const struct value *old_values,
+                         const struct value *new_values, struct row_move move, struct sql_error *err);
+/* Notes a new or changed row for the checks of the table's exclusion constraints. `old` may be NULL. */
+bool foreign_note_exclusions(struct sql_txn *txn, const struct relation *table, const struct table_row *old,
+                             const struct table_row *row, struct sql_error *err);
+enum parent_need { PARENT_NOT_NEEDED, PARENT_NEEDED, PARENT_IMPOSSIBLE /* MATCH FULL, and some columns are NULL */ };
+/* With PARENT_NEEDED, replaces `out` with the key that the row needs in its parent's unique index. */
+bool foreign_parent_key(struct sql_txn *txn, const struct relation *table, const struct constraint *foreign,
+                        const struct value *values, struct arena *arena, const struct relation **out_table,
+                        struct buf *out, enum parent_need *out_need, struct sql_error *err);
+void statistics_end_transaction(struct sql_txn *txn, bool committed);
+
+#endif

@@ -1,0 +1,565 @@
+/* functions.c - the functions of pg_catalog that look at the schema.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <strings.h>
+
+#include "scalar/func/support.h"
+#include "sql/bind/print.h"
+#include "sql/bind/qualified.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/txn.h"
+#include "sql/storage/table.h"
+#include "sql/system/bucket_functions.h"
+#include "sql/system/key_descriptions.h"
+#include "sql/system/past_functions.h"
+#include "sql/system/replication_catalogs.h"
+#include "sql/system/routine_catalogs.h"
+#include "sql/system/system_internal.h"
+#include "sql/system/undo_functions.h"
+
+static bool give_text(struct value *out, const char *text)
+{
+    return give(out, text != NULL ? value_string(text) : value_null());
+}
+static uint32_t oid_of(struct value value) { return (uint32_t)value.i; }
+
+/* The optional last argument of the pg_get_ functions. */
+static bool wants_pretty(const struct call *call, const struct value *args)
+{
+    size_t last = call->argument_count - 1;
+    return call->argument_types[last] == TYPE_BOOL && args[last].i != 0;
+}
+
+static bool format_type(struct call *call, const struct value *args, struct value *out)
+{
+    if (args[0].null) return give(out, args[0]);
+    uint32_t type = oid_of(args[0]);
+    if (type == TYPE_BPCHAR && !args[1].null && args[1].i < 0)
+        return give_text(out, "bpchar"); /* `character` means character(1) */
+    if (type == TYPE_BIT && !args[1].null && args[1].i < 0) return give_text(out, "\"bit\"");
+    return give_text(out, type == TYPE_NONE ? "-"
+                                            : type_format(call->context, type,
+                                                          args[1].null ? -1 : modifier_declared((int32_t)args[1].i)));
+}
+
+static bool is_partition_bound(struct bytes text)
+{
+    return bytes_equal(text, BYTES_LIT("DEFAULT")) ||
+           bytes_equal(bytes_of(text.p, MIN(text.n, strlen("FOR VALUES"))), BYTES_LIT("FOR VALUES"));
+}
+
+/* A pg_node_tree already holds SQL text: one expression, or the list of an index's. */
+static bool get_expression(struct call *call, const struct value *args, struct value *out)
+{
+    if (!wants_pretty(call, args)) return give(out, args[0]);
+    if (is_partition_bound(value_view(args[0]))) return give(out, args[0]);
+    struct arena *arena = call->context->arena;
+    const char *list = arena_printf(arena, "ARRAY[%s]", arena_string(arena, value_view(args[0])));
+    const char *pretty = sql_show_expression(call->context, list, true) + strlen("ARRAY[");
+    return give(out, value_bytes(bytes_of(pretty, strlen(pretty) - 1)));
+}
+
+static bool get_index(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table;
+    const struct index *index = schema_index(&call->context->txn->names, oid_of(args[0]), &table);
+    size_t column = call->argument_count > 1 ? (size_t)args[1].i : 0;
+    if (index == NULL) return give(out, value_null());
+    if (column-- == 0) return give_text(out, index_definition(call->context, table, index, wants_pretty(call, args)));
+    if (column < index->key_count)
+        return give_text(out,
+                         index_key_definition(call->context, table, &index->keys[column], wants_pretty(call, args)));
+    column -= index->key_count;
+    return give_text(out, column < index->included_count
+                              ? quoted_name(call->context, table->columns[index->included[column]].name)
+                              : "");
+}
+
+static bool get_constraint(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table;
+    const struct constraint *constraint = find_constraint(call->context->txn, oid_of(args[0]), &table);
+    return give_text(out, constraint != NULL
+                              ? constraint_definition(call->context, table, constraint, wants_pretty(call, args))
+                              : NULL);
+}
+
+static bool relation_argument(struct call *call, const struct value *args, size_t position, const struct relation **out)
+{
+    uint32_t oid = oid_of(args[position]);
+    if (call->argument_types[position] == TYPE_TEXT &&
+        !system_object_oid(call->context, TYPE_REGCLASS, value_view(args[position]), &oid))
+        return false;
+    *out = schema_object(&call->context->txn->names, oid);
+    return true;
+}
+
+static bool get_view(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *view;
+    return relation_argument(call, args, 0, &view) &&
+           give_text(out, view != NULL && view->oid >= OID_FIRST_USER && view->view_sql != NULL
+                              ? view_definition(call->context, view, wants_pretty(call, args))
+                              : NULL);
+}
+
+/* The only rules are those that stand for views. Each has its view's oid. */
+static bool get_rule(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_context *context = call->context;
+    const struct relation *view = schema_object(&context->txn->names, oid_of(args[0]));
+    if (view == NULL || view->oid < OID_FIRST_USER || view->view_sql == NULL || view->kind == OBJECT_POLICY)
+        return give(out, value_null());
+    bool pretty = wants_pretty(call, args);
+    return give_text(out, arena_printf(context->arena, "CREATE RULE \"_RETURN\" AS\n    ON SELECT TO %s DO INSTEAD %s",
+                                       pretty ? system_object_name(context, TYPE_REGCLASS, view->oid)
+                                              : qualified_name(context, view->namespace_oid, view->name),
+                                       view_definition(context, view, pretty)));
+}
+
+static bool get_serial_sequence(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table;
+    if (!relation_argument(call, args, 0, &table)) return false;
+    const char *name = arena_string(call->context->arena, value_view(args[1]));
+    int position = table != NULL ? relation_find_column(table, name) : -1;
+    if (position < 0)
+        return sql_fail(call->context->error, "42703", "column \"%s\" of relation \"%.*s\" does not exist", name,
+                        SHOWN(value_view(args[0])));
+    size_t count;
+    const struct relation *const *objects = schema_linked(&call->context->txn->names, call->context->arena,
+                                                          link_of_id(LINK_OWNER, table->oid), &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct sequence *sequence = &objects[i]->sequence;
+        if (objects[i]->kind == OBJECT_SEQUENCE && sequence->owner_oid == table->oid &&
+            sequence->owner_number == table->columns[position].number)
+            return give_text(out, qualified_name(call->context, objects[i]->namespace_oid, objects[i]->name));
+    }
+    return give(out, value_null());
+}
+
+static bool get_user(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t oid = oid_of(args[0]);
+    const char *name = role_name(call->context, oid);
+    return give_text(out, name != NULL ? name : arena_printf(call->context->arena, "unknown (OID=%u)", oid));
+}
+
+static const struct function *function_of(struct value oid)
+{
+    return oid.i >= OID_FIRST_FUNCTION ? function_at((size_t)oid.i - OID_FIRST_FUNCTION) : NULL;
+}
+
+static bool get_function_arguments(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object != NULL)
+        return give_text(out, routine_arguments(call->context, object->routine, call->function->variant != 0));
+    const struct function *function = function_of(args[0]);
+    const char *list = function != NULL ? "" : NULL;
+    for (size_t i = 0; function != NULL && i < function_parameter_count(function); i++)
+        list = arena_printf(call->context->arena, "%s%s%s", list, i > 0 ? ", " : "",
+                            type_format(call->context, function->parameters[i], -1));
+    return give_text(out, list);
+}
+
+static bool get_function_definition(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object == NULL && function_of(args[0]) != NULL)
+        return sql_unsupported(call->context->error, "the definition of a built-in function");
+    if (object != NULL && object->routine->step_oid != 0)
+        return sql_fail(call->context->error, "42809", "\"%s\" is an aggregate function", object->name);
+    return give_text(out, object != NULL ? routine_definition(call->context, object) : NULL);
+}
+
+static bool get_function_body(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    return give_text(out, object != NULL ? routine_atomic_body(call->context, object->routine) : NULL);
+}
+
+static bool get_trigger_definition(struct call *call, const struct value *args, struct value *out)
+{
+    return give_text(out,
+                     trigger_definition(call->context, oid_of(args[0]), call->argument_count > 1 && args[1].i != 0));
+}
+
+static bool trigger_depth(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(routine_trigger_depth(call->context->txn)));
+}
+
+static bool get_parameter_default(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, (uint32_t)args[0].i);
+    bool exists = object != NULL && args[1].i >= 1 && (size_t)args[1].i <= object->routine->parameter_count;
+    const char *text = exists ? object->routine->parameters[args[1].i - 1].default_sql : NULL;
+    return give(out, text != NULL ? value_string(expression_definition(call->context, text)) : value_null());
+}
+
+static bool get_function_result(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object != NULL) return give_text(out, routine_result(call->context, object->routine));
+    const struct function *function = function_of(args[0]);
+    if (function == NULL) return give(out, value_null());
+    return give_text(out, arena_printf(call->context->arena, "%s%s", function->kind == FUNCTION_SET ? "SETOF " : "",
+                                       type_format(call->context, function->result, -1)));
+}
+
+static bool table_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t namespace_oid;
+    const char *name;
+    if (!class_identity(call->context->txn, oid_of(args[0]), &namespace_oid, &name)) return give(out, value_null());
+    return give(out, value_bool(find_class(call->context->txn, NULL, name) == oid_of(args[0])));
+}
+
+static bool function_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *object = routine_by_oid(call->context, oid_of(args[0]));
+    if (object != NULL)
+        return give(out, value_bool(strcmp(routine_name(call->context, object),
+                                           quoted_name(call->context, object->name)) == 0));
+    const struct function *function = function_of(args[0]);
+    return give(out, function != NULL ? value_bool(strchr(function->name, '.') == NULL) : value_null());
+}
+
+static bool type_is_visible(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t type = oid_of(args[0]);
+    if (type_name(call->context, type) == NULL) return give(out, value_null());
+    if (type < TYPE_CITEXT) return give(out, value_bool(true));
+    struct type_use found = schema_find_type(&call->context->txn->names, NULL, type_name(call->context, type & ~1u));
+    return give(out, value_bool(type_declared(found.type, found.modifier) == (type & ~1u)));
+}
+
+static bool failed_for_other_database(const struct call *call)
+{
+    return strncmp(call->context->error->message, SQL_CROSS_DATABASE, strlen(SQL_CROSS_DATABASE)) == 0;
+}
+
+/* to_regclass and its kin: NULL where the cast would find nothing. */
+static bool to_object(struct call *call, const struct value *args, struct value *out)
+{
+    uint32_t oid;
+    if (system_object_oid(call->context, call->result_type, value_view(args[0]), &oid))
+        return give(out, value_int(oid));
+    if (failed_for_other_database(call)) return false;
+    return strstr("42P01 3F000 42704 42883 0A000", call->context->error->sqlstate) != NULL && give(out, value_null());
+}
+
+static bool object_description(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    const struct relation *object;
+    const struct index *index = schema_index(&txn->names, oid_of(args[0]), &object);
+    if (index != NULL) return give_text(out, index->comment);
+    object = schema_object(&txn->names,
+                           type_is_composite(oid_of(args[0])) ? type_object(oid_of(args[0])) : oid_of(args[0]));
+    if (object != NULL) return give_text(out, object_comment(object));
+    for (uint32_t after = 0;
+         (object = schema_next_linked(&txn->names, link_of_id(LINK_PART, oid_of(args[0])), &after)) != NULL;)
+        for (size_t i = 0; i < object->trigger_count; i++)
+            if (object->triggers[i].oid == oid_of(args[0])) return give_text(out, object->triggers[i].comment);
+    const struct constraint *constraint = find_constraint(txn, oid_of(args[0]), &object);
+    return give_text(out, constraint != NULL ? constraint->comment : NULL);
+}
+
+static bool column_description(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table = schema_object(&call->context->txn->names, oid_of(args[0]));
+    int position = table != NULL ? relation_column_by_number(table, (int16_t)args[1].i) : -1;
+    return give_text(out, position >= 0 ? table->columns[position].comment : NULL);
+}
+
+static bool encoding_name(struct call *call, const struct value *args, struct value *out)
+{
+    return give_text(out, args[0].i == ENCODING_UTF8 ? "UTF8" : "");
+}
+
+static bool encoding_number(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(bytes_equal_nocase(value_view(args[0]), "utf8") ? ENCODING_UTF8 : -1));
+}
+
+static bool database_encoding(struct call *call, const struct value *args, struct value *out)
+{
+    return give_text(out, "UTF8");
+}
+
+/* The variant is the answer. Every operator is visible, and no node is in recovery. */
+static bool constant_answer(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(call->function->variant));
+}
+
+/* Looks up a kind of object that Cairn does not have, such as a trigger; PostgreSQL too gives NULL for an unknown oid. */
+static bool no_such_object(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_null());
+}
+
+static bool empty_text(struct call *call, const struct value *args, struct value *out) { return give_text(out, ""); }
+
+static bool options_to_table(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if ((size_t)state->position >= array_count(args[0])) return end_of_set(state);
+    struct bytes option = value_view(array_at(args[0], (size_t)state->position++));
+    const uint8_t *equals = memchr(option.p, '=', option.n);
+    size_t length = equals != NULL ? (size_t)(equals - option.p) : option.n;
+    row[0] = value_bytes(bytes_of(option.p, length));
+    row[1] = equals != NULL ? value_bytes(text_from(option, length + 1)) : value_null();
+    return true;
+}
+
+static bool expand_array(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    if ((size_t)state->position >= array_count(args[0])) return end_of_set(state);
+    row[0] = array_at(args[0], (size_t)state->position++);
+    row[1] = value_int(state->position);
+    return true;
+}
+
+/* Sizes are estimates, from the planner's count of rows and a usual width for each type. */
+enum { SIZE_OF_ROWS = 1, SIZE_OF_INDEXES = 2, ENTRY_OVERHEAD_BYTES = 16, USUAL_VALUE_BYTES = 32 };
+
+static int64_t usual_width(uint32_t type) { return type_length(type) > 0 ? type_length(type) : USUAL_VALUE_BYTES; }
+
+/* `only`, if not NULL, is the one index that counts. The primary key has no entries of its own. */
+static int64_t estimated_size(struct sql_txn *txn, const struct relation *table, int parts, const struct index *only)
+{
+    if (table->kind != OBJECT_TABLE) return 0;
+    int64_t width = (parts & SIZE_OF_ROWS) != 0 ? ENTRY_OVERHEAD_BYTES : 0;
+    for (size_t i = 0; i < table->column_count && (parts & SIZE_OF_ROWS) != 0; i++)
+        width += usual_width(table->columns[i].type);
+    for (size_t i = 0; i < table->index_count && (parts & SIZE_OF_INDEXES) != 0; i++) {
+        const struct index *index = &table->indexes[i];
+        if (index->storage_id == 0 || (only != NULL && index != only)) continue;
+        width += ENTRY_OVERHEAD_BYTES;
+        for (size_t k = 0; k < index->key_count; k++) width += usual_width(index->keys[k].type);
+    }
+    return (int64_t)table_statistics(txn, table).rows * width;
+}
+
+static bool relation_size(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    const struct relation *table = NULL;
+    const struct index *index = schema_index(&txn->names, oid_of(args[0]), &table);
+    if (index == NULL) table = schema_object(&txn->names, oid_of(args[0]));
+    if (table == NULL) return give(out, value_null());
+    const char *fork = call->argument_count > 1 ? arena_string(call->context->arena, value_view(args[1])) : "main";
+    if (strcmp(fork, "fsm") == 0 || strcmp(fork, "vm") == 0 || strcmp(fork, "init") == 0)
+        return give(out, value_int(0));
+    if (strcmp(fork, "main") != 0) return sql_fail(call->context->error, "22023", "invalid fork name");
+    return give(
+        out, value_int(estimated_size(txn, table, index != NULL ? SIZE_OF_INDEXES : call->function->variant, index)));
+}
+
+static bool estimated_rows(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table = schema_object(&call->context->txn->names, oid_of(args[0]));
+    bool is_table = table != NULL && table->kind == OBJECT_TABLE;
+    return give(out, value_int(is_table ? (int64_t)table_statistics(call->context->txn, table).rows : 0));
+}
+
+/* A session sees the schema of its own database only, so the size of another is NULL. */
+static bool database_size(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    if (!bytes_equal(value_view(args[0]), bytes_str(sql_txn_database(txn)))) return give(out, value_null());
+    size_t count;
+    const struct relation *const *objects = schema_objects(&txn->names, &count);
+    *out = value_int(0);
+    for (size_t i = 0; i < count; i++) out->i += estimated_size(txn, objects[i], SIZE_OF_ROWS | SIZE_OF_INDEXES, NULL);
+    return true;
+}
+
+static bool own_temporary_schema(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_int(schema_find_namespace(&call->context->txn->names, "pg_temp")));
+}
+
+static bool is_other_temporary_schema(struct call *call, const struct value *args, struct value *out)
+{
+    const char *name = schema_namespace_name(&call->context->txn->names, oid_of(args[0]));
+    bool temporary = name != NULL && strncmp(name, "pg_temp_", strlen("pg_temp_")) == 0;
+    return give(
+        out, value_bool(temporary && oid_of(args[0]) != schema_find_namespace(&call->context->txn->names, "pg_temp")));
+}
+
+static const struct function_column option_columns[] = {{"option_name", TYPE_TEXT}, {"option_value", TYPE_TEXT}, {0}};
+static const struct function_column expanded_columns[] = {{"x", TYPE_ANYELEMENT}, {"n", TYPE_INT4}, {0}};
+
+/* Only the properties of order. An INCLUDE column has none. */
+static bool index_column_has_property(struct call *call, const struct value *args, struct value *out)
+{
+    static const char *const properties[] = {"asc", "desc", "nulls_first", "nulls_last"};
+    const struct relation *table;
+    const struct index *index = schema_index(&call->context->txn->names, (uint32_t)args[0].i, &table);
+    if (index == NULL || args[1].i < 1 || (size_t)args[1].i > index->key_count) return give(out, value_null());
+    const struct index_key *key = &index->keys[args[1].i - 1];
+    const bool held[] = {!key->descending, key->descending, key->nulls_first, !key->nulls_first};
+    for (size_t i = 0; i < ARRAY_COUNT(properties); i++)
+        if (bytes_equal(value_view(args[2]), bytes_str(properties[i])))
+            return give(out, value_bool(index->method == INDEX_BTREE && held[i]));
+    return sql_unsupported(call->context->error, "this property of an index column");
+}
+
+const struct function system_functions[] = {
+    SQL_FUNCTION("format_type", format_type, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
+                 .flags = FUNCTION_TAKES_NULL | FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_expr", get_expression, TYPE_TEXT, (TYPE_PG_NODE_TREE, TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_expr", get_expression, TYPE_TEXT, (TYPE_PG_NODE_TREE, TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_indexdef", get_index, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_indexdef", get_index, TYPE_TEXT, (TYPE_OID, TYPE_INT4, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_constraintdef", get_constraint, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_constraintdef", get_constraint, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_viewdef", get_view, TYPE_TEXT, (TYPE_TEXT, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_serial_sequence", get_serial_sequence, TYPE_TEXT, (TYPE_TEXT, TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_userbyid", get_user, TYPE_NAME, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_function_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE,
+                 .variant = true),
+    SQL_FUNCTION("pg_get_functiondef", get_function_definition, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_trigger_depth", trigger_depth, TYPE_INT4, (TYPE_NONE),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_function_identity_arguments", get_function_arguments, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_function_arg_default", get_parameter_default, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_function_result", get_function_result, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_table_is_visible", table_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_type_is_visible", type_is_visible, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_function_is_visible", function_is_visible, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_operator_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
+                 .variant = true),
+    SQL_FUNCTION("pg_opclass_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_opfamily_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_conversion_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_statistics_obj_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_collation_is_visible", constant_answer, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE,
+                 .variant = true),
+    SQL_FUNCTION("to_regclass", to_object, TYPE_REGCLASS, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regtype", to_object, TYPE_REGTYPE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regnamespace", to_object, TYPE_REGNAMESPACE, (TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_index_column_has_property", index_column_has_property, TYPE_BOOL,
+                 (TYPE_REGCLASS, TYPE_INT4, TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regprocedure", to_object, TYPE_REGPROCEDURE, (TYPE_TEXT),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regproc", to_object, TYPE_REGPROC, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("to_regrole", to_object, TYPE_REGROLE, (TYPE_TEXT), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("obj_description", object_description, TYPE_TEXT, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("obj_description", object_description, TYPE_TEXT, (TYPE_OID, TYPE_NAME),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("col_description", column_description, TYPE_TEXT, (TYPE_OID, TYPE_INT4),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("shobj_description", no_such_object, TYPE_TEXT, (TYPE_OID, TYPE_NAME), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_triggerdef", get_trigger_definition, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_ruledef", get_rule, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_ruledef", get_rule, TYPE_TEXT, (TYPE_OID, TYPE_BOOL),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_statisticsobjdef", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_get_statisticsobjdef_columns", no_such_object, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_tablespace_location", empty_text, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_encoding_to_char", encoding_name, TYPE_NAME, (TYPE_INT4), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_char_to_encoding", encoding_number, TYPE_INT4, (TYPE_NAME), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("getdatabaseencoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_client_encoding", database_encoding, TYPE_NAME, (TYPE_NONE), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_is_in_recovery", constant_answer, TYPE_BOOL, (TYPE_NONE), .flags = FUNCTION_STABLE,
+                 .variant = false),
+    SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS, TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
+    SQL_FUNCTION("pg_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
+    SQL_FUNCTION("pg_table_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS),
+    SQL_FUNCTION("pg_indexes_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_INDEXES),
+    SQL_FUNCTION("pg_total_relation_size", relation_size, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .variant = SIZE_OF_ROWS | SIZE_OF_INDEXES),
+    SQL_FUNCTION("pg_stat_get_live_tuples", estimated_rows, TYPE_INT8, (TYPE_OID),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_database_size", database_size, TYPE_INT8, (TYPE_NAME),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_my_temp_schema", own_temporary_schema, TYPE_OID, (TYPE_NONE),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_is_other_temp_schema", is_other_temporary_schema, TYPE_BOOL, (TYPE_OID),
+                 .flags = FUNCTION_STABLE | FUNCTION_SESSION),
+    SQL_FUNCTION("pg_get_function_sqlbody", get_function_body, TYPE_TEXT, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_FUNCTION("pg_ts_config_is_visible", no_such_object, TYPE_BOOL, (TYPE_OID), .flags = FUNCTION_STABLE),
+    SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),
+    SQL_SET("cairn.documents", documents_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT, TYPE_JSONB),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = document_columns),
+    SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
+            .columns = entry_columns),
+    SQL_SET("cairn.entries", entries_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = entry_columns),
+    SQL_SET("pg_get_publication_tables", publication_tables_next, TYPE_RECORD, (TYPE_TEXT),
+            .flags = FUNCTION_SESSION | FUNCTION_STABLE, .columns = publication_table_columns),
+    SQL_SET("pg_get_replication_slots", replication_slots_next, TYPE_RECORD, (TYPE_NONE),
+            .flags = FUNCTION_SESSION | FUNCTION_VOLATILE, .columns = replication_slot_columns),
+    SQL_FUNCTION("pg_get_replica_identity_index", replica_identity_index, TYPE_REGCLASS, (TYPE_REGCLASS),
+                 .flags = FUNCTION_SESSION | FUNCTION_STABLE),
+    SQL_FUNCTION("pg_relation_is_publishable", relation_is_publishable, TYPE_BOOL, (TYPE_REGCLASS),
+                 .flags = FUNCTION_SESSION | FUNCTION_STABLE),
+    SQL_FUNCTION("cairn.set_retention", set_retention, TYPE_VOID, (TYPE_INTERVAL),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.set_collection_retention", set_collection_retention, TYPE_VOID, (TYPE_INTERVAL),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_collection", undo_collection, TYPE_VOID, (TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_collection", undo_collection, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_database", undo_database, TYPE_VOID, (TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.undo_database", undo_database, TYPE_VOID, (TYPE_TEXT, TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_SET("cairn.past", past_rows_next, TYPE_ANYELEMENT, (TYPE_ANYELEMENT, TYPE_TIMESTAMPTZ),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION | FUNCTION_TAKES_NULL),
+    SQL_FUNCTION("cairn.register_bucket", register_bucket, TYPE_VOID,
+                 (TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_TEXT, TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_FUNCTION("cairn.unregister_bucket", register_bucket, TYPE_VOID, (TYPE_TEXT),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_SET("cairn.registered_buckets", registered_buckets_next, TYPE_RECORD, (TYPE_NONE),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = registered_bucket_columns),
+    SQL_SET("cairn.undoable", undoable_next, TYPE_RECORD, (TYPE_NONE), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION,
+            .columns = undoable_columns),
+    SQL_FUNCTION("cairn.state_rows", count_state_rows, TYPE_INT8, (TYPE_REGCLASS),
+                 .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    SQL_SET("cairn.late_rows", late_rows_next, TYPE_RECORD, (TYPE_REGCLASS),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = late_row_columns),
+    SQL_SET("pg_options_to_table", options_to_table, TYPE_RECORD, (TYPE_TEXT_ARRAY), .columns = option_columns),
+    SQL_SET("_pg_expandarray", expand_array, TYPE_RECORD, (TYPE_ANYARRAY), .columns = expanded_columns),
+    SQL_SET("cairn.check_table", check_table_next, TYPE_RECORD, (TYPE_REGCLASS),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = finding_columns),
+    SQL_SET("cairn.check_collection", check_collection_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = finding_columns),
+    SQL_SET("cairn.describe_key", describe_key_next, TYPE_RECORD, (TYPE_TEXT, TYPE_BYTEA),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = key_description_columns),
+    SQL_SET("cairn.collections", collections_next, TYPE_RECORD, (TYPE_NONE),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_columns),
+    SQL_SET("cairn.collection_size", collection_size_next, TYPE_RECORD, (TYPE_TEXT, TYPE_TEXT),
+            .flags = FUNCTION_VOLATILE | FUNCTION_SESSION, .columns = collection_size_columns),
+    {0},
+};

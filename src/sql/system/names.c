@@ -1,0 +1,239 @@
+/* names.c - between the oids of objects and their names: regclass, regtype and their kin.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/func/extension.h"
+#include "sql/bind/qualified.h"
+#include "sql/catalog/txn.h"
+#include "sql/exec/query.h"
+#include "sql/system/routine_catalogs.h"
+#include "sql/system/system_internal.h"
+
+const char *quoted_name(struct sql_context *context, const char *name)
+{
+    struct buf text = {0};
+    sql_quote_identifier(bytes_str(name), &text);
+    const char *result = arena_string(context->arena, buf_view(&text));
+    buf_deinit(&text);
+    return result;
+}
+
+const char *qualified_name(struct sql_context *context, uint32_t namespace_oid, const char *name)
+{
+    const char *namespace_name = schema_namespace_name(&context->txn->names, namespace_oid);
+    return arena_printf(context->arena, "%s.%s", quoted_name(context, namespace_name != NULL ? namespace_name : "?"),
+                        quoted_name(context, name));
+}
+
+uint32_t find_class(struct sql_txn *txn, const char *namespace_name, const char *name)
+{
+    const struct relation *relation = schema_find_relation(&txn->names, namespace_name, name);
+    if (relation != NULL) return relation->oid;
+    const struct index *index = schema_find_index(&txn->names, namespace_name, name, &relation);
+    return index != NULL ? index->oid : 0;
+}
+
+bool class_identity(struct sql_txn *txn, uint32_t oid, uint32_t *out_namespace, const char **out_name)
+{
+    const struct relation *relation = NULL;
+    const struct index *index = schema_index(&txn->names, oid, &relation);
+    if (index == NULL) relation = schema_object(&txn->names, oid);
+    if (relation == NULL || !object_has_columns(relation)) return false;
+    *out_namespace = relation->namespace_oid;
+    *out_name = index != NULL ? index->name : relation->name;
+    return true;
+}
+
+const struct constraint *find_constraint(struct sql_txn *txn, uint32_t oid, const struct relation **out_table)
+{
+    uint32_t after = 0;
+    while ((*out_table = schema_next_linked(&txn->names, link_of_id(LINK_PART, oid), &after)) != NULL)
+        for (size_t c = 0; c < (*out_table)->constraint_count; c++)
+            if ((*out_table)->constraints[c].oid == oid) return &(*out_table)->constraints[c];
+    return NULL;
+}
+
+const char *type_name(struct sql_context *context, uint32_t type)
+{
+    const struct type_info *info = type_info(type);
+    if (info != NULL) return info->name;
+    if (type_is_array(type)) {
+        const char *element = type_name(context, type_element(type));
+        return element != NULL ? arena_printf(context->arena, "_%s", element) : NULL;
+    }
+    uint32_t namespace_oid;
+    const char *name;
+    return type_identity(&context->txn->names, type, &namespace_oid, &name) ? name : NULL;
+}
+
+uint32_t type_collation(uint32_t type)
+{
+    if (!type_is_collatable(type) || type == TYPE_UNKNOWN) return 0;
+    return type == TYPE_NAME || type == TYPE_NAME_ARRAY ? OID_C_COLLATION : OID_DEFAULT_COLLATION;
+}
+
+/* Splits `a."B".c` into its last two parts; the first of them is NULL if there is only one. A third must be the
+ * session's database. */
+static bool split_name(struct sql_context *context, struct bytes text, const char **out_namespace,
+                       const char **out_name)
+{
+    char *parts = arena_alloc(context->arena, text.n + 1), *next = parts;
+    bool quoted = false;
+    size_t count = 1;
+    *out_namespace = NULL;
+    *out_name = parts;
+    for (size_t i = 0; i < text.n; i++) {
+        uint8_t c = text.p[i];
+        if (c == '"') {
+            quoted = !quoted;
+            if (quoted && i > 0 && text.p[i - 1] == '"') *next++ = '"';
+        } else if (c == '.' && !quoted) {
+            *next++ = '\0';
+            count++;
+            *out_namespace = *out_name;
+            *out_name = next;
+        } else if (quoted || !ascii_is_space(c)) {
+            *next++ = (char)(quoted ? c : ascii_lower(c));
+        }
+    }
+    *next = '\0';
+    if (quoted || next == *out_name) return sql_fail(context->error, "42602", "invalid name syntax");
+    if (count > 3)
+        return sql_fail(context->error, "42601", "improper qualified name (too many dotted names): %.*s", SHOWN(text));
+    if (count == 3 && strcmp(parts, sql_txn_database(context->txn)) != 0)
+        return sql_fail(context->error, "0A000", SQL_CROSS_DATABASE ": %.*s", SHOWN(text));
+    *out_name = arena_string(context->arena, utf8_clip(bytes_str(*out_name), SQL_NAME_MAX));
+    return true;
+}
+
+/* A type's name can be several words with numbers among them, so the SQL parser reads it. */
+static bool parse_type(struct sql_context *context, struct bytes name, uint32_t *out)
+{
+    const struct row_expression *expression;
+    struct row_expression_options options = {.clause = "a type name", .typmod = -1};
+    const char *cast = arena_printf(context->arena, "CAST(NULL AS %.*s)", SHOWN(name));
+    PgQuery__Node *syntax;
+    if (!sql_parse_expression(cast, context->arena, &syntax, context->error) ||
+        !sql_check_qualified_names(syntax, sql_txn_database(context->txn), context->error) ||
+        !row_expression_parse(context->txn, cast, &options, context->arena, &expression, context->error)) {
+        context->error->position = 0;
+        return false;
+    }
+    *out = type_declared(row_expression_describe(expression)->type, row_expression_describe(expression)->typmod);
+    return true;
+}
+
+static bool find_function(struct sql_context *context, const char *name, uint32_t *out)
+{
+    const struct function *function = function_named(name);
+    if (function != NULL) *out = OID_FIRST_FUNCTION + (uint32_t)function_number(function);
+    else if (strcmp(name, "array_in") == 0) *out = OID_ARRAY_IN;
+    else if (strcmp(name, "enum_in") == 0) *out = OID_ENUM_IN;
+    else return sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
+    return true;
+}
+
+static bool check_namespace(struct sql_context *context, const char *name)
+{
+    return name == NULL || schema_find_namespace(&context->txn->names, name) != 0 ||
+           sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
+}
+
+static bool has_parameters(const struct function *function, const uint32_t *types, size_t count)
+{
+    return function_parameter_count(function) == count &&
+           memcmp(function->parameters, types, count * sizeof *types) == 0;
+}
+
+/* Rails finds the array types by this function. Cairn has no type cstring, so the signature is known only as a whole. */
+static const char array_in_signature[] = "array_in(cstring,oid,integer)";
+
+/* Reads `name(type, type)`. */
+static bool find_procedure(struct sql_context *context, struct bytes text, uint32_t *out)
+{
+    const char *namespace_name, *name;
+    uint32_t types[FUNCTION_ARGUMENTS_MAX];
+    size_t count = 0, open = 0, start = 0, depth = 0, at = 0;
+    if (bytes_equal(text, bytes_str(array_in_signature))) {
+        *out = OID_ARRAY_IN;
+        return true;
+    }
+    for (bool quoted = false; at < text.n && (start == 0 || depth > 0); at++) {
+        quoted ^= text.p[at] == '"';
+        if (!quoted && text.p[at] == '(' && depth++ == 0) start = (open = at) + 1;
+        if (quoted || depth == 0 || !(text.p[at] == ')' ? --depth == 0 : text.p[at] == ',' && depth == 1)) continue;
+        if (count == FUNCTION_ARGUMENTS_MAX) return sql_fail(context->error, "54023", "too many arguments");
+        if (at > start && !parse_type(context, bytes_of(text.p + start, at - start), &types[count++])) return false;
+        start = at + 1;
+    }
+    if (start == 0 || depth > 0)
+        return sql_fail(context->error, "22P02", "expected a %s parenthesis", start == 0 ? "left" : "right");
+    if (!split_name(context, bytes_of(text.p, open), &namespace_name, &name) ||
+        !check_namespace(context, namespace_name) || !routine_oid_of(context, namespace_name, name, types, count, out))
+        return false;
+    const struct function *f;
+    for (size_t number = 0; *out == 0 && (f = function_at(number)) != NULL; number++)
+        if (strcmp(f->name, name) == 0 && has_parameters(f, types, count) && function_exists(context, f))
+            *out = OID_FIRST_FUNCTION + (uint32_t)number;
+    return *out != 0 || sql_fail(context->error, "42883", "function \"%.*s\" does not exist", SHOWN(text));
+}
+
+bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes text, uint32_t *out)
+{
+    const char *namespace_name, *name;
+    if (type == TYPE_REGTYPE) return parse_type(context, text, out);
+    if (type == TYPE_REGPROCEDURE) return find_procedure(context, text, out);
+    if (!split_name(context, text, &namespace_name, &name)) return false;
+    if (namespace_name != NULL && (type == TYPE_REGNAMESPACE || type == TYPE_REGROLE))
+        return sql_fail(context->error, "42602", "invalid name syntax");
+    switch (type) {
+    case TYPE_REGCLASS:
+        if (!check_namespace(context, namespace_name)) return false;
+        *out = find_class(context->txn, namespace_name, name);
+        return *out != 0 ||
+               sql_fail(context->error, "42P01", "relation \"%s%s%s\" does not exist",
+                        namespace_name != NULL ? namespace_name : "", namespace_name != NULL ? "." : "", name);
+    case TYPE_REGNAMESPACE:
+        *out = schema_find_namespace(&context->txn->names, name);
+        return *out != 0 || sql_fail(context->error, "3F000", "schema \"%s\" does not exist", name);
+    case TYPE_REGROLE:
+        *out = role_oid(context, name);
+        return *out != 0 || sql_fail(context->error, "42704", "role \"%s\" does not exist", name);
+    case TYPE_REGPROC:
+        return check_namespace(context, namespace_name) &&
+               routine_oid_of(context, namespace_name, name, NULL, 0, out) &&
+               (*out != 0 || find_function(context, name, out));
+    default:
+        return sql_fail(context->error, "0A000", "input of type %s is not supported", type_format(context, type, -1));
+    }
+}
+
+const char *system_object_name(struct sql_context *context, uint32_t type, uint32_t oid)
+{
+    const char *name;
+    uint32_t namespace_oid;
+    switch (type) {
+    case TYPE_REGCLASS:
+        if (!class_identity(context->txn, oid, &namespace_oid, &name)) return NULL;
+        return find_class(context->txn, NULL, name) == oid ? quoted_name(context, name)
+                                                           : qualified_name(context, namespace_oid, name);
+    case TYPE_REGTYPE: return type_name(context, oid) != NULL ? type_format(context, oid, -1) : NULL;
+    case TYPE_REGNAMESPACE:
+        name = schema_namespace_name(&context->txn->names, oid);
+        return name != NULL ? quoted_name(context, name) : NULL;
+    case TYPE_REGROLE: {
+        const char *role = role_name(context, oid);
+        return role != NULL ? quoted_name(context, role) : NULL;
+    }
+    default: break;
+    }
+    if (routine_by_oid(context, oid) != NULL)
+        return routine_oid_name(context, routine_by_oid(context, oid), type == TYPE_REGPROCEDURE);
+    if (oid == OID_ARRAY_IN && type == TYPE_REGPROCEDURE) return array_in_signature;
+    if (oid == OID_ARRAY_IN || oid == OID_ENUM_IN) return oid == OID_ARRAY_IN ? "array_in" : "enum_in";
+    const struct function *function = oid >= OID_FIRST_FUNCTION ? function_at(oid - OID_FIRST_FUNCTION) : NULL;
+    if (function == NULL || type != TYPE_REGPROCEDURE) return function != NULL ? function->name : NULL;
+    const char *list = "";
+    for (size_t i = 0; i < function_parameter_count(function); i++)
+        list = arena_printf(context->arena, "%s%s%s", list, i > 0 ? "," : "",
+                            type_format(context, function->parameters[i], -1));
+    return arena_printf(context->arena, "%s(%s)", function->name, list);
+}

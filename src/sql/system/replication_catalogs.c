@@ -1,0 +1,126 @@
+/* replication_catalogs.c - the catalogs of publications and replication slots.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/system/replication_catalogs.h"
+
+#include "data/bulk/transfer.h"
+#include "sql/catalog/database_registry.h"
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/publication.h"
+#include "sql/catalog/slots.h"
+
+/* ---- publications ---- */
+
+bool pg_publication_rows(struct system_scan *scan)
+{
+    uint32_t after = 0;
+    for (const struct relation *object; (object = schema_next_publication(&scan->txn->names, &after)) != NULL;) {
+        const struct published *published = object->published;
+        row_begin(scan);
+        row_int(scan, "oid", object->oid);
+        row_text(scan, "pubname", object->name);
+        row_int(scan, "pubowner", owner_oid(scan->txn, NULL));
+        row_int(scan, "puballtables", published->all_tables);
+        row_int(scan, "pubinsert", (published->actions & PUBLISH_INSERT) != 0);
+        row_int(scan, "pubupdate", (published->actions & PUBLISH_UPDATE) != 0);
+        row_int(scan, "pubdelete", (published->actions & PUBLISH_DELETE) != 0);
+        row_int(scan, "pubtruncate", (published->actions & PUBLISH_TRUNCATE) != 0);
+        row_int(scan, "pubviaroot", published->via_root);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+static bool member_rows(struct system_scan *scan, enum object_kind kind, const char *publication, const char *target)
+{
+    uint32_t after = 0;
+    for (const struct relation *object; (object = schema_next_publication(&scan->txn->names, &after)) != NULL;) {
+        for (size_t i = 0; i < object->published->member_count; i++) {
+            const struct published_member *member = &object->published->members[i];
+            const struct relation *found = schema_object(&scan->txn->names, member->target_oid);
+            if (found == NULL || found->kind != kind) continue;
+            row_begin(scan);
+            row_int(scan, "oid", member->oid);
+            row_int(scan, publication, object->oid);
+            row_int(scan, target, found->oid);
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+bool pg_publication_rel_rows(struct system_scan *scan) { return member_rows(scan, OBJECT_TABLE, "prpubid", "prrelid"); }
+
+bool pg_publication_namespace_rows(struct system_scan *scan)
+{
+    return member_rows(scan, OBJECT_NAMESPACE, "pnpubid", "pnnspid");
+}
+
+const struct function_column publication_table_columns[] = {
+    {"relid", TYPE_OID}, {"attrs", TYPE_INT2VECTOR}, {"qual", TYPE_PG_NODE_TREE}, {0}};
+
+bool publication_tables_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    struct sql_names *names = &call->context->txn->names;
+    const char *name = arena_string(call->context->arena, value_view(args[0]));
+    const struct relation *publication = schema_find_publication(names, name), *table;
+    if (publication == NULL)
+        return sql_fail(call->context->error, "42704", "publication \"%.63s\" does not exist", name);
+    while ((table = schema_view_next(names->view, (uint32_t)state->position)) != NULL) {
+        state->position = table->oid;
+        if (publication_sends_as(names, publication, table) == table &&
+            (publication->published->via_root || !relation_is_partitioned(table)))
+            break;
+    }
+    state->done = table == NULL;
+    row[0] = value_int(state->position);
+    row[1] = row[2] = value_null();
+    return true;
+}
+
+bool replica_identity_index(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table = schema_object(&call->context->txn->names, (uint32_t)args[0].i);
+    const struct index *index = table != NULL ? table_identity_index(table) : NULL;
+    *out = index != NULL ? value_int(index->oid) : value_null();
+    return true;
+}
+
+bool relation_is_publishable(struct call *call, const struct value *args, struct value *out)
+{
+    const struct relation *table = schema_object(&call->context->txn->names, (uint32_t)args[0].i);
+    *out = table != NULL ? value_bool(table_is_publishable(table)) : value_null();
+    return true;
+}
+
+/* ---- slots ---- */
+
+const struct function_column replication_slot_columns[] = {
+    {"slot_name", TYPE_NAME},           {"datoid", TYPE_OID},      {"temporary", TYPE_BOOL},     {"active", TYPE_BOOL},
+    {"confirmed_flush_lsn", TYPE_TEXT}, {"wal_status", TYPE_TEXT}, {"safe_wal_size", TYPE_INT8}, {0}};
+
+bool replication_slots_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct data *data = data_of(txn->side);
+    struct catalog_hold hold;
+    struct lsn_text lsn;
+    const char *table = NULL;
+    size_t at = (size_t)state->position;
+    bool in_use;
+    if (at == 0 && !sql_txn_ok(txn, data_catch_up_settings(txn->side, &txn->data_error), call->context->error))
+        return false;
+    while (table == NULL && catalog_next_hold(data_holds(data), &at, &hold))
+        table = slot_name_of(&hold) != NULL ? data_hold_table_name(data, &hold) : NULL;
+    state->position = (int64_t)at;
+    state->done = table == NULL;
+    if (state->done) return true;
+    row[0] = value_string(arena_strdup(call->context->arena, slot_name_of(&hold)));
+    row[1] = value_int(database_oid_of_table(table));
+    if (!sql_txn_ok(txn, slot_is_in_use(data, &hold, &in_use, &txn->data_error), call->context->error)) return false;
+    row[2] = value_bool(slot_is_temporary(&hold));
+    row[3] = value_bool(in_use);
+    row[4] = value_string(arena_strdup(call->context->arena, lsn_format(&lsn, lsn_after(hold.position))));
+    row[5] = value_string(hold.state == HOLD_LOST ? "lost" : "reserved");
+    row[6] = hold.state == HOLD_LOST ? value_null() : value_int((int64_t)data_hold_limit(data) - (int64_t)hold.bytes);
+    return true;
+}

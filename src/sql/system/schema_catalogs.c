@@ -1,0 +1,689 @@
+/* schema_catalogs.c - the catalogs that describe a database's own objects: pg_class, pg_attribute and so on.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/func/support.h"
+#include "sql/bind/bind.h"
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/exclusions.h"
+#include "sql/catalog/links.h"
+#include "sql/catalog/operator_classes.h"
+#include "sql/catalog/partitions.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/publication.h"
+#include "sql/catalog/txn.h"
+#include "sql/system/collation_catalogs.h"
+#include "sql/system/lookup.h"
+#include "sql/system/policy_catalogs.h"
+#include "sql/system/routine_catalogs.h"
+#include "sql/system/system_internal.h"
+
+static void add_namespace(struct system_scan *scan, uint32_t oid)
+{
+    row_begin(scan);
+    row_int(scan, "oid", oid);
+    row_text(scan, "nspname", schema_namespace_name(&scan->txn->names, oid));
+    const struct relation *object = schema_object(&scan->txn->names, oid);
+    row_int(scan, "nspowner", relation_owner_oid(scan, object));
+    if (object != NULL) row_schema_grants(scan, object);
+    row_end(scan);
+}
+
+bool pg_namespace_rows(struct system_scan *scan)
+{
+    add_namespace(scan, OID_NAMESPACE_CATALOG);
+    add_namespace(scan, OID_NAMESPACE_INFORMATION);
+    if (shows_own_schema(scan)) add_namespace(scan, OID_NAMESPACE_CAIRN);
+    for (size_t o = 0; o < scan->object_count; o++)
+        if (scan->objects[o]->kind == OBJECT_NAMESPACE) add_namespace(scan, scan->objects[o]->oid);
+    return !scan->failed;
+}
+
+static void begin_class(struct system_scan *scan, const struct relation *object, uint32_t oid, const char *name)
+{
+    row_begin(scan);
+    row_int(scan, "oid", oid);
+    row_text(scan, "relname", name);
+    row_int(scan, "relnamespace", object->namespace_oid);
+    row_int(scan, "relowner", relation_owner_oid(scan, object));
+    row_set(scan, "reltuples", value_float(-1));
+    row_char(scan, "relpersistence", object->temporary ? 't' : object->unlogged ? 'u' : 'p');
+    row_int(scan, "relispopulated", !object->unpopulated);
+    row_char(scan, "relreplident", 'n');
+}
+
+static size_t count_constraints(const struct relation *table, enum constraint_kind kind)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < table->constraint_count; i++) count += table->constraints[i].kind == kind;
+    return count;
+}
+
+/* PostgreSQL enforces foreign keys with triggers, and psql looks for foreign keys only where relhastriggers is set. */
+static bool is_in_foreign_key(struct system_scan *scan, const struct relation *table)
+{
+    const struct relation *child;
+    if (count_constraints(table, CONSTRAINT_FOREIGN) > 0) return true;
+    for (uint32_t after = 0;
+         (child = schema_next_linked(&scan->txn->names, link_of_id(LINK_PARENT, table->oid), &after)) != NULL;)
+        for (size_t i = 0; i < child->constraint_count; i++)
+            if (child->constraints[i].kind == CONSTRAINT_FOREIGN && child->constraints[i].parent_oid == table->oid)
+                return true;
+    return false;
+}
+
+static void set_continuous_options(struct system_scan *scan, const struct relation *view)
+{
+    const struct continuous_options *options = &view->continuous;
+    const struct view_sinks *sinks = &options->sinks;
+    struct arena *arena = scan->context.arena;
+    struct value texts[9] = {
+        value_string("continuous=true"),
+        value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000))};
+    size_t count = 2;
+    if (options->watermark_us >= 0)
+        texts[count++] = value_string(arena_printf(arena, "watermark=%.15g ms", (double)options->watermark_us / 1000));
+    if (options->spread_rows != 0)
+        texts[count++] = value_string(arena_printf(arena, "spread_rows=%lld", (long long)options->spread_rows));
+    if (options->stop_fails_readers) texts[count++] = value_string("when_stopped=fail");
+    if (sinks->topic != NULL) texts[count++] = value_string(arena_printf(arena, "topic=%s", sinks->topic));
+    if (sinks->key_number != 0)
+        texts[count++] = value_string(arena_printf(
+            arena, "topic_key=%s", view->columns[relation_column_by_number(view, sinks->key_number)].name));
+    if (sinks->files != NULL) {
+        texts[count++] = value_string(arena_printf(arena, "files=%s", sinks->files));
+        texts[count++] = value_string(
+            arena_printf(arena, "files_interval=%.15g ms", (double)sinks->files_interval_us / 1000));
+    }
+    row_array(scan, "reloptions", texts, count);
+}
+
+/* How many partitions have the parent's index; with `complete`, also in all their own partitions. */
+static size_t count_partition_indexes(struct system_scan *scan, const struct relation *parent,
+                                      const struct index *index, bool complete)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        const struct relation *partition = partition_at(&scan->txn->names, parent, i);
+        const struct index *own = partition != NULL ? partition_index(partition, index) : NULL;
+        count += own != NULL &&
+                 (!complete || count_partition_indexes(scan, partition, own, true) == partition_count(partition));
+    }
+    return count;
+}
+
+bool pg_class_rows(struct system_scan *scan)
+{
+    struct map grants = {0};
+    find_relation_grants(scan, &grants);
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (!object_has_columns(object)) continue;
+        int kind = object->kind != OBJECT_VIRTUAL ? (int)relation_shown_kind(object) : object->oid < 12000 ? 'r' : 'v';
+        begin_class(scan, object, object->oid, object->name);
+        row_int(scan, "reltype", object_type_oid(object));
+        row_int(scan, "relam", kind == 'r' || kind == 'm' ? OID_HEAP : 0);
+        row_int(scan, "relfilenode", relation_is_partitioned(object) ? 0 : object->storage_id);
+        row_int(scan, "relhasindex", object->index_count > 0);
+        row_char(scan, "relkind", relation_is_partitioned(object) ? 'p' : kind);
+        if (relation_is_partitioned(object)) row_int(scan, "relam", 0);
+        row_int(scan, "relhassubclass", partition_count(object) > 0);
+        row_int(scan, "relispartition", partition_parent_oid(object) != 0);
+        if (partition_parent_oid(object) != 0) row_text(scan, "relpartbound", object->partitioning->bound.shown);
+        row_int(scan, "relrowsecurity", object->row_security);
+        row_int(scan, "relforcerowsecurity", object->forces_row_security);
+        row_view_options(scan, object);
+        row_int(scan, "relnatts", (int64_t)object->column_count);
+        row_int(scan, "relchecks", (int64_t)count_constraints(object, CONSTRAINT_CHECK));
+        row_int(scan, "relhastriggers", object->trigger_count > 0 || is_in_foreign_key(scan, object));
+        row_char(scan, "relreplident", kind == 'r' || kind == 'm' ? table_identity_letter(object) : 'n');
+        row_relation_grants(scan, &grants, object);
+        row_placement_options(scan, object);
+        if (object->continuous.state_id != 0) set_continuous_options(scan, object);
+        row_end(scan);
+        for (size_t i = 0; i < object->index_count; i++) {
+            const struct index *index = &object->indexes[i];
+            begin_class(scan, object, index->oid, index->name);
+            row_int(scan, "relam", index_methods[index->method].oid);
+            row_char(scan, "relkind", relation_is_partitioned(object) ? 'I' : 'i');
+            row_int(scan, "relispartition", partition_parent_index(&scan->txn->names, object, index) != NULL);
+            if (!relation_is_partitioned(object))
+                row_int(scan, "relfilenode", index->storage_id != 0 ? index->storage_id : index->oid);
+            row_int(scan, "relhassubclass", count_partition_indexes(scan, object, index, false) > 0);
+            row_int(scan, "relnatts", (int64_t)(index->key_count + index->included_count));
+            struct value *options;
+            size_t option_count = option_list(scan->context.arena, index->options, &options);
+            if (option_count != 0) row_array(scan, "reloptions", options, option_count);
+            row_end(scan);
+        }
+    }
+    map_deinit(&grants);
+    return !scan->failed;
+}
+
+static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const struct column *column, int number,
+                          bool dropped)
+{
+    int length = type_length(column->type);
+    row_begin(scan);
+    row_int(scan, "attrelid", relation_oid);
+    row_text(scan, "attname", column->name);
+    row_int(scan, "atttypid", dropped ? 0 : type_declared(column->type, column->typmod));
+    row_int(scan, "attstattarget", -1);
+    row_int(scan, "attlen", length);
+    row_int(scan, "attnum", number);
+    row_int(scan, "attndims", type_is_array(column->type));
+    row_int(scan, "attcacheoff", -1);
+    row_int(scan, "atttypmod", modifier_declared(column->typmod));
+    row_int(scan, "attbyval", length > 0 && length <= 8);
+    row_char(scan, "attalign", length == 8 ? 'd' : 'i');
+    row_char(scan, "attstorage", length == -1 ? 'x' : 'p');
+    row_int(scan, "attnotnull", column->not_null);
+    row_int(scan, "atthasdef", column_shows_default(column));
+    row_char(scan, "attidentity", column->identity);
+    row_char(scan, "attgenerated", column->generated_sql != NULL ? 's' : 0);
+    row_int(scan, "attisdropped", dropped);
+    const struct relation *table = dropped ? NULL : schema_view_object(scan->txn->names.view, relation_oid);
+    bool is_inherited = table != NULL && partition_parent_oid(table) != 0;
+    if (table != NULL) row_column_grants(scan, table, number);
+    row_int(scan, "attislocal", !is_inherited);
+    row_int(scan, "attinhcount", is_inherited);
+    row_int(scan, "attcollation", column_collation(column));
+    row_end(scan);
+}
+
+static void add_index_attributes(struct system_scan *scan, const struct relation *table, const struct index *index)
+{
+    for (size_t i = 0; i < index->key_count + index->included_count; i++) {
+        int position = i < index->key_count ? index->keys[i].column : index->included[i - index->key_count];
+        struct column column = {.name = "expr", .typmod = -1};
+        if (position < 0) column.type = index->keys[i].type;
+        else
+            column = (struct column){.name = table->columns[position].name,
+                                     .type = table->columns[position].type,
+                                     .typmod = table->columns[position].typmod};
+        add_attribute(scan, index->oid, &column, (int)i + 1, false);
+    }
+}
+
+/* pg_dump expects a row for every number, so dropped columns have one too. */
+bool pg_attribute_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (!object_has_columns(object)) continue;
+        int number = 1;
+        for (size_t i = 0; i < object->column_count; i++, number++) {
+            for (; number < object->columns[i].number; number++) {
+                struct column dropped = {
+                    .name = arena_printf(scan->context.arena, "........pg.dropped.%d........", number),
+                    .type = TYPE_INT4,
+                    .typmod = -1};
+                add_attribute(scan, object->oid, &dropped, number, true);
+            }
+            add_attribute(scan, object->oid, &object->columns[i], number, false);
+        }
+        for (size_t i = 0; i < object->index_count; i++) add_index_attributes(scan, object, &object->indexes[i]);
+    }
+    return !scan->failed;
+}
+
+bool pg_attrdef_rows(struct system_scan *scan)
+{
+    uint32_t oid = OID_FIRST_DEFAULT;
+    for (size_t o = 0, position = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        oid += lookup_skipped_defaults(scan, o, &position);
+        for (size_t i = 0; object_has_columns(object) && i < object->column_count; i++) {
+            const char *definition = default_definition(&scan->context, &object->columns[i]);
+            if (definition == NULL) continue;
+            row_begin(scan);
+            row_int(scan, "oid", oid++);
+            row_int(scan, "adrelid", object->oid);
+            row_int(scan, "adnum", object->columns[i].number);
+            row_text(scan, "adbin", definition);
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+enum { OPTION_DESCENDING = 1, OPTION_NULLS_FIRST = 2 };
+
+static void add_index(struct system_scan *scan, const struct relation *table, const struct index *index)
+{
+    struct arena *arena = scan->context.arena;
+    size_t keys = index->key_count, total = keys + index->included_count;
+    struct value *numbers = ARENA_ARRAY(arena, struct value, total), *options = ARENA_ARRAY(arena, struct value, keys);
+    struct value *collations = ARENA_ARRAY(arena, struct value, keys);
+    struct value *classes = ARENA_ARRAY(arena, struct value, keys);
+    const char *expressions = NULL;
+    for (size_t i = 0; i < keys; i++) {
+        const struct index_key *key = &index->keys[i];
+        options[i].i = (key->descending ? OPTION_DESCENDING : 0) | (key->nulls_first ? OPTION_NULLS_FIRST : 0);
+        struct index_class class;
+        classes[i].i = index_class_of(arena, index, key, &class) ? class.oid : 0;
+        collations[i].i = key_collation(table, key);
+        if (key->column >= 0) {
+            numbers[i].i = table->columns[key->column].number;
+            continue;
+        }
+        const char *definition = expression_definition(&scan->context, key->expression_sql);
+        expressions = expressions == NULL ? definition : arena_printf(arena, "%s, %s", expressions, definition);
+    }
+    for (size_t i = keys; i < total; i++) numbers[i].i = table->columns[index->included[i - keys]].number;
+    row_begin(scan);
+    row_int(scan, "indexrelid", index->oid);
+    row_int(scan, "indrelid", table->oid);
+    row_int(scan, "indnatts", (int64_t)total);
+    row_int(scan, "indnkeyatts", (int64_t)keys);
+    row_int(scan, "indisunique", index->unique || index_deferrable_key(table, index) != NULL);
+    row_int(scan, "indnullsnotdistinct", index->nulls_not_distinct);
+    const struct constraint *primary = relation_primary_constraint(table);
+    row_int(scan, "indisprimary", index->primary || (primary != NULL && primary->index_oid == index->oid));
+    const struct constraint *exclusion = exclusion_of_index(table, index);
+    row_int(scan, "indisexclusion", exclusion != NULL);
+    row_int(scan, "indimmediate",
+            exclusion != NULL ? !exclusion->deferrable : index_deferrable_key(table, index) == NULL);
+    row_int(scan, "indisclustered", index->clustered);
+    row_int(scan, "indisvalid",
+            index->valid && count_partition_indexes(scan, table, index, true) == partition_count(table));
+    row_int(scan, "indisready", true);
+    row_int(scan, "indislive", true);
+    row_int(scan, "indisreplident", table->identity_index_oid == index->oid);
+    row_array(scan, "indkey", numbers, total);
+    row_array(scan, "indcollation", collations, keys);
+    row_array(scan, "indclass", classes, keys);
+    row_array(scan, "indoption", options, keys);
+    row_text(scan, "indexprs", expressions);
+    if (index->predicate_sql != NULL)
+        row_text(scan, "indpred", expression_definition(&scan->context, index->predicate_sql));
+    row_end(scan);
+}
+
+bool pg_index_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->index_count; i++) add_index(scan, object, &object->indexes[i]);
+    }
+    return !scan->failed;
+}
+
+static void row_exclusion(struct system_scan *scan, const struct relation *table, const struct constraint *exclusion)
+{
+    const struct index *index = schema_index(&scan->txn->names, exclusion->index_oid, NULL);
+    struct value numbers[INDEX_KEYS_MAX], operators[INDEX_KEYS_MAX];
+    struct sql_error ignored;
+    struct sql_context quiet = scan->context;
+    quiet.error = &ignored;
+    for (size_t i = 0; i < index->key_count; i++) {
+        const struct index_key *key = &index->keys[exclusion_key_of(exclusion, i)];
+        struct resolved_call call;
+        bool found = operator_resolve(&quiet, exclusion->operators[i], key->type, key->type, &call);
+        numbers[i] = value_int(key->column >= 0 ? table->columns[key->column].number : 0);
+        operators[i] = value_int(found ? OID_FIRST_FUNCTION + (int64_t)function_number(call.function) : 0);
+    }
+    row_array(scan, "conkey", numbers, index->key_count);
+    row_array(scan, "conexclop", operators, index->key_count);
+}
+
+static void add_constraint(struct system_scan *scan, const struct relation *table, const struct constraint *constraint)
+{
+    bool foreign = constraint->kind == CONSTRAINT_FOREIGN, check = constraint->kind == CONSTRAINT_CHECK;
+    size_t count = constraint->column_count;
+    struct value *numbers = ARENA_ARRAY(scan->context.arena, struct value, count);
+    row_begin(scan);
+    row_int(scan, "oid", constraint->oid);
+    row_text(scan, "conname", constraint->name);
+    row_int(scan, "connamespace", table->namespace_oid);
+    row_char(scan, "contype", constraint->kind);
+    row_int(scan, "condeferrable", constraint->deferrable);
+    row_int(scan, "condeferred", constraint->initially_deferred);
+    row_int(scan, "convalidated", constraint->validated || !(foreign || check));
+    row_int(scan, table->kind == OBJECT_DOMAIN ? "contypid" : "conrelid", table->oid);
+    row_int(scan, "conindid", constraint->index_oid);
+    row_int(scan, "confrelid", constraint->parent_oid);
+    row_char(scan, "confupdtype", foreign ? (int)constraint->on_update : ' ');
+    row_char(scan, "confdeltype", foreign ? (int)constraint->on_delete : ' ');
+    row_char(scan, "confmatchtype", !foreign ? ' ' : constraint->match_full ? 'f' : 's');
+    const struct constraint *above = partition_parent_constraint(&scan->txn->names, table, constraint);
+    row_int(scan, "conislocal", above == NULL);
+    row_int(scan, "coninhcount", above != NULL);
+    row_int(scan, "conparentid", above != NULL && !check ? above->oid : 0);
+    row_int(scan, "connoinherit", !check && above == NULL);
+    for (size_t i = 0; i < count; i++) numbers[i].i = table->columns[constraint->columns[i]].number;
+    if (count > 0) row_array(scan, "conkey", numbers, count);
+    for (size_t i = 0; i < count && foreign; i++) numbers[i].i = constraint->parent_numbers[i];
+    if (foreign) row_array(scan, "confkey", numbers, count);
+    size_t set_count = 0;
+    for (size_t i = 0; i < count && constraint->set_columns != 0; i++)
+        if ((constraint->set_columns >> i & 1) != 0)
+            numbers[set_count++].i = table->columns[constraint->columns[i]].number;
+    if (set_count > 0) row_array(scan, "confdelsetcols", numbers, set_count);
+    if (constraint->kind == CONSTRAINT_EXCLUSION) row_exclusion(scan, table, constraint);
+    if (check) row_text(scan, "conbin", expression_definition(&scan->context, constraint->check_sql));
+    row_end(scan);
+}
+
+bool pg_constraint_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->constraint_count; i++) add_constraint(scan, object, &object->constraints[i]);
+        add_trigger_constraints(scan, object);
+    }
+    return !scan->failed;
+}
+
+bool pg_sequence_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        const struct sequence *sequence = &object->sequence;
+        if (object->kind != OBJECT_SEQUENCE) continue;
+        row_begin(scan);
+        row_int(scan, "seqrelid", object->oid);
+        row_int(scan, "seqtypid", sequence->type);
+        row_int(scan, "seqstart", sequence->start);
+        row_int(scan, "seqincrement", sequence->increment);
+        row_int(scan, "seqmax", sequence->max);
+        row_int(scan, "seqmin", sequence->min);
+        row_int(scan, "seqcache", sequence->cache);
+        row_int(scan, "seqcycle", sequence->cycle);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_enum_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->label_count; i++) {
+            row_begin(scan);
+            row_int(scan, "oid", object->label_oids[i]);
+            row_int(scan, "enumtypid", object->oid);
+            row_set(scan, "enumsortorder", value_float((float)object->labels[i].order));
+            row_text(scan, "enumlabel", object->labels[i].name);
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+struct address {
+    uint32_t catalog, oid;
+    int column;
+};
+
+static struct address address_of(const struct relation *object)
+{
+    bool is_type = object->kind == OBJECT_ENUM || object->kind == OBJECT_DOMAIN || object->kind == OBJECT_COMPOSITE;
+    return is_type ? (struct address){OID_PG_TYPE, object_type_oid(object)}
+                   : (struct address){OID_PG_CLASS, object->oid};
+}
+
+static void add_dependency(struct system_scan *scan, struct address from, struct address on, int kind)
+{
+    row_begin(scan);
+    row_int(scan, "classid", from.catalog);
+    row_int(scan, "objid", from.oid);
+    row_int(scan, "objsubid", from.column);
+    row_int(scan, "refclassid", on.catalog);
+    row_int(scan, "refobjid", on.oid);
+    row_int(scan, "refobjsubid", on.column);
+    row_char(scan, "deptype", kind);
+    row_end(scan);
+}
+
+static void add_constant_dependencies(struct system_scan *scan, struct address from, const char *sql)
+{
+    for (const struct relation *used; (used = next_constant_relation(&scan->context, &sql)) != NULL;)
+        add_dependency(scan, from, (struct address){OID_PG_CLASS, used->oid, 0}, 'n');
+}
+
+static void add_column_dependencies(struct system_scan *scan, const struct relation *table, const struct column *column,
+                                    uint32_t *next_default)
+{
+    struct address own = {OID_PG_CLASS, table->oid, column->number};
+    uint32_t type = type_declared(column->type, column->typmod);
+    if (type >= TYPE_CITEXT) add_dependency(scan, own, (struct address){OID_PG_TYPE, type, 0}, 'n');
+    if (default_definition(&scan->context, column) == NULL) return;
+    struct address default_value = {OID_PG_ATTRDEF, (*next_default)++, 0};
+    const struct relation *sequence = default_sequence(&scan->context, column);
+    add_dependency(scan, default_value, own, 'a');
+    add_call_dependencies(scan, OID_PG_ATTRDEF, default_value.oid, table, column->default_sql);
+    if (sequence != NULL) add_dependency(scan, default_value, (struct address){OID_PG_CLASS, sequence->oid, 0}, 'n');
+    else add_constant_dependencies(scan, default_value, column->default_sql);
+}
+
+static bool has_rule(const struct relation *object)
+{
+    return object->kind != OBJECT_VIRTUAL && object->kind != OBJECT_POLICY && object->view_sql != NULL;
+}
+
+/* In PostgreSQL, a view's query is its rule _RETURN. Here the rule has the oid of its view. */
+bool pg_rewrite_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        if (!has_rule(scan->objects[o])) continue;
+        row_begin(scan);
+        row_int(scan, "oid", scan->objects[o]->oid);
+        row_text(scan, "rulename", "_RETURN");
+        row_int(scan, "ev_class", scan->objects[o]->oid);
+        row_char(scan, "ev_type", '1');
+        row_char(scan, "ev_enabled", 'O');
+        row_int(scan, "is_instead", true);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+/* By these, pg_dump refreshes materialized views in order, and defines a view after the primary key that it needs. */
+static void add_rule_dependencies(struct system_scan *scan, const struct relation *view)
+{
+    struct address rule = {OID_PG_REWRITE, view->oid, 0};
+    add_dependency(scan, rule, (struct address){OID_PG_CLASS, view->oid, 0}, 'i');
+    add_constant_dependencies(scan, rule, view->view_sql);
+    add_call_dependencies(scan, OID_PG_REWRITE, view->oid, view, view->view_sql);
+    for (size_t i = 0; i < view->depends_on_count; i++) {
+        const struct relation *used = schema_object(&scan->txn->names, view->depends_on[i]);
+        add_dependency(scan, rule, (struct address){OID_PG_CLASS, view->depends_on[i], 0}, 'n');
+        if (used == NULL || !bind_groups_by_key(&scan->context, view, used)) continue;
+        for (size_t k = 0; k < used->constraint_count; k++)
+            if (used->constraints[k].kind == CONSTRAINT_PRIMARY)
+                add_dependency(scan, rule, (struct address){OID_PG_CONSTRAINT, used->constraints[k].oid, 0}, 'n');
+    }
+}
+
+bool pg_depend_rows(struct system_scan *scan)
+{
+    uint32_t next_default = OID_FIRST_DEFAULT;
+    add_extension_dependencies(scan);
+    struct address extension = {OID_PG_EXTENSION, OID_CAIRN_EXTENSION, 0};
+    if (shows_own_schema(scan))
+        add_dependency(scan, (struct address){OID_PG_NAMESPACE, OID_NAMESPACE_CAIRN, 0}, extension, 'e');
+    for (const struct function *f = system_functions; f->name != NULL; f++)
+        if (strncmp(f->name, "cairn.", strlen("cairn.")) == 0 && shows_own_schema(scan))
+            add_dependency(scan, (struct address){OID_PG_PROC, OID_FIRST_FUNCTION + (uint32_t)function_number(f), 0},
+                           extension, 'e');
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (object->namespace_oid == OID_NAMESPACE_CAIRN)
+            add_dependency(scan, (struct address){OID_PG_CLASS, object->oid, 0}, extension, 'e');
+        if (object->kind == OBJECT_EXTENSION)
+            add_dependency(scan, (struct address){OID_PG_EXTENSION, object->oid, 0},
+                           (struct address){OID_PG_NAMESPACE, object->depends_on[0], 0}, 'n');
+        if (object->kind == OBJECT_COLLATION || object->kind == OBJECT_PUBLICATION) continue;
+        for (size_t i = 0; object->kind == OBJECT_POLICY && i < object->depends_on_count; i++)
+            add_dependency(scan, (struct address){OID_PG_POLICY, object->oid, 0},
+                           (struct address){OID_PG_CLASS, object->depends_on[i], 0},
+                           object->depends_on[i] == object->namespace_oid ? 'a' : 'n');
+        if (object->kind == OBJECT_POLICY) continue;
+        add_routine_dependencies(scan, object);
+        if (object->kind == OBJECT_ROUTINE) {
+            add_constant_dependencies(scan, (struct address){OID_PG_PROC, object->oid, 0}, object_statements(object));
+            continue;
+        }
+        if (object->kind == OBJECT_VIRTUAL || object->kind == OBJECT_NAMESPACE || object->kind == OBJECT_EXTENSION)
+            continue;
+        struct address own = address_of(object);
+        const struct sequence *sequence = &object->sequence;
+        add_dependency(scan, own, (struct address){OID_PG_NAMESPACE, object->namespace_oid, 0}, 'n');
+        add_type_dependencies(scan, object);
+        if (object->kind == OBJECT_SEQUENCE && sequence->owner_oid != 0)
+            add_dependency(scan, own, (struct address){OID_PG_CLASS, sequence->owner_oid, sequence->owner_number},
+                           sequence->of_identity ? 'i' : 'a');
+        for (size_t i = 0; i < object->depends_on_count; i++)
+            add_dependency(scan, own, (struct address){OID_PG_CLASS, object->depends_on[i], 0}, 'n');
+        if (partition_parent_oid(object) != 0)
+            add_dependency(scan, own, (struct address){OID_PG_CLASS, partition_parent_oid(object), 0}, 'a');
+        if (has_rule(object)) add_rule_dependencies(scan, object);
+        for (size_t i = 0; object_has_columns(object) && i < object->column_count; i++)
+            add_column_dependencies(scan, object, &object->columns[i], &next_default);
+        for (size_t i = 0; i < object->constraint_count; i++) {
+            const struct constraint *constraint = &object->constraints[i];
+            struct address address = {OID_PG_CONSTRAINT, constraint->oid, 0},
+                           index = {OID_PG_CLASS, constraint->index_oid, 0};
+            add_dependency(scan, address, own, 'a');
+            add_constant_dependencies(scan, address, constraint->check_sql);
+            add_call_dependencies(scan, OID_PG_CONSTRAINT, constraint->oid, object, constraint->check_sql);
+            if (constraint->kind == CONSTRAINT_FOREIGN) add_dependency(scan, address, index, 'n');
+            else if (constraint->kind != CONSTRAINT_CHECK) add_dependency(scan, index, address, 'i');
+        }
+    }
+    return !scan->failed;
+}
+
+static void add_description(struct system_scan *scan, struct address of, const char *comment)
+{
+    if (comment == NULL) return;
+    row_begin(scan);
+    row_int(scan, "objoid", of.oid);
+    row_int(scan, "classoid", of.catalog);
+    row_int(scan, "objsubid", of.column);
+    row_text(scan, "description", comment);
+    row_end(scan);
+}
+
+bool pg_description_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        uint32_t catalog = object->kind == OBJECT_NAMESPACE   ? OID_PG_NAMESPACE
+                           : object->kind == OBJECT_POLICY    ? OID_PG_POLICY
+                           : object->kind == OBJECT_COLLATION ? OID_PG_COLLATION
+                           : object->kind == OBJECT_EXTENSION ? OID_PG_EXTENSION
+                           : object->kind == OBJECT_ROUTINE   ? OID_PG_PROC
+                                                              : address_of(object).catalog;
+        add_description(scan, (struct address){catalog, address_of(object).oid, 0}, object_comment(object));
+        for (size_t i = 0; i < object->trigger_count; i++)
+            add_description(scan, (struct address){OID_PG_TRIGGER, object->triggers[i].oid, 0},
+                            object->triggers[i].comment);
+        for (size_t i = 0; i < object->column_count; i++)
+            add_description(scan, (struct address){OID_PG_CLASS, object->oid, object->columns[i].number},
+                            object->columns[i].comment);
+        for (size_t i = 0; i < object->index_count; i++)
+            add_description(scan, (struct address){catalog, object->indexes[i].oid, 0}, object->indexes[i].comment);
+        for (size_t i = 0; i < object->constraint_count; i++)
+            add_description(scan, (struct address){OID_PG_CONSTRAINT, object->constraints[i].oid, 0},
+                            object->constraints[i].comment);
+    }
+    return !scan->failed;
+}
+
+/* ---- PostgreSQL's views of them ---- */
+
+static void begin_named(struct system_scan *scan, const struct relation *object, const char *name_column)
+{
+    row_begin(scan);
+    row_text(scan, "schemaname", schema_namespace_name(&scan->txn->names, object->namespace_oid));
+    row_text(scan, name_column, object->name);
+}
+
+bool pg_tables_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (relation_shown_kind(object) != OBJECT_TABLE) continue;
+        begin_named(scan, object, "tablename");
+        row_text(scan, "tableowner", role_name(&scan->context, relation_owner_oid(scan, object)));
+        row_int(scan, "hasindexes", object->index_count > 0);
+        row_int(scan, "hasrules", false);
+        row_int(scan, "hastriggers", scan->objects[o]->trigger_count > 0);
+        row_int(scan, "rowsecurity", object->row_security);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_views_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (object->kind != OBJECT_VIEW) continue;
+        begin_named(scan, object, "viewname");
+        row_text(scan, "viewowner", role_name(&scan->context, relation_owner_oid(scan, object)));
+        row_text(scan, "definition", view_definition(&scan->context, object, false));
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_matviews_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        if (relation_shown_kind(object) != OBJECT_MATERIALIZED_VIEW) continue;
+        begin_named(scan, object, "matviewname");
+        row_text(scan, "matviewowner", role_name(&scan->context, relation_owner_oid(scan, object)));
+        row_int(scan, "hasindexes", object->index_count > 0);
+        row_int(scan, "ispopulated", !object->unpopulated);
+        row_text(scan, "definition", view_definition(&scan->context, object, false));
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+bool pg_indexes_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        for (size_t i = 0; i < object->index_count; i++) {
+            begin_named(scan, object, "tablename");
+            row_text(scan, "indexname", object->indexes[i].name);
+            row_text(scan, "indexdef", index_definition(&scan->context, object, &object->indexes[i], false));
+            row_end(scan);
+        }
+    }
+    return !scan->failed;
+}
+
+static bool may_see_last_value(struct system_scan *scan, const struct relation *sequence)
+{
+    struct sql_error ignored;
+    return privileges_check_relation(scan->txn, sequence, MAY_READ, &ignored) ||
+           privileges_check_relation(scan->txn, sequence, MAY_INSERT, &ignored);
+}
+
+bool pg_sequences_rows(struct system_scan *scan)
+{
+    for (size_t o = 0; o < scan->object_count; o++) {
+        const struct relation *object = scan->objects[o];
+        const struct sequence *sequence = &object->sequence;
+        struct sequence_position at;
+        if (object->kind != OBJECT_SEQUENCE) continue;
+        if (!sequence_position(scan->txn, object, &at, scan->context.error)) return false;
+        begin_named(scan, object, "sequencename");
+        row_text(scan, "sequenceowner", role_name(&scan->context, relation_owner_oid(scan, object)));
+        row_int(scan, "data_type", sequence->type);
+        row_int(scan, "start_value", sequence->start);
+        row_int(scan, "min_value", sequence->min);
+        row_int(scan, "max_value", sequence->max);
+        row_int(scan, "increment_by", sequence->increment);
+        row_int(scan, "cycle", sequence->cycle);
+        row_int(scan, "cache_size", sequence->cache);
+        if (at.called && may_see_last_value(scan, object)) row_int(scan, "last_value", at.last_value);
+        row_end(scan);
+    }
+    return !scan->failed;
+}

@@ -1,0 +1,189 @@
+/* search_functions.c - the functions of text search and pg_trgm that read settings, and the catalogs of searches and indexes.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Each reads its setting in the session's fiber, and leaves the work to a pure function, on a worker if it is much. */
+#include <stdlib.h>
+
+#include "scalar/expr/heavy.h"
+#include "scalar/search/trigrams.h"
+#include "scalar/search/words.h"
+#include "sql/catalog/extensions.h"
+#include "sql/catalog/operator_classes.h"
+#include "sql/catalog/txn.h"
+#include "sql/system/system_internal.h"
+
+enum { OID_DEFAULT_PARSER = 3722 };
+
+static const char *setting(struct call *call, const char *name)
+{
+    return sql_settings_get(sql_txn_settings(call->context->txn), name, NULL);
+}
+
+struct pure_call {
+    const struct function *function;
+    struct value args[FUNCTION_PARAMETERS_MAX], result;
+};
+
+static bool run_pure(struct sql_context *context, void *ctx)
+{
+    struct pure_call *pure = ctx;
+    const struct function *function = pure->function;
+    struct call call = {context, function, function->parameters, function_parameter_count(function), function->result};
+    return function->scalar(&call, pure->args, &pure->result);
+}
+
+/* These take some 100 ns for a byte, and so move to a worker earlier than other functions do. */
+static bool call_pure(struct call *call, struct pure_call pure, struct value *out)
+{
+    enum { SLOWNESS = 4 };
+    size_t bytes = 0;
+    for (size_t i = 0; i < FUNCTION_PARAMETERS_MAX; i++) bytes += pure.args[i].n;
+    return heavy_run_if_large(call->context, bytes * SLOWNESS, run_pure, &pure) && give(out, pure.result);
+}
+
+/* ---- text search ---- */
+
+static bool current_configuration(struct call *call, const struct value *args, struct value *out)
+{
+    return value_from_text(call->context, TYPE_REGCONFIG, -1, bytes_str(setting(call, "default_text_search_config")),
+                           out);
+}
+
+/* The function of this name that takes a configuration, and then these parameters. */
+static const struct function *configured(const char *name, const uint32_t *parameters)
+{
+    const struct function *f = text_search_functions;
+    while (strcmp(f->name, name) != 0 || memcmp(f->parameters + 1, parameters, 3 * sizeof *parameters) != 0) f++;
+    return f;
+}
+
+static bool with_default(struct call *call, const struct value *args, struct value *out)
+{
+    struct pure_call pure = {configured(call->function->name, call->function->parameters)};
+    memcpy(pure.args + 1, args, call->argument_count * sizeof *args);
+    return current_configuration(call, NULL, &pure.args[0]) && call_pure(call, pure, out);
+}
+
+static bool text_matches(struct call *call, const struct value *args, struct value *out)
+{
+    static const uint32_t text[3] = {TYPE_TEXT};
+    struct value configuration, vector, query = args[1];
+    bool found;
+    return current_configuration(call, NULL, &configuration) &&
+           call_pure(call, (struct pure_call){configured("to_tsvector", text), {configuration, args[0]}}, &vector) &&
+           (call->argument_types[1] == TYPE_TSQUERY ||
+            call_pure(call, (struct pure_call){configured("plainto_tsquery", text), {configuration, args[1]}},
+                      &query)) &&
+           tsvector_matches(call->context, vector, tsquery_read(call->context->arena, query), &found) &&
+           give(out, value_bool(found));
+}
+
+enum { BY_SETTING = FUNCTION_STABLE | FUNCTION_SESSION };
+
+const struct function default_search_functions[] = {
+    SQL_FUNCTION("get_current_ts_config", current_configuration, TYPE_REGCONFIG, (TYPE_NONE), .flags = BY_SETTING),
+    SQL_FUNCTION("to_tsvector", with_default, TYPE_TSVECTOR, (TYPE_TEXT), .flags = BY_SETTING),
+    SQL_FUNCTION("to_tsvector", with_default, TYPE_TSVECTOR, (TYPE_JSON), .flags = BY_SETTING),
+    SQL_FUNCTION("to_tsvector", with_default, TYPE_TSVECTOR, (TYPE_JSONB), .flags = BY_SETTING),
+    SQL_FUNCTION("json_to_tsvector", with_default, TYPE_TSVECTOR, (TYPE_JSON, TYPE_JSONB), .flags = BY_SETTING),
+    SQL_FUNCTION("jsonb_to_tsvector", with_default, TYPE_TSVECTOR, (TYPE_JSONB, TYPE_JSONB), .flags = BY_SETTING),
+    SQL_FUNCTION("to_tsquery", with_default, TYPE_TSQUERY, (TYPE_TEXT), .flags = BY_SETTING),
+    SQL_FUNCTION("plainto_tsquery", with_default, TYPE_TSQUERY, (TYPE_TEXT), .flags = BY_SETTING),
+    SQL_FUNCTION("phraseto_tsquery", with_default, TYPE_TSQUERY, (TYPE_TEXT), .flags = BY_SETTING),
+    SQL_FUNCTION("websearch_to_tsquery", with_default, TYPE_TSQUERY, (TYPE_TEXT), .flags = BY_SETTING),
+    SQL_FUNCTION("ts_headline", with_default, TYPE_TEXT, (TYPE_TEXT, TYPE_TSQUERY), .flags = BY_SETTING),
+    SQL_FUNCTION("ts_headline", with_default, TYPE_TEXT, (TYPE_TEXT, TYPE_TSQUERY, TYPE_TEXT), .flags = BY_SETTING),
+    SQL_FUNCTION("ts_headline", with_default, TYPE_JSON, (TYPE_JSON, TYPE_TSQUERY), .flags = BY_SETTING),
+    SQL_FUNCTION("ts_headline", with_default, TYPE_JSON, (TYPE_JSON, TYPE_TSQUERY, TYPE_TEXT), .flags = BY_SETTING),
+    SQL_FUNCTION("ts_headline", with_default, TYPE_JSONB, (TYPE_JSONB, TYPE_TSQUERY), .flags = BY_SETTING),
+    SQL_FUNCTION("ts_headline", with_default, TYPE_JSONB, (TYPE_JSONB, TYPE_TSQUERY, TYPE_TEXT), .flags = BY_SETTING),
+    SQL_OPERATOR("@@", text_matches, TYPE_BOOL, (TYPE_TEXT, TYPE_TSQUERY), .flags = BY_SETTING),
+    SQL_OPERATOR("@@", text_matches, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT), .flags = BY_SETTING),
+    {0},
+};
+
+/* ---- pg_trgm ---- */
+
+static bool is_similar(struct call *call, const struct value *args, struct value *out)
+{
+    struct function measure = SQL_FUNCTION("similarity", trigram_measure, TYPE_FLOAT4, (TYPE_TEXT, TYPE_TEXT),
+                                           .variant = call->function->variant);
+    struct value similarity;
+    return call_pure(call, (struct pure_call){&measure, {args[0], args[1]}}, &similarity) &&
+           give(out, value_bool(similarity.f >= strtod(setting(call, trigram_threshold_name(measure.variant)), NULL)));
+}
+
+static bool show_limit(struct call *call, const struct value *args, struct value *out)
+{
+    return give(out, value_float(strtof(setting(call, trigram_threshold_name(MEASURE_WHOLE)), NULL)));
+}
+
+static bool set_limit(struct call *call, const struct value *args, struct value *out)
+{
+    return sql_settings_set(call->context->txn->settings, trigram_threshold_name(MEASURE_WHOLE),
+                            value_describe(call->context, TYPE_FLOAT4, args[0]), SETTING_SESSION,
+                            call->context->error) &&
+           show_limit(call, args, out);
+}
+
+#define TWO_TEXTS                (TYPE_TEXT, TYPE_TEXT)
+#define MEASURE(KIND, name, how) KIND(name, trigram_measure, TYPE_FLOAT4, TWO_TEXTS, .variant = (how))
+#define TEST(name, how)          SQL_OPERATOR(name, is_similar, TYPE_BOOL, TWO_TEXTS, .flags = BY_SETTING, .variant = (how))
+
+const struct function trigram_functions[] = {
+    MEASURE(SQL_FUNCTION, "similarity", MEASURE_WHOLE),
+    MEASURE(SQL_FUNCTION, "word_similarity", MEASURE_WORD),
+    MEASURE(SQL_FUNCTION, "strict_word_similarity", MEASURE_STRICT_WORD),
+    MEASURE(SQL_OPERATOR, "<->", MEASURE_WHOLE | TRIGRAM_DISTANCE),
+    MEASURE(SQL_OPERATOR, "<<->", MEASURE_WORD | TRIGRAM_DISTANCE),
+    MEASURE(SQL_OPERATOR, "<->>", MEASURE_WORD | TRIGRAM_DISTANCE | TRIGRAM_SWAPPED),
+    MEASURE(SQL_OPERATOR, "<<<->", MEASURE_STRICT_WORD | TRIGRAM_DISTANCE),
+    MEASURE(SQL_OPERATOR, "<->>>", MEASURE_STRICT_WORD | TRIGRAM_DISTANCE | TRIGRAM_SWAPPED),
+    TEST("%", MEASURE_WHOLE),
+    TEST("<%", MEASURE_WORD),
+    TEST("%>", MEASURE_WORD | TRIGRAM_SWAPPED),
+    TEST("<<%", MEASURE_STRICT_WORD),
+    TEST("%>>", MEASURE_STRICT_WORD | TRIGRAM_SWAPPED),
+    SQL_FUNCTION("show_trgm", trigram_show, TYPE_TEXT_ARRAY, (TYPE_TEXT)),
+    SQL_FUNCTION("show_limit", show_limit, TYPE_FLOAT4, (TYPE_NONE), .flags = BY_SETTING),
+    SQL_FUNCTION("set_limit", set_limit, TYPE_FLOAT4, (TYPE_FLOAT4), .flags = FUNCTION_VOLATILE | FUNCTION_SESSION),
+    {0},
+};
+
+/* ---- catalogs ---- */
+
+bool pg_ts_config_rows(struct system_scan *scan)
+{
+    const struct configuration *configuration;
+    uint32_t oid;
+    for (size_t i = 0; (configuration = configuration_at(i, &oid)) != NULL; i++) {
+        if (configuration->refused) continue;
+        row_begin(scan);
+        row_int(scan, "oid", oid);
+        row_text(scan, "cfgname", configuration->name);
+        row_int(scan, "cfgnamespace", OID_NAMESPACE_CATALOG);
+        row_int(scan, "cfgowner", owner_oid(scan->txn, NULL));
+        row_int(scan, "cfgparser", OID_DEFAULT_PARSER);
+        row_end(scan);
+    }
+    return !scan->failed;
+}
+
+/* Those of extensions are shown in pg_catalog too, so that pg_dump takes none for a user's. */
+bool pg_opclass_rows(struct system_scan *scan)
+{
+    struct index_class class;
+    for (size_t position = 0; index_class_next(scan->context.arena, &position, &class);) {
+        if (class.extension != NULL && extension_schema(&scan->txn->names, class.extension) == NULL) continue;
+        row_begin(scan);
+        row_int(scan, "oid", class.oid);
+        row_int(scan, "opcmethod", index_methods[class.method].oid);
+        row_text(scan, "opcname", class.name);
+        row_int(scan, "opcnamespace", OID_NAMESPACE_CATALOG);
+        row_int(scan, "opcowner", owner_oid(scan->txn, NULL));
+        row_int(scan, "opcintype", class.type);
+        row_int(scan, "opcdefault", class.is_default);
+        row_end(scan);
+    }
+    return !scan->failed;
+}

@@ -1,0 +1,337 @@
+/* topic_log.c - the rows of a partition, and reading them.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ *   head    format u8 | the numbers of struct topic_head, in its order, 8 bytes each
+ *   batch   format u8 | appended_ms 8 | kept_ms 8 | max_time_so_far_ms 8 | the batch in Kafka's format
+ *
+ * Readers take no snapshot. They read the head and then the batches below its end, all of which were committed with that head or
+ * before it. Meanwhile retention may delete some, which must not pass for a gap that compaction has left. So a reader that meets a
+ * gap reads the head again, and looks at its start. */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "router/gate/gate.h"
+#include "topic/topic_internal.h"
+
+struct bytes log_key_of(struct log_key *key, const struct topic_log *log, enum log_row_kind kind, int64_t number)
+{
+    key->bytes[0] = TOPIC_ROW_LOG;
+    put_be64(key->bytes + 1, log->topic->id);
+    put_be32(key->bytes + LOG_KEY_TOPIC_BYTES, log->partition);
+    key->bytes[LOG_KEY_TOPIC_BYTES + 4] = (uint8_t)kind;
+    put_be64(key->bytes + LOG_KEY_BYTES - 8, (uint64_t)number);
+    return bytes_of(key->bytes, LOG_KEY_BYTES);
+}
+
+const struct gate_partition *topic_log_place(const struct topic_log *log)
+{
+    struct log_key space;
+    struct bytes key = log_key_of(&space, log, LOG_HEAD, 0);
+    struct point at = {.slot = SLOT_ORDERED, .n = LOG_KEY_BYTES};
+    memcpy(at.unit, key.p, key.n);
+    return gate_partition_of(data_gate(data_of(log->session)), log->topic->table, &at);
+}
+
+/* ---- heads ---- */
+
+enum status log_put_head(const struct topic_log *log, const struct topic_head *head, struct error *err)
+{
+    ASSERT(head->trimmed <= head->start && head->start <= head->end);
+    const uint64_t numbers[] = {
+        (uint64_t)head->start, (uint64_t)head->end, (uint64_t)head->max_time_ms,        head->appended_ms,
+        head->appended_bytes,  head->bytes,         (uint64_t)head->forgotten_producer, (uint64_t)head->trimmed,
+        head->oldest_ms,       head->oldest_bytes,  (uint64_t)head->compacted,          head->compacted_bytes,
+        head->dirty_ms,        head->tombstones_ms};
+    uint8_t value[1 + sizeof numbers] = {TOPIC_FORMAT};
+    struct log_key key;
+    memcpy(value + 1, numbers, sizeof numbers);
+    return data_put(log->session, log->topic->table, log_key_of(&key, log, LOG_HEAD, 0), bytes_of(value, sizeof value),
+                    err);
+}
+
+static bool decode_head(const struct data_value *value, struct topic_head *out)
+{
+    struct reader in = reader_of(value->value);
+    uint8_t format = reader_u8(&in);
+    out->exists = value->found;
+    out->start = (int64_t)reader_u64(&in);
+    out->end = (int64_t)reader_u64(&in);
+    out->max_time_ms = (int64_t)reader_u64(&in);
+    out->appended_ms = reader_u64(&in);
+    out->appended_bytes = reader_u64(&in);
+    out->bytes = reader_u64(&in);
+    out->forgotten_producer = (int64_t)reader_u64(&in);
+    out->trimmed = (int64_t)reader_u64(&in);
+    out->oldest_ms = reader_u64(&in);
+    out->oldest_bytes = reader_u64(&in);
+    out->compacted = (int64_t)reader_u64(&in);
+    out->compacted_bytes = reader_u64(&in);
+    out->dirty_ms = reader_u64(&in);
+    out->tombstones_ms = reader_u64(&in);
+    return !value->found || (format == TOPIC_FORMAT && reader_done(&in));
+}
+
+static enum status read_heads(const struct topic_log *logs, size_t count, enum data_lock lock, struct topic_head *out,
+                              struct error *err)
+{
+    struct log_key *spaces = mem_alloc(count * sizeof *spaces);
+    struct bytes *keys = mem_alloc(count * sizeof *keys);
+    struct data_value *values = mem_alloc(count * sizeof *values);
+    for (size_t i = 0; i < count; i++) keys[i] = log_key_of(&spaces[i], &logs[i], LOG_HEAD, 0);
+    enum status st = data_get(logs->session, logs->topic->table, keys, count, lock, DATA_LATEST, values, err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (!decode_head(&values[i], &out[i])) st = topic_corrupt(err);
+    mem_free(values);
+    mem_free(keys);
+    mem_free(spaces);
+    return st;
+}
+
+static enum status read_head(const struct topic_log *log, enum data_lock lock, struct topic_head *out,
+                             struct error *err)
+{
+    enum status st = read_heads(log, 1, lock, out, err);
+    if (st != ST_OK || out->exists) return st;
+    return error_set(err, ST_NOT_FOUND, "topic \"%s\" has no partition %d", log->topic->name, (int)log->partition);
+}
+
+enum status topic_log_heads(const struct topic_log *logs, size_t count, struct topic_head *out, struct error *err)
+{
+    return count != 0 ? read_heads(logs, count, DATA_NO_LOCK, out, err) : ST_OK;
+}
+
+enum status topic_log_head(const struct topic_log *log, struct topic_head *out, struct error *err)
+{
+    return read_head(log, DATA_NO_LOCK, out, err);
+}
+
+enum status log_lock_head(const struct topic_log *log, struct topic_head *out, struct error *err)
+{
+    return read_head(log, MUTATION("topic_head_not_locked") ? DATA_NO_LOCK : DATA_UPDATE, out, err);
+}
+
+/* ---- batches ---- */
+
+enum status log_put_batch(const struct topic_log *log, const struct stored_batch *stored, struct error *err)
+{
+    struct log_key key;
+    struct buf value = {0};
+    buf_put_u8(&value, TOPIC_FORMAT);
+    buf_put_u64(&value, stored->appended_ms);
+    buf_put_u64(&value, stored->kept_ms);
+    buf_put_u64(&value, (uint64_t)stored->max_time_so_far_ms);
+    record_batch_encode(&stored->batch, &value);
+    enum status st = data_put(log->session, log->topic->table, log_key_of(&key, log, LOG_BATCH, stored->end - 1),
+                              buf_view(&value), err);
+    buf_deinit(&value);
+    return st;
+}
+
+bool log_decode_batch(const struct data_row *row, struct stored_batch *out)
+{
+    struct reader in = reader_of(row->value);
+    if (row->key.n != LOG_KEY_BYTES || reader_u8(&in) != TOPIC_FORMAT) return false;
+    out->end = (int64_t)get_be64(row->key.p + LOG_KEY_BYTES - 8) + 1;
+    out->appended_ms = reader_u64(&in);
+    out->kept_ms = reader_u64(&in);
+    out->max_time_so_far_ms = (int64_t)reader_u64(&in);
+    out->encoded = reader_bytes(&in, reader_left(&in));
+    return record_batch_parse(out->encoded, &out->batch);
+}
+
+struct data_cursor *log_scan(const struct topic_log *log, int64_t from, int64_t to, size_t expected_rows)
+{
+    struct log_key lo, hi;
+    struct data_range range = {log_key_of(&lo, log, LOG_BATCH, from), log_key_of(&hi, log, LOG_BATCH, to)};
+    return data_scan(log->session, log->topic->table, range, DATA_LATEST, expected_rows);
+}
+
+static enum status check_not_deleted(const struct topic_log *log, int64_t offset, int64_t *out_start, struct error *err)
+{
+    struct topic_head head;
+    enum status st = topic_log_head(log, &head, err);
+    if (st != ST_OK) return st;
+    *out_start = head.start;
+    return head.start <= offset ? ST_OK : error_set(err, ST_TOO_OLD, "the records have been deleted");
+}
+
+enum status topic_log_read(const struct topic_log *log, int64_t offset, int64_t end,
+                           bool (*each)(void *ctx, const struct stored_batch *stored), void *ctx, struct error *err)
+{
+    if (offset >= end) return ST_OK;
+    struct data_cursor *cursor = log_scan(log, offset, end, 0);
+    const struct data_row *rows;
+    size_t count;
+    enum status st = ST_OK;
+    bool goes_on = true;
+    while (goes_on && offset < end && st == ST_OK && (st = data_next(cursor, &rows, &count, err)) == ST_OK) {
+        int64_t start = -1; /* as read after this page */
+        if (count == 0) st = check_not_deleted(log, offset, &start, err);
+        goes_on = count != 0;
+        for (const struct data_row *row = rows; goes_on && st == ST_OK && count != 0; row++, count--) {
+            struct stored_batch stored = {0};
+            if (!log_decode_batch(row, &stored)) st = topic_corrupt(err);
+            else if (stored.batch.first_offset > offset && start < 0) st = check_not_deleted(log, offset, &start, err);
+            if (st != ST_OK) break;
+            if (stored.batch.last_offset >= offset) goes_on = each(ctx, &stored);
+            offset = stored.end;
+        }
+    }
+    data_cursor_close(cursor);
+    return st;
+}
+
+enum status topic_log_peek(const struct topic_log *log, int64_t offset, int64_t end, uint64_t *out_appended_ms,
+                           int64_t *out_end, struct error *err)
+{
+    struct data_cursor *cursor = log_scan(log, offset, end, 1);
+    const struct data_row *rows;
+    struct stored_batch stored = {.end = end, .appended_ms = UINT64_MAX};
+    size_t count;
+    enum status st = data_next(cursor, &rows, &count, err);
+    if (st == ST_OK && count != 0 && !log_decode_batch(rows, &stored)) st = topic_corrupt(err);
+    data_cursor_close(cursor);
+    *out_appended_ms = stored.appended_ms;
+    *out_end = stored.end;
+    return st;
+}
+
+struct batch_opening {
+    const struct record_batch *batch;
+    struct record_cursor *cursor;
+    enum status status;
+    struct error *err;
+};
+
+static void open_batch(void *ctx)
+{
+    struct batch_opening *opening = ctx;
+    opening->status = record_cursor_open(opening->cursor, opening->batch, opening->err);
+}
+
+enum status topic_log_open_batch(const struct topic_log *log, const struct record_batch *batch,
+                                 struct record_cursor *cursor, struct error *err)
+{
+    if (batch->codec == CODEC_NONE) return record_cursor_open(cursor, batch, err);
+    struct batch_opening opening = {batch, cursor, ST_OK, err};
+    enum status st = data_offload(log->session, open_batch, &opening, err);
+    return st == ST_OK ? opening.status : st;
+}
+
+/* ---- offsets by time ---- */
+
+/* Narrows [*low, high) to the first batch that may have such a record. max_time_so_far_ms never falls, so it can be bisected. */
+static enum status bisect(const struct topic_log *log, int64_t time_ms, int64_t *low, int64_t high, struct error *err)
+{
+    enum status st = ST_OK;
+    for (int64_t end = high; st == ST_OK && *low < high;) {
+        int64_t middle = *low + (high - *low) / 2;
+        struct data_cursor *cursor = log_scan(log, middle, end, 1);
+        const struct data_row *rows;
+        struct stored_batch stored;
+        size_t count;
+        st = data_next(cursor, &rows, &count, err);
+        if (st == ST_OK && count == 0) high = middle;
+        else if (st == ST_OK && !log_decode_batch(rows, &stored)) st = topic_corrupt(err);
+        else if (st == ST_OK && stored.max_time_so_far_ms < time_ms) *low = stored.end;
+        else if (st == ST_OK) high = MIN(middle, stored.batch.first_offset);
+        data_cursor_close(cursor);
+    }
+    return st;
+}
+
+struct time_search {
+    struct data_session *session;
+    const struct record_batch *batch;
+    int64_t from, time_ms, offset;
+    enum status status;
+    struct error *err;
+};
+
+static void search_records(void *ctx)
+{
+    struct time_search *search = ctx;
+    struct record_cursor cursor = {0};
+    struct topic_record record;
+    search->status = record_cursor_open(&cursor, search->batch, search->err);
+    while (search->offset < 0 && record_cursor_next(&cursor, &record)) {
+        if (record.offset < search->from || record.time_ms < search->time_ms) continue;
+        search->offset = record.offset;
+        search->time_ms = record.time_ms;
+    }
+    record_cursor_deinit(&cursor);
+}
+
+static bool search_batch(void *ctx, const struct stored_batch *stored)
+{
+    struct time_search *search = ctx;
+    if (stored->batch.max_time_ms < search->time_ms) return true;
+    search->batch = &stored->batch;
+    enum status st = data_offload(search->session, search_records, search, search->err);
+    if (st != ST_OK) search->status = st;
+    return search->status == ST_OK && search->offset < 0;
+}
+
+enum status topic_log_find_time(const struct topic_log *log, int64_t *time_ms, int64_t *out_offset, struct error *err)
+{
+    struct time_search search = {.session = log->session, .time_ms = *time_ms, .offset = -1, .err = err};
+    struct topic_head head;
+    enum status st;
+    do {
+        st = topic_log_head(log, &head, err);
+        if (st != ST_OK || head.max_time_ms < *time_ms) break;
+        search.from = head.start;
+        st = bisect(log, *time_ms, &search.from, head.end, err);
+        if (st == ST_OK) st = topic_log_read(log, search.from, head.end, search_batch, &search, err);
+    } while (st == ST_TOO_OLD);
+    *out_offset = search.offset;
+    *time_ms = search.offset >= 0 ? search.time_ms : -1;
+    return st == ST_OK ? search.status : st;
+}
+
+/* The head knows the highest time that ever came. Only if that record has been deleted are lower times bisected. */
+enum status topic_log_find_highest_time(const struct topic_log *log, int64_t *out_time_ms, int64_t *out_offset,
+                                        struct error *err)
+{
+    struct topic_head head = {0};
+    enum status st = topic_log_head(log, &head, err);
+    *out_time_ms = *out_offset = -1;
+    for (int64_t high = head.max_time_ms, tried = high; st == ST_OK && *out_time_ms < high;) {
+        int64_t time_ms = tried, offset;
+        st = topic_log_find_time(log, &time_ms, &offset, err);
+        if (offset >= 0) {
+            *out_time_ms = time_ms;
+            *out_offset = offset;
+        } else {
+            high = tried - 1;
+        }
+        if (*out_time_ms < high) tried = high - (high - (*out_time_ms + 1)) / 2;
+    }
+    return st;
+}
+
+/* ---- deleting records ---- */
+
+struct new_start {
+    const struct topic_log *log;
+    int64_t wanted, reached;
+};
+
+static enum status raise_start(struct data_session *s, void *ctx, struct error *err)
+{
+    struct new_start *start = ctx;
+    struct topic_head head;
+    enum status st = log_lock_head(start->log, &head, err);
+    if (st != ST_OK) return st;
+    if (start->wanted < -1 || start->wanted > head.end) return error_set(err, ST_INVALID, "the offset is out of range");
+    start->reached = head.start = start->wanted == -1 ? head.end : MAX(head.start, start->wanted);
+    head.oldest_ms = 0;
+    return log_put_head(start->log, &head, err);
+}
+
+enum status topic_log_delete_before(const struct topic_log *log, int64_t *offset, struct error *err)
+{
+    struct new_start start = {log, *offset};
+    enum status st = txn_run(log->session, TXN_READ_COMMITTED, raise_start, &start, err);
+    if (st == ST_OK) *offset = start.reached;
+    return st;
+}
