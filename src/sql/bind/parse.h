@@ -12,6 +12,7 @@
 #include <pg_query/pg_query.pb-c.h>
 
 #include "base/bytes.h"
+#include "scalar/value/error.h"
 
 #define SQL_NESTING_MAX 2000 /* tokens on a path from the root of a statement to a leaf */
 
