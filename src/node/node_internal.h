@@ -68,7 +68,7 @@ struct shard {
     struct port *port;
     struct resp_door *resp;
     struct pg_server *postgres;
-    struct dynamo_server *dynamo;
+    struct dynamo_engine *dynamo;
     struct mongo_server *mongo;
     struct cql_server *cql;
     struct kafka_server *kafka;

@@ -9,9 +9,11 @@
 #include "base/mem_reuse.h"
 #include "base/mutation.h"
 #include "cluster/control/move.h"
+#include "cql/exec/cql_engine.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
 #include "data/data_node.h"
+#include "dynamo/dynamo_engine.h"
 #include "env/program.h"
 #include "job/runner.h"
 #include "job/sql_job.h"
@@ -24,7 +26,6 @@
 #include "router/admin/repartition.h"
 #include "table/place.h"
 #include "wire/cql/cql_server.h"
-#include "wire/dynamo/dynamo.h"
 #include "wire/kafka/kafka_server.h"
 #include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"
@@ -775,6 +776,7 @@ void shard_open_doors(struct shard *s)
                                      .shard_count = n->shard_count,
                                      .start_view = standing_start_view,
                                      .start_subscription = standing_start_subscription,
+                                     .cql_row_at = cql_row_at,
                                      .clients_max = s->options.clients_max,
                                      .broadcast = signal_sql,
                                      .ctx = s};
@@ -783,7 +785,7 @@ void shard_open_doors(struct shard *s)
     s->cql = cql_server_new(
         &(struct cql_server_options){s->data, pg_server_engine(s->postgres), s->index == 0, resp.budget, resp_left, s});
     s->kafka = kafka_server_new(&(struct kafka_server_options){s->data, s->index == 0, resp.budget, resp_left, s});
-    s->dynamo = dynamo_server_new(&(struct dynamo_options){s->data, pg_server_engine(s->postgres), s->index == 0});
+    s->dynamo = dynamo_engine_new(&(struct dynamo_options){s->data, pg_server_engine(s->postgres), s->index == 0});
     s->mongo = mongo_server_new(&(struct mongo_server_options){.data = s->data,
                                                                .shard = s->index,
                                                                .shard_count = n->shard_count,
@@ -915,7 +917,7 @@ void shard_close(struct shard *s)
     http_door_stop_transfers(s->http);
     if (s->cql != NULL) cql_server_close_all(s->cql);
     if (s->kafka != NULL) kafka_server_close_all(s->kafka);
-    dynamo_server_stop(s->dynamo);
+    dynamo_engine_stop(s->dynamo);
     blob_service_stop(s->blobs);
     if (s->resp != NULL) resp_door_close_all(s->resp);
     if (s->postgres != NULL) pg_server_close_all(s->postgres);
@@ -933,7 +935,7 @@ void shard_free(struct shard *s)
     blob_service_free(s->blobs);
     cql_server_free(s->cql);
     kafka_server_free(s->kafka);
-    dynamo_server_free(s->dynamo);
+    dynamo_engine_free(s->dynamo);
     pg_server_free(s->postgres);
     mongo_server_free(s->mongo);
     data_free(s->data);

@@ -18,7 +18,7 @@ from watched import watched_node
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cql"))
 from cql_client import connect  # noqa: E402
 
-SOURCE = (Path(__file__).parents[2] / "src/wire/cql/cql_function.c").read_text()
+SOURCE = (Path(__file__).parents[2] / "src/cql/plan/cql_function.c").read_text()
 FUNCTIONS = sorted(set(re.findall(r'\{"(\w+)", DO_', SOURCE)) - {"cast"})
 NATIVE_TYPES = "ascii bigint blob boolean date decimal double float inet int smallint text time timestamp timeuuid " \
                "tinyint uuid varint duration".split()

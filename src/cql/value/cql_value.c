@@ -412,3 +412,19 @@ int64_t cql_token(struct bytes partition_key)
     int64_t token = (int64_t)(avalanche(first) + avalanche(second));
     return token == INT64_MIN ? INT64_MAX : token;
 }
+
+/* ---- the protocol's notation ---- */
+
+const uint8_t cql_unset_mark;
+
+void cql_put_string(const char *text, struct buf *out)
+{
+    buf_put_be16(out, (uint16_t)strlen(text));
+    buf_put_text(out, text);
+}
+
+void cql_put_value(struct bytes value, struct buf *out)
+{
+    buf_put_be32(out, value.p != NULL && !cql_is_unset(value) ? (uint32_t)value.n : UINT32_MAX);
+    if (value.p != NULL) buf_put_bytes(out, value);
+}

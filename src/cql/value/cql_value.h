@@ -16,6 +16,11 @@
 #define CQL_NULL                ((struct bytes){0})
 #define CQL_DATE_EPOCH          (INT64_C(1) << 31) /* the value of 1970-01-01 */
 
+/* The value of a marker that the client left unset. */
+extern const uint8_t cql_unset_mark;
+#define CQL_UNSET bytes_of(&cql_unset_mark, 0)
+static inline bool cql_is_unset(struct bytes value) { return value.p == &cql_unset_mark; }
+
 enum {
     CQL_NUMBER_BYTES_MAX = 4096, /* of a varint or decimal: some 9,800 digits */
     CQL_INDEX_KEY_BYTES = 512,   /* longer keys are cut, so a match in an index must be checked */
@@ -63,6 +68,11 @@ bool cql_check(struct sql_context *context, const struct cql_type *type, struct 
 void cql_put_key(const struct cql_type *type, struct bytes value, bool descending, struct buf *out);
 int cql_compare(const struct cql_type *type, struct bytes a, struct bytes b); /* null is the least */
 int64_t cql_token(struct bytes partition_key);                                /* as Murmur3Partitioner */
+
+/* ---- the protocol's notation ---- */
+
+void cql_put_string(const char *text, struct buf *out);
+void cql_put_value(struct bytes value, struct buf *out);
 
 /* ---- cells (cql_cell.c). Times are Unix seconds, and an expiry of 0 is never. ---- */
 

@@ -61,6 +61,10 @@ struct sql_engine_options {
                               uint64_t *out_job, struct error *err);
     enum status (*start_subscription)(struct data_session *session, const char *database, uint32_t oid,
                                       const char *name, uint64_t *out_job, struct error *err); /* likewise */
+    /* Brings the wanted values of a CQL table's stored row, among which are its marker and its expiry, to a moment.
+     * Returns false if the row has expired. *out_until_s is when the result changes next, or 0. */
+    bool (*cql_row_at)(const struct relation *table, const bool *wanted, struct value *row, int64_t now_s,
+                       struct arena *arena, int64_t *out_until_s);
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;
 };

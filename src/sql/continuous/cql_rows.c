@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/continuous/cql_rows.h"
 
-#include "cql/value/cql_value.h"
 #include "sql/catalog/cql_names.h"
 #include "sql/catalog/schema.h"
 
@@ -37,17 +36,4 @@ struct plan *cql_filter_without_clock(struct builder *builder, const struct plan
     struct expr *filter = expr_rewrite(builder, plan->filter, replace_clock, builder);
     if (filter == NULL || (filter->flags & EXPR_HAS_SUBQUERY) != 0) return NULL;
     return plan_filter(builder, plan->inputs[0], filter);
-}
-
-bool cql_row_at(const struct relation *table, const bool *wanted, struct value *row, int64_t now_s, struct arena *arena,
-                int64_t *out_until_s)
-{
-    *out_until_s = 0;
-    if (!row[STORED_EXPIRY].null && !cql_note_expiry(row[STORED_EXPIRY].i, now_s, out_until_s)) return false;
-    row[STORED_EXPIRY] = value_null();
-    if (!row[STORED_MARKER].null)
-        row[STORED_MARKER] = cql_note_expiry(row[STORED_MARKER].i, now_s, out_until_s) ? value_int(0) : value_null();
-    for (size_t c = STORED_CELLS; c < table->column_count; c++)
-        if (wanted[c] && table->columns[c].type == TYPE_BYTEA) row[c] = cql_cell_at(arena, row[c], now_s, out_until_s);
-    return true;
 }

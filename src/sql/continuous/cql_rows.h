@@ -3,7 +3,7 @@
  *
  * Purpose:   the table's SQL view compares expiries with the clock, so a stored row would not give the same result when it goes as
  *            when it came. The source therefore passes on each row as it is at one moment, with nothing left in it that expires,
- *            and looks at it again at its next expiry.
+ *            and looks at it again at its next expiry. The CQL layer reads the cells: see sql_engine_options.cql_row_at.
  * Threading: pure. */
 #ifndef CAIRN_SQL_CONTINUOUS_CQL_ROWS_H
 #define CAIRN_SQL_CONTINUOUS_CQL_ROWS_H
@@ -12,10 +12,5 @@
 
 /* If the plan is the filter by which a CQL table's SQL view leaves out expired rows, returns it without the clock. Else NULL. */
 struct plan *cql_filter_without_clock(struct builder *builder, const struct plan *plan);
-
-/* Changes the wanted values of a stored row, among which are its marker and its expiry. Returns false if it has expired.
- * *out_until_s is when the result changes next, or 0. */
-bool cql_row_at(const struct relation *table, const bool *wanted, struct value *row, int64_t now_s, struct arena *arena,
-                int64_t *out_until_s);
 
 #endif

@@ -7,8 +7,8 @@
 #include "sql/continuous/table_feed.h"
 
 #include "data/txn/handover.h"
+#include "sql/catalog/engine.h"
 #include "sql/catalog/regional.h"
-#include "sql/continuous/cql_rows.h"
 #include "sql/distribute/team.h"
 #include "sql/storage/row.h"
 
@@ -154,8 +154,8 @@ static bool make_image(void *ctx, const struct feed_part *part, struct bytes sto
     const struct table_feed *feed = ctx;
     struct value *values;
     if (!row_decode(part->source, stored, feed->wanted, scratch, &values, feed->state->err)) return false;
-    out->is_left_out = feed->of_cql &&
-                       !cql_row_at(feed->table, feed->wanted, values, out->now_s, scratch, &out->until_s);
+    out->is_left_out = feed->of_cql && !feed->state->txn->engine->options.cql_row_at(
+                                           feed->table, feed->wanted, values, out->now_s, scratch, &out->until_s);
     return out->is_left_out || feed->image(feed->ctx, values, out->bytes);
 }
 

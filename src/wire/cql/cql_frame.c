@@ -61,7 +61,7 @@ static void read_parameters(struct arena *arena, struct reader *in, struct cql_m
 {
     message->consistency = reader_be16(in);
     unsigned flags = reader_u8(in);
-    if (message->opcode == OPCODE_BATCH && (flags & ~(unsigned)(HAS_SERIAL | HAS_TIMESTAMP)) != 0) in->failed = true;
+    if (message->kind == MESSAGE_BATCH && (flags & ~(unsigned)(HAS_SERIAL | HAS_TIMESTAMP)) != 0) in->failed = true;
     if (in->failed) return;
     if (flags & HAS_VALUES) read_values(arena, in, flags & HAS_NAMES, message->queries);
     if (flags & HAS_PAGE_SIZE) message->page_size = (int32_t)reader_be32(in);
@@ -72,23 +72,24 @@ static void read_parameters(struct arena *arena, struct reader *in, struct cql_m
     if (message->consistency > CONSISTENCY_LOCAL_ONE) in->failed = true;
 }
 
-static void read_queries(struct arena *arena, struct reader *in, struct cql_message *message)
+static void read_queries(struct arena *arena, struct reader *in, enum cql_opcode opcode, struct cql_message *message)
 {
-    bool batch = message->opcode == OPCODE_BATCH;
+    bool batch = opcode == OPCODE_BATCH;
+    message->kind = batch ? MESSAGE_BATCH : opcode == OPCODE_PREPARE ? MESSAGE_PREPARE : MESSAGE_RUN;
     unsigned kind = batch ? reader_u8(in) : BATCH_LOGGED;
     if (kind > BATCH_COUNTER) in->failed = true;
     else message->batch = (enum batch_kind)kind;
     message->query_count = batch ? read_count(in) : 1;
     message->queries = ARENA_ARRAY(arena, struct cql_query, message->query_count);
     for (struct cql_query *query = message->queries; query < message->queries + message->query_count; query++) {
-        if (batch ? reader_u8(in) != 0 : message->opcode == OPCODE_EXECUTE) query->id = read_string(in);
+        if (batch ? reader_u8(in) != 0 : opcode == OPCODE_EXECUTE) query->id = read_string(in);
         else query->text = read_long_string(in);
         if (batch) read_values(arena, in, false, query);
     }
-    if (message->opcode != OPCODE_PREPARE) read_parameters(arena, in, message);
+    if (opcode != OPCODE_PREPARE) read_parameters(arena, in, message);
 }
 
-static bool read_startup(struct reader *in, struct cql_message *message, struct sql_error *err)
+static bool read_startup(struct reader *in, struct cql_frame *frame, struct sql_error *err)
 {
     for (size_t count = read_count(in); count > 0; count--) {
         struct bytes name = read_string(in), value = read_string(in);
@@ -96,12 +97,12 @@ static bool read_startup(struct reader *in, struct cql_message *message, struct 
         size_t i = 0;
         while (i < COMPRESSION_COUNT && !bytes_equal_nocase(value, cql_compression_names[i])) i++;
         if (i == COMPRESSION_COUNT) return sql_fail(err, "08P01", "Unknown compression algorithm: use lz4 or snappy");
-        message->compression = (enum cql_compression)i;
+        frame->compression = (enum cql_compression)i;
     }
     return true;
 }
 
-static void read_events(struct reader *in, struct cql_message *message)
+static void read_events(struct reader *in, struct cql_frame *frame)
 {
     static const char *const names[] = {"SCHEMA_CHANGE", "TOPOLOGY_CHANGE", "STATUS_CHANGE"};
     for (size_t count = read_count(in); count > 0; count--) {
@@ -109,15 +110,15 @@ static void read_events(struct reader *in, struct cql_message *message)
         size_t i = 0;
         while (i < ARRAY_COUNT(names) && !bytes_equal(name, bytes_str(names[i]))) i++;
         if (i == ARRAY_COUNT(names)) in->failed = true;
-        else message->events |= 1u << i;
+        else frame->events |= 1u << i;
     }
 }
 
-bool cql_message_parse(struct arena *arena, struct bytes frame, struct cql_message *out, struct sql_error *err)
+bool cql_frame_parse(struct arena *arena, struct bytes frame, struct cql_frame *out, struct sql_error *err)
 {
     unsigned flags = frame.p[1], opcode = frame.p[4];
     struct reader in = reader_of(text_from(frame, CQL_HEADER_BYTES));
-    *out = (struct cql_message){.stream = get_be16(frame.p + 2), .opcode = (enum cql_opcode)opcode};
+    *out = (struct cql_frame){.stream = get_be16(frame.p + 2), .opcode = (enum cql_opcode)opcode};
     if (frame.p[0] != CQL_PROTOCOL) /* drivers look for these words, and then try a lower version */
         return sql_fail(err, "08P01", "Invalid or unsupported protocol version (%u); supported versions are (4/v4)",
                         frame.p[0]);
@@ -137,7 +138,7 @@ bool cql_message_parse(struct arena *arena, struct bytes frame, struct cql_messa
     case OPCODE_QUERY:
     case OPCODE_PREPARE:
     case OPCODE_EXECUTE:
-    case OPCODE_BATCH: read_queries(arena, &in, out); break;
+    case OPCODE_BATCH: read_queries(arena, &in, out->opcode, &out->message); break;
     default: return sql_fail(err, "08P01", "%u is not the opcode of a request", opcode);
     }
     return reader_done(&in) || sql_fail(err, "08P01", "The body of a message with opcode %u is malformed", opcode);
@@ -155,27 +156,6 @@ void cql_frame_begin(struct buf *out, uint16_t stream, enum cql_opcode opcode)
 }
 
 void cql_frame_end(struct buf *out) { put_be32(out->p + 5, (uint32_t)(out->n - CQL_HEADER_BYTES)); }
-
-void cql_put_string(const char *text, struct buf *out)
-{
-    buf_put_be16(out, (uint16_t)strlen(text));
-    buf_put_text(out, text);
-}
-
-void cql_put_value(struct bytes value, struct buf *out)
-{
-    buf_put_be32(out, value.p != NULL && !cql_is_unset(value) ? (uint32_t)value.n : UINT32_MAX);
-    if (value.p != NULL) buf_put_bytes(out, value);
-}
-
-void cql_put_schema_change(const char *change, const char *target, const char *keyspace, const char *name,
-                           struct buf *out)
-{
-    cql_put_string(change, out);
-    cql_put_string(target, out);
-    cql_put_string(keyspace, out);
-    if (name != NULL) cql_put_string(name, out);
-}
 
 /* Drivers repeat a request elsewhere after Unavailable and Overloaded, so those are for what certainly did not happen. */
 static enum error_code code_of(const char *sqlstate, enum cql_write write)
@@ -210,15 +190,15 @@ static void put_message(const char *message, struct buf *out)
         if (out->p[i] >= 0x80) out->p[i] = '?';
 }
 
-void cql_frame_error(struct buf *out, const struct cql_message *message, enum cql_write write,
+void cql_frame_error(struct buf *out, const struct cql_frame *request, enum cql_write write,
                      const struct sql_error *err)
 {
     enum error_code code = code_of(err->sqlstate, write);
-    cql_frame_begin(out, message->stream, OPCODE_ERROR);
+    cql_frame_begin(out, request->stream, OPCODE_ERROR);
     buf_put_be32(out, code);
     put_message(err->message, out);
     if (code == ERROR_UNAVAILABLE || code == ERROR_READ_TIMEOUT || code == ERROR_WRITE_TIMEOUT) {
-        buf_put_be16(out, (uint16_t)message->consistency);
+        buf_put_be16(out, (uint16_t)request->message.consistency);
         buf_put_be32(out, code == ERROR_UNAVAILABLE); /* one answer was needed, and none came */
         buf_put_be32(out, code != ERROR_UNAVAILABLE);
     }

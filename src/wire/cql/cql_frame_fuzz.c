@@ -1,5 +1,7 @@
 /* cql_frame_fuzz.c - any bytes as a frame, as a statement on a table of many types, and as values, text and JSON.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "cql/exec/cql_catalog.h"
+#include "cql/plan/cql_plan.h"
 #include "cql/value/cql_history.h"
 #include "data/request_kinds.h"
 #include "scalar/value/scalar.h"
@@ -133,7 +135,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct cql_type *type;
     struct cql_keyspace keyspace = {.name = "k", .types = &type};
     struct cql_table table;
-    struct cql_message message;
+    struct cql_frame frame;
     ASSERT(cql_parse_script(&arena, bytes_str(schema), &script, &err) &&
            cql_define_type(&context, &keyspace, NULL, script.children, &type));
     keyspace.type_count = 1;
@@ -142,7 +144,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 2; i < script.child_count; i++)
         ASSERT(cql_define_index(&context, &table, &script.children[i], &table.indexes[table.index_count++]));
 
-    if (size >= CQL_HEADER_BYTES) cql_message_parse(&arena, input, &message, &err);
+    if (size >= CQL_HEADER_BYTES) cql_frame_parse(&arena, input, &frame, &err);
     run_text((struct binder){context, &keyspace, &table}, input);
     struct kind_text shape;
     cql_shape(input, &shape);

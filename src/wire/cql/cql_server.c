@@ -1,12 +1,16 @@
 /* cql_server.c - the connections of the CQL front end, and their logins.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/cql/cql_server.h"
+
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "cql/exec/cql_engine.h"
 #include "env/stall.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
-#include "wire/cql/cql_internal.h"
+#include "sql/session/embedded.h"
+#include "wire/cql/cql_frame.h"
 #include "wire/timed_request.h"
 
 enum {
@@ -16,9 +20,16 @@ enum {
     IDLE_BUFFER_BYTES = 8 << 10,
     ANONYMOUS_FRAME_BYTES_MAX = 16 << 10,
     COMPRESSED_BYTES_MIN = 512, /* smaller responses are sent as they are */
+    EVENT_STREAM = 0xffff,
 };
 
 enum phase { PHASE_NEW, PHASE_LOGIN, PHASE_CHECKING, PHASE_READY };
+
+struct cql_server {
+    struct cql_server_options options;
+    struct cql_engine *engine;
+    struct list connections;
+};
 
 struct connection {
     struct cql_server *server;
@@ -45,6 +56,7 @@ struct job {
     struct bytes frame;
     size_t size; /* of the frame, once it is expanded */
     enum cql_compression compression;
+    struct cql_frame parsed;
     struct cql_request request;
 };
 
@@ -73,10 +85,8 @@ static void close_connection(struct connection *connection)
     connection->stream = NULL;
     budget_hold(options->budget, &connection->holder, 0);
     options->left(options->ctx);
-    for (struct link *link = list_first(&connection->jobs); link != NULL; link = list_next(&connection->jobs, link)) {
-        struct cql_request *request = &CONTAINER_OF(link, struct job, link)->request;
-        if (request->txn != NULL && request->write == WRITES_NOTHING) data_cancel(sql_txn_data(request->txn));
-    }
+    for (struct link *link = list_first(&connection->jobs); link != NULL; link = list_next(&connection->jobs, link))
+        cql_request_abandon(&CONTAINER_OF(link, struct job, link)->request);
     if (connection->job_count == 0) env_timer_start(&connection->free_timer, 0);
 }
 
@@ -114,20 +124,25 @@ static void put_supported(struct buf *out)
     cql_put_string("4/v4", out);
 }
 
-static bool run_statement(struct connection *connection, struct cql_request *request, struct sql_error *err)
+static bool run_statement(struct job *job, struct sql_error *err)
 {
+    struct connection *connection = job->connection;
+    struct cql_request *request = &job->request;
     request->principal = connection->principal;
     memcpy(request->keyspace, connection->keyspace, sizeof request->keyspace);
+    request->message = job->parsed.message;
+    cql_frame_begin(&request->output, job->parsed.stream, OPCODE_RESULT);
     if (!cql_run_request(request, err)) return false;
-    if (request->output.p[1] == 0 && get_be32(request->output.p + CQL_HEADER_BYTES) == RESULT_KEYSPACE)
-        memcpy(connection->keyspace, request->keyspace, sizeof request->keyspace);
+    if (request->has_warning) request->output.p[1] |= FRAME_WARNING;
+    if (request->uses_keyspace) memcpy(connection->keyspace, request->keyspace, sizeof request->keyspace);
     return true;
 }
 
-static bool answer(struct connection *connection, struct cql_request *request, struct sql_error *err)
+static bool answer(struct job *job, struct sql_error *err)
 {
-    const struct cql_message *message = &request->message;
-    struct buf *out = &request->output;
+    struct connection *connection = job->connection;
+    const struct cql_frame *message = &job->parsed;
+    struct buf *out = &job->request.output;
     enum phase needed = message->opcode == OPCODE_STARTUP         ? PHASE_NEW
                         : message->opcode == OPCODE_AUTH_RESPONSE ? PHASE_LOGIN
                                                                   : PHASE_READY;
@@ -140,7 +155,7 @@ static bool answer(struct connection *connection, struct cql_request *request, s
         put_supported(out);
         return true;
     case OPCODE_STARTUP: {
-        bool admitted = access_is_logged_in(data_access(request->server->options.data), connection->principal);
+        bool admitted = access_is_logged_in(data_access(connection->server->options.data), connection->principal);
         connection->compression = message->compression;
         connection->phase = admitted ? PHASE_READY : PHASE_LOGIN;
         cql_frame_begin(out, message->stream, admitted ? OPCODE_READY : OPCODE_AUTHENTICATE);
@@ -153,10 +168,10 @@ static bool answer(struct connection *connection, struct cql_request *request, s
         return log_in(connection, message->token, err);
     case OPCODE_REGISTER:
         connection->events |= message->events;
-        cql_watch_for_events(request->server);
+        cql_watch_for_events(connection->server->engine);
         cql_frame_begin(out, message->stream, OPCODE_READY);
         return true;
-    default: return run_statement(connection, request, err);
+    default: return run_statement(job, err);
     }
 }
 
@@ -198,7 +213,7 @@ static bool run_on_frame(struct job *job, size_t size, void (*run)(void *job))
         return true;
     }
     struct error ignored;
-    struct data_session *session = data_session_open(job->request.server->options.data, job->connection->principal);
+    struct data_session *session = data_session_open(job->connection->server->options.data, job->connection->principal);
     bool done = data_offload(session, run, job, &ignored) == ST_OK;
     data_session_close(session);
     return done;
@@ -206,13 +221,12 @@ static bool run_on_frame(struct job *job, size_t size, void (*run)(void *job))
 
 static bool read_request(struct job *job, struct sql_error *err)
 {
-    struct cql_request *request = &job->request;
-    request->message.stream = get_be16(job->frame.p + 2);
+    job->parsed.stream = get_be16(job->frame.p + 2);
     if (is_compressed(job->compression, job->frame.p) && !run_on_frame(job, job->size, expand_request))
         return sql_fail(err, "57P01", "The node is stopping");
     if (job->frame.p == NULL)
         return sql_fail(err, "08P01", "The body is not valid %s", cql_compression_names[job->compression]);
-    return cql_message_parse(&request->arena, job->frame, &request->message, err);
+    return cql_frame_parse(&job->request.arena, job->frame, &job->parsed, err);
 }
 
 /* ---- jobs ---- */
@@ -238,20 +252,19 @@ static void run_job(void *ctx)
     bool ok = false;
     backend_request_begin(&request->listed, &connection->backend);
     if (connection->stream != NULL) {
-        ok = read_request(job, &err) && answer(connection, request, &err);
+        ok = read_request(job, &err) && answer(job, &err);
         if (ok) cql_frame_end(&request->output);
-        else cql_frame_error(&request->output, &request->message, request->write, &err);
+        else cql_frame_error(&request->output, &job->parsed, request->write, &err);
         if (job->compression != COMPRESSION_NONE && request->output.n >= COMPRESSED_BYTES_MIN)
             run_on_frame(job, request->output.n, compress_response); /* else it goes as it is */
     }
-    const char *operation = timed_operation(request->message.opcode);
+    const char *operation = timed_operation(job->parsed.opcode);
     if (operation != NULL) timed_request_end(&timed, request_label_of(&request->listed, PROTOCOL_CQL, operation));
     backend_request_end(&request->listed, ok);
     if (connection->stream != NULL) env_stream_write(connection->stream, buf_view(&request->output));
     link_remove(&job->link);
     connection->job_bytes -= job->size;
-    arena_deinit(&request->arena);
-    buf_deinit(&request->output);
+    cql_request_deinit(request);
     mem_free(job);
     connection->job_count--;
     if (connection->stream != NULL) take_frames(connection);
@@ -264,8 +277,7 @@ static void start_job(struct connection *connection, struct bytes frame, size_t 
     job->size = size;
     job->compression = connection->compression;
     job->connection = connection;
-    job->request.server = connection->server;
-    arena_init(&job->request.arena, CQL_REQUEST_MEMORY_MAX);
+    cql_request_init(&job->request, connection->server->engine);
     job->frame = cql_copy(&job->request.arena, frame);
     list_push_back(&connection->jobs, &job->link);
     connection->job_count++;
@@ -280,7 +292,7 @@ static void refuse_size(struct connection *connection, uint16_t stream, size_t s
     struct sql_error err;
     struct buf out = {0};
     sql_error_set(&err, "22023", "Request is too big: a frame of %zu bytes exceeds the maximum of %zu", size, size_max);
-    cql_frame_error(&out, &(struct cql_message){.stream = stream}, WRITES_NOTHING, &err);
+    cql_frame_error(&out, &(struct cql_frame){.stream = stream}, WRITES_NOTHING, &err);
     env_stream_write(connection->stream, buf_view(&out));
     buf_deinit(&out);
 }
@@ -351,8 +363,15 @@ static void on_terminate(struct backend *backend)
 
 /* ---- the server ---- */
 
-bool cql_send_event(struct cql_server *server, enum cql_event event, struct bytes frame)
+static bool send_event(void *ctx, enum cql_event event, struct bytes body)
 {
+    struct cql_server *server = ctx;
+    struct buf frame = {0};
+    if (body.n != 0) {
+        cql_frame_begin(&frame, EVENT_STREAM, OPCODE_EVENT);
+        buf_put_bytes(&frame, body);
+        cql_frame_end(&frame);
+    }
     struct access_object database = {ON_DATABASE, SQL_DEFAULT_DATABASE};
     struct error ignored;
     bool any = false;
@@ -365,8 +384,9 @@ bool cql_send_event(struct cql_server *server, enum cql_event event, struct byte
             continue;
         any = true;
         if (frame.n != 0 && env_stream_queued(connection->stream) <= QUEUED_BYTES_MAX)
-            env_stream_write(connection->stream, frame);
+            env_stream_write(connection->stream, buf_view(&frame));
     }
+    buf_deinit(&frame);
     return any;
 }
 
@@ -374,12 +394,9 @@ struct cql_server *cql_server_new(const struct cql_server_options *options)
 {
     struct cql_server *server = mem_zalloc(sizeof *server);
     server->options = *options;
-    server->env = env_loop_env(data_loop(options->data));
-    server->sessions.engine = options->engine;
     list_init(&server->connections);
-    list_init(&server->prepared_use);
-    list_init(&server->host_names);
-    cql_background_start(server);
+    server->engine = cql_engine_new(
+        &(struct cql_engine_options){options->data, options->engine, options->removes_expired, send_event, server});
     return server;
 }
 
@@ -403,9 +420,7 @@ void cql_server_accept(struct cql_server *server, struct env_stream *stream, str
 
 void cql_server_close_all(struct cql_server *server)
 {
-    server->closed = true;
-    env_timer_stop(&server->event_timer);
-    cql_names_close(&server->host_names);
+    cql_engine_stop(server->engine);
     for (struct link *link = list_first(&server->connections), *next; link != NULL; link = next) {
         struct connection *connection = CONTAINER_OF(link, struct connection, link);
         next = list_next(&server->connections, link);
@@ -418,11 +433,6 @@ void cql_server_free(struct cql_server *server)
 {
     if (server == NULL) return;
     ASSERT(list_empty(&server->connections));
-    cql_forget_prepared(server);
-    cql_names_deinit(&server->host_names);
-    embedded_pool_deinit(&server->sessions);
-    schema_view_unref(server->announced_view);
-    buf_deinit(&server->announced_nodes);
-    arena_deinit(&server->system_arena);
+    cql_engine_free(server->engine);
     mem_free(server);
 }

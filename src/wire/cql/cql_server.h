@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   speaks Cassandra's native protocol on the connections that the port hands over.
- * Ownership: the server owns its connections and prepared statements. Free it before the SQL engine.
+ * Ownership: the server owns its connections and the CQL engine. Free it before the SQL engine.
  * Threading: the shard's loop. Each request runs in a fiber of its own. */
 #ifndef CAIRN_WIRE_CQL_CQL_SERVER_H
 #define CAIRN_WIRE_CQL_CQL_SERVER_H

@@ -1,6 +1,7 @@
-/* dynamo_login.c - finds out who sent a request, by its signature of version 4.
+/* dynamo_login.c - see dynamo_login.h.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "wire/dynamo/dynamo_internal.h"
+#include "wire/dynamo/dynamo_login.h"
+
 #include "wire/s3/s3.h"
 
 enum { CLOCK_SKEW_S_MAX = 15 * 60 };
@@ -12,7 +13,7 @@ static bool has_signature(const struct http_head *head)
 
 bool dynamo_admit(struct dynamo_request *request, const struct http_head *head)
 {
-    const struct access *access = data_access(request->server->data);
+    const struct access *access = data_access(dynamo_engine_data(request->engine));
     return access_is_logged_in(access, request->principal) || has_signature(head) ||
            sql_fail(request->err, DYNAMO_UNSIGNED, "The request must be signed with a user's access key");
 }
@@ -20,7 +21,7 @@ bool dynamo_admit(struct dynamo_request *request, const struct http_head *head)
 static bool read_signature(struct dynamo_request *request, const struct http_head *head, struct s3_signature *out)
 {
     struct error failure;
-    uint64_t now_s = env_wall_ms(request->server->env) / 1000;
+    uint64_t now_s = env_wall_ms(env_loop_env(data_loop(dynamo_engine_data(request->engine)))) / 1000;
     if (s3_signature_parse(head, (struct bytes){0}, out, &failure) != ST_OK)
         return sql_fail(request->err, DYNAMO_INCOMPLETE_SIGNATURE, "%s", failure.text);
     if (out->kind != S3_SIGNED_V4 || strstr(out->scope, "/dynamodb/") == NULL)
@@ -33,7 +34,7 @@ static bool read_signature(struct dynamo_request *request, const struct http_hea
 
 bool dynamo_log_in(struct dynamo_request *request, const struct http_head *head, struct bytes body, const char *peer)
 {
-    struct access *access = data_access(request->server->data);
+    struct access *access = data_access(dynamo_engine_data(request->engine));
     struct s3_signature signature;
     struct error failure;
     char body_hash[2 * DIGEST_BYTES_MAX + 1];
