@@ -42,10 +42,9 @@ struct backup_options {
     struct fiber_pool *fibers;
     struct env_worker *worker; /* hashes and compresses */
     struct storage *storage;
-    const char *address;       /* of a node; NULL for calls that need no cluster */
-    const char *authorization; /* a whole header line, or "" */
-    unsigned parallel;         /* tasks under way in the client, or on each node */
-    uint64_t bytes_per_s;      /* 0: no limit */
+    const char *address;  /* of a node; NULL for calls that need no cluster */
+    unsigned parallel;    /* tasks under way in the client, or on each node */
+    uint64_t bytes_per_s; /* 0: no limit */
     uint64_t patience_ns;
     struct backup_limits limits;
     enum backup_via via;

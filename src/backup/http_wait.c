@@ -10,13 +10,15 @@ struct waited_call {
     struct buf *out;
     struct error *err;
     int status;
-    bool done;
+    bool done, tls_failed;
 };
 
 static void on_answer(void *ctx, int status, struct bytes body, const char *why_not)
 {
     struct waited_call *call = ctx;
-    if (why_not != NULL) error_set(call->err, ST_UNAVAILABLE, "%s does not answer: %s", call->address, why_not);
+    if (why_not != NULL)
+        error_set(call->err, ST_UNAVAILABLE, "%s %s: %s", call->address,
+                  call->tls_failed ? "can't be asked" : "does not answer", why_not);
     buf_put_bytes(call->out, body);
     call->status = status;
     call->done = true;
@@ -30,6 +32,7 @@ int http_call_wait_until(struct env_loop *loop, struct http_call_options options
     buf_clear(out);
     options.done = on_answer;
     options.ctx = &call;
+    options.out_tls_failed = &call.tls_failed;
     struct http_caller *caller = http_call_start(loop, &options);
     while (!call.done) {
         if (stop.is_due == NULL) fiber_suspend();

@@ -62,11 +62,15 @@ static bool is_quick(const char *verb)
 enum status run_call_node(struct backup_run *run, const char *address, const char *verb, struct bytes message,
                           struct buf *out, struct error *err)
 {
-    char path[64], headers[1024];
+    char path[64];
     snprintf(path, sizeof path, BACKUP_ROUTE "%s", verb);
-    snprintf(headers, sizeof headers, "Content-Type: " BACKUP_CONTENT_TYPE "\r\n%s", run->options.authorization);
-    struct http_call_options options = {
-        address, "POST", path, headers, message, BACKUP_MESSAGE_MAX, is_quick(verb) ? QUICK_NS : ANSWER_NS};
+    struct http_call_options options = {address,
+                                        "POST",
+                                        path,
+                                        "Content-Type: " BACKUP_CONTENT_TYPE "\r\n",
+                                        message,
+                                        BACKUP_MESSAGE_MAX,
+                                        is_quick(verb) ? QUICK_NS : ANSWER_NS};
     int status = http_call_wait(run->options.loop, options, out, err);
     if (status == 0) return run->cluster.node_count != 0 ? ST_UNAVAILABLE : ST_IO; /* probably a wrong address */
     return status == 200 ? ST_OK : refusal(address, status, buf_view(out), err);

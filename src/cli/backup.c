@@ -14,7 +14,7 @@
 #include "backup/backup.h"
 #include "base/buf_array.h"
 #include "base/units.h"
-#include "cli/connection.h"
+#include "cli/cli.h"
 #include "cli/restore_table.h"
 #include "env/real.h"
 
@@ -451,7 +451,6 @@ static void run_in_loop(struct command *c)
                                              .fibers = fiber_pool_new(loop),
                                              .worker = env_worker_new(env, "backup", (unsigned)options.parallel),
                                              .address = options.address,
-                                             .authorization = connection_http_header(),
                                              .parallel = (unsigned)options.parallel,
                                              .bytes_per_s = options.rate,
                                              .patience_ns = PATIENCE_NS,

@@ -64,7 +64,9 @@ static const struct cli_command commands[] = {
      "until it is resumed. rate limits the bytes copied per second in the whole cluster; 0 removes the limit.",
      moves_main, moves_help},
     {"locks", "[--json] [--address HOST:PORT]", "lists the transactions that hold locks, and who waits for whom",
-     "Asks the leader of every partition. Each reports up to 1,000 locks.", locks_main, locks_help},
+     "Asks the leader of every partition. Each reports up to 1,000 locks. cairn top shows what a session\n"
+     "is doing, and SELECT pg_terminate_backend(SESSION) ends it.",
+     locks_main, locks_help},
     {"recover", "[--explain | --log | --yes --lost ID,…] [--address HOST:PORT]",
      "resumes service after a majority of replicas is lost permanently",
      "Use it only if the lost nodes cannot be brought back. It shows which nodes do not answer, which "

@@ -45,15 +45,10 @@ static int ask(const char *method)
     json_t *name;
     int status = cli_http(options.address, method, "/api/checkpoints", (struct bytes){0}, MAKE_NS, &body, &err);
     json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
-    const char *why = json_string_value(json_object_get(answer, "error"));
     const char *dir = json_string_value(json_object_get(answer, "checkpoint"));
     json_t *list = json_object_get(answer, "checkpoints");
     uint64_t half = (uint64_t)json_integer_value(json_object_get(answer, "half"));
-    if (status == 0)
-        cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one",
-                  options.address, err.text);
-    else if (status != 200 || (dir == NULL && list == NULL))
-        cli_error("%s", why != NULL ? why : "the answer can't be read");
+    if (status != 200 || (dir == NULL && list == NULL)) cli_refusal(options.address, status, buf_view(&body), &err);
     else if (dir != NULL) printf("%s\n", dir);
     json_array_foreach(list, i, name) printf("%s\n", json_string_value(name));
     if (half != 0) printf("%" PRIu64 " unfinished: remove what ends in .new\n", half);

@@ -13,6 +13,7 @@
 #include "cli/connection.h"
 #include "cli/escape.h"
 #include "env/real.h"
+#include "node/address_list.h"
 #include "node/settings.h"
 #include "wire/http/http.h"
 
@@ -84,7 +85,7 @@ static bool option_set(const struct cli_option *o, const char *value)
     bool good = true;
     if (o->type == CLI_TEXT || o->type == CLI_ADDRESS) {
         struct error err = {0};
-        if (value[0] != 0 && o->type == CLI_ADDRESS && check_address(value, &err) != ST_OK) {
+        if (value[0] != 0 && o->type == CLI_ADDRESS && address_list_check(value, &err) != ST_OK) {
             cli_error("--%s: %s", o->name, err.text);
             return false;
         }
@@ -144,7 +145,7 @@ static bool take_address_variable(const struct cli_option *address)
     const char *value = getenv("CAIRN_ADDRESS");
     struct error err = {0};
     if (value == NULL || value[0] == 0) return true;
-    if (address->type == CLI_ADDRESS && check_address(value, &err) != ST_OK) {
+    if (address->type == CLI_ADDRESS && address_list_check(value, &err) != ST_OK) {
         cli_error("CAIRN_ADDRESS: %s", err.text);
         return false;
     }
@@ -174,7 +175,9 @@ bool cli_options(const struct cli_option *options, size_t count, int *argc, char
     *argc = kept;
     if (address == NULL) return true;
     bool given = *(const char **)address->out != default_address;
-    return (given || take_address_variable(address)) && connection_prepare();
+    if ((!given && !take_address_variable(address)) || !connection_prepare()) return false;
+    if (address->type == CLI_ADDRESS) *(const char **)address->out = connection_choose(*(const char **)address->out);
+    return true;
 }
 
 static void print_option(const struct cli_option *option)
@@ -182,6 +185,8 @@ static void print_option(const struct cli_option *option)
     char left[64];
     snprintf(left, sizeof left, "--%s %s", option->name, option->argument != NULL ? option->argument : "");
     printf("  %-26s %s%s\n", left, option->help, connects(option, 1) ? ", or $CAIRN_ADDRESS" : "");
+    if (option->type == CLI_ADDRESS)
+        printf("  %-26s of several, separated by commas, the first healthy one is used\n", "");
 }
 
 void cli_options_help(const struct cli_option *options, size_t count)
@@ -236,13 +241,15 @@ struct call {
     struct buf *out;
     struct error *err;
     int status;
+    bool tls_failed;
 };
 
 static void on_answer(void *ctx, int status, struct bytes body, const char *why_not)
 {
     struct call *c = ctx;
     c->status = status;
-    if (status == 0) error_set(c->err, ST_UNAVAILABLE, "%s", why_not != NULL ? why_not : "no answer");
+    if (status == 0)
+        error_set(c->err, c->tls_failed ? ST_DENIED : ST_UNAVAILABLE, "%s", why_not != NULL ? why_not : "no answer");
     else buf_put_bytes(c->out, body);
     env_real_loop_stop(c->loop);
 }
@@ -252,8 +259,8 @@ int cli_http(const char *address, const char *method, const char *path, struct b
 {
     struct env *env = env_real_new();
     struct call c = {.loop = env_real_loop_new(env), .out = out, .err = err};
-    http_call_start(c.loop, &(struct http_call_options){address, method, path, connection_http_header(), body,
-                                                        64u << 20, timeout_ns, .done = on_answer, .ctx = &c});
+    http_call_start(c.loop, &(struct http_call_options){address, method, path, NULL, body, 64u << 20, timeout_ns,
+                                                        .done = on_answer, .ctx = &c, .out_tls_failed = &c.tls_failed});
     env_real_loop_run(c.loop);
     env_real_loop_free(c.loop);
     env_real_free(env);
@@ -264,7 +271,11 @@ void cli_refusal(const char *address, int status, struct bytes body, const struc
 {
     json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
     const char *why = json_string_value(json_object_get(answer, "error"));
-    if (status == 0) cli_error("no node answers at %s (%s): --address HOST:PORT asks another one", address, err->text);
+    if (status == 0 && err->status == ST_DENIED) cli_error("%s can't be asked: %s", address, err->text);
+    else if (status == 0)
+        cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one", address,
+                  err->text);
+    else if (status == 200) cli_error("the answer of %s can't be read", address);
     else if (why != NULL)
         cli_error("%s%s", why, status == 401 && connection_user() == NULL ? " (--user NAME logs in)" : "");
     else

@@ -31,7 +31,7 @@ struct cli_command {
 
 enum cli_option_type {
     CLI_TEXT,
-    CLI_ADDRESS /* HOST:PORT */,
+    CLI_ADDRESS /* HOST:PORT; of a list, the command gets the one that connection_choose picks */,
     CLI_NUMBER,
     CLI_SIZE,
     CLI_DURATION /* ns */,
@@ -61,8 +61,8 @@ const char *cli_bytes(uint64_t n, char out[32]);
 const char *cli_time(uint64_t ns, char out[32]);
 unsigned cli_cores(void); /* that this process may use */
 
-/* One HTTP request, waited for. Returns the status code, 0 if there was no answer (err says why). The caller deinits
- * out. */
+/* One HTTP request, waited for. Returns the status code, 0 if there was no answer: err says why, and is ST_DENIED if
+ * TLS failed. The caller deinits out. */
 int cli_http(const char *address, const char *method, const char *path, struct bytes body, uint64_t timeout_ns,
              struct buf *out, struct error *err);
 /* Prints why such a request has failed. */

@@ -8,9 +8,13 @@
 
 #include "data/access/access.h"
 #include "env/tls.h"
+#include "node/address_list.h"
+#include "wire/http/http.h"
+
+#define PROBE_NS (2 * NS_PER_S)
 
 static const char *tls_directory, *user;
-static char password[SCRAM_MESSAGE_BYTES_MAX / 2], http_header[SCRAM_MESSAGE_BYTES_MAX];
+static char password[SCRAM_MESSAGE_BYTES_MAX / 2], login_header[SCRAM_MESSAGE_BYTES_MAX];
 static struct tls_context *tls; /* lives as long as the process */
 
 static const struct cli_option option_table[] = {
@@ -32,7 +36,6 @@ static const char *given_or_variable(const char *given, const char *variable)
 
 const char *connection_user(void) { return user; }
 const char *connection_password(void) { return user != NULL ? password : NULL; }
-const char *connection_http_header(void) { return http_header; }
 
 const char *connection_ask_secret(const char *prompt)
 {
@@ -53,7 +56,9 @@ static bool prepare_login(void)
     snprintf(password, sizeof password, "%s", given);
     buf_printf(&pair, "%s:%s", user, password);
     secret_base64_put(&encoded, buf_view(&pair));
-    snprintf(http_header, sizeof http_header, "Authorization: Basic %.*s\r\n", (int)encoded.n, (const char *)encoded.p);
+    snprintf(login_header, sizeof login_header, "Authorization: Basic %.*s\r\n", (int)encoded.n,
+             (const char *)encoded.p);
+    http_use_login(login_header);
     buf_deinit(&pair);
     buf_deinit(&encoded);
     return true;
@@ -64,7 +69,7 @@ bool connection_prepare(void)
 {
     struct error err = {0};
     user = given_or_variable(user, "CAIRN_USER");
-    if (user != NULL && http_header[0] == 0 && !prepare_login()) return false;
+    if (user != NULL && login_header[0] == 0 && !prepare_login()) return false;
     tls_directory = given_or_variable(tls_directory, "CAIRN_TLS");
     if (tls_directory == NULL || tls != NULL) return true;
     if (tls_context_open(tls_directory, user != NULL ? TLS_CLIENT : TLS_CLIENT_CERTIFICATE, &tls, &err) != ST_OK) {
@@ -73,4 +78,24 @@ bool connection_prepare(void)
     }
     tls_use_for_connections(tls);
     return true;
+}
+
+/* A node that answers but is not healthy is better than none: `cairn recover` may have only such nodes. */
+const char *connection_choose(const char *list)
+{
+    static char chosen[ADDRESS_BYTES];
+    char address[ADDRESS_BYTES];
+    bool answers = false;
+    if (strchr(list, ',') == NULL) return list;
+    address_list_at(list, 0, chosen);
+    for (size_t i = 0; address_list_at(list, i, address); i++) {
+        struct buf body = {0};
+        struct error err = {0};
+        int status = cli_http(address, "GET", "/health", (struct bytes){0}, PROBE_NS, &body, &err);
+        buf_deinit(&body);
+        if (status == 200 || (status != 0 && !answers)) memcpy(chosen, address, sizeof chosen);
+        if (status == 200) break;
+        answers = answers || status != 0;
+    }
+    return chosen;
 }

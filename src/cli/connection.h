@@ -8,11 +8,12 @@
 const struct cli_option *connection_options(size_t *out_count);
 /* Applies those options, or their environment variables, to all later connections. False: an error was printed. */
 bool connection_prepare(void);
+/* The node that a command talks to: the first healthy one of a list of addresses, else the first that answers, else the first. */
+const char *connection_choose(const char *list);
 
 /* NULL without --user. */
 const char *connection_user(void);
 const char *connection_password(void);
-const char *connection_http_header(void);              /* the whole Authorization line, or "" */
 const char *connection_ask_secret(const char *prompt); /* on the terminal, without echo; valid until the next call */
 
 #endif

@@ -399,8 +399,8 @@ static void print_view(const struct view *v, const struct cluster *c)
            cli_thousands(v->reads, reads), cli_thousands(v->writes, writes));
     for (size_t i = 0; i < c->count; i++)
         if (c->nodes[i].why_not[0] != 0)
-            printf("Node %" PRIu64 " does not answer, what it serves is missing here: %s\n", c->nodes[i].id,
-                   c->nodes[i].why_not);
+            printf("Node %" PRIu64 " %s, what it serves is missing here: %s\n", c->nodes[i].id,
+                   why_missing(&c->nodes[i]), c->nodes[i].why_not);
     print_keys(v, c);
     if (v->part_count != 0) print_partitions(v, c);
     printf("\n");
@@ -484,8 +484,9 @@ int hot_main(int argc, char **argv)
         if (!options.json && isatty(STDOUT_FILENO) && options.watch) printf("\033[H\033[2J");
         else if (!options.json && !first) printf("\n");
         hot_print(&c, options.json);
+        code = options.watch ? EXIT_OK : report_refusals(&c);
         free_cluster(&c);
-        if (!options.watch) return EXIT_OK;
+        if (!options.watch) return code;
         if (fflush(stdout) != 0) return EXIT_FAILED; /* who read it is gone */
         sleep(WATCH_S);
     }

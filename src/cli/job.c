@@ -9,7 +9,6 @@
 
 #include "base/json.h"
 #include "base/units.h"
-#include "cli/connection.h"
 #include "cli/files/remote.h"
 #include "job/job.h"
 
@@ -72,14 +71,11 @@ static enum status call(struct remote *r, const char *method, const char *action
 {
     char target[64] = "/api/jobs";
     if (action != NULL) snprintf(target, sizeof target, "/api/jobs/%" PRIu64 "%s", options.id, action);
-    struct buf headers = {0};
-    buf_printf(&headers, "%sContent-Type: application/json\r\n%c", connection_http_header(), 0);
-    struct http_link_request request = {method, target, (const char *)headers.p, body.n != 0 ? send_body : NULL,
-                                        .ctx = &body};
+    struct http_link_request request = {method, target, "Content-Type: application/json\r\n",
+                                        body.n != 0 ? send_body : NULL, .ctx = &body};
     enum status st = http_link_request(r->link, &request, &r->err);
     *out = json_loadb((const char *)request.answer.p, request.answer.n, 0, NULL);
     buf_deinit(&request.answer);
-    buf_deinit(&headers);
     if (st != ST_OK || (request.status == 200 && *out != NULL)) return st;
     st = request.status >= 503 ? ST_UNAVAILABLE : ST_DENIED;
     if (remote_text(*out, "error")[0] != 0) return error_set(&r->err, st, "%s", remote_text(*out, "error"));

@@ -27,7 +27,8 @@
 #include "base/mem.h"
 #include "cli/cli.h"
 #include "env/real.h"
-#include "node/node.h"
+#include "env/tls.h"
+#include "node/settings.h"
 #include "wire/http/http.h"
 
 #define NODES_MAX  64
@@ -414,6 +415,7 @@ static void on_status(void *ctx, int status, struct bytes body, const char *why_
 {
     struct local *l = ctx;
     l->asking_status = false;
+    l->spread = status == 401; /* it has users, so this is not its first start */
     if (status != 200) return;
     json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL), *nodes = json_object_get(answer, "nodes");
     json_t *missing = json_object_get(json_object_get(answer, "health"), "under_replicated");
@@ -567,6 +569,21 @@ static void run(struct local *l)
     env_real_loop_free(l->loop);
 }
 
+/* Nodes with TLS are asked with their own certificate. An error is left to them, which report it when they start. */
+static struct tls_context *use_tls_of_nodes(const struct local *l)
+{
+    struct settings *settings = mem_alloc(sizeof *settings);
+    struct tls_context *tls = NULL;
+    struct error ignored;
+    settings_default(settings);
+    if (settings_environment(settings, environ, &ignored) == ST_OK &&
+        settings_flags(settings, l->setting_count, l->settings, &ignored) == ST_OK && settings->tls[0] != 0 &&
+        tls_context_open(settings->tls, TLS_NODE, &tls, &ignored) == ST_OK)
+        tls_use_for_connections(tls);
+    mem_free(settings);
+    return tls;
+}
+
 int local_main(int argc, char **argv)
 {
     struct local *l = mem_zalloc(sizeof *l);
@@ -602,7 +619,10 @@ int local_main(int argc, char **argv)
     if (code == EXIT_OK && options.fresh && !remove_nodes(l->env, l->dir)) code = EXIT_FAILED;
     if (code == EXIT_OK) {
         init_children(l);
+        struct tls_context *tls = use_tls_of_nodes(l);
         run(l);
+        tls_use_for_connections(NULL);
+        tls_context_close(tls);
         if (l->failed) code = EXIT_FAILED;
     }
     env_real_free(l->env);

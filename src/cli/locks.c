@@ -49,12 +49,14 @@ static void print_wait(const json_t *lock)
 static void print_transaction(json_t *const *locks, size_t count)
 {
     uint64_t age_ms = 0, held = 0;
+    char session[24] = "-";
     for (size_t i = 0; i < count; i++) {
         age_ms = MAX(age_ms, num(locks[i], "age_ms"));
         held += json_is_true(json_object_get(locks[i], "granted"));
     }
-    printf("%-16s  %4" PRIu64 "  %8.1f s  %10" PRIu64 "\n", transaction_of(locks[0], "transaction"),
-           num(locks[0], "node"), (double)age_ms / 1000, held);
+    if (num(locks[0], "session") != 0) snprintf(session, sizeof session, "%" PRIu64, num(locks[0], "session"));
+    printf("%-16s  %4" PRIu64 "  %8.1f s  %10" PRIu64 "  %10s\n", transaction_of(locks[0], "transaction"),
+           num(locks[0], "node"), (double)age_ms / 1000, held, session);
     for (size_t i = 0; i < count; i++)
         if (!json_is_true(json_object_get(locks[i], "granted"))) print_wait(locks[i]);
 }
@@ -69,7 +71,7 @@ static void print_locks(const json_t *array)
     json_t **locks = mem_alloc(count * sizeof(json_t *));
     for (size_t i = 0; i < count; i++) locks[i] = json_array_get(array, i);
     qsort((void *)locks, count, sizeof(json_t *), by_transaction);
-    printf("%-16s  %4s  %10s  %10s\n", "transaction", "node", "age", "locks held");
+    printf("%-16s  %4s  %10s  %10s  %10s\n", "transaction", "node", "age", "locks held", "session");
     for (size_t first = 0, end = 1; first < count; first = end++) {
         while (end < count && by_transaction((const void *)&locks[first], (const void *)&locks[end]) == 0) end++;
         print_transaction(locks + first, end - first);

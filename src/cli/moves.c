@@ -77,7 +77,7 @@ static void print_moves(const struct cluster *c, const json_t *newest)
     json_t *m;
     for (size_t i = 0; i < c->count; i++) {
         if (c->nodes[i].why_not[0] != 0)
-            printf("node %" PRIu64 " does not answer: its moves are not shown\n", c->nodes[i].id);
+            printf("node %" PRIu64 " %s: its moves are not shown\n", c->nodes[i].id, why_missing(&c->nodes[i]));
         json_array_foreach(json_object_get(c->nodes[i].status, "moves"), k, m)
         {
             if (n++ == 0)
@@ -118,8 +118,9 @@ static int show(void)
         if (newest == NULL || num(c.nodes[i].status, "epoch") > num(newest, "epoch")) newest = c.nodes[i].status;
     if (options.json) print_json(&c, newest);
     else print_moves(&c, newest);
+    code = report_refusals(&c);
     free_cluster(&c);
-    return EXIT_OK;
+    return code;
 }
 
 /* ---- steering ---- */

@@ -43,8 +43,9 @@ static int list_nodes(void)
     if (code != EXIT_OK) return code;
     ask_all(&c, STATUS_PATH);
     print_nodes(&c);
+    code = report_refusals(&c);
     free_cluster(&c);
-    return EXIT_OK;
+    return code;
 }
 
 #define WATCH_NS    500000000

@@ -37,7 +37,6 @@ static int change(const char *what, const char *id, const char *key)
     if (options.at != 0) snprintf(path + n, sizeof path - (size_t)n, "&slot=%" PRIu64, options.at);
     int status = cli_http(options.address, "POST", path, (struct bytes){0}, 10 * NS_PER_S, &body, &err);
     json_t *answer = json_loadb((const char *)body.p, body.n, 0, NULL);
-    const char *why = json_string_value(json_object_get(answer, "error"));
     json_int_t slot = json_integer_value(json_object_get(answer, "slot"));
     json_int_t partition = json_integer_value(json_object_get(answer, "partition"));
     json_int_t with = json_integer_value(json_object_get(answer, "with"));
@@ -57,10 +56,7 @@ static int change(const char *what, const char *id, const char *key)
                id);
     else if (status == 200)
         printf("partition %s stays whole, unless it has been split already: cairn status shows it\n", id);
-    else if (status == 0)
-        cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one",
-                  options.address, err.text);
-    else cli_error("%s", why != NULL ? why : "the answer can't be read");
+    else cli_refusal(options.address, status, buf_view(&body), &err);
     json_decref(answer);
     buf_deinit(&body);
     return status == 200 ? EXIT_OK : EXIT_FAILED;

@@ -246,6 +246,10 @@ static int look(struct look *l)
     int code = load_cluster(options.address, &l->cluster);
     if (code != EXIT_OK) return code;
     ask_all(&l->cluster, RECOVER_PATH);
+    if (!options.log && report_refusals(&l->cluster) != EXIT_OK) { /* it would be given up as lost */
+        free_cluster(&l->cluster);
+        return EXIT_FAILED;
+    }
     json_t **statuses = mem_zalloc((l->cluster.count + 1) * sizeof *statuses);
     size_t n = 0;
     for (size_t i = 0; i < l->cluster.count; i++) /* no partition is to go on from a node that was removed */

@@ -43,23 +43,35 @@ void status_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table
 
 /* ---- asking ---- */
 
+/* Returns false, and says why, if the page comes from another process than the member that was asked. */
+static bool is_from_member(struct asked *a)
+{
+    const char *cluster = text(a->status, "cluster");
+    uint64_t node = num(a->status, "node");
+    if (!json_is_integer(json_object_get(a->status, "node"))) return !a->removed;
+    if (node == a->id && (cluster[0] == 0 || strcmp(cluster, text(a->cluster->seen, "cluster")) == 0)) return true;
+    if (node == 0) snprintf(a->why_not, sizeof a->why_not, "a node that is in no cluster yet is at its address");
+    else snprintf(a->why_not, sizeof a->why_not, "node %" PRIu64 " of cluster %.8s is at its address", node, cluster);
+    return false;
+}
+
 static void on_status(void *ctx, int status, struct bytes body, const char *why_not)
 {
     struct asked *a = ctx;
-    if (status == 200) a->status = cli_page(body);
-    else if (!a->removed) snprintf(a->why_not, sizeof a->why_not, "%s", why_not != NULL ? why_not : "it refused");
-    if (a->removed && num(a->status, "node") != a->id) { /* a new node has its address */
+    a->status = cli_page(body);
+    if (status != 200) {
+        const char *why = why_not != NULL ? why_not : text(a->status, "error");
+        if (why[0] != 0) snprintf(a->why_not, sizeof a->why_not, "%s", why);
+        else snprintf(a->why_not, sizeof a->why_not, "HTTP status %d", status);
+    }
+    if (status != 200 || !is_from_member(a)) {
         json_decref(a->status);
         a->status = NULL;
     }
-    const char *cluster = text(a->status, "cluster");
-    if (cluster[0] != 0 && num(a->status, "node") != 0 &&
-        (strcmp(cluster, text(a->cluster->seen, "cluster")) != 0 || num(a->status, "node") != a->id)) {
-        snprintf(a->why_not, sizeof a->why_not, "node %" PRIu64 " of cluster %.8s is at its address",
-                 num(a->status, "node"), cluster);
-        json_decref(a->status);
-        a->status = NULL;
-    }
+    /* If the cluster itself has lost the member, the process that refuses at its address is a stranger. */
+    const json_t *member = find(json_object_get(a->cluster->seen, "nodes"), "id", a->id);
+    a->refused = (a->refused || status / 100 == 4) && !a->removed && strcmp(text(member, "state"), "down") != 0;
+    if (a->removed) a->why_not[0] = 0;
     if (--a->cluster->missing == 0) env_real_loop_stop(a->cluster->loop);
 }
 
@@ -82,11 +94,29 @@ void ask_all(struct cluster *c, const char *path)
             continue;
         }
         c->missing++;
-        http_call(c->loop, text(n, "address"), "GET", path, (struct bytes){0}, ANSWER_MAX, ASK_NS, on_status, a);
+        http_call_start(c->loop, &(struct http_call_options){text(n, "address"), "GET", path, .answer_max = ANSWER_MAX,
+                                                             .timeout_ns = ASK_NS, .done = on_status, .ctx = a,
+                                                             .out_tls_failed = &a->refused});
     }
     if (c->missing != 0) env_real_loop_run(c->loop);
     env_real_loop_free(c->loop);
     env_real_free(env);
+}
+
+int report_refusals(const struct cluster *c)
+{
+    for (const struct asked *a = c->nodes; a < c->nodes + c->count; a++) {
+        if (!a->refused) continue;
+        cli_error("node %" PRIu64 " is running, but this command can't ask it at %s: %s", a->id,
+                  text(find(json_object_get(c->seen, "nodes"), "id", a->id), "address"), a->why_not);
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+const char *why_missing(const struct asked *a)
+{
+    return a->refused ? "is running, but can't be asked" : "does not answer";
 }
 
 void free_cluster(struct cluster *c)
@@ -101,13 +131,7 @@ static int fetch(const char *address, struct buf *out)
     struct error err = {0};
     int status = cli_http(address, "GET", STATUS_PATH, (struct bytes){0}, ASK_NS, out, &err);
     if (status == 200) return EXIT_OK;
-    if (status == 0)
-        cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one", address,
-                  err.text);
-    else if (status == 401 || status == 403) cli_refusal(address, status, buf_view(out), &err);
-    else
-        cli_error("%s answered with HTTP status %d: %.*s", address, status, (int)MIN(out->n, 300u),
-                  out->n != 0 ? (char *)out->p : "");
+    cli_refusal(address, status, buf_view(out), &err);
     return EXIT_FAILED;
 }
 
@@ -141,22 +165,19 @@ json_t *ask_leader(const char *first, const char *method, const char *path)
         struct error err = {0};
         int status = cli_http(address, method, path, (struct bytes){0}, 10 * NS_PER_S, &body, &err);
         json_t *answer = cli_page(buf_view(&body));
+        bool answered = status == 200 && answer != NULL;
+        bool waits = status == 503 && time(NULL) < until; /* nothing was done: mostly a leader is just changing */
+        char next[300] = "";
+        if (status == 307) snprintf(next, sizeof next, "%s", text(answer, "address"));
+        if (!answered && !waits && next[0] == 0) cli_refusal(address, status, buf_view(&body), &err);
         buf_deinit(&body);
-        if (status == 200 && answer != NULL) return answer;
-        if (status == 503 && time(NULL) < until) { /* nothing was done: mostly a leader is just changing */
-            json_decref(answer);
+        if (answered) return answer;
+        json_decref(answer);
+        if (waits) {
             nanosleep(&(struct timespec){.tv_nsec = LEADER_WAIT_NS}, NULL);
             continue;
         }
         hops++;
-        char next[300] = "";
-        if (status == 307) snprintf(next, sizeof next, "%s", text(answer, "address"));
-        if (status == 0)
-            cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one", address,
-                      err.text);
-        else if (next[0] == 0)
-            cli_error("%s", text(answer, "error")[0] != 0 ? text(answer, "error") : "the answer can't be read");
-        json_decref(answer);
         if (next[0] == 0) return NULL;
         memcpy(address, next, sizeof address);
     }
@@ -215,7 +236,7 @@ void print_nodes(const struct cluster *c)
         uint64_t clients = 0, leads = 0;
         const char *state = text(health, "state");
         if (json_is_integer(json_object_get(health, "since_ms"))) print_uptime(num(health, "since_ms"), since);
-        if (s == NULL && strcmp(state, "up") == 0) state = "no answer";
+        if (s == NULL && !a->refused && strcmp(state, "up") == 0) state = "no answer";
         else if (strcmp(state, "up") == 0 && json_is_true(json_object_get(n, "draining"))) state = "draining";
         else if (s != NULL && !json_is_true(json_object_get(json_object_get(s, "health"), "ready")))
             state = "not ready";
@@ -249,9 +270,12 @@ static void index_copies(struct cluster *c)
 
 static const json_t *leading(const struct cluster *c, uint64_t partition) { return map_get(&c->leaders, partition); }
 
-static bool omits_replicas(const struct asked *a) { return a != NULL && num(a->status, "replicas_omitted") != 0; }
+static bool omits_replicas(const struct asked *a)
+{
+    return a != NULL && (a->refused || num(a->status, "replicas_omitted") != 0);
+}
 
-/* A node lists only so many of its copies: for the others, the word of the node that was asked first counts. */
+/* A node lists only so many of its copies, or none if it refuses: for the others, the word of the node that was asked first counts. */
 static bool is_led(const struct cluster *c, const json_t *p)
 {
     const json_t *said = find(json_object_get(p, "replicas"), "node", num(p, "leader_node"));
@@ -609,7 +633,7 @@ static void count_voter(const struct cluster *c, uint64_t partition, uint64_t no
 {
     const struct asked *a = asked_of(c, node_id);
     q->voters++;
-    if (a == NULL || a->status == NULL) return;
+    if (a == NULL || (a->status == NULL && !a->refused)) return;
     const json_t *r = find(json_object_get(a->status, "replicas"), "partition", partition);
     q->live += !json_is_true(json_object_get(r, "barred")) && !json_is_string(json_object_get(r, "damaged"));
 }
@@ -796,7 +820,7 @@ static size_t print_problems(const struct cluster *c)
         n = print_health(c, a->id, n);
         if (a->status == NULL && a->why_not[0] != 0 && !(known_silent && n != before)) {
             n = problem(n);
-            printf("node %" PRIu64 " does not answer: %s\n", a->id, a->why_not);
+            printf("node %" PRIu64 " %s: %s\n", a->id, why_missing(a), a->why_not);
         } else if (a->status != NULL && !json_is_true(json_object_get(health, "ready"))) {
             n = problem(n);
             printf("node %" PRIu64 " is not ready: %s\n", a->id, text(health, "reason"));
@@ -927,6 +951,7 @@ int status_main(int argc, char **argv)
     ask_all(&c, STATUS_PATH);
     if (all_is_served(&c)) status_add_titles(options.address, c.seen);
     print_status(&c);
+    code = report_refusals(&c);
     free_cluster(&c);
-    return EXIT_OK;
+    return code;
 }

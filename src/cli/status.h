@@ -19,6 +19,7 @@ struct asked {
     struct cluster *cluster;
     uint64_t id;
     bool removed;   /* it is asked while it has copies, as it may lead them; it need not answer */
+    bool refused;   /* it runs, but it turned the request away, or TLS failed: it must not be taken for down */
     json_t *status; /* the page; NULL: no answer */
     char why_not[200];
 };
@@ -32,6 +33,9 @@ struct cluster {
 };
 int load_cluster(const char *address, struct cluster *c); /* the exit code; an error was printed */
 void ask_all(struct cluster *c, const char *path);        /* once */
+/* The exit code after ask_all. A refusal is the command's failure and not the cluster's, so it prints an error. */
+int report_refusals(const struct cluster *c);
+const char *why_missing(const struct asked *a); /* "does not answer", or what a refusal means */
 void free_cluster(struct cluster *c);
 bool has_parts(const json_t *table); /* round-robin or salted: each key lies in all partitions */
 /* A partition's slots, 0-99, or its borders, "a"–"m". Returns how many columns that takes. */

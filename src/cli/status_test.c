@@ -153,11 +153,38 @@ static void test_a_leader_that_is_not_listed(void **state)
     assert_null(strstr(status_of_page("{'partition':2,'replica':7,'role':'follower'}", 1), "Healthy."));
 }
 
+/* Node 1 answers, and follows. The others refuse the command, and the first of them leads, if any does. */
+static void test_nodes_that_refuse_are_not_down(void **state)
+{
+    for (int leader = 0; leader <= 2; leader += 2) {
+        char page[600];
+        struct asked nodes[] = {
+            {.id = 1}, {.id = 2, .refused = true, .why_not = "no"}, {.id = 3, .refused = true, .why_not = "no"}};
+        snprintf(
+            page, sizeof page,
+            "{'health':{'ready':true},'nodes':[{'id':2,'state':'up'}],'tables':[{'id':1}],"
+            "'partitions':[{'id':2,'table':1,'leader_node':%d,'replicas':[" VOTER(1) "," VOTER(2) "," VOTER(3) "]}]}",
+            leader);
+        for (char *at = page; (at = strchr(at, '\'')) != NULL;) *at = '"';
+        struct cluster c = {.seen = json_loads(page, 0, NULL), .nodes = nodes, .count = ARRAY_COUNT(nodes)};
+        nodes[0].status = c.seen;
+        const char *printed = printed_of(&c);
+        json_decref(c.seen);
+        assert_non_null(strstr(printed, "node 2 is running, but can't be asked: no"));
+        assert_true((strstr(printed, "is electing a leader") != NULL) == (leader == 0));
+        assert_null(strstr(printed, "no answer"));
+        assert_null(strstr(printed, "cairn recover"));
+        assert_null(strstr(printed, "Healthy."));
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_removed_node), cmocka_unit_test(test_a_node_that_catches_up),
-        cmocka_unit_test(test_replicas_follow_a_survival_goal), cmocka_unit_test(test_a_leader_that_is_not_listed),
-        cmocka_unit_test(test_partitions_without_a_leader)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_removed_node),
+                                       cmocka_unit_test(test_a_node_that_catches_up),
+                                       cmocka_unit_test(test_replicas_follow_a_survival_goal),
+                                       cmocka_unit_test(test_a_leader_that_is_not_listed),
+                                       cmocka_unit_test(test_partitions_without_a_leader),
+                                       cmocka_unit_test(test_nodes_that_refuse_are_not_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

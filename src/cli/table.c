@@ -96,14 +96,11 @@ static json_t *ask(const char *method, const char *path, json_t *request)
     int status = cli_http(options.address, method, path, bytes_str(text != NULL ? text : ""), CHANGE_NS, &body, &err);
     json_t *answer = options.json ? json_loadb((const char *)body.p, body.n, JSON_ALLOW_NUL, NULL)
                                   : cli_page(buf_view(&body));
-    const char *why = json_string_value(json_object_get(answer, "error"));
+    bool answered = status == 200 && answer != NULL;
+    if (!answered) cli_refusal(options.address, status, buf_view(&body), &err);
     free(text);
     buf_deinit(&body);
-    if (status == 200 && answer != NULL) return answer;
-    if (status == 0)
-        cli_error("no node answers at %s (%s): is it running there? --address HOST:PORT asks another one",
-                  options.address, err.text);
-    else cli_error("%s", why != NULL ? why : "the answer can't be read");
+    if (answered) return answer;
     json_decref(answer);
     return NULL;
 }

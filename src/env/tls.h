@@ -35,6 +35,8 @@ void tls_context_close(struct tls_context *context); /* NULL is fine; streams th
 enum status tls_context_reload(struct tls_context *context, bool *out_changed, struct error *err);
 /* When the certificate in use or one of its issuers expires, in milliseconds since 1970. */
 uint64_t tls_context_expiry_ms(const struct tls_context *context);
+/* Whether the certificate in use is valid for this host name, by a wildcard too. */
+bool tls_context_names_host(struct tls_context *context, struct bytes host);
 
 /* Makes every later env_connect of this process use TLS. Call it before other threads start. NULL ends that. */
 void tls_use_for_connections(struct tls_context *context);

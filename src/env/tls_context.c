@@ -260,6 +260,16 @@ void tls_context_close(struct tls_context *context)
     mem_free(context);
 }
 
+bool tls_context_names_host(struct tls_context *context, struct bytes host)
+{
+    if (host.n == 0 || host.p[0] == '.') return false; /* OpenSSL reads a leading dot as any subdomain */
+    pthread_mutex_lock(&context->mutex);
+    X509 *certificate = SSL_CTX_get0_certificate(context->current);
+    bool named = certificate != NULL && X509_check_host(certificate, (const char *)host.p, host.n, 0, NULL) == 1;
+    pthread_mutex_unlock(&context->mutex);
+    return named;
+}
+
 SSL *tls_context_new_connection(struct tls_context *context)
 {
     pthread_mutex_lock(&context->mutex);

@@ -37,10 +37,9 @@ static bool is_for_console(const struct http_head *head)
 static struct bytes bucket_in_host(struct shard *s, struct bytes host)
 {
     const char *domain = s->node->options.s3_domain;
-    struct http_site site = node_site(s);
     size_t length = strlen(domain);
     if (length == 0 || host.n < length + 2 || host.p[host.n - length - 1] != '.' ||
-        strncasecmp((const char *)host.p + host.n - length, domain, length) != 0 || site.knows_host(site.ctx, host))
+        strncasecmp((const char *)host.p + host.n - length, domain, length) != 0 || node_is_named(s, host))
         return (struct bytes){0};
     return bytes_of(host.p, host.n - length - 1);
 }

@@ -246,7 +246,8 @@ bool node_is_file_request(void *ctx, const struct http_head *head);
 void node_file_request(void *ctx, struct http_transfer *t);
 
 /* node_http.c */
-struct http_site node_site(struct shard *s); /* for http_guard */
+bool node_is_named(const struct shard *s, struct bytes host); /* does some node listen on this name, or advertise it? */
+struct http_site node_site(struct shard *s);                  /* for http_guard */
 void node_http(void *ctx, struct http_exchange *x, const struct http_request *r);
 
 #endif

@@ -30,4 +30,8 @@ with Cluster(sys.argv[1]) as cluster:
     assert cairn("query", "--raw", "--", "ECHO", "--address", address=node.address) == "--address"
     assert node.address in cairn("status", address=node.address)
     assert "42" in cairn("sql", "SELECT 6 * 7", address=node.address)
+    assert cairn("query", "--raw", "GET", "k", address=f"{nowhere}, {node.address}") == "v"
+    assert "42" in cairn("sql", "SELECT 6 * 7", "--address", f"{node.address},{nowhere}", address=nowhere)
+    assert f"no node answers at {nowhere}" in cairn("status", address=f"{nowhere},{nowhere}")
+    assert "'' is not an address" in cairn("status", address=f"{node.address},")
     assert "CAIRN_ADDRESS: 'x' is not an address" in cairn("status", address="x")

@@ -5,6 +5,7 @@ Each page gets one shell and a new cluster of three nodes, whose ports replace 7
 `$ ` is a command; a trailing backslash or a here-document continues it. In the output, `…` matches any text within a
 line, and on a line of its own any number of lines. `$PID` is the process of the second node.
 With `--one-cluster`, the quick start and the guides share a cluster, in the order of the manual's index.
+With `--secure` as well, that cluster has TLS and a user, and every client logs in.
 """
 # test-cases: yes
 # SPDX-License-Identifier: Apache-2.0
@@ -14,7 +15,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from cluster import PATIENCE_SECONDS, Cluster
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
 
 SEPARATOR = "--- next example ---"
 # `cairn` finds this test's cluster, and redis-cli prints as it does on a terminal.
@@ -22,6 +23,17 @@ PRELUDE = """
 cairn() { local name=$1; shift; "$CAIRN" "$name" --address "$CAIRN_ADDRESS" "$@"; }
 redis-cli() { command redis-cli --no-raw "$@"; }
 """
+SECURE_PRELUDE = """
+export CAIRN_TLS=$CERTS CAIRN_USER=cairn CAIRN_PASSWORD=secret REDISCLI_AUTH=secret
+export PGUSER=cairn PGPASSWORD=secret PGSSLMODE=verify-full PGSSLROOTCERT=$CERTS/ca.crt
+redis-cli() { command redis-cli --no-raw --tls --cacert "$CERTS/ca.crt" --user cairn "$@"; }
+curl() { command curl --cacert "$CERTS/ca.crt" --user cairn:secret --proto-default https "${@/#http:/https:}"; }
+kcat() {
+    command kcat -X security.protocol=sasl_ssl -X ssl.ca.location="$CERTS/ca.crt" -X sasl.mechanism=SCRAM-SHA-256 \\
+        -X sasl.username=cairn -X sasl.password=secret "$@"
+}
+"""
+SECURE = "--secure" in sys.argv
 
 
 def examples(page):
@@ -50,7 +62,18 @@ def matches(expected, printed):
 
 
 def new_cluster(binary):
-    return Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s", "--job-programs"))
+    cluster = Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s", "--job-programs"))
+    if SECURE:
+        subprocess.run([binary, "cert", "node", "--dir", cluster.directory / "certs"], check=True, capture_output=True)
+        cluster.options += ["--tls", str(cluster.directory / "certs/node")]
+    return cluster
+
+
+def create_user(cluster):
+    subprocess.run([cluster.binary, "user", "create", "cairn", "--role", "admin", "--password-stdin", "--address",
+                    cluster.nodes[0].address, "--tls", cluster.directory / "certs/node"], input=b"secret", check=True)
+    for node in cluster.nodes:
+        wait_until(lambda: b'"cairn"' in node.http("GET", "/api/users")[1], "every node knows the user")
 
 
 def check(page, cluster):
@@ -58,9 +81,10 @@ def check(page, cluster):
         return re.sub(r"(?<![\d.])700([012])\b", lambda port: str(cluster.nodes[int(port[1])].port), text)
 
     steps = [(with_ports(command), [with_ports(line) for line in lines]) for command, lines in examples(page)]
-    script = PRELUDE + "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
+    script = PRELUDE + (SECURE_PRELUDE if SECURE else "")
+    script += "".join(f"{command}\necho \"{SEPARATOR} $?\"\n" for command, _ in steps)
     environment = os.environ | {"CAIRN": str(cluster.binary), "CAIRN_ADDRESS": cluster.nodes[0].address,
-                                "PID": str(cluster.nodes[1].process.pid)}
+                                "PID": str(cluster.nodes[1].process.pid), "CERTS": str(cluster.directory / "certs")}
     printed = subprocess.run(["bash", "-c", script], cwd=cluster.directory, env=environment, text=True,
                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                              timeout=3 * PATIENCE_SECONDS).stdout
@@ -81,11 +105,13 @@ def check_in_turn(pages, binary):
     index = Path("docs/README.md").read_text()
     guides = sorted(pages.keys() - {"README", "quick-start", "security"}, key=lambda name: index.index(f"/{name}.md"))
     with new_cluster(binary) as cluster:
+        if SECURE:
+            create_user(cluster)
         check(pages["quick-start"], cluster)
         cluster.nodes[1].start()
         cluster.nodes[1].wait_ready()
         cluster.wait_healthy()
-        for name in [*guides, "security"]:
+        for name in guides if SECURE else [*guides, "security"]:  # that guide creates the first user
             check(pages[name], cluster)
 
 

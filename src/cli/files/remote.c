@@ -3,7 +3,6 @@
 #include "cli/files/remote.h"
 
 #include "base/mem.h"
-#include "cli/connection.h"
 #include "cli/escape.h"
 #include "env/real.h"
 #include "wire/hdfs/hdfs.h"
@@ -83,7 +82,6 @@ enum status remote_hdfs(struct remote *r, struct http_link_request *request, con
     buf_printf(&target, "?op=%s", op);
     buf_put_u8(&target, 0);
     request->target = (const char *)target.p;
-    request->headers = connection_http_header();
     enum status st = http_link_request(r->link, request, &r->err);
     request->target = NULL;
     buf_deinit(&target);
@@ -134,8 +132,7 @@ enum status remote_s3(struct remote *r, const char *method, const char *path, co
     put_path(&target, path);
     buf_put_bytes(&target, bytes_str(query));
     buf_put_u8(&target, 0);
-    buf_printf(&headers, "%sx-amz-content-sha256: UNSIGNED-PAYLOAD\r\n%s%s", connection_http_header(), header,
-               header[0] != 0 ? "\r\n" : "");
+    buf_printf(&headers, "x-amz-content-sha256: UNSIGNED-PAYLOAD\r\n%s%s", header, header[0] != 0 ? "\r\n" : "");
     buf_put_u8(&headers, 0);
     struct http_link_request request = {method, (const char *)target.p, (const char *)headers.p};
     enum status st = http_link_request(r->link, &request, &r->err);

@@ -28,6 +28,7 @@
 #include "base/release.h"
 #include "base/units.h"
 #include "data/access/key_privacy.h"
+#include "env/tls.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 #include "node/admin/node_login.h"
@@ -576,14 +577,19 @@ static bool address_has_host(const char *address, struct bytes host)
     return address[0] != 0 && bytes_equal_nocase(http_host_name(bytes_str(address)), text);
 }
 
-/* The names that nodes listen on or are told to be known by. */
-static bool knows_host(void *shard, struct bytes host)
+bool node_is_named(const struct shard *s, struct bytes host)
 {
-    struct shard *s = shard;
     bool found = address_has_host(s->node->listen, host) || address_has_host(s->node->advertise, host);
     for (size_t i = 0; s->catalog != NULL && i < s->catalog->node_count && !found; i++)
         found = address_has_host(s->catalog->nodes[i].address, host);
     return found;
+}
+
+/* A name in the certificate is the operator's own, such as that of a load balancer. */
+static bool knows_host(void *shard, struct bytes host)
+{
+    const struct shard *s = shard;
+    return node_is_named(s, host) || (s->options.tls != NULL && tls_context_names_host(s->options.tls, host));
 }
 
 struct http_site node_site(struct shard *s) { return (struct http_site){knows_host, s, access_is_locked(s->access)}; }

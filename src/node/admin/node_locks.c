@@ -6,6 +6,8 @@
 #include "data/access/key_privacy.h"
 #include "data/data.h"
 #include "node/admin/node_pages.h"
+#include "sql/session/blocking.h"
+#include "wire/pg/pg_server.h"
 
 #define TIMEOUT_NS (5 * NS_PER_S)
 
@@ -14,6 +16,7 @@ struct lock_page {
     struct http_exchange *exchange;
     struct json json;
     bool shows_values;
+    struct map sessions; /* transaction → process id */
 };
 
 /* As text, because a JSON reader may round a 64-bit number. */
@@ -41,6 +44,9 @@ static void put_lock(void *ctx, const struct data_lock_info *lock)
     json_put_text(j, "mode", modes[lock->mode]);
     json_put_bool(j, "granted", lock->granted);
     put_transaction(j, "blocked_by", lock->blocked_by);
+    uintptr_t session = lock->transaction != 0 ? (uintptr_t)map_get(&page->sessions, lock->transaction) : 0;
+    if (session != 0) json_put_u64(j, "session", session);
+    else json_put_null(j, "session");
     json_end_object(j);
 }
 
@@ -51,6 +57,7 @@ static void list_locks(void *ctx)
     struct buf body = {0};
     struct error err = {0};
     page->json.out = &body;
+    if (page->shard->postgres != NULL) blocking_find_sessions(pg_server_engine(page->shard->postgres), &page->sessions);
     data_set_deadline(session, TIMEOUT_NS);
     json_begin_object(&page->json, NULL);
     json_begin_array(&page->json, "locks");
@@ -61,6 +68,7 @@ static void list_locks(void *ctx)
     if (st == ST_OK) http_answer(page->exchange, 200, JSON_TYPE, buf_view(&body));
     else answer_error(page->exchange, 503, err.text);
     buf_deinit(&body);
+    map_deinit(&page->sessions);
     mem_free(page);
 }
 

@@ -14,6 +14,7 @@
 
 #define ASK_AGAIN_NS (250 * NS_PER_MS)
 #define PATIENCE_NS  (30 * NS_PER_S)
+#define GLANCE_NS    (2 * NS_PER_S)
 
 struct asked_shard {
     struct worker_address address;
@@ -91,11 +92,11 @@ static size_t count_nodes_that_answered(const struct survey *survey)
     return count;
 }
 
-bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, size_t *out_missed,
-                   struct sql_error *err)
+/* Returns a node that has not answered in time, or 0. A statement's `txn` can end the wait: then *out_ok is false. */
+static uint64_t gather(struct query_service *service, struct sql_txn *txn, struct bytes question, struct buf *out,
+                       size_t *out_missed, bool *out_ok, struct sql_error *err)
 {
-    struct query_service *service = sql_txn_service(txn);
-    struct survey survey = {{env_random_u64(txn->engine->env), NO_EXCHANGE, receive}, .answers = out};
+    struct survey survey = {{env_random_u64(service->engine->env), NO_EXCHANGE, receive}, .answers = out};
     struct gate *gate = data_gate(service->data);
     struct gate_map map;
     gate_map(gate, TABLE_DEFAULT, &map);
@@ -104,13 +105,9 @@ bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, 
             add_shard(&survey, map.nodes[i].node_id, 0);
     size_t node_count = map.node_count;
     service_listen(service, &survey.listener);
-    uint64_t began_ns = service_clock_ns(service), silent;
-    bool ok;
-    while ((ok = sql_txn_poll(txn, err)) && (silent = send_requests(service, &survey, question)) != 0) {
-        if (service_clock_ns(service) - began_ns > PATIENCE_NS) {
-            ok = sql_fail(err, "57P03", "node %" PRIu64 " does not answer", silent);
-            break;
-        }
+    uint64_t until_ns = service_clock_ns(service) + (txn != NULL ? PATIENCE_NS : GLANCE_NS), silent = 0;
+    while ((*out_ok = txn == NULL || sql_txn_poll(txn, err)) &&
+           (silent = send_requests(service, &survey, question)) != 0 && service_clock_ns(service) <= until_ns) {
         survey.waiting = fiber_current();
         fiber_suspend_as(TIME_NODES, ASK_AGAIN_NS);
         survey.waiting = NULL;
@@ -118,7 +115,22 @@ bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, 
     service_stop_listening(service, &survey.listener);
     *out_missed = node_count - count_nodes_that_answered(&survey);
     buf_deinit(&survey.shards);
-    return ok;
+    return silent;
+}
+
+bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, size_t *out_missed,
+                   struct sql_error *err)
+{
+    bool ok;
+    uint64_t silent = gather(sql_txn_service(txn), txn, question, out, out_missed, &ok, err);
+    return ok && (silent == 0 || sql_fail(err, "57P03", "node %" PRIu64 " does not answer", silent));
+}
+
+void survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out)
+{
+    size_t missed;
+    bool ok;
+    gather(engine->service, NULL, question, out, &missed, &ok, NULL);
 }
 
 void survey_warn(struct sql_txn *txn, size_t missed)

@@ -16,5 +16,7 @@ bool survey_ask(struct sql_txn *txn, struct bytes question, struct buf *out, str
 bool survey_gather(struct sql_txn *txn, struct bytes question, struct buf *out, size_t *out_missed,
                    struct sql_error *err);
 void survey_warn(struct sql_txn *txn, size_t missed);
+/* For a caller that runs no statement. Nodes that do not answer within two seconds are left out. */
+void survey_glance(struct sql_engine *engine, struct bytes question, struct buf *out);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "data/txn/waits.h"
 #include "scalar/value/array.h"
+#include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
 #include "sql/session/session_internal.h"
 #include "sql/storage/row.h"
@@ -96,22 +97,41 @@ void wait_graph_free(struct wait_graph *graph)
     mem_free(graph);
 }
 
+static struct member get_member(struct reader *in)
+{
+    struct member member = {.transaction = (uint64_t)answer_get(in).i};
+    member.process_id = (uint32_t)answer_get(in).i;
+    member.database = (uint32_t)answer_get(in).i;
+    member.asking = answer_get(in).i != 0;
+    member.queued = answer_get(in).i != 0;
+    member.advisory = answer_get(in).i != 0;
+    return member;
+}
+
 static bool read_members(struct sql_txn *txn, struct wait_graph *graph, struct sql_error *err)
 {
     struct buf rows = {0};
     bool ok = answers_ask(txn, ASK_TRANSACTIONS, 0, &rows, err);
     for (struct reader in = reader_of(buf_view(&rows)); ok && reader_left(&in) != 0 && !in.failed;) {
         struct member *member = ARENA_NEW(&graph->arena, struct member);
-        member->transaction = (uint64_t)answer_get(&in).i;
-        member->process_id = (uint32_t)answer_get(&in).i;
-        member->database = (uint32_t)answer_get(&in).i;
-        member->asking = answer_get(&in).i != 0;
-        member->queued = answer_get(&in).i != 0;
-        member->advisory = answer_get(&in).i != 0;
+        *member = get_member(&in);
         map_set(&graph->members, member->transaction, member);
     }
     buf_deinit(&rows);
     return ok;
+}
+
+void blocking_find_sessions(struct sql_engine *engine, struct map *out)
+{
+    static const uint8_t question[5] = {ASK_TRANSACTIONS};
+    struct buf rows = {0};
+    survey_glance(engine, bytes_of(question, sizeof question), &rows);
+    for (struct reader in = reader_of(buf_view(&rows)); reader_left(&in) != 0 && !in.failed;) {
+        struct member member = get_member(&in);
+        if (member.transaction != 0 && member.process_id != 0)
+            map_set(out, member.transaction, (void *)(uintptr_t)member.process_id);
+    }
+    buf_deinit(&rows);
 }
 
 static void keep_lock(void *ctx, const struct data_lock_info *lock)

@@ -9,6 +9,8 @@
 #include "scalar/func/func.h"
 
 struct data_session;
+struct map;
+struct sql_engine;
 struct sql_session;
 struct wait_graph;
 
@@ -18,6 +20,9 @@ const char *blocking_wait_event(const struct sql_session *session);             
 void blocking_put_transactions(const struct sql_session *session, struct buf *out); /* answers ASK_TRANSACTIONS */
 /* The same for a request of another protocol, as backends_each_session calls it. `out` is a struct buf. */
 void blocking_put_foreign_transaction(void *out, uint32_t process_id, const struct data_session *data);
+
+/* Maps each transaction that has asked for a lock to the process id of its session, on all nodes that answer. Any fiber. */
+void blocking_find_sessions(struct sql_engine *engine, struct map *out);
 
 bool blocking_pids(struct call *call, const struct value *arguments, struct value *out); /* pg_blocking_pids */
 /* Calls `each` for every session's transaction that has asked for a lock, as granted; and as not granted for the transaction

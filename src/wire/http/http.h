@@ -117,8 +117,14 @@ struct http_call_options {
     struct tls_context *tls;
     void (*done)(void *ctx, int status, struct bytes body, const char *why_not);
     void *ctx;
+    bool *out_tls_failed; /* set before `done`: the server is there, but one side rejected the other. May be NULL */
 };
 struct http_caller *http_call_start(struct env_loop *loop, const struct http_call_options *options);
 void http_call_cancel(struct http_caller *caller); /* before `done` has run, which it does now */
+
+/* Adds this whole header line to every later request of the process that goes to a node, by a call or by a link. With
+ * tls_use_for_connections, it leaves a command no way to reach a node without its login. The text must stay. Call it before
+ * other threads start. */
+void http_use_login(const char *header);
 
 #endif

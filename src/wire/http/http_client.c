@@ -19,7 +19,12 @@ enum {
 #define REUSE_NS              (10 * NS_PER_S) /* a connection that was idle for longer may be about to be closed by the server */
 #define TOO_LARGE_TEXT        "the answer is larger than is allowed here"
 
-enum failure_source { FAILED_TO_CONNECT, FAILED_ON_THE_WIRE, FAILED_IN_CALLER /* in its source or sink */ };
+enum failure_source {
+    FAILED_TO_CONNECT,
+    FAILED_IN_TLS,
+    FAILED_ON_THE_WIRE,
+    FAILED_IN_CALLER /* in its source or sink */
+};
 
 struct http_link {
     struct env_loop *loop;
@@ -38,6 +43,10 @@ struct http_link {
     struct error failure;
     enum failure_source failure_source;
 };
+
+static const char *login_header = "";
+
+void http_use_login(const char *header) { login_header = header; }
 
 static uint64_t now_ns(const struct http_link *link) { return env_now_ns(env_loop_env(link->loop)); }
 
@@ -130,7 +139,8 @@ static void on_closed(struct env_stream *s, void *ctx, enum status st, const cha
 {
     struct http_link *link = ctx;
     if (st == ST_OK && is_pending(link)) llhttp_finish(&link->parser); /* a body without a length ends here */
-    fail(link, ST_UNAVAILABLE, FAILED_ON_THE_WIRE, st == ST_OK ? "closed before the whole answer came" : text);
+    fail(link, ST_UNAVAILABLE, st == ST_DENIED ? FAILED_IN_TLS : FAILED_ON_THE_WIRE,
+         st == ST_OK ? "closed before the whole answer came" : text);
     note_progress(link);
 }
 
@@ -186,8 +196,8 @@ static void begin_request(struct http_link *link, struct http_link_request *r, c
                            ? tls_connect(link->loop, outside->tls, link->address, &events, link, on_connected)
                            : env_connect(link->loop, link->address, &events, link, on_connected);
     struct buf head = {0};
-    buf_printf(&head, "%s %s HTTP/1.1\r\nHost: %s\r\n%s%s\r\n", r->method, r->target, link->address, framing,
-               r->headers != NULL ? r->headers : "");
+    buf_printf(&head, "%s %s HTTP/1.1\r\nHost: %s\r\n%s%s%s\r\n", r->method, r->target, link->address, framing,
+               outside == NULL ? login_header : "", r->headers != NULL ? r->headers : "");
     env_stream_write(link->stream, buf_view(&head));
     buf_deinit(&head);
 }
@@ -274,6 +284,7 @@ struct http_caller {
     struct env_timer timer;
     void (*done)(void *ctx, int status, struct bytes body, const char *why_not);
     void *ctx;
+    bool *out_tls_failed;
 };
 
 static void end_call_if_over(struct http_link *link)
@@ -282,6 +293,7 @@ static void end_call_if_over(struct http_link *link)
     if (is_pending(link)) return;
     env_timer_stop(&c->timer);
     disconnect(link);
+    if (c->out_tls_failed != NULL) *c->out_tls_failed = !link->complete && link->failure_source == FAILED_IN_TLS;
     if (link->complete) c->done(c->ctx, c->request.status, buf_view(&c->request.answer), NULL);
     else c->done(c->ctx, 0, (struct bytes){0}, link->failure.text);
     buf_deinit(&c->request.answer);
@@ -305,7 +317,8 @@ struct http_caller *http_call_start(struct env_loop *loop, const struct http_cal
                                        .on_progress = end_call_if_over},
                               .request = {o->method, o->path, o->headers},
                               .done = o->done,
-                              .ctx = o->ctx};
+                              .ctx = o->ctx,
+                              .out_tls_failed = o->out_tls_failed};
     char framing[100] = "Connection: close\r\n";
     bool has_type = o->headers != NULL && strstr(o->headers, "Content-Type:") != NULL;
     if (o->body.n > 0 || strcmp(o->method, "POST") == 0 || strcmp(o->method, "PUT") == 0)

@@ -76,7 +76,7 @@ static enum status check_host(struct bytes host, struct http_site site, struct e
     return error_set(
         err, ST_DENIED,
         "refused: it comes from a web page, and '%.*s' is no name that this cluster knows (a name may be made to "
-        "resolve to any address): use the node's address, localhost, or the name given with --advertise",
+        "resolve to any address): use the node's address, localhost, the name given with --advertise, or one in its certificate",
         (int)MIN(host.n, 100u), (const char *)host.p);
 }
 
