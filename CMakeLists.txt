@@ -177,8 +177,8 @@ foreach(source IN LISTS ALL_FUZZERS)
   target_link_libraries(${name} PRIVATE ${LAYERS_OF_${name}})
 endforeach()
 
-# Programs that measure: bench/x_bench.c. Not tests; run by hand on a quiet machine.
-file(GLOB benches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/*_bench.c)
+# Programs that measure: bench/SUBJECT/x_bench.c. Not tests; ./dev bench runs them.
+file(GLOB benches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/*/*_bench.c)
 foreach(source IN LISTS benches)
   get_filename_component(name ${source} NAME_WE)
   add_executable(${name} ${source})

@@ -3,7 +3,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Six nodes, three replicas, in the simulator's time. What bounds a node here is its network card: a leader sends each entry to two
- * followers. bench/ingest.sh has real nodes, which their processors bound.
+ * followers. ./dev bench ingest has real nodes, which their processors bound.
  * test-tier: full */
 #include "base/mutation.h"
 #include "model/kv/stream/kv_build_stream.h"

@@ -1,5 +1,5 @@
 /* grow_test.c - three nodes join three and leave again under an open-loop load: no request fails, p99 is at most 1.5 times what it was,
- * and neither replicas nor leaders move to and fro. Each node has its own CPU and disk here, unlike in bench/grow.sh.
+ * and neither replicas nor leaders move to and fro. Each node has its own CPU and disk here, unlike in ./dev bench grow.
  * SPDX-License-Identifier: Apache-2.0
  * test-tier: full */
 #include <stdlib.h>

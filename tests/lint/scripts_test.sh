@@ -23,7 +23,7 @@ flake8) files '*.py' | xargs -d '\n' flake8 ;;
 mypy) # a folder at a time, as scripts in different folders may have the same name
     sources=$(files '*.py' ':!*_test.py')
     xargs -d '\n' dirname <<<"$sources" | sort -u | while IFS= read -r folder; do
-        grep "^$folder/[^/]*$" <<<"$sources" | MYPYPATH=tests/lib xargs -d '\n' mypy
+        grep "^$folder/[^/]*$" <<<"$sources" | MYPYPATH=tests/lib:bench/lib xargs -d '\n' mypy
     done
     ;;
 eslint) files '*.js' '*.mjs' '*.cjs' | xargs -d '\n' tests/lint/node_modules/.bin/eslint -c tests/lint/eslint.config.mjs ;;

@@ -1,4 +1,4 @@
-"""Queries that applications send every day, none of which should read a whole table. bench/cliffs.py times them."""
+"""Queries that applications send daily, none of which should read a whole table. ./dev bench cliffs times them."""
 # SPDX-License-Identifier: Apache-2.0
 from dataclasses import dataclass
 from typing import Any

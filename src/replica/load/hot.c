@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The hottest keys are found with HeavyKeeper, using 2 × 2,048 counters and 32 names each for reads and writes. In the
- * same memory it is much more accurate than Space-Saving, which needs a name per counter (bench/hot_bench.c). */
+ * same memory it is much more accurate than Space-Saving, which needs a name per counter (./dev bench hot). */
 #include "replica/load/hot.h"
 
 #include "base/mem.h"

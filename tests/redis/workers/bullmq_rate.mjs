@@ -1,4 +1,4 @@
-// For bench/redis_apps.py: prints how many empty jobs a second BullMQ adds and completes. Arguments: port, jobs.
+// For bench/keys/redis_apps_bench.py: prints how many empty jobs a second BullMQ adds and completes. Arguments: port, jobs.
 // SPDX-License-Identifier: Apache-2.0
 import { Queue, Worker } from 'bullmq';
 

@@ -1,0 +1,19 @@
+"""The tables of the benchmarks page. Each lies between the lines `<!-- table NAME -->` and `<!-- end -->`."""
+# SPDX-License-Identifier: Apache-2.0
+import re
+from pathlib import Path
+from typing import Mapping
+
+TABLE = re.compile(r"^<!-- table ([^\n]+) -->\n(?:(?!<!-- table ).*\n)*?<!-- end -->$", re.MULTILINE)
+
+
+def table_names(page: Path) -> list[str]:
+    return TABLE.findall(page.read_text())
+
+
+def write_tables(page: Path, tables: Mapping[str, str]) -> None:
+    """Replaces those of the tables that the page has, and nothing else."""
+    def replaced(old: re.Match[str]) -> str:
+        return f"<!-- table {old[1]} -->\n{tables[old[1]]}<!-- end -->" if old[1] in tables else old[0]
+
+    page.write_text(TABLE.sub(replaced, page.read_text()))

@@ -1,0 +1,117 @@
+"""Starts Cairn and the programs of its peers, and runs Cairn's load generator."""
+# SPDX-License-Identifier: Apache-2.0
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Iterator, Mapping, Sequence
+
+from cluster import Cluster
+from figures import Sample
+from rounds import ROOT, Failed, Stopwatch, System, binary
+
+
+def output(*command: object, text: str = "", may_fail: bool = False, **options: Any) -> str:
+    """Runs a command with `text` as its input. If it fails, so does the run."""
+    words = [str(word) for word in command]
+    try:
+        done = subprocess.run(words, input=text, capture_output=True, text=True, **options)
+    except FileNotFoundError:
+        raise Failed(f"{words[0]} is not installed") from None
+    if done.returncode != 0 and not may_fail:
+        raise Failed(f"{' '.join(words)[:300]} ended with {done.returncode}:\n{(done.stdout + done.stderr)[-3000:]}")
+    return str(done.stdout)
+
+
+def output_and_usage(*command: object, **options: Any) -> tuple[str, float, float]:
+    """Also the command's CPU seconds and its peak of memory in MiB."""
+    with tempfile.NamedTemporaryFile("r") as usage:
+        printed = output("time", "-q", "-f", "%U %S %M", "-o", usage.name, *command, **options)
+        user, system, kib = map(float, usage.read().split())
+    return printed, user + system, kib / 1024
+
+
+@contextmanager
+def scratch() -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="cairn-bench-") as directory:
+        yield Path(directory)
+
+
+@contextmanager
+def server(command: Sequence[object], variables: Mapping[str, str] | None = None,
+           log: Path = Path(os.devnull)) -> Iterator[subprocess.Popen[bytes]]:
+    if shutil.which(str(command[0])) is None:
+        raise Failed(f"{command[0]} is not installed")
+    with log.open("ab") as file, subprocess.Popen(list(map(str, command)), env={**os.environ, **(variables or {})},
+                                                  stdin=subprocess.DEVNULL, stdout=file, stderr=file) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def conda_programs(name: str, *packages: str) -> Path:
+    """The `bin` folder of an environment with peers that Debian lacks. Tests share these environments."""
+    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", ROOT / "build" / "conda")).resolve() / name
+    if not (prefix / "bin").exists():
+        if shutil.which("micromamba") is None:
+            raise Failed(f"micromamba is needed to install {' and '.join(packages)} from conda-forge")
+        output("micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", *packages)
+    return prefix / "bin"
+
+
+def program_beside_cairn(name: str) -> Path:
+    program = binary().with_name(name)
+    if not program.exists():
+        raise Failed(f"{program} does not exist: build the target {name} there")
+    return program
+
+
+@dataclass
+class Cairn(System):
+    cluster: Cluster = field(kw_only=True)
+
+    def command(self, *words: object) -> str:
+        return output(self.cluster.binary, *words, "--address", self.cluster.nodes[0].address)
+
+    def is_balanced(self) -> bool:
+        """Nothing moves, and the balancer plans nothing."""
+        plan = json.loads(self.command("rebalance", "--explain", "--json"))
+        return not (plan["moving"] or plan["leaderless"] or plan["changes"])
+
+
+def cairn_of(cluster: Cluster, name: str = "Cairn") -> Cairn:
+    return Cairn(name, [node.port for node in cluster.nodes],
+                 lambda: [node.process.pid for node in cluster.nodes if node.process], cluster=cluster)
+
+
+@contextmanager
+def cairn(nodes: int = 3, settings: Sequence[str] = (), name: str = "Cairn") -> Iterator[Cairn]:
+    """A new cluster, with default settings but for those given."""
+    with Cluster(binary(), nodes, settings, aged=False) as cluster:
+        yield cairn_of(cluster, name)
+
+
+def generator_sample(watch: Stopwatch, report: Mapping[str, Any]) -> Sample:
+    """From the JSON of `cairn bench` or of etcdload."""
+    if report["errors"] != 0:
+        raise Failed(f"{report['errors']:,} requests failed; the first: {report['first_error']}")
+    sample = watch.sample(report["all"]["per_second"], report["all"]["count"])
+    sample.medians = {"p50 ms": report["all"]["p50_us"] / 1000, "p99 ms": report["all"]["p99_us"] / 1000}
+    return sample
+
+
+def generator_command(system: System, seconds: float, *options: object) -> list[object]:
+    return [binary(), "bench", "--address", system.addresses, "--duration", f"{round(1000 * seconds)}ms", "--json",
+            "--quiet", *options]
+
+
+def generate(system: System, seconds: float, *options: object) -> Sample:
+    """Runs `cairn bench` against all addresses of a system that speaks Redis's protocol."""
+    with Stopwatch(system) as watch:
+        report = output(*generator_command(system, seconds, *options))
+    return generator_sample(watch, json.loads(report))

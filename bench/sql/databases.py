@@ -1,0 +1,95 @@
+"""Cairn beside PostgreSQL, and PostgreSQL's tools on either.
+
+Three nodes stand beside a primary with two standbys, of which one confirms, so both sync every commit to two disks.
+One node stands beside one PostgreSQL. Cairn has its default settings.
+"""
+# SPDX-License-Identifier: Apache-2.0
+import argparse
+import re
+import resource
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from typing import Iterator, Sequence
+
+from cluster import wait_until
+from figures import Sample
+from postgres import BIN, Postgres
+from rounds import Failed, Stopwatch, System, arguments
+from servers import cairn, output
+
+POSTGRES_SETTINGS = ("max_connections=400", "shared_buffers=512MB", "max_wal_size=4GB", "wal_keep_size=2GB")
+
+
+def database_arguments(description: str | None, rounds: int, **sizes: int) -> argparse.ArgumentParser:
+    parser = arguments(description, rounds, **sizes)
+    parser.add_argument("--nodes", type=int, choices=(1, 3), default=3, help="of each system [3]")
+    parser.add_argument("--alone", action="store_true", help="leaves PostgreSQL out")
+    return parser
+
+
+def variant(options: argparse.Namespace) -> str:
+    return ", ".join(["one node"] * (options.nodes == 1) + ["alone"] * options.alone)
+
+
+def tool(name: str, port: int, *words: object, text: str = "") -> str:
+    return output(BIN / name, "-h", "127.0.0.1", "-p", port, "-U", "cairn", *words, "cairn", text=text)
+
+
+def sql(port: int, statements: str) -> str:
+    return tool("psql", port, "-XAtq", "-v", "ON_ERROR_STOP=1", text=statements).strip()
+
+
+@contextmanager
+def postgres(nodes: int, settings: Sequence[str] = POSTGRES_SETTINGS) -> Iterator[System]:
+    if not (BIN / "postgres").exists():
+        raise Failed("postgresql-15 is not installed")
+    with ExitStack() as stack:
+        primary = stack.enter_context(Postgres(settings))
+        servers = [primary, *(stack.enter_context(Postgres(settings, primary)) for _ in range(nodes - 1))]
+        if nodes > 1:
+            sql(primary.port, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'; SELECT pg_reload_conf()")
+            in_quorum = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
+            wait_until(lambda: sql(primary.port, in_quorum) == str(nodes - 1), "all standbys confirm commits")
+        yield System("PostgreSQL", [primary.port], lambda: [each.process.pid for each in servers if each.process])
+
+
+@contextmanager
+def databases(options: argparse.Namespace, settings: Sequence[str] = ()) -> Iterator[list[System]]:
+    """Both are new and empty. Cairn is the first."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with ExitStack() as stack:
+        ours: System = stack.enter_context(cairn(options.nodes, settings))
+        yield [ours] if options.alone else [ours, stack.enter_context(postgres(options.nodes))]
+
+
+def shares(ports: Sequence[int], clients: int) -> list[tuple[int, int]]:
+    """Spreads clients evenly: pairs of a port and its number of clients."""
+    return [(port, share) for i, port in enumerate(ports) if (share := (clients + i) // len(ports)) != 0]
+
+
+def pgbench_totals(report: str) -> tuple[float, int]:
+    """Transactions a second, and their number."""
+    rate, count = re.search(r"tps = ([\d.]+)", report), re.search(r"actually processed: (\d+)", report)
+    if rate is None or count is None or "\nnumber of failed transactions: 0 " not in report:
+        raise Failed(f"transactions failed:\n{report}")
+    return float(rate[1]), int(count[1])
+
+
+def pgbench(system: System, ports: Sequence[int], clients: int, *words: object, script: str = "",
+            to_end: bool = False) -> Sample:
+    """A pgbench with prepared statements for each port. `script` is for `-f -`.
+
+    Their rates add up if they run equally long. With `to_end` they need not, and the slowest one's time counts."""
+    def run(share: tuple[int, int]) -> tuple[float, int]:
+        return pgbench_totals(tool("pgbench", share[0], "-M", "prepared", "-c", share[1], *words, text=script))
+
+    with Stopwatch(system) as watch, ThreadPoolExecutor(len(ports)) as pool:
+        totals = list(pool.map(run, shares(ports, clients)))
+    total = sum(count for _, count in totals)
+    if to_end:
+        return watch.sample(total / max(count / rate for rate, count in totals), total)
+    return watch.sample(sum(rate for rate, _ in totals), total)
+
+
+def counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'s' * (count != 1)}"
