@@ -187,14 +187,16 @@ static void count_changes(struct exec_operator *op, size_t count)
 }
 
 /* Puts a row that was just written into the columns of a batch. What storage computed is valid only until its next
- * call, so it is copied. */
+ * call, so it is copied: generated columns, and all that the triggers of a row's new partition have returned. */
 static void give_written(struct exec_operator *op, const struct value *row, struct value *columns, size_t stride,
                          size_t at)
 {
     const struct relation *relation = op->plan->targets[0].relation;
-    for (size_t c = 0; c < relation->column_count; c++)
-        columns[c * stride + at] = relation->columns[c].generated_sql != NULL ? value_copy(&op->scratch, row[c])
-                                                                              : row[c];
+    bool may_have_moved = relation_is_partitioned(relation);
+    for (size_t c = 0; c < relation->column_count; c++) {
+        bool is_borrowed = may_have_moved || relation->columns[c].generated_sql != NULL;
+        columns[c * stride + at] = is_borrowed ? value_copy(&op->scratch, row[c]) : row[c];
+    }
 }
 
 /* An update that changes a unique key waits for FOR KEY SHARE, as a delete does. `computed` has the new values. */
