@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
+#include "model/op_table.h"
 #include "model/result.h"
 
 struct call_group {
@@ -13,7 +14,7 @@ struct call_group {
 
 void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, struct txn_header header)
 {
-    bool writes = txn_op_writes(opcode);
+    bool writes = op_writes(opcode);
     *c = (struct call){.rows = to->rows,
                        .request = {.kind = writes ? REQUEST_WRITE : REQUEST_READ,
                                    .table = to->table,
@@ -105,7 +106,7 @@ enum time_kind call_time_kind(struct data *d, const struct call *c)
 static bool may_abandon(struct data *d, const struct call *c)
 {
     const struct catalog_table *t = gate_table(d->gate, c->request.table);
-    return c->request.kind == REQUEST_READ && !txn_op_uses_locks(c->request.opcode) && t != NULL &&
+    return c->request.kind == REQUEST_READ && !op_has(c->request.opcode, OP_USES_LOCKS) && t != NULL &&
            !definition_agrees(&t->is);
 }
 

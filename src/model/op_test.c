@@ -54,7 +54,7 @@ static void test_unknown_ops_stop(void **state)
 {
     struct kv_bench b;
     bench_init(&b, 0, SLOTS);
-    assert_string_equal(bench_run(&b, KV_TYPE_OPCODE_LAST, 0), "status version");
+    assert_string_equal(bench_run(&b, OPCODE_KV + 0xff, 0), "status version");
     assert_string_equal(bench_run(&b, OPCODE_KV, 0), "status version");
     assert_string_equal(bench_run(&b, 0x7f01, 0), "status version");
     struct op future = {.semantics = OP_SEMANTICS + 1, .opcode = KV_GET, .flags = OP_READ, .body = BYTES_LIT("k")};

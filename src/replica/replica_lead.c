@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
 #include "model/kv/move/kv_seal.h"
+#include "model/op_table.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
 #include "model/txn/txn_written.h"
@@ -749,7 +750,8 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
 {
     uint64_t began, ended;
     c->generation = replica_generation(r);
-    if (txn_op_uses_locks(op->opcode) || op->flags & OP_BACKGROUND || txn_leader_is_busy(r, op->opcode)) return false;
+    if (op_has(op->opcode, OP_USES_LOCKS) || op->flags & OP_BACKGROUND || txn_leader_is_busy(r, op->opcode))
+        return false;
     if (c->generation == HOST_STRANDED || loss_unknown_to_gate(r, c)) return false;
     if (c->level.kind != LEVEL_STRONG && read_near(r, op, c, out)) return true;
     follow_session(r, c);

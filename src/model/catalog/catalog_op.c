@@ -1,6 +1,8 @@
 /* catalog_op.c - applies the ops of the catalog: dispatch, and reading and writing its rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/catalog/catalog_op_internal.h"
+#include "model/op_list.h"
+#include "model/op_table.h"
 #include "model/result.h"
 
 bool change_read_text(struct reader *r, char *out, size_t max)
@@ -178,55 +180,40 @@ static enum status run_setting(struct change *c, struct reader *r)
     return ST_OK;
 }
 
+static enum status run_join(struct change *c, struct reader *r) { return change_run_join(c, r, false); }
+static enum status run_rejoin(struct change *c, struct reader *r) { return change_run_join(c, r, true); }
+
+static enum status run_table_create(struct change *c, struct reader *r)
+{
+    return change_run_table_create(c, r, (struct bytes){0});
+}
+
+static enum status run_homed_create(struct change *c, struct reader *r)
+{
+    return change_run_table_create(c, r, reader_lp(r));
+}
+
+static enum status run_read(struct change *c, struct reader *r)
+{
+    result_int(c->out, (int64_t)c->head.tables_epoch);
+    return ST_OK;
+}
+
+#define HANDLER(opcode, run, ...) [(opcode)-OPCODE_CATALOG] = (run),
+static enum status (*const handlers[])(struct change *c, struct reader *r) = {CATALOG_OPS(HANDLER)};
+
 static enum status run(const struct op *op, struct op_view *view, struct buf *out)
 {
     struct change c = {.view = view, .out = out, .out_before = out->n};
     struct reader r = reader_of(op->body);
-    if (op->opcode != CATALOG_READ && view->put == NULL)
-        return change_malformed(&c); /* a change that says it is a read */
+    uint8_t effect = op_row(op->opcode)->effect;
+    if (effect != EFFECT_READS && view->put == NULL) return change_malformed(&c); /* a change that says it is a read */
     enum status st = read_head(&c);
     if (st == ST_NOT_FOUND) st = ST_OK;
-    bool founds = op->opcode == CATALOG_INIT || op->opcode == CATALOG_FOUND;
-    if (st == ST_OK && !founds && op->opcode != CATALOG_READ && c.head.epoch == 0) {
+    if (st == ST_OK && !op_has(op->opcode, OP_BEFORE_INIT) && c.head.epoch == 0) {
         result_error(out, "UNAVAILABLE not executed: the cluster is not initialised yet");
     } else if (st == ST_OK) {
-        switch (op->opcode) {
-        case CATALOG_INIT: st = change_run_init(&c, &r); break;
-        case CATALOG_FOUND: st = change_run_found(&c, &r); break;
-        case CATALOG_RAISE_VERSION: st = change_run_raise_version(&c, &r); break;
-        case CATALOG_ACCESS: st = change_run_access(&c, &r); break;
-        case CATALOG_HOLD: st = change_run_hold(&c, &r); break;
-        case CATALOG_JOIN: st = change_run_join(&c, &r, false); break;
-        case CATALOG_REJOIN: st = change_run_join(&c, &r, true); break;
-        case CATALOG_NODE_STATE: st = change_run_node_state(&c, &r); break;
-        case CATALOG_PARTITION: st = change_run_partition(&c, &r); break;
-        case CATALOG_SETTING: st = run_setting(&c, &r); break;
-        case CATALOG_SPLIT: st = change_run_split(&c, &r); break;
-        case CATALOG_SPLIT_END: st = change_run_split_end(&c, &r); break;
-        case CATALOG_MERGE: st = change_run_merge(&c, &r); break;
-        case CATALOG_REPLACE: st = change_run_replace(&c, &r); break;
-        case CATALOG_RELEASE: st = change_run_release(&c, &r); break;
-        case CATALOG_TERM: st = change_run_term(&c, &r); break;
-        case CATALOG_TERM_END: st = change_run_term_end(&c, &r); break;
-        case CATALOG_TAKEOVER: st = change_run_takeover(&c, &r); break;
-        case CATALOG_MOVE: st = change_run_move(&c, &r); break;
-        case CATALOG_RECOVER: st = change_run_recover(&c, &r); break;
-        case CATALOG_TABLE_CREATE: st = change_run_table_create(&c, &r, (struct bytes){0}); break;
-        case CATALOG_HOMED_CREATE: st = change_run_table_create(&c, &r, reader_lp(&r)); break;
-        case CATALOG_HOMES: st = change_run_homes(&c, &r); break;
-        case CATALOG_TABLE_ALTER: st = change_run_table_alter(&c, &r); break;
-        case CATALOG_TABLE_FULL: st = change_run_table_full(&c, &r); break;
-        case CATALOG_TABLE_DROP: st = change_run_table_drop(&c, &r); break;
-        case CATALOG_ASSIGN: st = change_run_assign(&c, &r); break;
-        case CATALOG_REPARTITION: st = change_run_repartition(&c, &r); break;
-        case CATALOG_REPARTITION_CANCEL: st = change_run_repartition_cancel(&c, &r); break;
-        case CATALOG_REPARTITION_STEP: st = change_run_repartition_step(&c, &r); break;
-        case CATALOG_SALT: st = change_run_salt(&c, &r); break;
-        case CATALOG_UNSALT: st = change_run_unsalt(&c, &r); break;
-        case CATALOG_SALT_STEP: st = change_run_salt_step(&c, &r); break;
-        case CATALOG_READ: result_int(out, (int64_t)c.head.tables_epoch); break;
-        default: st = ST_VERSION; break;
-        }
+        st = effect != EFFECT_UNKNOWN ? handlers[op->opcode - OPCODE_CATALOG](&c, &r) : ST_VERSION;
     }
     buf_deinit(&c.key);
     buf_deinit(&c.id);

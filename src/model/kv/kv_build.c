@@ -5,6 +5,7 @@
 #include "model/kv/kv_build_types.h"
 #include "model/kv/multi/crdt.h"
 
+#include "model/op_table.h"
 #include "model/result.h"
 
 static void put_i64(struct buf *body, int64_t v) { buf_put_u64(body, (uint64_t)v); }
@@ -409,28 +410,15 @@ bool kv_may_share(uint16_t opcode, struct bytes op_body)
 {
     struct reader r = reader_of(op_body);
     struct op then;
-    switch (opcode) {
-    case KV_IF_THEN:
-        reader_lp(&r);
-        reader_u8(&r);
-        reader_lp(&r);
-        reader_varint(&r);
-        return op_decode(reader_lp(&r), &then) && kv_may_share(then.opcode, then.body);
-    case KV_COPY:
-    case KV_BITOP:
-    case KV_GETDEL:
-    case KV_GETEX:
-    case KV_HGETEX:
-    case KV_HGETDEL:
-    case KV_SPOP:
-    case KV_SSTORE:
-    case KV_XREADGROUP:
-    case KV_XCLAIM:
-    case KV_ONCE:
-    case KV_XAUTOCLAIM: return false;
-    case KV_SET: reader_lp(&r); return !(reader_u8(&r) & KV_SET_GET);
-    default: return true;
-    }
+    uint8_t shares = op_row(opcode)->shares;
+    if (shares != SHARES_BY_BODY) return shares == SHARES_YES;
+    reader_lp(&r);
+    uint8_t flags = reader_u8(&r);
+    if (opcode == KV_SET) return !(flags & KV_SET_GET);
+    ASSERT(opcode == KV_IF_THEN);
+    reader_lp(&r);
+    reader_varint(&r);
+    return op_decode(reader_lp(&r), &then) && kv_may_share(then.opcode, then.body);
 }
 
 bool kv_watches(const struct op *op)
@@ -467,16 +455,7 @@ uint64_t kv_commands(const struct op *op)
     return r.failed || count == 0 || count > reader_left(&r) ? 1 : count;
 }
 
-static bool opcode_deletes(uint16_t opcode)
-{
-    static const uint16_t opcodes[] = {
-        KV_DEL,   KV_GETDEL,       KV_HDEL,      KV_SREM,         KV_SPOP,  KV_XDEL,   KV_XTRIM,
-        KV_FLUSH, KV_EXPIRE_SWEEP, KV_RETENTION, KV_HISTORY_DROP, KV_CLEAN, KV_UNLOCK, KV_LPOP,
-        KV_LREM,  KV_LTRIM,        KV_ZREM,      KV_ZREMRANGE,    KV_ZPOP,  KV_EVICT,  KV_HGETDEL};
-    for (size_t i = 0; i < ARRAY_COUNT(opcodes); i++)
-        if (opcode == opcodes[i]) return true;
-    return false;
-}
+static bool opcode_deletes(uint16_t opcode) { return op_row(opcode)->effect == EFFECT_SHRINKS; }
 
 bool kv_only_deletes(const struct op *op)
 {

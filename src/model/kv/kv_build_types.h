@@ -1,4 +1,4 @@
-/* kv_build_types.h - the opcodes and bodies of the ops that came after the first release. All need cluster version 2.
+/* kv_build_types.h - the bodies of the ops that came after the first release. All need cluster version 2.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Bodies:  as in kv_build.h. A score is a u64 as kv_score_encode makes it. `end` is a u8 (enum kv_end).
@@ -58,55 +58,6 @@
 
 #include "model/kv/kv_build.h"
 #include "table/notify.h"
-
-enum kv_type_opcode {
-    KV_TYPE_OPCODE_FIRST = OPCODE_KV + 135,
-    KV_LENGTH = OPCODE_KV + 135,
-    KV_FILLED = OPCODE_KV + 136,
-    KV_USAGE = OPCODE_KV + 137,
-    KV_STORED_VERSION = OPCODE_KV + 138,
-    KV_XCONSUMER_LOAD = OPCODE_KV + 139,
-    KV_SAMPLE = OPCODE_KV + 140,
-    KV_EVICT = OPCODE_KV + 141,
-    KV_LPUSH = OPCODE_KV + 145,
-    KV_LPOP = OPCODE_KV + 146,
-    KV_LMOVE = OPCODE_KV + 147,
-    KV_LRANGE = OPCODE_KV + 148,
-    KV_LINDEX = OPCODE_KV + 149,
-    KV_LSET = OPCODE_KV + 150,
-    KV_LINSERT = OPCODE_KV + 151,
-    KV_LREM = OPCODE_KV + 152,
-    KV_LTRIM = OPCODE_KV + 153,
-    KV_LPOS = OPCODE_KV + 154,
-    KV_ZADD = OPCODE_KV + 160,
-    KV_ZREM = OPCODE_KV + 161,
-    KV_ZSCORE = OPCODE_KV + 162,
-    KV_ZRANK = OPCODE_KV + 163,
-    KV_ZRANGE = OPCODE_KV + 164,
-    KV_ZREMRANGE = OPCODE_KV + 165,
-    KV_ZRANGESTORE = OPCODE_KV + 166,
-    KV_ZPOP = OPCODE_KV + 167,
-    KV_ZRANDMEMBER = OPCODE_KV + 168,
-    KV_ZSCAN = OPCODE_KV + 169,
-    KV_ZRANK_SCORE = OPCODE_KV + 170,
-    KV_ZCOMBINE = OPCODE_KV + 175,
-    KV_ZSTORE = OPCODE_KV + 176,
-    KV_PFADD = OPCODE_KV + 180,
-    KV_PFCOUNT = OPCODE_KV + 181,
-    KV_PFMERGE = OPCODE_KV + 182,
-    KV_HEXPIRE = OPCODE_KV + 185,
-    KV_HGETEX = OPCODE_KV + 186,
-    KV_HGETDEL = OPCODE_KV + 187,
-    KV_HSETEX = OPCODE_KV + 188,
-    KV_HTTL = OPCODE_KV + 189,
-    KV_HDEADLINES = OPCODE_KV + 190,
-    KV_HSCAN_FIELDS = OPCODE_KV + 191,
-    KV_TYPE_OPCODE_LAST = OPCODE_KV + 219,
-};
-static inline bool kv_is_type_opcode(uint16_t opcode)
-{
-    return opcode >= KV_TYPE_OPCODE_FIRST && opcode <= KV_TYPE_OPCODE_LAST;
-}
 
 /* These continue enum kv_type. */
 enum { KV_TYPE_LIST = 7, KV_TYPE_ZSET = 8 };

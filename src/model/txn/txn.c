@@ -4,8 +4,9 @@
 
 #include "base/mutation.h"
 #include "model/kv/move/kv_handover.h"
+#include "model/op_list.h"
+#include "model/op_table.h"
 #include "model/txn/txn_changed.h"
-#include "model/txn/txn_erase.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_written.h"
 #include "model/view/op_overlay.h"
@@ -32,50 +33,28 @@ enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to)
 
 static bool is_bulk_step(const struct op *op, const struct txn_header *header)
 {
-    return (op->opcode == TXN_OP_PREPARE || op->opcode == TXN_OP_RESOLVE) && header->flags & TXN_FLAG_BULK;
+    return op_has(op->opcode, OP_MAY_BE_BULK) && header->flags & TXN_FLAG_BULK;
 }
 
-static bool writes_unnoted(uint16_t opcode)
-{
-    return opcode == TXN_OP_RUN || opcode == TXN_OP_IMPORT || txn_op_erases(opcode);
-}
+static enum status txn_op_records(struct txn_run *run) { return txn_directory_list(run->kv.view, &run->rest); }
+
+#define HANDLER(opcode, run, ...) [(opcode)-OPCODE_TXN] = (run),
+static enum status (*const handlers[])(struct txn_run *run) = {TXN_OPS(HANDLER)};
 
 static enum status dispatch(struct txn_run *run, uint16_t opcode)
 {
-    switch (opcode) { /* these finish what has begun, whatever else happens to the partition */
-    case TXN_OP_RECORDS: return txn_directory_list(run->kv.view, &run->rest);
-    case TXN_OP_RESOLVE: return txn_op_resolve(run);
-    case TXN_OP_SETTLE: return txn_op_settle(run);
-    case TXN_OP_FORGET: return txn_op_forget(run);
-    case TXN_OP_HOLD: return txn_op_hold(run);
-    default: break;
-    }
-    if (opcode == TXN_OP_HELD_TIME) return txn_op_held_time(run);
-    if (opcode == TXN_OP_EXPORT && handover_serves(&run->kv.view->counters->handover)) return txn_op_export(run);
-    if (opcode == TXN_OP_IMPORT && run->kv.view->counters->handover.state == HANDOVER_NONE) return txn_op_import(run);
+    enum status (*handler)(struct txn_run *) = handlers[opcode - OPCODE_TXN];
     const struct handover *h = &run->kv.view->counters->handover;
+    uint8_t when = op_row(opcode)->handover;
+    if (handler == NULL) handler = txn_malformed; /* the leader answers these from its memory */
+    if (when == TXN_HANDOVER_ALWAYS || (when == TXN_HANDOVER_READABLE && handover_serves(h)) ||
+        (when == TXN_HANDOVER_IDLE && h->state == HANDOVER_NONE))
+        return handler(run);
     if (h->transactions >= HANDOVER_TXN_PAUSED) return txn_verdict(run, VERDICT_CONFLICT, 0);
-    bool served = h->transactions == HANDOVER_TXN_SERVED && handover_serves(h) && !writes_unnoted(opcode);
+    bool served = when == TXN_HANDOVER_SERVED && h->transactions == HANDOVER_TXN_SERVED && handover_serves(h);
     if ((h->state != HANDOVER_NONE && !served) || is_dealt(run->kv.view->by))
         return txn_refuse(run, "a table has no transactions while it is being repartitioned");
-    switch (opcode) {
-    case TXN_OP_READ:
-    case TXN_OP_LOCK: return txn_op_read(run);
-    case TXN_OP_LOCK_RANGE: return txn_op_lock_range(run);
-    case TXN_OP_CONFIRM: return txn_op_confirm(run);
-    case TXN_OP_ERASE: return txn_op_erase(run);
-    case TXN_OP_ERASE_HISTORY: return txn_op_erase_history(run);
-    case TXN_OP_SCAN: return txn_op_scan(run);
-    case TXN_OP_WRITTEN: return txn_op_written(run);
-    case TXN_OP_ELEMENTS: return txn_op_elements(run);
-    case TXN_OP_TIME: return txn_op_time(run);
-    case TXN_OP_VERSIONS: return txn_op_versions(run);
-    case TXN_OP_CHANGED: return txn_op_changed(run);
-    case TXN_OP_PREPARE: return txn_op_prepare(run);
-    case TXN_OP_COMMIT: return txn_op_commit(run);
-    case TXN_OP_RUN: return txn_op_run(run);
-    default: return txn_malformed(run); /* the leader answers the others from its memory */
-    }
+    return handler(run);
 }
 
 /* In a partition that gives its keys away, the keys that a commit writes have to be given again. */
@@ -83,8 +62,7 @@ static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
 {
     struct op_view *base = run->kv.view;
     struct note_writer writer;
-    if ((opcode != TXN_OP_COMMIT && opcode != TXN_OP_RESOLVE) || !handover_notes(&base->counters->handover) ||
-        MUTATION("commit_not_noted"))
+    if (!op_has(opcode, OP_APPLIES_PIECE) || !handover_notes(&base->counters->handover) || MUTATION("commit_not_noted"))
         return dispatch(run, opcode);
     note_writer_init(&writer, base);
     run->kv.view = &writer.view;
@@ -97,20 +75,18 @@ static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
 
 static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
 {
-    bool is_in_order = op->opcode >= TXN_OP_READ && op->opcode < TXN_OP_END;
-    if (!is_in_order && !txn_op_erases(op->opcode) && op->opcode != TXN_OP_CHANGED && op->opcode != TXN_OP_WRITTEN)
-        return ST_VERSION;
+    if (op_row(op->opcode)->effect == EFFECT_UNKNOWN) return ST_VERSION;
     struct kv_made made = kv_made_for(op);
     struct txn_run run = {0};
     enum status st;
     kv_run_init(&run.kv, op, view, &made, &run.rest);
-    if (!txn_header_get(&run.kv.body, &run.header) || txn_op_writes(op->opcode) != (view->put != NULL))
+    if (!txn_header_get(&run.kv.body, &run.header) || op_writes(op->opcode) != (view->put != NULL))
         st = txn_malformed(&run);
     else if (!op_here(view, &run.header.at)) st = ST_STALE;
     else if (view->budget != NULL && is_bulk_step(op, &run.header)) st = ST_TOO_LARGE;
     else st = dispatch_noting(&run, op->opcode);
     /* A write's answer has to be an outcome: the coordinator acts on it, so a late copy of the op must not be run. */
-    if (st == ST_LOCKED && txn_op_writes(op->opcode)) st = txn_verdict(&run, VERDICT_BLOCKED, run.number);
+    if (st == ST_LOCKED && op_writes(op->opcode)) st = txn_verdict(&run, VERDICT_BLOCKED, run.number);
     if (st == ST_OK) txn_answer_put(run.verdict, run.number, buf_view(&run.rest), out);
     kv_run_deinit(&run.kv);
     buf_deinit(&run.rest);
@@ -162,8 +138,8 @@ static void txn_reads(const struct op *op, struct op_view *view, op_reads_each e
     struct buf row = {0};
     struct bytes items = {0};
     bool makes_record;
-    if (!txn_op_writes(op->opcode) || !txn_header_get(&body, &header) || is_bulk_step(op, &header)) return;
-    if (op->opcode == TXN_OP_PREPARE || op->opcode == TXN_OP_COMMIT) {
+    if (!op_writes(op->opcode) || !txn_header_get(&body, &header) || is_bulk_step(op, &header)) return;
+    if (op_has(op->opcode, OP_HAS_ITEMS)) {
         items = txn_items_of(op->opcode, body, &makes_record);
     } else if (op->opcode == TXN_OP_IMPORT) {
         txn_import_reads(body, view, each, ctx);
@@ -197,10 +173,7 @@ static void txn_keys(const struct op *op, op_keys_each each, void *ctx)
 
 static uint64_t txn_timestamps(const struct op *op)
 {
-    return op->opcode == TXN_OP_COMMIT || op->opcode == TXN_OP_RESOLVE || op->opcode == TXN_OP_IMPORT ||
-                   op->opcode == TXN_OP_RUN
-               ? TXN_PIECE_INCARNATIONS
-               : 1;
+    return op_row(op->opcode)->timestamps == TIMESTAMPS_PIECE ? TXN_PIECE_INCARNATIONS : 1;
 }
 
 static hlc_t txn_above(const struct op *op)
@@ -215,8 +188,7 @@ static bool txn_grows(const struct op *op)
 {
     struct reader body = reader_of(op->body);
     struct txn_header header;
-    if (op->opcode == TXN_OP_RUN) return true;
-    return txn_op_erases(op->opcode) || (txn_header_get(&body, &header) && is_bulk_step(op, &header));
+    return op_has(op->opcode, OP_OWN_ENTRY) || (txn_header_get(&body, &header) && is_bulk_step(op, &header));
 }
 
 const struct op_model txn_model = {
@@ -245,12 +217,6 @@ static bool add_plain_key(void *ctx, struct bytes key, bool read)
     return true;
 }
 
-static bool reads_all_keys(uint16_t opcode)
-{
-    return opcode == KV_SCAN || opcode == KV_KEYS || opcode == KV_DBSIZE || opcode == KV_RANDOMKEY ||
-           opcode == KV_RANGE;
-}
-
 static const struct intent ALL_KEYS = {INTENT_READ, {(const uint8_t *)"", 0}, {(const uint8_t *)"\xff\xff\xff\xff", 4}};
 
 /* Heeds the records that were prepared up to a time; 0: all. */
@@ -270,7 +236,7 @@ enum status txn_check_plain(const struct op *op, struct op_view *view)
     if (op->opcode == KV_HANDOVER) /* records are not handed over */
         return handover_awaits_records(op->body) ? ST_LOCKED : ST_OK;
     if (view->put == NULL && MUTATION("txn_reader_ignores_intents")) return ST_OK;
-    if (reads_all_keys(op->opcode)) intents_add(&keys.intents, ALL_KEYS);
+    if (op_has(op->opcode, OP_READS_ALL_KEYS)) intents_add(&keys.intents, ALL_KEYS);
     else op_keys(op, add_plain_key, &keys);
     /* A read may pass over transactions that were prepared after it arrived, which keeps it from starving. A read of several keys
      * may not: it could see a write that depends on such a transaction. The time 1 is that of levels which heed no intents. */
@@ -302,8 +268,7 @@ static enum status run_sweeping(const struct op *op, struct op_view *view, struc
 
 enum status txn_run_plain(const struct op *op, struct op_view *view, struct buf *out)
 {
-    if (view->put != NULL && (op->opcode == KV_FLUSH || op->opcode == KV_EXPIRE_SWEEP))
-        return run_sweeping(op, view, out);
+    if (view->put != NULL && op_has(op->opcode, OP_FINDS_KEYS)) return run_sweeping(op, view, out);
     enum status st = txn_check_plain(op, view);
     return st == ST_OK ? kv_model.run(op, view, out) : st;
 }

@@ -14,8 +14,6 @@
 
 #include "model/txn/txn_transfer.h"
 
-enum { TXN_OP_CHANGED = OPCODE_TXN + 0x30 };
-
 /* Encoding: replaced u8 | key lp. */
 struct changed_key {
     struct bytes key;

@@ -22,8 +22,6 @@
 #define ERASE_ROWS_MAX   65536u /* the partition applies nothing else while a worker reads so many */
 #define ERASE_RANGES_MAX 6u     /* range deletions that one op makes */
 
-static inline bool txn_op_erases(uint16_t opcode) { return opcode == TXN_OP_ERASE || opcode == TXN_OP_ERASE_HISTORY; }
-
 /* Whether no read from before that time can succeed any more. */
 static inline bool erase_is_due(const struct op_counters *counters, hlc_t retired)
 {

@@ -4,6 +4,7 @@
  * Each op is an opcode, an attempt and flags (a byte each), and a body with its length (a byte). None may crash or give a malformed
  * result, and two replicas must end with the same rows although one of them finds its reads not ready at first. */
 #include "base/mem.h"
+#include "model/op_table.h"
 #include "model/result.h"
 #include "model/txn/txn_changed.h"
 #include "model/txn/txn_written.h"
@@ -13,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct op next_op(struct reader *in, const struct point *at, struct buf *body)
 {
-    uint16_t opcode = (uint16_t)(TXN_OP_READ + reader_u8(in) % (TXN_OP_END - TXN_OP_READ));
+    uint16_t opcode = (uint16_t)(TXN_OP_READ + reader_u8(in) % (TXN_OP_VERSIONS + 1 - TXN_OP_READ));
     struct txn_header header = {.at = *at, .owner = 1, .attempt = reader_u8(in) % 4u};
     header.flags = reader_u8(in);
     header.flags |= (uint32_t)reader_u8(in) << 8;
@@ -23,10 +24,8 @@ static struct op next_op(struct reader *in, const struct point *at, struct buf *
     buf_clear(body);
     if (header.attempt != 0) txn_header_put(&header, body); /* otherwise the header is arbitrary too */
     buf_put_bytes(body, reader_bytes(in, MIN(length, reader_left(in))));
-    return (struct op){.semantics = OP_SEMANTICS,
-                       .opcode = opcode,
-                       .flags = txn_op_writes(opcode) ? 0 : OP_READ,
-                       .body = buf_view(body)};
+    return (struct op){
+        .semantics = OP_SEMANTICS, .opcode = opcode, .flags = op_writes(opcode) ? 0 : OP_READ, .body = buf_view(body)};
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

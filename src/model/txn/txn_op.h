@@ -55,19 +55,12 @@ enum txn_opcode {
     TXN_OP_RUN,     /* from cluster version 3: txn_bulk.h */
     TXN_OP_HOLD,    /* these two from cluster version 3: txn_versions.h */
     TXN_OP_VERSIONS,
-    TXN_OP_END
+    TXN_OP_ERASE = OPCODE_TXN + 0x28, /* these two: txn_erase.h */
+    TXN_OP_ERASE_HISTORY,
+    TXN_OP_CHANGED = OPCODE_TXN + 0x30, /* txn_changed.h */
+    TXN_OP_WRITTEN = OPCODE_TXN + 0x38, /* txn_written.h */
 };
-enum { TXN_OP_ERASE = OPCODE_TXN + 0x28, TXN_OP_ERASE_HISTORY }; /* txn_erase.h */
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
-static inline bool txn_op_writes(uint16_t opcode)
-{
-    return (opcode >= TXN_OP_PREPARE && opcode <= TXN_OP_FORGET) || opcode == TXN_OP_IMPORT || opcode == TXN_OP_RUN ||
-           opcode == TXN_OP_ERASE || opcode == TXN_OP_ERASE_HISTORY || opcode == TXN_OP_HOLD;
-}
-static inline bool txn_op_uses_locks(uint16_t opcode)
-{
-    return (opcode >= TXN_OP_LOCK && opcode <= TXN_OP_LOCKS) || opcode == TXN_OP_CONFIRM;
-}
 
 /* A COMMIT or RESOLVE takes this many timestamps, so one piece can create as many collections or long strings. */
 #define TXN_PIECE_INCARNATIONS 256u

@@ -12,8 +12,6 @@
 
 #include "model/txn/txn_op.h"
 
-enum { TXN_OP_WRITTEN = OPCODE_TXN + 0x38 };
-
 /* An empty hi is the end of the table. */
 struct txn_written {
     hlc_t read_ts, since;

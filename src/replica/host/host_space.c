@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
+#include "model/op_table.h"
 #include "model/txn/txn.h"
-#include "model/txn/txn_erase.h"
 #include "replica/host/host_internal.h"
 
 /* A drop also writes a few short values, such as its entry in the log of schema changes. Definitions are longer. */
@@ -45,11 +45,17 @@ static enum space_effect effect_of(struct bytes encoded)
 {
     struct op op;
     if (!op_decode(encoded, &op)) return MAY_GROW;
-    if (op.opcode == TXN_OP_PREPARE || op.opcode == TXN_OP_COMMIT) return effect_of_piece(&op);
-    if (txn_op_erases(op.opcode)) return SHRINKS;
-    /* The other ops end a transaction that is prepared already. Until they have run, its keys can't even be read. */
-    if (txn_is_op(op.opcode)) return op.opcode == TXN_OP_IMPORT || op.opcode == TXN_OP_RUN ? MAY_GROW : KEEPS_SIZE;
-    return kv_only_deletes(&op) ? SHRINKS : MAY_GROW;
+    switch ((enum op_effect)op_row(op.opcode)->effect) {
+    case EFFECT_UNKNOWN:
+    case EFFECT_READS: /* a read that is logged takes room in the log, and frees none */
+    case EFFECT_GROWS: break;
+    case EFFECT_KEEPS: return KEEPS_SIZE;
+    case EFFECT_SHRINKS: return SHRINKS;
+    case EFFECT_BY_BODY:
+        if (op_has(op.opcode, OP_HAS_ITEMS)) return effect_of_piece(&op);
+        return kv_only_deletes(&op) ? SHRINKS : MAY_GROW;
+    }
+    return MAY_GROW;
 }
 
 enum status space_admit(struct replica *r, const struct replica_request *write)

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "base/status.h"
+#include "model/op_table.h"
 #include "model/txn/txn.h"
 
 void hot_init(struct hot *h, uint64_t seed)
@@ -138,7 +139,7 @@ static void sample_transaction(const struct sample *p, const struct op *op)
     struct txn_header header;
     struct txn_item item;
     struct point at = {0};
-    bool commits = op->opcode == TXN_OP_PREPARE || op->opcode == TXN_OP_COMMIT, makes_record;
+    bool commits = op_has(op->opcode, OP_HAS_ITEMS), makes_record;
     if ((!commits && op->opcode != TXN_OP_SCAN) || !txn_header_get(&body, &header)) return;
     if (!commits) {
         if (header.at.slot == SLOT_ORDERED) add_load(p, &header.at, true);

@@ -37,6 +37,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/op_table.h"
 #include "model/txn/txn.h"
 #include "model/txn/txn_directory.h"
 #include "replica/host/host_internal.h"
@@ -579,7 +580,7 @@ static bool admit(struct txn_ticket *t, bool expired)
         if (!is_committing(t->leader, t->header.owner)) holder_release(t->leader, t->header.owner);
         ticket_verdict(t, VERDICT_OK, 0, (struct bytes){0});
         return false;
-    default: return true;
+    default: ASSERT(!op_has(t->op.opcode, OP_USES_LOCKS | OP_HAS_ITEMS)); return true;
     }
 }
 
@@ -609,7 +610,8 @@ static bool locks_are_in_transit(const struct replica *r)
 bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
 {
     const struct op_counters *c = &r->counters;
-    if ((txn_op_uses_locks(opcode) || txn_op_writes(opcode)) && locks_are_in_transit(r)) return true;
+    if ((op_has(opcode, OP_USES_LOCKS) || (txn_is_op(opcode) && op_writes(opcode))) && locks_are_in_transit(r))
+        return true;
     /* What a transaction wrote before the table keeps history, no snapshot could look behind. And a hold needs every write. */
     if (c->retention_ms != 0 || opcode == TXN_OP_HOLD) return false;
     bool never_written = c->keys == 0 && c->last_delete == 0;
@@ -620,7 +622,7 @@ bool txn_leader_is_busy(const struct replica *r, uint16_t opcode)
 static bool needs_ticket(const struct replica *r, const struct replica_request *q)
 {
     uint16_t opcode = q->op.n >= 3 ? get_u16(q->op.p + 1) : 0; /* model/op.h has the format */
-    if (q->kind != REPLICA_WRITE) return q->kind == REPLICA_READ && txn_op_uses_locks(opcode);
+    if (q->kind != REPLICA_WRITE) return q->kind == REPLICA_READ && op_has(opcode, OP_USES_LOCKS);
     return txn_is_op(opcode) || (leader_of(r) != NULL && !q->own);
 }
 
@@ -957,7 +959,7 @@ static bool a_transaction_is_ending(const struct txn_leader *l)
 {
     for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
         uint16_t opcode = CONTAINER_OF(k, struct txn_ticket, link)->op.opcode;
-        if (opcode == TXN_OP_COMMIT || opcode == TXN_OP_RESOLVE) return true;
+        if (op_has(opcode, OP_APPLIES_PIECE)) return true;
     }
     return false;
 }

@@ -6,6 +6,7 @@
 #include "base/mutation.h"
 #include "mesh/mesh.h"
 #include "model/kv/kv_build.h"
+#include "model/op_table.h"
 #include "model/result.h"
 #include "model/txn/txn_op.h"
 #include "router/gate/flight_internal.h"
@@ -224,7 +225,7 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
         flight_finish(f, ST_LOCKED, result, "a key is locked by another transaction");
         return;
     }
-    bool is_piece = f->request->opcode == TXN_OP_PREPARE || f->request->opcode == TXN_OP_COMMIT;
+    bool is_piece = op_has(f->request->opcode, OP_HAS_ITEMS);
     if (f->locked && is_piece && !MUTATION("txn_resent_piece_waits_for_lock")) void_piece(f);
     if (st == ST_OVERLOADED && !f->unknown) {
         flight_finish(f, ST_OVERLOADED, (struct bytes){0}, "the partition's queue is full: try again later");

@@ -15,6 +15,7 @@
 #include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "model/kv/multi/kv_bundle.h"
+#include "model/op_table.h"
 #include "model/result.h"
 #include "router/multi/multi_set.h"
 
@@ -116,9 +117,6 @@ static bool change(void *ctx, struct bytes data, struct buf *out_data, struct bu
     return changed;
 }
 
-/* A leader counts how long locks are held. */
-static bool needs_leader(uint16_t opcode) { return opcode >= KV_LOCK && opcode <= KV_LOCK_FIND; }
-
 struct tag {
     struct bytes tag;
     bool found, apart;
@@ -138,7 +136,7 @@ static struct tag tag_of(const struct request *r)
 {
     const struct op op = op_of(r);
     struct tag tag = {0};
-    if (r->kind <= REQUEST_READ && !needs_leader(r->opcode)) op_keys(&op, tag_each, &tag);
+    if (r->kind <= REQUEST_READ && !op_has(r->opcode, OP_NEEDS_LEADER)) op_keys(&op, tag_each, &tag);
     return tag;
 }
 
@@ -491,7 +489,7 @@ static void refuse(struct agreed *a, struct request *r)
     }
     if (r->kind == REQUEST_WAIT)
         result_int(&result, t != NULL ? paxos_sizes_of(t->is.quorums, t->is.replicas).accept - 1 : 0);
-    else if (r->kind == REQUEST_AWAIT || needs_leader(r->opcode))
+    else if (r->kind == REQUEST_AWAIT || op_has(r->opcode, OP_NEEDS_LEADER))
         result_error(&result,
                      "ERR not executed: locks, and commands that wait, are not for tables whose replicas agree on each "
                      "write (conflicts paxos)");

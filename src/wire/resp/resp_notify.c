@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "model/kv/kv_build_types.h"
+#include "model/op_table.h"
 #include "wire/resp/command_build.h"
 
 static uint32_t asked_for(const struct resp_door *d, const struct catalog_table *t)
@@ -126,13 +127,6 @@ static const char *event_of(const struct write *w, size_t i, char name[32])
     return name;
 }
 
-/* If the key is gone afterwards, is "del" the only event? */
-static bool only_deletes(uint16_t opcode)
-{
-    return opcode == KV_DEL || opcode == KV_GETDEL || opcode == KV_EXPIRE || opcode == KV_GETEX || opcode == KV_SET ||
-           opcode == KV_BITOP || opcode == KV_SSTORE || opcode == KV_ZSTORE || opcode == KV_ZRANGESTORE;
-}
-
 static bool sets_expiry(const struct command_op *op)
 {
     struct reader r = reader_of(buf_view(op->body));
@@ -140,16 +134,6 @@ static bool sets_expiry(const struct command_op *op)
     reader_u8(&r);
     uint8_t when = reader_u8(&r);
     return op->opcode == KV_SET && (when == KV_WHEN_RELATIVE || when == KV_WHEN_ABSOLUTE);
-}
-
-static bool may_add_consumer(uint16_t opcode)
-{
-    return opcode == KV_XREADGROUP || opcode == KV_XCLAIM || opcode == KV_XAUTOCLAIM;
-}
-
-static bool changes_deadlines(uint16_t opcode)
-{
-    return opcode == KV_HEXPIRE || opcode == KV_HGETEX || opcode == KV_HSETEX;
 }
 
 static void tell_deadlines(struct resp_program *p, const struct command_op *op, struct bytes key)
@@ -173,11 +157,12 @@ static void tell_key(struct resp_program *p, const struct write *w, size_t i)
     char name[32];
     bool changed = k->before != k->after;
     bool gone = k->after == 0, renames = opcode == KV_RENAME || opcode == KV_RENAMENX;
-    if (may_add_consumer(opcode) && k->size_after > k->size_before)
+    if (op_has(opcode, OP_ADDS_CONSUMER) && k->size_after > k->size_before)
         resp_notify(p, NOTIFY_STREAM, "xgroup-createconsumer", k->name);
-    if (!changed || may_add_consumer(opcode) || opcode == KV_XACK) return;
-    if (changes_deadlines(opcode)) tell_deadlines(p, w->op, k->name);
-    else if (!gone || !only_deletes(opcode)) resp_notify(p, class_of(w->command), event_of(w, i, name), k->name);
+    if (!changed || op_has(opcode, OP_ADDS_CONSUMER) || opcode == KV_XACK) return;
+    if (op_has(opcode, OP_SETS_DEADLINES)) tell_deadlines(p, w->op, k->name);
+    else if (!gone || !op_has(opcode, OP_DELETES_WHOLE))
+        resp_notify(p, class_of(w->command), event_of(w, i, name), k->name);
     if (opcode == KV_XADD && k->size_after <= k->size_before) resp_notify(p, NOTIFY_STREAM, "xtrim", k->name);
     if (gone && !renames) resp_notify(p, NOTIFY_GENERIC, "del", k->name);
     if (!gone && sets_expiry(w->op)) resp_notify(p, NOTIFY_GENERIC, "expire", k->name);
@@ -219,7 +204,7 @@ static enum status read_versions(struct resp_program *p, const struct write *w, 
         if (st != ST_OK) return st;
         result_next(&r, &version);
         *(after ? &k->after : &k->before) = version.number;
-        if (w->op->opcode == KV_XADD || may_add_consumer(w->op->opcode))
+        if (w->op->opcode == KV_XADD || op_has(w->op->opcode, OP_ADDS_CONSUMER))
             st = read_size(p, w->op, k->name, after ? &k->size_after : &k->size_before);
         if (st != ST_OK) return st;
     }

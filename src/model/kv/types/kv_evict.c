@@ -16,7 +16,7 @@ static enum status put_candidate(struct kv_run *run, struct bytes key, struct bu
     return st;
 }
 
-static enum status op_sample(struct kv_run *run)
+enum status kv_op_sample(struct kv_run *run)
 {
     struct buf *scanned = kv_temp(run), *body = kv_temp(run), *sample = kv_temp(run);
     uint64_t cursor = reader_u64(&run->body), count = reader_u64(&run->body);
@@ -36,7 +36,7 @@ static enum status op_sample(struct kv_run *run)
     return st;
 }
 
-static enum status op_evict(struct kv_run *run)
+enum status kv_op_evict(struct kv_run *run)
 {
     uint64_t count = reader_varint(&run->body), evicted = 0;
     struct reader pairs = run->body;
@@ -59,9 +59,3 @@ static enum status op_evict(struct kv_run *run)
     buf_put_bytes(run->out, buf_view(keys));
     return ST_OK;
 }
-
-static const struct kv_row_op ops[] = {
-    {op_sample, true, KEYS_NONE},  /* KV_SAMPLE */
-    {op_evict, false, KEYS_PAIRS}, /* KV_EVICT */
-};
-const struct kv_op_family kv_evict_ops = {KV_SAMPLE, ARRAY_COUNT(ops), ops};

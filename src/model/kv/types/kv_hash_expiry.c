@@ -85,7 +85,7 @@ static bool take_expiry(struct kv_run *run, struct field_write *w, struct reader
     return reader_done(&run->body) && w->when.mode != KV_WHEN_NONE && w->when.mode != KV_WHEN_KEEP;
 }
 
-static enum status op_expire(struct kv_run *run)
+enum status kv_op_hexpire(struct kv_run *run)
 {
     struct field_write w;
     struct reader fields;
@@ -116,7 +116,7 @@ static enum status answer_values(struct field_write *w, struct reader fields, ui
     return st;
 }
 
-static enum status op_get_and_expire(struct kv_run *run)
+enum status kv_op_hgetex(struct kv_run *run)
 {
     struct field_write w;
     struct reader fields;
@@ -171,7 +171,7 @@ static enum status set_field(struct field_write *w, struct field_pair pair)
     return hash_put(&w->hash, pair.field, pair.value, keeps ? old_ms : pair.deadline_ms, &added);
 }
 
-static enum status op_set(struct kv_run *run)
+enum status kv_op_hsetex(struct kv_run *run)
 {
     struct field_write w;
     bool fits = true, reserved = false, sets_deadlines = false, holds;
@@ -197,7 +197,7 @@ static enum status op_set(struct kv_run *run)
 
 /* ---- reads ---- */
 
-static enum status op_time_left(struct kv_run *run)
+enum status kv_op_httl(struct kv_run *run)
 {
     struct kv_key k;
     struct hash h;
@@ -229,7 +229,7 @@ static enum status answer_item(void *ctx, struct bytes item)
     return st;
 }
 
-static enum status op_deadlines(struct kv_run *run)
+enum status kv_op_hdeadlines(struct kv_run *run)
 {
     struct kv_key k;
     struct hash h;
@@ -241,12 +241,3 @@ static enum status op_deadlines(struct kv_run *run)
     rank_tree_init_beside_fields(&h.order, run, &k, k.head.incarnation, count);
     return rank_tree_walk(&h.order, 0, count, false, answer_item, run);
 }
-
-#define AT(opcode) [(opcode)-KV_HEXPIRE]
-static const struct kv_row_op ops[] = {
-    AT(KV_HEXPIRE) = {op_expire, false, KEYS_FIRST},         AT(KV_HGETEX) = {op_get_and_expire, false, KEYS_FIRST},
-    AT(KV_HGETDEL) = {op_get_and_expire, false, KEYS_FIRST}, AT(KV_HSETEX) = {op_set, false, KEYS_FIRST},
-    AT(KV_HTTL) = {op_time_left, true, KEYS_FIRST},          AT(KV_HDEADLINES) = {op_deadlines, true, KEYS_BODY},
-    AT(KV_HSCAN_FIELDS) = {kv_op_hscan, true, KEYS_FIRST},
-};
-const struct kv_op_family kv_hash_expiry_ops = {KV_HEXPIRE, ARRAY_COUNT(ops), ops};

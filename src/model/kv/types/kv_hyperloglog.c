@@ -174,7 +174,7 @@ static struct sketch *sketch_new(struct kv_run *run)
     return memset(buf_extend(kv_temp(run), sizeof(struct sketch)), 0, sizeof(struct sketch));
 }
 
-static enum status op_add(struct kv_run *run)
+enum status kv_op_pfadd(struct kv_run *run)
 {
     struct kv_key k;
     struct bytes key = reader_lp(&run->body);
@@ -196,7 +196,7 @@ static enum status op_add(struct kv_run *run)
 }
 
 /* PFCOUNT, PFMERGE. */
-static enum status op_union(struct kv_run *run)
+enum status kv_op_pfunion(struct kv_run *run)
 {
     struct kv_key first, other;
     uint64_t count;
@@ -213,10 +213,3 @@ static enum status op_union(struct kv_run *run)
     result_ok(run->out);
     return ST_OK;
 }
-
-static const struct kv_row_op ops[] = {
-    {op_add, false, KEYS_FIRST},  /* KV_PFADD */
-    {op_union, true, KEYS_LIST},  /* KV_PFCOUNT */
-    {op_union, false, KEYS_LIST}, /* KV_PFMERGE */
-};
-const struct kv_op_family kv_hyperloglog_ops = {KV_PFADD, ARRAY_COUNT(ops), ops};

@@ -129,7 +129,7 @@ static enum status answer_end(struct rank_tree *t, uint8_t end, uint64_t count, 
 
 /* ---- the ends ---- */
 
-static enum status op_push(struct kv_run *run)
+enum status kv_op_lpush(struct kv_run *run)
 {
     struct kv_list list;
     struct bytes key = reader_lp(&run->body);
@@ -149,7 +149,7 @@ static enum status op_push(struct kv_run *run)
     return kv_int(run, (int64_t)t->head.count);
 }
 
-static enum status op_pop(struct kv_run *run)
+enum status kv_op_lpop(struct kv_run *run)
 {
     uint64_t key_count;
     struct reader keys = kv_take_list(&run->body, &key_count);
@@ -177,7 +177,7 @@ static enum status op_pop(struct kv_run *run)
     return ST_OK;
 }
 
-static enum status op_move(struct kv_run *run)
+enum status kv_op_lmove(struct kv_run *run)
 {
     struct kv_list from, other;
     struct bytes from_key = reader_lp(&run->body), to_key = reader_lp(&run->body);
@@ -211,7 +211,7 @@ static enum status op_move(struct kv_run *run)
 /* ---- by position ---- */
 
 /* LRANGE, LTRIM. */
-static enum status op_range(struct kv_run *run)
+enum status kv_op_lrange(struct kv_run *run)
 {
     struct kv_list list;
     struct bytes key = reader_lp(&run->body);
@@ -231,7 +231,7 @@ static enum status op_range(struct kv_run *run)
 }
 
 /* LINDEX, LSET. */
-static enum status op_index(struct kv_run *run)
+enum status kv_op_lindex(struct kv_run *run)
 {
     struct kv_list list;
     struct bytes key = reader_lp(&run->body);
@@ -298,7 +298,7 @@ static uint64_t found_at(const struct search *s, uint64_t i) { return get_u64(s-
 
 static uint64_t magnitude(int64_t v) { return v < 0 ? 0 - (uint64_t)v : (uint64_t)v; }
 
-static enum status op_insert(struct kv_run *run)
+enum status kv_op_linsert(struct kv_run *run)
 {
     struct kv_list list;
     struct bytes key = reader_lp(&run->body);
@@ -317,7 +317,7 @@ static enum status op_insert(struct kv_run *run)
     return kv_int(run, (int64_t)list.tree.head.count);
 }
 
-static enum status op_remove(struct kv_run *run)
+enum status kv_op_lrem(struct kv_run *run)
 {
     struct kv_list list;
     struct bytes key = reader_lp(&run->body);
@@ -335,7 +335,7 @@ static enum status op_remove(struct kv_run *run)
     return kv_int(run, (int64_t)s.found);
 }
 
-static enum status op_position(struct kv_run *run)
+enum status kv_op_lpos(struct kv_run *run)
 {
     struct kv_list list;
     struct bytes key = reader_lp(&run->body);
@@ -417,13 +417,3 @@ const struct kv_value_type kv_list_type = {.name = "list",
                                            .members = list_members,
                                            .element_bytes = list_element_bytes,
                                            .check = list_check};
-
-#define AT(opcode) [(opcode)-KV_LPUSH]
-static const struct kv_row_op ops[] = {
-    AT(KV_LPUSH) = {op_push, false, KEYS_FIRST},     AT(KV_LPOP) = {op_pop, false, KEYS_LIST},
-    AT(KV_LMOVE) = {op_move, false, KEYS_TWO},       AT(KV_LRANGE) = {op_range, true, KEYS_FIRST},
-    AT(KV_LINDEX) = {op_index, true, KEYS_FIRST},    AT(KV_LSET) = {op_index, false, KEYS_FIRST},
-    AT(KV_LINSERT) = {op_insert, false, KEYS_FIRST}, AT(KV_LREM) = {op_remove, false, KEYS_FIRST},
-    AT(KV_LTRIM) = {op_range, false, KEYS_FIRST},    AT(KV_LPOS) = {op_position, true, KEYS_FIRST},
-};
-const struct kv_op_family kv_list_ops = {KV_LPUSH, ARRAY_COUNT(ops), ops};

@@ -59,7 +59,7 @@ struct reader kv_take_list(struct reader *body, uint64_t *out_count)
     return items;
 }
 
-static enum status op_length(struct kv_run *run)
+enum status kv_op_length(struct kv_run *run)
 {
     struct kv_key k;
     struct bytes key = reader_lp(&run->body);
@@ -112,7 +112,7 @@ enum status kv_key_bytes(struct kv_run *run, struct kv_key *k, uint64_t *out)
     return st;
 }
 
-static enum status op_usage(struct kv_run *run)
+enum status kv_op_usage(struct kv_run *run)
 {
     struct kv_key k;
     uint64_t bytes;
@@ -121,31 +121,4 @@ static enum status op_usage(struct kv_run *run)
     if (st != ST_OK || k.head.type == KV_NONE) return st;
     st = kv_key_bytes(run, &k, &bytes);
     return st == ST_OK ? kv_int(run, (int64_t)bytes) : st;
-}
-
-static const struct kv_row_op any_type_ops[] = {
-    {op_length, true, KEYS_FIRST},    /* KV_LENGTH */
-    {op_length, true, KEYS_FIRST},    /* KV_FILLED */
-    {op_usage, true, KEYS_BODY},      /* KV_USAGE */
-    {kv_op_version, true, KEYS_BODY}, /* KV_STORED_VERSION */
-    {kv_op_xconsumer_load, false, KEYS_FIRST},
-};
-
-static const struct kv_op_family *const families[] = {
-    &(const struct kv_op_family){KV_LENGTH, ARRAY_COUNT(any_type_ops), any_type_ops},
-    &kv_evict_ops,
-    &kv_list_ops,
-    &kv_zset_ops,
-    &kv_zset_combine_ops,
-    &kv_hyperloglog_ops,
-    &kv_hash_expiry_ops,
-};
-
-const struct kv_row_op *kv_type_op(uint16_t opcode)
-{
-    for (size_t i = 0; i < ARRAY_COUNT(families); i++) {
-        const struct kv_op_family *f = families[i];
-        if (opcode >= f->first && opcode - f->first < f->count) return &f->ops[opcode - f->first];
-    }
-    return NULL;
 }

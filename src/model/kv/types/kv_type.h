@@ -11,27 +11,6 @@
 #include "model/kv/kv_build_types.h"
 #include "model/kv/kv_internal.h"
 
-/* Where a body names its keys. */
-enum kv_keys {
-    KEYS_NONE,
-    KEYS_BODY,    /* the body is the key */
-    KEYS_FIRST,   /* lp */
-    KEYS_TWO,     /* lp, lp */
-    KEYS_LIST,    /* varint count, lp … */
-    KEYS_PAIRS,   /* varint count, lp key, lp value, … */
-    KEYS_READ,    /* of streams: kv_build_stream.h */
-    KEYS_RECORDS, /* kv_handover.h */
-    KEYS_IF_THEN, /* its own, and those of the op in it */
-    KEYS_MULTI,
-    KEYS_EFFECT,
-};
-
-struct kv_row_op {
-    enum status (*run)(struct kv_run *run); /* NULL: evaluated by the leader, never applied */
-    bool read;                              /* runs on views that take no writes */
-    uint8_t keys;                           /* enum kv_keys */
-};
-
 struct kv_value_type {
     const char *name; /* as TYPE answers it */
     bool counted;     /* its head is an incarnation and a count, and nothing else */
@@ -46,18 +25,9 @@ struct kv_value_type {
     enum status (*check)(struct kv_run *run, struct kv_key *k, uint64_t *out_rows);
 };
 
-/* Ops with consecutive opcodes that one file implements. */
-struct kv_op_family {
-    uint16_t first, count;
-    const struct kv_row_op *ops;
-};
-
 extern const struct kv_value_type kv_list_type, kv_zset_type;
-extern const struct kv_op_family kv_list_ops, kv_zset_ops, kv_zset_combine_ops, kv_hyperloglog_ops, kv_evict_ops,
-    kv_hash_expiry_ops;
 
 const struct kv_value_type *kv_type_of(uint8_t type); /* NULL: KV_NONE, or no type of this build */
-const struct kv_row_op *kv_type_op(uint16_t opcode);  /* NULL: no family has it */
 
 /* About what the rows of a key take; kv_open has opened it. Of a large collection some elements are taken to be typical. */
 enum status kv_key_bytes(struct kv_run *run, struct kv_key *k, uint64_t *out);

@@ -154,7 +154,7 @@ static bool may_change(uint8_t flags, uint64_t old, uint64_t score)
     return !(flags & KV_ZADD_NX) && !(flags & KV_ZADD_GT && score <= old) && !(flags & KV_ZADD_LT && score >= old);
 }
 
-static enum status op_add(struct kv_run *run)
+enum status kv_op_zadd(struct kv_run *run)
 {
     struct zset z;
     struct bytes key = reader_lp(&run->body);
@@ -194,7 +194,7 @@ static enum status op_add(struct kv_run *run)
     return ST_OK;
 }
 
-static enum status op_remove(struct kv_run *run)
+enum status kv_op_zrem(struct kv_run *run)
 {
     struct zset z;
     struct bytes key = reader_lp(&run->body);
@@ -218,7 +218,7 @@ static enum status op_remove(struct kv_run *run)
     return kv_int(run, (int64_t)(before - z.tree.head.count));
 }
 
-static enum status op_score(struct kv_run *run)
+enum status kv_op_zscore(struct kv_run *run)
 {
     struct zset z;
     struct bytes key = reader_lp(&run->body);
@@ -238,7 +238,7 @@ static enum status op_score(struct kv_run *run)
     return ST_OK;
 }
 
-static enum status op_rank(struct kv_run *run)
+enum status kv_op_zrank(struct kv_run *run)
 {
     struct zset z;
     struct bytes key = reader_lp(&run->body);
@@ -346,7 +346,7 @@ static enum status range_positions(struct rank_tree *t, const struct range *rang
 }
 
 /* ZRANGE, ZREMRANGE. */
-static enum status op_range(struct kv_run *run)
+enum status kv_op_zrange(struct kv_run *run)
 {
     struct zset z;
     struct range range;
@@ -372,7 +372,7 @@ static enum status copy_item(void *to, struct bytes item)
     return item.n >= ZSET_SCORE_BYTES ? zset_add_item(to, item) : ST_CORRUPT;
 }
 
-static enum status op_range_store(struct kv_run *run)
+enum status kv_op_zrangestore(struct kv_run *run)
 {
     struct zset from, to;
     struct range range;
@@ -394,7 +394,7 @@ static enum status op_range_store(struct kv_run *run)
     return kv_int(run, (int64_t)count);
 }
 
-static enum status op_pop(struct kv_run *run)
+enum status kv_op_zpop(struct kv_run *run)
 {
     uint64_t key_count;
     struct reader keys = kv_take_list(&run->body, &key_count);
@@ -440,7 +440,7 @@ static enum status answer_sample(struct rank_tree *t, struct rng *rng, uint64_t 
     return st;
 }
 
-static enum status op_random(struct kv_run *run)
+enum status kv_op_zrandmember(struct kv_run *run)
 {
     struct zset z;
     struct rng rng;
@@ -510,7 +510,7 @@ static bool scan_row(void *ctx, struct bytes row, struct bytes value)
     return s->status == ST_OK;
 }
 
-static enum status op_scan(struct kv_run *run)
+enum status kv_op_zscan(struct kv_run *run)
 {
     struct zset z;
     struct bytes key = reader_lp(&run->body);
@@ -582,19 +582,3 @@ const struct kv_value_type kv_zset_type = {.name = "zset",
                                            .encoding = zset_encoding,
                                            .members = zset_members,
                                            .check = zset_check};
-
-#define AT(opcode) [(opcode)-KV_ZADD]
-static const struct kv_row_op ops[] = {
-    AT(KV_ZADD) = {op_add, false, KEYS_FIRST},
-    AT(KV_ZREM) = {op_remove, false, KEYS_FIRST},
-    AT(KV_ZSCORE) = {op_score, true, KEYS_FIRST},
-    AT(KV_ZRANK) = {op_rank, true, KEYS_FIRST},
-    AT(KV_ZRANGE) = {op_range, true, KEYS_FIRST},
-    AT(KV_ZREMRANGE) = {op_range, false, KEYS_FIRST},
-    AT(KV_ZRANGESTORE) = {op_range_store, false, KEYS_TWO},
-    AT(KV_ZPOP) = {op_pop, false, KEYS_LIST},
-    AT(KV_ZRANDMEMBER) = {op_random, true, KEYS_FIRST},
-    AT(KV_ZSCAN) = {op_scan, true, KEYS_FIRST},
-    AT(KV_ZRANK_SCORE) = {op_rank, true, KEYS_FIRST},
-};
-const struct kv_op_family kv_zset_ops = {KV_ZADD, ARRAY_COUNT(ops), ops};

@@ -175,7 +175,7 @@ static enum status store(struct combination *c, struct bytes key)
 }
 
 /* ZCOMBINE, ZSTORE. */
-static enum status op_combine(struct kv_run *run)
+enum status kv_op_zcombine(struct kv_run *run)
 {
     struct combination c = {.run = run, .items = kv_temp(run), .entries = kv_temp(run)};
     struct reader keys = kv_take_list(&run->body, &c.source_count);
@@ -203,9 +203,3 @@ static enum status op_combine(struct kv_run *run)
         st = zset_answer_item(run, entries[i].item, answer == KV_ZANSWER_SCORES);
     return st;
 }
-
-static const struct kv_row_op ops[] = {
-    {op_combine, true, KEYS_LIST},  /* KV_ZCOMBINE */
-    {op_combine, false, KEYS_LIST}, /* KV_ZSTORE */
-};
-const struct kv_op_family kv_zset_combine_ops = {KV_ZCOMBINE, ARRAY_COUNT(ops), ops};
