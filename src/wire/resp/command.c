@@ -74,10 +74,3 @@ bool command_each(size_t *at, const struct command **out)
     }
     return false;
 }
-
-bool command_in(const struct command *array, const struct command *command)
-{
-    for (; array->name != NULL; array++)
-        if (array == command) return true;
-    return false;
-}

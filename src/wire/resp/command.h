@@ -1,9 +1,8 @@
-/* command.h - the table of Redis commands: arity, keys, and how a data command becomes an op.
+/* command.h - the table of Redis commands: arity, keys, flags, grants, events, and how a data command becomes an op.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    one row per command. cmd_string.c, cmd_bit.c, cmd_key.c, cmd_hash.c, cmd_set.c, cmd_stream.c, cmd_lock.c have the data
- *             commands (build),
- *             the door's own files the rest (handled where `build` is NULL).
+ * Purpose:    one row per command, with all that the front end knows about it; command_row.h says how a row is written. The
+ *             rows of data commands stand beside their builders, and the others are in cmd/cmd_door_rows.c.
  * Errors:     texts are those of Redis 7.0, byte for byte.
  * Threading:  pure; the table is constant. */
 #ifndef CAIRN_WIRE_RESP_COMMAND_H
@@ -39,6 +38,85 @@ enum command_flags {
     COMMAND_VERSION_2 = 1 << 15,        /* it needs cluster version 2, and a table whose keys lie in one place */
     COMMAND_NO_SCRIPT = 1 << 16,        /* a script may not call it */
     COMMAND_NEEDS_CATALOG = 1 << 17,    /* it names no key, yet answers from the catalog */
+    COMMAND_BARRIER = 1 << 18,          /* its handler runs only when no other command of the connection is pending */
+    COMMAND_CONTAINER = 1 << 19,        /* its second argument names a sub-command */
+    COMMAND_NOT_QUEUED = 1 << 20,       /* executed at once also inside MULTI */
+    COMMAND_SUBSCRIBED = 1 << 21,       /* allowed on a RESP2 connection that has subscriptions */
+    COMMAND_SECRET = 1 << 22,           /* its arguments may hold a password */
+    COMMAND_PUBLISHES = 1 << 23,        /* it writes no key, yet CLIENT PAUSE WRITE and read-only scripts stop it */
+    COMMAND_RUNS_SCRIPT = 1 << 24,
+    COMMAND_OPTION_KEYS = 1 << 25, /* its options may name more keys */
+    COMMAND_ALL_TABLES = 1 << 26,  /* it is for every database, not only the connection's */
+    COMMAND_LISTS_KEYS = 1 << 27,  /* it lists or counts the keys of the table */
+    COMMAND_HAS_THEN = 1 << 28,    /* another command may stand behind its THEN */
+    COMMAND_SILENT = 1 << 29,      /* it does not become a program for the sake of keyspace events */
+};
+
+/* As COMMAND DOCS names it. It also gives the command its ACL category. */
+enum command_group {
+    GROUP_STRING,
+    GROUP_BITMAP,
+    GROUP_GENERIC,
+    GROUP_HASH,
+    GROUP_SET,
+    GROUP_STREAM,
+    GROUP_LOCK,
+    GROUP_LIST,
+    GROUP_SORTED_SET,
+    GROUP_HYPERLOGLOG,
+    GROUP_GEO,
+    GROUP_SCRIPTING,
+    GROUP_PUBSUB,
+    GROUP_TRANSACTIONS,
+    GROUP_CLUSTER,
+    GROUP_SERVER,
+    GROUP_CONNECTION,
+};
+
+/* What the user needs privileges on. */
+enum command_target {
+    TARGET_CLUSTER,
+    TARGET_CURRENT_TABLE,
+    TARGET_NAMED_TABLE,
+    TARGET_SELECTED_TABLE,
+    TARGET_CHANNELS,
+    TARGET_NOBODY, /* not even a login */
+};
+
+/* How the answers of the parts of a round-robin or salted key are put together (spread/resp_dealt.c). */
+enum parts_merge {
+    PARTS_REFUSED,
+    PARTS_REFUSED_ANY_TYPE, /* a whole key of any type would take it */
+    PARTS_REFUSED_EXPIRY,   /* it changes a time to live */
+    /* All that follow are answered. */
+    PARTS_SUM,     /* of numbers */
+    PARTS_HIGHEST, /* number, of each key; then the sum: a key is there, or deleted, where one of its parts is */
+    PARTS_LOWEST,  /* number: a consumer is new only if it is new to all parts */
+    PARTS_OK,
+    PARTS_TYPE,
+    PARTS_BY_ID,   /* what begins with an id, in order */
+    PARTS_PENDING, /* XPENDING without a range */
+    PARTS_INFO,
+    PARTS_READ,
+    PARTS_GROUP,
+    PARTS_CLAIM,     /* place after place */
+    PARTS_COUNTER,   /* the sum of texts */
+    PARTS_UNION,     /* of sets that have nothing in common */
+    PARTS_BY_MEMBER, /* in the order of the arguments */
+    PARTS_MEMBERS,   /* resp_dealt_set.c */
+    PARTS_ADD,       /* resp_dealt_add.c */
+};
+
+struct command_parts {
+    uint8_t merge; /* enum parts_merge */
+    uint8_t ids;   /* not 0: from this argument on there are ids, or members, each for its own place */
+    uint8_t of;    /* of which kind of table; 0: of all */
+    bool one;      /* its plain form is one op on one part */
+};
+
+struct command_key_use {
+    uint16_t first, others; /* enum key_flags. others: of the second key on; 0: the same */
+    const char *notes;      /* NULL: none */
 };
 
 /* How a COMMAND_BLOCKING waits. The bodies of all its ops are the same. */
@@ -83,6 +161,9 @@ struct command_op {
     struct buf *error; /* on ST_INVALID: the error text, e.g. "ERR syntax error" */
 };
 
+struct resp_conn;
+struct script;
+
 struct command {
     const char *name; /* lower case; sub-commands as "client|setname" */
     int arity;        /* Redis's: counts the name; negative: at least */
@@ -92,6 +173,19 @@ struct command {
     /* Parses arguments after the arity check. ST_OK, or ST_INVALID with the text. For SCOPE_FANOUT argv holds the name and
      * the group's keys (for MSET: pairs). */
     enum status (*build)(const struct bytes *argv, size_t argc, struct command_op *out);
+    /* SCOPE_DOOR: its handler, and what it does in a script (NULL: it is not allowed there). */
+    void (*run)(struct resp_conn *c, const struct bytes *argv, size_t argc);
+    void (*in_script)(struct script *s, const struct command *command, const struct bytes *argv, size_t argc);
+    uint8_t group; /* enum command_group */
+    struct {
+        uint8_t target, privileges; /* enum command_target, enum privilege */
+    } grant;
+    struct command_parts parts;
+    struct command_key_use key_use;
+    struct {
+        uint32_t class; /* enum notify_class; 0: it makes none */
+        const char *name;
+    } event;
 };
 
 /* By name, case-insensitive; NULL: unknown. */
@@ -105,6 +199,5 @@ bool command_stream_keys(const struct bytes *argv, size_t argc, size_t *out_firs
 extern const struct command commands_string[], commands_bit[], commands_key[], commands_hash[], commands_set[],
     commands_stream[], commands_lock[], commands_list[], commands_zset[], commands_hyperloglog[], commands_geo[],
     commands_script[], commands_door[];
-bool command_in(const struct command *array, const struct command *command);
 
 #endif

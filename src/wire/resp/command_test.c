@@ -56,8 +56,7 @@ static void test_rows(void **state)
         assert_true(c->arity != 0);
         if (c->scope == SCOPE_DOOR) {
             assert_null(c->build);
-            const struct door_handler *h = resp_door_handler(c);
-            if (h->run == NULL) assert_int_equal(c->arity, -2); /* a container */
+            if (c->run == NULL) assert_true(c->arity == -2 && c->flags & COMMAND_CONTAINER);
             continue;
         }
         assert_non_null(c->build);
@@ -67,6 +66,32 @@ static void test_rows(void **state)
             continue; /* its keys stand behind a word, or a number; or there are none */
         assert_true(c->key_first > 0 && c->key_first < least && c->key_step > 0);
         assert_true(c->scope != SCOPE_FANOUT || (c->merge != MERGE_NONE && c->key_last == -1));
+    }
+}
+
+static void expect(bool holds, const struct command *c, const char *rule)
+{
+    if (!holds) fail_msg("%s: %s", c->name, rule);
+}
+
+static void test_columns_agree(void **state)
+{
+    const struct command *c;
+    for (size_t at = 0; command_each(&at, &c);) {
+        const char *bar = strchr(c->name, '|');
+        bool has_keys = c->key_first != 0 ||
+                        c->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND);
+        bool writes = c->flags & COMMAND_WRITE, touches_data = writes || c->flags & COMMAND_READONLY;
+        expect(has_keys == (c->key_use.first != 0), c, "a command with keys says what it does with them");
+        expect(writes || c->event.class == 0, c, "only a write makes an event");
+        expect(writes || !(c->flags & COMMAND_GROWS), c, "only a write grows a table");
+        expect(!touches_data || c->grant.privileges != 0, c, "reading or writing needs a grant");
+        expect(c->grant.target != TARGET_NOBODY || c->run == cmd_auth || c->run == cmd_quit || c->run == cmd_reset, c,
+               "only AUTH, QUIT and RESET run before a login");
+        expect(!c->parts.one || c->parts.of != 0, c, "a command on one part is for one kind of table");
+        if (bar == NULL) continue;
+        const struct command *container = command_find(bytes_of(c->name, (size_t)(bar - c->name)));
+        expect(container != NULL && container->flags & COMMAND_CONTAINER, c, "a sub-command has a container");
     }
 }
 
@@ -94,6 +119,7 @@ int main(void)
         cmocka_unit_test(test_every_command_is_found),
         cmocka_unit_test(test_no_other_name_is_found),
         cmocka_unit_test(test_rows),
+        cmocka_unit_test(test_columns_agree),
         cmocka_unit_test(test_glob),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -532,12 +532,11 @@ static void test_scripts_cover_all(void **state)
     size_t missing = 0;
     if (redis.fd < 0) skip();
     for (size_t at = 0; command_each(&at, &c);) {
-        bool own = false; /* Redis has no such command: cmd_lock_test.c */
-        for (const struct command *k = commands_lock; k->name != NULL; k++) own = own || k == c;
+        bool own = c->group == GROUP_LOCK; /* Redis has no such command: cmd_lock_test.c */
         /* tests/redis compares programs, and with Valkey the commands on fields that expire. */
-        bool program = command_in(commands_geo, c) || command_in(commands_script, c) || strcmp(c->name, "dump") == 0 ||
+        bool program = c->group == GROUP_GEO || c->group == GROUP_SCRIPTING || strcmp(c->name, "dump") == 0 ||
                        strcmp(c->name, "restore") == 0;
-        bool newer = command_in(commands_hash, c) && c->flags & COMMAND_VERSION_2;
+        bool newer = c->group == GROUP_HASH && c->flags & COMMAND_VERSION_2;
         if (c->build == NULL || own || program || newer || any_of(c->name, elsewhere)) continue;
         uint8_t wanted = COVERED_SUCCESS;
         if (!any_of(c->name, every_type)) wanted |= COVERED_WRONG_TYPE;

@@ -32,89 +32,6 @@ void cmd_acl_whoami(struct resp_conn *c, const struct bytes *argv, size_t argc)
 
 /* ---- what commands need ---- */
 
-enum target { NOBODY /* not even a login */, CLUSTER, CURRENT_TABLE, NAMED_TABLE, SELECTED_TABLE, CHANNELS };
-
-struct rule {
-    const char *name; /* one that ends in '|' stands for all its sub-commands that no earlier row names */
-    enum target target;
-    unsigned privileges;
-};
-
-static const struct rule rules[] = {
-    {"ping", CLUSTER, 0},
-    {"multi", CLUSTER, 0},
-    {"exec", CLUSTER, 0},
-    {"discard", CLUSTER, 0},
-    {"unwatch", CLUSTER, 0},
-    {"watch", CURRENT_TABLE, MAY_READ},
-    {"at", CLUSTER, 0}, /* its command is checked in turn */
-    {"auth", NOBODY, 0},
-    {"quit", NOBODY, 0},
-    {"reset", NOBODY, 0},
-    {"hello", CLUSTER, 0},
-    {"echo", CLUSTER, 0},
-    {"time", CLUSTER, 0},
-    {"role", CLUSTER, 0},
-    {"info", CLUSTER, 0},
-    {"wait", CLUSTER, 0},
-    {"readonly", CLUSTER, 0},
-    {"readwrite", CLUSTER, 0},
-    {"asking", CLUSTER, 0},
-    {"consistency", CLUSTER, 0},
-    {"session", CLUSTER, 0},
-    {"receipt", CLUSTER, 0},
-    {"command", CLUSTER, 0},
-    {"command|", CLUSTER, 0},
-    {"acl|whoami", CLUSTER, 0},
-    {"client|list", CLUSTER, MAY_MONITOR},
-    {"client|kill", CLUSTER, MAY_ADMINISTER},
-    {"client|pause", CLUSTER, MAY_ADMINISTER},
-    {"client|unpause", CLUSTER, MAY_ADMINISTER},
-    {"client|unblock", CLUSTER, MAY_ADMINISTER},
-    {"client|", CLUSTER, 0},
-    {"cluster|countkeysinslot", CURRENT_TABLE, MAY_READ},
-    {"cluster|getkeysinslot", CURRENT_TABLE, MAY_READ},
-    {"cluster|", CLUSTER, 0},
-    {"config|get", CLUSTER, MAY_MONITOR},
-    {"slowlog|len", CLUSTER, MAY_MONITOR},
-    {"slowlog|get", CLUSTER, MAY_READ}, /* it shows arguments */
-    {"select", SELECTED_TABLE, MAY_WRITE},
-    {"swapdb", CLUSTER, MAY_ADMINISTER},
-    {"table|use", CLUSTER, 0},
-    {"table|list", CLUSTER, 0},
-    {"table|show", CLUSTER, 0},
-    {"table|tenants", NAMED_TABLE, MAY_READ},
-    {"table|", NAMED_TABLE, MAY_ADMINISTER},
-    {"publish", CHANNELS, MAY_WRITE},
-    {"spublish", CHANNELS, MAY_WRITE},
-    {"subscribe", CHANNELS, MAY_READ},
-    {"psubscribe", CHANNELS, MAY_READ},
-    {"ssubscribe", CHANNELS, MAY_READ},
-    {"pubsub|", CHANNELS, MAY_READ},
-    {"unsubscribe", CLUSTER, 0},
-    {"punsubscribe", CLUSTER, 0},
-    {"sunsubscribe", CLUSTER, 0},
-    {"script|load", CURRENT_TABLE, MAY_READ},
-    {"script|exists", CURRENT_TABLE, MAY_READ},
-};
-
-static struct rule rule_of(const struct command *command)
-{
-    const char *name = command->name, *bar = command->scope == SCOPE_DOOR ? strchr(name, '|') : NULL;
-    bool only_reads = (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) == COMMAND_READONLY;
-    struct rule on_keys = {name, CURRENT_TABLE, only_reads ? MAY_READ : MAY_WRITE};
-    if (command->scope == SCOPE_ALL && strcmp(name, "flushall") == 0) return (struct rule){name, CLUSTER, MAY_WRITE};
-    if (command->scope != SCOPE_DOOR) return on_keys;
-    if (bar != NULL && strcmp(bar, "|help") == 0) return (struct rule){name, CLUSTER, 0};
-    size_t group = bar != NULL ? (size_t)(bar - name) + 1 : 0;
-    for (const struct rule *rule = rules; rule < rules + ARRAY_COUNT(rules); rule++)
-        if (rule->name[0] == name[0] &&
-            (strcmp(rule->name, name) == 0 ||
-             (group != 0 && strncmp(rule->name, name, group) == 0 && rule->name[group] == 0)))
-            return *rule;
-    return command->flags & (COMMAND_READONLY | COMMAND_WRITE) ? on_keys : (struct rule){name, CLUSTER, MAY_ADMINISTER};
-}
-
 static struct access_object current_table(const struct resp_conn *c)
 {
     const struct catalog_table *table = gate_table(c->door->gate, c->table);
@@ -158,29 +75,29 @@ static bool select_creates(struct resp_conn *c, struct bytes number, char *out_n
 
 static bool is_allowed(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
-    struct rule rule = rule_of(command);
+    unsigned privileges = command->grant.privileges;
     struct access_object object = {ON_CLUSTER};
     char name[TABLE_NAME_MAX + 1] = "";
-    switch (rule.target) {
-    case NOBODY: return true;
-    case CLUSTER: break;
-    case CHANNELS: object.type = ON_CHANNELS; break;
-    case CURRENT_TABLE:
-        if ((c->identity.on_table & rule.privileges) == rule.privileges) return true;
+    switch ((enum command_target)command->grant.target) {
+    case TARGET_NOBODY: return true;
+    case TARGET_CLUSTER: break;
+    case TARGET_CHANNELS: object.type = ON_CHANNELS; break;
+    case TARGET_CURRENT_TABLE:
+        if ((c->identity.on_table & privileges) == privileges) return true;
         object = current_table(c);
         break;
-    case NAMED_TABLE: /* a name that no table can have is checked as the empty one */
+    case TARGET_NAMED_TABLE: /* a name that no table can have is checked as the empty one */
         if (argc > 2 && argv[2].n != 0 && argv[2].n < sizeof name && memchr(argv[2].p, 0, argv[2].n) == NULL)
             memcpy(name, argv[2].p, argv[2].n);
         object = (struct access_object){ON_TABLE, name};
         break;
-    case SELECTED_TABLE:
-        if (!select_creates(c, argv[1], name, sizeof name)) rule.privileges = 0;
+    case TARGET_SELECTED_TABLE:
+        if (!select_creates(c, argv[1], name, sizeof name)) privileges = 0;
         object = (struct access_object){ON_TABLE, name};
         break;
     }
     struct buf refusal = {0};
-    if (resp_access_allows(c->door, c->identity.principal, object, rule.privileges, &refusal)) return true;
+    if (resp_access_allows(c->door, c->identity.principal, object, privileges, &refusal)) return true;
     buf_put_bytes(resp_conn_out(c), buf_view(&refusal));
     buf_deinit(&refusal);
     return false;
@@ -233,13 +150,13 @@ void resp_access_reset(struct resp_conn *c)
 static bool find_credentials(const struct command *command, const struct bytes *argv, size_t argc,
                              struct bytes *out_user, struct bytes *out_password)
 {
-    if (command->scope != SCOPE_DOOR) return false;
-    if (resp_door_handler(command)->run == cmd_auth && argc <= 3) {
+    if (!(command->flags & COMMAND_SECRET)) return false;
+    if (command->run == cmd_auth && argc <= 3) {
         *out_user = argc == 3 ? argv[1] : BYTES_LIT("default");
         *out_password = argv[argc - 1];
         return true;
     }
-    for (size_t i = 2; resp_door_handler(command)->run == cmd_hello && i + 2 < argc; i += 2) {
+    for (size_t i = 2; command->run == cmd_hello && i + 2 < argc; i += 2) {
         if (!bytes_equal_nocase(argv[i], "auth")) continue;
         *out_user = argv[i + 1];
         *out_password = argv[i + 2];

@@ -82,14 +82,6 @@ static void unknown_subcommand(const struct command *command, struct bytes sub, 
                     upper);
 }
 
-/* Its second argument names a sub-command. COMMAND also runs alone. */
-static bool is_container(const struct command *command)
-{
-    if (command->scope != SCOPE_DOOR) return false;
-    const struct door_handler *h = resp_door_handler(command);
-    return h->run == NULL || h->run == cmd_command;
-}
-
 const struct command *resp_command_lookup(const struct bytes *argv, size_t argc, struct buf *out)
 {
     const struct command *command = command_find(argv[0]);
@@ -97,7 +89,7 @@ const struct command *resp_command_lookup(const struct bytes *argv, size_t argc,
         unknown_command(argv, argc, out);
         return NULL;
     }
-    if (argc >= 2 && is_container(command)) {
+    if (argc >= 2 && command->flags & COMMAND_CONTAINER) {
         char name[64];
         size_t n = strlen(command->name);
         const struct command *sub = NULL;
@@ -114,7 +106,7 @@ const struct command *resp_command_lookup(const struct bytes *argv, size_t argc,
         command = sub;
     }
     if (command->arity > 0 ? argc == (size_t)command->arity : argc >= (size_t)-command->arity) return command;
-    bool exec = strcmp(command->name, "exec") == 0;
+    bool exec = command->run == resp_txn_exec;
     resp_put_errorf(out, "%s wrong number of arguments for '%s' command",
                     exec ? "EXECABORT Transaction discarded because of:" : "ERR", command->name);
     return NULL;
@@ -174,31 +166,28 @@ static bool one_slot(const struct resp_conn *c, const struct bytes *argv, size_t
 void resp_conn_run_door(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
     c->last_command = command;
-    resp_door_handler(command)->run(c, argv, argc);
+    command->run(c, argv, argc);
 }
 
 bool resp_command_has_effects(const struct command *command)
 {
-    return command->flags & COMMAND_WRITE ||
-           (command->scope == SCOPE_DOOR && resp_door_handler(command)->run == cmd_publish);
+    return command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES);
 }
 
 /* Does CLIENT PAUSE hold it back? What ends the pause goes through. */
 static bool paused(const struct resp_conn *c, const struct command *command)
 {
     const struct resp_door *d = c->door;
-    if (d->pause_ns == 0 || env_now_ns(d->env) >= d->pause_ns || strcmp(command->name, "client|unpause") == 0)
-        return false;
+    if (d->pause_ns == 0 || env_now_ns(d->env) >= d->pause_ns || command->run == cmd_client_unpause) return false;
     bool writes = resp_command_has_effects(command) ||
-                  (c->txn != NULL && strcmp(command->name, "exec") == 0 && resp_txn_writes(c));
+                  (c->txn != NULL && command->run == resp_txn_exec && resp_txn_writes(c));
     return d->pause_all || writes;
 }
 
 static bool waits_for_flush(const struct resp_conn *c, const struct command *command)
 {
     if (!resp_flush_holds(c)) return false;
-    return c->txn != NULL ? strcmp(command->name, "exec") == 0
-                          : command->scope != SCOPE_DOOR || command->key_first == 1;
+    return c->txn != NULL ? command->run == resp_txn_exec : command->scope != SCOPE_DOOR || command->key_first == 1;
 }
 
 /* A node that starts accepts clients before it has read its catalog. Until then it would take every table for one without
@@ -222,8 +211,7 @@ static bool gives_up_on_catalog(struct resp_conn *c, const struct command *comma
 /* May it add to its table? IF is what stands behind its THEN. */
 static bool may_grow(const struct command *command, const struct bytes *argv, size_t argc)
 {
-    if (command->flags & COMMAND_GROWS || !(command->flags & COMMAND_WRITE) || strcmp(command->name, "if") != 0)
-        return (command->flags & COMMAND_GROWS) != 0;
+    if (!(command->flags & COMMAND_HAS_THEN)) return (command->flags & COMMAND_GROWS) != 0;
     size_t then = argc > 5 && command_word(argv[4], "then") ? 4 : 3;
     if (argc < then + 2) return false;
     struct buf refusal = {0};
@@ -386,7 +374,7 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
         buf_put_bytes(resp_conn_out(c), buf_view(&d->scratch));
         return true;
     }
-    if (c->script_batch != NULL && !command_in(commands_script, command)) return false;
+    if (c->script_batch != NULL && !(command->flags & COMMAND_RUNS_SCRIPT)) return false;
     c->found_command = command;
     enum resp_admission admission = resp_access_admit(c, command, argv, argc);
     if (admission != RESP_ADMITTED) return admission == RESP_ANSWERED;
@@ -401,16 +389,15 @@ bool resp_execute(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (on_keys && c->session.receipts) resp_receipt_forget(c);
     if (on_keys && refused(c, command, argv, argc)) return true;
     if (command->flags & COMMAND_VERSION_2 && too_new(c, command)) return true;
-    if (c->txn != NULL && resp_txn_queues(command)) {
+    if (c->txn != NULL && !(command->flags & COMMAND_NOT_QUEUED)) {
         resp_txn_queue(c, command, argv, argc);
         return true;
     }
     if (command->scope == SCOPE_DOOR) {
-        const struct door_handler *handler = resp_door_handler(command);
-        if (handler->barrier && !resp_conn_quiet(c)) return false;
+        if (command->flags & COMMAND_BARRIER && !resp_conn_quiet(c)) return false;
         c->last_command = command;
         c->again = false;
-        handler->run(c, argv, argc);
+        command->run(c, argv, argc);
         return !c->again;
     }
     bool begun = execute_data(c, command, argv, argc);
@@ -429,7 +416,7 @@ void cmd_at(struct resp_conn *c, const struct bytes *argv, size_t argc)
     if (level_parse(argv[1], &level, &err) != ST_OK) {
         resp_put_errorf(resp_conn_out(c), "ERR %s", err.text);
     } else if (command != NULL && command->scope != SCOPE_SLOT && command->scope != SCOPE_FANOUT &&
-               (command->scope != SCOPE_DOOR || resp_door_handler(command)->run != cmd_multi_key)) {
+               command->run != cmd_multi_key) {
         resp_put_errorf(resp_conn_out(c), "ERR AT is for commands with keys, not for '%s'", command->name);
     } else {
         c->session.once = &level;

@@ -323,12 +323,4 @@ bool script_batch_applies(const struct resp_conn *c, const struct command *comma
 bool script_batch_has_room(const struct resp_conn *c);
 void script_batch_add(struct resp_cmd *cmd, const struct bytes *argv, size_t argc);
 
-/* ---- cmd_door.c: the commands that have no op ---- */
-
-struct door_handler {
-    void (*run)(struct resp_conn *c, const struct bytes *argv, size_t argc);
-    bool barrier;
-};
-const struct door_handler *resp_door_handler(const struct command *command); /* command->scope is SCOPE_DOOR */
-
 #endif

@@ -683,7 +683,7 @@ void resp_job_all(struct resp_conn *c, const struct command *command, const stru
     enum status st = command->build(argv, argc, &a->op);
     if (st != ST_OK) resp_put_error(resp_conn_out(c), buf_view(&error));
     buf_deinit(&error);
-    a->all_tables = strcmp(command->name, "flushall") == 0;
+    a->all_tables = command->flags & COMMAND_ALL_TABLES;
     if (st == ST_OK && a->op.opcode == KV_FLUSH && resp_salt_refuses_flush(c, a->all_tables)) st = ST_DENIED;
     if (st == ST_OK && a->all_tables && has_multi_master_database(c)) st = ST_DENIED;
     struct resp_cmd *cmd = st == ST_OK ? resp_conn_barrier(c, command, !(a->op.flags & OP_READ)) : NULL;

@@ -2,8 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/resp_notify.h"
 
-#include <stdio.h>
-
 #include "base/mem.h"
 #include "model/kv/kv_build_types.h"
 #include "model/op_table.h"
@@ -24,8 +22,7 @@ bool resp_notify_wanted(const struct resp_door *d, const struct catalog_table *t
 
 bool resp_notify_applies(const struct resp_conn *c, const struct command *command)
 {
-    return c->notifies && !is_dealt(c->by) && command->scope != SCOPE_ALL && !command_in(commands_lock, command) &&
-           strcmp(command->name, "once") != 0 && strcmp(command->name, "outcome") != 0;
+    return c->notifies && !is_dealt(c->by) && command->scope != SCOPE_ALL && !(command->flags & COMMAND_SILENT);
 }
 
 /* Queues the messages in the program, or publishes them if it is NULL. */
@@ -66,18 +63,6 @@ void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, s
 
 /* ---- the events of commands ---- */
 
-/* Where an event is not named as its command. */
-static const struct {
-    const char *command, *event;
-} renamed[] = {
-    {"setex", "set"},       {"psetex", "set"},       {"setnx", "set"},       {"getset", "set"},
-    {"mset", "set"},        {"msetnx", "set"},       {"bitop", "set"},       {"incr", "incrby"},
-    {"decr", "incrby"},     {"decrby", "incrby"},    {"bitfield", "setbit"}, {"pexpire", "expire"},
-    {"expireat", "expire"}, {"pexpireat", "expire"}, {"hmset", "hset"},      {"hsetnx", "hset"},
-    {"lpushx", "lpush"},    {"rpushx", "rpush"},     {"zincrby", "zincr"},   {"geoadd", "zadd"},
-    {"pfmerge", "pfadd"},   {"copy", "copy_to"},     {"hgetdel", "hdel"},
-};
-
 struct key_state {
     struct bytes name;
     int64_t before, after;           /* versions; of an absent key 0 */
@@ -91,18 +76,8 @@ struct write {
     size_t key_count;
 };
 
-static enum notify_class class_of(const struct command *command)
-{
-    if (command_in(commands_key, command) || strcmp(command->name, "getex") == 0) return NOTIFY_GENERIC;
-    if (command_in(commands_hash, command)) return NOTIFY_HASH;
-    if (command_in(commands_set, command)) return NOTIFY_SET;
-    if (command_in(commands_list, command)) return NOTIFY_LIST;
-    if (command_in(commands_stream, command)) return NOTIFY_STREAM;
-    return command_in(commands_zset, command) || command_in(commands_geo, command) ? NOTIFY_ZSET : NOTIFY_STRING;
-}
-
-/* The event of the command's key number i, in `name` if it has to be put together. */
-static const char *event_of(const struct write *w, size_t i, char name[32])
+/* The event of the command's key number i. NULL: it has none. */
+static const char *event_of(const struct write *w, size_t i)
 {
     const struct buf *body = w->op->body;
     struct reader r = reader_of(buf_view(body));
@@ -117,14 +92,8 @@ static const char *event_of(const struct write *w, size_t i, char name[32])
     case KV_RENAMENX: return i == 0 ? "rename_from" : "rename_to";
     case KV_GETEX: reader_lp(&r); return reader_u8(&r) == KV_WHEN_PERSIST ? "persist" : "expire";
     case KV_ZADD: reader_lp(&r); return reader_u8(&r) & KV_ZADD_INCR ? "zincr" : "zadd";
-    default: break;
+    default: return w->command->event.name;
     }
-    for (size_t k = 0; k < ARRAY_COUNT(renamed); k++)
-        if (strcmp(w->command->name, renamed[k].command) == 0) return renamed[k].event;
-    snprintf(name, 32, "%s", w->command->name);
-    char *bar = strchr(name, '|');
-    if (bar != NULL) *bar = '-';
-    return name;
 }
 
 static bool sets_expiry(const struct command_op *op)
@@ -154,15 +123,15 @@ static void tell_key(struct resp_program *p, const struct write *w, size_t i)
 {
     const struct key_state *k = &w->keys[i];
     uint16_t opcode = w->op->opcode;
-    char name[32];
+    const char *event = event_of(w, i);
     bool changed = k->before != k->after;
     bool gone = k->after == 0, renames = opcode == KV_RENAME || opcode == KV_RENAMENX;
     if (op_has(opcode, OP_ADDS_CONSUMER) && k->size_after > k->size_before)
         resp_notify(p, NOTIFY_STREAM, "xgroup-createconsumer", k->name);
     if (!changed || op_has(opcode, OP_ADDS_CONSUMER) || opcode == KV_XACK) return;
     if (op_has(opcode, OP_SETS_DEADLINES)) tell_deadlines(p, w->op, k->name);
-    else if (!gone || !op_has(opcode, OP_DELETES_WHOLE))
-        resp_notify(p, class_of(w->command), event_of(w, i, name), k->name);
+    else if (event != NULL && (!gone || !op_has(opcode, OP_DELETES_WHOLE)))
+        resp_notify(p, w->command->event.class, event, k->name);
     if (opcode == KV_XADD && k->size_after <= k->size_before) resp_notify(p, NOTIFY_STREAM, "xtrim", k->name);
     if (gone && !renames) resp_notify(p, NOTIFY_GENERIC, "del", k->name);
     if (!gone && sets_expiry(w->op)) resp_notify(p, NOTIFY_GENERIC, "expire", k->name);

@@ -46,7 +46,7 @@ static bool may_join(const struct resp_cmd *cmd, const struct resp_cmd *first)
     const struct request *r = &cmd->request;
     return cmd->write == first->write && !cmd->by_itself && !cmd->on_parts && r->table == first->request.table &&
            r->consistency.level.kind <= LEVEL_NEAR && !(r->op_flags & OP_PLACED) && r->opcode != KV_OUTCOME &&
-           !command_in(commands_lock, cmd->command);
+           cmd->command->group != GROUP_LOCK;
 }
 
 /* Chains `count` commands by `group`. */

@@ -160,14 +160,11 @@ void resp_pubsub_drop(struct resp_conn *c)
 
 bool resp_pubsub_refuses(struct resp_conn *c, const struct command *command)
 {
-    const char *name = command->name;
-    if (c->proto != 2 || !resp_pubsub_subscribed(c) || strstr(name, "subscribe") != NULL || strcmp(name, "ping") == 0 ||
-        strcmp(name, "quit") == 0 || strcmp(name, "reset") == 0)
-        return false;
+    if (c->proto != 2 || !resp_pubsub_subscribed(c) || command->flags & COMMAND_SUBSCRIBED) return false;
     resp_put_errorf(
         resp_conn_out(c),
         "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
-        name);
+        command->name);
     return true;
 }
 

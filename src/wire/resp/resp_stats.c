@@ -140,18 +140,13 @@ static void count_reply(struct resp_stats *s, const struct command *command, str
 
 /* ---- the slow log ---- */
 
-static bool has_secret(const struct command *command)
-{
-    return command->scope == SCOPE_DOOR && (strcmp(command->name, "auth") == 0 || strcmp(command->name, "hello") == 0);
-}
-
 /* Keeps as much of the arguments as fits. */
 static void keep_arguments(struct command_trace *t, const struct command *command, const struct bytes *argv,
                            size_t argc)
 {
     t->argc = (uint32_t)argc;
     t->n = 0;
-    for (size_t i = 0; i < (has_secret(command) ? 1 : argc) && t->n + 5u < sizeof t->text; i++) {
+    for (size_t i = 0; i < (command->flags & COMMAND_SECRET ? 1 : argc) && t->n + 5u < sizeof t->text; i++) {
         size_t n = MIN(argv[i].n, sizeof t->text - t->n - 4u);
         put_u32(t->text + t->n, (uint32_t)argv[i].n);
         if (n != 0) memcpy(t->text + t->n + 4, argv[i].p, n);
@@ -300,7 +295,7 @@ static void monitor(struct resp_door *d, uint8_t database, const char *client, c
     buf_printf(&line, "%llu.%03llu000 [%d %s]", ms / 1000, ms % 1000, database != TABLE_NO_DATABASE ? database : -1,
                client);
     for (size_t i = 0; i < argc; i++)
-        put_quoted(&line, i != 0 && has_secret(command) ? BYTES_LIT("(redacted)") : argv[i]);
+        put_quoted(&line, i != 0 && (command->flags & COMMAND_SECRET) ? BYTES_LIT("(redacted)") : argv[i]);
     resp_pubsub_post(d, TOPIC_MONITOR, BYTES_LIT(""), buf_view(&line));
     buf_deinit(&line);
 }

@@ -50,7 +50,7 @@ bool resp_txn_is_running(const struct resp_conn *c)
 {
     for (struct link *link = list_first(&c->pending); link != NULL; link = list_next(&c->pending, link)) {
         const struct command *command = CONTAINER_OF(link, struct resp_cmd, link)->command;
-        if (command != NULL && (strcmp(command->name, "exec") == 0 || strcmp(command->name, "watch") == 0)) return true;
+        if (command != NULL && (command->run == resp_txn_exec || command->run == resp_txn_watch)) return true;
     }
     return false;
 }
@@ -110,17 +110,8 @@ static void put_no_catalog(struct buf *out)
 void resp_txn_refuse_early(struct resp_conn *c, const struct command *command)
 {
     if (c->txn != NULL) c->txn->too_early = true;
-    else if (strcmp(command->name, "watch") == 0) c->watch_failed = true;
+    else if (command->run == resp_txn_watch) c->watch_failed = true;
     put_no_catalog(resp_conn_out(c));
-}
-
-bool resp_txn_queues(const struct command *command)
-{
-    static const char *const at_once[] = {"exec", "discard", "multi", "watch", "quit", "reset"};
-    if (command->scope != SCOPE_DOOR) return true;
-    for (size_t i = 0; i < ARRAY_COUNT(at_once); i++)
-        if (strcmp(command->name, at_once[i]) == 0) return false;
-    return true;
 }
 
 static void refuse(struct resp_conn *c, const char *text)
@@ -229,7 +220,7 @@ void resp_txn_queue(struct resp_conn *c, const struct command *command, const st
         refuse(c, "ERR not executed: the transaction is too large");
         return;
     }
-    if (strcmp(command->name, "once") == 0) {
+    if (command->build == command_build_once) {
         if (!take_id(c, argv, argc)) return;
         q.op = false;
     } else if (q.op) {

@@ -19,7 +19,6 @@ void resp_txn_discard(struct resp_conn *c, const struct bytes *argv, size_t argc
 void resp_txn_watch(struct resp_conn *c, const struct bytes *argv, size_t argc); /* a barrier */
 void resp_txn_unwatch(struct resp_conn *c, const struct bytes *argv, size_t argc);
 
-bool resp_txn_queues(const struct command *command); /* false: executed at once also inside MULTI */
 void resp_txn_queue(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc);
 void resp_txn_spoil(struct resp_conn *c); /* a command was wrong: EXEC will be refused */
 /* Answers a command that the node has no catalog for. An EXEC that depends on it is refused too, even once the catalog is there. */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 
 #define FIELDS_MAX 4096u /* operations of one BITFIELD */
 
@@ -180,18 +181,25 @@ static enum status build_fields(const struct bytes *argv, size_t argc, struct co
 BUILD(build_bitfield) { return build_fields(argv, argc, out, false); }
 BUILD(build_bitfield_ro) { return build_fields(argv, argc, out, true); }
 
-#define READ  COMMAND_READONLY
-#define WRITE COMMAND_WRITE
-#define GROWS (COMMAND_WRITE | COMMAND_GROWS)
-#define FAST  COMMAND_FAST
+#define READ      COMMAND_READONLY
+#define WRITE     COMMAND_WRITE
+#define GROWS     (COMMAND_WRITE | COMMAND_GROWS)
+#define FAST      COMMAND_FAST
+#define ROW_GROUP GROUP_BITMAP
 
 const struct command commands_bit[] = {
-    {"bitcount", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_bitcount},
-    {"bitfield", -2, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_bitfield},
-    {"bitfield_ro", -2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_bitfield_ro},
-    {"bitop", -4, SCOPE_SLOT, MERGE_NONE, GROWS, 2, -1, 1, build_bitop},
-    {"bitpos", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_bitpos},
-    {"getbit", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_getbit},
-    {"setbit", 4, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_setbit},
+    DATA_ROW("bitcount", -2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_bitcount),
+    DATA_ROW("bitfield", -2, ONE_SLOT, GROWS,
+             KEYS_NOTED(1, 1, 1, RW | ACCESS | UPDATE | VARIABLE,
+                        "This command allows both access and modification of the key"),
+             EVENT(STRING, "setbit"), NO_PARTS, build_bitfield),
+    DATA_ROW("bitfield_ro", -2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_bitfield_ro),
+    DATA_ROW("bitop", -4, ONE_SLOT, GROWS, KEYS_UNLIKE(2, -1, 1, OW | UPDATE, RO | ACCESS), EVENT(STRING, "set"),
+             NO_PARTS, build_bitop),
+    DATA_ROW("bitpos", -3, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_bitpos),
+    DATA_ROW("getbit", 3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_getbit),
+    DATA_ROW("setbit", 4, ONE_SLOT, GROWS, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT(STRING, "setbit"), NO_PARTS,
+             build_setbit),
     {.name = NULL},
 };

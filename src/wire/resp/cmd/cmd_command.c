@@ -3,37 +3,32 @@
 #include <stdio.h>
 
 #include "wire/resp/cmd/cmd_door.h"
+#include "wire/resp/command_row.h"
 
 static bool is_top(const struct command *command) { return strchr(command->name, '|') == NULL; }
 
-static const char *group_of(const struct command *command)
-{
-    if (command_in(commands_string, command)) return "string";
-    if (command_in(commands_bit, command)) return "bitmap";
-    if (command_in(commands_hash, command)) return "hash";
-    if (command_in(commands_set, command)) return "set";
-    if (command_in(commands_stream, command) || strncmp(command->name, "xgroup", 6) == 0 ||
-        strncmp(command->name, "xinfo", 5) == 0)
-        return "stream";
-    if (command_in(commands_list, command)) return "list";
-    if (command_in(commands_zset, command)) return "sorted-set";
-    if (command_in(commands_hyperloglog, command)) return "hyperloglog";
-    if (command_in(commands_geo, command)) return "geo";
-    if (command_in(commands_script, command) || strncmp(command->name, "script", 6) == 0) return "scripting";
-    if (strstr(command->name, "subscribe") != NULL || strstr(command->name, "pub") != NULL) return "pubsub";
-    if (command_in(commands_lock, command)) return "lock";
-    if (command_in(commands_key, command)) return "generic";
-    static const char *const transactions[] = {"multi", "exec", "discard", "watch", "unwatch"};
-    for (size_t i = 0; i < ARRAY_COUNT(transactions); i++)
-        if (strcmp(command->name, transactions[i]) == 0) return "transactions";
-    if (strncmp(command->name, "cluster", 7) == 0 || strcmp(command->name, "asking") == 0 ||
-        strncmp(command->name, "read", 4) == 0)
-        return "cluster";
-    if (strncmp(command->name, "command", 7) == 0 || strncmp(command->name, "config", 6) == 0 ||
-        strcmp(command->name, "info") == 0 || strcmp(command->name, "time") == 0 || strcmp(command->name, "role") == 0)
-        return "server";
-    return "connection";
-}
+static const struct {
+    const char *name;
+    const char *category; /* Redis's category beside "write", "fast" and such; NULL: none */
+} groups[] = {
+    [GROUP_STRING] = {"string", "@string"},
+    [GROUP_BITMAP] = {"bitmap", "@bitmap"},
+    [GROUP_GENERIC] = {"generic", "@keyspace"},
+    [GROUP_HASH] = {"hash", "@hash"},
+    [GROUP_SET] = {"set", "@set"},
+    [GROUP_STREAM] = {"stream", "@stream"},
+    [GROUP_LOCK] = {"lock", NULL},
+    [GROUP_LIST] = {"list", "@list"},
+    [GROUP_SORTED_SET] = {"sorted-set", "@sortedset"},
+    [GROUP_HYPERLOGLOG] = {"hyperloglog", "@hyperloglog"},
+    [GROUP_GEO] = {"geo", "@geo"},
+    [GROUP_SCRIPTING] = {"scripting", "@scripting"},
+    [GROUP_PUBSUB] = {"pubsub", "@pubsub"},
+    [GROUP_TRANSACTIONS] = {"transactions", "@transaction"},
+    [GROUP_CLUSTER] = {"cluster", NULL},
+    [GROUP_SERVER] = {"server", NULL},
+    [GROUP_CONNECTION] = {"connection", "@connection"},
+};
 
 /* Words into a set: first they are counted. */
 struct words {
@@ -49,90 +44,8 @@ static void put_words(struct buf *out, int proto, const struct words *w)
 
 /* ---- what commands do with their keys, in Redis's words ---- */
 
-enum key_flags { RO = 1, RW = 2, OW = 4, RM = 8, ACCESS = 16, UPDATE = 32, INSERT = 64, DELETE = 128, VARIABLE = 256 };
 static const char *const key_flag_names[] = {
     "RO", "RW", "OW", "RM", "access", "update", "insert", "delete", "variable_flags"};
-
-static const struct key_use {
-    const char *name;
-    uint16_t first, others; /* others: of the second key on; 0: the same */
-    const char *notes;      /* NULL: none */
-} key_uses[] = {
-    {"append", RW | INSERT, 0, NULL},
-    {"bitfield", RW | ACCESS | UPDATE | VARIABLE, 0, "This command allows both access and modification of the key"},
-    {"bitop", OW | UPDATE, RO | ACCESS, NULL},
-    {"blmove", RW | ACCESS | DELETE, RW | INSERT, NULL},
-    {"brpoplpush", RW | ACCESS | DELETE, RW | INSERT, NULL},
-    {"copy", RO | ACCESS, OW | UPDATE, NULL},
-    {"decr", RW | ACCESS | UPDATE, 0, NULL},
-    {"decrby", RW | ACCESS | UPDATE, 0, NULL},
-    {"del", RM | DELETE, 0, NULL},
-    {"exists", RO, 0, NULL},
-    {"getdel", RW | ACCESS | DELETE, 0, NULL},
-    {"getex", RW | ACCESS | UPDATE, 0, "RW and UPDATE because it changes the TTL"},
-    {"getset", RW | ACCESS | UPDATE, 0, NULL},
-    {"hdel", RW | DELETE, 0, NULL},
-    {"hexists", RO, 0, NULL},
-    {"hgetdel", RW | ACCESS | DELETE, 0, NULL},
-    {"hgetex", RW | ACCESS | UPDATE, 0, NULL},
-    {"hincrby", RW | ACCESS | UPDATE, 0, NULL},
-    {"hincrbyfloat", RW | ACCESS | UPDATE, 0, NULL},
-    {"hlen", RO, 0, NULL},
-    {"hsetnx", RW | INSERT, 0, NULL},
-    {"hstrlen", RO, 0, NULL},
-    {"incr", RW | ACCESS | UPDATE, 0, NULL},
-    {"incrby", RW | ACCESS | UPDATE, 0, NULL},
-    {"incrbyfloat", RW | ACCESS | UPDATE, 0, NULL},
-    {"lmove", RW | ACCESS | DELETE, RW | INSERT, NULL},
-    {"mset", OW | UPDATE, 0, NULL},
-    {"msetnx", OW | INSERT, 0, NULL},
-    {"object|encoding", RO, 0, NULL},
-    {"object|freq", RO, 0, NULL},
-    {"object|idletime", RO, 0, NULL},
-    {"object|refcount", RO, 0, NULL},
-    {"psetex", OW | UPDATE, 0, NULL},
-    {"rename", RW | ACCESS | DELETE, OW | UPDATE, NULL},
-    {"renamenx", RW | ACCESS | DELETE, OW | INSERT, NULL},
-    {"rpoplpush", RW | ACCESS | DELETE, RW | INSERT, NULL},
-    {"restore", OW | UPDATE, 0, NULL},
-    {"sadd", RW | INSERT, 0, NULL},
-    {"scard", RO, 0, NULL},
-    {"sdiffstore", OW | UPDATE, RO | ACCESS, NULL},
-    {"set", RW | ACCESS | UPDATE | VARIABLE, 0, "RW and ACCESS due to the optional `GET` argument"},
-    {"setbit", RW | ACCESS | UPDATE, 0, NULL},
-    {"setex", OW | UPDATE, 0, NULL},
-    {"setnx", OW | INSERT, 0, NULL},
-    {"sinterstore", RW | UPDATE, RO | ACCESS, NULL},
-    {"sismember", RO, 0, NULL},
-    {"smove", RW | ACCESS | DELETE, RW | INSERT, NULL},
-    {"sort", RO | ACCESS, 0, NULL},
-    {"spop", RW | ACCESS | DELETE, 0, NULL},
-    {"srem", RW | DELETE, 0, NULL},
-    {"strlen", RO, 0, NULL},
-    {"sunionstore", OW | UPDATE, RO | ACCESS, NULL},
-    {"touch", RO, 0, NULL},
-    {"type", RO, 0, NULL},
-    {"unlink", RM | DELETE, 0, NULL},
-    {"watch", RO, 0, NULL},
-    {"xadd", RW | UPDATE, 0, "UPDATE instead of INSERT because of the optional trimming feature"},
-    {"xautoclaim", RW | DELETE, 0, NULL},
-    {"xdel", RW | DELETE, 0, NULL},
-    {"xgroup|create", RW | INSERT, 0, NULL},
-    {"xgroup|createconsumer", RW | INSERT, 0, NULL},
-    {"xgroup|delconsumer", RW | DELETE, 0, NULL},
-    {"xgroup|destroy", RW | DELETE, 0, NULL},
-    {"xlen", RO, 0, NULL},
-    {"xreadgroup", RO | ACCESS, 0, NULL},
-    {"xtrim", RW | DELETE, 0, NULL},
-};
-
-static struct key_use key_use_of(const struct command *cmd)
-{
-    for (size_t i = 0; i < ARRAY_COUNT(key_uses); i++)
-        if (strcmp(cmd->name, key_uses[i].name) == 0) return key_uses[i];
-    bool write = cmd->flags & COMMAND_WRITE;
-    return (struct key_use){.name = cmd->name, .first = write ? RW | UPDATE : RO | ACCESS};
-}
 
 static void put_key_flags(struct buf *out, int proto, uint16_t flags)
 {
@@ -196,7 +109,7 @@ static void put_key_spec(struct buf *out, int proto, uint16_t flags, const char 
 
 static void put_key_specs(struct buf *out, int proto, const struct command *cmd)
 {
-    struct key_use use = key_use_of(cmd);
+    struct command_key_use use = cmd->key_use;
     int first = cmd->key_first, last = cmd->key_last, step = cmd->key_step;
     if (cmd->flags & COMMAND_STREAM_KEYS) {
         int from = cmd->flags & COMMAND_WRITE ? 4 : 1; /* behind GROUP, group and consumer */
@@ -224,41 +137,10 @@ static void put_key_specs(struct buf *out, int proto, const struct command *cmd)
     }
 }
 
-/* Redis's category beside "write", "fast" and such; NULL: none. */
-static const char *category_of(const struct command *cmd)
-{
-    static const char *const named[][2] = {{"bitmap", "@bitmap"},
-                                           {"connection", "@connection"},
-                                           {"generic", "@keyspace"},
-                                           {"hash", "@hash"},
-                                           {"set", "@set"},
-                                           {"stream", "@stream"},
-                                           {"string", "@string"},
-                                           {"transactions", "@transaction"},
-                                           {"list", "@list"},
-                                           {"sorted-set", "@sortedset"},
-                                           {"hyperloglog", "@hyperloglog"},
-                                           {"geo", "@geo"},
-                                           {"pubsub", "@pubsub"},
-                                           {"scripting", "@scripting"}};
-    const char *group = group_of(cmd);
-    for (size_t i = 0; i < ARRAY_COUNT(named); i++)
-        if (strcmp(group, named[i][0]) == 0) return named[i][1];
-    return NULL;
-}
-
-static bool has_keys_in_options(const struct command *cmd)
-{
-    static const char *const names[] = {"sort", "sort_ro", "georadius", "georadiusbymember"};
-    for (size_t i = 0; i < ARRAY_COUNT(names); i++)
-        if (strcmp(cmd->name, names[i]) == 0) return true;
-    return false;
-}
-
 static void put_info(struct buf *out, int proto, const struct command *cmd)
 {
     struct words flags = {0}, categories = {0};
-    const char *category = category_of(cmd);
+    const char *category = groups[cmd->group].category;
     if (cmd->flags & COMMAND_WRITE) flags.word[flags.n++] = "write";
     if (cmd->flags & COMMAND_READONLY) flags.word[flags.n++] = "readonly";
     if (cmd->flags & COMMAND_GROWS) flags.word[flags.n++] = "denyoom";
@@ -266,7 +148,7 @@ static void put_info(struct buf *out, int proto, const struct command *cmd)
     if (cmd->flags & COMMAND_FAST) flags.word[flags.n++] = "fast";
     if (cmd->flags & COMMAND_NO_MULTI) flags.word[flags.n++] = "no_multi";
     if (cmd->flags & COMMAND_BLOCKING) flags.word[flags.n++] = "blocking";
-    if (cmd->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND) || has_keys_in_options(cmd))
+    if (cmd->flags & (COMMAND_STREAM_KEYS | COMMAND_KEY_COUNT | COMMAND_KEY_COUNT_SECOND | COMMAND_OPTION_KEYS))
         flags.word[flags.n++] = "movablekeys";
     if (cmd->flags & COMMAND_WRITE) categories.word[categories.n++] = "@write";
     if (cmd->flags & COMMAND_READONLY) categories.word[categories.n++] = "@read";
@@ -337,7 +219,7 @@ static void put_doc(struct buf *out, int proto, const struct command *cmd)
     resp_put_bulk_str(out, cmd->name);
     resp_put_map(out, proto, 1);
     resp_put_bulk_str(out, "group");
-    resp_put_bulk_str(out, group_of(cmd));
+    resp_put_bulk_str(out, groups[cmd->group].name);
 }
 
 void cmd_command_docs(struct resp_conn *c, const struct bytes *argv, size_t argc)
@@ -368,7 +250,7 @@ static bool in_category(const struct command *cmd, struct bytes category)
     if (bytes_equal_nocase(category, "admin")) return cmd->flags & COMMAND_ADMIN;
     if (bytes_equal_nocase(category, "fast")) return cmd->flags & COMMAND_FAST;
     if (bytes_equal_nocase(category, "slow")) return !(cmd->flags & COMMAND_FAST);
-    const char *own = category_of(cmd);
+    const char *own = groups[cmd->group].category;
     return own != NULL && bytes_equal_nocase(category, own + 1);
 }
 
@@ -406,7 +288,7 @@ void cmd_command_list(struct resp_conn *c, const struct bytes *argv, size_t argc
 /* What SET and BITFIELD do with their key depends on their options. */
 static uint16_t key_flags_of(const struct command *cmd, const struct bytes *argv, size_t argc, size_t key)
 {
-    struct key_use use = key_use_of(cmd);
+    struct command_key_use use = cmd->key_use;
     uint16_t flags = key > 0 && use.others != 0 ? use.others : use.first;
     if (!(flags & VARIABLE)) return flags;
     if (strcmp(cmd->name, "set") == 0) {
@@ -454,7 +336,7 @@ static void get_keys(struct resp_conn *c, const struct bytes *argv, size_t argc,
     buf_deinit(&ignored);
     if (cmd == NULL) {
         resp_put_errorf(out, "ERR Invalid number of arguments specified for command");
-    } else if (command_in(commands_script, cmd) && bytes_equal(argv[2], BYTES_LIT("0"))) {
+    } else if (cmd->flags & COMMAND_RUNS_SCRIPT && bytes_equal(argv[2], BYTES_LIT("0"))) {
         resp_put_array(out, 0);
     } else if (!resp_command_keys(cmd, argv, argc, &first, &last, &step)) {
         resp_put_errorf(out, "ERR The command has no key arguments");

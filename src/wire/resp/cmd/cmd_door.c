@@ -1,4 +1,4 @@
-/* cmd_door.c - the table of the commands that have no op, and those of the connection itself.
+/* cmd_door.c - the commands of the connection itself.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/cmd/cmd_door.h"
 
@@ -6,20 +6,6 @@
 #include "wire/resp/resp_job.h"
 #include "wire/resp/resp_pubsub.h"
 #include "wire/resp/resp_txn.h"
-
-#define ROW_COMMAND(name, arity, flags, first, last, run, barrier) \
-    {name, arity, SCOPE_DOOR, MERGE_NONE, flags, first, last, (first) != 0, NULL},
-#define ROW_HANDLER(name, arity, flags, first, last, run, barrier) {run, barrier},
-
-const struct command commands_door[] = {DOOR_COMMANDS(ROW_COMMAND){.name = NULL}};
-static const struct door_handler handlers[] = {DOOR_COMMANDS(ROW_HANDLER)};
-
-const struct door_handler *resp_door_handler(const struct command *command)
-{
-    size_t i = (size_t)(command - commands_door);
-    ASSERT(i < ARRAY_COUNT(handlers));
-    return &handlers[i];
-}
 
 void cmd_ping(struct resp_conn *c, const struct bytes *argv, size_t argc)
 {

@@ -7,6 +7,7 @@
 #include "model/kv/kv_build_types.h"
 #include "wire/resp/cmd/geo.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 #include "wire/resp/resp_notify.h"
 
 #define PAGE_MEMBERS 4096
@@ -409,19 +410,23 @@ BUILD(build_search)
     return command_program(out, "a geo command", run_search, s.store != NULL);
 }
 
-#define READ  (COMMAND_VERSION_2 | COMMAND_READONLY)
-#define GROWS (COMMAND_VERSION_2 | COMMAND_WRITE | COMMAND_GROWS)
+#define READ      (COMMAND_VERSION_2 | COMMAND_READONLY)
+#define GROWS     (COMMAND_VERSION_2 | COMMAND_WRITE | COMMAND_GROWS)
+#define ROW_GROUP GROUP_GEO
 
 const struct command commands_geo[] = {
-    {"geoadd", -5, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_geoadd},
-    {"geodist", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_geodist},
-    {"geohash", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_positions},
-    {"geopos", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_positions},
-    {"georadius", -6, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_search},
-    {"georadius_ro", -6, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_search},
-    {"georadiusbymember", -5, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_search},
-    {"georadiusbymember_ro", -5, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_search},
-    {"geosearch", -7, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_search},
-    {"geosearchstore", -8, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 2, 1, build_search},
+    DATA_ROW("geoadd", -5, ONE_SLOT, GROWS, KEYS(1, 1, 1, RW | UPDATE), EVENT(ZSET, "zadd"), NO_PARTS, build_geoadd),
+    DATA_ROW("geodist", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_geodist),
+    DATA_ROW("geohash", -2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_positions),
+    DATA_ROW("geopos", -2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_positions),
+    DATA_ROW("georadius", -6, ONE_SLOT, GROWS | COMMAND_OPTION_KEYS, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(ZSET),
+             NO_PARTS, build_search),
+    DATA_ROW("georadius_ro", -6, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_search),
+    DATA_ROW("georadiusbymember", -5, ONE_SLOT, GROWS | COMMAND_OPTION_KEYS, KEYS(1, 1, 1, RW | UPDATE),
+             EVENT_VARIES(ZSET), NO_PARTS, build_search),
+    DATA_ROW("georadiusbymember_ro", -5, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_search),
+    DATA_ROW("geosearch", -7, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_search),
+    DATA_ROW("geosearchstore", -8, ONE_SLOT, GROWS, KEYS(1, 2, 1, RW | UPDATE), EVENT_VARIES(ZSET), NO_PARTS,
+             build_search),
     {.name = NULL},
 };

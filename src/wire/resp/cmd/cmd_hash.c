@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/kv/kv_build_types.h"
 #include "wire/resp/cmd/cmd_hash_expiry.h"
+#include "wire/resp/command_row.h"
 
 #define FIELD_BUILD(name, op)                           \
     BUILD(name)                                         \
@@ -110,40 +111,56 @@ BUILD(build_hscan)
     return command_is(out, no_values ? KV_HSCAN_FIELDS : KV_HSCAN, OP_READ);
 }
 
-#define READ   COMMAND_READONLY
-#define WRITE  COMMAND_WRITE
-#define GROWS  (COMMAND_WRITE | COMMAND_GROWS)
-#define FAST   COMMAND_FAST
-#define EXPIRY (COMMAND_FAST | COMMAND_VERSION_2)
+#define READ      COMMAND_READONLY
+#define WRITE     COMMAND_WRITE
+#define GROWS     (COMMAND_WRITE | COMMAND_GROWS)
+#define FAST      COMMAND_FAST
+#define EXPIRY    (COMMAND_FAST | COMMAND_VERSION_2)
+#define ROW_GROUP GROUP_HASH
 
 const struct command commands_hash[] = {
-    {"hdel", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_hdel},
-    {"hexists", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_hexists},
-    {"hget", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_hget},
-    {"hgetall", 2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_hgetall},
-    {"hincrby", 4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_hincrby},
-    {"hincrbyfloat", 4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST | COMMAND_EVALUATE, 1, 1, 1, build_hincrbyfloat},
-    {"hkeys", 2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_hkeys},
-    {"hlen", 2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_hlen},
-    {"hmget", -3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_hmget},
-    {"hmset", -4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_hmset},
-    {"hrandfield", -2, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_RANDOM, 1, 1, 1, build_hrandfield},
-    {"hscan", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_hscan},
-    {"hset", -4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_hset},
-    {"hsetnx", 4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_hsetnx},
-    {"hstrlen", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_hstrlen},
-    {"hvals", 2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_hvals},
-    {"hexpire", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hexpire},
-    {"hexpireat", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hexpireat},
-    {"hexpiretime", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_hexpiretime},
-    {"hgetdel", -5, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hgetdel},
-    {"hgetex", -5, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hgetex},
-    {"hpersist", -5, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hpersist},
-    {"hpexpire", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hpexpire},
-    {"hpexpireat", -6, SCOPE_SLOT, MERGE_NONE, WRITE | EXPIRY, 1, 1, 1, command_build_hpexpireat},
-    {"hpexpiretime", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_hpexpiretime},
-    {"hpttl", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_hpttl},
-    {"hsetex", -6, SCOPE_SLOT, MERGE_NONE, GROWS | EXPIRY, 1, 1, 1, command_build_hsetex},
-    {"httl", -5, SCOPE_SLOT, MERGE_NONE, READ | EXPIRY, 1, 1, 1, command_build_httl},
+    DATA_ROW("hdel", -3, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | DELETE), EVENT(HASH, "hdel"), NO_PARTS, build_hdel),
+    DATA_ROW("hexists", 3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO), NO_EVENT, NO_PARTS, build_hexists),
+    DATA_ROW("hget", 3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_hget),
+    DATA_ROW("hgetall", 2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_hgetall),
+    DATA_ROW("hincrby", 4, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT(HASH, "hincrby"),
+             NO_PARTS, build_hincrby),
+    DATA_ROW("hincrbyfloat", 4, ONE_SLOT, GROWS | FAST | COMMAND_EVALUATE, KEYS(1, 1, 1, RW | ACCESS | UPDATE),
+             EVENT(HASH, "hincrbyfloat"), NO_PARTS, build_hincrbyfloat),
+    DATA_ROW("hkeys", 2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_hkeys),
+    DATA_ROW("hlen", 2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO), NO_EVENT, NO_PARTS, build_hlen),
+    DATA_ROW("hmget", -3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_hmget),
+    DATA_ROW("hmset", -4, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(HASH, "hset"), NO_PARTS,
+             build_hmset),
+    DATA_ROW("hrandfield", -2, ONE_SLOT, READ | COMMAND_RANDOM, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_hrandfield),
+    DATA_ROW("hscan", -3, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_hscan),
+    DATA_ROW("hset", -4, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(HASH, "hset"), NO_PARTS, build_hset),
+    DATA_ROW("hsetnx", 4, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | INSERT), EVENT(HASH, "hset"), NO_PARTS,
+             build_hsetnx),
+    DATA_ROW("hstrlen", 3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO), NO_EVENT, NO_PARTS, build_hstrlen),
+    DATA_ROW("hvals", 2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_hvals),
+    DATA_ROW("hexpire", -6, ONE_SLOT, WRITE | EXPIRY, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(HASH), NO_PARTS,
+             command_build_hexpire),
+    DATA_ROW("hexpireat", -6, ONE_SLOT, WRITE | EXPIRY, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(HASH), NO_PARTS,
+             command_build_hexpireat),
+    DATA_ROW("hexpiretime", -5, ONE_SLOT, READ | EXPIRY, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
+             command_build_hexpiretime),
+    DATA_ROW("hgetdel", -5, ONE_SLOT, WRITE | EXPIRY, KEYS(1, 1, 1, RW | ACCESS | DELETE), EVENT(HASH, "hdel"),
+             NO_PARTS, command_build_hgetdel),
+    DATA_ROW("hgetex", -5, ONE_SLOT, WRITE | EXPIRY, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT_VARIES(HASH), NO_PARTS,
+             command_build_hgetex),
+    DATA_ROW("hpersist", -5, ONE_SLOT, WRITE | EXPIRY, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(HASH), NO_PARTS,
+             command_build_hpersist),
+    DATA_ROW("hpexpire", -6, ONE_SLOT, WRITE | EXPIRY, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(HASH), NO_PARTS,
+             command_build_hpexpire),
+    DATA_ROW("hpexpireat", -6, ONE_SLOT, WRITE | EXPIRY, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(HASH), NO_PARTS,
+             command_build_hpexpireat),
+    DATA_ROW("hpexpiretime", -5, ONE_SLOT, READ | EXPIRY, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
+             command_build_hpexpiretime),
+    DATA_ROW("hpttl", -5, ONE_SLOT, READ | EXPIRY, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, command_build_hpttl),
+    DATA_ROW("hsetex", -6, ONE_SLOT, GROWS | EXPIRY, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(HASH), NO_PARTS,
+             command_build_hsetex),
+    DATA_ROW("httl", -5, ONE_SLOT, READ | EXPIRY, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, command_build_httl),
     {.name = NULL},
 };

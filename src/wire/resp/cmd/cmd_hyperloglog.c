@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/kv/kv_build_types.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 
 BUILD(build_pfadd)
 {
@@ -21,12 +22,15 @@ BUILD(build_pfmerge)
     return command_is(out, KV_PFMERGE, 0);
 }
 
-#define READ  (COMMAND_VERSION_2 | COMMAND_READONLY)
-#define GROWS (COMMAND_VERSION_2 | COMMAND_WRITE | COMMAND_GROWS)
+#define READ      (COMMAND_VERSION_2 | COMMAND_READONLY)
+#define GROWS     (COMMAND_VERSION_2 | COMMAND_WRITE | COMMAND_GROWS)
+#define ROW_GROUP GROUP_HYPERLOGLOG
 
 const struct command commands_hyperloglog[] = {
-    {"pfadd", -2, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_FAST, 1, 1, 1, build_pfadd},
-    {"pfcount", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, -1, 1, build_pfcount},
-    {"pfmerge", -2, SCOPE_SLOT, MERGE_NONE, GROWS, 1, -1, 1, build_pfmerge},
+    DATA_ROW("pfadd", -2, ONE_SLOT, GROWS | COMMAND_FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(STRING, "pfadd"), NO_PARTS,
+             build_pfadd),
+    DATA_ROW("pfcount", -2, ONE_SLOT, READ, KEYS(1, -1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_pfcount),
+    DATA_ROW("pfmerge", -2, ONE_SLOT, GROWS, KEYS(1, -1, 1, RW | UPDATE), EVENT(STRING, "pfadd"), NO_PARTS,
+             build_pfmerge),
     {.name = NULL},
 };

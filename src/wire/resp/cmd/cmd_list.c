@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/kv/kv_build_types.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 
 static enum status push(const struct bytes *argv, size_t argc, struct command_op *out, uint8_t end, bool only_existing)
 {
@@ -142,34 +143,48 @@ BUILD(build_lpos)
     return command_is(out, KV_LPOS, OP_READ);
 }
 
-#define READ   (COMMAND_VERSION_2 | COMMAND_READONLY)
-#define WRITE  (COMMAND_VERSION_2 | COMMAND_WRITE)
-#define GROWS  (WRITE | COMMAND_GROWS)
-#define FAST   COMMAND_FAST
-#define BLOCKS COMMAND_BLOCKING
+#define READ      (COMMAND_VERSION_2 | COMMAND_READONLY)
+#define WRITE     (COMMAND_VERSION_2 | COMMAND_WRITE)
+#define GROWS     (WRITE | COMMAND_GROWS)
+#define FAST      COMMAND_FAST
+#define BLOCKS    COMMAND_BLOCKING
+#define ROW_GROUP GROUP_LIST
 
 const struct command commands_list[] = {
-    {"blmove", 6, SCOPE_SLOT, MERGE_NONE, GROWS | BLOCKS, 1, 2, 1, build_lmove},
-    {"blmpop", -5, SCOPE_SLOT, MERGE_NONE, WRITE | BLOCKS | COMMAND_KEY_COUNT_SECOND, 0, 0, 0, build_blmpop},
-    {"blpop", -3, SCOPE_SLOT, MERGE_NONE, WRITE | BLOCKS, 1, -2, 1, build_blpop},
-    {"brpop", -3, SCOPE_SLOT, MERGE_NONE, WRITE | BLOCKS, 1, -2, 1, build_brpop},
-    {"brpoplpush", 4, SCOPE_SLOT, MERGE_NONE, GROWS | BLOCKS, 1, 2, 1, build_rpoplpush},
-    {"lindex", 3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_lindex},
-    {"linsert", 5, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_linsert},
-    {"llen", 2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_llen},
-    {"lmove", 5, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 2, 1, build_lmove},
-    {"lmpop", -4, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_KEY_COUNT, 0, 0, 0, build_lmpop},
-    {"lpop", -2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_lpop},
-    {"lpos", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_lpos},
-    {"lpush", -3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_lpush},
-    {"lpushx", -3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_lpushx},
-    {"lrange", 4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_lrange},
-    {"lrem", 4, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 1, 1, build_lrem},
-    {"lset", 4, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_lset},
-    {"ltrim", 4, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 1, 1, build_ltrim},
-    {"rpop", -2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_rpop},
-    {"rpoplpush", 3, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 2, 1, build_rpoplpush},
-    {"rpush", -3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_rpush},
-    {"rpushx", -3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_rpushx},
+    DATA_ROW("blmove", 6, ONE_SLOT, GROWS | BLOCKS, KEYS_UNLIKE(1, 2, 1, RW | ACCESS | DELETE, RW | INSERT),
+             EVENT_VARIES(LIST), NO_PARTS, build_lmove),
+    DATA_ROW("blmpop", -5, ONE_SLOT, WRITE | BLOCKS | COMMAND_KEY_COUNT_SECOND, KEYS(0, 0, 0, RW | UPDATE),
+             EVENT_VARIES(LIST), NO_PARTS, build_blmpop),
+    DATA_ROW("blpop", -3, ONE_SLOT, WRITE | BLOCKS, KEYS(1, -2, 1, RW | UPDATE), EVENT_VARIES(LIST), NO_PARTS,
+             build_blpop),
+    DATA_ROW("brpop", -3, ONE_SLOT, WRITE | BLOCKS, KEYS(1, -2, 1, RW | UPDATE), EVENT_VARIES(LIST), NO_PARTS,
+             build_brpop),
+    DATA_ROW("brpoplpush", 4, ONE_SLOT, GROWS | BLOCKS, KEYS_UNLIKE(1, 2, 1, RW | ACCESS | DELETE, RW | INSERT),
+             EVENT_VARIES(LIST), NO_PARTS, build_rpoplpush),
+    DATA_ROW("lindex", 3, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_lindex),
+    DATA_ROW("linsert", 5, ONE_SLOT, GROWS, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "linsert"), NO_PARTS,
+             build_linsert),
+    DATA_ROW("llen", 2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_llen),
+    DATA_ROW("lmove", 5, ONE_SLOT, GROWS, KEYS_UNLIKE(1, 2, 1, RW | ACCESS | DELETE, RW | INSERT), EVENT_VARIES(LIST),
+             NO_PARTS, build_lmove),
+    DATA_ROW("lmpop", -4, ONE_SLOT, WRITE | COMMAND_KEY_COUNT, KEYS(0, 0, 0, RW | UPDATE), EVENT_VARIES(LIST), NO_PARTS,
+             build_lmpop),
+    DATA_ROW("lpop", -2, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(LIST), NO_PARTS, build_lpop),
+    DATA_ROW("lpos", -3, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_lpos),
+    DATA_ROW("lpush", -3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "lpush"), NO_PARTS,
+             build_lpush),
+    DATA_ROW("lpushx", -3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "lpush"), NO_PARTS,
+             build_lpushx),
+    DATA_ROW("lrange", 4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_lrange),
+    DATA_ROW("lrem", 4, ONE_SLOT, WRITE, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "lrem"), NO_PARTS, build_lrem),
+    DATA_ROW("lset", 4, ONE_SLOT, GROWS, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "lset"), NO_PARTS, build_lset),
+    DATA_ROW("ltrim", 4, ONE_SLOT, WRITE, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "ltrim"), NO_PARTS, build_ltrim),
+    DATA_ROW("rpop", -2, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(LIST), NO_PARTS, build_rpop),
+    DATA_ROW("rpoplpush", 3, ONE_SLOT, GROWS, KEYS_UNLIKE(1, 2, 1, RW | ACCESS | DELETE, RW | INSERT),
+             EVENT_VARIES(LIST), NO_PARTS, build_rpoplpush),
+    DATA_ROW("rpush", -3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "rpush"), NO_PARTS,
+             build_rpush),
+    DATA_ROW("rpushx", -3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(LIST, "rpush"), NO_PARTS,
+             build_rpushx),
     {.name = NULL},
 };

@@ -4,6 +4,7 @@
  * They are Cairn's own (docs/guides/coordination.md). */
 #include "base/hash.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 #include "wire/resp/resp_internal.h"
 
 static enum status take_count(struct command_op *out, struct bytes arg, int64_t most, const char *what, int64_t *count)
@@ -89,8 +90,8 @@ static enum status build_then(const struct bytes *argv, size_t argc, struct byte
         buf_put(out->error, refusal.p + 1, refusal.n - 3);
         st = ST_INVALID;
     } else if (command->scope == SCOPE_DOOR || command->scope == SCOPE_ALL ||
-               command->flags & (COMMAND_APART | COMMAND_NO_MULTI | COMMAND_NO_KEY) || command->build == build_if ||
-               strcmp(command->name, "once") == 0) {
+               command->flags & (COMMAND_APART | COMMAND_NO_MULTI | COMMAND_NO_KEY | COMMAND_HAS_THEN) ||
+               command->build == command_build_once) {
         st = command_fail(out, "ERR '%s' can't stand behind THEN", command->name);
     } else if (resp_command_keys(command, argv, argc, &first, &last, &step)) {
         for (size_t i = first; i <= last && st == ST_OK; i += step)
@@ -134,16 +135,21 @@ BUILD(build_if)
 
 BUILD(build_else) { return out->queued ? command_is(out, KV_ELSE, 0) : command_fail(out, "ERR ELSE without MULTI"); }
 
-#define READ  COMMAND_READONLY
-#define WRITE COMMAND_WRITE
-#define FAST  COMMAND_FAST
+#define READ      (COMMAND_READONLY | COMMAND_NO_SCRIPT | COMMAND_SILENT)
+#define WRITE     (COMMAND_WRITE | COMMAND_NO_SCRIPT | COMMAND_SILENT)
+#define FAST      COMMAND_FAST
+#define ROW_GROUP GROUP_LOCK
 
 const struct command commands_lock[] = {
-    {"else", 1, SCOPE_SLOT, MERGE_NONE, WRITE | FAST | COMMAND_NO_KEY, 0, 0, 0, build_else},
-    {"holders", 2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_holders},
-    {"if", -3, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_RANDOM, 1, 1, 1, build_if},
-    {"lock", -3, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_BLOCKING | COMMAND_GROWS, 1, 1, 1, build_lock},
-    {"renew", 3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST | COMMAND_NO_MULTI, 1, 1, 1, build_renew},
-    {"unlock", 3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_unlock},
+    DATA_ROW("else", 1, ONE_SLOT, WRITE | FAST | COMMAND_NO_KEY, NO_KEYS, NO_EVENT, NO_PARTS, build_else),
+    DATA_ROW("holders", 2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_holders),
+    DATA_ROW("if", -3, ONE_SLOT, WRITE | COMMAND_RANDOM | COMMAND_HAS_THEN, KEYS(1, 1, 1, RW | UPDATE),
+             EVENT(STRING, "if"), NO_PARTS_ANY_TYPE, build_if),
+    DATA_ROW("lock", -3, ONE_SLOT, WRITE | COMMAND_BLOCKING | COMMAND_GROWS, KEYS(1, 1, 1, RW | UPDATE),
+             EVENT(STRING, "lock"), NO_PARTS, build_lock),
+    DATA_ROW("renew", 3, ONE_SLOT, WRITE | FAST | COMMAND_NO_MULTI, KEYS(1, 1, 1, RW | UPDATE), NO_EVENT, NO_PARTS,
+             build_renew),
+    DATA_ROW("unlock", 3, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(STRING, "unlock"), NO_PARTS,
+             build_unlock),
     {.name = NULL},
 };

@@ -1,6 +1,7 @@
 /* cmd_set.c - the set commands: their rows, and how their arguments become ops.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 
 #define MEMBERS_BUILD(name, op, flags)                           \
     BUILD(name)                                                  \
@@ -102,29 +103,43 @@ BUILD(build_sintercard)
     return command_is(out, KV_SCOMBINE, OP_READ);
 }
 
-#define READ   COMMAND_READONLY
-#define WRITE  COMMAND_WRITE
-#define GROWS  (COMMAND_WRITE | COMMAND_GROWS)
-#define FAST   COMMAND_FAST
-#define RANDOM COMMAND_RANDOM
+#define READ      COMMAND_READONLY
+#define WRITE     COMMAND_WRITE
+#define GROWS     (COMMAND_WRITE | COMMAND_GROWS)
+#define FAST      COMMAND_FAST
+#define RANDOM    COMMAND_RANDOM
+#define ROW_GROUP GROUP_SET
 
 const struct command commands_set[] = {
-    {"sadd", -3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_sadd},
-    {"scard", 2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_scard},
-    {"sdiff", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, -1, 1, build_sdiff},
-    {"sdiffstore", -3, SCOPE_SLOT, MERGE_NONE, GROWS, 1, -1, 1, build_sdiffstore},
-    {"sinter", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, -1, 1, build_sinter},
-    {"sintercard", -3, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_KEY_COUNT, 0, 0, 0, build_sintercard},
-    {"sinterstore", -3, SCOPE_SLOT, MERGE_NONE, GROWS, 1, -1, 1, build_sinterstore},
-    {"sismember", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_sismember},
-    {"smembers", 2, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_smembers},
-    {"smismember", -3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_smismember},
-    {"smove", 4, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 2, 1, build_smove},
-    {"spop", -2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST | RANDOM, 1, 1, 1, build_spop},
-    {"srandmember", -2, SCOPE_SLOT, MERGE_NONE, READ | RANDOM, 1, 1, 1, build_srandmember},
-    {"srem", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_srem},
-    {"sscan", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_sscan},
-    {"sunion", -2, SCOPE_SLOT, MERGE_NONE, READ, 1, -1, 1, build_sunion},
-    {"sunionstore", -3, SCOPE_SLOT, MERGE_NONE, GROWS, 1, -1, 1, build_sunionstore},
+    DATA_ROW("sadd", -3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | INSERT), EVENT(SET, "sadd"),
+             ONE_PART(SALTED_SETS, SUM, 2), build_sadd),
+    DATA_ROW("scard", 2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO), NO_EVENT, PARTS(SALTED_SETS, SUM, 0), build_scard),
+    DATA_ROW("sdiff", -2, ONE_SLOT, READ, KEYS(1, -1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_sdiff),
+    DATA_ROW("sdiffstore", -3, ONE_SLOT, GROWS, KEYS_UNLIKE(1, -1, 1, OW | UPDATE, RO | ACCESS),
+             EVENT(SET, "sdiffstore"), NO_PARTS, build_sdiffstore),
+    DATA_ROW("sinter", -2, ONE_SLOT, READ, KEYS(1, -1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_sinter),
+    DATA_ROW("sintercard", -3, ONE_SLOT, READ | COMMAND_KEY_COUNT, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_sintercard),
+    DATA_ROW("sinterstore", -3, ONE_SLOT, GROWS, KEYS_UNLIKE(1, -1, 1, RW | UPDATE, RO | ACCESS),
+             EVENT(SET, "sinterstore"), NO_PARTS, build_sinterstore),
+    DATA_ROW("sismember", 3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO), NO_EVENT, ONE_PART_ONLY(SALTED_SETS),
+             build_sismember),
+    DATA_ROW("smembers", 2, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, PARTS(SALTED_SETS, UNION, 0),
+             build_smembers),
+    DATA_ROW("smismember", -3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT,
+             PARTS(SALTED_SETS, BY_MEMBER, 2), build_smismember),
+    DATA_ROW("smove", 4, ONE_SLOT, WRITE | FAST, KEYS_UNLIKE(1, 2, 1, RW | ACCESS | DELETE, RW | INSERT),
+             EVENT_VARIES(SET), NO_PARTS, build_smove),
+    DATA_ROW("spop", -2, ONE_SLOT, WRITE | FAST | RANDOM, KEYS(1, 1, 1, RW | ACCESS | DELETE), EVENT(SET, "spop"),
+             PARTS(SALTED_SETS, MEMBERS, 0), build_spop),
+    DATA_ROW("srandmember", -2, ONE_SLOT, READ | RANDOM, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT,
+             PARTS(SALTED_SETS, MEMBERS, 0), build_srandmember),
+    DATA_ROW("srem", -3, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | DELETE), EVENT(SET, "srem"),
+             ONE_PART(SALTED_SETS, SUM, 2), build_srem),
+    DATA_ROW("sscan", -3, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, PARTS(SALTED_SETS, MEMBERS, 0),
+             build_sscan),
+    DATA_ROW("sunion", -2, ONE_SLOT, READ, KEYS(1, -1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_sunion),
+    DATA_ROW("sunionstore", -3, ONE_SLOT, GROWS, KEYS_UNLIKE(1, -1, 1, OW | UPDATE, RO | ACCESS),
+             EVENT(SET, "sunionstore"), NO_PARTS, build_sunionstore),
     {.name = NULL},
 };

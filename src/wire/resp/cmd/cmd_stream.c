@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 
 #define ERROR_ID "ERR Invalid stream ID specified as stream command argument"
 
@@ -572,33 +573,54 @@ BUILD(build_xinfo_consumers)
     return command_is(out, KV_XINFO_CONSUMERS, OP_READ);
 }
 
-#define READ   COMMAND_READONLY
-#define WRITE  COMMAND_WRITE
-#define GROWS  (COMMAND_WRITE | COMMAND_GROWS)
-#define FAST   COMMAND_FAST
-#define BLOCKS (COMMAND_BLOCKING | COMMAND_STREAM_KEYS)
+#define READ      COMMAND_READONLY
+#define WRITE     COMMAND_WRITE
+#define GROWS     (COMMAND_WRITE | COMMAND_GROWS)
+#define FAST      COMMAND_FAST
+#define BLOCKS    (COMMAND_BLOCKING | COMMAND_STREAM_KEYS)
+#define ROW_GROUP GROUP_STREAM
 
 const struct command commands_stream[] = {
-    {"xack", -4, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_xack},
-    {"xadd", -5, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_xadd},
-    {"xautoclaim", -6, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_xautoclaim},
-    {"xclaim", -6, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_xclaim},
-    {"xdel", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_xdel},
-    {"xgroup|create", -5, SCOPE_SLOT, MERGE_NONE, GROWS, 2, 2, 1, build_xgroup_create},
-    {"xgroup|createconsumer", 5, SCOPE_SLOT, MERGE_NONE, GROWS, 2, 2, 1, build_xgroup_createconsumer},
-    {"xgroup|delconsumer", 5, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_IN_PARTS, 2, 2, 1, build_xgroup_delconsumer},
-    {"xgroup|destroy", 4, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_IN_PARTS, 2, 2, 1, build_xgroup_destroy},
-    {"xgroup|setid", -5, SCOPE_SLOT, MERGE_NONE, WRITE, 2, 2, 1, build_xgroup_setid},
-    {"xinfo|consumers", 4, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_xinfo_consumers},
-    {"xinfo|groups", 3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_xinfo_groups},
-    {"xinfo|stream", -3, SCOPE_SLOT, MERGE_NONE, READ, 2, 2, 1, build_xinfo_stream},
-    {"xlen", 2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_xlen},
-    {"xpending", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_xpending},
-    {"xrange", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_xrange},
-    {"xread", -4, SCOPE_SLOT, MERGE_NONE, READ | BLOCKS, 0, 0, 0, build_xread},
-    {"xreadgroup", -7, SCOPE_SLOT, MERGE_NONE, WRITE | BLOCKS, 0, 0, 0, build_xreadgroup},
-    {"xrevrange", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_xrevrange},
-    {"xsetid", -3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_xsetid},
-    {"xtrim", -4, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_IN_PARTS, 1, 1, 1, build_xtrim},
+    DATA_ROW("xack", -4, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), NO_EVENT, PARTS(DEALT, SUM, 3),
+             build_xack),
+    DATA_ROW("xadd", -5, ONE_SLOT, GROWS | FAST,
+             KEYS_NOTED(1, 1, 1, RW | UPDATE, "UPDATE instead of INSERT because of the optional trimming feature"),
+             EVENT(STREAM, "xadd"), ONE_PART(DEALT, ADD, 0), build_xadd),
+    DATA_ROW("xautoclaim", -6, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | DELETE), EVENT_VARIES(STREAM),
+             PARTS(DEALT, CLAIM, 0), build_xautoclaim),
+    DATA_ROW("xclaim", -6, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(STREAM),
+             PARTS(DEALT, BY_ID, 5), build_xclaim),
+    DATA_ROW("xdel", -3, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | DELETE), EVENT(STREAM, "xdel"),
+             PARTS(DEALT, SUM, 2), build_xdel),
+    DATA_ROW("xgroup|create", -5, ONE_SLOT, GROWS, KEYS(2, 2, 1, RW | INSERT), EVENT(STREAM, "xgroup-create"),
+             PARTS(DEALT, OK, 0), build_xgroup_create),
+    DATA_ROW("xgroup|createconsumer", 5, ONE_SLOT, GROWS, KEYS(2, 2, 1, RW | INSERT),
+             EVENT(STREAM, "xgroup-createconsumer"), PARTS(DEALT, LOWEST, 0), build_xgroup_createconsumer),
+    DATA_ROW("xgroup|delconsumer", 5, ONE_SLOT, WRITE | COMMAND_IN_PARTS, KEYS(2, 2, 1, RW | DELETE),
+             EVENT(STREAM, "xgroup-delconsumer"), PARTS(DEALT, SUM, 0), build_xgroup_delconsumer),
+    DATA_ROW("xgroup|destroy", 4, ONE_SLOT, WRITE | COMMAND_IN_PARTS, KEYS(2, 2, 1, RW | DELETE),
+             EVENT(STREAM, "xgroup-destroy"), PARTS(DEALT, HIGHEST, 0), build_xgroup_destroy),
+    DATA_ROW("xgroup|setid", -5, ONE_SLOT, WRITE, KEYS(2, 2, 1, RW | UPDATE), EVENT(STREAM, "xgroup-setid"),
+             PARTS(DEALT, OK, 0), build_xgroup_setid),
+    DATA_ROW("xinfo|consumers", 4, ONE_SLOT, READ, KEYS(2, 2, 1, RO | ACCESS), NO_EVENT, PARTS(DEALT, INFO, 0),
+             build_xinfo_consumers),
+    DATA_ROW("xinfo|groups", 3, ONE_SLOT, READ, KEYS(2, 2, 1, RO | ACCESS), NO_EVENT, PARTS(DEALT, INFO, 0),
+             build_xinfo_groups),
+    DATA_ROW("xinfo|stream", -3, ONE_SLOT, READ, KEYS(2, 2, 1, RO | ACCESS), NO_EVENT, PARTS(DEALT, INFO, 0),
+             build_xinfo_stream),
+    DATA_ROW("xlen", 2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO), NO_EVENT, PARTS(DEALT, SUM, 0), build_xlen),
+    DATA_ROW("xpending", -3, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, PARTS(DEALT, PENDING, 0),
+             build_xpending),
+    DATA_ROW("xrange", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, PARTS(DEALT, READ, 0), build_xrange),
+    DATA_ROW("xread", -4, ONE_SLOT, READ | BLOCKS, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, PARTS(DEALT, READ, 0),
+             build_xread),
+    DATA_ROW("xreadgroup", -7, ONE_SLOT, WRITE | BLOCKS, KEYS(0, 0, 0, RO | ACCESS), EVENT_VARIES(STREAM),
+             PARTS(DEALT, GROUP, 0), build_xreadgroup),
+    DATA_ROW("xrevrange", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, PARTS(DEALT, READ, 0),
+             build_xrevrange),
+    DATA_ROW("xsetid", -3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(STREAM, "xsetid"), NO_PARTS,
+             build_xsetid),
+    DATA_ROW("xtrim", -4, ONE_SLOT, WRITE | COMMAND_IN_PARTS, KEYS(1, 1, 1, RW | DELETE), EVENT(STREAM, "xtrim"),
+             PARTS(DEALT, SUM, 0), build_xtrim),
     {.name = NULL},
 };

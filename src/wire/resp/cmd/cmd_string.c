@@ -1,6 +1,7 @@
 /* cmd_string.c - the string commands: their rows, and how their arguments become ops.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 
 static const struct kv_when no_expiry = {.mode = KV_WHEN_NONE};
 
@@ -244,33 +245,54 @@ BUILD(build_lcs)
     return command_is(out, KV_LCS, OP_READ);
 }
 
-#define READ  COMMAND_READONLY
-#define WRITE COMMAND_WRITE
-#define GROWS (COMMAND_WRITE | COMMAND_GROWS)
-#define FAST  COMMAND_FAST
+#define READ      COMMAND_READONLY
+#define WRITE     COMMAND_WRITE
+#define GROWS     (COMMAND_WRITE | COMMAND_GROWS)
+#define FAST      COMMAND_FAST
+#define ROW_GROUP GROUP_STRING
 
 const struct command commands_string[] = {
-    {"append", 3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_append},
-    {"decr", 2, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_decr},
-    {"decrby", 3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_decrby},
-    {"get", 2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_get},
-    {"getdel", 2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_getdel},
-    {"getex", -2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_getex},
-    {"getrange", 4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_getrange},
-    {"getset", 3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_getset},
-    {"incr", 2, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_incr},
-    {"incrby", 3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_incrby},
-    {"incrbyfloat", 3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST | COMMAND_EVALUATE, 1, 1, 1, build_incrbyfloat},
-    {"lcs", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 2, 1, build_lcs},
-    {"mget", -2, SCOPE_FANOUT, MERGE_BY_KEY, READ | FAST, 1, -1, 1, build_mget},
-    {"mset", -3, SCOPE_FANOUT, MERGE_OK, GROWS, 1, -1, 2, build_mset},
-    {"msetnx", -3, SCOPE_SLOT, MERGE_NONE, GROWS, 1, -1, 2, build_msetnx},
-    {"psetex", 4, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_psetex},
-    {"set", -3, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_set},
-    {"setex", 4, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_setex},
-    {"setnx", 3, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_setnx},
-    {"setrange", 4, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 1, 1, build_setrange},
-    {"strlen", 2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_strlen},
-    {"substr", 4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_getrange},
+    DATA_ROW("append", 3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | INSERT), EVENT(STRING, "append"), NO_PARTS,
+             build_append),
+    DATA_ROW("decr", 2, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT(STRING, "incrby"),
+             ONE_PART_ONLY(SALTED_COUNTERS), build_decr),
+    DATA_ROW("decrby", 3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT(STRING, "incrby"),
+             ONE_PART_ONLY(SALTED_COUNTERS), build_decrby),
+    DATA_ROW("get", 2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, PARTS(SALTED_COUNTERS, COUNTER, 0),
+             build_get),
+    DATA_ROW("getdel", 2, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | ACCESS | DELETE), EVENT(GENERIC, "del"), NO_PARTS,
+             build_getdel),
+    DATA_ROW("getex", -2, ONE_SLOT, WRITE | FAST,
+             KEYS_NOTED(1, 1, 1, RW | ACCESS | UPDATE, "RW and UPDATE because it changes the TTL"),
+             EVENT_VARIES(GENERIC), NO_PARTS, build_getex),
+    DATA_ROW("getrange", 4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_getrange),
+    DATA_ROW("getset", 3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT(STRING, "set"), NO_PARTS,
+             build_getset),
+    DATA_ROW("incr", 2, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT(STRING, "incrby"),
+             ONE_PART_ONLY(SALTED_COUNTERS), build_incr),
+    DATA_ROW("incrby", 3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | ACCESS | UPDATE), EVENT(STRING, "incrby"),
+             ONE_PART_ONLY(SALTED_COUNTERS), build_incrby),
+    DATA_ROW("incrbyfloat", 3, ONE_SLOT, GROWS | FAST | COMMAND_EVALUATE, KEYS(1, 1, 1, RW | ACCESS | UPDATE),
+             EVENT(STRING, "incrbyfloat"), NO_PARTS, build_incrbyfloat),
+    DATA_ROW("lcs", -3, ONE_SLOT, READ, KEYS(1, 2, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_lcs),
+    DATA_ROW("mget", -2, FANOUT(BY_KEY), READ | FAST, KEYS(1, -1, 1, RO | ACCESS), NO_EVENT, NO_PARTS_ANY_TYPE,
+             build_mget),
+    DATA_ROW("mset", -3, FANOUT(OK), GROWS, KEYS(1, -1, 2, OW | UPDATE), EVENT(STRING, "set"), NO_PARTS_ANY_TYPE,
+             build_mset),
+    DATA_ROW("msetnx", -3, ONE_SLOT, GROWS, KEYS(1, -1, 2, OW | INSERT), EVENT(STRING, "set"), NO_PARTS_ANY_TYPE,
+             build_msetnx),
+    DATA_ROW("psetex", 4, ONE_SLOT, GROWS, KEYS(1, 1, 1, OW | UPDATE), EVENT(STRING, "set"), NO_PARTS_ANY_TYPE,
+             build_psetex),
+    DATA_ROW("set", -3, ONE_SLOT, GROWS,
+             KEYS_NOTED(1, 1, 1, RW | ACCESS | UPDATE | VARIABLE, "RW and ACCESS due to the optional `GET` argument"),
+             EVENT(STRING, "set"), NO_PARTS_ANY_TYPE, build_set),
+    DATA_ROW("setex", 4, ONE_SLOT, GROWS, KEYS(1, 1, 1, OW | UPDATE), EVENT(STRING, "set"), NO_PARTS_ANY_TYPE,
+             build_setex),
+    DATA_ROW("setnx", 3, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, OW | INSERT), EVENT(STRING, "set"), NO_PARTS_ANY_TYPE,
+             build_setnx),
+    DATA_ROW("setrange", 4, ONE_SLOT, GROWS, KEYS(1, 1, 1, RW | UPDATE), EVENT(STRING, "setrange"), NO_PARTS,
+             build_setrange),
+    DATA_ROW("strlen", 2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO), NO_EVENT, NO_PARTS, build_strlen),
+    DATA_ROW("substr", 4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_getrange),
     {.name = NULL},
 };

@@ -5,6 +5,7 @@
 
 #include "model/kv/kv_build_types.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 
 /* ---- members ---- */
 
@@ -342,47 +343,69 @@ COMBINE_BUILD(zinterstore, KV_INTER, COMBINE_STORES)
 COMBINE_BUILD(zdiffstore, KV_DIFF, COMBINE_STORES)
 COMBINE_BUILD(zintercard, KV_INTER, COMBINE_COUNTS)
 
-#define READ   (COMMAND_VERSION_2 | COMMAND_READONLY)
-#define WRITE  (COMMAND_VERSION_2 | COMMAND_WRITE)
-#define GROWS  (WRITE | COMMAND_GROWS)
-#define FAST   COMMAND_FAST
-#define BLOCKS COMMAND_BLOCKING
+#define READ      (COMMAND_VERSION_2 | COMMAND_READONLY)
+#define WRITE     (COMMAND_VERSION_2 | COMMAND_WRITE)
+#define GROWS     (WRITE | COMMAND_GROWS)
+#define FAST      COMMAND_FAST
+#define BLOCKS    COMMAND_BLOCKING
+#define ROW_GROUP GROUP_SORTED_SET
 
 const struct command commands_zset[] = {
-    {"bzmpop", -5, SCOPE_SLOT, MERGE_NONE, WRITE | BLOCKS | COMMAND_KEY_COUNT_SECOND, 0, 0, 0, build_bzmpop},
-    {"bzpopmax", -3, SCOPE_SLOT, MERGE_NONE, WRITE | BLOCKS | FAST, 1, -2, 1, build_bzpopmax},
-    {"bzpopmin", -3, SCOPE_SLOT, MERGE_NONE, WRITE | BLOCKS | FAST, 1, -2, 1, build_bzpopmin},
-    {"zadd", -4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_zadd},
-    {"zcard", 2, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zcard},
-    {"zcount", 4, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zcount},
-    {"zdiff", -3, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_KEY_COUNT, 0, 0, 0, build_zdiff},
-    {"zdiffstore", -4, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_KEY_COUNT_SECOND, 1, 1, 1, build_zdiffstore},
-    {"zincrby", 4, SCOPE_SLOT, MERGE_NONE, GROWS | FAST, 1, 1, 1, build_zincrby},
-    {"zinter", -3, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_KEY_COUNT, 0, 0, 0, build_zinter},
-    {"zintercard", -3, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_KEY_COUNT, 0, 0, 0, build_zintercard},
-    {"zinterstore", -4, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_KEY_COUNT_SECOND, 1, 1, 1, build_zinterstore},
-    {"zlexcount", 4, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zlexcount},
-    {"zmpop", -4, SCOPE_SLOT, MERGE_NONE, WRITE | COMMAND_KEY_COUNT, 0, 0, 0, build_zmpop},
-    {"zmscore", -3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zmscore},
-    {"zpopmax", -2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_zpopmax},
-    {"zpopmin", -2, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_zpopmin},
-    {"zrandmember", -2, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_RANDOM, 1, 1, 1, build_zrandmember},
-    {"zrange", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrange},
-    {"zrangebylex", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrangebylex},
-    {"zrangebyscore", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrangebyscore},
-    {"zrangestore", -5, SCOPE_SLOT, MERGE_NONE, GROWS, 1, 2, 1, build_zrangestore},
-    {"zrank", -3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zrank},
-    {"zrem", -3, SCOPE_SLOT, MERGE_NONE, WRITE | FAST, 1, 1, 1, build_zrem},
-    {"zremrangebylex", 4, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 1, 1, build_zremrangebylex},
-    {"zremrangebyrank", 4, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 1, 1, build_zremrangebyrank},
-    {"zremrangebyscore", 4, SCOPE_SLOT, MERGE_NONE, WRITE, 1, 1, 1, build_zremrangebyscore},
-    {"zrevrange", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrevrange},
-    {"zrevrangebylex", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrevrangebylex},
-    {"zrevrangebyscore", -4, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zrevrangebyscore},
-    {"zrevrank", -3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zrevrank},
-    {"zscan", -3, SCOPE_SLOT, MERGE_NONE, READ, 1, 1, 1, build_zscan},
-    {"zscore", 3, SCOPE_SLOT, MERGE_NONE, READ | FAST, 1, 1, 1, build_zscore},
-    {"zunion", -3, SCOPE_SLOT, MERGE_NONE, READ | COMMAND_KEY_COUNT, 0, 0, 0, build_zunion},
-    {"zunionstore", -4, SCOPE_SLOT, MERGE_NONE, GROWS | COMMAND_KEY_COUNT_SECOND, 1, 1, 1, build_zunionstore},
+    DATA_ROW("bzmpop", -5, ONE_SLOT, WRITE | BLOCKS | COMMAND_KEY_COUNT_SECOND, KEYS(0, 0, 0, RW | UPDATE),
+             EVENT_VARIES(ZSET), NO_PARTS, build_bzmpop),
+    DATA_ROW("bzpopmax", -3, ONE_SLOT, WRITE | BLOCKS | FAST, KEYS(1, -2, 1, RW | UPDATE), EVENT_VARIES(ZSET), NO_PARTS,
+             build_bzpopmax),
+    DATA_ROW("bzpopmin", -3, ONE_SLOT, WRITE | BLOCKS | FAST, KEYS(1, -2, 1, RW | UPDATE), EVENT_VARIES(ZSET), NO_PARTS,
+             build_bzpopmin),
+    DATA_ROW("zadd", -4, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(ZSET), NO_PARTS, build_zadd),
+    DATA_ROW("zcard", 2, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zcard),
+    DATA_ROW("zcount", 4, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zcount),
+    DATA_ROW("zdiff", -3, ONE_SLOT, READ | COMMAND_KEY_COUNT, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_zdiff),
+    DATA_ROW("zdiffstore", -4, ONE_SLOT, GROWS | COMMAND_KEY_COUNT_SECOND, KEYS(1, 1, 1, RW | UPDATE),
+             EVENT(ZSET, "zdiffstore"), NO_PARTS, build_zdiffstore),
+    DATA_ROW("zincrby", 4, ONE_SLOT, GROWS | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(ZSET, "zincr"), NO_PARTS,
+             build_zincrby),
+    DATA_ROW("zinter", -3, ONE_SLOT, READ | COMMAND_KEY_COUNT, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_zinter),
+    DATA_ROW("zintercard", -3, ONE_SLOT, READ | COMMAND_KEY_COUNT, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_zintercard),
+    DATA_ROW("zinterstore", -4, ONE_SLOT, GROWS | COMMAND_KEY_COUNT_SECOND, KEYS(1, 1, 1, RW | UPDATE),
+             EVENT(ZSET, "zinterstore"), NO_PARTS, build_zinterstore),
+    DATA_ROW("zlexcount", 4, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zlexcount),
+    DATA_ROW("zmpop", -4, ONE_SLOT, WRITE | COMMAND_KEY_COUNT, KEYS(0, 0, 0, RW | UPDATE), EVENT_VARIES(ZSET), NO_PARTS,
+             build_zmpop),
+    DATA_ROW("zmscore", -3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zmscore),
+    DATA_ROW("zpopmax", -2, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(ZSET), NO_PARTS,
+             build_zpopmax),
+    DATA_ROW("zpopmin", -2, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT_VARIES(ZSET), NO_PARTS,
+             build_zpopmin),
+    DATA_ROW("zrandmember", -2, ONE_SLOT, READ | COMMAND_RANDOM, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_zrandmember),
+    DATA_ROW("zrange", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zrange),
+    DATA_ROW("zrangebylex", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zrangebylex),
+    DATA_ROW("zrangebyscore", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zrangebyscore),
+    DATA_ROW("zrangestore", -5, ONE_SLOT, GROWS, KEYS(1, 2, 1, RW | UPDATE), EVENT(ZSET, "zrangestore"), NO_PARTS,
+             build_zrangestore),
+    DATA_ROW("zrank", -3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zrank),
+    DATA_ROW("zrem", -3, ONE_SLOT, WRITE | FAST, KEYS(1, 1, 1, RW | UPDATE), EVENT(ZSET, "zrem"), NO_PARTS, build_zrem),
+    DATA_ROW("zremrangebylex", 4, ONE_SLOT, WRITE, KEYS(1, 1, 1, RW | UPDATE), EVENT(ZSET, "zremrangebylex"), NO_PARTS,
+             build_zremrangebylex),
+    DATA_ROW("zremrangebyrank", 4, ONE_SLOT, WRITE, KEYS(1, 1, 1, RW | UPDATE), EVENT(ZSET, "zremrangebyrank"),
+             NO_PARTS, build_zremrangebyrank),
+    DATA_ROW("zremrangebyscore", 4, ONE_SLOT, WRITE, KEYS(1, 1, 1, RW | UPDATE), EVENT(ZSET, "zremrangebyscore"),
+             NO_PARTS, build_zremrangebyscore),
+    DATA_ROW("zrevrange", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zrevrange),
+    DATA_ROW("zrevrangebylex", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_zrevrangebylex),
+    DATA_ROW("zrevrangebyscore", -4, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_zrevrangebyscore),
+    DATA_ROW("zrevrank", -3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zrevrank),
+    DATA_ROW("zscan", -3, ONE_SLOT, READ, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zscan),
+    DATA_ROW("zscore", 3, ONE_SLOT, READ | FAST, KEYS(1, 1, 1, RO | ACCESS), NO_EVENT, NO_PARTS, build_zscore),
+    DATA_ROW("zunion", -3, ONE_SLOT, READ | COMMAND_KEY_COUNT, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_zunion),
+    DATA_ROW("zunionstore", -4, ONE_SLOT, GROWS | COMMAND_KEY_COUNT_SECOND, KEYS(1, 1, 1, RW | UPDATE),
+             EVENT(ZSET, "zunionstore"), NO_PARTS, build_zunionstore),
     {.name = NULL},
 };

@@ -164,7 +164,7 @@ bool script_batch_applies(const struct resp_conn *c, const struct command *comma
 {
     /* A table with history records one change for each key of a transaction, and watchers are to see every script's. */
     const struct catalog_table *t = gate_table(c->door->gate, c->table);
-    return command_in(commands_script, command) && c->steps == NULL && !c->salt.any && t != NULL &&
+    return command->flags & COMMAND_RUNS_SCRIPT && c->steps == NULL && !c->salt.any && t != NULL &&
            t->is.retention_ms == 0;
 }
 

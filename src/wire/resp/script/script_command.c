@@ -11,6 +11,7 @@
 #include "env/stall.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/command_build.h"
+#include "wire/resp/command_row.h"
 #include "wire/resp/resp_peers.h"
 #include "wire/resp/script/script_internal.h"
 
@@ -282,12 +283,16 @@ static enum status build(const struct bytes *argv, size_t argc, struct command_o
 BUILD(build_eval) { return build(argv, argc, out, run_eval); }
 BUILD(build_evalsha) { return build(argv, argc, out, run_evalsha); }
 
-#define SCRIPT (COMMAND_VERSION_2 | COMMAND_KEY_COUNT_SECOND | COMMAND_NO_SCRIPT)
+#define SCRIPT    (COMMAND_VERSION_2 | COMMAND_KEY_COUNT_SECOND | COMMAND_NO_SCRIPT | COMMAND_RUNS_SCRIPT)
+#define ROW_GROUP GROUP_SCRIPTING
 
 const struct command commands_script[] = {
-    {"eval", -3, SCOPE_SLOT, MERGE_NONE, SCRIPT | COMMAND_WRITE, 0, 0, 0, build_eval},
-    {"eval_ro", -3, SCOPE_SLOT, MERGE_NONE, SCRIPT | COMMAND_READONLY, 0, 0, 0, build_eval},
-    {"evalsha", -3, SCOPE_SLOT, MERGE_NONE, SCRIPT | COMMAND_WRITE, 0, 0, 0, build_evalsha},
-    {"evalsha_ro", -3, SCOPE_SLOT, MERGE_NONE, SCRIPT | COMMAND_READONLY, 0, 0, 0, build_evalsha},
+    DATA_ROW("eval", -3, ONE_SLOT, SCRIPT | COMMAND_WRITE, KEYS(0, 0, 0, RW | UPDATE), NO_EVENT, NO_PARTS, build_eval),
+    DATA_ROW("eval_ro", -3, ONE_SLOT, SCRIPT | COMMAND_READONLY, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_eval),
+    DATA_ROW("evalsha", -3, ONE_SLOT, SCRIPT | COMMAND_WRITE, KEYS(0, 0, 0, RW | UPDATE), NO_EVENT, NO_PARTS,
+             build_evalsha),
+    DATA_ROW("evalsha_ro", -3, ONE_SLOT, SCRIPT | COMMAND_READONLY, KEYS(0, 0, 0, RO | ACCESS), NO_EVENT, NO_PARTS,
+             build_evalsha),
     {.name = NULL},
 };

@@ -18,7 +18,7 @@
 
 /* ---- commands that are no ops on keys ---- */
 
-static void call_publish(struct script *s, const struct command *command, const struct bytes *argv)
+void script_call_publish(struct script *s, const struct command *command, const struct bytes *argv, size_t argc)
 {
     enum topic_kind kind = command->name[0] == 's' ? TOPIC_SHARD_CHANNEL : TOPIC_CHANNEL;
     struct buf body = {0}, answers = {0};
@@ -36,12 +36,12 @@ static void call_publish(struct script *s, const struct command *command, const 
     buf_deinit(&answers);
 }
 
-static void call_select(struct script *s, struct bytes number)
+void script_call_select(struct script *s, const struct command *command, const struct bytes *argv, size_t argc)
 {
     struct resp_program *p = s->program;
     const struct catalog_table *t;
     int64_t database = -1;
-    if (!bytes_to_i64(number, &database) || database < 0 || database >= (int64_t)TABLE_DATABASES) {
+    if (!bytes_to_i64(argv[1], &database) || database < 0 || database >= (int64_t)TABLE_DATABASES) {
         resp_put_errorf(&s->reply, "ERR DB index is out of range");
         return;
     }
@@ -60,7 +60,7 @@ static void call_select(struct script *s, struct bytes number)
 }
 
 /* The clock is the node's, and stands still at the script's beginning, as the time of its ops does. */
-static void call_time(struct script *s)
+void script_call_time(struct script *s, const struct command *command, const struct bytes *argv, size_t argc)
 {
     struct env *env = s->program->door->env;
     uint64_t ms = env_wall_ms(env) - (env_now_ns(env) - s->began_ns) / NS_PER_MS;
@@ -70,16 +70,11 @@ static void call_time(struct script *s)
     resp_put_bulk(&s->reply, bytes_of(text, u64_to_text(ms % 1000 * 1000, text)));
 }
 
-static bool call_without_keys(struct script *s, const struct command *command, const struct bytes *argv, size_t argc)
+/* PING and ECHO. */
+void script_call_echo(struct script *s, const struct command *command, const struct bytes *argv, size_t argc)
 {
-    const char *name = command->name;
-    if (strcmp(name, "publish") == 0 || strcmp(name, "spublish") == 0) call_publish(s, command, argv);
-    else if (strcmp(name, "select") == 0) call_select(s, argv[1]);
-    else if (strcmp(name, "time") == 0) call_time(s);
-    else if (strcmp(name, "ping") == 0 && argc == 1) resp_put_simple(&s->reply, "PONG");
-    else if (strcmp(name, "ping") == 0 || strcmp(name, "echo") == 0) resp_put_bulk(&s->reply, argv[1]);
-    else return false;
-    return true;
+    if (argc == 1) resp_put_simple(&s->reply, "PONG");
+    else resp_put_bulk(&s->reply, argv[1]);
 }
 
 /* ---- KEYS, SCAN and DBSIZE: what is committed, corrected by the transaction's own writes ---- */
@@ -294,16 +289,17 @@ static enum status run_command(struct script *s, const struct command *command, 
         if (command->flags & COMMAND_STREAM_KEYS)
             resp_put_errorf(&s->reply, "ERR %s command is not allowed with BLOCK option from scripts", command->name);
         else resp_put_errorf(&s->reply, "ERR This Redis command is not allowed from script");
-    } else if (s->program->follows_writes && (command->scope == SCOPE_ALL || strcmp(command->name, "select") == 0)) {
+    } else if (s->program->follows_writes && (command->scope == SCOPE_ALL || command->run == cmd_select)) {
         /* KEYS is cheaper without those writes, and another table may keep history. The batch commits them, and runs this script again. */
         return error_set(&s->program->err, ST_BUSY, "the script has to begin a transaction");
     } else if (command->scope == SCOPE_ALL) {
         return call_on_all_keys(s, command, argv, argc);
     } else if (command->scope != SCOPE_DOOR &&
-               !(command->flags & (COMMAND_NO_SCRIPT | COMMAND_NO_KEY | COMMAND_NO_MULTI)) &&
-               !command_in(commands_lock, command)) {
+               !(command->flags & (COMMAND_NO_SCRIPT | COMMAND_NO_KEY | COMMAND_NO_MULTI))) {
         return resp_program_command(s->program, command, argv, argc, &s->reply);
-    } else if (!call_without_keys(s, command, argv, argc)) {
+    } else if (command->in_script != NULL) {
+        command->in_script(s, command, argv, argc);
+    } else {
         resp_put_errorf(&s->reply, "ERR This Redis command is not allowed from script");
     }
     return ST_OK;

@@ -46,16 +46,13 @@ static struct point place_of_addition(struct resp_conn *c, struct bytes key)
 bool resp_dealt_one(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc,
                     struct point *out)
 {
-    static const char *const adds[] = {"xadd", NULL}, *const counts[] = {"incr", "incrby", "decr", "decrby", NULL},
-                             *const members[] = {"sadd", "srem", "sismember", NULL};
-    struct bytes name = bytes_str(command->name);
+    if (!command->parts.one || command->parts.of != c->by.kind) return false;
     if (c->by.kind == SALTED_SETS) {
-        if (argc != 3 || !one_of(name, members)) return false;
+        if (argc != 3) return false;
         *out = MUTATION("member_in_turn") ? dealt_next(c, argv[1])
                                           : point_of_slot(dealt_slot(c->by, dealt_member(c->by, argv[2])));
         return true;
     }
-    if (!one_of(name, c->by.kind == DEALT ? adds : counts)) return false;
     if (c->by.kind == DEALT && (trims(c, argv, argc) || has_option(argv, argc, 2, "nomkstream"))) return false;
     *out = c->by.kind == DEALT ? dealt_next(c, argv[1]) : place_of_addition(c, argv[1]);
     return true;
@@ -163,74 +160,11 @@ static void put_id(struct buf *out, struct kv_id id)
 
 /* ---- commands that all parts of a stream are asked ---- */
 
-enum merge {
-    SUM,     /* of numbers */
-    HIGHEST, /* number, of each key; then the sum: a key is there, or deleted, where one of its parts is */
-    LOWEST,  /* number: a consumer is new only if it is new to all parts */
-    OK,
-    TYPE,
-    BY_ID,   /* what begins with an id, in order */
-    PENDING, /* XPENDING without a range */
-    INFO,
-    READ,
-    GROUP,
-    CLAIM,     /* place after place */
-    COUNTER,   /* the sum of texts */
-    UNION,     /* of sets that have nothing in common */
-    BY_MEMBER, /* in the order of the arguments */
-    MEMBERS,   /* resp_dealt_set.c */
-    ADD,       /* resp_dealt_add.c */
-};
-
-static const struct rule {
-    const char *name;
-    enum merge merge;
-    uint8_t ids; /* not 0: from this argument on there are ids, or members, each for its own place */
-    uint8_t of;  /* of which kind of table; 0: of all */
-} rules[] = {
-    {"xadd", ADD, 0, DEALT},
-    {"xlen", SUM, 0, DEALT},
-    {"xtrim", SUM, 0, DEALT},
-    {"xdel", SUM, 2, DEALT},
-    {"xack", SUM, 3, DEALT},
-    {"xclaim", BY_ID, 5, DEALT},
-    {"xautoclaim", CLAIM, 0, DEALT},
-    {"xpending", PENDING, 0, DEALT},
-    {"xrange", READ, 0, DEALT},
-    {"xrevrange", READ, 0, DEALT},
-    {"xread", READ, 0, DEALT},
-    {"xreadgroup", GROUP, 0, DEALT},
-    {"xgroup|create", OK, 0, DEALT},
-    {"xgroup|setid", OK, 0, DEALT},
-    {"xgroup|destroy", HIGHEST, 0, DEALT},
-    {"xgroup|createconsumer", LOWEST, 0, DEALT},
-    {"xgroup|delconsumer", SUM, 0, DEALT},
-    {"xinfo|stream", INFO, 0, DEALT},
-    {"xinfo|groups", INFO, 0, DEALT},
-    {"xinfo|consumers", INFO, 0, DEALT},
-    {"del", HIGHEST, 0, 0},
-    {"unlink", HIGHEST, 0, 0},
-    {"exists", HIGHEST, 0, 0},
-    {"touch", HIGHEST, 0, 0},
-    {"ttl", HIGHEST, 0, 0},
-    {"pttl", HIGHEST, 0, 0},
-    {"type", TYPE, 0, 0},
-    {"get", COUNTER, 0, SALTED_COUNTERS},
-    {"sadd", SUM, 2, SALTED_SETS},
-    {"srem", SUM, 2, SALTED_SETS},
-    {"scard", SUM, 0, SALTED_SETS},
-    {"smembers", UNION, 0, SALTED_SETS},
-    {"smismember", BY_MEMBER, 2, SALTED_SETS},
-    {"spop", MEMBERS, 0, SALTED_SETS},
-    {"srandmember", MEMBERS, 0, SALTED_SETS},
-    {"sscan", MEMBERS, 0, SALTED_SETS},
-};
-
 struct spread {
     struct resp_job job;
     const struct command *command;
-    const struct rule *rule;
-    enum merge merge;
+    const struct command_parts *rule;
+    enum parts_merge merge;
     struct partitioner by;
     struct buf bytes;          /* a copy of the arguments */
     struct bytes *argv, *part; /* into it; and those of one part */
@@ -263,7 +197,8 @@ static uint32_t place_named(struct partitioner by, struct bytes argument)
     return command_stream_id(argument, &id) ? kv_id_place(by, id) : UINT32_MAX;
 }
 
-static size_t find_ids_end(struct partitioner by, const struct rule *rule, const struct bytes *argv, size_t argc)
+static size_t find_ids_end(struct partitioner by, const struct command_parts *rule, const struct bytes *argv,
+                           size_t argc)
 {
     size_t end = rule->ids;
     if (end != 0 && by.kind == SALTED_SETS) return argc; /* any word is a member */
@@ -311,7 +246,7 @@ static size_t choose_arguments(struct spread *s, uint32_t place, size_t key)
         s->part[1] = s->argv[s->first + key];
         return 2;
     }
-    if (strcmp(s->rule->name, "xgroup|create") == 0) { /* a part that no entry came to yet is made, too */
+    if (strcmp(s->command->name, "xgroup|create") == 0) { /* a part that no entry came to yet is made, too */
         s->part[s->argc] = BYTES_LIT("MKSTREAM");
         return s->argc + 1;
     }
@@ -402,15 +337,15 @@ static void spread_result(struct resp_job *j, size_t number, struct bytes encode
         return;
     }
     s->good++;
-    if (s->merge == SUM || s->merge == HIGHEST || s->merge == LOWEST) {
+    if (s->merge == PARTS_SUM || s->merge == PARTS_HIGHEST || s->merge == PARTS_LOWEST) {
         take_number(s, s->units[number], &r, &v);
-    } else if (s->merge == COUNTER) {
+    } else if (s->merge == PARTS_COUNTER) {
         int64_t part = 0;
         bool is = v.tag == 'b' && bytes_to_i64(v.bytes, &part);
         s->there = s->there || is;
         s->total += part;
-    } else if (s->merge != OK) {
-        if (s->merge == BY_MEMBER) buf_put_u32(&s->results, s->units[number]);
+    } else if (s->merge != PARTS_OK) {
+        if (s->merge == PARTS_BY_MEMBER) buf_put_u32(&s->results, s->units[number]);
         buf_put_lp(&s->results, encoded);
     }
     if (s->results.n <= j->door->config.reply_max) return;
@@ -437,7 +372,8 @@ static bool merge_by_id(struct spread *s, struct buf *out)
     struct reader all = reader_of(buf_view(&s->results));
     struct result v;
     int64_t most = INT64_MAX; /* XPENDING … first last count */
-    if (strcmp(s->rule->name, "xpending") == 0) bytes_to_i64(s->argv[command_word(s->argv[3], "idle") ? 7 : 5], &most);
+    if (strcmp(s->command->name, "xpending") == 0)
+        bytes_to_i64(s->argv[command_word(s->argv[3], "idle") ? 7 : 5], &most);
     bool good = true;
     while (good && reader_left(&all) != 0) {
         struct reader r = reader_of(reader_lp(&all));
@@ -608,7 +544,7 @@ static bool merge_info(struct spread *s, struct buf *out)
     struct map_of *maps = NULL;
     const struct map_of **order = NULL;
     size_t n = 0, wholes = 0;
-    bool good = true, list = strcmp(s->rule->name, "xinfo|stream") != 0;
+    bool good = true, list = strcmp(s->command->name, "xinfo|stream") != 0;
     struct buf found = {0};
     while (good && reader_left(&all) != 0) {
         struct reader r = reader_of(reader_lp(&all));
@@ -694,20 +630,20 @@ static void spread_reply(struct resp_job *j, struct buf *out, int proto)
         return;
     }
     switch (s->merge) {
-    case SUM: result_int(&result, s->sum); break;
-    case HIGHEST:
+    case PARTS_SUM: result_int(&result, s->sum); break;
+    case PARTS_HIGHEST:
         s->sum = 0;
         for (size_t i = 0; i < s->keys; i++) s->sum += s->highest[i];
         result_int(&result, s->sum);
         break;
-    case LOWEST: result_int(&result, s->lowest); break;
-    case OK: result_ok(&result); break;
-    case TYPE: merge_type(s, &result); break;
-    case PENDING: good = merge_pending(s, &result); break;
-    case INFO: good = merge_info(s, &result); break;
-    case COUNTER: merge_counter(s, &result); break;
-    case UNION: good = merge_union(s, &result); break;
-    case BY_MEMBER: good = merge_by_member(s, &result); break;
+    case PARTS_LOWEST: result_int(&result, s->lowest); break;
+    case PARTS_OK: result_ok(&result); break;
+    case PARTS_TYPE: merge_type(s, &result); break;
+    case PARTS_PENDING: good = merge_pending(s, &result); break;
+    case PARTS_INFO: good = merge_info(s, &result); break;
+    case PARTS_COUNTER: merge_counter(s, &result); break;
+    case PARTS_UNION: good = merge_union(s, &result); break;
+    case PARTS_BY_MEMBER: good = merge_by_member(s, &result); break;
     default: good = merge_by_id(s, &result); break;
     }
     if (good) resp_put_result(out, proto, buf_view(&result));
@@ -781,10 +717,9 @@ static void claim_reply(struct resp_job *j, struct buf *out, int proto)
 /* ---- beginning ---- */
 
 static const char *refusal(struct partitioner by, const struct command *command, const struct bytes *argv, size_t argc,
-                           const struct rule *rule)
+                           const struct command_parts *rule)
 {
-    static const char *const expiry[] = {"expire", "pexpire", "expireat", "pexpireat", "persist", NULL};
-    if (one_of(bytes_str(command->name), expiry))
+    if (command->parts.merge == PARTS_REFUSED_EXPIRY)
         return by.kind != DEALT ? "its keys have no time to live"
                                 : "its streams have no time to live; MAXLEN, MINID and XTRIM keep them short, DEL "
                                   "deletes them";
@@ -799,7 +734,7 @@ static const char *refusal(struct partitioner by, const struct command *command,
                      "TABLE USE chooses another table";
     if (strcmp(command->name, "xinfo|stream") == 0 && argc > 3)
         return "XINFO STREAM is without FULL there; XINFO GROUPS, XINFO CONSUMERS and XPENDING tell the rest";
-    for (size_t i = 5; rule->merge == OK && i < argc; i++)
+    for (size_t i = 5; rule->merge == PARTS_OK && i < argc; i++)
         if (command_word(argv[i], "entriesread"))
             return "what a group has read is counted by parts: leave ENTRIESREAD away";
     return NULL;
@@ -808,12 +743,11 @@ static const char *refusal(struct partitioner by, const struct command *command,
 /* Is the command, with one key, for another type than these parts have? */
 static bool wrong_type(const struct command *command, uint8_t kind)
 {
-    static const char *const of_any_type[] = {"set", "setex", "psetex", "setnx", "mset", "msetnx", "mget", "if", NULL};
-    if (one_of(bytes_str(command->name), of_any_type)) return false;
-    if (command_in(commands_string, command) || command_in(commands_bit, command)) return kind != SALTED_COUNTERS;
-    if (command_in(commands_set, command)) return kind != SALTED_SETS;
-    if (command_in(commands_stream, command)) return kind != DEALT;
-    return command_in(commands_hash, command) || command_in(commands_lock, command);
+    if (command->parts.merge == PARTS_REFUSED_ANY_TYPE) return false;
+    if (command->group == GROUP_STRING || command->group == GROUP_BITMAP) return kind != SALTED_COUNTERS;
+    if (command->group == GROUP_SET) return kind != SALTED_SETS;
+    if (command->group == GROUP_STREAM) return kind != DEALT;
+    return command->group == GROUP_HASH || command->group == GROUP_LOCK;
 }
 
 /* Of a salted key in an ordinary table: what the whole key would refuse, too, is no reason to unsalt it. */
@@ -829,10 +763,10 @@ static void refuse_for_key(struct resp_conn *c, const struct command *command)
 }
 
 /* UNORDERED is an option of this kind of table alone: it is taken out. */
-static size_t take_unordered(const struct bytes *argv, size_t argc, const struct rule *rule, struct bytes *out)
+static size_t take_unordered(const struct command *command, const struct bytes *argv, size_t argc, struct bytes *out)
 {
-    bool options = rule->merge == READ || rule->merge == GROUP;
-    size_t from = strncmp(rule->name, "xread", 5) == 0 ? 1 : 4, n = 0, names = 0;
+    bool options = command->parts.merge == PARTS_READ || command->parts.merge == PARTS_GROUP;
+    size_t from = command->flags & COMMAND_STREAM_KEYS ? 1 : 4, n = 0, names = 0;
     for (size_t i = 0; i < argc; i++) {
         if (names != 0) {
             names--; /* of a group and a consumer: they may be any word */
@@ -846,18 +780,18 @@ static size_t take_unordered(const struct bytes *argv, size_t argc, const struct
     return n;
 }
 
-static struct spread *spread_new(struct resp_conn *c, const struct command *command, const struct rule *rule,
+static struct spread *spread_new(struct resp_conn *c, const struct command *command, const struct command_parts *rule,
                                  const struct bytes *argv, size_t argc, size_t ids_end)
 {
     struct spread *s = mem_zalloc(sizeof *s);
     size_t total = 0, last = 1, step;
     s->command = command;
     s->rule = rule;
-    s->merge = rule->merge == PENDING && argc > 3 ? BY_ID : rule->merge;
+    s->merge = rule->merge == PARTS_PENDING && argc > 3 ? PARTS_BY_ID : rule->merge;
     s->by = c->by;
     s->argc = argc;
     s->lowest = INT64_MAX;
-    s->looking = strcmp(rule->name, "xgroup|create") == 0 && !has_option(argv, argc, 5, "mkstream");
+    s->looking = strcmp(command->name, "xgroup|create") == 0 && !has_option(argv, argc, 5, "mkstream");
     for (size_t i = 0; i < argc; i++) total += argv[i].n;
     buf_reserve(&s->bytes, total + 1); /* no moves: the views stay good */
     s->argv = mem_alloc(argc * sizeof *s->argv);
@@ -873,7 +807,7 @@ static struct spread *spread_new(struct resp_conn *c, const struct command *comm
     s->highest = mem_alloc(s->keys * sizeof *s->highest);
     for (size_t i = 0; i < s->keys; i++) s->highest[i] = INT64_MIN;
     if (rule->ids != 0) {
-        bool options = strcmp(rule->name, "xclaim") == 0;
+        bool options = strcmp(command->name, "xclaim") == 0;
         s->ids_end = ids_end;
         sort_ids(s);
         bool any = s->ends[s->by.argument - 1] != 0;
@@ -888,10 +822,8 @@ static struct spread *spread_new(struct resp_conn *c, const struct command *comm
 
 void resp_dealt(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
-    const struct rule *rule = NULL;
-    for (size_t i = 0; i < ARRAY_COUNT(rules) && rule == NULL; i++)
-        if (strcmp(rules[i].name, command->name) == 0 && (rules[i].of == 0 || rules[i].of == c->by.kind))
-            rule = &rules[i];
+    const struct command_parts *rule = &command->parts;
+    if (rule->merge < PARTS_SUM || (rule->of != 0 && rule->of != c->by.kind)) rule = NULL;
     const char *why = refusal(c->by, command, argv, argc, rule);
     if (why != NULL && c->salt.table != 0) {
         refuse_for_key(c, command);
@@ -903,7 +835,7 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
         return;
     }
     struct bytes *args = mem_alloc(argc * sizeof *args);
-    size_t n = take_unordered(argv, argc, rule, args);
+    size_t n = take_unordered(command, argv, argc, args);
     struct buf body = {0}, error = {0};
     struct command_op op = resp_conn_op(c, &body, &error);
     enum status st = command->build(args, n, &op); /* errors are found before anything is executed */
@@ -914,11 +846,11 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
         reader_lp(&built);
         kv_take_trim(&built, &trim);
     }
-    bool claims = rule->merge == CLAIM;
+    bool claims = rule->merge == PARTS_CLAIM;
     size_t ids_end = find_ids_end(c->by, rule, args, n), most = SPREAD_MAX / c->by.argument;
     if (st != ST_OK) {
         resp_put_error(resp_conn_out(c), buf_view(&error));
-    } else if (rule->merge == ADD) {
+    } else if (rule->merge == PARTS_ADD) {
         resp_dealt_add(c, command, args, n);
     } else if (kv_trims_by_length(&trim)) {
         resp_dealt_trim(c, command, args[1], &trim);
@@ -931,11 +863,11 @@ void resp_dealt(struct resp_conn *c, const struct command *command, const struct
     } else if (claims && !is_word(args[5], "-") && !command_stream_id(args[5], &claim)) {
         resp_put_errorf(resp_conn_out(c),
                         "ERR XAUTOCLAIM on a round-robin table starts at 0, or where its last answer says");
-    } else if (rule->merge == READ) {
+    } else if (rule->merge == PARTS_READ) {
         resp_dealt_read(c, command, args, n, n != argc);
-    } else if (rule->merge == GROUP) {
+    } else if (rule->merge == PARTS_GROUP) {
         resp_dealt_group(c, command, args, n, n != argc);
-    } else if (rule->merge == MEMBERS) {
+    } else if (rule->merge == PARTS_MEMBERS) {
         resp_dealt_members(c, command, args, n);
     } else {
         struct resp_cmd *cmd = resp_conn_barrier(c, command, !(op.flags & OP_READ));

@@ -106,8 +106,7 @@ static bool parse(struct listing *l, struct resp_conn *c, const struct command *
 
 bool resp_multi_scan(struct resp_conn *c, const struct command *command, const struct bytes *argv, size_t argc)
 {
-    const char *name = command->name;
-    if (strcmp(name, "scan") != 0 && strcmp(name, "keys") != 0 && strcmp(name, "dbsize") != 0) return false;
+    if (!(command->flags & COMMAND_LISTS_KEYS)) return false;
     const struct level level = resp_level(c);
     struct listing *l = mem_zalloc(sizeof *l);
     /* A page does not tell of deleted keys, so a listing can't settle a deletion: to promise anything it asks every replica. */
