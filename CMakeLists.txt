@@ -74,7 +74,7 @@ include(cmake/time_zones.cmake)
 include(cmake/console.cmake)
 
 # Lowest first. A layer links all layers before it, and their libraries.
-set(LAYERS base env mesh consensus store table model replica cluster router data blob scalar format topic document sql cql dynamo job wire backup node sim cli)
+set(LAYERS base env mesh consensus store table model replica cluster router data blob scalar format rowset topic document sql cql dynamo job wire backup node sim cli)
 
 # The libraries that each layer is the first to use.
 set(LIBRARIES_OF_base Threads::Threads isal xxhash m)
@@ -109,7 +109,7 @@ foreach(layer IN LISTS LAYERS)
   foreach(source IN LISTS tests fuzzers) # each links its own layer and those below, so it needs no others built
     get_filename_component(name ${source} NAME_WE)
     set(LAYERS_OF_${name} ${BELOW})
-    if(layer MATCHES "^(scalar|format|topic|document|sql)$") # some of their symbols are defined above them
+    if(layer MATCHES "^(scalar|format|rowset|topic|document|sql)$") # some of their symbols are defined above them
       set(LAYERS_OF_${name} cairn_cql)
     endif()
   endforeach()

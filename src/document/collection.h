@@ -9,7 +9,7 @@
 
 #include "base/map.h"
 #include "document/language.h"
-#include "sql/storage/findings.h"
+#include "rowset/findings.h"
 
 #define DOCUMENT_TABLE "documents"
 

@@ -1,8 +1,7 @@
 /* collection_estimate.c - the size of a collection's index, from a sample of its entries.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/collection_internal.h"
-#include "sql/storage/row.h"
-#include "sql/storage/sample.h"
+#include "rowset/sample.h"
 
 enum { EXACT_BYTES_MAX = 256 << 10, WEIGHED_BLOCKS = 16, WEIGHED_BYTES_MAX = 64 << 10 };
 
@@ -19,8 +18,9 @@ static void add_span(void *ctx, struct data_range span, uint64_t leader_node)
     struct sampling *sampling = ctx;
     struct arena *arena = &sampling->collection->context->arena;
     sampling->spans = arena_grow(arena, sampling->spans, sampling->span_count, sizeof span);
-    sampling->spans[sampling->span_count++] = (struct data_range){arena_bytes(arena, span.lo),
-                                                                  arena_bytes(arena, span.hi)};
+    span.lo.p = arena_copy(arena, span.lo.p, span.lo.n);
+    span.hi.p = arena_copy(arena, span.hi.p, span.hi.n);
+    sampling->spans[sampling->span_count++] = span;
 }
 
 static bool peek_key(void *ctx, const struct data_row *row)

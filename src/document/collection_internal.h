@@ -4,7 +4,7 @@
 #define CAIRN_DOCUMENT_COLLECTION_INTERNAL_H
 
 #include "document/collection.h"
-#include "sql/storage/entries.h"
+#include "rowset/entries.h"
 
 enum index_space {
     INDEX_ENTRIES,

@@ -4,7 +4,10 @@
 
 #include "base/buf_array.h"
 #include "base/mem.h"
-#include "sql/exec/spill.h"
+#include "rowset/memory.h"
+#include "rowset/row_bytes.h"
+#include "rowset/row_merger.h"
+#include "rowset/spill_file.h"
 
 enum { KEY, VALUE, WIDTH };
 enum {

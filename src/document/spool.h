@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   holds sorts, groups, candidates and results. What does not fit in memory goes to the sorted runs of SQL's
- *            operators (sql/exec/spill.h), and the memory counts against the same budget of the node.
+ *            operators (rowset/spill_file.h), and the memory counts against the same budget of the node.
  * Ownership: a spool has memory of its own, so it can outlive a command; each call names the context that it works for.
  * Errors:    in the context. Without a session nothing spills, and more than DOC_MEMORY_BYTES_MAX fails. */
 #ifndef CAIRN_DOCUMENT_SPOOL_H

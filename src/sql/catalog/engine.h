@@ -8,6 +8,7 @@
 
 #include "base/arena.h"
 #include "base/map.h"
+#include "rowset/memory.h"
 #include "scalar/value/error.h"
 #include "scalar/value/value.h"
 #include "sql/catalog/job_views.h"
@@ -27,15 +28,6 @@ struct sql_database;
 struct sql_txn;
 struct table_statistics;
 struct PgQuery__Node;
-
-enum memory_kind { MEMORY_PINNED, MEMORY_SPILLABLE, MEMORY_KINDS };
-
-/* The memory for the operators of all statements on one node. All its shards use it. */
-struct query_budget {
-    size_t bytes_max;
-    _Atomic size_t bytes[MEMORY_KINDS];
-    struct arena_budget values; /* beside the operators' memory: for plans, constants and the values being computed */
-};
 
 /* Asks a session to cancel its statement, or to end. */
 struct sql_signal {

@@ -1,15 +1,12 @@
 /* memory.c - counts the memory of operators against the limit of the statement and the budget of the node.
  * SPDX-License-Identifier: Apache-2.0
  *
- * An operator that can spill does so when three quarters of either are in use, unless it holds little itself. Any other
- * fails when such operators together pass the limit or the budget. */
-#include <stdatomic.h>
-
+ * An operator that can spill does so when rowset/memory.h says so. Any other fails when such operators together pass the
+ * limit or the budget. */
 #include "sql/catalog/txn.h"
 #include "sql/exec/operator.h"
 
-#define REPORTED_STEP ((size_t)256 << 10) /* so that small statements never touch the node's counters */
-#define OVERDRAFT     ((size_t)32 << 20)  /* the last batch before a spill may have large values */
+#define OVERDRAFT ((size_t)32 << 20) /* the last batch before a spill may have large values */
 
 void exec_memory_init(struct execution *execution)
 {
@@ -19,21 +16,6 @@ void exec_memory_init(struct execution *execution)
     execution->memory = (struct exec_memory){budget, budget != NULL ? MIN(bytes_max, budget->bytes_max) : bytes_max};
 }
 
-void exec_memory_set(struct exec_memory *memory, enum memory_kind kind, size_t *counted, size_t bytes)
-{
-    memory->bytes[kind] = memory->bytes[kind] - *counted + bytes;
-    *counted = bytes;
-    size_t reported = memory->bytes[kind] / REPORTED_STEP * REPORTED_STEP;
-    if (memory->budget == NULL || reported == memory->reported[kind]) return;
-    atomic_fetch_add_explicit(&memory->budget->bytes[kind], reported - memory->reported[kind], memory_order_relaxed);
-    memory->reported[kind] = reported;
-}
-
-static size_t node_bytes(const struct exec_memory *memory, enum memory_kind kind)
-{
-    return atomic_load_explicit(&memory->budget->bytes[kind], memory_order_relaxed);
-}
-
 bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_t own_bytes)
 {
     const struct exec_memory *memory = &execution->memory;
@@ -41,7 +23,7 @@ bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_
     bool over_limit = kind == MEMORY_SPILLABLE ? own_bytes > memory->bytes_max + OVERDRAFT
                                                : memory->bytes[kind] > memory->bytes_max;
     bool over_budget = kind == MEMORY_PINNED && memory->reported[kind] != 0 &&
-                       node_bytes(memory, kind) > memory->budget->bytes_max;
+                       exec_memory_of_node(memory, kind) > memory->budget->bytes_max;
     if (!over_limit && !over_budget) return true;
     sql_error_set(error, "53200", "out of memory");
     sql_error_detail(error, "Rows that can't be moved to disk need more than %zu kB.",
@@ -56,13 +38,4 @@ bool exec_memory_count_rows(struct execution *execution, enum memory_kind kind, 
         return sql_fail(execution->evaluator.context.error, "54000", "too many rows in one sort, join or group");
     exec_memory_set(&execution->memory, kind, counted, bytes);
     return exec_memory_check(execution, kind, bytes);
-}
-
-bool exec_memory_is_short(const struct exec_memory *memory, size_t own_bytes)
-{
-    if (own_bytes > memory->bytes_max / 32 &&
-        memory->bytes[MEMORY_PINNED] + memory->bytes[MEMORY_SPILLABLE] > memory->bytes_max / 4 * 3)
-        return true;
-    return memory->budget != NULL && own_bytes > REPORTED_STEP && own_bytes > memory->budget->bytes_max / 256 &&
-           node_bytes(memory, MEMORY_PINNED) + node_bytes(memory, MEMORY_SPILLABLE) > memory->budget->bytes_max / 4 * 3;
 }

@@ -157,13 +157,6 @@ struct key_index exec_key_index(struct execution *execution, size_t key_count)
                               ARENA_ARRAY(execution->arena, struct row_types, key_count)};
 }
 
-struct value *batch_allocate(struct arena *arena, const struct value **columns, size_t count, size_t rows)
-{
-    struct value *values = arena_alloc(arena, count * rows * sizeof *values);
-    for (size_t c = 0; c < count; c++) columns[c] = values + c * rows;
-    return values;
-}
-
 void batch_gather(struct arena *arena, const struct value **from, size_t count, const uint32_t *rows, size_t row_count,
                   const struct value **to)
 {

@@ -6,6 +6,8 @@
 #ifndef CAIRN_SQL_EXEC_OPERATOR_H
 #define CAIRN_SQL_EXEC_OPERATOR_H
 
+#include "rowset/row_bytes.h"
+#include "rowset/row_merger.h"
 #include "scalar/expr/eval.h"
 #include "sql/catalog/engine.h"
 #include "sql/exec/key_index.h"
@@ -17,12 +19,6 @@ struct env_worker;
 struct exec_operator;
 struct row_table;
 struct task;
-
-struct exec_memory {
-    struct query_budget *budget; /* the node's; may be NULL */
-    size_t bytes_max;
-    size_t bytes[MEMORY_KINDS], reported[MEMORY_KINDS]; /* and how much of them the budget knows of */
-};
 
 struct execution {
     struct evaluator evaluator;
@@ -99,8 +95,6 @@ static inline struct sql_context exec_context(struct exec_operator *op, struct a
     return context;
 }
 
-/* Points `columns` at `count` new columns of `rows` values, and returns the first: column c begins at c * rows. */
-struct value *batch_allocate(struct arena *arena, const struct value **columns, size_t count, size_t rows);
 /* to[c] becomes the given rows of from[c]; NO_ROW gives NULL. `to` may be `from`. */
 void batch_gather(struct arena *arena, const struct value **from, size_t count, const uint32_t *rows, size_t row_count,
                   const struct value **to);
@@ -121,13 +115,10 @@ struct key_index exec_key_index(struct execution *execution, size_t key_count);
 /* ---- memory.c ---- */
 
 void exec_memory_init(struct execution *execution);
-/* Counts the change of one operator's memory, from *counted to `bytes`. */
-void exec_memory_set(struct exec_memory *memory, enum memory_kind kind, size_t *counted, size_t bytes);
 bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_t own_bytes); /* error 53200 */
-/* Both of these for a table of rows. It also fails if there are too many rows to number. */
+/* exec_memory_set and that check, for a table of rows. It also fails if there are too many rows to number. */
 bool exec_memory_count_rows(struct execution *execution, enum memory_kind kind, size_t row_count, size_t *counted,
                             size_t bytes);
-bool exec_memory_is_short(const struct exec_memory *memory, size_t own_bytes);
 /* For an arena of values that are computed for one batch. */
 static inline size_t exec_scratch_limit(const struct execution *execution)
 {
@@ -180,14 +171,7 @@ uint32_t row_table_intern_keys(struct row_table *table, const struct value *cons
 void row_table_give(const struct row_table *table, size_t width, size_t *position, size_t wanted, struct arena *arena,
                     struct batch *out);
 
-struct row_order {
-    int slot;
-    enum representation representation;
-    bool descending, nulls_first;
-};
-
 struct row_order *row_order_of(struct arena *arena, struct sort_keys keys);
-int row_compare(const struct row_order *order, size_t count, const struct value *a, const struct value *b);
 /* Fails if the rows' sort keys are row values that do not compare with those that the table has sorted. */
 bool row_table_check_keys(struct row_table *table, const struct row_order *order, size_t count,
                           struct value *const *rows, size_t row_count);

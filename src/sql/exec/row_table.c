@@ -133,21 +133,6 @@ struct row_order *row_order_of(struct arena *arena, struct sort_keys keys)
     return order;
 }
 
-int row_compare(const struct row_order *order, size_t count, const struct value *a, const struct value *b)
-{
-    for (const struct row_order *key = order; key < order + count; key++) {
-        struct value x = a[key->slot], y = b[key->slot];
-        if (x.null || y.null) {
-            if (x.null != y.null) return x.null == key->nulls_first ? -1 : 1;
-            continue;
-        }
-        int result = key->representation == REPR_INTEGER ? (x.i > y.i) - (x.i < y.i)
-                                                         : value_compare_as(key->representation, x, y);
-        if (result != 0) return (result < 0) != key->descending ? -1 : 1;
-    }
-    return 0;
-}
-
 struct sorter {
     struct evaluator *evaluator;
     const struct row_order *order;

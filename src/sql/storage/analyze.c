@@ -16,9 +16,9 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "router/gate/gate.h"
+#include "rowset/sample.h"
 #include "scalar/value/distribution.h"
 #include "sql/catalog/placement.h"
-#include "sql/storage/sample.h"
 #include "sql/storage/storage_internal.h"
 
 #define WITH_DISTRIBUTIONS  UINT64_MAX   /* where the older format has the number of rows */

@@ -8,8 +8,8 @@
 #ifndef CAIRN_SQL_STORAGE_CHECK_H
 #define CAIRN_SQL_STORAGE_CHECK_H
 
+#include "rowset/findings.h"
 #include "sql/catalog/schema.h"
-#include "sql/storage/findings.h"
 
 bool storage_check_table(struct sql_txn *txn, const struct relation *table, struct findings *out,
                          struct sql_error *err);

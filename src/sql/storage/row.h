@@ -3,9 +3,9 @@
 #ifndef CAIRN_SQL_STORAGE_ROW_H
 #define CAIRN_SQL_STORAGE_ROW_H
 
+#include "rowset/entries.h"
 #include "sql/bind/row_expression.h"
 #include "sql/catalog/txn.h"
-#include "sql/storage/entries.h"
 #include "sql/storage/storage.h"
 
 enum { PREFIX_BYTES = 4, INDEX_ENTRY_BYTES_MAX = 8192, ROW_BYTES_MAX = 256 << 20 };

@@ -5,8 +5,8 @@
  * Bounds:    SAMPLE_PEEKS_MAX peeks of SAMPLE_BLOCK_KEYS + 1 keys each; about 300 more for each doubling of the range.
  * Ownership: everything lies in the arena.
  * Threading: it has no effects but the calls of `peek`. */
-#ifndef CAIRN_SQL_STORAGE_SAMPLE_H
-#define CAIRN_SQL_STORAGE_SAMPLE_H
+#ifndef CAIRN_ROWSET_SAMPLE_H
+#define CAIRN_ROWSET_SAMPLE_H
 
 #include "base/arena.h"
 #include "base/hash.h"

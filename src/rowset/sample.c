@@ -10,7 +10,7 @@
  * denser end lie. A part with a gap, such as that between integers of two lengths, looks far too large, and so is halved before
  * it can be dropped. What remains is a dense cluster among thousands of sparse ones in one partition: a sample usually misses
  * it, and otherwise overrates it. */
-#include "sql/storage/sample.h"
+#include "rowset/sample.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* findings.c - counts what a check finds.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/storage/findings.h"
+#include "rowset/findings.h"
 
 #include "base/arena.h"
 #include "base/hash.h"

@@ -3,10 +3,17 @@
  *
  * A value is a tag, then its scale if the tag says so, then either the low bytes of its number or a length and bytes. A
  * row without columns is one zero byte. Nothing in this form outlives its statement. */
-#include "sql/exec/spill.h"
+#include "rowset/row_bytes.h"
 
 /* Tags 0 to 8 count the bytes of a number, which is zigzag-encoded. */
 enum { TAG_NULL = 9, TAG_BYTES, TAG_KIND = 15, TAG_HAS_SCALE = 16, VALUE_HEAD_MAX = 11 };
+
+struct value *batch_allocate(struct arena *arena, const struct value **columns, size_t count, size_t rows)
+{
+    struct value *values = arena_alloc(arena, count * rows * sizeof *values);
+    for (size_t c = 0; c < count; c++) columns[c] = values + c * rows;
+    return values;
+}
 
 /* There must be room for VALUE_HEAD_MAX bytes and those of the value. Returns the end. */
 static inline uint8_t *put_value(uint8_t *at, struct value value)

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 #include <math.h>
 
+#include "rowset/sample.h"
 #include "scalar/value/value.h"
-#include "sql/storage/sample.h"
 
 /* Keys are computed from their rank, so a table costs no memory. */
 struct table {

@@ -1,6 +1,6 @@
 /* entries.c - sorted lists of index entries, and their difference.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/storage/entries.h"
+#include "rowset/entries.h"
 
 #include <stdlib.h>
 

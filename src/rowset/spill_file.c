@@ -1,14 +1,10 @@
-/* spill_file.c - checksummed blocks in a temporary file, and runs of rows made of them.
+/* spill_file.c - see spill_file.h.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "rowset/spill_file.h"
+
 #include "base/hash.h"
 #include "data/data.h"
 #include "env/fiber_away.h"
-#include "sql/catalog/txn.h"
-#include "sql/exec/spill.h"
-
-enum { BLOCK_BYTES_MIN = 4 << 10, BLOCK_BYTES_MAX = 128 << 10, BLOCKS_IN_BUDGET = 512 };
-
-struct data *exec_data(struct exec_operator *op) { return data_of(sql_txn_data(exec_evaluator(op)->txn)); }
 
 static bool file_ok(enum status st, const struct error *cause, struct sql_error *err)
 {
@@ -65,28 +61,6 @@ bool row_run_write(struct data *data, struct spill_file *file, struct row_run *r
     return true;
 }
 
-static bool write_block(struct exec_operator *op, struct spill_file *file, struct row_run *run)
-{
-    if (op->execution->counts != NULL) op->execution->counts[op->plan->number].spilled_bytes += run->text.n;
-    return row_run_write(exec_data(op), file, run, exec_error(op));
-}
-
-bool row_run_add(struct exec_operator *op, struct spill_file *file, struct row_run *run, const struct value *row,
-                 size_t width)
-{
-    size_t block_bytes = MIN(MAX(op->execution->memory.bytes_max / BLOCKS_IN_BUDGET, BLOCK_BYTES_MIN), BLOCK_BYTES_MAX);
-    row_bytes_put(row, width, &run->text);
-    run->row_count++;
-    return (run->text.n < block_bytes || write_block(op, file, run)) && evaluator_work(exec_evaluator(op), 1);
-}
-
-bool row_run_finish(struct exec_operator *op, struct spill_file *file, struct row_run *run)
-{
-    bool ok = run->text.n == 0 || write_block(op, file, run);
-    buf_deinit(&run->text);
-    return ok;
-}
-
 bool row_run_read(struct data *data, const struct spill_file *file, struct row_run *run, struct sql_error *err)
 {
     if (reader_left(&run->unread) != 0 || run->next_block == run->blocks.n / sizeof(struct spill_block)) return true;
@@ -95,11 +69,6 @@ bool row_run_read(struct data *data, const struct spill_file *file, struct row_r
     if (!spill_read(data, file, block, &run->text, err)) return false;
     run->unread = reader_of(buf_view(&run->text));
     return true;
-}
-
-bool row_run_load(struct exec_operator *op, const struct spill_file *file, struct row_run *run)
-{
-    return reader_left(&run->unread) != 0 || row_run_read(exec_data(op), file, run, exec_error(op));
 }
 
 void row_run_clear(struct row_run *run)

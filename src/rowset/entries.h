@@ -5,8 +5,8 @@
  *             list of entries. An insert, an update, a delete and a build are each the difference of two such lists.
  * Ownership:  a list lies in the arena that it was added to, and borrows its keys and owners. Zero is the empty list.
  * Threading:  any; it has no effects but through the writer that it is given. */
-#ifndef CAIRN_SQL_STORAGE_ENTRIES_H
-#define CAIRN_SQL_STORAGE_ENTRIES_H
+#ifndef CAIRN_ROWSET_ENTRIES_H
+#define CAIRN_ROWSET_ENTRIES_H
 
 #include "base/bytes.h"
 

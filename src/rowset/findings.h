@@ -6,11 +6,11 @@
  *            row has claimed are stray, so no entry needs to be followed back to its row.
  * Ownership: findings and their texts lie in `arena`. An audit needs index_audit_end.
  * Threading: any; it has no effects. */
-#ifndef CAIRN_SQL_STORAGE_FINDINGS_H
-#define CAIRN_SQL_STORAGE_FINDINGS_H
+#ifndef CAIRN_ROWSET_FINDINGS_H
+#define CAIRN_ROWSET_FINDINGS_H
 
 #include "base/map.h"
-#include "sql/storage/entries.h"
+#include "rowset/entries.h"
 
 enum problem {
     PROBLEM_DUPLICATE_KEYS,  /* rows share a key of a unique index */
