@@ -109,9 +109,6 @@ foreach(layer IN LISTS LAYERS)
   foreach(source IN LISTS tests fuzzers) # each links its own layer and those below, so it needs no others built
     get_filename_component(name ${source} NAME_WE)
     set(LAYERS_OF_${name} ${BELOW})
-    if(layer MATCHES "^(scalar|format|rowset|topic|document|sql)$") # some of their symbols are defined above them
-      set(LAYERS_OF_${name} cairn_cql)
-    endif()
   endforeach()
   list(APPEND ALL_TESTS ${tests})
   list(APPEND ALL_FUZZERS ${fuzzers})

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 layers=$(sed -n 's/^set(LAYERS \(.*\))$/\1/p' CMakeLists.txt)
 [[ -n $layers ]] || { echo "CMakeLists.txt has no line set(LAYERS …)" >&2; exit 1; }
-floors=$(sed -n 's/^| .\([a-z]*\). |.*/\1/p' src/sql/README.md | tr '\n' ' ')
+floors=$(sed -n 's/^| .\([a-z_]*\). |.*/\1/p' src/sql/README.md | tr '\n' ' ')
 grep -rnE '^#include "' --include='*.[ch]' --include='*.cc' src sim | awk -v layers="$layers" -v floors="$floors" '
     BEGIN {
         n = split(layers, name, " "); for (i = 1; i <= n; i++) rank[name[i]] = i

@@ -10,9 +10,11 @@
 #include "cli/backup.h"
 #include "cli/cli.h"
 #include "cli/job.h"
+#include "cql/value/cql_sql.h"
 #include "node/settings.h"
 #include "sim/command.h"
 #include "sim/demo.h"
+#include "sql/built_in/built_in.h"
 
 /* Read by jemalloc when the process starts; MALLOC_CONF in the environment goes before it. What a store frees it wants again
  * a moment later (a memtable, a batch), and giving pages back makes every other processor of the process drop
@@ -227,6 +229,7 @@ static int help_main(int argc, char **argv)
 int main(int argc, char **argv)
 {
     prctl(PR_SET_NAME, "cairn"); /* also for nodes that cairn local starts */
+    sql_register_built_ins(cql_functions);
 #ifdef CAIRN_MUTATIONS
     mutation_set(getenv("CAIRN_PLANTED_BUG"));
 #endif

@@ -6,12 +6,14 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "cql/value/cql_sql.h"
 #include "node/alert/alert.h"
 #include "node/anti_entropy.h"
 #include "node/console/console.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
 #include "router/admin/repartition.h"
+#include "sql/built_in/built_in.h"
 #include "table/place.h"
 #include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"
@@ -370,6 +372,7 @@ static void size_caches(struct node *n)
 enum status node_start(struct env *env, struct env_loop *const *loops, uint16_t loop_count,
                        const struct node_options *options, struct node **out, struct error *err)
 {
+    sql_register_built_ins(cql_functions);
     struct node *n = mem_zalloc(sizeof *n);
     n->env = env;
     n->options = *options;

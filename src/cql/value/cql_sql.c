@@ -4,6 +4,8 @@
  * cql_value(cell, type, NULL::t) gives the cell's value as SQL's type t, or NULL once it has expired.
  * cql_index_keys(cell, type, code) gives the keys that a secondary index has for it; cql_analyzer.h has the code.
  * `type` is the protocol's description of the CQL type. */
+#include "cql/value/cql_sql.h"
+
 #include "cql/value/cql_analyzer.h"
 #include "scalar/func/support.h"
 #include "scalar/value/array.h"

@@ -14,6 +14,8 @@ struct extension {
     const struct function *functions; /* with its operators; may be NULL. Its types name it (struct type_info) */
 };
 
+void extensions_register(const struct extension *all, size_t count); /* for sql/built_in; it keeps the array */
+
 const struct extension *extension_at(size_t index);                               /* lists them; NULL past the end */
 const struct extension *extension_named(const char *name);                        /* or NULL */
 const struct extension *function_extension(const struct function *function);      /* NULL if it belongs to none */

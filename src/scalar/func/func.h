@@ -173,15 +173,15 @@ const struct function *function_named(const char *name);
 int function_parameter_position(const char *function, const char *parameter);
 const char *function_parameter_default(const char *function, size_t position);
 
-/* The tables that higher folders define. They are constant, so they are linked in and not registered. */
-extern const struct function session_functions[], system_functions[], cql_functions[];
+/* For sql/built_in, which lists all tables of functions. It keeps the array. */
+void functions_register(const struct function *const *all, size_t count);
 
 /* Every function has a number, from 0, which is the same in all processes of one build. */
 const struct function *function_at(size_t number); /* NULL past the end */
 size_t function_number(const struct function *function);
 size_t function_parameter_count(const struct function *function);
 
-/* Entries of a table of functions, which ends with {0} and is listed in registry.c. After the result type comes the
+/* Entries of a table of functions, which ends with {0} and is listed in sql/built_in. After the result type comes the
  * list of parameter types in parentheses, and then any other fields: `.flags = FUNCTION_STABLE`. */
 #define FUNCTION_LIST(...) \
     {                      \

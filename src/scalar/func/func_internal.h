@@ -5,10 +5,7 @@
 
 #include "scalar/func/support.h"
 
-extern const struct function comparison_functions[], arithmetic_functions[], math_functions[], numeric_math_functions[],
-    aggregate_functions[], statistics_functions[], text_functions[], binary_functions[], pattern_functions[],
-    datetime_functions[], datetime_field_functions[], datetime_format_functions[], number_format_functions[],
-    array_functions[], json_read_functions[], json_build_functions[], misc_functions[];
+extern const struct function text_functions[], pattern_functions[];
 
 /* Each is a table by itself, for `date(x)` and the like: the first entry is immutable, the second stable. */
 extern const struct function cast_functions[];

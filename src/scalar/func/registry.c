@@ -1,43 +1,26 @@
-/* registry.c - the list of all tables of functions.
+/* registry.c - finds functions in the tables that were registered.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "scalar/func/collator.h"
+#include "base/status.h"
 #include "scalar/func/extension.h"
 #include "scalar/func/func_internal.h"
-#include "scalar/func/json_populate.h"
-#include "scalar/func/row_functions.h"
-#include "scalar/func/time_windows.h"
-#include "scalar/func/type_functions.h"
-#include "scalar/func/variadic.h"
 
-extern const struct function privilege_functions[], partition_functions[], policy_functions[];
-extern const struct function network_functions[], operator_name_functions[], part_functions[], unicode_text_functions[];
+static const struct function *const *tables;
+static size_t table_count;
 
-/* Those of scalar/search, and their forms in sql/system that read settings. */
-extern const struct function text_search_functions[], json_path_functions[], default_search_functions[];
-
-static const struct function *const tables[] = {
-    comparison_functions,    arithmetic_functions,     aggregate_functions,
-    statistics_functions,    math_functions,           numeric_math_functions,
-    text_functions,          binary_functions,         pattern_functions,
-    datetime_functions,      datetime_field_functions, array_functions,
-    json_read_functions,     json_build_functions,     datetime_format_functions,
-    number_format_functions, misc_functions,           cast_functions,
-    system_functions,        session_functions,        cql_functions,
-    time_window_functions,   privilege_functions,      partition_functions,
-    policy_functions,        collated_functions,       unicode_pattern_functions,
-    json_populate_functions, range_functions,          bit_functions,
-    text_search_functions,   json_path_functions,      default_search_functions,
-    network_functions,       operator_name_functions,  part_functions,
-    unicode_text_functions,  spreading_functions,      row_functions,
-};
-enum { TABLE_COUNT = sizeof tables / sizeof *tables };
+void functions_register(const struct function *const *all, size_t count)
+{
+    ASSERT(tables == NULL);
+    tables = all;
+    table_count = count;
+}
 
 /* The tables of the extensions come last. NULL past the end. */
 static const struct function *table_at(size_t index)
 {
     static const struct function none[] = {{0}};
-    if (index < TABLE_COUNT) return tables[index];
-    const struct extension *extension = extension_at(index - TABLE_COUNT);
+    ASSERT(tables != NULL && "sql_register_built_ins was not called");
+    if (index < table_count) return tables[index];
+    const struct extension *extension = extension_at(index - table_count);
     return extension == NULL ? NULL : extension->functions != NULL ? extension->functions : none;
 }
 

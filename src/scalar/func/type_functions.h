@@ -1,12 +1,11 @@
-/* type_functions.h - the tables of functions of ranges, bit strings and the types of extensions.
+/* type_functions.h - what the functions of ranges, bit strings and the types of extensions share.
  * SPDX-License-Identifier: Apache-2.0 */
 #ifndef CAIRN_SCALAR_FUNC_TYPE_FUNCTIONS_H
 #define CAIRN_SCALAR_FUNC_TYPE_FUNCTIONS_H
 
 #include "scalar/func/func_internal.h"
 
-extern const struct function range_functions[], bit_functions[], citext_functions[], hstore_functions[],
-    vector_functions[];
+extern const struct function vector_functions[];
 
 /* The six comparisons of a type (comparison.c). */
 bool compare_ordered(struct call *call, const struct value *args, struct value *out);

@@ -2,13 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/type.h"
 
+#include "base/status.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/ltree.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/range.h"
 #include "scalar/value/type_io.h"
 
-extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io; /* scalar/search */
+/* The formats of the types of scalar/search. type_io_register fills them. */
+static struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
 
 /* The most used types come first, because the table is searched in order. */
 static const struct type_info types[] = {
@@ -106,6 +108,13 @@ const struct type_info *type_info(uint32_t type)
 }
 
 const struct type_info *type_info_at(size_t index) { return index < TYPE_COUNT ? &types[index] : NULL; }
+
+void type_io_register(uint32_t type, const struct type_io *io)
+{
+    struct type_io *empty = (struct type_io *)type_info(type)->io;
+    ASSERT(empty->parse == NULL);
+    *empty = *io;
+}
 
 static uint32_t find_by_name(const char *name, bool of_extension)
 {

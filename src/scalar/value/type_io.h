@@ -3,6 +3,7 @@
 #ifndef CAIRN_SCALAR_VALUE_TYPE_IO_H
 #define CAIRN_SCALAR_VALUE_TYPE_IO_H
 
+#include "base/status.h"
 #include "scalar/value/scalar.h"
 
 /* None takes NULL. The text that `parse` gets is valid UTF-8. */
@@ -27,10 +28,15 @@ struct type_io {
 
 extern const struct type_io bit_io, citext_io, hstore_io, multirange_io, range_io, vector_io;
 
+/* For sql/built_in: the formats of a type that a higher folder implements. */
+void type_io_register(uint32_t type, const struct type_io *io);
+
 static inline const struct type_io *type_io_of(uint32_t type)
 {
     const struct type_info *info = type_info(type);
-    return info != NULL ? info->io : NULL;
+    if (info == NULL || info->io == NULL) return NULL;
+    ASSERT(info->io->parse != NULL && "sql_register_built_ins was not called");
+    return info->io;
 }
 
 /* Whether the type, or that of its elements, has put_sort_key. */

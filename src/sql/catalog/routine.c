@@ -80,6 +80,16 @@ const struct function_column *routine_result_columns(struct sql_names *names, co
     return count > (routine->is_procedure ? 0 : 1) ? columns : NULL;
 }
 
+static const struct routine_runner *registered_runner;
+
+void routine_runner_register(const struct routine_runner *runner) { registered_runner = runner; }
+
+const struct routine_runner *routine_runner(void)
+{
+    ASSERT(registered_runner != NULL && "sql_register_built_ins was not called");
+    return registered_runner;
+}
+
 bool routine_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call)
 {
     struct function *function = (struct function *)call->function;
@@ -88,8 +98,8 @@ bool routine_describe_call(struct sql_context *context, const struct routine *ro
                        (routine->volatility == ROUTINE_VOLATILE ? FUNCTION_VOLATILE
                         : routine->volatility == ROUTINE_STABLE ? FUNCTION_STABLE
                                                                 : 0u);
-    function->scalar = routine_call;
-    function->next = routine_next;
+    function->scalar = routine_runner()->call;
+    function->next = routine_runner()->next;
     function->columns = routine_result_columns(&context->txn->names, routine, call->argument_types, context->arena);
     call->result_type = routine_actual_type(routine, routine->result, call->argument_types);
     return call->result_type != TYPE_NONE ||

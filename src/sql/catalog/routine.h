@@ -85,6 +85,11 @@ const char *routine_signature(struct sql_context *context, const struct relation
 
 /* Completes a call that has been resolved to the routine, which is no aggregate. */
 bool routine_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call);
+/* The same for an aggregate (user_aggregate.c). */
+bool aggregate_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call);
+/* Finds the transition or final function of an aggregate: the routine `oid`, or if that is 0 any function of the name. */
+bool aggregate_find_function(struct sql_context *context, uint32_t oid, const char *schema, const char *name,
+                             const uint32_t *types, size_t count, struct resolved_call *out);
 
 /* The routines of this name: in the namespace, or if that is NULL in those of search_path, in that order. */
 const struct relation *const *schema_find_routines(struct sql_names *names, struct arena *arena,
@@ -136,25 +141,25 @@ struct trigger_call {
     const bool *assigned;                  /* before a row's UPDATE: the columns in SET, or NULL if unknown */
 };
 
-/* ---- sql/procedure defines these; like the tables of functions, they are linked in from above ---- */
+/* What runs routines. sql/procedure fills it. */
+struct routine_runner {
+    /* The members `scalar` and `next` of a struct function with FUNCTION_ROUTINE. */
+    bool (*call)(struct call *call, const struct value *arguments, struct value *out);
+    bool (*next)(struct call *call, const struct value *arguments, struct set_state *state, struct value *row);
+    /* *out_row is what a BEFORE ROW trigger has returned, in the arena; NULL if the row is to be left alone. */
+    bool (*fire)(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena, struct value **out_row,
+                 struct sql_error *err);
+    /* The trigger functions that are written in C. They have PostgreSQL's oids. */
+    uint32_t (*built_in_trigger_named)(const char *name); /* or 0 */
+    const char *(*built_in_trigger_name)(uint32_t oid);   /* or NULL */
+    /* Checks the syntax of a body, and the names and types of one in SQL. */
+    bool (*validate)(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
+    bool (*run_do)(struct sql_txn *txn, const struct PgQuery__Node *statement, struct sql_error *err);
+    int (*trigger_depth)(const struct sql_txn *txn);
+    void (*session_free)(struct sql_txn *txn);
+};
 
-/* The members `scalar` and `next` of a struct function with FUNCTION_ROUTINE. */
-bool routine_call(struct call *call, const struct value *arguments, struct value *out);
-bool routine_next(struct call *call, const struct value *arguments, struct set_state *state, struct value *row);
-/* *out_row is what a BEFORE ROW trigger has returned, in the arena; NULL if the row is to be left alone. */
-bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena, struct value **out_row,
-                  struct sql_error *err);
-/* Finds the transition or final function of an aggregate: the routine `oid`, or if that is 0 any function of the name. */
-bool aggregate_find_function(struct sql_context *context, uint32_t oid, const char *schema, const char *name,
-                             const uint32_t *types, size_t count, struct resolved_call *out);
-bool aggregate_describe_call(struct sql_context *context, const struct routine *routine, struct resolved_call *call);
-/* The trigger functions that are written in C. They have PostgreSQL's oids. */
-uint32_t built_in_trigger_named(const char *name); /* or 0 */
-const char *built_in_trigger_name(uint32_t oid);   /* or NULL */
-/* Checks the syntax of a body, and the names and types of one in SQL. */
-bool routine_validate(struct sql_txn *txn, const struct relation *object, struct sql_error *err);
-bool routine_do(struct sql_txn *txn, const struct PgQuery__Node *statement, struct sql_error *err);
-int routine_trigger_depth(const struct sql_txn *txn);
-void routine_session_free(struct sql_txn *txn);
+void routine_runner_register(const struct routine_runner *runner); /* for sql/built_in */
+const struct routine_runner *routine_runner(void);
 
 #endif

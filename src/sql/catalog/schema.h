@@ -360,9 +360,10 @@ int relation_find_column(const struct relation *relation, const char *name);    
 int relation_column_by_number(const struct relation *relation, int16_t number); /* the same */
 const struct index *relation_primary(const struct relation *relation);          /* or NULL */
 
-/* ---- virtual relations: sql/system defines this ---- */
+/* ---- virtual relations ---- */
 
 /* Static objects of kind OBJECT_VIRTUAL (or OBJECT_VIEW) in the three system namespaces. */
-const struct relation *system_relation_at(size_t index); /* NULL past the end */
+const struct relation *system_relation_at(size_t index);                    /* NULL past the end */
+void system_relations_register(const struct relation *(*at)(size_t index)); /* for sql/built_in */
 
 #endif

@@ -282,6 +282,16 @@ bool schema_path_begins_temporary(struct sql_names *names)
     return false;
 }
 
+static const struct relation *(*registered_relation_at)(size_t index);
+
+void system_relations_register(const struct relation *(*at)(size_t index)) { registered_relation_at = at; }
+
+const struct relation *system_relation_at(size_t index)
+{
+    ASSERT(registered_relation_at != NULL && "sql_register_built_ins was not called");
+    return registered_relation_at(index);
+}
+
 static bool is_system_namespace(uint32_t oid) { return oid < OID_FIRST_USER && oid != OID_NAMESPACE_PUBLIC; }
 
 static const struct relation *find_in(struct sql_names *names, uint32_t namespace_oid, const char *name)

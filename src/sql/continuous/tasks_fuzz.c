@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The first byte chooses the kind of message. The operators have no transaction, so none of them reaches its state. */
+#include "sql/built_in/built_in.h"
 #include "sql/catalog/object.h"
 #include "sql/continuous/tasks.h"
 
@@ -95,6 +96,7 @@ static void close_operators(struct dataflow *flow)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    sql_register_built_ins(NULL);
     if (size == 0) return 0;
     struct bytes message = bytes_of(data + 1, MIN(size - 1, (size_t)MESSAGE_BYTES_MAX));
     struct column_info columns[] = {{.type = TYPE_INT8}, {.type = TYPE_TEXT}, {.type = TYPE_NUMERIC}};

@@ -364,5 +364,5 @@ bool create_routine(struct ddl *ddl, const PgQuery__CreateFunctionStmt *node)
         !routine_define(ddl, object, node->replace))
         return false;
     return strcmp(sql_settings_get(ddl->txn->settings, "check_function_bodies", NULL), "off") == 0 ||
-           routine_validate(ddl->txn, ddl_object(ddl, object->oid), ddl->err);
+           routine_runner()->validate(ddl->txn, ddl_object(ddl, object->oid), ddl->err);
 }

@@ -198,7 +198,8 @@ static bool set_function(struct ddl *ddl, struct relation *table, struct trigger
     for (size_t i = 0; i < node->n_args; i++)
         *OBJECT_APPEND(table, trigger->arguments, trigger->argument_count) = object_text(table,
                                                                                          string_of(node->args[i]));
-    if (function == NULL && (trigger->routine_oid = built_in_trigger_named(name.relname)) != 0) return true;
+    if (function == NULL && (trigger->routine_oid = routine_runner()->built_in_trigger_named(name.relname)) != 0)
+        return true;
     if (function == NULL) return sql_fail(ddl->err, "42883", "function %s() does not exist", name.relname);
     if (function->routine->result != TYPE_TRIGGER)
         return sql_fail(ddl->err, "42P17", "function %s must return type trigger", name.relname);

@@ -1,5 +1,6 @@
 /* plan_bytes_fuzz.c - any bytes as a plan, an assignment, rows or wanted keys: reading ends cleanly, and what is read can be written.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/built_in/built_in.h"
 #include "sql/distribute/distribute_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -34,6 +35,7 @@ static void check_wanted_keys(struct bytes input)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    sql_register_built_ins(NULL);
     struct bytes input = bytes_of(data, MIN(size, 4096)); /* there is no fiber, whose stack would bound the depth */
     struct shipped_plan shipped = {.source_named = any_source};
     struct assignment assignment = {0};

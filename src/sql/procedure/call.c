@@ -8,6 +8,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/procedure/frame_internal.h"
 #include "sql/procedure/parser_internal.h"
+#include "sql/procedure/runner.h"
 
 enum { COMPILED_MAX = 512, ROUTINE_STACK_BYTES = 256 << 10 /* what one statement may need */ };
 
@@ -44,7 +45,7 @@ static void forget_compiled(struct routine_session *session)
     map_deinit(&session->compiled);
 }
 
-void routine_session_free(struct sql_txn *txn)
+static void routine_session_free(struct sql_txn *txn)
 {
     if (txn->routines == NULL) return;
     ASSERT(txn->routines->top == NULL);
@@ -432,7 +433,7 @@ static struct routine_frame *begin_call(struct call *call)
     return frame;
 }
 
-bool routine_call(struct call *call, const struct value *arguments, struct value *out)
+static bool routine_call(struct call *call, const struct value *arguments, struct value *out)
 {
     struct routine_frame *frame = begin_call(call);
     if (frame == NULL) return false;
@@ -442,7 +443,7 @@ bool routine_call(struct call *call, const struct value *arguments, struct value
 }
 
 /* The whole set is computed for its first row. state->current.i is its size. */
-bool routine_next(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
+static bool routine_next(struct call *call, const struct value *arguments, struct set_state *state, struct value *row)
 {
     if (state->position == 0) {
         struct routine_frame *frame = begin_call(call);
@@ -499,8 +500,8 @@ static bool pass_trigger_variables(struct routine_frame *frame, const struct tri
                              &special[SPECIAL_ARGV].value);
 }
 
-bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena, struct value **out_row,
-                  struct sql_error *err)
+static bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena,
+                         struct value **out_row, struct sql_error *err)
 {
     ASSERT(txn->session != NULL); /* storage has checked that */
     if (call->trigger->routine_oid < OID_FIRST_USER) return built_in_trigger_fire(txn, call, arena, out_row, err);
@@ -521,7 +522,7 @@ bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, struct a
     return true;
 }
 
-int routine_trigger_depth(const struct sql_txn *txn)
+static int routine_trigger_depth(const struct sql_txn *txn)
 {
     int depth = 0;
     for (const struct routine_frame *frame = txn->routines != NULL ? txn->routines->top : NULL; frame != NULL;
@@ -574,7 +575,7 @@ static bool check_body(struct routine_frame *frame)
     return ok && check_final_statement(frame, types, count);
 }
 
-bool routine_validate(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
+static bool routine_validate(struct sql_txn *txn, const struct relation *object, struct sql_error *err)
 {
     struct sql_settings *settings = txn->settings;
     const struct routine *routine = object->routine;
@@ -591,7 +592,7 @@ bool routine_validate(struct sql_txn *txn, const struct relation *object, struct
     return ok;
 }
 
-bool routine_do(struct sql_txn *txn, const PgQuery__Node *statement, struct sql_error *err)
+static bool routine_do(struct sql_txn *txn, const PgQuery__Node *statement, struct sql_error *err)
 {
     struct routine routine = {
         .language = LANGUAGE_PLPGSQL, .result = TYPE_VOID, .is_procedure = true, .volatility = ROUTINE_VOLATILE};
@@ -610,3 +611,15 @@ bool routine_do(struct sql_txn *txn, const PgQuery__Node *statement, struct sql_
     frame_pop(frame, NULL, NULL);
     return ok;
 }
+
+const struct routine_runner procedure_runner = {
+    .call = routine_call,
+    .next = routine_next,
+    .fire = routine_fire,
+    .built_in_trigger_named = built_in_trigger_named,
+    .built_in_trigger_name = built_in_trigger_name,
+    .validate = routine_validate,
+    .run_do = routine_do,
+    .trigger_depth = routine_trigger_depth,
+    .session_free = routine_session_free,
+};

@@ -160,6 +160,8 @@ static inline void frame_set_found(struct routine_frame *frame, bool found)
 
 /* ---- built_in_triggers.c ---- */
 
+uint32_t built_in_trigger_named(const char *name); /* or 0 */
+const char *built_in_trigger_name(uint32_t oid);   /* or NULL */
 bool built_in_trigger_fire(struct sql_txn *txn, const struct trigger_call *call, struct arena *arena,
                            struct value **out_row, struct sql_error *err); /* as routine_fire */
 

@@ -284,7 +284,7 @@ void sql_session_free(struct sql_session *session)
         portal_free(session, CONTAINER_OF(list_first(&session->portals), struct portal, link));
     advisory_unlock_all(session);
     listen_stop(session);
-    routine_session_free(session->txn);
+    routine_runner()->session_free(session->txn);
     prepared_remove_all(session);
     sql_session_close_statement(session, "");
     source_blame(session, NULL);

@@ -594,7 +594,8 @@ bool utility_run(struct sql_session *session, struct portal *portal, struct sql_
     case PG_QUERY__NODE__NODE_VACUUM_STMT: return run_vacuum(session, portal, node->vacuum_stmt, err);
     case PG_QUERY__NODE__NODE_CONSTRAINTS_SET_STMT:
         return run_set_constraints(session, portal, node->constraints_set_stmt, err);
-    case PG_QUERY__NODE__NODE_DO_STMT: return routine_do(session->txn, node, err) && set_tag(portal, "DO");
+    case PG_QUERY__NODE__NODE_DO_STMT:
+        return routine_runner()->run_do(session->txn, node, err) && set_tag(portal, "DO");
     case PG_QUERY__NODE__NODE_COPY_STMT: return copy_run(session, portal, err);
     case PG_QUERY__NODE__NODE_LISTEN_STMT:
         return listen_request(session, VERB_LISTEN, bytes_str(node->listen_stmt->conditionname), BYTES_LIT(""), err) &&

@@ -164,7 +164,7 @@ static bool fire_for_statement(struct sql_txn *txn, const struct change *change,
         bool due;
         call.trigger = &call.table->triggers[i];
         if (!fires(txn, &call, when, change->assigned, &due, err) ||
-            (due && !routine_fire(txn, &call, NULL, NULL, err)))
+            (due && !routine_runner()->fire(txn, &call, NULL, NULL, err)))
             return false;
     }
     return true;
@@ -238,7 +238,7 @@ bool triggers_before_row(struct sql_txn *txn, const struct relation *table, cons
                    &due, err))
             return false;
         if (!due) continue;
-        if (!routine_fire(txn, &call, arena, &result, err)) return false;
+        if (!routine_runner()->fire(txn, &call, arena, &result, err)) return false;
         *out_kept = result != NULL;
         if (result != NULL && new_row != NULL) memcpy(new_row, result, table->column_count * sizeof *result);
     }
@@ -315,7 +315,7 @@ static bool fire_event(struct sql_txn *txn, struct trigger_call call, const stru
     call.event = event.event;
     bool ok = (event.event == TRIGGER_INSERT || take_row(&in, call.table, &arena, &call.old_row)) &&
               (event.event == TRIGGER_DELETE || take_row(&in, call.table, &arena, &call.new_row)) && reader_done(&in);
-    ok = ok ? routine_fire(txn, &call, NULL, NULL, err)
+    ok = ok ? routine_runner()->fire(txn, &call, NULL, NULL, err)
             : sql_fail(err, "55006", "\"%s\" was altered while it had pending trigger events", call.table->name);
     arena_deinit(&arena);
     return ok;

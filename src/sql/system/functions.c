@@ -186,7 +186,7 @@ static bool get_trigger_definition(struct call *call, const struct value *args, 
 
 static bool trigger_depth(struct call *call, const struct value *args, struct value *out)
 {
-    return give(out, value_int(routine_trigger_depth(call->context->txn)));
+    return give(out, value_int(routine_runner()->trigger_depth(call->context->txn)));
 }
 
 static bool get_parameter_default(struct call *call, const struct value *args, struct value *out)

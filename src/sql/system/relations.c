@@ -1,5 +1,6 @@
 /* relations.c - the names, oids and columns of the system relations. Clients expect PostgreSQL 15's.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/system/system.h"
 #include "sql/system/system_internal.h"
 
 #define NULLABLE(position, column, type_name)                                         \
@@ -928,7 +929,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 static const struct relation *const relations[] = {FILLED_CATALOGS(FILLED) EMPTY_CATALOGS(EMPTY)
                                                        STANDARD_VIEWS(STANDARD) CLUSTER_VIEWS(CLUSTER)};
 
-const struct relation *system_relation_at(size_t index)
+const struct relation *system_defined_relation(size_t index)
 {
     if (index < COUNT(relations)) return relations[index];
     index -= COUNT(relations);

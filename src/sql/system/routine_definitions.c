@@ -168,7 +168,8 @@ const char *trigger_action(struct sql_context *context, const struct trigger *tr
     struct buf text = {0};
     const struct relation *function = routine_by_oid(context, trigger->routine_oid);
     buf_printf(&text, "EXECUTE FUNCTION %s(",
-               function != NULL ? routine_name(context, function) : built_in_trigger_name(trigger->routine_oid));
+               function != NULL ? routine_name(context, function)
+                                : routine_runner()->built_in_trigger_name(trigger->routine_oid));
     for (size_t i = 0; i < trigger->argument_count; i++) {
         buf_put_text(&text, i > 0 ? ", '" : "'");
         for (const char *p = trigger->arguments[i]; *p != 0; p++)

@@ -14,6 +14,7 @@
 #include "sql/system/lookup.h"
 #include "sql/system/policy_catalogs.h"
 #include "sql/system/routine_catalogs.h"
+#include "sql/system/system.h"
 #include "sql/system/system_internal.h"
 
 static void add_namespace(struct system_scan *scan, uint32_t oid)

@@ -9,6 +9,11 @@
 
 #include "scalar/func/func.h"
 
+struct relation;
+
+extern const struct function system_functions[];
+const struct relation *system_defined_relation(size_t index); /* for system_relations_register */
+
 /* For struct sql_hooks. */
 bool system_object_oid(struct sql_context *context, uint32_t type, struct bytes name, uint32_t *out);
 const char *system_object_name(struct sql_context *context, uint32_t type, uint32_t oid);

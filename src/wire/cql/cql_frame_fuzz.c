@@ -3,8 +3,10 @@
 #include "cql/exec/cql_catalog.h"
 #include "cql/plan/cql_plan.h"
 #include "cql/value/cql_history.h"
+#include "cql/value/cql_sql.h"
 #include "data/request_kinds.h"
 #include "scalar/value/scalar.h"
+#include "sql/built_in/built_in.h"
 #include "wire/cql/cql_frame.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -126,6 +128,7 @@ static void run_text(struct binder binder, struct bytes text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    sql_register_built_ins(cql_functions);
     static const struct sql_hooks hooks = {.random = no_randomness, .clock_us = no_time};
     struct bytes input = size != 0 ? bytes_of(data, size) : BYTES_LIT("");
     struct arena arena = {0};

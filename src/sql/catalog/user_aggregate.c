@@ -1,4 +1,4 @@
-/* aggregate.c - runs users' aggregates.
+/* user_aggregate.c - runs users' aggregates.
  * SPDX-License-Identifier: Apache-2.0
  *
  * An aggregate is a transition function and perhaps a final function, each a routine or built in. It never runs in

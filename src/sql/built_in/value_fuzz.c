@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/status.h"
 #include "scalar/value/value.h"
+#include "sql/built_in/built_in.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -27,6 +28,7 @@ static void check(struct sql_context *context, uint32_t type, struct value value
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    sql_register_built_ins(NULL);
     struct arena arena;
     struct sql_error error;
     struct time_zone zone;

@@ -5,6 +5,7 @@
 #include "scalar/search/terms.h"
 #include "scalar/search/words.h"
 #include "scalar/value/ltree.h"
+#include "sql/built_in/built_in.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -81,6 +82,7 @@ static bool has_extension(struct sql_context *context, const char *name) { retur
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    sql_register_built_ins(NULL);
     static const struct {
         uint32_t type, other;
         const char *name;

@@ -4,6 +4,7 @@
  * The input's lines are the arguments. A line that is no value of its parameter's type is replaced by a plain one. */
 #include "base/status.h"
 #include "scalar/func/func.h"
+#include "sql/built_in/built_in.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -52,6 +53,7 @@ static void try_function(struct sql_context *context, const struct function *fun
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    sql_register_built_ins(NULL);
     struct bytes lines[FUNCTION_PARAMETERS_MAX] = {{data, 0}};
     for (size_t at = 0, line = 0; at < size; at++) {
         if (data[at] == '\n' && line + 1 < FUNCTION_PARAMETERS_MAX) lines[++line].p = data + at + 1;

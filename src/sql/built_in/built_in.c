@@ -1,0 +1,95 @@
+/* built_in.c - the lists of all that is built into SQL.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/built_in/built_in.h"
+
+#include "scalar/func/collator.h"
+#include "scalar/func/extension.h"
+#include "scalar/func/json_populate.h"
+#include "scalar/func/row_functions.h"
+#include "scalar/func/time_windows.h"
+#include "scalar/func/variadic.h"
+#include "scalar/search/words.h"
+#include "scalar/value/type_io.h"
+#include "sql/procedure/runner.h"
+#include "sql/system/system.h"
+
+/* Of scalar/func and scalar/search. */
+extern const struct function comparison_functions[], arithmetic_functions[], aggregate_functions[],
+    statistics_functions[], math_functions[], numeric_math_functions[], text_functions[], binary_functions[],
+    pattern_functions[], datetime_functions[], datetime_field_functions[], array_functions[], json_read_functions[],
+    json_build_functions[], datetime_format_functions[], number_format_functions[], misc_functions[], cast_functions[],
+    range_functions[], bit_functions[], json_path_functions[], network_functions[], operator_name_functions[],
+    part_functions[], unicode_text_functions[], citext_functions[], hstore_functions[], vector_functions[],
+    ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
+extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
+
+/* Of sql/system and sql/session. */
+extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
+    default_search_functions[], trigram_functions[];
+
+/* A function's place in this list gives its number, which is in its oid and in the plans that nodes send each other. NULL
+ * keeps the place of the front end's table. */
+static const struct function *tables[] = {
+    comparison_functions,    arithmetic_functions,     aggregate_functions,
+    statistics_functions,    math_functions,           numeric_math_functions,
+    text_functions,          binary_functions,         pattern_functions,
+    datetime_functions,      datetime_field_functions, array_functions,
+    json_read_functions,     json_build_functions,     datetime_format_functions,
+    number_format_functions, misc_functions,           cast_functions,
+    system_functions,        session_functions,        NULL,
+    time_window_functions,   privilege_functions,      partition_functions,
+    policy_functions,        collated_functions,       unicode_pattern_functions,
+    json_populate_functions, range_functions,          bit_functions,
+    text_search_functions,   json_path_functions,      default_search_functions,
+    network_functions,       operator_name_functions,  part_functions,
+    unicode_text_functions,  spreading_functions,      row_functions,
+};
+
+static const struct extension extensions[] = {
+    {"citext", "1.6", "data type for case-insensitive character strings", citext_functions},
+    {"hstore", "1.8", "data type for storing sets of (key, value) pairs", hstore_functions},
+    {"vector", "0.5.1", "vector data type, with exact search", vector_functions},
+    {"bloom", "1.0", "bloom access method - signature file based index"},
+    {"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
+    {"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
+    {"ltree", "1.2", "data type for hierarchical tree-like structures", ltree_functions},
+    {"pg_stat_statements", "1.10", "statistics of the SQL statements that have run"},
+    {"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams", trigram_functions},
+    {"pgcrypto", "1.3", "cryptographic functions", pgcrypto_functions},
+    {"unaccent", "1.1", "text search dictionary that removes accents", unaccent_functions},
+    {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", uuid_ossp_functions},
+};
+
+static void register_functions(const struct function *front_end_functions)
+{
+    static const struct function none[] = {{0}};
+    for (size_t i = 0; i < ARRAY_COUNT(tables); i++)
+        if (tables[i] == NULL) tables[i] = front_end_functions != NULL ? front_end_functions : none;
+    functions_register(tables, ARRAY_COUNT(tables));
+    extensions_register(extensions, ARRAY_COUNT(extensions));
+}
+
+static void register_types(void)
+{
+    type_io_register(TYPE_TSVECTOR, &tsvector_io);
+    type_io_register(TYPE_TSQUERY, &tsquery_io);
+    type_io_register(TYPE_REGCONFIG, &regconfig_io);
+    type_io_register(TYPE_REGDICTIONARY, &regdictionary_io);
+    type_io_register(TYPE_JSONPATH, &jsonpath_io);
+}
+
+void sql_register_built_ins(const struct function *front_end_functions)
+{
+    static bool registered;
+    static const struct function *registered_front_end;
+    if (registered) {
+        ASSERT(front_end_functions == registered_front_end);
+        return;
+    }
+    registered = true;
+    registered_front_end = front_end_functions;
+    register_functions(front_end_functions);
+    register_types();
+    system_relations_register(system_defined_relation);
+    routine_runner_register(&procedure_runner);
+}

@@ -1,0 +1,10 @@
+/* runner.h - the table through which lower folders run routines.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SQL_PROCEDURE_RUNNER_H
+#define CAIRN_SQL_PROCEDURE_RUNNER_H
+
+#include "sql/catalog/routine.h"
+
+extern const struct routine_runner procedure_runner;
+
+#endif
