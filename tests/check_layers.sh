@@ -1,31 +1,75 @@
 #!/usr/bin/env bash
-# Includes point to the own layer or to one below (CMakeLists.txt, LAYERS), and x_internal.h is for its own layer alone (sim/ may
-# look inside what it tests). The same holds between the folders of src/sql, in the order of the table in its README.
+# Checks that code uses only its own layer and those below it (CMakeLists.txt, LAYERS). The same holds between the folders of
+# src/scalar and of src/sql, in the order of the table in each one's README.
+#   tests/check_layers.sh [BUILD]   from the repository's root; without BUILD, only the includes are checked
+# Symbols: no object of BUILD refers to one that is defined above it, and no two objects define the same one.
+# Includes, which also bring types and inline functions: none points up, and x_internal.h is for its own layer or ordered folder
+# alone (sim/ may look inside what it tests). A test links its whole layer, so it may include any folder of that layer.
 # SPDX-License-Identifier: Apache-2.0
 set -euo pipefail
-cd "$(dirname "$0")/.."
+build=${1:-}
 layers=$(sed -n 's/^set(LAYERS \(.*\))$/\1/p' CMakeLists.txt)
 [[ -n $layers ]] || { echo "CMakeLists.txt has no line set(LAYERS …)" >&2; exit 1; }
-floors=$(sed -n 's/^| .\([a-z_]*\). |.*/\1/p' src/sql/README.md | tr '\n' ' ')
-grep -rnE '^#include "' --include='*.[ch]' --include='*.cc' src sim | awk -v layers="$layers" -v floors="$floors" '
-    BEGIN {
-        n = split(layers, name, " "); for (i = 1; i <= n; i++) rank[name[i]] = i
-        n = split(floors, name, " "); for (i = 1; i <= n; i++) floor[name[i]] = i
+
+# A part is a layer, or a folder of a layer whose folders are ordered. Lowest first.
+parts=$(for layer in $layers; do
+    case $layer in
+    scalar | sql) sed -n "s#^| .\([a-z_]*\). |.*#$layer/\1#p" "src/$layer/README.md" ;;
+    *) echo "$layer" ;;
+    esac
+done | tr '\n' ' ')
+
+# shellcheck disable=SC2016 # awk's variables
+common='
+    BEGIN { n = split(parts, names, " "); for (i = 1; i <= n; i++) rank[names[i]] = i }
+    function layer_of(path) { sub(/^src\//, "", path); sub(/\/.*/, "", path); return path }
+    function part_of(path,  piece) {
+        sub(/^src\//, "", path); split(path, piece, "/")
+        return piece[1] in rank ? piece[1] : piece[1] "/" piece[2]
     }
-    {
-        split($0, part, ":"); file = part[1]
-        split($0, quoted, "\""); header = quoted[2]
-        own = file; sub(/^src\//, "", own); sub(/\/.*/, "", own)
-        other = header; sub(/\/.*/, "", other)
-        if (!(own in rank)) { print file ": its folder is no layer of CMakeLists.txt"; bad++; next }
-        if (header !~ /\// || !(other in rank)) { print file ":" part[2] ": \"" header "\" is not written from src/ on"; bad++; next }
-        if (rank[other] > rank[own]) { print file ":" part[2] ": " own " must not use " other " (\"" header "\")"; bad++ }
-        if (header ~ /_internal\.h$/ && own != other && own != "sim") { print file ":" part[2] ": \"" header "\" is internal to " other; bad++ }
-        if (own != "sql" || other != "sql") next
-        split(file, path, "/"); own = path[3]
-        split(header, path, "/"); other = path[2]
-        if (!(own in floor)) { print file ": its folder is not in the table of src/sql/README.md"; bad++; next }
-        if (floor[other] > floor[own]) { print file ":" part[2] ": sql/" own " must not use sql/" other " (\"" header "\")"; bad++ }
-        if (header ~ /_internal\.h$/ && own != other) { print file ":" part[2] ": \"" header "\" is internal to sql/" other; bad++ }
-    }
-    END { if (bad) exit 1; print "layers: includes only point down" }'
+    function fail(text) { print text; bad = 1 }'
+
+check_includes() {
+    grep -rnE '^#include "' --include='*.[ch]' --include='*.cc' src sim | awk -v parts="$parts" "$common"'
+        {
+            split($0, field, ":"); file = field[1]; place = file ":" field[2]
+            split($0, quoted, "\""); header = quoted[2]
+            own = part_of(file); other = part_of(header)
+            if (!(own in rank)) { fail(file ": its folder is not in the list of layers, or in the table of its README"); next }
+            if (header !~ /\// || !(other in rank)) { fail(place ": \"" header "\" is not written from src/ on"); next }
+            test_of_layer = file ~ /_(test|fuzz)\.c$/ && layer_of(file) == layer_of(header)
+            if (rank[other] > rank[own] && !test_of_layer) fail(place ": " own " must not use " other " (\"" header "\")")
+            if (header ~ /_internal\.h$/ && own != other && own != "sim") fail(place ": \"" header "\" is internal to " other)
+        }
+        END { if (bad) exit 1; print "layers: includes only point down" }'
+}
+
+# The list comes from the sources, because a build keeps the objects of those that were moved or deleted. nm fails if one is missing.
+objects() {
+    find src sim \( -name '*.c' -o -name '*.cc' \) ! -name '*_test.c' ! -name '*_fuzz.c' ! -name '*_main.c' |
+        sed -E 's#^(src/)?([^/]*)/.*#CMakeFiles/cairn_\2.dir/&.o#' | sort
+}
+
+check_symbols() {
+    local symbols
+    symbols=$(objects | (cd "$build" && xargs nm --print-file-name --extern-only --portability)) || return 1
+    awk -v parts="$parts" "$common"'
+        { file = $1; sub(/^CMakeFiles\/[^\/]*\//, "", file); sub(/\.o:$/, "", file) }
+        $3 ~ /^[Uvw]$/ { user[++uses] = file; used[uses] = $2 }
+        $3 ~ /^[BCDGRST]$/ && $2 in home { fail(file ": " $2 " is also defined in " home[$2]) }
+        $3 ~ /^[BCDGRSTVW]$/ { home[$2] = file }
+        END {
+            for (i = 1; i <= uses; i++) {
+                if (!(used[i] in home)) continue
+                own = part_of(user[i]); other = part_of(home[used[i]])
+                if (rank[other] > rank[own]) fail(user[i] ": " own " must not use " other " (" used[i] " of " home[used[i]] ")")
+            }
+            if (bad) exit 1
+            print "layers: symbols only point down"
+        }' <<<"$symbols"
+}
+
+status=0
+check_includes || status=1
+[[ -z $build ]] || check_symbols || status=1
+exit $status

@@ -237,7 +237,7 @@ static enum status run(struct resp_program *p, const char *sha, struct bytes tex
     uint64_t keys = 0;
     bytes_to_u64(argv[2], &keys);
     struct script_call call = {bytes_str(sha), text, argv + 3, keys, argc - 3 - keys, is_read_only(argv[0])};
-    return script_run(p, &call, out);
+    return script_execute(p, &call, out);
 }
 
 static enum status run_eval(struct resp_program *p, const struct bytes *argv, size_t argc, struct buf *out)

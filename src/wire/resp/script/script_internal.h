@@ -94,7 +94,7 @@ struct script_call {
     bool read_only;
 };
 /* Appends the reply. Returns the status of the transaction. */
-enum status script_run(struct resp_program *p, const struct script_call *call, struct buf *out);
+enum status script_execute(struct resp_program *p, const struct script_call *call, struct buf *out);
 /* Returns false, and appends the error as a reply, if the text is no script. */
 bool script_compiles(struct resp_door *d, struct bytes sha, struct bytes text, struct buf *out);
 void script_free(struct script *s);

@@ -399,7 +399,7 @@ static enum status execute(struct script *s, struct resp_program *p, const struc
     return ST_OK;
 }
 
-enum status script_run(struct resp_program *p, const struct script_call *call, struct buf *out)
+enum status script_execute(struct resp_program *p, const struct script_call *call, struct buf *out)
 {
     /* Scripts on a hot key queue up here, before they hold an interpreter. */
     enum status st = call->key_count != 0 ? data_run_lock(p->session, p->table, call->keys, call->key_count, &p->err)
