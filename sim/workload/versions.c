@@ -5,6 +5,7 @@
  * asked for, which excuses its effect, and that it was acknowledged, which demands it. */
 #include "sim/workload/versions.h"
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "blob/digest.h"
 #include "env/fiber.h"
@@ -227,7 +228,7 @@ static void write_version(struct client *c, struct key *k)
     v->has_tag = !rng_chance(&all->rng, 5);
     content_of(v, &content);
     struct digest_value digest = digest_of(DIGEST_MD5, buf_view(&content));
-    digest_hex(digest_view(&digest), md5);
+    hex_format(digest_view(&digest), md5);
     snprintf(v->etag, sizeof v->etag, "\"%s\"", md5);
     int status = ask(c, "PUT", k->name, "", v->has_tag ? "x-amz-tagging: expires=yes\r\n" : NULL, buf_view(&content));
     v->write = status == 200 ? ACKNOWLEDGED : ASKED;

@@ -17,6 +17,7 @@
 #include <openssl/evp.h>
 
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/status.h"
 
 #define MAGIC BYTES_LIT("CAIRNENC")
@@ -26,7 +27,7 @@ enum { STEP_BYTES = 1 << 30 }; /* OpenSSL counts in ints */
 bool backup_key_parse(struct bytes file, struct backup_key *out)
 {
     while (file.n != 0 && isspace(file.p[file.n - 1])) file.n--;
-    return digest_from_hex(file, out->bytes, sizeof out->bytes);
+    return hex_parse(file, out->bytes, sizeof out->bytes);
 }
 
 static struct digest_value keyed_hash(const struct backup_key *key, const char *label, struct bytes message)

@@ -12,6 +12,7 @@
 #include "backup/backup_internal.h"
 #include "backup/block_list.h"
 #include "backup/segment.h"
+#include "base/hex.h"
 #include "blob/digest.h"
 
 enum { DIGITS_MAX = 4 };
@@ -84,7 +85,7 @@ static enum status remove_other_blocks(struct pruning *p)
     struct bytes left = buf_view(&names);
     for (const char *name; st == ST_OK && !run->failed && (name = repository_next_name(&left)) != NULL;) {
         size_t length = strcspn(name, ".");
-        if (!digest_from_hex(bytes_of(name, length), hash, sizeof hash)) continue;
+        if (!hex_parse(bytes_of(name, length), hash, sizeof hash)) continue;
         if (name[length] != 0 || !is_needed(p, hash))
             st = storage->ops->remove(storage, (struct storage_name){BLOCKS, name}, &run->err);
     }

@@ -3,13 +3,14 @@
 #include <stdio.h>
 
 #include "backup/replay.h"
+#include "base/hex.h"
 
 static struct replay *replay_of(struct storage *view) { return CONTAINER_OF(view, struct replay, view); }
 
 static uint64_t number_of(const char *block_name)
 {
     uint8_t hash[BLOCK_HASH_BYTES];
-    return digest_from_hex(bytes_str(block_name), hash, sizeof hash) ? get_be64(hash) : 0;
+    return hex_parse(bytes_str(block_name), hash, sizeof hash) ? get_be64(hash) : 0;
 }
 
 static enum status view_put(struct storage *view, struct storage_name name, struct bytes data, struct error *err)

@@ -7,6 +7,7 @@
 #include <zstd.h>
 
 #include "backup/backup_internal.h"
+#include "base/hex.h"
 #include "blob/digest.h"
 
 enum { COMPRESSION_LEVEL = 1 };
@@ -28,7 +29,7 @@ static struct storage_name block_name(const struct block_home *home, const struc
 {
     size_t length = strlen(home->prefix);
     memcpy(text, home->prefix, length);
-    digest_hex(bytes_of(block->hash, BLOCK_HASH_BYTES), text + length);
+    hex_format(bytes_of(block->hash, BLOCK_HASH_BYTES), text + length);
     return (struct storage_name){home->folder, text};
 }
 

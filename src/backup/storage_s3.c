@@ -4,6 +4,7 @@
 
 #include "backup/http_wait.h"
 #include "backup/storage.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "blob/digest.h"
 #include "env/fiber.h"
@@ -41,7 +42,7 @@ static void put_headers(const struct s3_storage *s3, const struct s3_call *call,
     const struct s3_account *account = &s3->account;
     uint64_t now_s = env_wall_ms(env_loop_env(s3->client.loop)) / 1000;
     char when[S3_DATE_BYTES], payload[HEX_BYTES];
-    digest_hex(digest_view(&call->sha256), payload);
+    hex_format(digest_view(&call->sha256), payload);
     s3_format_date(now_s, when);
     buf_printf(out, "Content-Type: application/octet-stream\r\n%s", call->fetch != NULL ? call->fetch->headers : "");
     if (strcmp(call->method, "PUT") == 0) { /* a bucket with Object Lock refuses an upload without a checksum */

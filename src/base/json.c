@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/json.h"
 
+#include "base/hex.h"
+
 /* Length of the well-formed UTF-8 sequence at p (RFC 3629: no overlong forms, no surrogates); 0: none is there. */
 static size_t utf8_length(const uint8_t *p, size_t n)
 {
@@ -70,7 +72,7 @@ void json_put_bytes(struct json *j, const char *key, struct bytes text)
     start(j, key);
     if (put_string(j->out, text) || key == NULL) return;
     buf_printf(j->out, ",\"%s_hex\":\"", key);
-    for (size_t i = 0; i < text.n; i++) buf_printf(j->out, "%02x", text.p[i]);
+    hex_encode(text, j->out);
     buf_put_u8(j->out, '"');
 }
 

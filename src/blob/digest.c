@@ -11,6 +11,7 @@
 #include <openssl/md5.h>
 #include <openssl/sha.h>
 
+#include "base/base64.h"
 #include "base/hash.h"
 #include "base/status.h"
 
@@ -154,29 +155,9 @@ struct digest_value digest_join_crc(enum digest_kind kind, struct digest_value f
     return crc_value(kind, crc ^ crc_number(&second));
 }
 
-void digest_hex(struct bytes data, char *out)
-{
-    for (size_t i = 0; i < data.n; i++) {
-        *out++ = "0123456789abcdef"[data.p[i] >> 4];
-        *out++ = "0123456789abcdef"[data.p[i] & 15];
-    }
-    *out = 0;
-}
-
-bool digest_from_hex(struct bytes text, uint8_t *out, size_t size)
-{
-    if (text.n != 2 * size) return false;
-    for (size_t i = 0; i < size; i++) {
-        int high = OPENSSL_hexchar2int(text.p[2 * i]), low = OPENSSL_hexchar2int(text.p[2 * i + 1]);
-        if (high < 0 || low < 0) return false;
-        out[i] = (uint8_t)(high << 4 | low);
-    }
-    return true;
-}
-
 void digest_base64(const struct digest_value *v, char out[DIGEST_BASE64_MAX])
 {
-    EVP_EncodeBlock((unsigned char *)out, v->bytes, v->size);
+    base64_format(bytes_of(v->bytes, v->size), out);
 }
 
 bool digest_from_base64(enum digest_kind kind, struct bytes text, struct digest_value *out)
@@ -184,7 +165,8 @@ bool digest_from_base64(enum digest_kind kind, struct bytes text, struct digest_
     struct digest_value v = {.size = (uint8_t)digest_size(kind)};
     uint8_t decoded[DIGEST_BYTES_MAX + 4] = {0};
     char again[DIGEST_BASE64_MAX];
-    if (text.n != (size_t)(v.size + 2) / 3 * 4 || EVP_DecodeBlock(decoded, text.p, (int)text.n) < 0) return false;
+    size_t size;
+    if (text.n != base64_length(v.size) || !base64_parse(text, decoded, &size)) return false;
     memcpy(v.bytes, decoded, v.size);
     digest_base64(&v, again);
     if (!bytes_equal(text, bytes_str(again))) return false;

@@ -44,11 +44,6 @@ struct digest_value digest_hmac(enum digest_kind kind, struct bytes key, struct 
 struct digest_value digest_join_crc(enum digest_kind kind, struct digest_value first, struct digest_value second,
                                     uint64_t second_bytes);
 
-/* Lower-case hex digits and a terminating zero; out holds 2 * data.n + 1 bytes. */
-void digest_hex(struct bytes data, char *out);
-/* False unless text is exactly 2 * size hex digits. */
-bool digest_from_hex(struct bytes text, uint8_t *out, size_t size);
-
 #define DIGEST_BASE64_MAX 45u /* with the terminating zero */
 void digest_base64(const struct digest_value *v, char out[DIGEST_BASE64_MAX]);
 /* False unless text is the canonical base64 form of a value of that kind. */

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/status.h"
 #include "blob/digest.h"
 
@@ -24,7 +25,7 @@ static void test_check_values(void **state)
     for (enum digest_kind kind = DIGEST_CRC32; kind <= DIGEST_MD5; kind++) {
         struct digest_value value = digest_of(kind, BYTES_LIT("123456789")), back = {0};
         char text[2 * DIGEST_BYTES_MAX + 1];
-        digest_hex(digest_view(&value), text);
+        hex_format(digest_view(&value), text);
         assert_string_equal(text, expected[kind]);
         digest_base64(&value, text);
         assert_true(digest_from_base64(kind, bytes_str(text), &back));

@@ -3,6 +3,7 @@
 #include "blob/rows.h"
 
 #include "base/cluster_version.h"
+#include "base/hex.h"
 #include "blob/digest.h"
 #include "blob/service_internal.h"
 #include "data/clock.h"
@@ -169,6 +170,6 @@ enum status blob_survive_losses(struct blob_client *c, size_t nodes)
 enum status blob_corrupt(struct blob_client *c, struct bytes key)
 {
     char hex[129];
-    digest_hex(bytes_of(key.p, MIN(key.n, 64)), hex);
+    hex_format(bytes_of(key.p, MIN(key.n, 64)), hex);
     return error_set(&c->err, ST_CORRUPT, "the row %s of the table of files can't be decoded", hex);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/base64.h"
 #include "data/access/access.h"
 #include "env/tls.h"
 #include "node/address_list.h"
@@ -55,7 +56,7 @@ static bool prepare_login(void)
     struct buf pair = {0}, encoded = {0};
     snprintf(password, sizeof password, "%s", given);
     buf_printf(&pair, "%s:%s", user, password);
-    secret_base64_put(&encoded, buf_view(&pair));
+    base64_encode(buf_view(&pair), &encoded);
     snprintf(login_header, sizeof login_header, "Authorization: Basic %.*s\r\n", (int)encoded.n,
              (const char *)encoded.p);
     http_use_login(login_header);

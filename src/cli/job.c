@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "base/json.h"
 #include "base/units.h"
 #include "cli/files/remote.h"
@@ -224,7 +225,7 @@ static enum status put_file(struct json *j, const char *path, struct error *err)
     enum status st = read_file(path, &content, err);
     if (st == ST_OK && j->out->n / 2 + content.n > JOB_FILES_BYTES_MAX + (64 << 10))
         st = error_set(err, ST_TOO_LARGE, "the files of a job may have %d MiB together", JOB_FILES_BYTES_MAX >> 20);
-    digest_hex(buf_view(&content), (char *)buf_extend(&hex, 2 * content.n + 1));
+    hex_format(buf_view(&content), (char *)buf_extend(&hex, 2 * content.n + 1));
     json_begin_object(j, NULL);
     json_put_text(j, "name", strrchr(path, '/') != NULL ? strrchr(path, '/') + 1 : path);
     json_put_text(j, "hex", (const char *)hex.p);

@@ -1,5 +1,6 @@
 /* collection_check.c - compares the indexes of a collection with its documents.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hex.h"
 #include "document/collection_internal.h"
 #include "scalar/value/scalar.h"
 
@@ -23,7 +24,7 @@ static void give_example(struct check *check, struct check_finding *finding, str
     if (id.type == BSON_STRING) buf_printf(&text, "\"%s\"", bson_text(id));
     else if (bson_is_number(id)) buf_printf(&text, "%.19Lg", bson_number(id));
     else if (id.type != BSON_OBJECT_ID) buf_printf(&text, "a value of type %s", bson_type_name(id.type));
-    for (size_t i = 0; id.type == BSON_OBJECT_ID && i < id.data.n; i++) buf_printf(&text, "%02x", id.data.p[i]);
+    else hex_encode(id.data, &text);
     finding->example = arena_string(check->findings->arena, utf8_clip(buf_view(&text), EXAMPLE_BYTES_MAX));
     buf_deinit(&text);
 }

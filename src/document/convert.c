@@ -5,21 +5,12 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "document/calendar.h"
 #include "document/decimal.h"
 #include "scalar/value/scalar.h"
 
-#define HEX_DIGITS "0123456789abcdef"
-
 /* ---- to text ---- */
-
-void convert_put_hex(struct buf *out, struct bytes data)
-{
-    for (size_t i = 0; i < data.n; i++) {
-        buf_put_u8(out, (uint8_t)HEX_DIGITS[data.p[i] >> 4]);
-        buf_put_u8(out, (uint8_t)HEX_DIGITS[data.p[i] & 15]);
-    }
-}
 
 static void put_date(struct buf *out, int64_t time_ms)
 {
@@ -51,7 +42,7 @@ bool convert_put_text(struct buf *out, struct bson value)
     long double number = bson_number(value);
     if (value.type == BSON_STRING) buf_put_bytes(out, bson_string(value));
     else if (value.type == BSON_BOOL) buf_printf(out, "%s", bson_is_true(value) ? "true" : "false");
-    else if (value.type == BSON_OBJECT_ID) convert_put_hex(out, value.data);
+    else if (value.type == BSON_OBJECT_ID) hex_encode(value.data, out);
     else if (value.type == BSON_DATE) put_date(out, (int64_t)number);
     else if (bson_is_integer(value)) buf_printf(out, "%lld", (long long)number);
     else if (value.type == BSON_DECIMAL && (value.data.p[15] >> 3 & 15) != 15) put_decimal(out, value.data.p);
@@ -65,9 +56,7 @@ bool convert_put_text(struct buf *out, struct bson value)
 static struct bson parse_object_id(struct doc_context *context, const char *text)
 {
     uint8_t id[12] = {0};
-    if (strlen(text) != 24 || strspn(text, HEX_DIGITS "ABCDEF") != 24) return BSON_NONE;
-    for (size_t i = 0; i < 24; i++)
-        id[i / 2] = (uint8_t)(id[i / 2] << 4 | (text[i] <= '9' ? text[i] - '0' : (text[i] | ' ') - 'a' + 10));
+    if (!hex_parse(bytes_str(text), id, sizeof id)) return BSON_NONE;
     return doc_copy(context, (struct bson){BSON_OBJECT_ID, bytes_of(id, sizeof id)});
 }
 

@@ -13,6 +13,5 @@ struct bson convert(struct doc_context *context, struct bson value, enum bson_ty
 struct bytes convert_coerce_text(struct doc_context *context, struct bson value);
 /* Returns false unless the value is a string, number, bool, date or ObjectId. */
 bool convert_put_text(struct buf *out, struct bson value);
-void convert_put_hex(struct buf *out, struct bytes data);
 
 #endif

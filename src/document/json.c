@@ -4,6 +4,7 @@
 
 #include <math.h>
 
+#include "base/hex.h"
 #include "document/convert.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
@@ -31,11 +32,11 @@ static bool put_scalar(struct sql_context *context, struct jsonb_writer *writer,
         struct bytes content = bytes_of(value.data.p + 5, value.data.n - 5);
         if (value.data.p[4] != 4 || content.n != 16) {
             buf_put_bytes(&text, BYTES_LIT("\\x"));
-            convert_put_hex(&text, content);
+            hex_encode(content, &text);
         } else { /* a UUID */
             for (size_t i = 0; i < content.n; i++) {
                 if (i == 4 || i == 6 || i == 8 || i == 10) buf_put_u8(&text, '-');
-                convert_put_hex(&text, bytes_of(content.p + i, 1));
+                hex_encode(bytes_of(content.p + i, 1), &text);
             }
         }
     } else if (value.type == BSON_REGEX) {

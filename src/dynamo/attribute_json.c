@@ -1,8 +1,8 @@
 /* attribute_json.c - reads and writes DynamoDB's values as JSON, and keeps numbers in their one form.
  * SPDX-License-Identifier: Apache-2.0 */
-#include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/status.h"
 #include "data/access/scram.h"
 #include "dynamo/attribute.h"
@@ -115,15 +115,11 @@ struct reading {
 
 static bool read_binary(struct sql_context *context, struct bytes text, struct bytes *out)
 {
-    size_t padding = 0;
-    while (padding < 2 && padding < text.n && text.p[text.n - 1 - padding] == '=') padding++;
-    bool valid = text.n % 4 == 0;
-    for (size_t i = 0; valid && i < text.n - padding; i++)
-        valid = ascii_is_letter(text.p[i]) || ascii_is_digit(text.p[i]) || text.p[i] == '+' || text.p[i] == '/';
-    if (!valid) return sql_fail(context->error, DYNAMO_SERIALIZATION, "A binary value is not valid base64");
     uint8_t *data = arena_alloc(context->arena, text.n / 4 * 3 + 1);
-    EVP_DecodeBlock(data, text.p, (int)text.n);
-    *out = bytes_of(data, text.n / 4 * 3 - padding);
+    size_t size;
+    if (!base64_parse(text, data, &size))
+        return sql_fail(context->error, DYNAMO_SERIALIZATION, "A binary value is not valid base64");
+    *out = bytes_of(data, size);
     return true;
 }
 
@@ -222,8 +218,8 @@ bool item_read(struct sql_context *context, struct bytes node, struct attribute 
 struct bytes attribute_scalar_text(struct arena *arena, const struct attribute *scalar)
 {
     if (scalar->type != ATTRIBUTE_BINARY) return scalar->text;
-    uint8_t *text = arena_alloc(arena, (scalar->text.n + 2) / 3 * 4 + 1);
-    return bytes_of(text, (size_t)EVP_EncodeBlock(text, scalar->text.p, (int)scalar->text.n));
+    char *text = arena_alloc(arena, base64_length(scalar->text.n) + 1);
+    return bytes_of(text, base64_format(scalar->text, text));
 }
 
 static void put_content(struct jsonb_writer *writer, const struct attribute *attribute);
@@ -240,7 +236,7 @@ static void put_content(struct jsonb_writer *writer, const struct attribute *att
 {
     if (attribute->type == ATTRIBUTE_BINARY) {
         jsonb_put_string(writer, BYTES_LIT(""));
-        secret_base64_put(&writer->bytes, attribute->text);
+        base64_encode(attribute->text, &writer->bytes);
     } else if (attribute_is_scalar(attribute)) {
         jsonb_put_string(writer, attribute->text);
     } else if (attribute->type >= ATTRIBUTE_BOOL) {
@@ -281,7 +277,7 @@ static void print_content(const struct attribute *attribute, struct buf *out)
 {
     if (attribute->type == ATTRIBUTE_BINARY) {
         buf_put_u8(out, '"');
-        secret_base64_put(out, attribute->text);
+        base64_encode(attribute->text, out);
         buf_put_u8(out, '"');
     } else if (attribute_is_scalar(attribute)) {
         json_quote(attribute->text, out);

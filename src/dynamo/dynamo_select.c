@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A NextToken is base64 of a hash of the statement and its parameters (8 bytes), then the last key read, as JSON. */
+#include "base/base64.h"
 #include "base/hash.h"
 #include "data/access/scram.h"
 #include "dynamo/dynamo_page.h"
@@ -49,7 +50,7 @@ static void answer_token(struct dynamo_request *request, const struct page *page
     buf_put_u64(&token, statement_hash(request));
     item_print(&page->last_key, &token);
     buf_put_u8(out, '"');
-    secret_base64_put(out, buf_view(&token));
+    base64_encode(buf_view(&token), out);
     buf_put_u8(out, '"');
     buf_deinit(&token);
 }

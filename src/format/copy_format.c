@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "format/copy_format.h"
 
+#include "base/hex.h"
 #include "base/status.h"
 
 void copy_reader_feed(struct copy_reader *reader, struct bytes data)
@@ -58,13 +59,6 @@ static bool find_line_end(struct copy_reader *reader)
     return false;
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* The byte that a backslash sequence stands for; *at is just after the backslash, and moves past the sequence. */
 static uint8_t unescape(struct bytes line, size_t *at)
 {
@@ -76,9 +70,9 @@ static uint8_t unescape(struct bytes line, size_t *at)
             value = value * 8 + (line.p[(*at)++] - (unsigned)'0');
         return (uint8_t)value;
     }
-    if (c == 'x' && *at < line.n && hex_digit(line.p[*at]) >= 0) {
-        int value = hex_digit(line.p[(*at)++]);
-        if (*at < line.n && hex_digit(line.p[*at]) >= 0) value = value * 16 + hex_digit(line.p[(*at)++]);
+    if (c == 'x' && *at < line.n && hex_digit_value(line.p[*at]) >= 0) {
+        int value = hex_digit_value(line.p[(*at)++]);
+        if (*at < line.n && hex_digit_value(line.p[*at]) >= 0) value = value * 16 + hex_digit_value(line.p[(*at)++]);
         return (uint8_t)value;
     }
     const char *letter = c != 0 ? strchr(letters, c) : NULL;

@@ -5,10 +5,10 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "base/decompress.h"
 #include "base/mem.h"
 #include "format/csv.h"
 #include "format/deb822.h"
-#include "format/decompress.h"
 #include "format/json_records.h"
 
 struct record_reader {

@@ -10,17 +10,10 @@
 #ifndef CAIRN_FORMAT_RECORDS_H
 #define CAIRN_FORMAT_RECORDS_H
 
-#include "base/bytes.h"
-#include "base/status.h"
+#include "base/byte_source.h"
 
 #define RECORD_BYTES_MAX  (32u << 20)
 #define RECORD_FIELDS_MAX 16384u
-
-struct byte_source {
-    /* Reads at least one byte and at most `max`; *out_size is 0 only at the end. */
-    enum status (*read)(void *ctx, uint8_t *out, size_t max, size_t *out_size, struct error *err);
-    void *ctx;
-};
 
 enum record_format { FORMAT_DETECT, FORMAT_CSV, FORMAT_TSV, FORMAT_JSON, FORMAT_JSONL, FORMAT_DEB822 };
 

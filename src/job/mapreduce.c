@@ -10,6 +10,7 @@
 
 #include "base/diag.h"
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "env/program.h"
@@ -356,7 +357,7 @@ static enum status commit(struct execution *e)
     if (extent.size != 0) extent_put(&extents, &extent);
     struct task_output output = {buf_view(&extents), extent.size, .slices = buf_view(&e->slices)};
     struct digest_value md5 = content_digest(e->writer, DIGEST_MD5);
-    digest_hex(digest_view(&md5), output.etag);
+    hex_format(digest_view(&md5), output.etag);
     job_count(&e->counters, is_map ? "map.input_bytes" : "reduce.input_bytes", (int64_t)e->input_bytes);
     job_count(&e->counters, is_map ? "map.output_bytes" : "reduce.output_bytes", (int64_t)extent.size);
     st = task_succeed(&e->store, &e->attempt, &output, &e->counters);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/large.h"
 
 _Static_assert((unsigned)MESH_KIND_COUNT < (unsigned)MESH_ANSWER,
@@ -111,11 +112,6 @@ enum status mesh_hello_decode(struct bytes body, struct mesh_hello *out, struct 
     return ST_OK;
 }
 
-static void hex16(const uint8_t id[16], char out[33])
-{
-    for (size_t i = 0; i < 16; i++) snprintf(out + 2 * i, 3, "%02x", id[i]);
-}
-
 enum status mesh_hello_check(const struct mesh_hello *mine, const struct mesh_hello *theirs, const char *peer,
                              struct error *err)
 {
@@ -131,8 +127,8 @@ enum status mesh_hello_check(const struct mesh_hello *mine, const struct mesh_he
                    (joining && memcmp(mine->cluster_id, none, 16) == 0);
     if (!unknown && memcmp(mine->cluster_id, theirs->cluster_id, 16) != 0) {
         char here[33], there[33];
-        hex16(mine->cluster_id, here);
-        hex16(theirs->cluster_id, there);
+        hex_format(bytes_of(mine->cluster_id, 16), here);
+        hex_format(bytes_of(theirs->cluster_id, 16), there);
         return error_set(err, ST_DENIED, MESH_OTHER_CLUSTER "%s here, %s at %s", here, there, peer);
     }
     if (theirs->from_node == 0 && !joins)

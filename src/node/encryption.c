@@ -14,6 +14,7 @@
 
 #include "base/diag.h"
 #include "base/hash.h"
+#include "base/hex.h"
 #include "blob/digest.h"
 #include "env/encrypted.h"
 #include "node/recover/checkpoint.h"
@@ -46,7 +47,7 @@ enum status key_file_parse(struct bytes text, struct key_file *out, struct error
         if (line.n == 0 || line.p[0] == '#') continue;
         if (out->count == KEY_FILE_KEYS_MAX)
             return error_set(err, ST_INVALID, "it has more than %d keys", KEY_FILE_KEYS_MAX);
-        if (!digest_from_hex(line, out->keys[out->count++].bytes, CIPHER_KEY_BYTES))
+        if (!hex_parse(line, out->keys[out->count++].bytes, CIPHER_KEY_BYTES))
             return error_set(err, ST_INVALID,
                              "line %zu is not 64 hexadecimal digits, as `openssl rand -hex 32` prints them", number);
     }

@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 
+#include "base/hex.h"
 #include "base/json.h"
 #include "job/report.h"
 #include "job/scheduler.h"
@@ -49,13 +50,8 @@ static enum status read_body(struct http_transfer *t, json_t **out, struct error
 
 static bool put_hex(const char *hex, struct buf *out)
 {
-    static const char digits[] = "0123456789abcdef";
-    size_t length = strlen(hex);
-    if (length % 2 != 0 || strspn(hex, digits) != length) return false;
-    buf_put_varint(out, length / 2);
-    for (size_t i = 0; i < length; i += 2)
-        buf_put_u8(out, (uint8_t)((strchr(digits, hex[i]) - digits) << 4 | (strchr(digits, hex[i + 1]) - digits)));
-    return true;
+    buf_put_varint(out, strlen(hex) / 2);
+    return hex_decode_lower(bytes_str(hex), out);
 }
 
 static enum status take_files(const json_t *list, struct buf *out, struct error *err)

@@ -5,8 +5,8 @@
 #include <lz4frame.h>
 #include <snappy-c.h>
 
-#include "format/compress.h"
-#include "format/decompress.h"
+#include "base/compress.h"
+#include "base/decompress.h"
 
 enum { STEP_BYTES = 64 << 10 };
 

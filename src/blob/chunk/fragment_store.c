@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/diag.h"
+#include "base/hex.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -230,7 +231,7 @@ static void on_file_name(void *ctx, const char *name)
 {
     uint8_t number[8], salt[8];
     if (strlen(name) == 40 && name[16] == '-' && strcmp(name + 33, ".volume") == 0 &&
-        digest_from_hex(bytes_of(name, 16), number, 8) && digest_from_hex(bytes_of(name + 17, 16), salt, 8))
+        hex_parse(bytes_of(name, 16), number, 8) && hex_parse(bytes_of(name + 17, 16), salt, 8))
         add_volume(ctx, (struct volume_name){get_be64(number), get_be64(salt)});
 }
 

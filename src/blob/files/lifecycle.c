@@ -4,6 +4,8 @@
  * A rule is stored as its fields in the order of the struct: numbers as varints, and texts after their length. */
 #include "blob/files/lifecycle.h"
 
+#include "base/hex.h"
+
 void lifecycle_put(struct buf *rules, const struct lifecycle_rule *rule)
 {
     const uint64_t numbers[] = {rule->size_above,      rule->size_below,      rule->days,       rule->date_ms,
@@ -36,14 +38,14 @@ struct bytes lifecycle_rules_of(const struct bucket *bucket, struct buf *out)
     const char *hex = pairs_get(bucket->root.attributes, BUCKET_LIFECYCLE);
     size_t size = hex != NULL ? strlen(hex) / 2 : 0;
     buf_clear(out);
-    if (size != 0 && !digest_from_hex(bytes_str(hex), buf_extend(out, size), size)) buf_clear(out);
+    if (size != 0 && !hex_parse(bytes_str(hex), buf_extend(out, size), size)) buf_clear(out);
     return buf_view(out);
 }
 
 const char *lifecycle_text(struct bytes rules, struct buf *out)
 {
     buf_clear(out);
-    digest_hex(rules, (char *)buf_extend(out, 2 * rules.n + 1));
+    hex_format(rules, (char *)buf_extend(out, 2 * rules.n + 1));
     return (const char *)out->p;
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Adding a part takes a shared lock on the upload's row, and completing or aborting an exclusive one. */
+#include "base/hex.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/lock.h"
 
@@ -89,7 +90,7 @@ enum status multipart_start(struct blob_client *c, struct file_name name, struct
     struct addition a = {{name, out_id}, 0, &started};
     put_be64(id, started.modified_ms << 16);
     blob_random(c, id + 6, sizeof id - 6);
-    digest_hex(bytes_of(id, sizeof id), out_id);
+    hex_format(bytes_of(id, sizeof id), out_id);
     enum status st = name_check_path(name.path, &c->err);
     return st == ST_OK ? blob_transact(c, BLOB_LATEST, start_body, &a) : st;
 }

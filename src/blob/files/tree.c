@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
@@ -382,7 +383,7 @@ static void set_appended_etag(struct file *file, const struct content_writer *wr
         digest_update(&both, digest_view(&md5));
         md5 = digest_result(&both);
     }
-    digest_hex(digest_view(&md5), hex);
+    hex_format(digest_view(&md5), hex);
     if (kept_count != 0) snprintf(file->etag, sizeof file->etag, "%s-%zu", hex, kept_count + 1);
     else snprintf(file->etag, sizeof file->etag, "%s", hex);
 }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "cql/exec/cql_homes.h"
 #include "cql/exec/cql_internal.h"
 #include "scalar/value/scalar.h"

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/status.h"
 #include "cql/syntax/cql_parser_internal.h"
 #include "data/request_kinds.h"

@@ -6,6 +6,7 @@
 #include <openssl/crypto.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/status.h"
 #include "cql/value/cql_value.h"
 #include "scalar/value/datetime.h"

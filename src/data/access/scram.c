@@ -6,6 +6,8 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
+#include "base/base64.h"
+
 static struct bytes key_view(const uint8_t *key) { return bytes_of(key, SCRAM_KEY_BYTES); }
 
 void secret_hmac(struct bytes key, struct bytes data, uint8_t out[SCRAM_KEY_BYTES])
@@ -16,21 +18,13 @@ void secret_hmac(struct bytes key, struct bytes data, uint8_t out[SCRAM_KEY_BYTE
 
 bool secret_equal(struct bytes a, struct bytes b) { return a.n == b.n && CRYPTO_memcmp(a.p, b.p, a.n) == 0; }
 
-void secret_base64_put(struct buf *out, struct bytes data)
-{
-    EVP_EncodeBlock(buf_extend(out, (data.n + 2) / 3 * 4 + 1), data.p, (int)data.n);
-    out->n--; /* its terminating zero */
-}
-
 bool secret_base64_get(struct bytes text, uint8_t *out, size_t max, size_t *out_size)
 {
     uint8_t decoded[SCRAM_MESSAGE_BYTES_MAX];
-    if (text.n == 0 || text.n % 4 != 0 || text.n > sizeof decoded) return false;
-    int size = EVP_DecodeBlock(decoded, text.p, (int)text.n);
-    size -= (text.p[text.n - 1] == '=') + (text.p[text.n - 2] == '=');
-    if (size <= 0 || (size_t)size > max) return false;
-    memcpy(out, decoded, (size_t)size);
-    *out_size = (size_t)size;
+    size_t size;
+    if (text.n > sizeof decoded || !base64_parse_lenient(text, decoded, &size) || size > max) return false;
+    memcpy(out, decoded, size);
+    *out_size = size;
     return true;
 }
 
@@ -140,12 +134,12 @@ enum status scram_server_first(struct scram *exchange, const struct scram_verifi
     if (!take(&rest, "n=", ',', &name) || !take(&rest, "r=", ',', &nonce) || nonce.n == 0) return ST_INVALID;
     exchange->binding = (char)message.p[0];
     buf_put_bytes(&exchange->nonce, nonce);
-    secret_base64_put(&exchange->nonce, bytes_of(random, SCRAM_NONCE_BYTES));
+    base64_encode(bytes_of(random, SCRAM_NONCE_BYTES), &exchange->nonce);
     size_t begun = out->n;
     buf_printf(out, "r=");
     buf_put_bytes(out, buf_view(&exchange->nonce));
     buf_printf(out, ",s=");
-    secret_base64_put(out, bytes_of(verifier->salt, verifier->salt_size));
+    base64_encode(bytes_of(verifier->salt, verifier->salt_size), out);
     buf_printf(out, ",i=%u", verifier->iterations);
     record(exchange, bare);
     record(exchange, bytes_of(out->p + begun, out->n - begun));
@@ -169,13 +163,13 @@ enum status scram_server_final(struct scram *exchange, const struct scram_verifi
     if (!secret_equal(key_view(digest), key_view(verifier->stored_key))) return ST_DENIED;
     secret_hmac(key_view(verifier->server_key), buf_view(&exchange->transcript), digest);
     buf_printf(out, "v=");
-    secret_base64_put(out, key_view(digest));
+    base64_encode(key_view(digest), out);
     return ST_OK;
 }
 
 void scram_client_first(struct scram *exchange, const uint8_t random[SCRAM_NONCE_BYTES], struct buf *out)
 {
-    secret_base64_put(&exchange->nonce, bytes_of(random, SCRAM_NONCE_BYTES));
+    base64_encode(bytes_of(random, SCRAM_NONCE_BYTES), &exchange->nonce);
     buf_printf(&exchange->transcript, "n=,r="); /* the name is in PostgreSQL's start-up message */
     buf_put_bytes(&exchange->transcript, buf_view(&exchange->nonce));
     buf_printf(out, "n,,");
@@ -199,7 +193,7 @@ enum status scram_client_final(struct scram *exchange, struct bytes password, st
     record(exchange, bytes_of(out->p + begun, out->n - begun));
     mask_with_signature(exchange, &verifier, key);
     buf_printf(out, ",p=");
-    secret_base64_put(out, key_view(key));
+    base64_encode(key_view(key), out);
     secret_hmac(key_view(verifier.server_key), buf_view(&exchange->transcript), exchange->expected);
     return ST_OK;
 }

@@ -51,7 +51,6 @@ enum status scram_client_verify(const struct scram *exchange, struct bytes messa
 
 void secret_hmac(struct bytes key, struct bytes data, uint8_t out[SCRAM_KEY_BYTES]);
 bool secret_equal(struct bytes a, struct bytes b); /* in a time that does not depend on the content */
-void secret_base64_put(struct buf *out, struct bytes data);
 bool secret_base64_get(struct bytes text, uint8_t *out, size_t max, size_t *out_size);
 
 #endif

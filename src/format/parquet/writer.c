@@ -2,9 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <snappy-c.h>
 
+#include "base/compress.h"
 #include "base/mem.h"
 #include "env/fiber_pages.h"
-#include "format/compress.h"
 #include "format/parquet/parquet_internal.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"

@@ -3,6 +3,7 @@
 #include "model/kv/kv_check.h"
 
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "model/kv/kv_changes.h"
@@ -33,12 +34,7 @@ struct check {
 static bool bad(struct check *c, const char *what, struct bytes row)
 {
     char hex[2 * 64 + 1];
-    size_t n = MIN(row.n, 64);
-    for (size_t i = 0; i < n; i++) {
-        hex[2 * i] = "0123456789abcdef"[row.p[i] >> 4];
-        hex[2 * i + 1] = "0123456789abcdef"[row.p[i] & 15];
-    }
-    hex[2 * n] = 0;
+    hex_format(bytes_of(row.p, MIN(row.n, 64)), hex);
     if (c->status == ST_OK) c->status = error_set(c->err, ST_CORRUPT, "%s: row %s", what, hex);
     return false;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/diag.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/release.h"
 #include "node/node_internal.h"
@@ -40,7 +41,7 @@ static void info_server(struct shard *s, struct buf *out)
     char run_id[33];
     uint64_t up = (env_now_ns(n->env) - n->started_ns) / NS_PER_S;
     env_process_stats(n->env, &p);
-    for (int i = 0; i < 16; i++) snprintf(run_id + 2 * i, 3, "%02x", n->identity.uuid[i]);
+    hex_format(bytes_of(n->identity.uuid, 16), run_id);
     buf_printf(out, "redis_version:%s\r\nredis_mode:%s\r\ncairn_version:%s\r\narch_bits:64\r\nnode_uuid:%s\r\n",
                REDIS_VERSION, s->options.redirects ? "cluster" : "standalone", CAIRN_VERSION, run_id);
     line(out, "process_id", p.pid);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/json.h"
 #include "base/map.h"
 #include "base/release.h"
@@ -25,7 +26,7 @@ static const char *roles_text(uint8_t roles)
 static void put_hex(struct json *j, const char *key, const uint8_t id[16])
 {
     char text[33];
-    for (int i = 0; i < 16; i++) snprintf(text + 2 * i, 3, "%02x", id[i]);
+    hex_format(bytes_of(id, 16), text);
     json_put_text(j, key, text);
 }
 

@@ -1,5 +1,6 @@
 /* console_keys.c - lists the keys of a table for the console, and reads the beginning of a value. Bytes travel in hex.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hex.h"
 #include "blob/digest.h"
 #include "data/bulk/transfer.h"
 #include "model/result.h"
@@ -20,7 +21,7 @@ enum {
 static void put_hex(struct json *j, const char *name, struct bytes data)
 {
     struct buf text = {0};
-    digest_hex(data, (char *)buf_extend(&text, 2 * data.n + 1));
+    hex_format(data, (char *)buf_extend(&text, 2 * data.n + 1));
     json_put_text(j, name, (const char *)text.p);
     buf_deinit(&text);
 }
@@ -28,7 +29,7 @@ static void put_hex(struct json *j, const char *name, struct bytes data)
 static enum status take_hex(struct console_request *r, const char *name, struct buf *out)
 {
     struct bytes text = bytes_str(console_field(r, name));
-    if (text.n / 2 <= 3 * DATA_KEY_MAX && digest_from_hex(text, buf_extend(out, text.n / 2), text.n / 2)) return ST_OK;
+    if (text.n / 2 <= 3 * DATA_KEY_MAX && hex_parse(text, buf_extend(out, text.n / 2), text.n / 2)) return ST_OK;
     return error_set(&r->err, ST_INVALID, "'%s' must be a key in hex", name);
 }
 

@@ -3,6 +3,9 @@
 #include <inttypes.h>
 #include <openssl/evp.h>
 
+#include "base/base64.h"
+#include "base/hex.h"
+#include "base/status.h"
 #include "scalar/func/func_internal.h"
 #include "scalar/func/pgcrypto.h"
 
@@ -26,29 +29,27 @@ static bool digest(struct call *call, const struct value *args, struct value *ou
     return value_from_buf(call->context, true, &text, out);
 }
 
-static void base64_encode(struct bytes data, struct buf *out)
+static void base64_encode_lines(struct bytes data, struct buf *out)
 {
     for (size_t at = 0; at < data.n; at += BASE64_LINE_BYTES) {
         size_t size = data.n - at < BASE64_LINE_BYTES ? data.n - at : BASE64_LINE_BYTES;
-        buf_reserve(out, 2 * BASE64_LINE_BYTES);
-        out->n += (size_t)EVP_EncodeBlock(out->p + out->n, data.p + at, (int)size);
+        base64_encode(bytes_of(data.p + at, size), out);
         if (size == BASE64_LINE_BYTES) buf_put_u8(out, '\n');
     }
 }
 
 bool base64_decode(struct call *call, struct bytes text, struct value *out)
 {
-    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     uint8_t *data = arena_alloc(call->context->arena, text.n);
     size_t size = 0, count = 0, padding = 0;
     uint32_t bits = 0;
     for (size_t i = 0; i < text.n; i++) {
         if (ascii_is_space(text.p[i])) continue;
-        const char *found = strchr(alphabet, text.p[i]);
+        int digit = base64_digit_value(text.p[i]);
         padding += text.p[i] == '=';
-        if (text.p[i] == '=' ? count % 4 < 2 : found == NULL || padding != 0)
+        if (text.p[i] == '=' ? count % 4 < 2 : digit < 0 || padding != 0)
             return sql_fail(call->context->error, "22023", "invalid symbol found while decoding base64 sequence");
-        bits = bits << 6 | (found != NULL ? (uint32_t)(found - alphabet) : 0);
+        bits = bits << 6 | (uint32_t)MAX(digit, 0);
         if (++count % 4 != 0) continue;
         for (size_t byte = 0; byte + padding < 3; byte++) data[size++] = (uint8_t)(bits >> (16 - 8 * byte));
     }
@@ -70,7 +71,7 @@ static bool encode(struct call *call, const struct value *args, struct value *ou
     struct bytes data = value_view(args[0]), format = value_view(args[1]);
     struct buf text = {0};
     if (bytes_equal_nocase(format, "hex")) hex_encode(data, &text);
-    else if (bytes_equal_nocase(format, "base64")) base64_encode(data, &text);
+    else if (bytes_equal_nocase(format, "base64")) base64_encode_lines(data, &text);
     else if (bytes_equal_nocase(format, "escape")) escape_encode(data, &text);
     else return sql_fail(call->context->error, "22023", "unrecognized encoding: \"%.*s\"", SHOWN(format));
     return value_from_buf(call->context, true, &text, out);

@@ -7,6 +7,7 @@
 #include <openssl/evp.h>
 #include <zlib.h>
 
+#include "base/base64.h"
 #include "base/status.h"
 #include "scalar/func/pgcrypto.h"
 
@@ -247,8 +248,7 @@ bool pgp_sym_decrypt(struct call *call, const struct value *args, struct value *
 static void put_base64(const char *before, struct bytes data, struct buf *out)
 {
     buf_put_text(out, before);
-    buf_reserve(out, 2 * (size_t)ARMOR_LINE);
-    out->n += (size_t)EVP_EncodeBlock(out->p + out->n, data.p, (int)data.n);
+    base64_encode(data, out);
     buf_put_u8(out, '\n');
 }
 

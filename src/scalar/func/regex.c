@@ -1,5 +1,6 @@
 /* regex.c - PostgreSQL's regular expressions, translated for PCRE2 and run under limits.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hex.h"
 #include "scalar/func/regex_internal.h"
 #include "scalar/value/scalar.h"
 

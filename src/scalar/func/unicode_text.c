@@ -4,6 +4,7 @@
 #include <unicode/unorm2.h>
 #include <unicode/ustring.h>
 
+#include "base/hex.h"
 #include "scalar/func/func_internal.h"
 
 enum { MARKS_MAX = 1000 }; /* in a row: the time to order them grows with their square */

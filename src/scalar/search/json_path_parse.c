@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
+#include "base/hex.h"
 #include "scalar/func/regex.h"
 #include "scalar/search/json_path.h"
 #include "scalar/value/numeric.h"

@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <unicode/uchar.h>
 
+#include "base/hex.h"
 #include "scalar/func/collator.h"
 #include "scalar/search/words.h"
 

@@ -1,5 +1,6 @@
 /* bit.c - bit strings. A value is its text, a byte for each bit, which also sorts as bit strings do.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hex.h"
 #include "scalar/value/type_io.h"
 
 enum { BITS_MAX = 83886080 };

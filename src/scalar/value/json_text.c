@@ -1,5 +1,6 @@
 /* json_text.c - parses and prints JSON text (RFC 8259), with exact numbers.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/hex.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/numeric.h"
 #include "scalar/value/scalar.h"

@@ -8,14 +8,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/hex.h"
 #include "scalar/value/float_digits.h"
-
-int hex_digit_value(int c)
-{
-    if (ascii_is_digit(c)) return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 struct bytes text_trim(struct bytes text)
 {
@@ -248,15 +242,6 @@ bool hex_decode(struct sql_context *context, struct bytes text, struct value *ou
     }
     *out = value_bytes(bytes_of(data, size));
     return true;
-}
-
-void hex_encode(struct bytes data, struct buf *out)
-{
-    uint8_t *p = buf_extend(out, data.n * 2);
-    for (size_t i = 0; i < data.n; i++) {
-        *p++ = "0123456789abcdef"[data.p[i] >> 4];
-        *p++ = "0123456789abcdef"[data.p[i] & 15];
-    }
 }
 
 bool bytea_parse(struct sql_context *context, struct bytes text, struct value *out)

@@ -15,7 +15,6 @@ static inline bool ascii_is_digit(int c) { return c >= '0' && c <= '9'; }
 static inline bool ascii_is_letter(int c) { return (c | 0x20) >= 'a' && (c | 0x20) <= 'z'; }
 static inline uint8_t ascii_lower(uint8_t c) { return c >= 'A' && c <= 'Z' ? c + 32 : c; }
 static inline uint8_t ascii_upper(uint8_t c) { return c >= 'a' && c <= 'z' ? c - 32 : c; }
-int hex_digit_value(int c); /* -1 if it is none */
 
 static inline void buf_put_text(struct buf *out, const char *text) { buf_put(out, text, strlen(text)); }
 static inline struct bytes text_from(struct bytes text, size_t start)
@@ -62,7 +61,6 @@ bool float_parse(struct sql_context *context, uint32_t type, struct bytes text, 
 void float_format(uint32_t type, double f, int extra_digits, struct buf *out);
 bool bytea_parse(struct sql_context *context, struct bytes text, struct value *out);
 bool hex_decode(struct sql_context *context, struct bytes text, struct value *out);
-void hex_encode(struct bytes data, struct buf *out);
 bool uuid_parse_text(struct sql_context *context, struct bytes text, struct value *out);
 void uuid_format(struct value uuid, struct buf *out);
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "scalar/value/composite.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"

@@ -5,12 +5,13 @@
 #include <inttypes.h>
 #include <strings.h>
 
+#include "base/compress.h"
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/pairs.h"
 #include "blob/files/tree.h"
 #include "blob/rows.h"
-#include "format/compress.h"
 #include "router/gate/gate.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/func/json_build.h"
@@ -174,7 +175,7 @@ static bool end_part(struct exporter *exporter, struct partition *partition, str
     struct file file = {
         .size = extent.size, .attributes = buf_view(&exporter->attributes), .extents = buf_view(&exporter->text)};
     struct digest_value md5 = content_digest(partition->writer, DIGEST_MD5);
-    digest_hex(digest_view(&md5), file.etag);
+    hex_format(digest_view(&md5), file.etag);
     bool ok = add_file(exporter,
                        arena_printf(&exporter->scratch, "%spart-%05u%s%s%s", partition->directory, partition->parts,
                                     exporter->tag, extensions[exporter->options.format],

@@ -3,7 +3,7 @@
 #include <math.h>
 #include <strings.h>
 
-#include "format/decompress.h"
+#include "base/decompress.h"
 #include "format/parquet/parquet.h"
 #include "sql/catalog/txn.h"
 #include "sql/files/text_records.h"

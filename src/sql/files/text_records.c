@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/decompress.h"
 #include "base/pairs.h"
-#include "format/decompress.h"
 #include "format/json_records.h"
 #include "sql/catalog/schema.h"
 #include "sql/catalog/txn.h"

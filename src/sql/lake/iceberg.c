@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/decompress.h"
 #include "base/map.h"
-#include "format/decompress.h"
 #include "sql/catalog/schema.h"
 #include "sql/lake/lake_internal.h"
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "blob/digest.h"
 #include "data/access/saslprep.h"
@@ -224,7 +225,7 @@ static void put_md5(struct bytes first, struct bytes second, struct buf *out)
     digest_update(&digest, first);
     digest_update(&digest, second);
     struct digest_value sum = digest_result(&digest);
-    digest_hex(digest_view(&sum), hex);
+    hex_format(digest_view(&sum), hex);
     buf_put_bytes(out, bytes_str(hex));
 }
 

@@ -10,6 +10,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "blob/chunk/chunk_row.h"
 #include "data/access/access.h"
 #include "document/collection.h"
@@ -204,7 +205,7 @@ static bool put_field_value(struct description *d, bool collated)
         if (reader_u8(&d->in) != 0 || d->in.failed) return false;
         put_quoted(text, &d->key);
     } else if (has_rank(rank, BSON_OBJECT_ID) && reader_left(&d->in) >= OBJECT_ID_BYTES) {
-        for (int i = 0; i < OBJECT_ID_BYTES; i++) buf_printf(&d->key, "%02x", reader_u8(&d->in));
+        hex_encode(reader_bytes(&d->in, OBJECT_ID_BYTES), &d->key);
     } else {
         return false;
     }

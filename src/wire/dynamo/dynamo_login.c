@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/dynamo/dynamo_login.h"
 
+#include "base/hex.h"
 #include "wire/s3/s3.h"
 
 enum { CLOCK_SKEW_S_MAX = 15 * 60 };
@@ -41,7 +42,7 @@ bool dynamo_log_in(struct dynamo_request *request, const struct http_head *head,
     if (!access_is_locked(access) || !has_signature(head)) return true;
     if (!read_signature(request, head, &signature)) return false;
     struct digest_value hash = digest_of(DIGEST_SHA256, body);
-    digest_hex(digest_view(&hash), body_hash);
+    hex_format(digest_view(&hash), body_hash);
     signature.body_hash = body_hash;
     const struct access_key *key = policy_key(access_policy(access), bytes_str(signature.key));
     bool known = key != NULL, proven = known && s3_signature_verify(&signature, head, (struct bytes){0}, key->secret);

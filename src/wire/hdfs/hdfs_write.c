@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/hex.h"
 #include "wire/hdfs/hdfs_internal.h"
 
 static enum status refuse_root(struct hdfs_request *r)
@@ -65,7 +66,7 @@ static enum status create_from_body(struct hdfs_request *r, struct layout layout
     if (st == ST_OK) st = content_finish(writer, &extent);
     if (st == ST_OK) {
         struct digest_value md5 = content_digest(writer, DIGEST_MD5);
-        digest_hex(digest_view(&md5), file->etag);
+        hex_format(digest_view(&md5), file->etag);
         extent_put(&extents, &extent);
         file->size = extent.size;
         file->extents = buf_view(&extents);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "wire/http/http.h"
 
 const char *http_reason(int status)
@@ -56,20 +57,13 @@ const char *http_reason(int status)
     return "Unknown";
 }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-    return -1;
-}
-
 enum status http_unescape(struct bytes b, bool plus, struct buf *out)
 {
     for (size_t i = 0; i < b.n; i++) {
         uint8_t c = b.p[i];
         if (c == '%') {
-            int high = i + 2 < b.n ? hex_digit(b.p[i + 1]) : -1, low = i + 2 < b.n ? hex_digit(b.p[i + 2]) : -1;
+            int high = i + 2 < b.n ? hex_digit_value(b.p[i + 1]) : -1,
+                low = i + 2 < b.n ? hex_digit_value(b.p[i + 2]) : -1;
             if (high < 0 || low < 0) return ST_INVALID;
             c = (uint8_t)(high * 16 + low);
             i += 2;

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/status.h"
 
@@ -128,18 +129,11 @@ static enum resp_parsed array_step(struct resp_parser *p, struct bytes in)
 
 static bool blank(uint8_t c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
-static int hex_digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9') return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* One backslash escape inside double quotes; s is behind the backslash. Returns how many bytes it took. */
 static size_t unescape(const uint8_t *s, const uint8_t *end, uint8_t *out)
 {
     if (end - s >= 3 && s[0] == 'x') {
-        int high = hex_digit(s[1]), low = hex_digit(s[2]);
+        int high = hex_digit_value(s[1]), low = hex_digit_value(s[2]);
         if (high >= 0 && low >= 0) {
             *out = (uint8_t)(high << 4 | low);
             return 3;

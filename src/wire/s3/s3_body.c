@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <strings.h>
 
+#include "base/hex.h"
 #include "wire/s3/s3_chunked.h"
 #include "wire/s3/s3_internal.h"
 
@@ -72,7 +73,7 @@ static enum status read_promise(struct s3_request *r, struct promise *p)
     p->chunked = signed_chunks || s3_is(payload, "STREAMING-UNSIGNED-PAYLOAD-TRAILER");
     if (!p->chunked && !s3_is(payload, "UNSIGNED-PAYLOAD")) {
         p->sha256.size = 32;
-        if (!digest_from_hex(bytes_str(payload), p->sha256.bytes, 32))
+        if (!hex_parse(bytes_str(payload), p->sha256.bytes, 32))
             return s3_fail(r, 400, "InvalidArgument", "x-amz-content-sha256 '%.70s' is not supported.", payload);
     }
     /* Without a signature SDKs send no x-amz-content-sha256, and announce the framing by these headers alone. */
@@ -177,7 +178,7 @@ static enum status finish_upload(struct s3_upload *upload)
     enum status st = content_finish(upload->writer, &upload->extent);
     if (st != ST_OK) return st;
     struct digest_value value = content_digest(upload->writer, DIGEST_MD5);
-    digest_hex(digest_view(&value), upload->etag);
+    hex_format(digest_view(&value), upload->etag);
     if (upload->algorithm == NULL) return ST_OK;
     value = content_digest(upload->writer, upload->algorithm->kind);
     digest_base64(&value, upload->checksum);

@@ -3,10 +3,10 @@
 #include "wire/s3/s3_form.h"
 
 #include <ctype.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "base/pairs.h"
 #include "wire/s3/s3_json.h"
 #include "wire/s3/s3_text.h"
@@ -226,9 +226,9 @@ enum status s3_form_check_policy(const char *policy, struct bytes fields, uint64
     if (length == 0 || length % 4 != 0 || length > HEAD_BYTES_MAX)
         return error_set(err, ST_INVALID, "The form's policy is not in base64.");
     uint8_t *decoded = arena_alloc(&arena, length);
-    int size = EVP_DecodeBlock(decoded, (const uint8_t *)policy, (int)length);
-    size -= (policy[length - 1] == '=') + (policy[length - 2] == '=');
-    enum status st = s3_json_parse(bytes_of(decoded, (size_t)MAX(size, 0)), &arena, &root, err);
+    size_t size;
+    if (!base64_parse_lenient(bytes_of(policy, length), decoded, &size)) size = 0; /* which is no JSON either */
+    enum status st = s3_json_parse(bytes_of(decoded, size), &arena, &root, err);
     if (st == ST_OK) st = check_document(&c, root, now_ms, err);
     if (st == ST_OK) *out = c.limits;
     arena_deinit(&arena);

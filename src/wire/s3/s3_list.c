@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "blob/files/multipart.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_internal.h"
@@ -126,13 +127,13 @@ static enum status list_objects_v2(struct s3_request *r)
     const char *token = s3_param(r, "continuation-token");
     char after[FILE_PATH_MAX + 1] = "", next[2 * FILE_PATH_MAX + 1];
     struct bytes digits = bytes_str(s3_or(token, ""));
-    if (digits.n / 2 > FILE_PATH_MAX || !digest_from_hex(digits, (uint8_t *)after, digits.n / 2))
+    if (digits.n / 2 > FILE_PATH_MAX || !hex_parse(digits, (uint8_t *)after, digits.n / 2))
         return s3_fail(r, 400, "InvalidArgument", "The continuation token is not one that a listing returned.");
     enum status st = begin_page(r, &page, "ListBucketResult", digits.n != 0 ? after : s3_param(r, "start-after"));
     s3_xml_number(&page.xml, "KeyCount", page.count);
     s3_xml_text(&page.xml, "ContinuationToken", token);
     put_key(&page, &page.xml, "StartAfter", s3_param(r, "start-after"));
-    digest_hex(bytes_str(page.last), next);
+    hex_format(bytes_str(page.last), next);
     if (page.listing.truncated) s3_xml_text(&page.xml, "NextContinuationToken", next);
     return end_page(r, &page, "ListBucketResult", st);
 }

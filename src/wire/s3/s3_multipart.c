@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "blob/files/multipart.h"
 #include "wire/s3/s3_internal.h"
@@ -281,7 +282,7 @@ static bool match_part(void *ctx, uint32_t number, const struct file *part)
     const struct chosen_part *chosen = &c->parts[c->matched];
     uint8_t md5[16];
     if (number != chosen->number) return number < chosen->number;
-    if (!s3_is(chosen->etag, part->etag) || !digest_from_hex(bytes_str(part->etag), md5, sizeof md5)) return false;
+    if (!s3_is(chosen->etag, part->etag) || !hex_parse(bytes_str(part->etag), md5, sizeof md5)) return false;
     if (c->matched + 1 < c->count && part->size < PART_BYTES_MIN)
         c->status = s3_fail(c->request, 400, "EntityTooSmall", "Part %u has less than 5 MiB, and is not the last.",
                             number);
@@ -362,7 +363,7 @@ static enum status complete(struct s3_request *r, struct completion *c, const st
     if (c->algorithm != NULL) st = put_object_checksum(r, c, &attributes);
     struct file file = {.version.lock = started->version.lock, .attributes = buf_view(&attributes)};
     struct digest_value etags = digest_result(&c->etags);
-    digest_hex(digest_view(&etags), md5);
+    hex_format(digest_view(&etags), md5);
     snprintf(file.etag, sizeof file.etag, "%s-%zu", md5, c->count);
     if (st == ST_OK) st = multipart_complete(&r->client, upload_of(r), c->parts, c->count, &file, s3_write_guard(r));
     if (st == ST_OK) st = answer_completed(r, &file);

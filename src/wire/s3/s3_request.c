@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "data/backends.h"
 #include "data/data.h"
 #include "wire/http/http_text.h"
@@ -453,7 +454,7 @@ void s3_handle(const struct s3_options *options, struct http_transfer *t)
     blob_client_open(&r.client, options->service, PRINCIPAL_NODE);
     backend_request_use(http_transfer_listed(t), r.client.session, NULL, USE_LOCKS);
     blob_random(&r.client, id, sizeof id);
-    digest_hex(bytes_of(id, sizeof id), r.id);
+    hex_format(bytes_of(id, sizeof id), r.id);
     http_transfer_header(t, "x-amz-request-id", r.id);
     enum status st = serve(&r, &head, &headers);
     if (st != ST_OK && !http_transfer_begun(t)) {

@@ -1,5 +1,6 @@
 /* s3_settings_fuzz.c - any bytes as a bucket policy, CORS rules, lifecycle rules, a form and its policy.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/base64.h"
 #include "blob/files/lifecycle.h"
 #include "data/access/scram.h"
 #include "wire/s3/s3_cors.h"
@@ -93,7 +94,7 @@ static void as_form(struct bytes body, const char *text)
     ASSERT(read_form(body, 1, &by_byte) == ended && bytes_equal(buf_view(&at_once), buf_view(&by_byte)));
     s3_form_init(&form, text, NULL);
     s3_form_deinit(&form);
-    if (body.n != 0) secret_base64_put(&encoded, body);
+    if (body.n != 0) base64_encode(body, &encoded);
     buf_put_u8(&encoded, 0);
     s3_form_check_policy((const char *)encoded.p, BYTES_LIT("bucket\0b\0key\0up/a\0content-type\0a/b, c\0"), 1, &limits,
                          NULL);

@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <time.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "wire/http/http_text.h"
 #include "wire/s3/s3_text.h"
@@ -273,10 +274,10 @@ static void sign_v4(const struct s3_signature *s, const char *algorithm, const c
 {
     char when[S3_DATE_BYTES], text[512];
     s3_format_date(s->signed_s, when);
-    digest_hex(digest_view(&hash), out_hex);
+    hex_format(digest_view(&hash), out_hex);
     snprintf(text, sizeof text, "%s\n%s\n%s\n%s%s", algorithm, when, s->scope, middle, out_hex);
     struct digest_value signature = digest_hmac(DIGEST_SHA256, digest_view(&s->signing_key), bytes_str(text));
-    digest_hex(digest_view(&signature), out_hex);
+    hex_format(digest_view(&signature), out_hex);
 }
 
 void s3_put_authorization(struct buf *out, const struct s3_signer *signer, const struct http_head *head,
@@ -448,7 +449,7 @@ bool s3_signature_verify_form(const struct s3_signature *s, const char *policy, 
     if (s->kind == S3_SIGNED_V4) {
         struct digest_value key = signing_key_v4(secret, bytes_str(s->scope));
         struct digest_value signature = digest_hmac(DIGEST_SHA256, digest_view(&key), bytes_str(policy));
-        digest_hex(digest_view(&signature), computed);
+        hex_format(digest_view(&signature), computed);
     } else {
         struct digest_value signature = digest_hmac(DIGEST_SHA1, bytes_str(secret), bytes_str(policy));
         digest_base64(&signature, computed);

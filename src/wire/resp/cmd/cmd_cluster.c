@@ -5,6 +5,7 @@
  * ids are Cairn's, as 40 hexadecimal digits. All of it is about the default table: Redis Cluster has no other. */
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
@@ -38,10 +39,7 @@ static bool parse_node_id(struct bytes text, uint64_t *out)
     uint64_t v = 0;
     if (text.n != NODE_ID_DIGITS) return false;
     for (size_t i = 0; i < text.n; i++) {
-        uint8_t ch = text.p[i];
-        int digit = ch >= '0' && ch <= '9'                     ? ch - '0'
-                    : (ch | 0x20) >= 'a' && (ch | 0x20) <= 'f' ? (ch | 0x20) - 'a' + 10
-                                                               : -1;
+        int digit = hex_digit_value(text.p[i]);
         if (digit < 0 || v >> 60 != 0) return false;
         v = v << 4 | (uint64_t)digit;
     }

@@ -7,6 +7,7 @@
 #include <openssl/sha.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "env/stall.h"
 #include "wire/resp/cmd/cmd_door.h"
@@ -42,9 +43,7 @@ void script_sha(struct bytes text, char out[SCRIPT_SHA_TEXT + 1])
 {
     unsigned char digest[SHA_DIGEST_LENGTH];
     SHA1(text.p, text.n, digest);
-    for (size_t i = 0; i < SCRIPT_SHA_TEXT; i++)
-        out[i] = "0123456789abcdef"[digest[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
-    out[SCRIPT_SHA_TEXT] = 0;
+    hex_format(bytes_of(digest, sizeof digest), out);
 }
 
 /* ---- the cache ---- */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/resp/spread/resp_multi.h"
 
+#include "base/hex.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "model/catalog/catalog.h"
@@ -57,7 +58,7 @@ static void show_siblings(const struct asked *a, struct bytes value, struct buf 
     result_array(out, 1u + crdt_count(value, CRDT_VALUE));
     crdt_context(value, &context);
     result_bulk_head(out, 2 * context.n);
-    for (size_t i = 0; i < context.n; i++) buf_printf(out, "%02x", context.p[i]);
+    hex_encode(buf_view(&context), out);
     for (struct crdt_entry e; crdt_next(&c, &e);)
         if (e.kind == CRDT_VALUE) result_bulk(out, e.value);
     buf_deinit(&context);
@@ -166,15 +167,8 @@ static void submit(struct asked *a)
 
 static bool parse_context(struct bytes hex, struct buf *out)
 {
-    static const char digits[] = "0123456789abcdef";
     struct crdt c;
-    for (size_t i = 0; i + 1 < hex.n; i += 2) {
-        const char *high = hex.p[i] != 0 ? strchr(digits, hex.p[i]) : NULL;
-        const char *low = hex.p[i + 1] != 0 ? strchr(digits, hex.p[i + 1]) : NULL;
-        if (high == NULL || low == NULL) return false;
-        buf_put_u8(out, (uint8_t)((high - digits) << 4 | (low - digits)));
-    }
-    return hex.n % 2 == 0 && crdt_read(buf_view(out), &c);
+    return hex_decode_lower(hex, out) && crdt_read(buf_view(out), &c);
 }
 
 /* RESOLVE key context [value] */

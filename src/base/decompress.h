@@ -2,10 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Errors: ST_CORRUPT for damaged or truncated data; ST_UNSUPPORTED, by name, for other well-known binary formats. */
-#ifndef CAIRN_FORMAT_DECOMPRESS_H
-#define CAIRN_FORMAT_DECOMPRESS_H
+#ifndef CAIRN_BASE_DECOMPRESS_H
+#define CAIRN_BASE_DECOMPRESS_H
 
-#include "format/records.h"
+#include "base/byte_source.h"
 
 struct decompressor;
 

@@ -1,17 +1,16 @@
 /* decompress.c - gzip and zstd input, recognised by its first bytes.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "format/decompress.h"
+#include "base/decompress.h"
 
 #include <zlib.h>
 #include <zstd.h>
 
+#include "base/compress.h"
 #include "base/mem.h"
 
 #define INPUT_BYTES      (128u << 10)
 #define MAGIC_BYTES      10u
 #define GZIP_WINDOW_BITS (16 + MAX_WBITS) /* 16 asks zlib for the gzip wrapper */
-
-enum compression { COMPRESSION_NONE, COMPRESSION_GZIP, COMPRESSION_ZSTD };
 
 struct decompressor {
     struct byte_source source;

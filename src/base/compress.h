@@ -2,8 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: pure; one owner. */
-#ifndef CAIRN_FORMAT_COMPRESS_H
-#define CAIRN_FORMAT_COMPRESS_H
+#ifndef CAIRN_BASE_COMPRESS_H
+#define CAIRN_BASE_COMPRESS_H
 
 #include "base/bytes.h"
 

@@ -1,6 +1,6 @@
 /* compress.c - gzip and zstd streams.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "format/compress.h"
+#include "base/compress.h"
 
 #include <zlib.h>
 #include <zstd.h>
