@@ -289,16 +289,6 @@ void data_submit(struct data *d, struct request *r);
 /* Whether the table can take part in transactions now. */
 bool data_has_transactions(struct data *d, uint32_t table);
 
-/* ---- temporary files: they have no name, and go with the process ---- */
-
-struct env_file;
-/* Both use one of the shard's workers. The first write, with *file NULL, creates the file. */
-enum status data_temporary_write(struct data *d, struct env_file **file, uint64_t offset, struct bytes bytes,
-                                 struct error *err);
-enum status data_temporary_read(struct data *d, struct env_file *file, uint64_t offset, void *out, size_t size,
-                                struct error *err);
-void data_temporary_close(struct data *d, struct env_file *file); /* does not block; NULL is fine */
-
 /* ---- guards: cached keys, such as schemas, that are checked without being read ----
  *
  * Every partition knows when the last transaction committed that changed what guards its keys. Reads and commits

@@ -2,14 +2,10 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/spool.h"
 
-#include "base/buf_array.h"
 #include "base/mem.h"
+#include "data/sorter.h"
 #include "rowset/memory.h"
-#include "rowset/row_bytes.h"
-#include "rowset/row_merger.h"
-#include "rowset/spill_file.h"
 
-enum { KEY, VALUE, WIDTH };
 enum {
     MEMORY_BYTES = 64 << 20, /* a spool spills at three quarters of this, or earlier if the node is short */
     PRUNE_SLACK_BYTES = 1 << 20,
@@ -18,7 +14,6 @@ enum {
 };
 
 struct spool {
-    struct data *data; /* NULL: it can't spill */
     struct exec_memory memory;
     size_t counted_bytes;
     size_t wanted, prune_at_bytes;
@@ -26,45 +21,31 @@ struct spool {
     struct doc_context held; /* only its arena is used */
     struct doc_list entries;
 
-    struct spill_file file;
-    struct buf runs; /* of struct row_run */
-    size_t largest_block_bytes;
+    struct sorter runs; /* without place.data, it can't spill */
 
     bool is_read, has_head;
     struct spool_entry head;
     size_t next; /* of the entries, if there are no runs */
-    struct row_merger merger;
-    size_t first_merged;
-    struct doc_context *reader; /* during a call of the merger */
 };
-
-static const struct row_order by_key = {KEY, REPR_BYTES};
 
 struct spool *spool_new(struct doc_context *context, size_t wanted)
 {
     struct spool *spool = mem_zalloc(sizeof *spool);
-    spool->data = context->session != NULL ? data_of(context->session) : NULL;
+    if (context->session != NULL)
+        spool->runs = (struct sorter){data_spill_place(data_of(context->session)), pairs_by_key, BLOCK_BYTES};
     spool->memory = (struct exec_memory){context->budget, MEMORY_BYTES};
     spool->wanted = wanted != 0 ? wanted : SIZE_MAX;
     spool->prune_at_bytes = PRUNE_SLACK_BYTES;
     return spool;
 }
 
-static struct row_run *run_at(const struct spool *spool, size_t index)
-{
-    return &BUF_ITEMS(spool->runs, struct row_run)[index];
-}
-
-static size_t run_count(const struct spool *spool) { return BUF_COUNT(spool->runs, struct row_run); }
+static bool has_spilled(const struct spool *spool) { return sorter_run_count(&spool->runs) != 0; }
 
 void spool_free(struct spool *spool)
 {
     if (spool == NULL) return;
     spool_leave_budget(spool);
-    row_merger_clear(&spool->merger);
-    for (size_t i = 0; i < run_count(spool); i++) row_run_clear(run_at(spool, i));
-    buf_deinit(&spool->runs);
-    spill_file_clear(spool->data, &spool->file);
+    sorter_clear(&spool->runs);
     arena_deinit(&spool->held.arena);
     mem_free(spool);
 }
@@ -75,7 +56,7 @@ bool spool_count_beside(struct spool *spool, size_t bytes)
 {
     bytes += spool->held.arena.bytes;
     exec_memory_set(&spool->memory, MEMORY_SPILLABLE, &spool->counted_bytes, bytes);
-    return spool->data != NULL && exec_memory_is_short(&spool->memory, bytes);
+    return spool->runs.place.data != NULL && exec_memory_is_short(&spool->memory, bytes);
 }
 
 void spool_leave_budget(struct spool *spool)
@@ -84,46 +65,22 @@ void spool_leave_budget(struct spool *spool)
     spool->memory.budget = NULL;
 }
 
-size_t spool_bytes(const struct spool *spool)
-{
-    size_t bytes = spool->held.arena.bytes;
-    for (size_t i = 0; i < run_count(spool); i++) bytes += run_at(spool, i)->text.cap + run_at(spool, i)->blocks.cap;
-    return bytes;
-}
+size_t spool_bytes(const struct spool *spool) { return spool->held.arena.bytes + sorter_memory_bytes(&spool->runs); }
 
 size_t spool_share_bytes(const struct spool *spool)
 {
     return spool->memory.budget != NULL ? MIN(spool->memory.budget->bytes_max / 4, MEMORY_BYTES / 2) : MEMORY_BYTES / 2;
 }
 
-bool spool_has_file(const struct spool *spool) { return spool->file.file != NULL; }
+bool spool_has_file(const struct spool *spool) { return spool->runs.file.file != NULL; }
 
 /* ---- writing ---- */
 
-static bool file_failed(struct doc_context *context, const struct sql_error *err)
+static bool file_failed(struct doc_context *context, const struct spool *spool)
 {
-    return doc_fail(context, strcmp(err->sqlstate, "57P01") == 0 ? DOC_SHUTTING_DOWN : DOC_OPERATION_FAILED,
-                    "the command cannot use a temporary file: %s", err->message);
-}
-
-static void write_block(struct doc_context *context, struct spool *spool, struct row_run *run)
-{
-    struct sql_error err;
-    spool->largest_block_bytes = MAX(spool->largest_block_bytes, run->text.n);
-    if (run->text.n != 0 && doc_ok(context) && !row_run_write(spool->data, &spool->file, run, &err))
-        file_failed(context, &err);
-}
-
-static void write_row(struct doc_context *context, struct spool *spool, struct row_run *run, const struct value *row)
-{
-    row_bytes_put(row, WIDTH, &run->text);
-    if (run->text.n >= BLOCK_BYTES) write_block(context, spool, run);
-}
-
-static void end_run(struct doc_context *context, struct spool *spool, struct row_run *run)
-{
-    write_block(context, spool, run);
-    buf_deinit(&run->text);
+    const struct error *err = &spool->runs.error;
+    return doc_fail(context, err->status == ST_STOPPED ? DOC_SHUTTING_DOWN : DOC_OPERATION_FAILED,
+                    "the command cannot use a temporary file: %s", err->text);
 }
 
 static void sort_entries(struct spool *spool)
@@ -135,14 +92,14 @@ static void sort_entries(struct spool *spool)
 /* Entries without keys all go to one run. */
 static void spill(struct doc_context *context, struct spool *spool)
 {
-    if (spool->has_keys || run_count(spool) == 0) buf_put(&spool->runs, &(struct row_run){0}, sizeof(struct row_run));
-    struct row_run *run = run_at(spool, run_count(spool) - 1);
+    struct buf *run = sorter_begin_run(&spool->runs, !spool->has_keys);
     sort_entries(spool);
     for (size_t i = 0; i < spool->entries.count && doc_poll(context); i++) {
         const struct doc_entry *entry = &spool->entries.entries[i];
-        write_row(context, spool, run, (struct value[WIDTH]){value_bytes(entry->key), value_bytes(entry->value.data)});
+        sorted_pair_put(run, entry->key, entry->value.data);
+        if (sorter_end_record(&spool->runs) && !sorter_write(&spool->runs)) file_failed(context, spool);
     }
-    end_run(context, spool, run);
+    if (doc_ok(context) && !sorter_end_run(&spool->runs)) file_failed(context, spool);
     arena_deinit(&spool->held.arena);
     spool->entries = (struct doc_list){0};
     spool_count_beside(spool, 0);
@@ -183,67 +140,29 @@ void spool_add(struct doc_context *context, struct spool *spool, struct bytes ke
 
 /* ---- reading ---- */
 
-static bool read_run(void *ctx, size_t source, struct value *row, bool *out_found)
-{
-    struct spool *spool = ctx;
-    struct row_run *run = run_at(spool, spool->first_merged + source);
-    struct sql_error err;
-    if (!row_run_read(spool->data, &spool->file, run, &err)) return file_failed(spool->reader, &err);
-    *out_found = reader_left(&run->unread) != 0;
-    if (*out_found) ASSERT(row_bytes_get(&run->unread, row, WIDTH));
-    return true;
-}
-
-static void merge_from(struct spool *spool, size_t first, size_t count_max)
-{
-    row_merger_clear(&spool->merger);
-    spool->first_merged = first;
-    spool->merger = (struct row_merger){&by_key, 1, WIDTH, MIN(run_count(spool) - first, count_max), read_run, spool};
-}
-
-static const struct value *next_merged(struct doc_context *context, struct spool *spool)
-{
-    const struct value *row = NULL;
-    spool->reader = context;
-    return doc_poll(context) && row_merger_next(&spool->merger, &row) ? row : NULL;
-}
-
-/* Replaces each group of neighbouring runs by one, which keeps the sort stable. */
-static void merge_groups(struct doc_context *context, struct spool *spool, size_t at_once)
-{
-    size_t groups = 0;
-    for (size_t first = 0; first < run_count(spool); first += at_once) {
-        struct row_run merged = {0};
-        merge_from(spool, first, at_once);
-        for (const struct value *row; (row = next_merged(context, spool)) != NULL;)
-            write_row(context, spool, &merged, row);
-        end_run(context, spool, &merged);
-        for (size_t i = 0; i < spool->merger.source_count; i++) row_run_clear(run_at(spool, first + i));
-        *run_at(spool, groups++) = merged;
-    }
-    spool->runs.n = groups * sizeof(struct row_run);
-}
-
 /* A merge holds a block of each run, and a block is as large as a document. So large documents merge fewer runs at once. */
 static void begin_reading(struct doc_context *context, struct spool *spool)
 {
     spool->is_read = true;
-    if (run_count(spool) == 0) {
+    if (!has_spilled(spool)) {
         sort_entries(spool);
         return;
     }
     spill(context, spool);
-    size_t at_once = MIN(MAX(MEMORY_BYTES / 2 / (spool->largest_block_bytes + 1), 2), MERGED_AT_ONCE_MAX);
-    while (run_count(spool) > at_once) merge_groups(context, spool, at_once);
-    merge_from(spool, 0, at_once);
+    size_t at_once = MIN(MAX(MEMORY_BYTES / 2 / (spool->runs.largest_block_bytes + 1), 2), MERGED_AT_ONCE_MAX);
+    size_t copied;
+    for (bool ready = false; !ready && doc_poll(context);)
+        if (!sorter_prepare(&spool->runs, at_once, &copied, &ready)) file_failed(context, spool);
 }
 
 static bool load_head(struct doc_context *context, struct spool *spool)
 {
-    if (run_count(spool) != 0) {
-        const struct value *row = next_merged(context, spool);
-        if (row != NULL) spool->head = (struct spool_entry){value_view(row[KEY]), value_view(row[VALUE])};
-        return row != NULL;
+    if (has_spilled(spool)) {
+        const void *head = NULL;
+        if (doc_poll(context) && !merger_next(&spool->runs.merger, &head)) return file_failed(context, spool);
+        const struct sorted_pair *pair = head;
+        if (pair != NULL) spool->head = (struct spool_entry){pair->key, pair->value};
+        return pair != NULL;
     }
     if (spool->next == spool->entries.count || !doc_poll(context)) return false;
     const struct doc_entry *entry = &spool->entries.entries[spool->next++];

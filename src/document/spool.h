@@ -1,8 +1,8 @@
 /* spool.h - entries that are added once and read once, in the order of their keys, however many there are.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   holds sorts, groups, candidates and results. What does not fit in memory goes to the sorted runs of SQL's
- *            operators (rowset/spill_file.h), and the memory counts against the same budget of the node.
+ * Purpose:   holds sorts, groups, candidates and results. What does not fit in memory goes to the runs of
+ *            data/sorter.h, and the memory counts against the same budget of the node as that of SQL's operators.
  * Ownership: a spool has memory of its own, so it can outlive a command; each call names the context that it works for.
  * Errors:    in the context. Without a session nothing spills, and more than DOC_MEMORY_BYTES_MAX fails. */
 #ifndef CAIRN_DOCUMENT_SPOOL_H

@@ -2,7 +2,6 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "rowset/row_merger.h"
 
-#include "base/mem.h"
 #include "rowset/row_bytes.h"
 
 enum { BATCH_BYTES_MAX = 1 << 20 };
@@ -22,70 +21,43 @@ int row_compare(const struct row_order *order, size_t count, const struct value 
     return 0;
 }
 
-static bool comes_before(const struct row_merger *merger, size_t a, size_t b)
+bool merged_rows_give(struct merger *merger, size_t wanted, struct arena *arena, struct batch *out)
 {
-    int order = row_compare(merger->order, merger->key_count, merger->heads + a * merger->width,
-                            merger->heads + b * merger->width);
-    return order < 0 || (order == 0 && a < b);
-}
-
-static void sift_down(struct row_merger *merger, size_t at)
-{
-    size_t *heap = merger->heap, source = heap[at];
-    for (size_t child; (child = 2 * at + 1) < merger->heap_count; at = child) {
-        if (child + 1 < merger->heap_count && comes_before(merger, heap[child + 1], heap[child])) child++;
-        if (!comes_before(merger, heap[child], source)) break;
-        heap[at] = heap[child];
+    size_t width = merger->head_bytes / sizeof(struct value);
+    struct value *values = batch_allocate(arena, out->columns, width, wanted);
+    size_t bytes_max = arena->bytes + BATCH_BYTES_MAX;
+    for (out->count = 0; out->count < wanted && arena->bytes < bytes_max; out->count++) {
+        const void *head;
+        if (!merger_next(merger, &head)) return false;
+        if (head == NULL) break;
+        const struct value *row = head;
+        for (size_t c = 0; c < width; c++) values[c * wanted + out->count] = value_copy(arena, row[c]);
     }
-    heap[at] = source;
-}
-
-static bool start_merge(struct row_merger *merger)
-{
-    merger->heads = mem_alloc((merger->source_count * merger->width + 1) * sizeof *merger->heads);
-    merger->heap = mem_alloc((merger->source_count + 1) * sizeof *merger->heap);
-    for (size_t source = 0; source < merger->source_count; source++) {
-        bool found;
-        if (!merger->read(merger->context, source, merger->heads + source * merger->width, &found)) return false;
-        if (found) merger->heap[merger->heap_count++] = source;
-    }
-    for (size_t at = merger->heap_count / 2; at-- > 0;) sift_down(merger, at);
     return true;
 }
 
-static bool replace_first(struct row_merger *merger)
+static bool read_row(void *ctx, size_t source, void *row, bool *out_found)
 {
-    bool found;
-    size_t source = merger->heap[0];
-    if (!merger->read(merger->context, source, merger->heads + source * merger->width, &found)) return false;
-    if (!found) merger->heap[0] = merger->heap[--merger->heap_count];
-    sift_down(merger, 0);
-    return true;
+    struct row_merger *merger = ctx;
+    return merger->read(merger->context, source, row, out_found);
 }
 
-bool row_merger_next(struct row_merger *merger, const struct value **out_row)
+static int compare_rows(const void *ctx, const void *a, const void *b)
 {
-    if (merger->heap == NULL ? !start_merge(merger) : merger->heap_count != 0 && !replace_first(merger)) return false;
-    *out_row = merger->heap_count != 0 ? merger->heads + merger->heap[0] * merger->width : NULL;
-    return true;
+    const struct row_merger *merger = ctx;
+    return row_compare(merger->order, merger->key_count, a, b);
 }
 
 bool row_merger_give(struct row_merger *merger, size_t wanted, struct arena *arena, struct batch *out)
 {
-    struct value *values = batch_allocate(arena, out->columns, merger->width, wanted);
-    size_t bytes_max = arena->bytes + BATCH_BYTES_MAX;
-    for (out->count = 0; out->count < wanted && arena->bytes < bytes_max; out->count++) {
-        const struct value *row;
-        if (!row_merger_next(merger, &row)) return false;
-        if (row == NULL) break;
-        for (size_t c = 0; c < merger->width; c++) values[c * wanted + out->count] = value_copy(arena, row[c]);
-    }
-    return true;
+    if (merger->merger.ctx == NULL)
+        merger->merger = (struct merger){merger->source_count, merger->width * sizeof(struct value), read_row,
+                                         compare_rows, merger};
+    return merged_rows_give(&merger->merger, wanted, arena, out);
 }
 
 void row_merger_clear(struct row_merger *merger)
 {
-    mem_free(merger->heads);
-    mem_free(merger->heap);
+    merger_clear(&merger->merger);
     *merger = (struct row_merger){0};
 }

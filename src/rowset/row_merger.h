@@ -6,6 +6,7 @@
 #ifndef CAIRN_ROWSET_ROW_MERGER_H
 #define CAIRN_ROWSET_ROW_MERGER_H
 
+#include "base/merger.h"
 #include "scalar/expr/eval.h"
 
 struct row_order {
@@ -24,13 +25,14 @@ struct row_merger {
     bool (*read)(void *context, size_t source, struct value *row, bool *out_found);
     void *context;
 
-    struct value *heads; /* a row of each source */
-    size_t *heap, heap_count;
+    struct merger merger;
 };
 
-bool row_merger_next(struct row_merger *merger, const struct value **out_row); /* NULL at the end */
 /* The next rows as a batch, with copies of their values. */
 bool row_merger_give(struct row_merger *merger, size_t wanted, struct arena *arena, struct batch *out);
 void row_merger_clear(struct row_merger *merger);
+
+/* As row_merger_give, of any merger whose heads are rows. */
+bool merged_rows_give(struct merger *merger, size_t wanted, struct arena *arena, struct batch *out);
 
 #endif

@@ -17,7 +17,7 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "data/bulk/sorter.h"
+#include "data/bulk/batch_sort.h"
 #include "data/data_internal.h"
 #include "model/txn/txn_bulk.h"
 
@@ -42,7 +42,7 @@ struct data_bulk {
     size_t run_bytes_max;
     uint64_t added_bytes, yielded_bytes, stored_rows;
 
-    struct sorter *sorter; /* NULL while the keys rise */
+    struct batch_sort *sorter; /* NULL while the keys rise */
     struct bulk_writer run;
     struct buf last; /* the key last put into a run */
     bool has_last;
@@ -80,7 +80,7 @@ struct data_bulk *data_bulk_open(struct data_session *s, const struct data_bulk_
 void data_bulk_close(struct data_bulk *b)
 {
     if (b == NULL) return;
-    sorter_free(b->sorter);
+    batch_sort_free(b->sorter);
     b->sorter = NULL;
     b->session = NULL;
     if (b->in_flight != 0) return; /* the last run's fiber comes back here */
@@ -297,11 +297,11 @@ static enum status begin_sorting(struct data_bulk *b, struct error *err)
 {
     struct bytes key, value;
     enum status st = ST_OK;
-    b->sorter = sorter_new(b->session, b->options.memory_bytes / 2);
+    b->sorter = batch_sort_new(b->session, b->options.memory_bytes / 2);
     bulk_writer_flush(&b->run);
     struct bulk_reader in = bulk_reader_of(buf_view(&b->run.blocks));
     for (uint64_t count = 1; st == ST_OK && bulk_reader_next(&in, &key, &value); count++) {
-        st = sorter_add(b->sorter, key, value, err);
+        st = batch_sort_add(b->sorter, key, value, err);
         if (st == ST_OK && count % 256 == 0) st = data_yield(b->session, err);
     }
     bulk_reader_deinit(&in);
@@ -344,13 +344,13 @@ enum status data_bulk_add(struct data_bulk *b, struct bytes key, struct bytes va
     if (st == ST_OK && b->sorter == NULL && b->has_last && bytes_compare(key, buf_view(&b->last)) <= 0)
         st = begin_sorting(b, err);
     if (st != ST_OK) return st;
-    return b->sorter != NULL ? sorter_add(b->sorter, key, value, err) : append(b, key, value, err);
+    return b->sorter != NULL ? batch_sort_add(b->sorter, key, value, err) : append(b, key, value, err);
 }
 
 enum status data_bulk_finish(struct data_bulk *b, struct error *err)
 {
-    enum status st = b->sorter != NULL ? sorter_drain(b->sorter, append_sorted, b, err) : ST_OK;
-    sorter_free(b->sorter);
+    enum status st = b->sorter != NULL ? batch_sort_drain(b->sorter, append_sorted, b, err) : ST_OK;
+    batch_sort_free(b->sorter);
     b->sorter = NULL;
     if (st == ST_OK) st = close_run(b, err);
     if (st == ST_OK) st = await_runs(b, 0, err);

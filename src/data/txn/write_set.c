@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "data/spill.h"
+#include "data/txn/write_runs.h"
 
 #define LEVELS          10u /* each has a quarter of the nodes of the one below */
 #define CHUNK_BYTES_MIN 2048u
@@ -56,7 +56,7 @@ struct write_set *write_set_new(const struct write_set_options *options)
 {
     struct write_set *w = mem_zalloc(sizeof *w);
     w->memory_max = options->memory_max;
-    w->spill = (struct spill){.env = options->env, .worker = options->worker, .dir = options->dir};
+    w->spill = (struct spill){.place = {options->env, options->worker, options->dir}};
     w->finder.spill = &w->spill;
     return w;
 }
@@ -83,7 +83,7 @@ void write_set_free(struct write_set *w)
     mem_free(w);
 }
 
-uint64_t write_set_spilled_bytes(const struct write_set *w) { return w->spill.bytes; }
+uint64_t write_set_spilled_bytes(const struct write_set *w) { return w->spill.file.bytes; }
 
 /* ---- visibility ---- */
 

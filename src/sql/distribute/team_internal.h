@@ -33,8 +33,7 @@ struct team {
     /* team_links.c */
     struct map channels;
     size_t held_bytes;
-    struct env_file *file;
-    uint64_t file_bytes;
+    struct spill_file file;
     struct buf to_load; /* the links whose next frames lie in the file */
     bool is_loading;
     struct buf received;

@@ -18,8 +18,8 @@ enum frame_kind { FRAME_PART, FRAME_LAST_PART, FRAME_CLOSE };
 
 struct sent_frame {
     uint8_t *bytes; /* NULL: it lies in the file */
-    uint64_t offset;
     size_t size;
+    struct spill_block block; /* of the file */
 };
 
 struct link_end {
@@ -97,7 +97,7 @@ void team_links_free(struct team *team)
         mem_free(channel);
     }
     map_deinit(&team->channels);
-    data_temporary_close(team->service->data, team->file);
+    spill_file_clear(team->service->data, &team->file);
     buf_deinit(&team->to_load);
     buf_deinit(&team->received);
 }
@@ -144,8 +144,8 @@ static void load_frames(void *ctx)
         struct error cause;
         buf_consume(&team->to_load, sizeof(void *));
         frame.bytes = mem_alloc(frame.size);
-        enum status st = data_temporary_read(team->service->data, team->file, frame.offset, frame.bytes, frame.size,
-                                             &cause);
+        enum status st = spill_file_read(data_spill_place(team->service->data), &team->file, frame.block, frame.bytes,
+                                         &cause);
         if (st != ST_OK) {
             mem_free(frame.bytes);
             fail_file(team, st, &cause);
@@ -163,15 +163,14 @@ static void load_frames(void *ctx)
 static bool add_frame(struct team *team, struct link_end *link, enum frame_kind kind, struct bytes part,
                       struct sql_error *err)
 {
-    struct sent_frame frame = {mem_alloc(1 + part.n), team->file_bytes, 1 + part.n};
+    struct sent_frame frame = {mem_alloc(1 + part.n), 1 + part.n};
     frame.bytes[0] = (uint8_t)kind;
     if (part.n != 0) memcpy(frame.bytes + 1, part.p, part.n);
     if (team->held_bytes > HELD_BYTES_MAX && frame_count(link) >= WINDOW_FRAMES) {
         struct error cause;
-        enum status st = data_temporary_write(team->service->data, &team->file, frame.offset,
-                                              bytes_of(frame.bytes, frame.size), &cause);
+        enum status st = spill_file_write(data_spill_place(team->service->data), &team->file,
+                                          bytes_of(frame.bytes, frame.size), &frame.block, &cause);
         if (st != ST_OK) fail_file(team, st, &cause);
-        team->file_bytes += frame.size;
         mem_free(frame.bytes);
         frame.bytes = NULL;
     } else {

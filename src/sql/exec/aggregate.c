@@ -247,13 +247,13 @@ static bool take_collected(struct aggregate_state *state, struct running_aggrega
     struct exec_operator *op = &state->base;
     const struct plan_call *call = aggregate->plan;
     struct row_sorter *sorter = &aggregate->collected;
-    bool spilled = sorter->run_count != 0;
+    bool spilled = row_sorter_has_spilled(sorter);
     bool ok = (!spilled && call->args.count == call->argument_count) || row_sorter_finish(sorter);
     struct arena last_arena = {0};
     struct value *last = NULL;
     for (size_t r = 0; ok; r++) {
         const struct value *row = r < sorter->table->count ? sorter->table->rows[r] : NULL;
-        if (spilled) ok = row_merger_next(&sorter->merger, &row);
+        if (spilled) ok = row_sorter_next(sorter, &row);
         if (!ok || row == NULL) break;
         bool skipped = spilled && call->distinct && repeats(sorter, row, &last, &last_arena);
         ok = (skipped || step(state, aggregate, (uint32_t)row[0].i, row + 1)) && evaluator_work(exec_evaluator(op), 1);

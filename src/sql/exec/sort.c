@@ -54,7 +54,7 @@ static bool sort_rows(struct sort_state *state)
         if (!(op->plan->presorted.count != 0 ? segments_input(op, &state->segments, &in)
                                              : exec_input(op, 0, BATCH_ROWS, &in)))
             return false;
-        bool cuts = needed != 0 && sorter->run_count == 0;
+        bool cuts = needed != 0 && !row_sorter_has_spilled(sorter);
         if (in.count == 0)
             return cuts && sorter->table->count > needed ? cut(state, needed) : row_sorter_finish(sorter);
         if (!(cuts && was_cut ? add_better_rows(state, &in, needed) : row_table_add_batch(sorter->table, &in, NULL)))
@@ -91,9 +91,9 @@ static bool sort_next(struct exec_operator *op, size_t wanted, struct batch *out
 {
     struct sort_state *state = (struct sort_state *)op;
     for (;;) {
-        if (state->sorter.run_count == 0)
+        if (!row_sorter_has_spilled(&state->sorter))
             row_table_give(state->sorter.table, op->plan->width, &state->position, wanted, &op->scratch, out);
-        else if (!row_merger_give(&state->sorter.merger, wanted, &op->scratch, out)) return false;
+        else if (!row_sorter_give(&state->sorter, wanted, &op->scratch, out)) return false;
         if (out->count != 0) return true;
         sort_close(op);
         state->position = 0;

@@ -15,7 +15,7 @@ bool spill_parts_input(struct exec_operator *op, struct spill_parts *parts, size
     arena_reset(arena);
     out->columns = ARENA_ARRAY(arena, const struct value *, width);
     if (!row_run_load(op, &parts->file, run)) return false;
-    ASSERT(row_bytes_get_batch(&run->unread, width, wanted, arena, out));
+    ASSERT(row_bytes_get_batch(&run->stored.unread, width, wanted, arena, out));
     return evaluator_work(exec_evaluator(op), out->count);
 }
 
@@ -29,8 +29,8 @@ bool spill_parts_add(struct exec_operator *op, struct spill_parts *parts, size_t
 
 static void clear_part(struct spill_part *part)
 {
-    row_run_clear(&part->inputs[0]);
-    row_run_clear(&part->inputs[1]);
+    spill_run_clear(&part->inputs[0].stored);
+    spill_run_clear(&part->inputs[1].stored);
 }
 
 static bool end_filling(struct exec_operator *op, struct spill_parts *parts)

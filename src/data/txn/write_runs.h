@@ -1,26 +1,20 @@
-/* spill.h - sorted runs of keys and values in a temporary file.
+/* write_runs.h - sorted runs of keys and values in a temporary file.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:    the part of a write set that is on disk. The file has no name once it is open, so it goes with the process.
- * Format:     a run is a series of blocks; a block is records (key lp, value lp). The index in memory has each block's CRC32C.
+ * Purpose:    the part of a write set that is on disk. Unlike those of a sort, these runs can be searched.
+ * Format:     a run is a series of blocks; a block is records (key lp, value lp). The index in memory has each block's first key.
  * Threading:  one fiber at a time; calls block while a worker does the I/O. */
-#ifndef CAIRN_DATA_SPILL_H
-#define CAIRN_DATA_SPILL_H
+#ifndef CAIRN_DATA_TXN_WRITE_RUNS_H
+#define CAIRN_DATA_TXN_WRITE_RUNS_H
 
-#include "env/env.h"
+#include "data/spill_file.h"
 
-struct spill_run;
-
-/* Blocks the thread. */
-enum status temporary_create(struct env *env, const char *dir, struct env_file **out, struct error *err);
+struct indexed_run;
 
 struct spill {
-    struct env *env;
-    struct env_worker *worker;
-    const char *dir;
-    struct env_file *file;
-    uint64_t bytes;
-    struct spill_run *runs; /* oldest first */
+    struct spill_place place;
+    struct spill_file file;
+    struct indexed_run *runs; /* oldest first */
     size_t run_count;
     struct buf *ceilings; /* the highest key of any run, for each class of keys that begin alike */
 };

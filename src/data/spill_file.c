@@ -1,0 +1,194 @@
+/* spill_file.c - see spill_file.h.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/spill_file.h"
+
+#include <inttypes.h>
+#include <lz4.h>
+#include <stdio.h>
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "data/data_internal.h"
+#include "env/fiber_away.h"
+
+enum { PACKED_BYTES_MAX = 1 << 20 }; /* a larger block is not compressed */
+
+struct spill_place data_spill_place(struct data *d) { return (struct spill_place){d->env, d->files, d->spill_dir, d}; }
+
+/* ---- I/O, on the worker ---- */
+
+struct file_job {
+    struct spill_place place;
+    struct env_file **file;
+    uint64_t offset;
+    void *bytes;
+    size_t size;
+    enum status status;
+    struct error *err;
+};
+
+static enum status create(struct env *env, const char *dir, struct env_file **out, struct error *err)
+{
+    char path[600];
+    snprintf(path, sizeof path, "%s/%016" PRIx64, dir, env_random_u64(env));
+    enum status st = env_dir_create(env, dir, err);
+    if (st == ST_OK) st = env_file_open(env, path, ENV_CREATE, out, err);
+    return st == ST_OK ? env_unlink(env, path, err) : st;
+}
+
+static void write_job(void *ctx)
+{
+    struct file_job *job = ctx;
+    if (*job->file == NULL) job->status = create(job->place.env, job->place.dir, job->file, job->err);
+    if (job->status == ST_OK) job->status = env_file_write(*job->file, job->offset, job->bytes, job->size, job->err);
+}
+
+static void read_job(void *ctx)
+{
+    struct file_job *job = ctx;
+    job->status = env_file_read(*job->file, job->offset, job->bytes, job->size, job->err);
+}
+
+static enum status run_job(void (*run)(void *ctx), struct file_job *job)
+{
+    struct env_worker *away = fiber_return_to_loop();
+    uint64_t mark = fiber_wait_begin();
+    bool ran = fiber_offload(job->place.worker, run, job);
+    fiber_wait_end(mark, TIME_DISK);
+    fiber_leave_loop(away);
+    if (!ran) return error_set(job->err, ST_STOPPED, "the node is stopping");
+    return job->status == ST_OK ? ST_OK : error_prefix(job->err, job->status, "a temporary file: ");
+}
+
+static enum status append(struct spill_place place, struct spill_file *file, struct bytes bytes, struct error *err)
+{
+    struct file_job job = {place, &file->file, file->bytes, (void *)bytes.p, bytes.n, .err = err};
+    file->bytes += bytes.n; /* also if it fails: no part of an encrypted file is written twice */
+    return run_job(write_job, &job);
+}
+
+static void close_job(void *file) { env_file_close(file); }
+
+struct closing {
+    struct env_worker *worker;
+    struct env_file *file;
+};
+
+static void close_on_worker(struct closing closing)
+{
+    if (fiber_current() == NULL || !fiber_offload(closing.worker, close_job, closing.file))
+        env_file_close(closing.file);
+}
+
+static void close_in_background(void *closing)
+{
+    close_on_worker(*(struct closing *)closing);
+    mem_free(closing);
+}
+
+/* Closing frees the file's blocks, which can take long. */
+void spill_file_close(struct spill_place place, struct spill_file *file)
+{
+    struct closing closing = {place.worker, file->file};
+    *file = (struct spill_file){0};
+    if (closing.file == NULL) return;
+    struct env_worker *away = fiber_return_to_loop();
+    if (place.data == NULL) close_on_worker(closing);
+    else if (place.data->stopping) env_file_close(closing.file);
+    else data_spawn(place.data, close_in_background, mem_copy(&closing, sizeof closing));
+    fiber_leave_loop(away);
+}
+
+/* ---- blocks ---- */
+
+static enum status too_large(struct error *err)
+{
+    return error_set(err, ST_TOO_LARGE, "a row is too large for a temporary file");
+}
+
+enum status spill_file_write(struct spill_place place, struct spill_file *file, struct bytes bytes,
+                             struct spill_block *out, struct error *err)
+{
+    if (bytes.n > UINT32_MAX) return too_large(err);
+    *out = (struct spill_block){file->bytes, (uint32_t)bytes.n, crc32c(0, bytes.p, bytes.n)};
+    return append(place, file, bytes, err);
+}
+
+enum status spill_file_read(struct spill_place place, const struct spill_file *file, struct spill_block block,
+                            void *out, struct error *err)
+{
+    struct env_file *opened = file->file;
+    void *stored = block.packed_bytes != 0 ? mem_alloc(block.packed_bytes) : out;
+    uint32_t size = block.packed_bytes != 0 ? block.packed_bytes : block.bytes;
+    enum status st = run_job(read_job, &(struct file_job){place, &opened, block.offset, stored, size, .err = err});
+    if (st == ST_OK && crc32c(0, stored, size) != block.crc)
+        st = error_set(err, ST_CORRUPT, "a temporary file is damaged");
+    if (block.packed_bytes == 0) return st;
+    if (st == ST_OK) ASSERT(LZ4_decompress_safe(stored, out, (int)size, (int)block.bytes) == (int)block.bytes);
+    mem_free(stored);
+    return st;
+}
+
+/* ---- runs ---- */
+
+/* Compresses in place. Returns the new size, or 0 if it would be no smaller. */
+static uint32_t pack(uint8_t *bytes, size_t size)
+{
+    char *packed = mem_alloc(size);
+    int packed_size = LZ4_compress_default((const char *)bytes, packed, (int)size, (int)size - 1);
+    memcpy(bytes, packed, (size_t)packed_size);
+    mem_free(packed);
+    return (uint32_t)packed_size;
+}
+
+void spill_run_end_block(struct spill_run *run, bool compress)
+{
+    size_t size = spill_run_open_bytes(run);
+    if (size == 0 || size > UINT32_MAX) return; /* spill_run_write reports the second */
+    uint8_t *bytes = run->text.p + run->ended_bytes;
+    struct spill_block block = {run->ended_bytes, (uint32_t)size};
+    if (compress && size <= PACKED_BYTES_MAX) block.packed_bytes = pack(bytes, size);
+    if (block.packed_bytes != 0) size = block.packed_bytes;
+    block.crc = crc32c(0, bytes, size);
+    buf_put(&run->blocks, &block, sizeof block);
+    run->text.n = run->ended_bytes += size;
+}
+
+enum status spill_run_write(struct spill_place place, struct spill_file *file, struct spill_run *run, struct error *err)
+{
+    if (spill_run_open_bytes(run) > UINT32_MAX) return too_large(err);
+    if (run->ended_bytes == 0) return ST_OK;
+    for (; run->written_count < spill_run_block_count(run); run->written_count++)
+        BUF_ITEMS(run->blocks, struct spill_block)[run->written_count].offset += file->bytes;
+    enum status st = append(place, file, bytes_of(run->text.p, run->ended_bytes), err);
+    buf_consume(&run->text, run->ended_bytes);
+    run->ended_bytes = 0;
+    return st;
+}
+
+enum status spill_run_finish(struct spill_place place, struct spill_file *file, struct spill_run *run, bool compress,
+                             struct error *err)
+{
+    spill_run_end_block(run, compress);
+    enum status st = spill_run_write(place, file, run, err);
+    buf_deinit(&run->text);
+    return st;
+}
+
+enum status spill_run_read(struct spill_place place, struct spill_file *file, struct spill_run *run, struct error *err)
+{
+    if (reader_left(&run->unread) != 0 || run->next_block == spill_run_block_count(run)) return ST_OK;
+    ASSERT(run->next_block < run->written_count);
+    struct spill_block block = BUF_ITEMS(run->blocks, struct spill_block)[run->next_block++];
+    buf_clear(&run->text);
+    enum status st = spill_file_read(place, file, block, buf_extend(&run->text, block.bytes), err);
+    if (st == ST_OK) run->unread = reader_of(buf_view(&run->text));
+    return st;
+}
+
+void spill_run_clear(struct spill_run *run)
+{
+    buf_deinit(&run->blocks);
+    buf_deinit(&run->text);
+    *run = (struct spill_run){0};
+}
