@@ -24,6 +24,7 @@ struct batch_sort {
     size_t memory_bytes;
     struct batch filling, full;
     struct sorter sorter;
+    uint64_t counted_bytes; /* of its file, in the shard's statistics */
 
     bool spilling, freed; /* a fiber of its own sorts and writes `full` */
     struct fiber *waiter;
@@ -50,7 +51,6 @@ void batch_sort_free(struct batch_sort *s)
     if (s->spilling) return;
     batch_deinit(&s->filling);
     batch_deinit(&s->full);
-    s->data->stats.spilled_bytes += s->sorter.file.bytes;
     sorter_clear(&s->sorter);
     mem_free(s);
 }
@@ -79,6 +79,12 @@ static enum status sorter_failed(const struct batch_sort *s, struct error *err)
     return error_set(err, s->sorter.error.status, "%s", s->sorter.error.text);
 }
 
+static void count_spilled(struct batch_sort *s)
+{
+    s->data->stats.spilled_bytes += s->sorter.file.bytes - s->counted_bytes;
+    s->counted_bytes = s->sorter.file.bytes;
+}
+
 static void sort_and_encode(void *sorter)
 {
     struct batch_sort *s = sorter;
@@ -97,6 +103,7 @@ static void spill(void *sorter)
     struct batch_sort *s = sorter;
     if (fiber_offload(s->data->compute, sort_and_encode, s)) (void)sorter_end_run(&s->sorter);
     else error_set(&s->sorter.error, ST_STOPPED, "the node is stopping");
+    count_spilled(s);
     buf_clear(&s->full.text);
     buf_clear(&s->full.keys);
     s->spilling = false;
@@ -146,9 +153,11 @@ static enum status drain_runs(struct batch_sort *s, struct sink sink, struct err
 {
     size_t runs_max = MAX(s->memory_bytes / MERGED_RUN_COST, MERGED_RUNS_MIN), copied;
     enum status st = ST_OK;
-    for (bool ready = false; st == ST_OK && !ready;)
-        st = sorter_prepare(&s->sorter, runs_max, &copied, &ready) ? data_yield(s->session, err)
-                                                                   : sorter_failed(s, err);
+    for (bool ready = false; st == ST_OK && !ready;) {
+        if (!sorter_prepare(&s->sorter, runs_max, &copied, &ready)) return sorter_failed(s, err);
+        count_spilled(s);
+        st = data_yield(s->session, err);
+    }
     for (uint64_t rows = 1; st == ST_OK; rows++) {
         const void *head;
         if (!merger_next(&s->sorter.merger, &head)) return sorter_failed(s, err);
