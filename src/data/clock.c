@@ -3,7 +3,7 @@
 #include "data/clock.h"
 
 #include "base/mutation.h"
-#include "data/data.h"
+#include "data/data_internal.h"
 #include "router/gate/gate.h"
 
 uint64_t data_wall_ms(struct data *d)
@@ -21,3 +21,5 @@ bool data_clock_is_wrong(struct data *d)
 {
     return gate_clock(data_gate(d))->fenced && !MUTATION("fenced_clock_hides_rows");
 }
+
+uint64_t data_history_ms(const struct data *d) { return d->options.history_ms; }

@@ -158,7 +158,6 @@ bool function_is_unsupported(const char *name)
                                              "schema_to_xml",
                                              "database_to_xml",
                                              "current_query",
-                                             "has_parameter_privilege",
                                              "oidvectortypes",
                                              "makeaclitem",
                                              "mxid_age"};

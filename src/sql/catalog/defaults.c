@@ -38,7 +38,7 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
         return !to_change || sql_fail(err, "0A000", "stored defaults: not until all nodes are upgraded");
     enum status st = find_table(txn, kind, to_change, &table);
     if (st == ST_NOT_FOUND) return true;
-    bool in_transaction = to_change || (kind != DEFAULT_SETTINGS && !txn->historic);
+    bool in_transaction = to_change || (kind != DEFAULT_SETTINGS && !txn->historic && txn_active(txn->data));
     if (st == ST_OK && kind == DEFAULT_SETTINGS && !to_change) st = kept_row_get(txn, table, key, &stored);
     else if (st == ST_OK)
         st = data_get(in_transaction ? txn->data : txn->side, table, &key, 1, to_change ? DATA_UPDATE : DATA_NO_LOCK,

@@ -198,10 +198,19 @@ static uint64_t current_role_id(const struct sql_txn *txn)
     return may_become(txn, txn->names.user) ? privileges_role_id(txn, txn->names.user) : 0;
 }
 
+static uint64_t role_id_of(const struct sql_txn *txn, const char *user)
+{
+    return strcmp(user, txn->names.user) == 0 ? current_role_id(txn) : privileges_role_id(txn, user);
+}
+
 unsigned privileges_on_column(const struct sql_txn *txn, const char *user, const struct relation *relation, int column)
 {
-    return stored_on(txn, relation,
-                     strcmp(user, txn->names.user) == 0 ? current_role_id(txn) : privileges_role_id(txn, user), column);
+    return stored_on(txn, relation, role_id_of(txn, user), column);
+}
+
+bool privileges_grant_applies(const struct sql_txn *txn, const struct stored_grant *grant, const char *user)
+{
+    return applies_to(txn, grant, role_id_of(txn, user));
 }
 
 static unsigned held_by_role(const struct sql_txn *txn, uint64_t role_id, struct access_object object,

@@ -98,6 +98,7 @@ bool privileges_check_set_role(struct sql_txn *txn, const char *role, struct sql
 /* The id of the role that has this name, or 0. */
 uint64_t privileges_role_id(const struct sql_txn *txn, const char *name);
 bool privileges_role_exists(const struct sql_txn *txn, const struct stored_grant *grant);
+bool privileges_grant_applies(const struct sql_txn *txn, const struct stored_grant *grant, const char *user);
 struct access_object privileges_object(const struct sql_txn *txn, const struct relation *relation);
 
 #endif

@@ -1,4 +1,4 @@
-/* setting_sources.h - where the value of a session's setting came from, for pg_settings and pg_reload_conf.
+/* setting_sources.h - where the value of a session's setting came from, and who may change it.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Threading: pure. sql_settings.c has the code. */
@@ -14,6 +14,16 @@ enum setting_source { SOURCE_CLIENT, SOURCE_ROLE_IN_DATABASE, SOURCE_ROLE, SOURC
 bool sql_settings_set_stored(struct sql_settings *settings, const char *name, const char *value,
                              enum setting_source source, struct sql_error *err);
 void sql_settings_forget_source(struct sql_settings *settings, enum setting_source source);
+/* The names of the settings that the client gave at its start, then NULL. *position starts at 0. */
+const char *sql_settings_next_of_client(const struct sql_settings *settings, size_t *position);
+
+/* Who may change a setting, as pg_settings.context tells. setting_rights.h enforces it. */
+enum setting_class {
+    SETTING_OF_USERS,
+    SETTING_GRANTED, /* PostgreSQL's "superuser": administrators, and those with GRANT SET ON PARAMETER */
+    SETTING_FIXED,
+};
+enum setting_class sql_settings_class(const char *name);
 
 /* As pg_settings shows them: an amount is a number of the setting's unit. */
 struct setting_origin {

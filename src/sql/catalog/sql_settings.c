@@ -40,6 +40,7 @@ struct definition {
     const char *choices;
     bool reported; /* to the client, by ParameterStatus */
     int64_t min, max;
+    enum setting_class class; /* of one that is not KIND_FIXED */
 };
 
 #define ISOLATION_LEVELS "read uncommitted|read committed|repeatable read|serializable"
@@ -74,7 +75,7 @@ static const struct definition definitions[] = {
     {"cursor_tuple_fraction", KIND_TEXT, "0.1"},
     {"data_directory_mode", KIND_FIXED, "0700"},
     {"DateStyle", KIND_DATE_STYLE, "ISO, MDY", .reported = true},
-    {"deadlock_timeout", KIND_DURATION, "1s", .min = 1, .max = INT32_MAX},
+    {"deadlock_timeout", KIND_DURATION, "1s", .min = 1, .max = INT32_MAX, .class = SETTING_GRANTED},
     {"default_statistics_target", KIND_INTEGER, "100", .min = 1, .max = 10000},
     {"default_table_access_method", KIND_TEXT, "heap", "heap"},
     {"default_tablespace", KIND_TEXT, "", "|pg_default"},
@@ -126,13 +127,13 @@ static const struct definition definitions[] = {
     {"join_collapse_limit", KIND_INTEGER, "8", .min = 1, .max = INT32_MAX},
     {"lc_collate", KIND_FIXED, "C"},
     {"lc_ctype", KIND_FIXED, "C"},
-    {"lc_messages", KIND_TEXT, "C"},
+    {"lc_messages", KIND_TEXT, "C", .class = SETTING_GRANTED},
     {"lc_monetary", KIND_TEXT, "C", "C|POSIX"},
     {"lc_numeric", KIND_TEXT, "C", "C|POSIX"},
     {"lc_time", KIND_TEXT, "C", "C|POSIX"},
     {"lock_timeout", KIND_DURATION, "0", .max = INT32_MAX},
-    {"log_min_duration_statement", KIND_TEXT, "-1", "-1"},
-    {"log_statement", KIND_TEXT, "none", "none"},
+    {"log_min_duration_statement", KIND_TEXT, "-1", "-1", .class = SETTING_GRANTED},
+    {"log_statement", KIND_TEXT, "none", "none", .class = SETTING_GRANTED},
     {"maintenance_work_mem", KIND_MEMORY, "64MB", .min = 1024, .max = INT32_MAX},
     {"max_connections", KIND_FIXED, "100"},
     {"max_function_args", KIND_FIXED, "100"},
@@ -165,7 +166,7 @@ static const struct definition definitions[] = {
     {"server_version", KIND_FIXED, "15.0 (Cairn " CAIRN_VERSION ")", .reported = true},
     {"server_version_num", KIND_FIXED, "150000"},
     {"session_authorization", KIND_FIXED, "", .reported = true},
-    {"session_replication_role", KIND_CHOICE, "origin", "origin|replica|local"},
+    {"session_replication_role", KIND_CHOICE, "origin", "origin|replica|local", .class = SETTING_GRANTED},
     {"shared_preload_libraries", KIND_FIXED, ""},
     {"standard_conforming_strings", KIND_BOOL, "on", "on", .reported = true},
     {"statement_timeout", KIND_DURATION, "0", .max = INT32_MAX},
@@ -215,6 +216,13 @@ static const struct definition *find_definition(const char *name)
     for (size_t i = 0; i < ARRAY_COUNT(definitions); i++)
         if (strcasecmp(definitions[i].name, name) == 0) return &definitions[i];
     return NULL;
+}
+
+enum setting_class sql_settings_class(const char *name)
+{
+    const struct definition *definition = find_definition(name);
+    if (definition != NULL) return definition->kind == KIND_FIXED ? SETTING_FIXED : definition->class;
+    return strcasecmp(name, "plpgsql.variable_conflict") == 0 ? SETTING_GRANTED : SETTING_OF_USERS;
 }
 
 static struct setting_value *find_value(const struct sql_settings *settings, const char *name)
@@ -672,6 +680,15 @@ bool sql_settings_set_stored(struct sql_settings *settings, const char *name, co
     if (!sql_settings_set(settings, name, value, SETTING_STARTUP, err)) return false;
     find_value(settings, name)->source = source;
     return true;
+}
+
+const char *sql_settings_next_of_client(const struct sql_settings *settings, size_t *position)
+{
+    while (*position < settings->value_count) {
+        const struct setting_value *value = &settings->values[(*position)++];
+        if (value->source == SOURCE_CLIENT && value->texts[SETTING_STARTUP] != NULL) return value->name;
+    }
+    return NULL;
 }
 
 void sql_settings_forget_source(struct sql_settings *settings, enum setting_source source)

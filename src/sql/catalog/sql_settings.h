@@ -65,7 +65,7 @@ struct sql_settings {
 void sql_settings_init(struct sql_settings *settings);
 void sql_settings_deinit(struct sql_settings *settings);
 
-/* A NULL value resets. */
+/* A NULL value resets. A change that a user asks for goes through setting_rights.h. */
 bool sql_settings_set(struct sql_settings *settings, const char *name, const char *value, enum setting_scope scope,
                       struct sql_error *err);
 void sql_settings_reset_all(struct sql_settings *settings);

@@ -7,6 +7,7 @@
 #include "scalar/value/scalar.h"
 #include "sql/bind/routine_body.h"
 #include "sql/catalog/links.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/ddl/grants.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/routine.h"
@@ -140,7 +141,9 @@ static bool add_setting(struct ddl *ddl, struct relation *object, const char *na
 {
     struct sql_settings *settings = ddl->txn->settings;
     size_t undo_count = settings->undo_count;
-    if (value != NULL && !sql_settings_set(settings, name, value, SETTING_LOCAL, ddl->err)) return false;
+    if (!setting_check_change(ddl->txn, sql_txn_user(ddl->txn), sql_txn_database(ddl->txn), name, ddl->err) ||
+        (value != NULL && !sql_settings_set(settings, name, value, SETTING_LOCAL, ddl->err)))
+        return false;
     const char *current = sql_settings_get(settings, name, &name);
     if (current == NULL) return sql_fail(ddl->err, "42704", "unrecognized configuration parameter \"%s\"", name);
     remove_setting(object->routine, name);

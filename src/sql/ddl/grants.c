@@ -4,6 +4,7 @@
 
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl_internal.h"
 
 enum { PASSED_ON_MAX = 256, STORED_GRANTS_MAX = 8192 };
@@ -192,9 +193,10 @@ static bool forget_in(struct sql_txn *txn, enum default_kind kind, const char *r
     if (!defaults_read(txn, kind, true, &list, err)) return false;
     for (size_t i = 0; i < list.count; i++) {
         struct default_entry *entry = &list.entries[i];
-        if ((kind == DEFAULT_DATABASE_GRANTS && entry->scope != txn->database->oid) ||
-            (strcmp(entry->grant.role_name, role) != 0 && strcmp(entry->name, role) != 0))
-            continue;
+        bool is_elsewhere = kind == DEFAULT_DATABASE_GRANTS && entry->scope != txn->database->oid &&
+                            !default_is_setting_grant(entry);
+        bool is_creator = kind == DEFAULT_PRIVILEGES && strcmp(entry->name, role) == 0;
+        if (is_elsewhere || (strcmp(entry->grant.role_name, role) != 0 && !is_creator)) continue;
         entry->grant.privileges &= MAY_OWN;
         any = true;
     }

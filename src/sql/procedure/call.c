@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "env/fiber.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/procedure/frame_internal.h"
 #include "sql/procedure/parser_internal.h"
 #include "sql/procedure/runner.h"
@@ -327,43 +328,24 @@ static bool run_body(struct routine_frame *frame)
            (frame->compiled->routine->language == LANGUAGE_SQL ? run_sql_body(frame) : frame_interpret(frame));
 }
 
-static bool run_as_definer(struct routine_frame *frame)
-{
-    const struct routine *routine = frame->compiled->routine;
-    struct sql_txn *txn = frame->txn;
-    if (!routine->security_definer) return run_body(frame);
-    struct principal invoker = data_principal(txn->data);
-    const char *user = arena_strdup(frame->scratch, txn->names.user);
-    if (routine->owner_role != 0 && privileges_role_id(txn, routine->owner) != routine->owner_role)
-        return sql_fail(frame->err, "42501",
-                        "permission denied: the owner of a SECURITY DEFINER routine, \"%s\", no longer exists",
-                        routine->owner);
-    /* What was created before the cluster had users has no role, and lends no rights. */
-    bool ok = privileges_become(txn, routine->owner_role != 0 ? privileges_lent_by(txn, routine->owner_role) : invoker,
-                                routine->owner, frame->err) &&
-              run_body(frame);
-    return privileges_become(txn, invoker, user, ok ? frame->err : ARENA_NEW(frame->scratch, struct sql_error)) && ok;
-}
-
-/* Applies the routine's SET clauses around its body. */
+/* Applies the routine's SET clauses around its body. As in PostgreSQL, the user that the body runs as must be allowed to. */
 static bool run_with_settings(struct routine_frame *frame)
 {
     const struct routine *routine = frame->compiled->routine;
     struct sql_settings *settings = frame->txn->settings;
+    if (routine->setting_count == 0) return run_body(frame);
     const char **before = ARENA_ARRAY(frame->scratch, const char *, routine->setting_count);
     size_t undo_before = settings->undo_count;
     bool ok = true;
     for (size_t i = 0; ok && i < routine->setting_count; i++) {
         const char *value = sql_settings_get(settings, routine->settings[i].name, NULL);
         before[i] = value != NULL ? arena_strdup(frame->scratch, value) : NULL;
-        ok = (strcasecmp(routine->settings[i].name, "role") != 0 ||
-              privileges_check_set_role(frame->txn, routine->settings[i].value, frame->err)) &&
-             sql_settings_set(settings, routine->settings[i].name, routine->settings[i].value, SETTING_LOCAL,
-                              frame->err);
+        ok = setting_change(frame->txn, routine->settings[i].name, routine->settings[i].value, SETTING_LOCAL,
+                            frame->err);
     }
     size_t undo_after = settings->undo_count;
     nested_settings_changed(frame->txn);
-    ok = ok && run_as_definer(frame);
+    ok = ok && run_body(frame);
     if (!ok || settings->undo_count == undo_after) sql_settings_roll_back(settings, undo_before);
     /* The body has set something. As in PostgreSQL, a SET without LOCAL outlasts the routine's own clause. */
     for (size_t i = 0; ok && settings->undo_count > undo_before && i < routine->setting_count; i++)
@@ -373,9 +355,27 @@ static bool run_with_settings(struct routine_frame *frame)
     return ok;
 }
 
+static bool run_as_definer(struct routine_frame *frame)
+{
+    const struct routine *routine = frame->compiled->routine;
+    struct sql_txn *txn = frame->txn;
+    if (!routine->security_definer) return run_with_settings(frame);
+    struct principal invoker = data_principal(txn->data);
+    const char *user = arena_strdup(frame->scratch, txn->names.user);
+    if (routine->owner_role != 0 && privileges_role_id(txn, routine->owner) != routine->owner_role)
+        return sql_fail(frame->err, "42501",
+                        "permission denied: the owner of a SECURITY DEFINER routine, \"%s\", no longer exists",
+                        routine->owner);
+    /* What was created before the cluster had users has no role, and lends no rights. */
+    bool ok = privileges_become(txn, routine->owner_role != 0 ? privileges_lent_by(txn, routine->owner_role) : invoker,
+                                routine->owner, frame->err) &&
+              run_with_settings(frame);
+    return privileges_become(txn, invoker, user, ok ? frame->err : ARENA_NEW(frame->scratch, struct sql_error)) && ok;
+}
+
 static bool frame_run_body(struct routine_frame *frame)
 {
-    if (frame->compiled->routine->setting_count > 0 ? run_with_settings(frame) : run_as_definer(frame)) return true;
+    if (run_as_definer(frame)) return true;
     frame_add_context(frame);
     frame->err->position = 0;
     return false;

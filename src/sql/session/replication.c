@@ -2,15 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/replication.h"
 
-#include <inttypes.h>
-
 #include "sql/catalog/slots.h"
 #include "sql/session/session_internal.h"
+#include "sql/session/snapshots.h"
 
 bool replication_begin_command(struct sql_session *session, bool streams, struct sql_error *err)
 {
     struct sql_txn *txn = session->txn;
     session_begin_message(session, err);
+    buf_clear(&session->transaction.exported_snapshots);
     if (session->transaction.block == BLOCK_FAILED)
         return sql_fail(err, "25P02",
                         "current transaction is aborted, commands ignored until end of transaction block");
@@ -35,9 +35,9 @@ void replication_use_snapshot(struct sql_session *session, hlc_t time)
     session->transaction.imported_snapshot = time;
 }
 
-const char *replication_snapshot_name(struct arena *arena, hlc_t time)
+const char *replication_export_snapshot(struct sql_session *session, hlc_t time)
 {
-    return arena_printf(arena, "%016" PRIX64 "-1", time);
+    return snapshots_offer(session, time, &session->txn->arena);
 }
 
 /* ---- functions. What they do to slots is no part of the transaction ---- */

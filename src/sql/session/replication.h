@@ -13,7 +13,8 @@
 bool replication_begin_command(struct sql_session *session, bool streams, struct sql_error *err);
 bool replication_may_use_snapshot(struct sql_session *session, struct sql_error *err);
 void replication_use_snapshot(struct sql_session *session, hlc_t time);
-const char *replication_snapshot_name(struct arena *arena, hlc_t time); /* for SET TRANSACTION SNAPSHOT */
+/* Returns a name for SET TRANSACTION SNAPSHOT, which is good until the connection's next command. */
+const char *replication_export_snapshot(struct sql_session *session, hlc_t time);
 
 bool replication_create_slot(struct call *call, const struct value *arguments, struct set_state *state,
                              struct value *row);

@@ -8,6 +8,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/row_security.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/ddl.h"
 #include "sql/ddl/grants.h"
@@ -751,6 +752,29 @@ static bool grant_what_all_hold(struct role_statement *statement, const PgQuery_
     return ok;
 }
 
+static bool grant_on_settings(struct role_statement *statement, const PgQuery__GrantStmt *node)
+{
+    struct sql_txn *txn = statement->session->txn;
+    bool names_set = node->n_privileges == 0, asks_more = node->n_privileges == 0 || node->grant_option;
+    for (size_t i = 0; i < node->n_privileges; i++) {
+        const char *word = node->privileges[i]->access_priv->priv_name;
+        if (strcmp(word, "set") == 0) names_set = true;
+        else if (strcmp(word, "alter system") == 0) asks_more = true;
+        else return sql_fail(statement->err, "0LP01", "invalid privilege type %s for parameter", word);
+    }
+    if (node->is_grant && asks_more)
+        return sql_unsupported(statement->err, "granting ALTER SYSTEM, ALL or a grant option on a parameter");
+    bool ok = privileges_check_cluster(txn, MAY_ADMINISTER, statement->err) &&
+              sql_txn_check_writable(txn, statement->tag, statement->err);
+    for (size_t i = 0; ok && names_set && !node->grant_option && i < node->n_grantees; i++) {
+        const PgQuery__RoleSpec *grantee = node->grantees[i]->role_spec;
+        const char *role = is_public(grantee) ? "" : role_name(statement, grantee);
+        for (size_t k = 0; ok && !is_unlisted_user(statement, role) && k < node->n_objects; k++)
+            ok = setting_grant(txn, node->objects[k]->string->sval, role, node->is_grant, statement->err);
+    }
+    return ok;
+}
+
 static bool grant_privileges(struct role_statement *statement, const PgQuery__GrantStmt *node)
 {
     unsigned privileges;
@@ -759,6 +783,7 @@ static bool grant_privileges(struct role_statement *statement, const PgQuery__Gr
         strcmp(ddl_role_name(statement->session->txn, node->grantor), sql_txn_user(statement->session->txn)) != 0)
         return sql_fail(statement->err, "0A000", "grantor must be current user");
     if (is_held_by_all(node)) return grant_what_all_hold(statement, node);
+    if (node->objtype == OBJECT_TYPE(PARAMETER_ACL)) return grant_on_settings(statement, node);
     bool ok = read_privileges(statement, node, &privileges) && catalog_refresh(statement->session->txn, statement->err);
     for (size_t i = 0; ok && i < node->n_objects; i++)
         ok = grant_on_named(statement, node, node->objects[i], privileges);

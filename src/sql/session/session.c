@@ -6,6 +6,8 @@
 #include "data/backends.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/setting_rights.h"
+#include "sql/catalog/setting_sources.h"
 #include "sql/catalog/usage.h"
 #include "sql/ddl/ddl.h"
 #include "sql/distribute/service.h"
@@ -165,6 +167,15 @@ void sql_session_set_client(struct sql_session *session, const char *address)
     snprintf(session->client, sizeof session->client, "%s", address);
 }
 
+/* The options of a connection arrive before its login. */
+static bool check_client_settings(struct sql_session *session, const char *user, struct sql_error *err)
+{
+    size_t position = 0;
+    for (const char *name; (name = sql_settings_next_of_client(&session->settings, &position)) != NULL;)
+        if (!setting_check_change(session->txn, user, sql_txn_database(session->txn), name, err)) return false;
+    return true;
+}
+
 bool sql_session_start(struct sql_session *session, const char *user, const char *database, struct sql_error *err)
 {
     snprintf(session->txn->names.user, sizeof session->txn->names.user, "%s", user);
@@ -183,7 +194,7 @@ bool sql_session_start(struct sql_session *session, const char *user, const char
                                  privileges_check_cluster(session->txn, MAY_ADMINISTER, &ignored) ? "on" : "off",
                                  err) &&
            database_open(session->txn, session->txn->names.database_name, &session->txn->database, err) &&
-           stored_settings_apply(session, err) &&
+           check_client_settings(session, user, err) && stored_settings_apply(session, err) &&
            (session->settings.role == NULL || privileges_check_set_role(session->txn, session->settings.role, err)) &&
            catalog_begin_statement(session->txn, err);
 }

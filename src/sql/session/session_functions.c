@@ -6,11 +6,13 @@
 #include "scalar/func/func.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/collations.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/session/activity.h"
 #include "sql/session/blocking.h"
 #include "sql/session/listen.h"
 #include "sql/session/replication.h"
 #include "sql/session/session_internal.h"
+#include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
 #include "sql/session/usage_views.h"
 
@@ -100,11 +102,8 @@ static bool set_config(struct call *call, const struct value *arguments, struct 
     if (arguments[0].null) return sql_fail(call->context->error, "22004", "SET requires parameter name");
     const char *name = text_argument(call, arguments[0]),
                *value = arguments[1].null ? NULL : text_argument(call, arguments[1]);
-    if (strcasecmp(name, "role") == 0 &&
-        !privileges_check_set_role(session->txn, value != NULL ? value : "none", call->context->error))
-        return false;
-    if (!sql_settings_set(&session->settings, name, value,
-                          value_is_true(arguments[2]) ? SETTING_LOCAL : SETTING_SESSION, call->context->error))
+    if (!setting_change(session->txn, name, value, value_is_true(arguments[2]) ? SETTING_LOCAL : SETTING_SESSION,
+                        call->context->error))
         return false;
     session_apply_settings(session);
     *out = text_result(call, sql_settings_get(&session->settings, name, NULL));
@@ -264,7 +263,7 @@ const struct function session_functions[] = {
     SQL_FUNCTION("current_schema", current_schemas, TYPE_NAME, (TYPE_NONE), .flags = STABLE),
     SQL_FUNCTION("current_schemas", current_schemas, TYPE_NAME_ARRAY, (TYPE_BOOL), .flags = STABLE),
     SQL_FUNCTION("pg_backend_pid", backend_pid, TYPE_INT4, (TYPE_NONE), .flags = STABLE),
-    SQL_FUNCTION("pg_export_snapshot", transaction_export_snapshot, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_export_snapshot", snapshots_export, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_cancel_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE),
     SQL_FUNCTION("pg_terminate_backend", signal_backend, TYPE_BOOL, (TYPE_INT4), .flags = VOLATILE, .variant = 1),
     SQL_FUNCTION("pg_reload_conf", reload_settings, TYPE_BOOL, (TYPE_NONE), .flags = VOLATILE),

@@ -129,8 +129,9 @@ struct sql_transaction {
     bool several; /* it is that of a simple query with several statements */
     int64_t id;   /* txid_current; 0: not asked for */
     struct buf savepoints;
-    hlc_t imported_snapshot;      /* by SET TRANSACTION SNAPSHOT; or 0 */
-    struct gathered_usage *usage; /* usage_views.c's; NULL unless the running statement has asked for it */
+    hlc_t imported_snapshot;       /* by SET TRANSACTION SNAPSHOT; or 0 */
+    struct buf exported_snapshots; /* of hlc_t */
+    struct gathered_usage *usage;  /* usage_views.c's; NULL unless the running statement has asked for it */
 };
 
 struct sql_session {
@@ -183,8 +184,6 @@ void session_begin_message(struct sql_session *session,
 
 bool transaction_enter(struct sql_session *session, struct sql_error *err); /* before a statement that uses data */
 struct call;
-bool transaction_export_snapshot(struct call *call, const struct value *arguments, struct value *out);
-bool transaction_import_snapshot(struct sql_session *session, const char *name, struct sql_error *err);
 bool transaction_commit(struct sql_session *session, struct sql_error *err); /* ends it, also on failure */
 void transaction_abort(struct sql_session *session);
 /* Commits what a statement has done so far, and begins its next transaction. Only for one that runs alone. */

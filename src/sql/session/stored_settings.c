@@ -3,6 +3,7 @@
 #include "sql/session/stored_settings.h"
 
 #include "sql/catalog/defaults.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/catalog/setting_sources.h"
 #include "sql/distribute/survey.h"
 #include "sql/session/answers.h"
@@ -38,6 +39,21 @@ static bool read_target(struct sql_txn *txn, const char *database, const PgQuery
     return role == NULL || own || out->grant.role_id != 0 || sql_fail(err, "42704", "role \"%s\" does not exist", name);
 }
 
+/* What the user may not change stays. */
+static bool reset_all(struct sql_txn *txn, const char *database, struct default_entry target, struct default_list list,
+                      struct sql_error *err)
+{
+    for (size_t i = 0; i < list.count; i++) {
+        struct default_entry *entry = &list.entries[i];
+        if (entry->scope != target.scope || default_is_connection_limit(entry) ||
+            strcmp(entry->grant.role_name, target.grant.role_name) != 0)
+            continue;
+        if (setting_check_change(txn, sql_txn_user(txn), database, entry->name, err)) entry->grant.privileges = 0;
+        else if (strcmp(err->sqlstate, "42501") != 0) return false;
+    }
+    return defaults_write(txn, DEFAULT_SETTINGS, list, err);
+}
+
 bool stored_settings_alter(struct sql_session *session, const char *database, const PgQuery__RoleSpec *role,
                            const PgQuery__VariableSetStmt *set, struct sql_error *err)
 {
@@ -48,13 +64,8 @@ bool stored_settings_alter(struct sql_session *session, const char *database, co
     if (!sql_txn_check_writable(txn, "ALTER", err) || !read_target(txn, database, role, &target, err) ||
         !utility_setting_text(session, set, &value, err) || !defaults_read(txn, DEFAULT_SETTINGS, true, &list, err))
         return false;
-    if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL) {
-        for (size_t i = 0; i < list.count; i++)
-            if (list.entries[i].scope == target.scope && !default_is_connection_limit(&list.entries[i]) &&
-                strcmp(list.entries[i].grant.role_name, target.grant.role_name) == 0)
-                list.entries[i].grant.privileges = 0;
-        return defaults_write(txn, DEFAULT_SETTINGS, list, err);
-    }
+    if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_RESET_ALL) return reset_all(txn, database, target, list, err);
+    if (!setting_check_change(txn, sql_txn_user(txn), database, set->name, err)) return false;
     if (set->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_CURRENT)
         value = sql_settings_get(txn->settings, set->name, NULL);
     target.name = set->name;

@@ -2,44 +2,17 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
-#include <inttypes.h>
-#include <stdlib.h>
-
 #include "base/mutation.h"
 #include "data/txn/snapshot.h"
-#include "scalar/func/func.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
 #include "sql/session/listen.h"
-#include "sql/session/replication.h"
 #include "sql/session/session_internal.h"
+#include "sql/session/snapshots.h"
 #include "sql/session/usage_views.h"
 #include "sql/storage/past.h"
 
 enum { SAVEPOINTS_MAX = 100000 };
-
-/* cairn.as_of is a timestamp, or an interval before now such as '-10s'. */
-static bool read_as_of(struct sql_session *session, hlc_t *out, struct sql_error *err)
-{
-    const char *setting = session->settings.as_of;
-    struct buf text = {0};
-    buf_printf(&text, "%s", setting[0] == '-' ? "now() + interval " : "timestamptz ");
-    sql_quote_literal(bytes_str(setting), &text);
-    const char *sql = arena_string(&session->txn->arena, buf_view(&text));
-    buf_deinit(&text);
-    const struct row_expression *expression;
-    struct value time;
-    if (!row_expression_parse(session->txn, sql, &(struct row_expression_options){.clause = "cairn.as_of"},
-                              &session->txn->arena, &expression, err) ||
-        !row_expression_eval(session->txn, expression, NULL, &session->txn->arena, &time, err)) {
-        err->position = 0;
-        return sql_hint(err, "cairn.as_of takes a timestamp, or a negative interval such as '-10s'.");
-    }
-    if (time.i <= 0 || time.i > sql_txn_clock_us(session->txn))
-        return sql_fail(err, "22023", "cairn.as_of must lie in the recent past");
-    *out = hlc_from_ms((uint64_t)(time.i + SQL_EPOCH_UNIX_US) / 1000);
-    return true;
-}
 
 /* Definitions hold grants and policies, so only an administrator may see earlier ones. */
 static bool sees_past_definitions(struct sql_session *session)
@@ -61,9 +34,7 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
         return true;
     }
     struct txn_options options = {.isolation = levels[session->settings.isolation]};
-    session->txn->historic = session->settings.as_of[0] != 0;
-    if (session->txn->historic && !read_as_of(session, &options.as_of, err)) return false;
-    if (session->transaction.imported_snapshot != 0) options.as_of = session->transaction.imported_snapshot;
+    if (!snapshots_choose_time(session, &options.as_of, err)) return false;
     session->txn->historic = options.as_of != 0;
     if (sees_past_definitions(session) && !catalog_enter_past(session->txn, options.as_of, err)) return false;
     txn_begin(session->txn->data, options);
@@ -79,33 +50,6 @@ bool transaction_enter(struct sql_session *session, struct sql_error *err)
     /* A placed table may have been dropped since. */
     if (!catalog_refresh(session->txn, err) || view == session->txn->names.view) return false;
     return storage_snapshot_all(session->txn, err);
-}
-
-/* A snapshot's name is its timestamp, at which any session may read, as with cairn.as_of. */
-bool transaction_export_snapshot(struct call *call, const struct value *arguments, struct value *out)
-{
-    struct sql_txn *txn = call->context->txn;
-    if (txn_snapshot_time(txn->data) == 0 && !storage_snapshot_all(txn, call->context->error)) return false;
-    *out = value_string(replication_snapshot_name(call->context->arena, txn_snapshot_time(txn->data)));
-    return true;
-}
-
-bool transaction_import_snapshot(struct sql_session *session, const char *name, struct sql_error *err)
-{
-    enum { DIGITS = 16, CLOCKS_APART_MS = 1000 };
-    if (session->settings.transaction_started)
-        return sql_fail(err, "25001", "SET TRANSACTION SNAPSHOT must be called before any query");
-    if (session->settings.isolation == SQL_READ_COMMITTED)
-        return sql_fail(err, "0A000",
-                        "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ");
-    hlc_t time = strspn(name, "0123456789ABCDEF") == DIGITS && strcmp(name + DIGITS, "-1") == 0
-                     ? strtoull(name, NULL, 16)
-                     : 0;
-    if (time == 0 ||
-        time > hlc_from_ms((uint64_t)(sql_txn_clock_us(session->txn) + SQL_EPOCH_UNIX_US) / 1000 + CLOCKS_APART_MS))
-        return sql_fail(err, "22023", "invalid snapshot identifier: \"%.64s\"", name);
-    session->transaction.imported_snapshot = time;
-    return true;
 }
 
 /* Leaves the session's own part of the transaction open: its block, settings and portals. */
@@ -143,6 +87,7 @@ static void end_transaction(struct sql_session *session, bool committed)
     sql_settings_end_transaction(&session->settings);
     advisory_end_transaction(session);
     buf_deinit(&session->transaction.savepoints);
+    buf_deinit(&session->transaction.exported_snapshots);
     session->txn->schema_checked = session->txn->historic = false;
     session->transaction = (struct sql_transaction){.several = session->transaction.several};
 }

@@ -8,10 +8,12 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/connection_limits.h"
 #include "sql/session/listen.h"
 #include "sql/session/session_internal.h"
+#include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
 
 /* As the parser numbers them. */
@@ -95,9 +97,7 @@ static bool set_value(struct sql_session *session, const PgQuery__VariableSetStm
     const char *value;
     if (!utility_setting_text(session, node, &value, err)) return false;
     if (strcmp(node->name, "session_authorization") == 0) return set_authorization(session, value, scope, err);
-    return (strcasecmp(node->name, "role") != 0 ||
-            privileges_check_set_role(session->txn, value != NULL ? value : "none", err)) &&
-           sql_settings_set(&session->settings, node->name, value, scope, err);
+    return setting_change(session->txn, node->name, value, scope, err);
 }
 
 static void warn_outside_block(struct sql_session *session, const char *command)
@@ -118,7 +118,7 @@ static bool run_set(struct sql_session *session, struct portal *portal, const Pg
     }
     if (node->kind == PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI) {
         if (strcmp(node->name, "TRANSACTION SNAPSHOT") == 0)
-            return transaction_import_snapshot(session, node->args[0]->a_const->sval->sval, err);
+            return snapshots_import(session, node->args[0]->a_const->sval->sval, err);
         bool as_default = strcmp(node->name, "TRANSACTION") != 0;
         if (!as_default) warn_outside_block(session, "SET TRANSACTION");
         return transaction_set_modes(session, node->args, node->n_args, as_default, err);

@@ -64,10 +64,6 @@ QUERY(12211, pg_locks, pg_locks_columns,
     "transactionid, CASE WHEN transactionid IS NULL THEN 'advisory' ELSE 'transactionid' END locktype, false fastpath "
     "FROM pg_lock_status()");
 
-static struct column pg_parameter_acl_columns[] = {
-    C(1, oid, OID), C(2, parname, TEXT), C(3, paracl, ACLITEM_ARRAY)};
-EMPTY(6243, pg_parameter_acl, pg_parameter_acl_columns);
-
 static struct column pg_policies_columns[] = {
     C(1, schemaname, NAME), C(2, tablename, NAME), C(3, policyname, NAME), C(4, permissive, TEXT),
     C(5, roles, NAME_ARRAY), C(6, cmd, TEXT), C(7, qual, TEXT), C(8, with_check, TEXT)};
@@ -442,7 +438,7 @@ EMPTY(12272, pg_user_mappings, pg_user_mappings_columns);
 const struct relation *const catalog_views[] = {
     &view_pg_authid, &view_pg_backend_memory_contexts, &view_pg_config, &view_pg_cursors,
     &view_pg_file_settings, &view_pg_group, &view_pg_hba_file_rules, &view_pg_ident_file_mappings, &view_pg_largeobject,
-    &view_pg_locks, &view_pg_parameter_acl, &view_pg_policies, &view_pg_prepared_statements, &view_pg_prepared_xacts,
+    &view_pg_locks, &view_pg_policies, &view_pg_prepared_statements, &view_pg_prepared_xacts,
     &view_pg_publication_tables, &view_pg_replication_origin, &view_pg_replication_origin_status,
     &view_pg_replication_slots, &view_pg_rules, &view_pg_shadow, &view_pg_shdepend, &view_pg_shmem_allocations,
     &view_pg_stat_activity, &view_pg_stat_all_indexes, &view_pg_stat_all_tables, &view_pg_stat_archiver,

@@ -9,6 +9,7 @@
 #include "scalar/func/support.h"
 #include "sql/bind/qualified.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/routine_catalogs.h"
 #include "sql/system/system_internal.h"
@@ -25,7 +26,8 @@ enum subject {
     OF_LANGUAGE = 256,
     OF_TABLESPACE = 512,
     OF_SERVER = 1024,
-    OF_ROLE = 2048
+    OF_ROLE = 2048,
+    OF_SETTING = 4096
 };
 enum { OF_COLUMNS = OF_TABLE | OF_COLUMN | OF_ANY_COLUMN };
 
@@ -41,6 +43,8 @@ static const struct {
              {"trigger", OF_TABLE, MAY_TRIGGER},
              {"usage", OF_SEQUENCE, MAY_INSERT},
              {"usage", OF_SCHEMA | OF_TYPE | OF_LANGUAGE | OF_SERVER | OF_ROLE, MAY_CONNECT},
+             {"set", OF_SETTING, MAY_UPDATE},
+             {"alter system", OF_SETTING, MAY_ADMINISTER},
              {"member", OF_ROLE, MAY_READ},
              {"execute", OF_FUNCTION, MAY_CONNECT},
              {"connect", OF_DATABASE, MAY_CONNECT},
@@ -54,7 +58,7 @@ struct question {
     const char *user;
     struct value object;
     bool by_oid, unknown;
-    bool may_use; /* of OF_SCHEMA */
+    bool may_use; /* of OF_SCHEMA and OF_SETTING */
     struct access_object target;
     unsigned granted;               /* beside the grants on the target */
     const char *role;               /* of OF_ROLE */
@@ -154,6 +158,7 @@ static bool find_object(struct question *question)
     case OF_TABLESPACE:
         return oid == OID_DEFAULT_TABLESPACE || strcmp(name, "pg_default") == 0 ||
                fail_unknown(question, "42704", "tablespace");
+    case OF_SETTING: return setting_is_granted(context->txn, question->user, name, &question->may_use, context->error);
     case OF_ROLE:
         question->role = question->by_oid ? role_name(context, oid) : name;
         return question->role != NULL || fail_unknown(question, "42704", "role");
@@ -188,7 +193,9 @@ static bool holds(const struct question *question, unsigned privilege, bool to_g
     if (question->subject == OF_ROLE && !to_grant && strcmp(question->role, "pg_database_owner") == 0)
         return (privileges_of_user(txn, question->user, question->target) & MAY_ADMINISTER) != 0 ||
                (privilege != MAY_CONNECT && can_become_administrator(txn, question->user));
-    if (question->subject == OF_ROLE || (to_grant && question->subject == OF_DATABASE))
+    if (question->subject == OF_SETTING && privilege == MAY_UPDATE && !to_grant)
+        return question->may_use || (privileges_of_user(txn, question->user, question->target) & MAY_ADMINISTER) != 0;
+    if ((question->subject & (OF_ROLE | OF_SETTING)) != 0 || (to_grant && question->subject == OF_DATABASE))
         return (privileges_of_user(txn, question->user, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER) != 0;
     if (routine != NULL && (routine->routine->restricted || to_grant))
         return (privileges_of_user(txn, question->user, privileges_object(txn, routine)) &
@@ -205,7 +212,7 @@ static bool answer(struct question *question, char *list, struct value *out)
     for (char *word; (word = strsep(&list, ",")) != NULL;) {
         word += strspn(word, " ");
         for (size_t end = strlen(word); end > 0 && word[end - 1] == ' '; end--) word[end - 1] = 0;
-        char *option = strchr(word, ' ');
+        char *option = strcasestr(word, " with ");
         bool to_grant = option != NULL && (strcasecmp(option, " with grant option") == 0 ||
                                            strcasecmp(option, " with admin option") == 0);
         if (to_grant) *option = 0;
@@ -274,9 +281,9 @@ static struct value acl_role(struct sql_context *context, char *name)
 
 static bool explode(struct call *call, const struct value *args, struct set_state *state, struct value *row)
 {
-    static const char letters[] = "arwdDxtXUCTc";
-    static const char *const names[] = {"INSERT",  "SELECT",  "UPDATE", "DELETE", "TRUNCATE",  "REFERENCES",
-                                        "TRIGGER", "EXECUTE", "USAGE",  "CREATE", "TEMPORARY", "CONNECT"};
+    static const char letters[] = "arwdDxtXUCTcs";
+    static const char *const names[] = {"INSERT",  "SELECT", "UPDATE", "DELETE",    "TRUNCATE", "REFERENCES", "TRIGGER",
+                                        "EXECUTE", "USAGE",  "CREATE", "TEMPORARY", "CONNECT",  "SET"};
     for (size_t at; (at = (size_t)state->position++) / ARRAY_COUNT(names) < array_count(args[0]);) {
         struct value item = array_at(args[0], at / ARRAY_COUNT(names));
         if (!sql_keep_going(call->context)) return false;
@@ -322,6 +329,7 @@ const struct function privilege_functions[] = {
     FOR_ANY_USER("has_column_privilege", OF_COLUMN, TYPE_TEXT, TYPE_INT2),
     FOR_ANY_USER("has_column_privilege", OF_COLUMN, TYPE_OID, TYPE_TEXT),
     FOR_ANY_USER("has_column_privilege", OF_COLUMN, TYPE_OID, TYPE_INT2),
+    FOR_ANY_USER("has_parameter_privilege", OF_SETTING, TYPE_TEXT),
     FOR_ANY_USER("pg_has_role", OF_ROLE, TYPE_NAME),
     FOR_ANY_USER("pg_has_role", OF_ROLE, TYPE_OID),
     SQL_FUNCTION("acldefault", default_privileges, TYPE_ACLITEM_ARRAY, (TYPE_CHAR, TYPE_OID), .flags = STABLE),

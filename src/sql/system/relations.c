@@ -312,6 +312,9 @@ static struct column pg_conversion_columns[] = {
 static struct column pg_db_role_setting_columns[] = {REQUIRED(1, setdatabase, OID), REQUIRED(2, setrole, OID),
                                                      NULLABLE(3, setconfig, TEXT_ARRAY)};
 
+static struct column pg_parameter_acl_columns[] = {REQUIRED(1, oid, OID), REQUIRED(2, parname, TEXT),
+                                                   NULLABLE(3, paracl, ACLITEM_ARRAY)};
+
 static struct column pg_default_acl_columns[] = {REQUIRED(1, oid, OID), REQUIRED(2, defaclrole, OID),
                                                  REQUIRED(3, defaclnamespace, OID), REQUIRED(4, defaclobjtype, CHAR),
                                                  REQUIRED(5, defaclacl, ACLITEM_ARRAY)};

@@ -8,6 +8,7 @@
 #include "data/access/role_options.h"
 #include "sql/catalog/defaults.h"
 #include "sql/catalog/privileges.h"
+#include "sql/catalog/setting_rights.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/routine_catalogs.h"
 #include "sql/system/system_internal.h"
@@ -262,6 +263,34 @@ static bool default_rows(struct system_scan *scan, enum default_kind kind)
 
 bool pg_default_acl_rows(struct system_scan *scan) { return default_rows(scan, DEFAULT_PRIVILEGES); }
 bool pg_db_role_setting_rows(struct system_scan *scan) { return default_rows(scan, DEFAULT_SETTINGS); }
+
+bool pg_parameter_acl_rows(struct system_scan *scan)
+{
+    struct arena *arena = scan->context.arena;
+    struct default_list list;
+    if (!defaults_read(scan->txn, DEFAULT_DATABASE_GRANTS, false, &list, scan->context.error)) return false;
+    bool *done = ARENA_ARRAY(arena, bool, list.count);
+    struct value *items = ARENA_ARRAY(arena, struct value, list.count);
+    for (size_t i = 0; i < list.count && sql_keep_going(&scan->context); i++) {
+        size_t count = 0;
+        if (done[i] || !default_is_setting_grant(&list.entries[i])) continue;
+        for (size_t k = i; k < list.count; k++) {
+            const struct default_entry *entry = &list.entries[k];
+            if (strcmp(entry->name, list.entries[i].name) != 0) continue;
+            done[k] = true;
+            if (is_shown(scan, &entry->grant))
+                items[count++] = value_string(
+                    arena_printf(arena, "%s=s/pg_database_owner", role_name_in_acl(arena, entry->grant.role_name)));
+        }
+        if (count == 0) continue;
+        row_begin(scan);
+        row_int(scan, "oid", OID_FIRST_DEFAULT_ACL + (int64_t)i);
+        row_text(scan, "parname", list.entries[i].name);
+        row_array(scan, "paracl", items, count);
+        row_end(scan);
+    }
+    return !scan->failed && sql_keep_going(&scan->context);
+}
 
 struct acl {
     struct stored_grant *items;

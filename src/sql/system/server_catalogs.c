@@ -224,6 +224,8 @@ static void set_choices(struct system_scan *scan, const char *choices)
 
 bool pg_settings_rows(struct system_scan *scan)
 {
+    static const char *const contexts[] = {
+        [SETTING_OF_USERS] = "user", [SETTING_GRANTED] = "superuser", [SETTING_FIXED] = "internal"};
     struct setting_description setting;
     for (size_t i = 0; sql_settings_at(sql_txn_settings(scan->txn), i, &setting); i++) {
         row_begin(scan);
@@ -232,7 +234,7 @@ bool pg_settings_rows(struct system_scan *scan)
         row_text(scan, "setting",
                  setting.unit != NULL ? arena_printf(arena, "%" PRId64, setting.amount) : setting.value);
         row_text(scan, "unit", setting.unit);
-        row_text(scan, "context", setting.fixed ? "internal" : "user");
+        row_text(scan, "context", contexts[sql_settings_class(setting.name)]);
         struct setting_origin origin = sql_settings_origin(sql_txn_settings(scan->txn), &setting, arena);
         row_text(scan, "source", origin.source);
         if (setting.choices != NULL) set_choices(scan, setting.choices);

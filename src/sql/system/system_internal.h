@@ -165,7 +165,7 @@ bool produce_nothing(struct sql_txn *txn, struct arena *arena, struct virtual_ro
 
 /* clang-format off */
 #define FILLED_CATALOGS(X) \
-    X(2600, pg_aggregate) \
+    X(2600, pg_aggregate) X(6243, pg_parameter_acl) \
     X(6104, pg_publication) X(6237, pg_publication_namespace) X(6106, pg_publication_rel) \
     X(6100, pg_subscription) X(6102, pg_subscription_rel) X(12241, pg_stat_subscription) \
     X(12242, pg_stat_subscription_stats) \

@@ -55,6 +55,10 @@ bool mongo_at_snapshot(struct mongo_command *command, void (*body)(struct mongo_
     struct error err;
     if (given.type != BSON_MISSING && as_of == 0)
         return doc_fail(context, DOC_INVALID_OPTIONS, "atClusterTime must be a timestamp that is not in the future");
+    /* A retention keeps more, but for administrators: others would see what was deleted before they got their grants. */
+    if (as_of != 0 && hlc_ms(as_of) + data_history_ms(command->server->options.data) < context->now_ms &&
+        !mongo_require(command, command->message.database, MAY_ADMINISTER))
+        return false;
     context->cache = NULL; /* it has the collections as they are now */
     txn_begin(context->session, (struct txn_options){.isolation = TXN_REPEATABLE_READ, .as_of = as_of});
     if (doc_check_status(context, txn_snapshot(context->session, &command->table, 1, &err), &err)) body(command, ctx);

@@ -120,10 +120,11 @@ static bool create_slot(struct pg_connection *connection, const struct replicati
     if (!ok) return false;
     hlc_t position = slot->hold.position;
     if (command->snapshot == SNAPSHOT_USE) replication_use_snapshot(connection->session, position);
-    const char *snapshot = replication_snapshot_name(&txn->arena, position);
     struct value values[] = {
         value_string(arena_strdup(&txn->arena, command->slot)), value_string(lsn_format(&lsn, lsn_after(position))),
-        command->snapshot == SNAPSHOT_EXPORT ? value_string(snapshot) : value_null(), value_string(SLOT_PLUGIN)};
+        command->snapshot == SNAPSHOT_EXPORT ? value_string(replication_export_snapshot(connection->session, position))
+                                             : value_null(),
+        value_string(SLOT_PLUGIN)};
     return answer(connection, "CREATE_REPLICATION_SLOT", columns, values, err);
 }
 

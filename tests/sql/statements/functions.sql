@@ -77,6 +77,5 @@ DROP SCHEMA functions CASCADE;
 -- refused
 CREATE FUNCTION public.f() RETURNS int LANGUAGE plpython3u AS 'return 1';
 SELECT current_query();
-SELECT has_parameter_privilege('work_mem', 'SET');
 SELECT oidvectortypes('23');
 SELECT schema_to_xml('public', true, true, '');
