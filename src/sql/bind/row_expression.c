@@ -9,10 +9,28 @@
 
 struct row_expression {
     struct row_expression_description description;
+    bool
+        has_default_style; /* it is immutable, or earlier releases took it to be, and so may have built an index on it */
     const struct expr *expr;
     struct column_set columns;
     size_t column_count; /* of the relation */
 };
+
+/* Whether it prints a value of any type, as `at || '!'` does, with a text that a cast would take from the session. */
+static bool prints_by_session(const struct expr *expr)
+{
+    const struct function *function = expr->function;
+    bool prints = function != NULL && function->result == TYPE_TEXT && (function->flags & FUNCTION_ROUTINE) == 0;
+    for (size_t i = 0; i < expr->arg_count; i++) {
+        if (expr->args[i] == NULL) continue;
+        uint32_t parameter = prints && i < FUNCTION_PARAMETERS_MAX ? function->parameters[i] : TYPE_NONE;
+        if (((parameter == TYPE_ANYELEMENT || parameter == TYPE_ANYNONARRAY) &&
+             !cast_is_immutable(expr->args[i]->type, TYPE_TEXT)) ||
+            prints_by_session(expr->args[i]))
+            return true;
+    }
+    return false;
+}
 
 bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const struct row_expression_options *options,
                          struct arena *arena, const struct row_expression **out, struct sql_error *err)
@@ -29,7 +47,9 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
     bool *used = ARENA_ARRAY(arena, bool, result->column_count);
     for (size_t i = 0; i < expr->columns.count; i++) used[expr->columns.ids[i]] = true;
     /* As in PostgreSQL, a part that constants rule out does not keep the whole from being immutable. */
-    bool immutable = (expr_simplify(&builder, expr)->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0;
+    const struct expr *simple = expr_simplify(&builder, expr);
+    result->has_default_style = (simple->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0;
+    bool immutable = result->has_default_style && !prints_by_session(simple);
     result->description = (struct row_expression_description){
         expr->type, expr->typmod, immutable, (expr->flags & EXPR_VOLATILE) != 0, used, name, expr->collation};
     result->expr = plan_finish_expr(&builder, expr);
@@ -73,7 +93,7 @@ bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expre
     struct evaluator evaluator = {.txn = txn, .context = *sql_txn_context(txn)};
     evaluator.context.error = err;
     /* The cast of bytea to text counts as immutable, so an index entry must not depend on the writer's bytea_output. */
-    if (expression->description.immutable) evaluator.context.style = (struct text_style){0};
+    if (expression->has_default_style) evaluator.context.style = (struct text_style){0};
     struct batch batch = {arena_alloc(scratch, expression->column_count * sizeof *batch.columns), 1};
     for (size_t i = 0; i < expression->columns.count; i++)
         batch.columns[expression->columns.ids[i]] = &row[expression->columns.ids[i]];

@@ -26,6 +26,7 @@
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/dropped_databases.h"
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
@@ -213,6 +214,7 @@ bool catalog_prepare_commit(struct sql_txn *txn, struct sql_error *err)
 void catalog_end_transaction(struct sql_txn *txn)
 {
     catalog_roll_back(txn, (struct catalog_mark){0});
+    snapshot_forget_tables(txn);
     if (txn->catalog.past == NULL) return;
     schema_view_unref(txn->catalog.past);
     txn->catalog.past = NULL;
@@ -223,6 +225,7 @@ void catalog_session_deinit(struct sql_txn *txn)
 {
     struct catalog_session *catalog = &txn->catalog;
     drop_changes(catalog, 0);
+    snapshot_forget_tables(txn);
     release_retired(catalog);
     schema_view_unref(txn->names.view);
     schema_view_unref(catalog->past);

@@ -138,6 +138,7 @@ struct catalog_session {
     struct buf guarded;       /* of uint32_t: the objects that the transaction has guarded */
     struct buf retired;       /* of view pointers: replaced during this statement, which may still point into them */
     struct buf replaced;      /* of object pointers: likewise */
+    struct buf earlier;       /* old_snapshot.c's */
 };
 
 struct catalog_mark {

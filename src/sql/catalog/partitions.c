@@ -139,6 +139,13 @@ const struct constraint *partition_parent_constraint(struct sql_names *names, co
     return NULL;
 }
 
+const struct constraint *relation_constraint(const struct relation *relation, uint32_t oid)
+{
+    for (size_t i = 0; i < relation->constraint_count; i++)
+        if (relation->constraints[i].oid == oid) return &relation->constraints[i];
+    return NULL;
+}
+
 static bool is_deferrable_key(const struct constraint *constraint)
 {
     return constraint_is_key(constraint) && constraint->deferrable;

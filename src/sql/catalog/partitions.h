@@ -87,6 +87,7 @@ const struct index *partition_parent_index(struct sql_names *names, const struct
 const struct constraint *partition_parent_constraint(struct sql_names *names, const struct relation *table,
                                                      const struct constraint *constraint);
 
+const struct constraint *relation_constraint(const struct relation *relation, uint32_t oid); /* or NULL */
 static inline bool constraint_is_key(const struct constraint *constraint)
 {
     return constraint->kind == CONSTRAINT_PRIMARY || constraint->kind == CONSTRAINT_UNIQUE;

@@ -1,14 +1,13 @@
 /* alter_table.c - ALTER TABLE.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "sql/catalog/exclusions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/user_types.h"
-#include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/policy.h"
+#include "sql/ddl/prove.h"
 #include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/routine.h"
 #include "sql/ddl/tuning.h"
@@ -19,38 +18,52 @@
 
 /* ---- rewriting ---- */
 
+/* A pending check names its row by its storage id, and would not find it under another. */
 bool table_renew_storage(struct ddl *ddl, struct relation *table)
 {
-    return catalog_renew_storage(ddl->txn, table, ddl->err);
+    return ddl_check_nothing_pending(
+               ddl, table, ddl->tag != NULL && strncmp(ddl->tag, "TRUNCATE", 8) == 0 ? "TRUNCATE" : "ALTER TABLE") &&
+           catalog_renew_storage(ddl->txn, table, ddl->err);
 }
 
 /* The new definition has the old one's columns, and perhaps one more at the end. */
 struct conversion {
     struct sql_txn *txn;
     size_t old_count, new_count;
-    int column;
-    const struct row_expression *expression;
+    const struct row_expression *const *computed;
 };
 
 static bool convert_row(void *ctx, const struct value *old_values, struct value *new_values, struct arena *scratch,
                         struct sql_error *err)
 {
     const struct conversion *conversion = ctx;
-    for (size_t i = 0; i < conversion->new_count; i++)
+    for (size_t i = 0; i < conversion->new_count; i++) {
         new_values[i] = i < conversion->old_count ? old_values[i] : value_null();
-    return conversion->expression == NULL || row_expression_eval(conversion->txn, conversion->expression, old_values,
-                                                                 scratch, &new_values[conversion->column], err);
+        if (conversion->computed != NULL && conversion->computed[i] != NULL &&
+            !row_expression_eval(conversion->txn, conversion->computed[i], old_values, scratch, &new_values[i], err))
+            return false;
+    }
+    return true;
 }
 
-bool table_rewrite(struct ddl *ddl, struct relation *table, int column, const struct row_expression *expression)
+bool table_rewrite(struct ddl *ddl, struct relation *table, const struct row_expression *const *computed)
 {
     const struct relation *old = ddl_object(ddl, table->oid);
-    struct conversion conversion = {ddl->txn, old->column_count, table->column_count, column, expression};
-    return placement_check(ddl, table) && table_renew_storage(ddl, table) && ddl_store(ddl, table) &&
-           storage_rewrite(ddl->txn, old, table, convert_row, &conversion, ddl->err);
+    struct conversion conversion = {ddl->txn, old->column_count, table->column_count, computed};
+    if (!placement_check(ddl, table) || !table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
+    prove_note_rewrite(ddl, table);
+    return storage_rewrite(ddl->txn, old, table, convert_row, &conversion, ddl->err);
 }
 
 /* ---- columns ---- */
+
+static bool compute_last_column(struct ddl *ddl, struct relation *table, const struct row_expression *expression)
+{
+    typedef const struct row_expression *expression_pointer;
+    expression_pointer *computed = ARENA_ARRAY(ddl->arena, expression_pointer, table->column_count);
+    computed[table->column_count - 1] = expression;
+    return table_rewrite(ddl, table, computed);
+}
 
 /* A default that is the same for all rows is noted in the column, and no row is touched. */
 bool fill_new_column(struct ddl *ddl, struct relation *table, struct column *column)
@@ -61,22 +74,21 @@ bool fill_new_column(struct ddl *ddl, struct relation *table, struct column *col
     if (text != NULL && !row_expression_parse(ddl->txn, text, &options, ddl->arena, &expression, ddl->err))
         return false;
     if (column->generated_sql != NULL || (expression != NULL && row_expression_describe(expression)->is_volatile))
-        return table_rewrite(ddl, table, (int)table->column_count - 1, expression);
+        return compute_last_column(ddl, table, expression);
     struct value value = value_null();
     if (expression != NULL && !row_expression_eval(ddl->txn, expression, NULL, ddl->arena, &value, ddl->err))
         return modifier_is_domain(column->typmod) && /* which may refuse the value only if there is a row */
-               strncmp(ddl->err->sqlstate, "23", 2) == 0 &&
-               table_rewrite(ddl, table, (int)table->column_count - 1, expression);
+               strncmp(ddl->err->sqlstate, "23", 2) == 0 && compute_last_column(ddl, table, expression);
     if (!value.null) {
         struct buf stored = {0};
         value_encode(column->type, value, &stored);
         column->missing = bytes_of(arena_copy(object_arena(table), stored.p, stored.n), stored.n);
         buf_deinit(&stored);
     }
-    return ddl_store(ddl, table) &&
-           (!value.null || !column->not_null || storage_validate_rows(ddl->txn, table, ddl->err));
+    return ddl_store(ddl, table);
 }
 
+/* Its constraints follow in later phases. */
 static bool add_column(struct ddl *ddl, struct relation *table, const PgQuery__AlterTableCmd *command)
 {
     const PgQuery__ColumnDef *definition = command->def->column_def;
@@ -90,159 +102,7 @@ static bool add_column(struct ddl *ddl, struct relation *table, const PgQuery__A
     }
     return views_follow_column(ddl, table, table->column_count, definition->colname) &&
            column_add(ddl, table, definition) && column_set_generated(ddl, table, definition) &&
-           fill_new_column(ddl, table, &table->columns[table->column_count - 1]) &&
-           constraints_add(ddl, table->oid, &command->def, 1);
-}
-
-static bool check_type_can_change(struct ddl *ddl, const struct relation *table, int position)
-{
-    const struct relation *view;
-    if (!views_check_routines(ddl, table, (size_t)position) || !view_using_column(ddl, table, position, &view))
-        return false;
-    if (view != NULL && view->routine != NULL)
-        return sql_fail(ddl->err, "0A000", "cannot alter type of a column used by function %s", view->name);
-    if (view != NULL) {
-        sql_error_set(ddl->err, "0A000", "cannot alter type of a column used by a view or rule");
-        return sql_detail(ddl->err, "View %s depends on column \"%s\".", view->name, table->columns[position].name);
-    }
-    for (size_t i = 0; i < table->column_count; i++) {
-        bool used;
-        if (!expression_uses_column(ddl, table, table->columns[i].generated_sql, position, &used)) return false;
-        if (used) return sql_fail(ddl->err, "0A000", "cannot alter type of a column used by a generated column");
-    }
-    return true;
-}
-
-static bool retype_index_keys(struct ddl *ddl, struct relation *table)
-{
-    for (size_t i = 0; i < table->index_count; i++) {
-        for (size_t k = 0; k < table->indexes[i].key_count; k++) {
-            struct index_key *key = &table->indexes[i].keys[k];
-            struct row_expression_options options = {.relation = table, .clause = "index expressions"};
-            const struct row_expression *expression;
-            if (key->column < 0 &&
-                !row_expression_parse(ddl->txn, key->expression_sql, &options, ddl->arena, &expression, ddl->err))
-                return false;
-            key->type = key->column >= 0 ? table->columns[key->column].type : row_expression_describe(expression)->type;
-            if (table->indexes[i].method != INDEX_BTREE && !index_set_class(ddl, table, &table->indexes[i], key, NULL))
-                return false;
-            if (table->indexes[i].method == INDEX_BTREE && !type_is_ordered(key->type))
-                return sql_fail(ddl->err, "42704", "the new type can't be a key of index \"%s\"",
-                                table->indexes[i].name);
-        }
-    }
-    return placement_check(ddl, table);
-}
-
-/* Checks the foreign keys of `child` that have this column of `table` on either side. */
-static bool recheck_foreign_keys(struct ddl *ddl, const struct relation *child, const struct relation *table,
-                                 int position)
-{
-    for (size_t i = 0; child != NULL && i < child->constraint_count; i++) {
-        const struct constraint *foreign = &child->constraints[i];
-        bool involved = false;
-        for (size_t k = 0; foreign->kind == CONSTRAINT_FOREIGN && k < foreign->column_count; k++)
-            involved = involved || (child->oid == table->oid && foreign->columns[k] == position) ||
-                       (foreign->parent_oid == table->oid &&
-                        foreign->parent_numbers[k] == table->columns[position].number);
-        if (child->oid == table->oid &&
-            (foreign->kind == CONSTRAINT_EXCLUSION || (constraint_is_key(foreign) && foreign->deferrable)) &&
-            !constraint_validate(ddl, child, foreign))
-            return false;
-        if (involved && (!foreign_check_types(ddl, child, foreign) || !constraint_validate(ddl, child, foreign)))
-            return false;
-    }
-    return true;
-}
-
-static bool retype_identity(struct ddl *ddl, const struct relation *table, const struct column *column,
-                            PgQuery__TypeName *type)
-{
-    PgQuery__Node argument = PG_QUERY__NODE__INIT, option = PG_QUERY__NODE__INIT, *options[] = {&option};
-    PgQuery__DefElem as = PG_QUERY__DEF_ELEM__INIT;
-    argument.node_case = PG_QUERY__NODE__NODE_TYPE_NAME;
-    argument.type_name = type;
-    as.defname = "as";
-    as.arg = &argument;
-    option.def_elem = &as;
-    return column->identity == 0 ||
-           alter_sequence(ddl, owned_sequence(ddl, table->oid, column->number)->oid, options, 1);
-}
-
-/* In PostgreSQL every USING of a statement sees the old row; here the changes are made one after the other. */
-static bool fail_retyped(struct ddl *ddl)
-{
-    return sql_unsupported(ddl->err, "USING with a column whose type the same statement changes");
-}
-
-static bool note_retyped(struct ddl *ddl, const struct relation *table, int position,
-                         const struct row_expression *conversion)
-{
-    for (size_t i = 0; i < BUF_COUNT(ddl->retyped, int16_t); i++) {
-        int earlier = relation_column_by_number(table, BUF_ITEMS(ddl->retyped, int16_t)[i]);
-        if (earlier >= 0 && row_expression_describe(conversion)->used_columns[earlier]) return fail_retyped(ddl);
-    }
-    buf_put(&ddl->retyped, &table->columns[position].number, sizeof(int16_t));
-    return true;
-}
-
-static bool alter_type(struct ddl *ddl, struct relation *table, int position, const PgQuery__ColumnDef *definition)
-{
-    const struct relation *old = ddl_object(ddl, table->oid);
-    struct column *column = &table->columns[position];
-    const struct column *was = &old->columns[position];
-    const struct trigger *trigger;
-    if (!trigger_using_column(ddl, old, position, &trigger)) return false;
-    if (trigger != NULL)
-        return sql_fail(ddl->err, "0A000", "cannot alter type of a column used in a trigger definition");
-    if (!query_resolve_type(ddl->txn, definition->type_name, &column->type, &column->typmod, ddl->err) ||
-        !check_type_can_change(ddl, old, position))
-        return false;
-    const PgQuery__CollateClause *collate = definition->coll_clause;
-    if (!column_take_collation(ddl, column, domain_collation(&ddl->txn->names, column->typmod))) return false;
-    if (collate != NULL &&
-        !ddl_collation_named(ddl, collate->collname, collate->n_collname, column->type, &column->collation))
-        return false;
-    if (!ddl_use_type(ddl, table, column->name, (struct type_use){column->type, column->typmod})) return false;
-    const struct row_expression *conversion, *checked;
-    struct row_expression_options options = {old, "transform expressions", column->type, column->typmod, column->name};
-    const char *itself = ddl_qualified(ddl, "t", column->name) + strlen("t.");
-    if (definition->raw_default != NULL
-            ? !row_expression_bind(ddl->txn, definition->raw_default, &options, ddl->arena, &conversion, ddl->err)
-            : !row_expression_parse(ddl->txn, itself, &options, ddl->arena, &conversion, ddl->err)) {
-        if (definition->raw_default != NULL && ddl->retyped.n != 0 && strcmp(ddl->err->sqlstate, "42883") == 0)
-            return fail_retyped(ddl);
-        if (definition->raw_default != NULL || strcmp(ddl->err->sqlstate, "42804") != 0) return false;
-        struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
-        sql_error_set(ddl->err, "42804", "column \"%s\" cannot be cast automatically to type %s", column->name,
-                      type_format(&context, column->type, -1));
-        return sql_hint(ddl->err, "You might need to specify \"USING %s::%s\".", itself,
-                        type_format(&context, column->type, column->typmod));
-    }
-    if (column->default_sql != NULL &&
-        !row_expression_parse(ddl->txn, column->default_sql, &options, ddl->arena, &checked, ddl->err))
-        return sql_fail(ddl->err, "42804", "default for column \"%s\" cannot be cast automatically to its new type",
-                        column->name);
-    if (!note_retyped(ddl, old, position, conversion) || !texts_retype(ddl, table) || !retype_index_keys(ddl, table) ||
-        !retype_identity(ddl, table, column, definition->type_name))
-        return false;
-    bool both_text = (was->type == TYPE_TEXT || was->type == TYPE_VARCHAR) &&
-                     (column->type == TYPE_TEXT || column->type == TYPE_VARCHAR);
-    bool wider = both_text && (column->typmod == -1 || (was->typmod >= 0 && column->typmod >= was->typmod));
-    if (definition->raw_default == NULL && was->collation == column->collation &&
-        (wider || (was->type == column->type && was->typmod == column->typmod)))
-        return ddl_store(ddl, table);
-    for (size_t i = 0; i < table->index_count; i++) {
-        if (!table->indexes[i].unique && exclusion_of_index(table, &table->indexes[i]) == NULL)
-            index_choose_layout(ddl, &table->indexes[i]);
-        if (!index_choose_sort_keys(ddl, table, &table->indexes[i])) return false;
-    }
-    if (!table_rewrite(ddl, table, position, conversion) || !recheck_foreign_keys(ddl, table, table, position))
-        return false;
-    uint32_t next = 0;
-    for (const struct relation *child; (child = schema_next_child(&ddl->txn->names, table, &next)) != NULL;)
-        if (child->oid != table->oid && !recheck_foreign_keys(ddl, child, table, position)) return false;
-    return true;
+           fill_new_column(ddl, table, &table->columns[table->column_count - 1]);
 }
 
 static bool drop_not_null(struct ddl *ddl, struct relation *table, int position)
@@ -300,12 +160,11 @@ static bool alter_column(struct ddl *ddl, struct relation *table, const PgQuery_
     struct column *column = &table->columns[position];
     switch (command->subtype) {
     case COMMAND(DropColumn): return drop_column(ddl, table->oid, command->name);
-    case COMMAND(AlterColumnType): return alter_type(ddl, table, position, command->def->column_def);
     case COMMAND(DropNotNull): return drop_not_null(ddl, table, position);
     case COMMAND(SetNotNull):
         if (column->not_null) return true;
         column->not_null = true;
-        return ddl_store(ddl, table) && storage_validate_rows(ddl->txn, table, ddl->err);
+        return ddl_store(ddl, table);
     case COMMAND(ColumnDefault):
         if (column->identity != 0 || column->generated_sql != NULL)
             return sql_fail(ddl->err, "42601", "column \"%s\" of relation \"%s\" is %s column", column->name,
@@ -342,7 +201,7 @@ static bool alter_constraint(struct ddl *ddl, struct relation *table, const PgQu
     if (command->subtype == COMMAND(ValidateConstraint)) {
         if (constraint->validated) return true;
         constraint->validated = true;
-        return ddl_store(ddl, table) && constraint_validate(ddl, table, constraint);
+        return ddl_store(ddl, table);
     }
     if (constraint->kind != CONSTRAINT_FOREIGN)
         return sql_fail(ddl->err, "42809", "constraint \"%s\" of relation \"%s\" is not a foreign key constraint", name,
@@ -390,6 +249,12 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
            (!places || repartition_table(ddl, ddl_object(ddl, oid), options, resets, is_only));
 }
 
+static bool fail_kind(struct ddl *ddl, const struct relation *found)
+{
+    return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported",
+                    ddl_kind_name(relation_shown_kind(found)), found->name);
+}
+
 bool alter_table_command(struct ddl *ddl, const struct relation *found, const PgQuery__AlterTableCmd *command,
                          bool is_only)
 {
@@ -411,8 +276,7 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     bool sets_view_default = command->subtype == COMMAND(ColumnDefault) && found->kind == OBJECT_VIEW;
     if (sets_view_default && !ddl_require_version_3(ddl, "a default of a view")) return false;
     if (!sets_view_default && (sets_options ? found->kind : relation_shown_kind(found)) != OBJECT_TABLE)
-        return sql_fail(ddl->err, "0A000", "this ALTER of %s \"%s\" is not supported",
-                        ddl_kind_name(relation_shown_kind(found)), found->name);
+        return fail_kind(ddl, found);
     if (sets_options) return set_options(ddl, found->oid, command, is_only);
     struct relation *table = ddl_edit(ddl, found->oid);
     if (table == NULL) return false;
@@ -421,7 +285,6 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     switch (command->subtype) {
     case COMMAND(AddColumn): return add_column(ddl, table, command);
     case COMMAND(DropColumn):
-    case COMMAND(AlterColumnType):
     case COMMAND(DropNotNull):
     case COMMAND(SetNotNull):
     case COMMAND(ColumnDefault):
@@ -462,6 +325,116 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
                     value != NULL ? value->name + strlen("AT_") : "");
 }
 
+/* ---- phases ---- */
+
+/* PostgreSQL runs the actions of a statement in this order, and those of one phase as they were written. */
+enum phase {
+    PHASE_DROP,
+    PHASE_RETYPE,
+    PHASE_DROP_SOURCE, /* a column that USING reads: PostgreSQL reads it after its drop */
+    PHASE_ADD_COLUMN,
+    PHASE_NOT_NULL,
+    PHASE_ADOPT_INDEX,
+    PHASE_ADD_INDEX,
+    PHASE_ADD_OTHER,
+    PHASE_REST,
+};
+
+static enum phase phase_of(const PgQuery__AlterTableCmd *command)
+{
+    switch (command->subtype) {
+    case COMMAND(DropColumn):
+    case COMMAND(DropConstraint):
+    case COMMAND(DropNotNull):
+    case COMMAND(DropExpression):
+    case COMMAND(DropIdentity): return PHASE_DROP;
+    case COMMAND(AlterColumnType): return PHASE_RETYPE;
+    case COMMAND(AddColumn): return PHASE_ADD_COLUMN;
+    case COMMAND(SetNotNull): return PHASE_NOT_NULL;
+    case COMMAND(ColumnDefault): return command->def != NULL ? PHASE_ADD_OTHER : PHASE_DROP;
+    case COMMAND(AddIdentity): return PHASE_ADD_OTHER;
+    case COMMAND(AddConstraint): {
+        const PgQuery__Constraint *constraint = command->def->constraint;
+        if (constraint->contype == PG_QUERY__CONSTR_TYPE__CONSTR_CHECK ||
+            constraint->contype == PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN)
+            return PHASE_ADD_OTHER;
+        return *constraint->indexname != 0 ? PHASE_ADOPT_INDEX : PHASE_ADD_INDEX;
+    }
+    default: return PHASE_REST;
+    }
+}
+
+struct action {
+    const PgQuery__AlterTableCmd *command;
+    enum phase phase;
+    bool added_column; /* it was not skipped for IF NOT EXISTS */
+};
+
+struct alteration {
+    uint32_t oid;
+    bool recurses;
+    struct action *actions;
+    size_t count;
+    const PgQuery__AlterTableCmd **retypes;
+    size_t retype_count;
+};
+
+static bool plan_actions(struct ddl *ddl, const PgQuery__AlterTableStmt *node, struct alteration *it)
+{
+    typedef const PgQuery__AlterTableCmd *command_pointer;
+    it->actions = ARENA_ARRAY(ddl->arena, struct action, it->count);
+    it->retypes = ARENA_ARRAY(ddl->arena, command_pointer, it->count);
+    for (size_t i = 0; i < it->count; i++) {
+        command_pointer command = node->cmds[i]->alter_table_cmd;
+        it->actions[i] = (struct action){command, phase_of(command)};
+        if (command->subtype == COMMAND(AlterColumnType)) it->retypes[it->retype_count++] = command;
+    }
+    for (struct action *action = it->actions; action < it->actions + it->count; action++) {
+        bool is_read = false;
+        for (size_t k = 0; action->command->subtype == COMMAND(DropColumn) && !is_read && k < it->retype_count; k++)
+            if (strcmp(it->retypes[k]->name, action->command->name) != 0 &&
+                !syntax_names_column(ddl, it->retypes[k]->def->column_def->raw_default, action->command->name,
+                                     &is_read))
+                return false;
+        if (is_read) action->phase = PHASE_DROP_SOURCE;
+        if (!sql_txn_poll(ddl->txn, ddl->err)) return false;
+    }
+    return true;
+}
+
+/* Adds the constraints of two rounds that stood in the definitions of new columns. */
+static bool add_column_constraints(struct ddl *ddl, const struct alteration *it, enum constraint_round first)
+{
+    for (const struct action *action = it->actions; action < it->actions + it->count; action++) {
+        if (!action->added_column) continue;
+        const PgQuery__ColumnDef *definition = action->command->def->column_def;
+        if (!column_add_constraints(ddl, it->oid, definition, first) ||
+            !column_add_constraints(ddl, it->oid, definition, first + 1) || !partitions_follow(ddl, it->oid, true))
+            return false;
+    }
+    return true;
+}
+
+static bool run_phase(struct ddl *ddl, const struct alteration *it, enum phase phase)
+{
+    if (phase == PHASE_RETYPE) {
+        if (it->retype_count == 0) return true;
+        if (relation_shown_kind(ddl_object(ddl, it->oid)) != OBJECT_TABLE)
+            return fail_kind(ddl, ddl_object(ddl, it->oid));
+        return partitions_retype(ddl, it->oid, it->retypes, it->retype_count, it->recurses);
+    }
+    if ((phase == PHASE_ADD_INDEX && !add_column_constraints(ddl, it, ROUND_PRIMARY)) ||
+        (phase == PHASE_ADD_OTHER && !add_column_constraints(ddl, it, ROUND_CHECK)))
+        return false;
+    for (struct action *action = it->actions; action < it->actions + it->count; action++) {
+        if (action->phase != phase) continue;
+        size_t columns = ddl_object(ddl, it->oid)->column_count;
+        if (!partitions_alter(ddl, it->oid, action->command, it->recurses, it->count == 1)) return false;
+        action->added_column = phase == PHASE_ADD_COLUMN && ddl_object(ddl, it->oid)->column_count > columns;
+    }
+    return true;
+}
+
 bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
 {
     const struct relation *table;
@@ -471,11 +444,16 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     if (node->objtype == OBJECT_TYPE(TYPE)) return alter_composite(ddl, node);
     if (node->objtype == OBJECT_TYPE(INDEX)) return alter_index(ddl, node);
     if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
-    if (table != NULL && storage_has_deferred(ddl->txn, table->oid))
-        return sql_fail(ddl->err, "55006", "cannot ALTER TABLE \"%s\" because it has pending trigger events",
-                        table->name);
-    for (size_t i = 0; table != NULL && i < node->n_cmds; i++)
-        if (!partitions_alter(ddl, table->oid, node->cmds[i]->alter_table_cmd, node->relation->inh, node->n_cmds == 1))
-            return false;
+    if (table == NULL) return true;
+    struct alteration it = {table->oid, node->relation->inh, .count = node->n_cmds};
+    if (!plan_actions(ddl, node, &it)) return false;
+    bool reaches_partitions = false;
+    for (size_t i = 0; i < it.count; i++)
+        reaches_partitions |= it.recurses && (it.actions[i].phase != PHASE_REST ||
+                                              it.actions[i].command->subtype == COMMAND(ValidateConstraint));
+    if (!(reaches_partitions ? partitions_check_nothing_pending : ddl_check_nothing_pending)(ddl, table, "ALTER TABLE"))
+        return false;
+    for (enum phase phase = PHASE_DROP; phase <= PHASE_REST; phase++)
+        if (!run_phase(ddl, &it, phase)) return false;
     return true;
 }

@@ -4,7 +4,6 @@
 #include "sql/ddl/exclusion.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
-#include "sql/storage/exclusion.h"
 
 struct constraint *constraint_find(const struct relation *table, const char *name)
 {
@@ -19,15 +18,6 @@ bool constraint_require(struct ddl *ddl, const struct relation *table, const cha
     *out = constraint_find(table, name);
     return *out != NULL ||
            sql_fail(ddl->err, "42704", "constraint \"%s\" of relation \"%s\" does not exist", name, table->name);
-}
-
-bool constraint_validate(struct ddl *ddl, const struct relation *table, const struct constraint *constraint)
-{
-    if (constraint->kind == CONSTRAINT_EXCLUSION)
-        return exclusion_validate(ddl->txn, table, constraint, table->oid != ddl->empty_table, ddl->err);
-    if (table->oid == ddl->empty_table || !constraint->validated) return true;
-    return constraint->kind != CONSTRAINT_CHECK ? storage_validate_foreign(ddl->txn, table, constraint, ddl->err)
-                                                : storage_validate_rows(ddl->txn, table, ddl->err);
 }
 
 static void add_column(struct relation *table, struct constraint *constraint, int column)
@@ -54,7 +44,7 @@ static bool add_check(struct ddl *ddl, struct relation *table, struct constraint
         if (description->used_columns[i]) add_column(table, constraint, (int)i);
     name_if_unnamed(ddl, table, constraint,
                     constraint->column_count == 1 ? table->columns[constraint->columns[0]].name : NULL, "check");
-    return ddl_store(ddl, table) && constraint_validate(ddl, table, constraint);
+    return ddl_store(ddl, table);
 }
 
 /* ---- primary keys and unique constraints ---- */
@@ -142,9 +132,7 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
     constraint->index_oid = index->oid;
     /* CREATE TABLE checks this at its end, once it has placed the table. */
     bool is_new = table->oid == ddl->empty_table;
-    if (!(index->primary || is_new || placement_check(ddl, table)) || !index_finish(ddl, table)) return false;
-    return !node->deferrable || (constraint_validate(ddl, table, constraint) &&
-                                 (!primary || is_new || storage_validate_rows(ddl->txn, table, ddl->err)));
+    return (index->primary || is_new || placement_check(ddl, table)) && index_finish(ddl, table);
 }
 
 /* ---- foreign keys ---- */
@@ -288,12 +276,10 @@ static bool add_foreign(struct ddl *ddl, struct relation *table, struct constrai
         names = i == 0 ? name : arena_printf(ddl->arena, "%s_%s", names, name);
     }
     name_if_unnamed(ddl, table, constraint, names, "fkey");
-    if (!find_parent_key(ddl, table, constraint, parent, node) || !foreign_check_types(ddl, table, constraint) ||
-        !read_set_columns(ddl, table, constraint, node))
+    if (!find_parent_key(ddl, table, constraint, parent, node) || !read_set_columns(ddl, table, constraint, node))
         return false;
     foreign_add_child(ddl, parent, table->oid);
-    return (parent == table || ddl_store(ddl, parent)) && ddl_store(ddl, table) &&
-           constraint_validate(ddl, table, constraint);
+    return (parent == table || ddl_store(ddl, parent)) && ddl_store(ddl, table);
 }
 
 bool constraint_add(struct ddl *ddl, uint32_t table_oid, const PgQuery__Constraint *node, const char *column)

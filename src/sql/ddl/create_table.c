@@ -151,23 +151,21 @@ bool column_set_generated(struct ddl *ddl, struct relation *table, const PgQuery
 
 /* ---- constraints ---- */
 
-enum constraint_round { ROUND_PRIMARY, ROUND_OTHER, ROUND_FOREIGN, ROUND_NEVER };
-
 static enum constraint_round round_of(const PgQuery__Constraint *constraint)
 {
     switch (constraint->contype) {
     case CONSTRAINT_TYPE(PRIMARY): return ROUND_PRIMARY;
-    case CONSTRAINT_TYPE(CHECK):
     case CONSTRAINT_TYPE(UNIQUE):
-    case CONSTRAINT_TYPE(EXCLUSION): return ROUND_OTHER;
+    case CONSTRAINT_TYPE(EXCLUSION): return ROUND_OTHER_INDEX;
+    case CONSTRAINT_TYPE(CHECK): return ROUND_CHECK;
     case CONSTRAINT_TYPE(FOREIGN): return ROUND_FOREIGN;
     default: return ROUND_NEVER;
     }
 }
 
 /* In a column's definition, DEFERRABLE and its kin are items of their own after the constraint that they belong to. */
-static bool add_column_constraints(struct ddl *ddl, uint32_t table_oid, const PgQuery__ColumnDef *definition,
-                                   enum constraint_round round)
+bool column_add_constraints(struct ddl *ddl, uint32_t table_oid, const PgQuery__ColumnDef *definition,
+                            enum constraint_round round)
 {
     for (size_t i = 0; i < definition->n_constraints; i++) {
         PgQuery__Constraint constraint = *definition->constraints[i]->constraint;
@@ -184,12 +182,13 @@ static bool add_column_constraints(struct ddl *ddl, uint32_t table_oid, const Pg
     return true;
 }
 
-bool constraints_add(struct ddl *ddl, uint32_t table_oid, PgQuery__Node *const *elements, size_t count)
+/* Keys come first, so that a foreign key can refer to its own table. */
+static bool constraints_add(struct ddl *ddl, uint32_t table_oid, PgQuery__Node *const *elements, size_t count)
 {
     for (enum constraint_round round = ROUND_PRIMARY; round < ROUND_NEVER; round++) {
         for (size_t i = 0; i < count; i++) {
             const PgQuery__Node *element = elements[i];
-            if (NODE_IS(element, COLUMN_DEF) && !add_column_constraints(ddl, table_oid, element->column_def, round))
+            if (NODE_IS(element, COLUMN_DEF) && !column_add_constraints(ddl, table_oid, element->column_def, round))
                 return false;
             if (NODE_IS(element, CONSTRAINT) && round_of(element->constraint) == round &&
                 !constraint_add(ddl, table_oid, element->constraint, NULL))

@@ -12,6 +12,7 @@
 #include "sql/ddl/grants.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/policy.h"
+#include "sql/ddl/prove.h"
 #include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/regional_ddl.h"
 #include "sql/ddl/routine.h"
@@ -35,7 +36,7 @@ static void ddl_end(struct ddl *ddl)
         object_unref(BUF_ITEMS(ddl->copies, object_pointer)[i]);
     buf_deinit(&ddl->copies);
     buf_deinit(&ddl->dropping);
-    buf_deinit(&ddl->retyped);
+    prove_forget(ddl);
 }
 
 uint32_t ddl_cluster_version(const struct ddl *ddl)
@@ -82,6 +83,25 @@ struct relation *ddl_edit(struct ddl *ddl, uint32_t oid)
     if (object == NULL) sql_txn_stale(ddl->txn, ddl->err);
     if (object == NULL || !catalog_lock(ddl->txn, object, DATA_EXCLUSIVE, ddl->err)) return NULL;
     return hold(ddl, object_copy(object));
+}
+
+bool ddl_store(struct ddl *ddl, struct relation *object)
+{
+    prove_note_change(ddl, object->oid);
+    return catalog_store(ddl->txn, object, ddl->err);
+}
+
+bool ddl_touch(struct ddl *ddl, uint32_t oid)
+{
+    if (ddl_object(ddl, oid) != prove_original(ddl, oid)) return true;
+    struct relation *object = ddl_edit(ddl, oid);
+    return object != NULL && ddl_store(ddl, object);
+}
+
+bool ddl_check_nothing_pending(struct ddl *ddl, const struct relation *table, const char *verb)
+{
+    return !storage_has_deferred(ddl->txn, table->oid) ||
+           sql_fail(ddl->err, "55006", "cannot %s \"%s\" because it has pending trigger events", verb, table->name);
 }
 
 /* ---- names ---- */
@@ -598,7 +618,8 @@ bool ddl_run(struct sql_txn *txn, PgQuery__Node *node, char *out_tag, struct sql
     bool ok = (txn->run->fresh && !database_is_cut_off(txn->database)) || catalog_refresh(txn, err);
     struct catalog_mark began = catalog_mark(txn);
     struct schema_view *before = ok ? schema_view_ref(txn->names.view) : NULL;
-    ok = ok && dispatch(&ddl, node) && cache_new_table(&ddl, node) && regions_finish_statement(&ddl, before, began);
+    ok = ok && dispatch(&ddl, node) && cache_new_table(&ddl, node) && prove_changes(&ddl) &&
+         regions_finish_statement(&ddl, before, began);
     schema_view_unref(before);
     ddl_end(&ddl);
     return ok;

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A step of DDL takes a copy of an object (ddl_edit), changes it and stores it (ddl_store); the next step finds the object
- * again by its oid. So CREATE TABLE is an empty table followed by the steps of ALTER TABLE. */
+ * again by its oid. So CREATE TABLE is an empty table followed by the steps of ALTER TABLE. No step tests rows against a
+ * constraint: the last one does that for all (prove.h). */
 #ifndef CAIRN_SQL_DDL_DDL_INTERNAL_H
 #define CAIRN_SQL_DDL_DDL_INTERNAL_H
 
@@ -12,6 +13,12 @@
 #include "sql/ddl/ddl.h"
 #include "sql/exec/query.h"
 #include "sql/storage/storage.h"
+
+/* The objects that a statement has stored, in order. See prove.c. */
+struct object_changes {
+    struct object_change *first, *last;
+    struct map by_oid;
+};
 
 /* One statement. */
 struct ddl {
@@ -26,7 +33,7 @@ struct ddl {
     bool drops;     /* it is DROP, which the owner of an object's schema may run too */
     bool unchecked; /* it has passed no check of owners.h yet, so only an administrator may change anything */
     const struct relation *examined; /* whose texts text_names_object is asked about, if the object may be a routine */
-    struct buf retyped;              /* of int16_t: the numbers of the columns whose type the statement has changed */
+    struct object_changes changes;
 };
 
 #define NODE_IS(node, kind) ((node) != NULL && (node)->node_case == PG_QUERY__NODE__NODE_##kind)
@@ -45,10 +52,11 @@ bool ddl_require_version_3(struct ddl *ddl, const char *feature);
 struct relation *ddl_new(struct ddl *ddl, enum object_kind kind, uint32_t namespace_oid,
                          const char *name);               /* NULL: failed */
 struct relation *ddl_edit(struct ddl *ddl, uint32_t oid); /* NULL: failed */
-static inline bool ddl_store(struct ddl *ddl, struct relation *object)
-{
-    return catalog_store(ddl->txn, object, ddl->err);
-}
+bool ddl_store(struct ddl *ddl, struct relation *object);
+/* Stores the object as it is, unless the statement has stored it. That fails the commits of those who have guarded it. */
+bool ddl_touch(struct ddl *ddl, uint32_t oid);
+/* Error 55006 if a deferred constraint or trigger has yet to see a row of the table. `verb` names the statement. */
+bool ddl_check_nothing_pending(struct ddl *ddl, const struct relation *table, const char *verb);
 
 /* The last two names of a list such as `schema.name`. */
 PgQuery__RangeVar ddl_name_of(PgQuery__Node *const *names, size_t count);
@@ -79,12 +87,13 @@ bool expression_store(struct ddl *ddl, const struct relation *owner, PgQuery__No
 /* The text to store for a view, in the statement's arena. */
 bool view_resolve(struct ddl *ddl, const PgQuery__Node *query, struct resolve_options options, const char **out);
 bool expression_uses_column(struct ddl *ddl, const struct relation *table, const char *text, int column, bool *out);
+bool syntax_names_column(struct ddl *ddl, PgQuery__Node *node, const char *name, bool *out); /* the node may be NULL */
 const char *sequence_literal(struct ddl *ddl, const struct relation *sequence); /* as stored text names it */
 /* Whether a stored text, which may be NULL, names the object as a relation, as a type or in a constant. */
 bool text_names_object(struct ddl *ddl, const char *text, const struct relation *object, bool *out);
 /* Rewrites the constants of an enum, given before and after a label got another name. */
 bool texts_rename_label(struct ddl *ddl, const struct relation *before, const struct relation *after);
-/* Resolves the checks and indexes of a table that is being edited again, after a column got another type. */
+/* Resolves the checks and indexes of a table that is being edited again, after columns got other types. */
 bool texts_retype(struct ddl *ddl, struct relation *table);
 /* Rewrites the stored texts of a table that is being edited. */
 bool texts_rename_column(struct ddl *ddl, struct relation *table, const char *from, const char *to);
@@ -115,8 +124,9 @@ bool column_set_generated(struct ddl *ddl, struct relation *table, const PgQuery
 bool column_set_default(struct ddl *ddl, struct relation *table, struct column *column, PgQuery__Node *expression);
 bool column_set_identity(struct ddl *ddl, struct relation *table, struct column *column,
                          const PgQuery__Constraint *identity);
-/* Adds the constraints of columns and of the table: keys first, so that a foreign key can refer to its own table. */
-bool constraints_add(struct ddl *ddl, uint32_t table_oid, PgQuery__Node *const *elements, size_t count);
+enum constraint_round { ROUND_PRIMARY, ROUND_OTHER_INDEX, ROUND_CHECK, ROUND_FOREIGN, ROUND_NEVER };
+bool column_add_constraints(struct ddl *ddl, uint32_t table_oid, const PgQuery__ColumnDef *definition,
+                            enum constraint_round round);
 
 bool table_check_placement(struct ddl *ddl, const char *tablespace, const char *access_method);
 /* Inserts the rows of a planned query into a table that has just been stored without rows. */
@@ -192,7 +202,6 @@ bool reindex(struct ddl *ddl, const PgQuery__ReindexStmt *node);
 bool constraint_add(struct ddl *ddl, uint32_t table_oid, const PgQuery__Constraint *node, const char *column);
 struct constraint *constraint_find(const struct relation *table, const char *name); /* or NULL */
 bool constraint_require(struct ddl *ddl, const struct relation *table, const char *name, struct constraint **out);
-bool constraint_validate(struct ddl *ddl, const struct relation *table, const struct constraint *constraint);
 bool foreign_check_types(struct ddl *ddl, const struct relation *table, const struct constraint *foreign);
 
 /* ---- alter_table.c ---- */
@@ -201,8 +210,14 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node);
 bool table_apply_cache_option(struct ddl *ddl, uint32_t oid, PgQuery__Node *const *options, size_t count, bool resets);
 bool table_renew_storage(struct ddl *ddl,
                          struct relation *table); /* of a table that is being edited: it has no rows then */
-/* Stores the edited table under new storage ids, and copies its rows. With an expression, that computes one column. */
-bool table_rewrite(struct ddl *ddl, struct relation *table, int column, const struct row_expression *expression);
+/* Stores the edited table under new storage ids, and copies its rows. `computed` is NULL, or has for each column NULL or the
+ * expression that computes it from the old row. */
+bool table_rewrite(struct ddl *ddl, struct relation *table, const struct row_expression *const *computed);
+
+/* ---- retype.c ---- */
+
+/* Runs all ALTER COLUMN TYPE commands of a statement on one table. */
+bool retype_columns(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *const *commands, size_t count);
 
 /* ---- drop.c ---- */
 

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Writers guard their table, and not the domains of its columns. So every change of a domain locks those tables and stores
- * them again. A writer that has used the old constraints then either commits before the rows are checked here, or fails its
+ * them again. A writer that has used the old constraints then either commits before the rows are tested (prove.c), or fails its
  * guard. A table that takes up the domain meanwhile must lock the domain first (ddl_use_type). */
 #include "sql/ddl/types.h"
 
@@ -95,40 +95,9 @@ bool create_domain(struct ddl *ddl, const PgQuery__CreateDomainStmt *node)
 
 /* ---- ALTER DOMAIN ---- */
 
-/* What the values that are stored must satisfy from now on. */
-struct demand {
-    const struct relation *domain;
-    bool not_null;
-    const char *check_sql; /* or NULL */
-};
-
-/* Checks the rows against a definition of the table that has no constraint but the demand, on this column. */
-static bool check_column(struct ddl *ddl, const struct demand *demand, const struct relation *table, size_t position)
-{
-    const char *name = table->columns[position].name;
-    struct relation *probe = object_copy(table);
-    struct constraint check = {.name = "", .kind = CONSTRAINT_CHECK, .check_sql = demand->check_sql, .validated = true};
-    probe->version = table->version;
-    probe->constraints = &check;
-    probe->constraint_count = demand->check_sql != NULL;
-    probe->index_count = relation_primary(table) != NULL;
-    for (size_t i = 0; i < probe->column_count; i++) {
-        probe->columns[i].name = i == position ? "value" : "";
-        probe->columns[i].not_null = i == position && demand->not_null;
-        probe->columns[i].generated_sql = NULL;
-    }
-    bool ok = storage_validate_rows(ddl->txn, probe, ddl->err);
-    object_unref(probe);
-    if (ok) return true;
-    if (strcmp(ddl->err->sqlstate, "23502") == 0)
-        return sql_fail(ddl->err, "23502", "column \"%s\" of table \"%s\" contains null values", name, table->name);
-    if (strcmp(ddl->err->sqlstate, "23514") != 0) return false;
-    return sql_fail(ddl->err, "23514", "column \"%s\" of table \"%s\" contains values that violate the new constraint",
-                    name, table->name);
-}
-
-/* `type` is the domain, or a type that is built on it. With `contained`, values of the domain are parts of its values. */
-static bool tell_users(struct ddl *ddl, const struct demand *demand, const struct relation *type, bool contained)
+/* `type` is the domain, or a type that is built on it. With `contained`, values of the domain are parts of its values.
+ * `stricter` is the domain if stored values must be tested, and else NULL. */
+static bool tell_users(struct ddl *ddl, const struct relation *stricter, const struct relation *type, bool contained)
 {
     if (!sql_check_stack(ddl->err) || !catalog_lock(ddl->txn, type, DATA_EXCLUSIVE, ddl->err) ||
         !catalog_refresh(ddl->txn, ddl->err))
@@ -141,24 +110,21 @@ static bool tell_users(struct ddl *ddl, const struct demand *demand, const struc
         for (size_t k = 0; user->kind != OBJECT_VIEW && k < user->column_count; k++) {
             uint32_t declared = type_declared(user->columns[k].type, user->columns[k].typmod);
             if (type_object(declared) != type->oid) continue;
-            bool inside = contained || declared % 2 != 0, demands = demand->not_null || demand->check_sql != NULL;
+            bool inside = contained || declared % 2 != 0;
             if (user->kind != OBJECT_TABLE) {
-                if (!tell_users(ddl, demand, user, inside || user->kind == OBJECT_COMPOSITE)) return false;
+                if (!tell_users(ddl, stricter, user, inside || user->kind == OBJECT_COMPOSITE)) return false;
                 continue;
             }
-            if (demands && inside)
+            if (stricter != NULL && inside)
                 return sql_fail(ddl->err, "0A000", "cannot alter type \"%s\" because column \"%s.%s\" uses it",
-                                demand->domain->name, user->name, user->columns[k].name);
-            struct relation *table = ddl_edit(ddl, user->oid);
-            if (table == NULL || !ddl_store(ddl, table) || (demands && !check_column(ddl, demand, table, k)))
-                return false;
+                                stricter->name, user->name, user->columns[k].name);
+            if (!ddl_touch(ddl, user->oid)) return false;
         }
     }
     return true;
 }
 
-static bool alter_check(struct ddl *ddl, struct relation *domain, const PgQuery__AlterDomainStmt *node,
-                        struct demand *demand)
+static bool alter_check(struct ddl *ddl, struct relation *domain, const PgQuery__AlterDomainStmt *node)
 {
     struct constraint *check = constraint_find(domain, node->name);
     if (check == NULL && node->missing_ok) {
@@ -174,7 +140,6 @@ static bool alter_check(struct ddl *ddl, struct relation *domain, const PgQuery_
         return true;
     }
     check->validated = true;
-    demand->check_sql = check->check_sql;
     return true;
 }
 
@@ -185,21 +150,22 @@ bool alter_domain(struct ddl *ddl, const PgQuery__AlterDomainStmt *node)
     struct relation *domain = ddl_edit(ddl, found->oid);
     if (domain == NULL) return false;
     struct column *base = &domain->columns[0];
-    struct demand demand = {domain};
-    bool ok = true;
+    bool ok = true, is_stricter = false;
     switch (node->subtype[0]) { /* the parser's letters */
     case 'T': ok = column_set_default(ddl, domain, base, node->def); break;
     case 'N': base->not_null = false; break;
     case 'O':
-        demand.not_null = !base->not_null;
+        is_stricter = !base->not_null;
         base->not_null = true;
         break;
     case 'C':
         ok = add_check(ddl, domain, node->def->constraint);
-        if (ok && !node->def->constraint->skip_validation)
-            demand.check_sql = domain->constraints[domain->constraint_count - 1].check_sql;
+        is_stricter = !node->def->constraint->skip_validation;
         break;
-    default: ok = alter_check(ddl, domain, node, &demand); break;
+    default:
+        ok = alter_check(ddl, domain, node);
+        is_stricter = node->subtype[0] == 'V';
+        break;
     }
-    return ok && ddl_store(ddl, domain) && tell_users(ddl, &demand, domain, false);
+    return ok && ddl_store(ddl, domain) && tell_users(ddl, is_stricter ? domain : NULL, domain, false);
 }

@@ -156,7 +156,7 @@ bool drop_index(struct ddl *ddl, uint32_t index_oid)
         if (table->constraints[i].index_oid == index_oid) OBJECT_REMOVE(table->constraints, table->constraint_count, i);
     for (size_t i = table->index_count; i-- > 0;)
         if (table->indexes[i].oid == index_oid) OBJECT_REMOVE(table->indexes, table->index_count, i);
-    return index->primary ? table_rewrite(ddl, table, -1, NULL) : ddl_store(ddl, table);
+    return index->primary ? table_rewrite(ddl, table, NULL) : ddl_store(ddl, table);
 }
 
 static bool drop_views_grouped_by_key(struct ddl *ddl, const struct relation *table, const struct constraint *key)
@@ -389,9 +389,7 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
     if (object == NULL) return true;
     if (ddl->unchecked && !ddl_check_administrator(ddl)) return false;
     if (fiber_stack_left() < FIBER_STACK_BYTES / 4) return sql_fail(ddl->err, "54001", "stack depth limit exceeded");
-    if (storage_has_deferred(ddl->txn, oid))
-        return sql_fail(ddl->err, "55006", "cannot DROP TABLE \"%s\" because it has pending trigger events",
-                        object->name);
+    if (!ddl_check_nothing_pending(ddl, object, "DROP TABLE")) return false;
     buf_put(&ddl->dropping, &oid, sizeof oid);
     return lock_for_drop(ddl, object) && policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
            drop_dependents(ddl, object) && catalog_remove(ddl->txn, object, ddl->err) &&
@@ -535,9 +533,6 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++) {
         struct relation *table = ddl_edit(ddl, BUF_ITEMS(ddl->dropping, uint32_t)[i]);
         if (table == NULL) return false;
-        if (storage_has_deferred(ddl->txn, table->oid))
-            return sql_fail(ddl->err, "55006", "cannot TRUNCATE \"%s\" because it has pending trigger events",
-                            table->name);
         table->truncations += ddl_cluster_version(ddl) >= CLUSTER_VERSION_3;
         if (!table_renew_storage(ddl, table) || !ddl_store(ddl, table)) return false;
         for (size_t k = 0; node->restart_seqs && k < table->column_count; k++) {

@@ -69,7 +69,7 @@ bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *c
     constraint->initially_deferred = node->initdeferred;
     const struct index_key *written = arena_copy(ddl->arena, index->keys, index->key_count * sizeof *written);
     for (size_t i = 0; i < index->key_count; i++) index->keys[exclusion_key_of(constraint, i)] = written[i];
-    return index_finish(ddl, table) && constraint_validate(ddl, table, constraint);
+    return index_finish(ddl, table);
 }
 
 void exclusion_copy(struct relation *table, struct constraint *to, const struct constraint *from)

@@ -5,6 +5,7 @@
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
+#include "sql/ddl/prove.h"
 
 enum { ONLINE_ATTEMPTS_MAX = 30 };
 
@@ -117,7 +118,7 @@ bool index_finish(struct ddl *ddl, struct relation *table)
     index.storage_id = 0;
     table->indexes[0] = index;
     for (size_t i = 0; i < index.key_count; i++) table->columns[index.keys[i].column].not_null = true;
-    return has_rows ? table_rewrite(ddl, table, -1, NULL) : ddl_store(ddl, table);
+    return has_rows ? table_rewrite(ddl, table, NULL) : ddl_store(ddl, table);
 }
 
 static bool add_expression_key(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *expression)
@@ -209,7 +210,11 @@ bool ddl_commit_step(struct ddl *ddl, bool (*step)(struct ddl *ddl, void *ctx), 
 {
     struct sql_txn *txn = ddl->txn;
     for (struct retry retry = {.attempts_max = ONLINE_ATTEMPTS_MAX};;) {
-        if (catalog_refresh(txn, ddl->err) && step(ddl, ctx) && sql_txn_restart(txn, ddl->err)) return true;
+        prove_forget(ddl);
+        bool ok = catalog_refresh(txn, ddl->err) && step(ddl, ctx) && prove_changes(ddl) &&
+                  sql_txn_restart(txn, ddl->err);
+        prove_forget(ddl);
+        if (ok) return true;
         /* A step whose outcome is unknown may have committed, and must not run again. */
         if (sql_error_class(ddl->err) != ERROR_CONFLICT || !ddl_abort_step(ddl) ||
             !sql_txn_retry(txn, &retry, RETRY_CONFLICT, ddl->err))
@@ -261,6 +266,9 @@ bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)
     if (!table_check_placement(ddl, node->table_space, "")) return false;
     if (!ddl_find(ddl, node->relation, 0, false, &found)) return false;
     if (found->kind != OBJECT_TABLE) return sql_fail(ddl->err, "42809", "\"%s\" is not a table", found->name);
+    if (!(node->relation->inh ? partitions_check_nothing_pending : ddl_check_nothing_pending)(ddl, found,
+                                                                                              "CREATE INDEX"))
+        return false;
     if (node->unique && found->continuous.state_id != 0)
         return sql_unsupported(ddl->err, "a unique index on a continuous view");
     if (node->concurrent && relation_is_partitioned(found))

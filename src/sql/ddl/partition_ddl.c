@@ -6,9 +6,9 @@
 #include "sql/ddl/partition_ddl.h"
 
 #include "sql/ddl/owners.h"
+#include "sql/ddl/prove.h"
 #include "sql/ddl/regional_ddl.h"
 #include "sql/ddl/routine.h"
-#include "sql/storage/routing.h"
 
 #define COMMAND(kind) PG_QUERY__ALTER_TABLE_TYPE__AT_##kind
 
@@ -106,7 +106,24 @@ static bool follow_constraint(struct ddl *ddl, uint32_t oid, const struct constr
         foreign_add_child(ddl, referenced, oid);
         if (referenced != table && !ddl_store(ddl, referenced)) return false;
     }
-    return ddl_store(ddl, table) && constraint_validate(ddl, table, constraint);
+    return ddl_store(ddl, table);
+}
+
+/* The partition has the parent's constraint already, but as NOT VALID. */
+static bool follow_validity(struct ddl *ddl, const struct relation *parent, const struct constraint *from, uint32_t oid)
+{
+    const struct relation *old_parent = prove_original(ddl, parent->oid), *old = prove_original(ddl, oid);
+    if (old_parent != NULL && relation_constraint(old_parent, from->oid) != NULL && old != NULL &&
+        partition_parent_oid(old) == parent->oid)
+        return true; /* an earlier release has allowed it, and `cairn check` tests the rows */
+    if (from->kind == CONSTRAINT_CHECK)
+        return sql_fail(ddl->err, "42P17",
+                        "constraint \"%s\" conflicts with NOT VALID constraint on child table \"%s\"", from->name,
+                        ddl_object(ddl, oid)->name);
+    struct relation *table = ddl_edit(ddl, oid);
+    if (table == NULL) return false;
+    table->constraints[partition_constraint(table, parent, from) - table->constraints].validated = true;
+    return ddl_store(ddl, table);
 }
 
 /* Each partition checks only its own rows, so equal keys must lie in one. Those of a table by region check all. */
@@ -138,9 +155,10 @@ static bool follow_parent(struct ddl *ddl, const struct relation *parent, uint32
             return false;
     for (size_t i = 0; i < parent->constraint_count; i++) {
         const struct constraint *constraint = &parent->constraints[i];
-        bool has_index = constraint->kind != CONSTRAINT_CHECK && constraint->kind != CONSTRAINT_FOREIGN;
-        if (!has_index && partition_constraint(ddl_object(ddl, oid), parent, constraint) == NULL &&
-            !follow_constraint(ddl, oid, constraint))
+        if (constraint->kind != CONSTRAINT_CHECK && constraint->kind != CONSTRAINT_FOREIGN) continue;
+        const struct constraint *own = partition_constraint(ddl_object(ddl, oid), parent, constraint);
+        if (own == NULL ? !follow_constraint(ddl, oid, constraint)
+                        : constraint->validated && !own->validated && !follow_validity(ddl, parent, constraint, oid))
             return false;
     }
     return sql_txn_poll(ddl->txn, ddl->err) && partitions_follow(ddl, oid, true);
@@ -193,21 +211,12 @@ static bool check_can_attach(struct ddl *ddl, const struct relation *parent, con
             return sql_unsupported(ddl->err, "a partition whose columns are in another order");
         if (position < 0 || own->type != wanted->type || own->typmod != wanted->typmod ||
             own->collation != wanted->collation || own->not_null < wanted->not_null ||
-            (own->generated_sql == NULL) != (wanted->generated_sql == NULL))
+            (own->generated_sql == NULL) != (wanted->generated_sql == NULL) ||
+            (own->generated_sql != NULL && strcmp(own->generated_sql, wanted->generated_sql) != 0))
             return sql_fail(ddl->err, "42804", "column \"%s\" of table \"%s\" differs from its parent's", wanted->name,
                             table->name);
     }
     return true;
-}
-
-/* Storing a table again makes the transactions fail that have added rows to it meanwhile, which the check can't see. */
-static bool check_rows(struct ddl *ddl, uint32_t oid)
-{
-    struct relation *table = ddl_edit(ddl, oid);
-    if (table == NULL || !ddl_store(ddl, table)) return false;
-    for (size_t i = 0; i < partition_count(table); i++)
-        if (!check_rows(ddl, table->partitioning->partitions[i])) return false;
-    return oid == ddl->empty_table || partition_check_rows(ddl->txn, table, ddl->err);
 }
 
 static bool attach(struct ddl *ddl, uint32_t parent_oid, uint32_t oid, const PgQuery__PartitionBoundSpec *bound)
@@ -218,13 +227,8 @@ static bool attach(struct ddl *ddl, uint32_t parent_oid, uint32_t oid, const PgQ
     table->partitioning->parent_oid = parent_oid;
     uint32_t *added = OBJECT_APPEND(parent, parent->partitioning->partitions, parent->partitioning->partition_count);
     *added = oid;
-    if (!ddl_store(ddl, table) || !ddl_store(ddl, parent)) return false;
-    for (size_t i = 0; i < partition_count(parent); i++) {
-        const struct relation *partition = partition_of(ddl, parent_oid, i);
-        if ((partition->oid == oid || partition->partitioning->bound.is_default) && !check_rows(ddl, partition->oid))
-            return false;
-    }
-    return follow_parent(ddl, parent, oid) && partition_follow_triggers(ddl, parent, oid);
+    return ddl_store(ddl, table) && ddl_store(ddl, parent) && follow_parent(ddl, parent, oid) &&
+           partition_follow_triggers(ddl, parent, oid);
 }
 
 bool partition_attach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)
@@ -255,22 +259,6 @@ static bool remove_from_parent(struct ddl *ddl, const struct relation *table)
     return parent != NULL && ddl_store(ddl, parent);
 }
 
-/* After a partition has left. Storing a child again makes the transactions fail that have added rows to it meanwhile. */
-static bool check_references(struct ddl *ddl, uint32_t parent_oid)
-{
-    const struct relation *parent = ddl_object(ddl, parent_oid);
-    uint32_t position = 0;
-    for (const struct relation *found; (found = schema_next_child(&ddl->txn->names, parent, &position)) != NULL;) {
-        struct relation *child = ddl_edit(ddl, found->oid);
-        if (child == NULL || !ddl_store(ddl, child)) return false;
-        for (size_t i = 0; i < child->constraint_count; i++)
-            if (child->constraints[i].parent_oid == parent_oid &&
-                !storage_validate_foreign(ddl->txn, child, &child->constraints[i], ddl->err))
-                return false;
-    }
-    return partition_parent_oid(parent) == 0 || check_references(ddl, partition_parent_oid(parent));
-}
-
 bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__PartitionCmd *command)
 {
     const struct relation *found;
@@ -285,8 +273,7 @@ bool partition_detach(struct ddl *ddl, uint32_t parent_oid, const PgQuery__Parti
     table->partitioning->parent_oid = 0;
     table->partitioning->bound = (struct partition_bound){0};
     if (!relation_is_partitioned(table)) table->partitioning = NULL;
-    return ddl_store(ddl, table) && partition_follow_triggers(ddl, NULL, table->oid) &&
-           check_references(ddl, parent_oid);
+    return ddl_store(ddl, table) && partition_follow_triggers(ddl, NULL, table->oid);
 }
 
 bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent, const PgQuery__RangeVar *of_partition)
@@ -404,12 +391,9 @@ static bool alter_all(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
                                               ? constraint_find(table, sets_timing ? command->def->constraint->conname
                                                                                    : command->name)
                                               : NULL;
-    if (command->subtype == COMMAND(AlterColumnType) && !partition_check_column_free(ddl, table, command->name))
-        return false;
     for (size_t i = 0; (partition = partition_of(ddl, oid, i)) != NULL; i++) {
         PgQuery__AlterTableCmd own = *command;
         const struct constraint *below = constraint != NULL ? partition_constraint(partition, table, constraint) : NULL;
-        size_t retyped = ddl->retyped.n;
         if (below != NULL) own.name = arena_strdup(ddl->arena, below->name);
         if (below != NULL && sets_timing) {
             own.def = arena_copy(ddl->arena, own.def, sizeof *own.def);
@@ -417,7 +401,6 @@ static bool alter_all(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
             own.def->constraint->conname = own.name;
         }
         if ((!of_constraint || below != NULL) && !alter_all(ddl, partition->oid, &own)) return false;
-        ddl->retyped.n = retyped;
     }
     return alter_table_command(ddl, ddl_object(ddl, oid), command, false);
 }
@@ -468,6 +451,34 @@ static bool check_partitions_not_null(struct ddl *ddl, const struct relation *pa
     return true;
 }
 
+static bool retype_all(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *const *commands, size_t count)
+{
+    const struct relation *partition;
+    for (size_t i = 0; i < count; i++)
+        if (!partition_check_column_free(ddl, ddl_object(ddl, oid), commands[i]->name)) return false;
+    for (size_t i = 0; (partition = partition_of(ddl, oid, i)) != NULL; i++)
+        if (!retype_all(ddl, partition->oid, commands, count)) return false;
+    return retype_columns(ddl, oid, commands, count);
+}
+
+bool partitions_retype(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *const *commands, size_t count,
+                       bool recurse)
+{
+    const struct relation *table = ddl_object(ddl, oid);
+    for (size_t i = 0; partition_parent_oid(table) != 0 && i < count; i++)
+        if (!check_not_inherited(ddl, table, commands[i])) return false;
+    if (!recurse && partition_count(table) != 0)
+        return sql_fail(ddl->err, "42P16", "this change must be made to the partitions too");
+    return retype_all(ddl, oid, commands, count);
+}
+
+bool partitions_check_nothing_pending(struct ddl *ddl, const struct relation *table, const char *verb)
+{
+    for (size_t i = 0; i < partition_count(table); i++)
+        if (!partitions_check_nothing_pending(ddl, partition_of(ddl, table->oid, i), verb)) return false;
+    return ddl_check_nothing_pending(ddl, table, verb);
+}
+
 bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool recurse,
                       bool is_only_command)
 {
@@ -479,7 +490,6 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
     switch (command->subtype) {
     case COMMAND(ColumnDefault):
     case COMMAND(DropColumn):
-    case COMMAND(AlterColumnType):
     case COMMAND(SetNotNull):
     case COMMAND(DropNotNull):
     case COMMAND(DropExpression):
@@ -493,8 +503,7 @@ bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCm
             return sql_fail(ddl->err, "42P16", "column must be added to child tables too");
         return alter_table_command(ddl, table, command, false) &&
                (ddl_object(ddl, oid)->column_count == table->column_count ||
-                follow_new_column(ddl, ddl_object(ddl, oid))) &&
-               partitions_follow(ddl, oid, true);
+                follow_new_column(ddl, ddl_object(ddl, oid)));
     case COMMAND(AddConstraint): {
         PgQuery__ConstrType kind = command->def->constraint->contype;
         bool has_index = kind == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY || kind == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;

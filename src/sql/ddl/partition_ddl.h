@@ -29,6 +29,10 @@ bool partition_attach_index(struct ddl *ddl, const PgQuery__RangeVar *of_parent,
 /* Runs a command of ALTER TABLE on a table and, unless ONLY was given, on its partitions. */
 bool partitions_alter(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *command, bool recurse,
                       bool is_only_command);
+/* The same for all its ALTER COLUMN TYPE commands. */
+bool partitions_retype(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTableCmd *const *commands, size_t count,
+                       bool recurse);
+bool partitions_check_nothing_pending(struct ddl *ddl, const struct relation *table, const char *verb);
 /* After a table has got indexes or constraints: checks them, and with `recurse` gives its partitions those that they lack. */
 bool partitions_follow(struct ddl *ddl, uint32_t oid, bool recurse);
 bool partitions_drop_index(struct ddl *ddl, uint32_t index_oid);

@@ -160,5 +160,5 @@ bool repartition_table(struct ddl *ddl, const struct relation *found, const PgQu
     if (resets && found->placement.kind == PLACED_IN_DATABASE && found->move.storage_id == 0) return true;
     if (is_whole_statement && ddl->txn->run->alone) return move_online(ddl, &change);
     struct relation *table = ddl_edit(ddl, found->oid);
-    return table != NULL && place(ddl, table, &change) && table_rewrite(ddl, table, -1, NULL);
+    return table != NULL && place(ddl, table, &change) && table_rewrite(ddl, table, NULL);
 }

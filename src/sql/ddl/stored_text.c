@@ -285,7 +285,14 @@ static bool retype_text(struct ddl *ddl, struct relation *table, const char **te
 {
     PgQuery__Node *node;
     const struct row_expression_description *description;
+    const struct row_expression *old = NULL;
+    struct row_expression_options before = options;
     if (*text == NULL) return true;
+    /* An earlier release may have stored an index that is not immutable. That does not keep other columns from changing. */
+    before.relation = ddl_object(ddl, table->oid);
+    if (immutable_part != NULL && row_expression_parse(ddl->txn, *text, &before, ddl->arena, &old, ddl->err) &&
+        !row_expression_describe(old)->immutable)
+        immutable_part = NULL;
     if (!sql_parse_expression(*text, ddl->arena, &node, ddl->err) ||
         !expression_store(ddl, table, node, options, text, &description)) {
         ddl->err->position = 0;
@@ -328,6 +335,14 @@ bool expression_uses_column(struct ddl *ddl, const struct relation *table, const
     const char *name = table->columns[column].name;
     struct rewrite rewrite = {ddl, rename_column, .from_name = name, .to_name = name};
     bool ok = rewrite_text(&rewrite, NULL, false, &text);
+    *out = rewrite.changed;
+    return ok;
+}
+
+bool syntax_names_column(struct ddl *ddl, PgQuery__Node *node, const char *name, bool *out)
+{
+    struct rewrite rewrite = {ddl, rename_column, .from_name = name, .to_name = name};
+    bool ok = node == NULL || walk(&rewrite, &node->base);
     *out = rewrite.changed;
     return ok;
 }

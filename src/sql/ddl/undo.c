@@ -2,16 +2,20 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * What was dropped comes back under its old oids, so that stored definitions refer to each other as they did. Storage ids are new,
- * because the old ones are garbage, and the rows are copied from the history. */
+ * because the old ones are garbage, and the rows are copied from the history. The last step of DDL then proves every rule for them.
+ *
+ * Stored text follows renames only while its object exists. So each name in what comes back must still mean what it meant, or
+ * the undo is refused. */
 #include "sql/ddl/undo.h"
 
-#include "sql/catalog/exclusions.h"
+#include "sql/bind/routine_body.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/partition_ddl.h"
+#include "sql/ddl/prove.h"
 #include "sql/storage/past.h"
 
 struct undo {
@@ -22,6 +26,7 @@ struct undo {
     hlc_t at;
     struct sql_txn *past; /* just before */
     struct map visited;   /* by oid */
+    struct buf queries;   /* of oids: the policies and routines that have come back */
 };
 
 static bool find_loss(void *ctx, const struct loss *loss)
@@ -135,6 +140,25 @@ static bool bring_back_needs(struct undo *undo, const struct relation *user)
     return sql_txn_poll(undo->ddl->txn, undo->ddl->err);
 }
 
+static bool has_same_name(struct undo *undo, const struct relation *now, const struct relation *then)
+{
+    const char *schema = schema_namespace_name(&undo->ddl->txn->names, now->namespace_oid),
+               *schema_then = schema_namespace_name(&undo->past->names, then->namespace_oid);
+    return strcmp(now->name, then->name) == 0 && now->namespace_oid == then->namespace_oid &&
+           (schema == NULL || schema_then == NULL || strcmp(schema, schema_then) == 0);
+}
+
+static bool has_same_definition(const struct relation *now, const struct relation *then)
+{
+    struct buf first = {0}, second = {0};
+    object_encode(now, &first);
+    object_encode(then, &second);
+    bool same = bytes_equal(buf_view(&first), buf_view(&second));
+    buf_deinit(&first);
+    buf_deinit(&second);
+    return same;
+}
+
 /* An object that is still there must mean what it meant. One that is gone comes back too, unless it has rows or reads some. */
 static bool bring_back(struct undo *undo, const struct relation *then)
 {
@@ -143,17 +167,80 @@ static bool bring_back(struct undo *undo, const struct relation *then)
     bool is_type = then->kind == OBJECT_ENUM || then->kind == OBJECT_DOMAIN || then->kind == OBJECT_COMPOSITE;
     if (now == NULL && then->kind == OBJECT_NAMESPACE && schema_find_namespace(&ddl->txn->names, then->name) != 0)
         return sql_fail(ddl->err, "42P06", "another schema has taken the name \"%s\"", then->name);
-    if (now != NULL && now->version != DATA_OWN_VERSION &&
-        (strcmp(now->name, then->name) != 0 || now->namespace_oid != then->namespace_oid ||
-         (is_type && now->version != then->version && now->cache->stored_hash != then->cache->stored_hash)))
+    if (now != NULL && (!has_same_name(undo, now, then) || (is_type && !has_same_definition(now, then))))
         return sql_fail(ddl->err, "55000", "the table needs %s \"%s\", which has been altered since",
                         ddl_kind_name(then->kind), then->name);
-    if (now != NULL) return catalog_lock(ddl->txn, now, DATA_SHARE, ddl->err);
+    if (now != NULL)
+        return catalog_lock(ddl->txn, now, DATA_SHARE, ddl->err) && (!is_type || bring_back_needs(undo, then));
     if (then->kind == OBJECT_TABLE || (then->view_sql != NULL && then->kind != OBJECT_POLICY))
         return sql_fail(ddl->err, "55000", "the table needs %s \"%s\", which has been dropped",
                         ddl_kind_name(then->kind), then->name);
+    if (object_statements(then) != NULL) buf_put(&undo->queries, &then->oid, sizeof then->oid);
     return bring_back_needs(undo, then) &&
            (then->kind == OBJECT_SEQUENCE ? store_sequence(undo, then) : ddl_store(ddl, copy_of(ddl, then)));
+}
+
+/* ---- the columns that stored queries name ---- */
+
+static void put_dependencies(const struct query_description *description, struct buf *out)
+{
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        const struct query_dependency *used = &description->dependencies[i];
+        if (!used->direct) continue;
+        buf_printf(out, "%u(", used->relation->oid);
+        for (size_t k = 0; k < used->relation->column_count; k++) {
+            const struct column *column = &used->relation->columns[k];
+            if (!used->used_columns[k] && (used->inserted_columns == NULL || !used->inserted_columns[k]) &&
+                (used->updated_columns == NULL || !used->updated_columns[k]))
+                continue;
+            buf_printf(out, "%d %u %u ", column->number, column->type, column->collation);
+            buf_put_lp(out, bytes_str(column->name));
+        }
+    }
+}
+
+/* Appends what the names in the object's query mean in a transaction: relations, and the numbers and types of columns. */
+static bool put_meaning(struct ddl *ddl, struct sql_txn *txn, uint32_t oid, struct buf *out)
+{
+    const struct relation *object = schema_object(&txn->names, oid);
+    if (object->routine != NULL) {
+        struct sql_context context = sql_txn_local_context(txn, ddl->arena, ddl->err);
+        struct resolved_body body;
+        if (!routine_body_resolve_again(&context, object, (struct column_rename){0}, &body)) return false;
+        put_dependencies(&body.description, out);
+        return true;
+    }
+    PgQuery__ParseResult *tree;
+    struct query *query;
+    if (!sql_parse(bytes_str(object->view_sql), ddl->arena, &tree, ddl->err) ||
+        !query_prepare(txn, tree->stmts[0]->stmt, &(struct query_options){.no_parameters = true, .describe_only = true},
+                       &query, ddl->err))
+        return false;
+    put_dependencies(query_describe(query), out);
+    query_unref(query);
+    return true;
+}
+
+static bool check_meaning(struct undo *undo, uint32_t oid)
+{
+    struct ddl *ddl = undo->ddl;
+    struct buf then = {0}, now = {0};
+    bool bound = put_meaning(ddl, undo->past, oid, &then) && put_meaning(ddl, ddl->txn, oid, &now);
+    bool same = bound && bytes_equal(buf_view(&then), buf_view(&now));
+    buf_deinit(&then);
+    buf_deinit(&now);
+    if (same || (!bound && strncmp(ddl->err->sqlstate, "42", 2) != 0)) return same;
+    const struct relation *object = ddl_object(ddl, oid);
+    sql_error_set(ddl->err, "55000", "the table needs %s \"%s\", which names columns that have been altered since",
+                  ddl_kind_name(object->kind), object->name);
+    return sql_hint(ddl->err, "Give them their earlier names, or read the rows with cairn.as_of.");
+}
+
+static bool check_meanings(struct undo *undo)
+{
+    for (size_t i = 0; i < BUF_COUNT(undo->queries, uint32_t); i++)
+        if (!check_meaning(undo, BUF_ITEMS(undo->queries, uint32_t)[i])) return false;
+    return true;
 }
 
 /* ---- foreign keys ---- */
@@ -180,7 +267,7 @@ static bool link_to_parents(struct ddl *ddl, struct relation *table)
         struct relation *parent = foreign->parent_oid == table->oid ? table : ddl_edit(ddl, foreign->parent_oid);
         if (parent == NULL) return false;
         foreign_add_child(ddl, parent, table->oid);
-        if (parent != table && !(ddl_store(ddl, parent) && foreign_check_types(ddl, table, foreign))) return false;
+        if (parent != table && !ddl_store(ddl, parent)) return false;
     }
     return true;
 }
@@ -200,18 +287,10 @@ static bool each_table(struct undo *undo, const struct relation *then,
 static bool copy_rows(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
-    return relation_is_partitioned(then) ||
-           past_copy_rows(ddl->txn, undo->past, then, ddl_object(ddl, then->oid), undo->dropped, ddl->err);
-}
-
-static bool check_foreign_keys(struct undo *undo, const struct relation *then)
-{
-    const struct relation *table = ddl_object(undo->ddl, then->oid);
-    for (size_t i = 0; i < table->constraint_count; i++)
-        if (table->constraints[i].kind == CONSTRAINT_FOREIGN &&
-            !constraint_validate(undo->ddl, table, &table->constraints[i]))
-            return false;
-    return true;
+    if (relation_is_partitioned(then)) return true;
+    if (!ddl_touch(ddl, then->oid)) return false;
+    prove_note_foreign_rows(ddl, then->oid);
+    return past_copy_rows(ddl->txn, undo->past, then, ddl_object(ddl, then->oid), undo->dropped, ddl->err);
 }
 
 /* ---- DROP TABLE ---- */
@@ -264,8 +343,7 @@ static bool undo_drop(struct undo *undo, const struct relation *then)
     if (parent != NULL && ddl_object(ddl, parent->oid) == NULL)
         return sql_fail(ddl->err, "55000", "table \"%s\" was a partition of \"%s\": bring that back first", then->name,
                         parent->name);
-    return each_table(undo, then, define_again) && each_table(undo, then, copy_rows) &&
-           each_table(undo, then, check_foreign_keys) &&
+    return each_table(undo, then, define_again) && check_meanings(undo) && each_table(undo, then, copy_rows) &&
            (parent == NULL || partition_attach_again(ddl, then->oid, then->partitioning));
 }
 
@@ -318,8 +396,8 @@ static bool check_unchanged(struct undo *undo, const struct relation *then)
     const struct relation *table = ddl_object(ddl, then->oid);
     if (table == NULL) return sql_fail(ddl->err, "42P01", "table \"%s\" has been dropped since", then->name);
     if (!catalog_lock(ddl->txn, table, DATA_EXCLUSIVE, ddl->err)) return false;
-    if (table->followed || table->cache_id != 0 || table->move.storage_id != 0 || relation_has_exclusion(table))
-        sql_unsupported(ddl->err, "undoing TRUNCATE with a continuous view, a cache or an exclusion");
+    if (table->followed || table->cache_id != 0 || table->move.storage_id != 0)
+        sql_unsupported(ddl->err, "undoing TRUNCATE with a continuous view or a cache");
     else if (!has_same_columns(table, then) || !has_same_partitions(undo, table, then))
         sql_error_set(ddl->err, "55000", "the columns or partitions of table \"%s\" have changed since", table->name);
     else return true;
@@ -329,7 +407,7 @@ static bool check_unchanged(struct undo *undo, const struct relation *then)
 static bool undo_truncation(struct undo *undo, const struct relation *then)
 {
     return each_table(undo, then, check_unchanged) && each_table(undo, then, copy_rows) &&
-           each_table(undo, then, check_foreign_keys) && each_table(undo, then, undo_restarts);
+           each_table(undo, then, undo_restarts);
 }
 
 bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
@@ -350,5 +428,6 @@ bool undo_run(struct ddl *ddl, const PgQuery__FuncCall *call)
     bool ok = undo.dropped ? undo_drop(&undo, then) : undo_truncation(&undo, then);
     past_close(undo.past);
     map_deinit(&undo.visited);
+    buf_deinit(&undo.queries);
     return ok;
 }

@@ -6,6 +6,7 @@
 
 #include "data/txn/written.h"
 #include "scalar/value/array.h"
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/partition_order.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/system_keys.h"
@@ -296,12 +297,19 @@ static bool predicate_holds(const struct request *request, struct expr *predicat
     return true;
 }
 
+static bool is_readable(const struct request *request, const struct index *index)
+{
+    return index->valid &&
+           snapshot_can_use_index(request->planner->builder->txn, request->logical->scan->relation, index);
+}
+
 static bool match_index(const struct request *request, size_t position, struct path *path)
 {
     const struct scan *logical = request->logical->scan;
     const struct index *index = &logical->relation->indexes[position];
     const struct index_exprs *exprs = &logical->index_exprs[position];
-    if (!index->valid || index->inverted || index_is_of_elements(index) || !predicate_holds(request, exprs->predicate))
+    if (!is_readable(request, index) || index->inverted || index_is_of_elements(index) ||
+        !predicate_holds(request, exprs->predicate))
         return false;
     *path = (struct path){.scan = *logical, .single_values = true};
     path->scan.index = index;
@@ -379,7 +387,9 @@ static bool match_terms(const struct request *request, struct path *path)
     bool *usable = NULL;
     for (size_t i = 0; i < logical->relation->index_count && request->join_keys.count == 0; i++) {
         const struct index *index = &logical->relation->indexes[i];
-        if (!index->inverted || !index->valid || !predicate_holds(request, logical->index_exprs[i].predicate)) continue;
+        if (!index->inverted || !is_readable(request, index) ||
+            !predicate_holds(request, logical->index_exprs[i].predicate))
+            continue;
         if (usable == NULL) usable = ARENA_ARRAY(builder->arena, bool, logical->relation->index_count);
         usable[i] = true;
     }
@@ -413,7 +423,8 @@ static enum scan_caching choose_caching(const struct planner *planner, const str
     enum cache_setting setting = planner->settings->cache_tables;
     bool in_stored_order = scan->index == NULL || (scan->index->primary && !relation_is_partitioned(relation));
     if (relation->kind != OBJECT_TABLE || setting == CACHE_NEVER || !in_stored_order || scan->term_count != 0 ||
-        scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null || scan->backward)
+        scan->key_count != 0 || scan->low != NULL || scan->high != NULL || scan->not_null || scan->backward ||
+        snapshot_predates_table(planner->builder->txn, relation))
         return NOT_CACHED;
     if (setting == CACHE_ALWAYS || relation->cache_id != 0) return CACHED_AT_ONCE;
     return rows >= ROWS_WORTH_CACHING ? CACHED_WHEN_REPEATED : NOT_CACHED;

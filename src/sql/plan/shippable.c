@@ -1,5 +1,6 @@
 /* shippable.c - which operators can run on another node, where there is no schema and no client's session.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/partitions.h"
 #include "sql/plan/planner_internal.h"
 
@@ -68,7 +69,8 @@ bool operator_is_shippable(struct builder *builder, struct plan *plan)
     struct verdict verdict = {builder, true};
     if (plan->kind == PLAN_SCAN &&
         (plan->scan->relation->kind != OBJECT_TABLE || plan->scan->will_lock ||
-         relation_is_partitioned(plan->scan->relation) || plan->scan->relation->placement.kind == PLACED_AT_HOME))
+         relation_is_partitioned(plan->scan->relation) || plan->scan->relation->placement.kind == PLACED_AT_HOME ||
+         snapshot_predates_table(builder->txn, plan->scan->relation)))
         return false;
     /* The message that carries a plan has no room for these, or a node of an earlier version would misread them. */
     if (plan->presorted.count != 0 ||

@@ -211,7 +211,8 @@ static void offer_load(struct sql_txn *txn, const struct query_description *desc
     }
     if (written == NULL || description->writers != 1 || txn->storage->suspended > 0) return;
     progress_begin(txn, PROGRESS_INSERT, written, NULL);
-    storage_offer_load(txn, written, NULL, LOAD_INTO_EMPTY);
+    if (txn->session->transaction.block == BLOCK_NONE || written->temporary || written->version == DATA_OWN_VERSION)
+        storage_offer_load(txn, written, NULL, LOAD_INTO_EMPTY);
 }
 
 /* The rows of a table with PARTITION BY can be read under the name of its parent or of a partition, too. */
@@ -240,6 +241,9 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
         if (dependency->written && (!dependency->relation->temporary || session->txn->historic)) writes_lasting = true;
         uint32_t table;
         bool is_table = dependency->relation->kind == OBJECT_TABLE;
+        if (is_table && dependency->written && !session->txn->historic &&
+            !storage_await_loads_in_block(session->txn, dependency->relation, err))
+            return false;
         if (is_table && !table_attach(session->txn, dependency->relation, &table, err)) return false;
         if (is_table && dependency->scanned && !description->point)
             name_ranges_read(session->txn, dependency->relation, table);

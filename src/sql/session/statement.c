@@ -9,6 +9,7 @@
 #include "sql/bind/qualified.h"
 #include "sql/bind/tokens.h"
 #include "sql/bind/variables.h"
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/row_security.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/session_internal.h"
@@ -226,7 +227,8 @@ bool plan_fits_view(struct sql_session *session, struct plan *plan)
 
 static uint64_t plan_settings_hash(const struct sql_session *session)
 {
-    return session->settings.plan_hash + session->txn->names.temporary_namespace;
+    hlc_t snapshot = snapshot_is_behind_schema(session->txn) ? txn_snapshot_time(session->txn->data) : 0;
+    return session->settings.plan_hash + session->txn->names.temporary_namespace + snapshot;
 }
 
 static bool plan_fits_settings(const struct sql_session *session, const struct plan *plan)

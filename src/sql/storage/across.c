@@ -211,6 +211,13 @@ static bool search_all(const struct search *search, const struct relation *paren
     return true;
 }
 
+bool across_find_elsewhere(struct sql_txn *txn, const struct relation *parent, const struct index *index,
+                           const struct relation *partition, const struct bytes *keys, size_t count,
+                           const struct relation **out, struct sql_error *err)
+{
+    return search_all(&(struct search){txn, index, keys, count, 0, out}, parent, partition, err);
+}
+
 bool across_find(struct sql_txn *txn, const struct relation *parent, const struct index *index,
                  const struct bytes *keys, size_t count, unsigned flags, const struct relation **out,
                  struct sql_error *err)

@@ -28,6 +28,10 @@ struct bytes across_key(struct arena *arena, const struct relation *partition, c
 bool across_find(struct sql_txn *txn, const struct relation *parent, const struct index *index,
                  const struct bytes *keys, size_t count, unsigned flags, const struct relation **out,
                  struct sql_error *err);
+/* The same at the snapshot, in all partitions but one. */
+bool across_find_elsewhere(struct sql_txn *txn, const struct relation *parent, const struct index *index,
+                           const struct relation *partition, const struct bytes *keys, size_t count,
+                           const struct relation **out, struct sql_error *err);
 /* For DDL that has filled or attached a partition's index: checks its rows against the other partitions, which it locks. */
 bool across_check_rows(struct sql_txn *txn, const struct relation *parent, const struct index *index,
                        const struct relation *partition, struct sql_error *err);

@@ -1,4 +1,4 @@
-/* build.c - the passes over a whole table that DDL needs: rewrite it, build an index, check its rows.
+/* build.c - the passes over a whole table that DDL needs: rewrite it, and build an index.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "router/gate/gate.h"
 #include "sql/catalog/regional.h"
@@ -96,17 +96,6 @@ bool storage_build_index(struct sql_txn *txn, const struct relation *table, cons
     bool ok = each_row(&pass, table, index_row, err);
     txn->storage->progress.has_read_all = true;
     return (ok && load_finish(txn, err)) || index_not_created(err);
-}
-
-static bool check_row(struct pass *pass, const struct table_row *row, struct sql_error *err)
-{
-    return row_check(pass->txn, pass->table, row->values, true, &pass->scratch.arena, err);
-}
-
-bool storage_validate_rows(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    struct pass pass = {.txn = txn, .table = table};
-    return each_row(&pass, table, check_row, err);
 }
 
 /* ---- building an index while the table is written ---- */

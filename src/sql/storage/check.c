@@ -9,7 +9,10 @@
 #include "sql/storage/check.h"
 
 #include "scalar/value/scalar.h"
+#include "sql/catalog/old_snapshot.h"
+#include "sql/storage/across.h"
 #include "sql/storage/buckets.h"
+#include "sql/storage/rules.h"
 #include "sql/storage/storage_internal.h"
 
 enum { EXAMPLE_BYTES_MAX = 200, LOOKUP_BATCH_KEYS = 1024 };
@@ -18,6 +21,7 @@ struct check {
     struct sql_txn *txn;
     const struct relation *table;
     const struct table_expressions *expressions;
+    struct rules rules;
     struct findings *findings;
     struct index_audit *audits; /* for each index */
     struct entry_scratch scratch;
@@ -50,7 +54,7 @@ static void note_row(struct check *check, const char *object, enum problem probl
 /* After an expression has failed. Returns false if that came of the moment, such as a cancel, and not of the data. */
 static bool note_failure(struct check *check, const char *object, bool of_index)
 {
-    static const char *const classes[] = {"22", "42", "54", "0A", "3F"};
+    static const char *const classes[] = {"22", "42", "54", "0A", "3F", "P0"};
     for (size_t i = 0; i < ARRAY_COUNT(classes); i++) {
         if (strncmp(check->err->sqlstate, classes[i], 2) != 0) continue;
         struct check_finding *finding = findings_note(check->findings, object, of_index, PROBLEM_NOT_COMPUTABLE, 1);
@@ -58,6 +62,49 @@ static bool note_failure(struct check *check, const char *object, bool of_index)
         return true;
     }
     return false;
+}
+
+/* ---- rules ---- */
+
+/* Earlier releases attached a partition whose constraint was NOT VALID to a parent that relies on it. */
+static bool is_relied_on(struct sql_txn *txn, const struct relation *table, const struct constraint *constraint)
+{
+    while (constraint != NULL && !constraint->validated) {
+        constraint = partition_parent_constraint(&txn->names, table, constraint);
+        table = partition_parent(&txn->names, table);
+    }
+    return constraint != NULL;
+}
+
+static bool list_rules(struct check *check)
+{
+    const struct relation *table = check->table;
+    for (size_t i = 0; i < table->column_count; i++) {
+        if (table->columns[i].not_null) rules_add_not_null(&check->rules, i);
+        if (!rules_add_domains(&check->rules, i, NULL, check->err) &&
+            !note_failure(check, table->columns[i].name, false))
+            return false;
+    }
+    if (partition_parent_oid(table) != 0) rules_add_bound(&check->rules);
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (is_relied_on(check->txn, table, &table->constraints[i])) rules_add_constraint(&check->rules, i);
+    return true;
+}
+
+/* After a rule's test has failed. Returns as note_failure does. */
+static bool note_broken_rule(void *ctx, const struct rule *rule, const struct table_row *row)
+{
+    struct check *check = ctx;
+    if (strncmp(check->err->sqlstate, "23", 2) != 0) return note_failure(check, rule->name, false);
+    note_row(check, rule->name, PROBLEM_VIOLATED, row);
+    return true;
+}
+
+/* NULL for a rule of another kind. */
+static const struct constraint *foreign_key_of(const struct check *check, size_t rule)
+{
+    const struct rule *it = &check->rules.items[rule];
+    return it->kind == RULE_FOREIGN_KEY ? &check->table->constraints[it->position] : NULL;
 }
 
 /* ---- what a row shows by itself ---- */
@@ -81,7 +128,6 @@ static bool check_row(struct check *check, const struct table_row *row)
     for (size_t i = 0; i < table->column_count; i++) {
         const struct column *column = &table->columns[i];
         const struct row_expression *generated = check->expressions->generated[i];
-        if (column->not_null && row->values[i].null) note_row(check, column->name, PROBLEM_VIOLATED, row);
         if (generated == NULL) continue;
         if (!row_expression_eval(check->txn, generated, row->values, arena, &value, check->err)) {
             if (!note_failure(check, column->name, false)) return false;
@@ -89,15 +135,10 @@ static bool check_row(struct check *check, const struct table_row *row)
             note_row(check, column->name, PROBLEM_WRONG_VALUES, row);
         }
     }
-    for (size_t i = 0; i < table->constraint_count; i++) {
-        const struct constraint *constraint = &table->constraints[i];
-        if (check->expressions->checks[i] == NULL || !constraint->validated) continue;
-        if (!row_expression_eval(check->txn, check->expressions->checks[i], row->values, arena, &value, check->err)) {
-            if (!note_failure(check, constraint->name, false)) return false;
-        } else if (!value.null && !value_is_true(value)) {
-            note_row(check, constraint->name, PROBLEM_VIOLATED, row);
-        }
-    }
+    for (size_t i = 0; i < check->rules.count; i++)
+        if (!rule_test_row(&check->rules, &check->rules.items[i], row, arena, check->err) &&
+            !note_broken_rule(check, &check->rules.items[i], row))
+            return false;
     const struct index *primary = relation_primary(table);
     enum entry_kind kind;
     if (primary == NULL) return true;
@@ -223,7 +264,7 @@ static bool count_entries(struct check *check, size_t position)
     return ok;
 }
 
-/* ---- foreign keys ---- */
+/* ---- keys in other tables ---- */
 
 /* `asking` has the row for each key. */
 static bool look_up_parents(struct check *check, const struct constraint *foreign, const struct relation *parent,
@@ -268,9 +309,31 @@ static bool check_parents(struct check *check, const struct constraint *foreign,
     return look_up_parents(check, foreign, parent, keys, asking, asked);
 }
 
-static bool is_validated_foreign_key(const struct constraint *constraint)
+/* For a partition of a table by region: no other may have its keys in a unique index that lacks the region. */
+static bool check_other_regions(struct check *check, const struct relation *parent, const struct index *index,
+                                const struct table_row *rows, size_t count)
 {
-    return constraint->kind == CONSTRAINT_FOREIGN && constraint->validated;
+    typedef const struct relation *relation_pointer;
+    struct arena *arena = &check->scratch.arena;
+    const struct index *own = partition_index(check->table, index);
+    struct bytes *keys = ARENA_ARRAY(arena, struct bytes, count);
+    size_t *asking = ARENA_ARRAY(arena, size_t, count), asked = 0;
+    relation_pointer *holders = ARENA_ARRAY(arena, relation_pointer, count);
+    for (size_t r = 0; own != NULL && r < count; r++) {
+        enum entry_kind kind;
+        struct sql_error reported; /* by the check of the index */
+        if (!index_entry(check->txn, check->table, own, rows[r].values, rows[r].key, arena, &check->scratch.key, &kind,
+                         &reported) ||
+            kind != ENTRY_UNIQUE)
+            continue;
+        keys[asked] = arena_bytes(arena, buf_view(&check->scratch.key));
+        asking[asked++] = r;
+    }
+    if (asked != 0 && !across_find_elsewhere(check->txn, parent, index, check->table, keys, asked, holders, check->err))
+        return false;
+    for (size_t i = 0; i < asked; i++)
+        if (holders[i] != NULL) note_row(check, index->name, PROBLEM_VIOLATED, &rows[asking[i]]);
+    return true;
 }
 
 /* ---- the pass ---- */
@@ -285,9 +348,13 @@ static bool check_rows(struct check *check, const struct table_row *rows, size_t
         if (!sql_txn_poll(check->txn, check->err) || !check_row(check, &rows[r])) return false;
     for (size_t i = 0; i < table->index_count; i++)
         if (is_compared(&table->indexes[i]) && !check_entries(check, i, rows, count)) return false;
-    for (size_t i = 0; i < table->constraint_count; i++, arena_reset(&check->scratch.arena))
-        if (is_validated_foreign_key(&table->constraints[i]) &&
-            !check_parents(check, &table->constraints[i], rows, count))
+    for (size_t i = 0; i < check->rules.count; i++, arena_reset(&check->scratch.arena))
+        if (foreign_key_of(check, i) != NULL && !check_parents(check, foreign_key_of(check, i), rows, count))
+            return false;
+    const struct relation *parent = regional_parent(&check->txn->names, table);
+    for (size_t i = 0; parent != NULL && i < parent->index_count; i++, arena_reset(&check->scratch.arena))
+        if (index_crosses_regions(parent, &parent->indexes[i]) &&
+            !check_other_regions(check, parent, &parent->indexes[i], rows, count))
             return false;
     return true;
 }
@@ -299,9 +366,9 @@ static bool take_snapshot(struct check *check)
     relation_pointer *used = ARENA_ARRAY(&check->scratch.arena, relation_pointer, table->constraint_count + 1);
     size_t count = 1;
     used[0] = table;
-    for (size_t i = 0; i < table->constraint_count; i++) {
-        if (!is_validated_foreign_key(&table->constraints[i])) continue;
-        used[count] = schema_object(&check->txn->names, table->constraints[i].parent_oid);
+    for (size_t i = 0; i < check->rules.count; i++) {
+        if (foreign_key_of(check, i) == NULL) continue;
+        used[count] = schema_object(&check->txn->names, foreign_key_of(check, i)->parent_oid);
         if (used[count++] == NULL) return sql_txn_stale(check->txn, check->err);
     }
     if (!storage_snapshot(check->txn, used, count, check->err)) return false;
@@ -310,6 +377,10 @@ static bool take_snapshot(struct check *check)
         if (!table_attach(check->txn, used[i], &rows_table, check->err) ||
             !scan_check_snapshot(check->txn, used[i], check->err))
             return false;
+        for (size_t k = 0; k < used[i]->index_count; k++)
+            if (used[i]->indexes[k].valid && !snapshot_can_use_index(check->txn, used[i], &used[i]->indexes[k]))
+                return sql_fail(check->err, "40001", "index \"%s\" is newer than the snapshot of this transaction",
+                                used[i]->indexes[k].name);
     }
     return true;
 }
@@ -317,7 +388,7 @@ static bool take_snapshot(struct check *check)
 static bool check_all(struct check *check)
 {
     const struct relation *table = check->table;
-    if (!take_snapshot(check)) return false;
+    if (!list_rules(check) || !take_snapshot(check)) return false;
     if (!table_expressions(check->txn, table, &check->expressions, check->err)) return note_failure(check, NULL, false);
     struct table_scan *scan = scan_open(check->txn, &(struct table_scan_options){.relation = table}, 0);
     bool ok = true;
@@ -328,13 +399,16 @@ static bool check_all(struct check *check)
     table_scan_close(scan);
     for (size_t i = 0; ok && i < table->index_count; i++)
         if (is_compared(&table->indexes[i])) ok = count_entries(check, i);
+    for (size_t i = 0; ok && i < check->rules.count; i++)
+        if (check->rules.items[i].kind == RULE_DEFERRABLE_KEY)
+            ok = rule_test_key(&check->rules, &check->rules.items[i], note_broken_rule, check, check->err);
     return ok;
 }
 
 bool storage_check_table(struct sql_txn *txn, const struct relation *table, struct findings *out, struct sql_error *err)
 {
     ASSERT(table->kind == OBJECT_TABLE);
-    struct check check = {.txn = txn, .table = table, .findings = out, .err = err};
+    struct check check = {.txn = txn, .table = table, .rules = {txn, table, out->arena}, .findings = out, .err = err};
     check.audits = ARENA_ARRAY(out->arena, struct index_audit, table->index_count);
     for (size_t i = 0; i < table->index_count; i++) {
         check.audits[i] = (struct index_audit){out, table->indexes[i].name};

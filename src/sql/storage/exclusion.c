@@ -27,6 +27,7 @@ struct check {
     const struct index_expressions *expressions;
     struct sql_context context;
     struct arena arena;
+    unsigned flags; /* DATA_LATEST, or 0 to read at the snapshot, without locks */
     size_t group_keys;
     bool by_neighbours;
     struct resolved_call operators[INDEX_KEYS_MAX]; /* by key */
@@ -41,7 +42,7 @@ static bool check_init(struct check *check, struct sql_txn *txn, const struct re
                        const struct constraint *exclusion, struct sql_error *err)
 {
     const struct table_expressions *expressions;
-    *check = (struct check){txn, table, exclusion, table->indexes};
+    *check = (struct check){txn, table, exclusion, table->indexes, .flags = DATA_LATEST};
     check->context = sql_txn_local_context(txn, &check->arena, err);
     while (check->index->oid != exclusion->index_oid) check->index++;
     ASSERT(check->index->key_count == exclusion->operator_count && !check->index->inverted);
@@ -86,7 +87,8 @@ static bool keys_of(struct check *check, const struct value *row, struct value *
 /* The lock is an advisory one of its own kind. A transaction that has changed the table's definition holds up all writers. */
 static bool lock_group(struct check *check)
 {
-    if (check->table->version == DATA_OWN_VERSION || MUTATION("sql_exclusion_not_locked")) return true;
+    if (check->flags == 0 || check->table->version == DATA_OWN_VERSION || MUTATION("sql_exclusion_not_locked"))
+        return true;
     uint64_t hash = check->exclusion->oid;
     for (size_t i = 0; i < check->group_keys; i++) hash = value_hash(check->index->keys[i].type, check->keys[i], hash);
     uint8_t key[13];
@@ -125,7 +127,7 @@ static bool search(struct check *check, struct table_range range, bool backward)
         check->table, check->index, &range, 1, .backward = backward, .rows_hint = check->by_neighbours ? 2 : 0};
     range.equal = check->keys;
     range.equal_count = check->group_keys;
-    struct table_scan *scan = scan_open(check->txn, &options, DATA_LATEST);
+    struct table_scan *scan = scan_open(check->txn, &options, check->flags);
     bool ok = true, done = false;
     for (size_t count = 1; ok && !done && count > 0;) {
         const struct table_row *rows;
@@ -211,8 +213,8 @@ bool exclusion_check_row(struct sql_txn *txn, const struct relation *table, cons
     struct data_value stored;
     struct table_row row = {row_key};
     uint32_t rows_table;
-    if (get_be32(row_key.p) != table->storage_id)
-        return true; /* TRUNCATE has removed the row, or a rewrite has checked it */
+    /* SET CONSTRAINTS has checked the row, or the table could not have got new storage. */
+    if (get_be32(row_key.p) != table->storage_id) return true;
     bool ok = check_init(&check, txn, table, exclusion, err) && table_attach(txn, table, &rows_table, err) &&
               storage_get(txn, &row_key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, err);
     if (ok && stored.found)
@@ -236,18 +238,22 @@ bool exclusion_would_conflict(struct sql_txn *txn, const struct relation *table,
     return ok;
 }
 
-bool exclusion_validate(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
-                        bool has_rows, struct sql_error *err)
+bool exclusion_check_types(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
+                           struct sql_error *err)
 {
     struct check check;
-    struct table_scan *scan = NULL;
-    bool ok = check_init(&check, txn, table, exclusion, err) && (!has_rows || scan_open_locked(txn, table, &scan, err));
-    for (size_t count = has_rows; ok && count > 0;) {
-        const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, err);
-        for (size_t i = 0; ok && i < count; i++) ok = require_no_conflict(&check, rows[i], true);
-    }
-    table_scan_close(scan);
+    bool ok = check_init(&check, txn, table, exclusion, err);
+    arena_deinit(&check.arena);
+    return ok;
+}
+
+bool exclusion_check_stored(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
+                            const struct table_row *row, unsigned flags, struct sql_error *err)
+{
+    struct check check;
+    bool ok = check_init(&check, txn, table, exclusion, err);
+    check.flags = flags;
+    ok = ok && require_no_conflict(&check, *row, true);
     arena_deinit(&check.arena);
     return ok;
 }

@@ -14,8 +14,10 @@ bool exclusion_check_row(struct sql_txn *txn, const struct relation *table, cons
 /* For ON CONFLICT: whether a new row would conflict with a stored one, or with one of this statement. */
 bool exclusion_would_conflict(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
                               const struct value *values, bool *out, struct sql_error *err);
-/* Checks the types of the keys and, with `has_rows`, all rows of a table that the transaction has just stored. */
-bool exclusion_validate(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
-                        bool has_rows, struct sql_error *err);
+bool exclusion_check_types(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
+                           struct sql_error *err);
+/* For a row that a scan has read. flags: DATA_LATEST, or 0 to read the others at the snapshot. */
+bool exclusion_check_stored(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
+                            const struct table_row *row, unsigned flags, struct sql_error *err);
 
 #endif

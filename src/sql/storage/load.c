@@ -18,6 +18,10 @@
  *       Runs are not in the change feed
  *   The table has an INSERT trigger
  *       The trigger could not read the runs
+ *   An INSERT inside a transaction block, into a table that others can write
+ *       They would wait until the block ends, which they don't for a small INSERT
+ *   A table that refers to itself, above READ COMMITTED
+ *       A parent must be in the snapshot, or be the transaction's own write
  *   An INSERT inside a routine
  *       The statement that called the routine may be writing the table under its old storage ids
  *   The table has a DEFERRABLE UNIQUE constraint
@@ -29,6 +33,7 @@
  *
  * A COPY cannot be run again, so it must not find its table renewed. If the table looks empty, COPY therefore takes a
  * weak lock before it accepts data: it waits for a load under way, and keeps others from starting one.
+ * So does a statement in a transaction block, which can't be run again at the commit. Readers need no lock: see old_snapshot.h.
  *
  * A load through a parent with PARTITION BY begins only if all partitions seem empty, so that a large INSERT into a
  * table in use renews nothing under other sessions. It locks the parent, and then each partition when its first row
@@ -109,6 +114,17 @@ static bool can_get_storage(struct sql_txn *txn, const struct relation *table)
            !database_is_cut_off(txn->database);
 }
 
+static bool refers_to_itself(struct sql_txn *txn, const struct relation *table)
+{
+    for (size_t i = 0; i < table->constraint_count; i++) {
+        const struct relation *parent = table->constraints[i].kind == CONSTRAINT_FOREIGN
+                                            ? schema_object(&txn->names, table->constraints[i].parent_oid)
+                                            : NULL;
+        if (parent != NULL && partition_root_oid(txn, parent) == partition_root_oid(txn, table)) return true;
+    }
+    return false;
+}
+
 static bool may_load(struct sql_txn *txn, const struct load_offer *offer)
 {
     const struct relation *table = offer->table;
@@ -117,6 +133,9 @@ static bool may_load(struct sql_txn *txn, const struct load_offer *offer)
     if (table->followed && offer->index == NULL) return false; /* continuous views need the change feed */
     if (offer->target == LOAD_INTO_EMPTY &&
         (triggers_watch_inserts(txn, table) || relation_has_deferrable_key(table) || relation_has_exclusion(table)))
+        return false;
+    if (offer->target == LOAD_INTO_EMPTY && txn->settings->isolation != SQL_READ_COMMITTED &&
+        refers_to_itself(txn, table))
         return false;
     if (table->move.storage_id != 0) return false; /* new storage would end the move */
     for (size_t i = 0; offer->target == LOAD_INTO_EMPTY && i < table->index_count; i++)
@@ -161,8 +180,21 @@ bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_er
     if (table->version == DATA_OWN_VERSION || table->temporary || !data_has_bulk(data_of(txn->data))) return true;
     if (!can_get_storage(txn, table)) return true;
     if (!seems_empty(txn, table, &empty, err)) return false;
+    table->cache->has_had_rows |= !empty;
     /* A load that has ended meanwhile has given the table other storage. */
     return !empty || (catalog_lock_weakly(txn, table, DATA_KEY_SHARE, 0, err) && catalog_refresh(txn, err));
+}
+
+/* Once a table has had rows it is rarely loaded, so its writers are spared the glance. */
+bool storage_await_loads_in_block(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    struct buf *awaited = &txn->storage->awaited;
+    if (txn->bottom.alone || table->cache->has_had_rows || relation_is_partitioned(table)) return true;
+    for (size_t i = 0; i < BUF_COUNT(*awaited, uint32_t); i++)
+        if (BUF_ITEMS(*awaited, uint32_t)[i] == table->storage_id) return true;
+    if (!storage_await_loads(txn, table, err)) return false;
+    buf_put(awaited, &table->storage_id, sizeof table->storage_id);
+    return true;
 }
 
 bool storage_await_loads(struct sql_txn *txn, const struct relation *table, struct sql_error *err)

@@ -117,12 +117,14 @@ static bool route(struct router *router, const struct value *row, const struct r
     return true;
 }
 
-/* A COPY can't be run again, so it must not open a partition that a load is about to give new storage. */
+/* A COPY or a transaction block can't be run again, so it must not open a partition that a load is about to give new storage. */
 static bool await_load(struct router *router, const struct relation **table, struct sql_error *err)
 {
     struct sql_txn *txn = router->txn;
-    if (!txn->run->irrevocable || !txn->storage->streaming) return true;
-    if (!load_await(txn, *table, err)) return false;
+    const struct schema_view *view = txn->names.view;
+    bool is_copy = txn->run->irrevocable && txn->storage->streaming;
+    if (!(is_copy ? load_await : storage_await_loads_in_block)(txn, *table, err)) return false;
+    if (!is_copy && txn->names.view == view) return true;
     *table = schema_object(&txn->names, (*table)->oid);
     bool same_parent = schema_object(&txn->names, router->parent->oid) == router->parent;
     return (*table != NULL && same_parent) || sql_txn_stale(txn, err);
@@ -284,20 +286,4 @@ bool partition_check_row(struct sql_txn *txn, const struct relation *table, cons
             return sql_fail(err, "23514", "a row of relation \"%s\" violates its partition constraint", table->name);
     }
     return true;
-}
-
-bool partition_check_rows(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    struct table_scan *scan;
-    if (!scan_open_locked(txn, table, &scan, err)) return false;
-    struct buf scratch = {0};
-    bool ok = true;
-    for (size_t count = 1; ok && count > 0;) {
-        const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, err) && sql_txn_poll(txn, err);
-        for (size_t i = 0; ok && i < count; i++) ok = partition_check_row(txn, table, rows[i].values, &scratch, err);
-    }
-    buf_deinit(&scratch);
-    table_scan_close(scan);
-    return ok;
 }

@@ -49,8 +49,6 @@ bool router_finish(struct router *router, struct sql_error *err);
 void partition_guard_ancestors(struct sql_txn *txn, const struct relation *table);
 bool partition_check_row(struct sql_txn *txn, const struct relation *table, const struct value *row,
                          struct buf *scratch, struct sql_error *err);
-/* Checks the newest rows of a table whose definition is locked. */
-bool partition_check_rows(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 uint32_t partition_root_oid(struct sql_txn *txn, const struct relation *table); /* its own, if it is no partition */
 
 #endif

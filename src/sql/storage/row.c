@@ -212,40 +212,51 @@ static void describe_failing_row(struct sql_txn *txn, const struct relation *tab
     buf_deinit(&text);
 }
 
+bool row_check_not_null(struct sql_txn *txn, const struct relation *table, size_t column, const struct value *values,
+                        bool existing, struct arena *scratch, struct sql_error *err)
+{
+    const char *name = table->columns[column].name;
+    if (!table->columns[column].not_null || !values[column].null) return true;
+    if (existing) {
+        sql_error_set(err, "23502", "column \"%s\" of relation \"%s\" contains null values", name, table->name);
+    } else {
+        sql_error_set(err, "23502", "null value in column \"%s\" of relation \"%s\" violates not-null constraint", name,
+                      table->name);
+        describe_failing_row(txn, table, values, scratch, err);
+    }
+    snprintf(err->column, sizeof err->column, "%s", name);
+    return blame_constraint(txn, table, NULL, err);
+}
+
+bool row_check_constraint(struct sql_txn *txn, const struct relation *table, size_t check, const struct value *values,
+                          bool existing, struct arena *scratch, struct sql_error *err)
+{
+    const struct table_expressions *expressions;
+    const char *name = table->constraints[check].name;
+    struct value holds;
+    if (!table_expressions(txn, table, &expressions, err) ||
+        !row_expression_eval(txn, expressions->checks[check], values, scratch, &holds, err))
+        return false;
+    if (holds.null || holds.i != 0) return true;
+    if (existing) {
+        sql_error_set(err, "23514", "check constraint \"%s\" of relation \"%s\" is violated by some row", name,
+                      table->name);
+    } else {
+        sql_error_set(err, "23514", "new row for relation \"%s\" violates check constraint \"%s\"", table->name, name);
+        describe_failing_row(txn, table, values, scratch, err);
+    }
+    return blame_constraint(txn, table, name, err);
+}
+
 bool row_check(struct sql_txn *txn, const struct relation *table, const struct value *values, bool existing,
                struct arena *scratch, struct sql_error *err)
 {
-    for (size_t i = 0; i < table->column_count; i++) {
-        const char *name = table->columns[i].name;
-        if (!table->columns[i].not_null || !values[i].null) continue;
-        if (existing) {
-            sql_error_set(err, "23502", "column \"%s\" of relation \"%s\" contains null values", name, table->name);
-        } else {
-            sql_error_set(err, "23502", "null value in column \"%s\" of relation \"%s\" violates not-null constraint",
-                          name, table->name);
-            describe_failing_row(txn, table, values, scratch, err);
-        }
-        snprintf(err->column, sizeof err->column, "%s", name);
-        return blame_constraint(txn, table, NULL, err);
-    }
-    const struct table_expressions *expressions;
-    if (!table_expressions(txn, table, &expressions, err)) return false;
-    for (size_t i = 0; i < table->constraint_count; i++) {
-        const char *name = table->constraints[i].name;
-        struct value holds;
-        if (expressions->checks[i] == NULL || (existing && !table->constraints[i].validated)) continue;
-        if (!row_expression_eval(txn, expressions->checks[i], values, scratch, &holds, err)) return false;
-        if (holds.null || holds.i != 0) continue;
-        if (existing) {
-            sql_error_set(err, "23514", "check constraint \"%s\" of relation \"%s\" is violated by some row", name,
-                          table->name);
-        } else {
-            sql_error_set(err, "23514", "new row for relation \"%s\" violates check constraint \"%s\"", table->name,
-                          name);
-            describe_failing_row(txn, table, values, scratch, err);
-        }
-        return blame_constraint(txn, table, name, err);
-    }
+    for (size_t i = 0; i < table->column_count; i++)
+        if (!row_check_not_null(txn, table, i, values, existing, scratch, err)) return false;
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (table->constraints[i].check_sql != NULL && (!existing || table->constraints[i].validated) &&
+            !row_check_constraint(txn, table, i, values, existing, scratch, err))
+            return false;
     return true;
 }
 

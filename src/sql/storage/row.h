@@ -87,6 +87,11 @@ const struct index *index_of_key(struct sql_txn *txn, struct bytes key, const st
 /* NOT NULL and CHECK. `existing` words the error for a row that was there before the constraint. */
 bool row_check(struct sql_txn *txn, const struct relation *table, const struct value *values, bool existing,
                struct arena *scratch, struct sql_error *err);
+/* Its parts. `column` and `check` are positions in the table's columns and constraints. */
+bool row_check_not_null(struct sql_txn *txn, const struct relation *table, size_t column, const struct value *values,
+                        bool existing, struct arena *scratch, struct sql_error *err);
+bool row_check_constraint(struct sql_txn *txn, const struct relation *table, size_t check, const struct value *values,
+                          bool existing, struct arena *scratch, struct sql_error *err);
 /* Names the table and, if not NULL, the constraint in the error's fields. Returns false. */
 bool blame_constraint(struct sql_txn *txn, const struct relation *table, const char *constraint, struct sql_error *err);
 

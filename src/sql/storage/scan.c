@@ -6,6 +6,7 @@
 #include "router/gate/gate.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/covering.h"
+#include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
@@ -54,6 +55,7 @@ struct table_scan {
     enum data_lock lock;          /* taken as whole primary keys are read */
     bool placed;                  /* the spans hold the stored keys of a placed table */
     uint32_t table;               /* that has the spans; 0 until the first read */
+    bool own_rows_only;           /* see snapshot_check_table */
     bool only_read;               /* table_scan_set_only_read */
     const bool *wanted;
     const struct column_limit *limits; /* which entries must be within */
@@ -296,14 +298,26 @@ static void list_searched_indexes(struct table_scan *scan, const struct term_sea
     }
 }
 
+static bool fail_old_snapshot(const struct relation *relation, struct sql_error *err)
+{
+    return sql_fail(err, "40001", "table \"%s\" was created or altered after the snapshot of this transaction",
+                    relation->name);
+}
+
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
 {
-    hlc_t snapshot = txn_snapshot_time(txn->data);
-    if (relation->kind == OBJECT_TABLE && snapshot != 0 && relation->version != DATA_OWN_VERSION &&
-        snapshot < relation->version)
-        return sql_fail(err, "40001", "table \"%s\" was created or altered after the snapshot of this transaction",
-                        relation->name);
-    return true;
+    bool own_rows_only;
+    return snapshot_check_table(txn, relation, &own_rows_only, err) &&
+           (!own_rows_only || fail_old_snapshot(relation, err));
+}
+
+/* The planner has chosen among these already. Other front ends name their indexes themselves. */
+static bool can_use_indexes(const struct table_scan *scan)
+{
+    bool can = scan->through == NULL || snapshot_can_use_index(scan->txn, scan->relation, scan->through);
+    for (size_t i = 0; can && i < scan->searched_count; i++)
+        can = snapshot_can_use_index(scan->txn, scan->relation, scan->searched[i]);
+    return can;
 }
 
 bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *options, struct table_scan **out,
@@ -311,7 +325,8 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
 {
     if (!options->authorized && !privileges_check_open(txn, options->relation, false, err)) return false;
     const struct relation *relation = options->relation;
-    if (!scan_check_snapshot(txn, relation, err)) return false;
+    bool own_rows_only;
+    if (!snapshot_check_table(txn, relation, &own_rows_only, err)) return false;
     if (relation_is_partitioned(relation)) {
         struct table_scan *scan = mem_zalloc(sizeof *scan);
         bool ok = routed_scan_open(txn, options, &scan->routed, err);
@@ -324,8 +339,10 @@ bool table_scan_open(struct sql_txn *txn, const struct table_scan_options *optio
            relation->storage_id != txn->storage->streamed_id);
     *out = scan_open(txn, options, txn->run->read_latest ? DATA_LATEST : 0u);
     list_searched_indexes(*out, options->search);
-    if (options->search == NULL ||
-        term_cursor_open(txn, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err))
+    (*out)->own_rows_only = own_rows_only;
+    if ((can_use_indexes(*out) || fail_old_snapshot(relation, err)) &&
+        (options->search == NULL ||
+         term_cursor_open(txn, options->search, (*out)->flags, &(*out)->arena, &(*out)->terms, err)))
         return true;
     table_scan_close(*out);
     *out = NULL;
@@ -720,6 +737,15 @@ static void count_rows(struct table_scan *scan, uint64_t rows)
                           (struct usage_reading){scans, rows, scan->covering == NULL ? rows : 0});
 }
 
+static void drop_unseen(const struct table_scan *scan, struct entries *entries)
+{
+    if (!scan->own_rows_only) return;
+    size_t kept = 0;
+    for (size_t i = 0; i < entries->count; i++)
+        if (entries->items[i].version == DATA_OWN_VERSION) entries->items[kept++] = entries->items[i];
+    entries->count = kept;
+}
+
 bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows, size_t *out_count,
                      struct sql_error *err)
 {
@@ -734,8 +760,11 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
     }
     struct entries entries = scan->started;
     scan->started.count = 0;
-    while (entries.count == 0 && scan->next_span < scan->span_count)
+    drop_unseen(scan, &entries);
+    while (entries.count == 0 && scan->next_span < scan->span_count) {
         if (!next_rows(scan, &entries, err)) return false;
+        drop_unseen(scan, &entries);
+    }
     count_rows(scan, entries.count);
     struct table_row *rows = arena_alloc(&scan->batch_arena, entries.count * sizeof *rows);
     for (size_t i = 0; i < entries.count; i++) {

@@ -39,6 +39,7 @@ struct storage_session {
     struct progress_report progress;
     struct progress_reporter *reporter;
     struct buf renewed; /* references to the definitions that the transaction's loads have stored */
+    struct buf awaited; /* the storage ids that nobody can begin to load until the transaction ends */
     bool has_loaded;    /* the transaction may have left garbage in that way */
     bool checks_now;    /* routines see its rows, so uniqueness is not left to the commit */
     bool nested;        /* statements that may write have run inside it */
@@ -73,6 +74,8 @@ void storage_offer_load(struct sql_txn *txn, const struct relation *table, const
                         enum load_target target);
 /* For a statement that is about to add rows and can't be run again: waits until nobody loads the table, and keeps that so. */
 bool storage_await_loads(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
+/* The same for any statement that changes the table, unless it commits by itself. It costs nothing for a table in use. */
+bool storage_await_loads_in_block(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 
 /* Passes the statement's writes to the transaction, then checks foreign keys and runs their actions. */
 bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err);
@@ -104,8 +107,6 @@ bool storage_build_index_online(struct sql_txn *txn, const struct relation *tabl
 /* Whether REINDEX CONCURRENTLY has made this index to take another's place. As in PostgreSQL, only the name says so. */
 #define INDEX_REPLACEMENT_LABEL "ccnew"
 bool index_is_replacement(const struct index *index);
-bool storage_validate_rows(struct sql_txn *txn, const struct relation *table,
-                           struct sql_error *err); /* NOT NULL, CHECK */
 bool storage_validate_foreign(struct sql_txn *txn, const struct relation *table, const struct constraint *foreign,
                               struct sql_error *err);
 

@@ -34,7 +34,7 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
 
 /* ---- scan.c ---- */
 
-/* Fails if the snapshot is older than the definition, as it may lack the rows or index entries that this promises. */
+/* For a reader that uses no table scan. Fails unless the table's storage has, at the snapshot, exactly the rows of that time. */
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* These data_read_flags, and those that hide what the statement has passed on already. */
 unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags);

@@ -120,5 +120,4 @@ DROP DATABASE second;
 DROP DATABASE second;
 -- refused
 CREATE EXTENSION postgis;
-ALTER TABLE l ALTER name TYPE int USING name + 1, ALTER title TYPE text USING name::text;
 COPY copied FROM 'rows.csv';

@@ -83,9 +83,10 @@ RESET SESSION AUTHORIZATION;
 DROP ROLE corner_user, corner_team, corner_other;
 CREATE FUNCTION all_alike() RETURNS SETOF alike LANGUAGE sql AS 'TABLE alike';
 CREATE VIEW texts AS SELECT b FROM all_alike();
+ALTER TABLE excluded ALTER k TYPE text, ALTER n TYPE bigint USING k * 2;
+TABLE excluded;
 -- refused
 ALTER TABLE alike ALTER b TYPE varchar(5);
-ALTER TABLE excluded ALTER k TYPE text, ALTER n TYPE bigint USING k * 2;
 SELECT x.xmin = y.xmin FROM t x, t y;
 SELECT variance(1e-9000);
 SELECT timestamptz(date '2020-01-02', time '03:04');

@@ -1,0 +1,267 @@
+/* rules.c - tests the rules that a table's stored rows must obey.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/storage/rules.h"
+
+#include "scalar/expr/builder.h"
+#include "scalar/value/array.h"
+#include "sql/catalog/privileges.h"
+#include "sql/catalog/user_types.h"
+#include "sql/storage/exclusion.h"
+#include "sql/storage/storage_internal.h"
+
+static void add(struct rules *rules, struct rule rule)
+{
+    rules->items = arena_grow(rules->arena, rules->items, rules->count, sizeof rule);
+    rules->items[rules->count++] = rule;
+}
+
+void rules_add_not_null(struct rules *rules, size_t column)
+{
+    add(rules, (struct rule){RULE_NOT_NULL, column, rules->table->columns[column].name});
+}
+
+void rules_add_bound(struct rules *rules) { add(rules, (struct rule){RULE_BOUND}); }
+
+void rules_add_constraint(struct rules *rules, size_t constraint)
+{
+    const struct constraint *it = &rules->table->constraints[constraint];
+    enum rule_kind kind = it->kind == CONSTRAINT_CHECK       ? RULE_CHECK
+                          : it->kind == CONSTRAINT_EXCLUSION ? RULE_EXCLUSION
+                          : it->kind == CONSTRAINT_FOREIGN   ? RULE_FOREIGN_KEY
+                                                             : RULE_DEFERRABLE_KEY;
+    if (kind != RULE_DEFERRABLE_KEY || it->deferrable) add(rules, (struct rule){kind, constraint, it->name});
+}
+
+/* ---- domains ---- */
+
+/* What a type asks of a value is a list of these. */
+struct domain_rule {
+    enum { DOMAIN_NOT_NULL, DOMAIN_CHECK, DOMAIN_OF_ELEMENTS, DOMAIN_OF_FIELD } kind;
+    const struct row_expression *check;
+    const struct domain_rule *inner; /* for the elements, or the field */
+    size_t field;
+    const struct domain_rule *next;
+};
+
+static void prepend(struct rules *rules, const struct domain_rule **list, struct domain_rule rule)
+{
+    rule.next = *list;
+    *list = arena_copy(rules->arena, &rule, sizeof rule);
+}
+
+static bool list_for_domain(struct rules *rules, const struct relation *domain, const struct map *earlier,
+                            const struct domain_rule **list, struct sql_error *err)
+{
+    const struct relation *was = earlier != NULL ? map_get(earlier, domain->oid) : NULL;
+    if (earlier != NULL && was == NULL) return true;
+    for (size_t i = 0; i < domain->constraint_count; i++) {
+        const struct constraint *check = &domain->constraints[i],
+                                *old = was != NULL ? relation_constraint(was, check->oid) : NULL;
+        struct row_expression_options options = {domain, "check constraints", TYPE_BOOL, -1, NULL};
+        struct domain_rule rule = {DOMAIN_CHECK};
+        if (!check->validated || (old != NULL && old->validated)) continue;
+        if (!row_expression_parse(rules->txn, check->check_sql, &options, rules->arena, &rule.check, err)) return false;
+        prepend(rules, list, rule);
+    }
+    if (domain->columns[0].not_null && (was == NULL || !was->columns[0].not_null))
+        prepend(rules, list, (struct domain_rule){DOMAIN_NOT_NULL});
+    return true;
+}
+
+static bool list_for_type(struct rules *rules, struct type_use use, const struct map *earlier,
+                          const struct domain_rule **list, struct sql_error *err)
+{
+    struct sql_names *names = &rules->txn->names;
+    if (!sql_check_stack(err)) return false;
+    for (const struct relation *domain; (domain = schema_domain(names, use.modifier)) != NULL;) {
+        if (!list_for_domain(rules, domain, earlier, list, err)) return false;
+        use = (struct type_use){domain->columns[0].type, domain->columns[0].typmod};
+    }
+    const struct relation *composite = type_is_composite(use.type) ? schema_object(names, type_object(use.type)) : NULL;
+    size_t parts = composite != NULL ? composite->column_count : type_is_array(use.type);
+    for (size_t i = 0; i < parts; i++) {
+        struct domain_rule rule = {composite != NULL ? DOMAIN_OF_FIELD : DOMAIN_OF_ELEMENTS, .field = i};
+        struct type_use part = composite != NULL
+                                   ? (struct type_use){composite->columns[i].type, composite->columns[i].typmod}
+                                   : (struct type_use){type_element(use.type), modifier_of_element(use.modifier)};
+        if (!list_for_type(rules, part, earlier, &rule.inner, err)) return false;
+        if (rule.inner != NULL) prepend(rules, list, rule);
+    }
+    return true;
+}
+
+bool rules_add_domains(struct rules *rules, size_t column, const struct map *earlier, struct sql_error *err)
+{
+    const struct column *it = &rules->table->columns[column];
+    struct rule rule = {RULE_DOMAIN, column, it->name};
+    if (!list_for_type(rules, (struct type_use){it->type, it->typmod}, earlier, &rule.domains, err)) return false;
+    if (rule.domains != NULL) add(rules, rule);
+    return true;
+}
+
+static bool test_value(const struct rules *rules, const char *column, const struct domain_rule *rule,
+                       struct value value, struct arena *scratch, struct sql_error *err)
+{
+    const char *table = rules->table->name;
+    bool ok = sql_check_stack(err);
+    for (struct value holds; ok && rule != NULL; rule = rule->next) {
+        switch (rule->kind) {
+        case DOMAIN_NOT_NULL:
+            ok = !value.null ||
+                 sql_fail(err, "23502", "column \"%s\" of table \"%s\" contains null values", column, table);
+            break;
+        case DOMAIN_CHECK:
+            ok = row_expression_eval(rules->txn, rule->check, &value, scratch, &holds, err) &&
+                 (holds.null || value_is_true(holds) ||
+                  sql_fail(err, "23514",
+                           "column \"%s\" of table \"%s\" contains values that violate the new constraint", column,
+                           table));
+            break;
+        case DOMAIN_OF_ELEMENTS:
+            for (size_t i = 0; ok && !value.null && i < array_count(value); i++)
+                ok = test_value(rules, column, rule->inner, array_at(value, i), scratch, err);
+            break;
+        case DOMAIN_OF_FIELD:
+            ok = value.null || rule->field >= record_count(value) ||
+                 test_value(rules, column, rule->inner, record_at(value, rule->field), scratch, err);
+            break;
+        }
+    }
+    return ok;
+}
+
+/* ---- tests ---- */
+
+/* The flags are the data_read_flags for other rows. */
+static bool test_row(const struct rules *rules, const struct rule *rule, const struct table_row *row, unsigned flags,
+                     struct arena *scratch, struct sql_error *err)
+{
+    struct sql_txn *txn = rules->txn;
+    const struct relation *table = rules->table;
+    switch (rule->kind) {
+    case RULE_NOT_NULL: return row_check_not_null(txn, table, rule->position, row->values, true, scratch, err);
+    case RULE_DOMAIN: return test_value(rules, rule->name, rule->domains, row->values[rule->position], scratch, err);
+    case RULE_CHECK: return row_check_constraint(txn, table, rule->position, row->values, true, scratch, err);
+    case RULE_EXCLUSION:
+        return exclusion_check_stored(txn, table, &table->constraints[rule->position], row, flags, err);
+    case RULE_BOUND: {
+        struct buf key = {0};
+        bool ok = partition_check_row(txn, table, row->values, &key, err);
+        buf_deinit(&key);
+        return ok;
+    }
+    case RULE_DEFERRABLE_KEY:
+    case RULE_FOREIGN_KEY: break;
+    }
+    return true;
+}
+
+bool rule_test_row(const struct rules *rules, const struct rule *rule, const struct table_row *row,
+                   struct arena *scratch, struct sql_error *err)
+{
+    return test_row(rules, rule, row, 0, scratch, err);
+}
+
+static bool fail_duplicate(const struct rules *rules, const struct index *index, const struct value *keys,
+                           struct sql_error *err)
+{
+    struct arena arena = {0};
+    struct sql_context context = sql_txn_local_context(rules->txn, &arena, err);
+    const char *names = "", *values = "";
+    for (size_t i = 0; i < index->key_count; i++) {
+        names = arena_printf(&arena, "%s%s%s", names, i > 0 ? ", " : "",
+                             rules->table->columns[index->keys[i].column].name);
+        values = arena_printf(&arena, "%s%s%s", values, i > 0 ? ", " : "",
+                              value_describe(&context, index->keys[i].type, keys[i]));
+    }
+    sql_error_set(err, "23505", "could not create unique index \"%s\"", index->name);
+    if (privileges_show_values(rules->txn, rules->table))
+        sql_error_detail(err, "Key (%s)=(%s) is duplicated.", names, values);
+    arena_deinit(&arena);
+    return blame_constraint(rules->txn, rules->table, index->name, err);
+}
+
+/* Rows with equal keys are neighbours in the key's index. Without `report`, the first duplicate is the error. */
+static bool test_key(const struct rules *rules, const struct rule *rule, unsigned flags,
+                     bool (*report)(void *ctx, const struct rule *rule, const struct table_row *row), void *ctx,
+                     struct sql_error *err)
+{
+    const struct relation *table = rules->table;
+    const struct index *index = table->indexes;
+    while (index->oid != table->constraints[rule->position].index_oid) index++;
+    struct table_scan *scan = scan_open(rules->txn, &(struct table_scan_options){table, index}, flags);
+    struct buf key = {0}, last_key = {0}, last_row = {0};
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0;) {
+        const struct table_row *rows;
+        ok = sql_txn_poll(rules->txn, err) && table_scan_next(scan, &rows, &count, err);
+        for (size_t r = 0; ok && r < count; r++) {
+            struct value keys[INDEX_KEYS_MAX];
+            bool has_null = false;
+            for (size_t i = 0; i < index->key_count; i++) {
+                keys[i] = rows[r].values[index->keys[i].column];
+                has_null |= keys[i].null;
+            }
+            if (has_null) continue;
+            buf_clear(&key);
+            index_put_keys(table, index, keys, index->key_count, &key);
+            if (bytes_equal(buf_view(&key), buf_view(&last_key)) && !bytes_equal(rows[r].key, buf_view(&last_row)))
+                ok = fail_duplicate(rules, index, keys, err) || (report != NULL && report(ctx, rule, &rows[r]));
+            buf_clear(&last_key);
+            buf_put_bytes(&last_key, buf_view(&key));
+            buf_clear(&last_row);
+            buf_put_bytes(&last_row, rows[r].key);
+        }
+    }
+    table_scan_close(scan);
+    buf_deinit(&key);
+    buf_deinit(&last_key);
+    buf_deinit(&last_row);
+    return ok;
+}
+
+bool rule_test_key(const struct rules *rules, const struct rule *rule,
+                   bool (*report)(void *ctx, const struct rule *rule, const struct table_row *row), void *ctx,
+                   struct sql_error *err)
+{
+    return test_key(rules, rule, 0, report, ctx, err);
+}
+
+/* ---- proof ---- */
+
+static bool prove_rows(const struct rules *rules, struct sql_error *err)
+{
+    struct table_scan *scan;
+    struct arena scratch = {0};
+    if (!scan_open_locked(rules->txn, rules->table, &scan, err)) return false;
+    bool ok = true;
+    for (size_t count = 1; ok && count > 0;) {
+        const struct table_row *rows;
+        ok = sql_txn_poll(rules->txn, err) && table_scan_next(scan, &rows, &count, err);
+        for (size_t r = 0; ok && r < count; r++, arena_reset(&scratch))
+            for (size_t i = 0; ok && i < rules->count; i++)
+                ok = test_row(rules, &rules->items[i], &rows[r], DATA_LATEST, &scratch, err);
+    }
+    arena_deinit(&scratch);
+    table_scan_close(scan);
+    return ok;
+}
+
+/* As in PostgreSQL, a duplicate is found first, and a missing parent last. */
+bool rules_prove(const struct rules *rules, struct sql_error *err)
+{
+    const struct relation *table = rules->table;
+    bool reads_rows = false;
+    ASSERT(rules->count == 0 || table->version == DATA_OWN_VERSION); /* so its writers have committed, or never will */
+    for (size_t i = 0; i < rules->count; i++) {
+        const struct rule *rule = &rules->items[i];
+        reads_rows |= rule->kind != RULE_DEFERRABLE_KEY && rule->kind != RULE_FOREIGN_KEY;
+        if (rule->kind == RULE_DEFERRABLE_KEY && !test_key(rules, rule, DATA_LATEST, NULL, NULL, err)) return false;
+    }
+    if (reads_rows && !prove_rows(rules, err)) return false;
+    for (size_t i = 0; i < rules->count; i++)
+        if (rules->items[i].kind == RULE_FOREIGN_KEY &&
+            !storage_validate_foreign(rules->txn, table, &table->constraints[rules->items[i].position], err))
+            return false;
+    return true;
+}
