@@ -6,7 +6,6 @@
 #include "scalar/value/value.h"
 #include "sim/scenario/data_test_util.h"
 #include "sql/session/session.h"
-#include "wire/pg/pg_server.h"
 
 static struct sql_session *session;
 static char answer[2000];
@@ -28,7 +27,7 @@ static void connect_sql(struct actor *a)
     static const struct sql_frontend frontend = {
         .describe = ignore_description, .row = keep_text, .complete = ignore_tag, .notice = ignore_notice};
     struct sql_error err;
-    session = sql_session_new(pg_server_engine(a->rig->c->servers[0].node->shards[0].postgres), &frontend, NULL);
+    session = sql_session_new(a->rig->c->servers[0].node->shards[0].sql, &frontend, NULL);
     ASSERT(sql_session_start(session, "cairn", "cairn", &err));
     OK(data_internal_table(a->s, "sql.1", &a->table, &a->err));
 }

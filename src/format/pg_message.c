@@ -5,14 +5,15 @@
 enum pg_frame pg_message_parse(struct bytes input, bool typed, struct pg_message *out)
 {
     size_t at = typed ? 1 : 0;
-    if (input.n < at + 4) return PG_FRAME_PARTIAL;
+    out->size = at + 4;
+    if (input.n < out->size) return PG_FRAME_PARTIAL;
     size_t length = get_be32(input.p + at);
     if (length < (typed ? 4u : 8u) || length > (size_t)(typed ? PG_MESSAGE_BYTES_MAX : PG_STARTUP_BYTES_MAX))
         return PG_FRAME_BAD_LENGTH;
-    if (input.n < at + length) return PG_FRAME_PARTIAL;
+    out->size = at + length;
+    if (input.n < out->size) return PG_FRAME_PARTIAL;
     out->type = (char)(typed ? input.p[0] : 0);
     out->body = bytes_of(input.p + at + 4, length - 4);
-    out->size = at + length;
     return PG_FRAME_WHOLE;
 }
 

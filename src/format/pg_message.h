@@ -21,7 +21,7 @@ enum {
 struct pg_message {
     char type; /* 0 for the first message */
     struct bytes body;
-    size_t size; /* of the whole frame */
+    size_t size; /* of the whole frame; if that is partial, at least how many bytes it needs */
 };
 
 enum pg_frame { PG_FRAME_WHOLE, PG_FRAME_PARTIAL, PG_FRAME_BAD_LENGTH };

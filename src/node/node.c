@@ -16,7 +16,6 @@
 #include "sql/built_in/built_in.h"
 #include "table/place.h"
 #include "wire/mongo/mongo_server.h"
-#include "wire/pg/pg_server.h"
 
 void node_options_default(struct node_options *o)
 {
@@ -469,21 +468,21 @@ static void on_gone_quiet(struct env_timer *timer)
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, close_shard, NULL);
 }
 
-/* Open transactions may end, and no new ones begin. Otherwise the node works as before. */
+/* Open transactions and requests under way may end, and no new transactions begin. Otherwise the node works as before. */
 static size_t drain(struct shard *s)
 {
-    return (s->postgres != NULL ? pg_server_drain(s->postgres) : 0) +
-           (s->mongo != NULL ? mongo_server_drain(s->mongo) : 0) + (s->resp != NULL ? resp_door_drain(s->resp) : 0);
+    return connections_drain(&s->connections, SERVING_DRAINS) + (s->mongo != NULL ? mongo_server_drain(s->mongo) : 0) +
+           (s->resp != NULL ? resp_door_drain(s->resp) : 0);
 }
 
-/* Successors are ready before anybody has to look for them. Clients are served meanwhile. */
+/* Successors are ready before anybody has to look for them. Clients are served meanwhile, but Kafka's follow the leaders. */
 static size_t hand_over(struct shard *s)
 {
     size_t leaders = 0;
     shard_register_terms(s);
     for (size_t i = 0; i < s->host_count; i++)
         if (s->hosts[i] != NULL) leaders += host_hand_over_all(s->hosts[i]);
-    return leaders;
+    return leaders + connections_drain(&s->connections, SERVING_HANDS_OVER);
 }
 
 /* What they have asked for is answered first. */

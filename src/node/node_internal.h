@@ -19,6 +19,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/engine.h"
 #include "sql/catalog/stats.h"
+#include "wire/connection.h"
 #include "wire/http/http_guard.h"
 #include "wire/port.h"
 #include "wire/resp/resp_door.h"
@@ -67,10 +68,11 @@ struct shard {
     struct data *data;
     struct port *port;
     struct resp_door *resp;
-    struct pg_server *postgres;
+    struct connections connections; /* of PostgreSQL's, MongoDB's, CQL's and Kafka's clients */
+    struct sql_engine *sql;
     struct dynamo_engine *dynamo;
     struct mongo_server *mongo;
-    struct cql_server *cql;
+    struct cql_engine *cql;
     struct kafka_server *kafka;
     struct http_door *http;
     struct blob_service *blobs;

@@ -16,8 +16,8 @@
 #include "job/topology/topology.h"
 #include "node/admin/node_login.h"
 #include "node/admin/node_transfer.h"
+#include "sql/session/session.h"
 #include "wire/http/http_guard.h"
-#include "wire/pg/pg_server.h"
 
 #define PREFIX "/api/jobs"
 
@@ -135,8 +135,7 @@ static enum status submit_topology(const struct shard *s, const json_t *body, st
     size_t length = json_dumpb(description, NULL, 0, JSON_COMPACT);
     json_dumpb(description, (char *)buf_extend(&text, length), length, JSON_COMPACT);
     enum status st = list != NULL ? take_files(list, &files, &store->client.err) : ST_OK;
-    struct topology_submission submission = {buf_view(&text), buf_view(&files), pg_server_engine(s->postgres),
-                                             s->options.job_programs};
+    struct topology_submission submission = {buf_view(&text), buf_view(&files), s->sql, s->options.job_programs};
     if (st == ST_OK) st = topology_submit(store, &submission, out_id);
     buf_deinit(&text);
     buf_deinit(&files);

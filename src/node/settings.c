@@ -33,7 +33,7 @@ static const struct setting rows[] = {
      false, OWN(shards), 1, 256},
     {"idle-poll", NULL, "TIME", NULL, "how long a busy shard polls before it sleeps; use 0s under a CPU quota",
      SETTING_DURATION, false, NODE(idle_poll_ns), 0, 10 * NS_PER_MS},
-    {"stop-grace", NULL, "TIME", NULL, "how long a node that is told to stop waits for open transactions",
+    {"stop-grace", NULL, "TIME", NULL, "how long a node that is told to stop waits for open transactions and requests",
      SETTING_DURATION, false, NODE(stop_grace_ns), 0, 3600 * NS_PER_S},
     {"stores", NULL, "N", "the number of shards, at most 16",
      "number of logs and storage engines; applies only to a new data directory", SETTING_NUMBER, false, NODE(stores), 1,

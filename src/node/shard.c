@@ -24,6 +24,8 @@
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
 #include "router/admin/repartition.h"
+#include "sql/catalog/catalog.h"
+#include "sql/session/session.h"
 #include "table/place.h"
 #include "wire/cql/cql_server.h"
 #include "wire/kafka/kafka_server.h"
@@ -65,7 +67,7 @@ static void deliver(void *ctx, const struct mesh_frame *f)
     } else if (f->kind == MESH_FRAGMENT || f->kind == MESH_FRAGMENT_REPLY) {
         blob_service_deliver(s->blobs, f);
     } else if (f->kind == MESH_QUERY) {
-        if (s->postgres != NULL) sql_engine_deliver(pg_server_engine(s->postgres), f);
+        if (s->sql != NULL) sql_engine_deliver(s->sql, f);
     } else if (f->kind == MESH_TIME || f->kind == MESH_TIME_REPLY) {
         data_deliver(s->data, f);
     } else if (f->kind == MESH_PINS) {
@@ -129,24 +131,9 @@ static void on_http(void *ctx, struct env_stream *stream, struct bytes first)
     http_door_accept(((struct shard *)ctx)->http, stream, first);
 }
 
-static void on_postgres(void *ctx, struct env_stream *stream, struct bytes first)
+static void on_client(void *ctx, enum protocol protocol, struct env_stream *stream, struct bytes first)
 {
-    pg_server_accept(((struct shard *)ctx)->postgres, stream, first);
-}
-
-static void on_cql(void *ctx, struct env_stream *stream, struct bytes first)
-{
-    cql_server_accept(((struct shard *)ctx)->cql, stream, first);
-}
-
-static void on_kafka(void *ctx, struct env_stream *stream, struct bytes first)
-{
-    kafka_server_accept(((struct shard *)ctx)->kafka, stream, first);
-}
-
-static void on_mongo(void *ctx, struct env_stream *stream, struct bytes first)
-{
-    mongo_server_accept(((struct shard *)ctx)->mongo, stream, first);
+    connections_accept(&((struct shard *)ctx)->connections, protocol, stream, first);
 }
 
 static void on_mesh(void *ctx, struct env_stream *stream, struct bytes first)
@@ -191,7 +178,7 @@ static void go_round(void *ctx, struct resp_round *round)
 
 static void signal_sql_here(struct shard *s, void *signal)
 {
-    sql_engine_signal(pg_server_engine(s->postgres), signal);
+    sql_engine_signal(s->sql, signal);
     mem_free(signal);
     node_leave(s->node);
 }
@@ -573,7 +560,7 @@ static void drive_salter(struct shard *s)
 static void run_sql_task(void *ctx, const struct task *task, struct task_control *control)
 {
     struct shard *s = ctx;
-    if (s->postgres != NULL) sql_job_run(pg_server_engine(s->postgres), s->blobs, task, control);
+    if (s->sql != NULL) sql_job_run(s->sql, s->blobs, task, control);
 }
 
 /* The first job creates the table. Until then a node does nothing for jobs. */
@@ -588,7 +575,7 @@ static void start_job_runner(struct shard *s)
     s->runs_jobs = true;
     job_runner_start((struct job_runner_options){s->data, s->blobs, s->node->dir, slots,
                                                  s->options.job_programs ? sandboxes : NULL, run_sql_task, s});
-    standing_supervisor_start((struct standing_options){s->data, s->blobs, pg_server_engine(s->postgres), s->node->dir,
+    standing_supervisor_start((struct standing_options){s->data, s->blobs, s->sql, s->node->dir,
                                                         s->options.job_programs, &s->node->jobs_failing});
 }
 
@@ -780,21 +767,28 @@ void shard_open_doors(struct shard *s)
                                      .clients_max = s->options.clients_max,
                                      .broadcast = signal_sql,
                                      .ctx = s};
-    s->postgres = pg_server_new(&(struct pg_server_options){.engine = sql, .budget = resp.budget, .left = resp_left});
-    if (s->index == 0 && s->options.job_programs) topology_offer_programs(pg_server_engine(s->postgres), n->dir);
-    s->cql = cql_server_new(
-        &(struct cql_server_options){s->data, pg_server_engine(s->postgres), s->index == 0, resp.budget, resp_left, s});
-    s->kafka = kafka_server_new(&(struct kafka_server_options){s->data, s->index == 0, resp.budget, resp_left, s});
-    s->dynamo = dynamo_engine_new(&(struct dynamo_options){s->data, pg_server_engine(s->postgres), s->index == 0});
-    s->mongo = mongo_server_new(&(struct mongo_server_options){.data = s->data,
-                                                               .shard = s->index,
-                                                               .shard_count = n->shard_count,
-                                                               .budget = resp.budget,
-                                                               .replica_set = n->options.mongo_replica_set,
-                                                               .query_budget = &n->query_budget,
-                                                               .send = send_mongo_job,
-                                                               .left = resp_left,
-                                                               .ctx = s});
+    s->sql = sql_engine_new(&sql);
+    if (s->index == 0) database_sweep_garbage(s->data);
+    if (s->index == 0 && s->options.job_programs) topology_offer_programs(s->sql, n->dir);
+    s->cql = cql_engine_new(
+        &(struct cql_engine_options){s->data, s->sql, s->index == 0, cql_send_event, &s->connections});
+    s->kafka = kafka_server_new(s->data, s->index == 0);
+    s->dynamo = dynamo_engine_new(&(struct dynamo_options){s->data, s->sql, s->index == 0});
+    struct mongo_server_options mongo = {.data = s->data,
+                                         .front_end = &s->connections.front_ends[PROTOCOL_MONGODB],
+                                         .shard = s->index,
+                                         .shard_count = n->shard_count,
+                                         .replica_set = n->options.mongo_replica_set,
+                                         .query_budget = &n->query_budget,
+                                         .send = send_mongo_job,
+                                         .ctx = s};
+    s->mongo = mongo_server_new(&mongo);
+    s->connections = (struct connections){s->data, resp.budget, resp_left, s,
+                                          .front_ends = {[PROTOCOL_POSTGRESQL] = {&pg_connection_type, s->sql},
+                                                         [PROTOCOL_MONGODB] = {&mongo_connection_type, s->mongo},
+                                                         [PROTOCOL_CQL] = {&cql_connection_type, s->cql},
+                                                         [PROTOCOL_KAFKA] = {&kafka_connection_type, s->kafka}}};
+    list_init(&s->connections.list);
 }
 
 static void data_stopped(void *ctx) { node_leave(((struct shard *)ctx)->node); }
@@ -828,6 +822,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
     copy_identity(s);
     shard_stats_init(s);
     list_init(&s->censuses);
+    list_init(&s->connections.list);
     if (index == 0) n->time.shards_loading = n->shard_count;
     clock_guard_init(&s->clock, n->env, n->options.limits.clock_probation_ns);
     struct mesh_options mesh = {.loop = loop,
@@ -894,10 +889,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .http = on_http,
                                 .mesh = on_mesh,
                                 .admits_peer = admits_peer,
-                                .postgres = on_postgres,
-                                .mongo = on_mongo,
-                                .cql = on_cql,
-                                .kafka = on_kafka,
+                                .client = on_client,
                                 .ctx = s};
     enum status st = port_open(&port, &s->port, err);
     if (st != ST_OK) return st;
@@ -915,13 +907,12 @@ void shard_close(struct shard *s)
     port_close(s->port);
     s->port = NULL;
     http_door_stop_transfers(s->http);
-    if (s->cql != NULL) cql_server_close_all(s->cql);
-    if (s->kafka != NULL) kafka_server_close_all(s->kafka);
     dynamo_engine_stop(s->dynamo);
     blob_service_stop(s->blobs);
     if (s->resp != NULL) resp_door_close_all(s->resp);
-    if (s->postgres != NULL) pg_server_close_all(s->postgres);
-    if (s->mongo != NULL) mongo_server_close_all(s->mongo);
+    connections_stop(&s->connections);
+    if (s->cql != NULL) cql_engine_stop(s->cql);
+    if (s->mongo != NULL) mongo_server_stop(s->mongo);
     s->opened = false; /* a catalog that is still on its way here opens no replicas */
     for (size_t i = 0; i < s->host_count; i++) host_stop(s->hosts[i]);
     gate_stop(s->gate);
@@ -933,10 +924,11 @@ void shard_free(struct shard *s)
     if (s->resp != NULL) resp_door_free(s->resp);
     http_door_free(s->http);
     blob_service_free(s->blobs);
-    cql_server_free(s->cql);
+    ASSERT(list_empty(&s->connections.list));
+    if (s->cql != NULL) cql_engine_free(s->cql);
     kafka_server_free(s->kafka);
     dynamo_engine_free(s->dynamo);
-    pg_server_free(s->postgres);
+    sql_engine_free(s->sql);
     mongo_server_free(s->mongo);
     data_free(s->data);
     pins_deinit(&s->pins);

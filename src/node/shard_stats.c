@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "node/alert/alert.h"
-#include "wire/pg/pg_server.h"
+#include "sql/session/session.h"
 
 static void add_host_stats(struct shard_stats *t, struct host *h)
 {
@@ -146,7 +146,7 @@ void shard_tell_stats(struct shard *s)
     news.stats.has_files = blob_service_report(s->blobs, &news.stats.files);
     resp_door_stats(s->resp, &news.stats.resp);
     data_stats(s->data, &news.stats.data);
-    if (s->postgres != NULL) sql_engine_stats(pg_server_engine(s->postgres), &news.stats.sql);
+    if (s->sql != NULL) sql_engine_stats(s->sql, &news.stats.sql);
     news.stats.latencies = *latencies_of_thread();
     news.stats.failed_logins = access_failed_logins(s->access);
     news.stats.oldest_transaction_ns = data_oldest_transaction_ns(s->data);

@@ -160,32 +160,21 @@ static void hand_over(struct port *p, struct env_stream *s, struct bytes first, 
     doors[class](p->o.ctx, s, first);
 }
 
-/* SQL clients share their limit with Redis clients. */
-static void hand_over_postgres(struct port *p, struct env_stream *s, struct bytes first)
+/* These clients share their limit with Redis clients. Only PostgreSQL's drivers show a refusal at this point. */
+static void hand_over_client(struct port *p, struct env_stream *s, struct bytes first, enum protocol protocol)
 {
-    if (p->o.postgres == NULL) {
+    bool is_postgres = protocol == PROTOCOL_POSTGRESQL;
+    if (p->o.client == NULL && is_postgres) {
         say(p, s, "the PostgreSQL protocol is not offered");
         refuse(s, first.p[4] == 4 ? BYTES_LIT("N") : BYTES_LIT("")); /* no encryption */
-    } else if (!room_for_client(p)) {
+    } else if (p->o.client == NULL || !room_for_client(p)) {
         p->stats.refused[PORT_RESP]++;
-        refuse(s, BYTES_LIT("E\0\0\0\x34"
-                            "SFATAL\0C53300\0Msorry, too many clients already\0\0"));
+        refuse(s, is_postgres ? BYTES_LIT("E\0\0\0\x34"
+                                          "SFATAL\0C53300\0Msorry, too many clients already\0\0")
+                              : BYTES_LIT(""));
     } else {
         p->stats.open[PORT_RESP]++;
-        p->o.postgres(p->o.ctx, s, first);
-    }
-}
-
-/* So do MongoDB, CQL and Kafka clients. Their drivers show no refusal at this point, so the connection is just closed. */
-static void hand_over_driver(struct port *p, struct env_stream *s, struct bytes first,
-                             void (*take)(void *ctx, struct env_stream *s, struct bytes first))
-{
-    if (take == NULL || !room_for_client(p)) {
-        p->stats.refused[PORT_RESP]++;
-        refuse(s, BYTES_LIT(""));
-    } else {
-        p->stats.open[PORT_RESP]++;
-        take(p->o.ctx, s, first);
+        p->o.client(p->o.ctx, protocol, s, first);
     }
 }
 
@@ -226,10 +215,10 @@ static void decide(struct port *p, struct env_stream *s, struct bytes first, enu
         say(p, s, "TLS is not offered");
         refuse(s, bytes_of(tls, sizeof tls));
         break;
-    case DETECT_POSTGRES: hand_over_postgres(p, s, first); break;
-    case DETECT_MONGO: hand_over_driver(p, s, first, p->o.mongo); break;
-    case DETECT_CQL: hand_over_driver(p, s, first, p->o.cql); break;
-    case DETECT_KAFKA: hand_over_driver(p, s, first, p->o.kafka); break;
+    case DETECT_POSTGRES: hand_over_client(p, s, first, PROTOCOL_POSTGRESQL); break;
+    case DETECT_MONGO: hand_over_client(p, s, first, PROTOCOL_MONGODB); break;
+    case DETECT_CQL: hand_over_client(p, s, first, PROTOCOL_CQL); break;
+    case DETECT_KAFKA: hand_over_client(p, s, first, PROTOCOL_KAFKA); break;
     case DETECT_LONG_HTTP:
         refuse(s, HTTP_REFUSAL("414 URI Too Long", "the request line is longer than 8192 bytes"));
         break;

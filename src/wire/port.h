@@ -16,6 +16,7 @@
 #ifndef CAIRN_WIRE_PORT_H
 #define CAIRN_WIRE_PORT_H
 
+#include "base/latency.h"
 #include "env/env.h"
 
 struct port;
@@ -30,12 +31,10 @@ struct port_options {
     void (*resp)(void *ctx, struct env_stream *s, struct bytes first);
     void (*http)(void *ctx, struct env_stream *s, struct bytes first);
     void (*mesh)(void *ctx, struct env_stream *s, struct bytes first);
-    void (*postgres)(void *ctx, struct env_stream *s, struct bytes first); /* counted as PORT_RESP; NULL: refused */
+    /* For PostgreSQL, MongoDB, CQL and Kafka. They are counted as PORT_RESP. NULL: they are refused. */
+    void (*client)(void *ctx, enum protocol protocol, struct env_stream *s, struct bytes first);
     /* May a peer with this cluster key, which may be empty, connect without TLS? NULL: yes. */
     bool (*admits_peer)(void *ctx, struct bytes key);
-    void (*mongo)(void *ctx, struct env_stream *s, struct bytes first); /* likewise */
-    void (*cql)(void *ctx, struct env_stream *s, struct bytes first);   /* likewise */
-    void (*kafka)(void *ctx, struct env_stream *s, struct bytes first); /* likewise */
     void *ctx;
 };
 enum port_class { PORT_RESP, PORT_HTTP, PORT_MESH, PORT_CLASSES };

@@ -324,7 +324,7 @@ def main():
         sql_reads(client, cluster.port)
         backups_hold_topics(cluster, client)
         cluster.nodes[0].stop()
-        assert waiter.receive_body() is None
+        assert waiter.receive_body() is not None and waiter.receive_body() is None  # its fetch is answered first
 
 
 main()

@@ -7,7 +7,6 @@
 #include "data/data.h"
 #include "node/admin/node_pages.h"
 #include "sql/session/blocking.h"
-#include "wire/pg/pg_server.h"
 
 #define TIMEOUT_NS (5 * NS_PER_S)
 
@@ -57,7 +56,7 @@ static void list_locks(void *ctx)
     struct buf body = {0};
     struct error err = {0};
     page->json.out = &body;
-    if (page->shard->postgres != NULL) blocking_find_sessions(pg_server_engine(page->shard->postgres), &page->sessions);
+    if (page->shard->sql != NULL) blocking_find_sessions(page->shard->sql, &page->sessions);
     data_set_deadline(session, TIMEOUT_NS);
     json_begin_object(&page->json, NULL);
     json_begin_array(&page->json, "locks");

@@ -7,7 +7,6 @@
  * With "trial": true, the text must be one statement, and it runs in a transaction that is rolled back. Plans are asked for so. */
 #include "node/console/console_internal.h"
 #include "sql/session/session.h"
-#include "wire/pg/pg_server.h"
 
 #define STATEMENT_TIMEOUT "60s"
 enum {
@@ -149,8 +148,8 @@ enum status console_sql(struct console_request *r)
     bool is_trial = json_is_true(json_object_get(r->body, "trial"));
     struct editor e = {.json = &r->answer, .cell_bytes_max = is_trial ? PLAN_BYTES_MAX : CELL_BYTES_MAX};
     struct sql_error error;
-    if (r->shard->postgres == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
-    e.session = sql_session_new(pg_server_engine(r->shard->postgres), &editor_frontend, &e);
+    if (r->shard->sql == NULL) return error_set(&r->err, ST_UNAVAILABLE, "the node does not serve SQL now");
+    e.session = sql_session_new(r->shard->sql, &editor_frontend, &e);
     sql_session_set_principal(e.session, r->principal);
     bool started = sql_session_configure(e.session, "statement_timeout", STATEMENT_TIMEOUT, &error) &&
                    sql_session_configure(e.session, "application_name", "console", &error) &&

@@ -19,7 +19,7 @@ void kafka_api_versions(struct kafka_request *request)
                        request->message.versions) = (struct kafka_versions){(int16_t)call, 0, last};
 }
 
-static struct gate *gate_of(const struct kafka_request *request) { return data_gate(request->server->options.data); }
+static struct gate *gate_of(const struct kafka_request *request) { return data_gate(request->server->data); }
 
 /* Lists the nodes that are up. The one with the lowest id is the controller. */
 void kafka_describe_cluster(struct kafka_request *request)

@@ -45,7 +45,7 @@ struct attempt {
 
 static enum status decode(struct kafka_request *request, struct bytes stored, struct group *out, struct error *err)
 {
-    if (group_decode(&request->arena, stored, data_wall_ms(request->server->options.data), out)) return ST_OK;
+    if (group_decode(&request->arena, stored, data_wall_ms(request->server->data), out)) return ST_OK;
     return error_set(err, ST_CORRUPT, "the row of a consumer group can't be read");
 }
 
@@ -156,7 +156,7 @@ static void name_new_member(struct member_call *call)
 {
     struct kafka_request *request = call->request;
     struct bytes client_id = request->message.client_id;
-    const char *peer = request->login->peer, *colon = strrchr(peer, ':');
+    const char *peer = request->connection->backend.peer, *colon = strrchr(peer, ':');
     uint64_t random[2];
     int length = 0; /* of the client's id, as far as it is plain ASCII */
     while ((size_t)length < MIN(client_id.n, (size_t)CLIENT_ID_IN_MEMBER_ID_MAX) && client_id.p[length] >= ' ' &&
@@ -176,7 +176,7 @@ void kafka_join_group(struct kafka_request *request)
     struct member_call call = {request};
     bool is_new = message->member_id.n == 0;
     name_new_member(&call);
-    call.joiner.asked_ms = data_wall_ms(request->server->options.data);
+    call.joiner.asked_ms = data_wall_ms(request->server->data);
     message->generation = -1;
     message->error = take_step(&call, join);
     if (message->error != KAFKA_OK) return;

@@ -13,9 +13,8 @@
     "Kafka's transactions are not supported: use an idempotent producer, without transactional.id"
 
 struct kafka_server {
-    struct kafka_server_options options;
+    struct data *data;
     struct env *env;
-    struct list connections;
     struct bytes_map appenders; /* by topic and partition: those that have batches to append */
     struct list fetches;        /* the requests that wait for records */
 };
@@ -23,8 +22,6 @@ struct kafka_server {
 enum login_step { LOGIN_NONE, LOGIN_PLAIN, LOGIN_SCRAM_FIRST, LOGIN_SCRAM_FINAL };
 
 struct kafka_login {
-    struct principal principal;
-    char peer[64];
     enum login_step step; /* what the next token is */
     bool has_bare_tokens; /* after version 0 of the handshake, tokens come in frames without a header */
     char user[ROLE_NAME_MAX + 1];
@@ -36,6 +33,7 @@ enum kafka_reply { REPLY_SEND, REPLY_NOTHING, REPLY_SEND_AND_CLOSE, REPLY_CLOSE 
 
 struct kafka_request {
     struct kafka_server *server;
+    struct connection *connection;
     struct kafka_login *login;
     struct data_session *session; /* until the handler returns */
     struct arena arena;
@@ -50,7 +48,7 @@ struct kafka_request {
 
 /* Call it for each item of long work. It yields, and counts the request's memory. False: stop, nobody will get the response. */
 bool kafka_go_on(struct kafka_request *request);
-/* Ends early if the sleeper is woken. False: the client has gone. */
+/* Ends early if the sleeper is woken. False: answer now, as the client has gone or the node is stopping. */
 bool kafka_sleep(struct kafka_request *request, uint64_t ns);
 /* The response waits until each hold has been released, while later Produce requests begin. A release may free the request. */
 void kafka_hold(struct kafka_request *request);

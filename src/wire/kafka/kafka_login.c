@@ -15,10 +15,7 @@ void kafka_sasl_handshake(struct kafka_request *request)
     else request->login->has_bare_tokens = message->version == 0;
 }
 
-static struct access *access_of(const struct kafka_request *request)
-{
-    return data_access(request->server->options.data);
-}
+static struct access *access_of(const struct kafka_request *request) { return data_access(request->server->data); }
 
 /* Takes the bytes before the next zero, and that zero. */
 static struct bytes take_part(struct reader *in)
@@ -34,12 +31,12 @@ static enum status check_password(struct kafka_request *request)
 {
     struct reader in = reader_of(request->message.token);
     struct bytes acts_as = take_part(&in);
-    struct login login = {"kafka", request->login->peer, take_part(&in)};
+    struct login login = {"kafka", request->connection->backend.peer, take_part(&in)};
     if (in.failed) return error_set(&request->err, ST_DENIED, "the token holds no user and password");
     if (acts_as.n != 0 && !bytes_equal(acts_as, login.user))
         return error_set(&request->err, ST_DENIED, "a user can't log in as another");
     return access_login_password(access_of(request), &login, reader_bytes(&in, reader_left(&in)),
-                                 &request->login->principal, &request->err);
+                                 &request->connection->principal, &request->err);
 }
 
 static enum status challenge(struct kafka_request *request, struct buf *answer)
@@ -81,10 +78,10 @@ static enum status check_proof(struct kafka_request *request, struct buf *answer
     allow_repeated_nonce(&login->scram, request->message.token);
     bool proven = scram_server_final(&login->scram, &login->verifier, request->message.token, answer) == ST_OK &&
                   memcmp(login->verifier.stored_key, newest.stored_key, SCRAM_KEY_BYTES) == 0;
-    enum status st = access_login_finish(access_of(request),
-                                         &(struct login){"kafka", login->peer, bytes_str(login->user)}, claimed, proven,
-                                         &request->err);
-    if (st == ST_OK) login->principal = claimed;
+    enum status st = access_login_finish(
+        access_of(request), &(struct login){"kafka", request->connection->backend.peer, bytes_str(login->user)},
+        claimed, proven, &request->err);
+    if (st == ST_OK) request->connection->principal = claimed;
     return st;
 }
 

@@ -72,7 +72,7 @@ static void commit_some(struct appender *appender, struct data_session *session)
 static void run_appender(void *ctx)
 {
     struct appender *appender = ctx;
-    struct data_session *session = data_session_open(appender->server->options.data, PRINCIPAL_NODE);
+    struct data_session *session = data_session_open(appender->server->data, PRINCIPAL_NODE);
     while (!list_empty(&appender->queue)) commit_some(appender, session);
     data_session_close(session);
     bytes_map_remove(&appender->server->appenders, bytes_of(appender->key, sizeof appender->key));
@@ -88,7 +88,7 @@ static void enqueue(struct queued_batch *queued)
         appender = mem_copy(&(struct appender){server, {key[0], key[1]}}, sizeof *appender);
         list_init(&appender->queue);
         bytes_map_add(&server->appenders, bytes_of(appender->key, sizeof key), appender);
-        data_spawn(server->options.data, run_appender, appender);
+        data_spawn(server->data, run_appender, appender);
     }
     kafka_hold(queued->request);
     list_push_back(&appender->queue, &queued->link);
@@ -152,7 +152,7 @@ static struct queued_batch *prepare(struct kafka_request *request, const struct 
     } else if ((int64_t)partition->records.n > topic_setting_number(&topic->settings, TOPIC_MAX_MESSAGE_BYTES)) {
         refuse(request, partition, KAFKA_MESSAGE_TOO_LARGE, "the batch is larger than the topic's max.message.bytes");
     } else if (message->acks == ALL_ACKS && topic_setting_number(&topic->settings, TOPIC_MIN_INSYNC_REPLICAS) > 1 &&
-               topic_replica_count(request->server->options.data, topic->table) == 1) {
+               topic_replica_count(request->server->data, topic->table) == 1) {
         refuse(request, partition, KAFKA_NOT_ENOUGH_REPLICAS, "there are fewer replicas than min.insync.replicas");
     } else {
         struct queued_batch *queued = ARENA_NEW(&request->arena, struct queued_batch);

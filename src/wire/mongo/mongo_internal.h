@@ -23,9 +23,8 @@ struct gate_node;
 struct mongo_server {
     struct mongo_server_options options;
     struct env *env;
-    struct list connections;
     struct list running; /* the commands that have a data session */
-    uint64_t began_ns, counters[COUNTER_COUNT], connections_accepted, connection_count;
+    uint64_t began_ns, counters[COUNTER_COUNT];
     uint32_t operations_begun;
     uint64_t last_stamp;     /* the last BSON timestamp that has replaced an empty one */
     struct map cursors;      /* by id */
@@ -36,10 +35,9 @@ struct mongo_server {
     bool sweeping, draining, closed;
 };
 
-/* What a connection knows of its client. */
+/* A connection, and what it knows of its client. */
 struct mongo_login {
-    struct principal principal;
-    char peer[64];
+    struct connection base;
     uint64_t connection_id; /* unique in the node */
     bool under_way;         /* between saslStart and the proof */
     bool proven;            /* the client has yet to send an empty last message */

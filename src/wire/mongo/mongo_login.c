@@ -30,7 +30,7 @@ bool mongo_administers_cluster(const struct mongo_command *command)
                         &ignored) == ST_OK;
 }
 
-void mongo_log_out(struct mongo_command *command) { command->login->principal = (struct principal){0}; }
+void mongo_log_out(struct mongo_command *command) { command->login->base.principal = (struct principal){0}; }
 
 /* A login is enough for the records of retries and the list of databases. collection_open checks each collection. */
 struct data_session *mongo_open_session(struct mongo_command *command)
@@ -109,10 +109,11 @@ static void check_proof(struct mongo_command *command)
     access_find_verifier(access_of(command), bytes_str(login->user), &newest, &claimed);
     bool proven = scram_server_final(&login->scram, &login->verifier, payload_of(command), &answer) == ST_OK &&
                   memcmp(login->verifier.stored_key, newest.stored_key, SCRAM_KEY_BYTES) == 0;
-    enum status st = access_login_finish(
-        access_of(command), &(struct login){"mongodb", login->peer, bytes_str(login->user)}, claimed, proven, &err);
+    enum status st = access_login_finish(access_of(command),
+                                         &(struct login){"mongodb", login->base.backend.peer, bytes_str(login->user)},
+                                         claimed, proven, &err);
     if (st == ST_OK) {
-        login->principal = claimed;
+        login->base.principal = claimed;
         login->proven = !login->skips_last_message;
         put_step(command, buf_view(&answer), login->skips_last_message);
     } else if (st == ST_DENIED) {

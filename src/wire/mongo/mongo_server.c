@@ -1,7 +1,6 @@
-/* mongo_server.c - the connections of the MongoDB front end, and commands that run on another shard.
+/* mongo_server.c - the MongoDB front end's framing, and commands that run on another shard.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdatomic.h>
-#include <stdio.h>
 
 #include "base/mem.h"
 #include "document/upkeep.h"
@@ -9,25 +8,8 @@
 #include "wire/mongo/mongo_internal.h"
 #include "wire/timed_request.h"
 
-enum {
-    READ_AHEAD_BYTES = 1 << 20,
-    QUEUED_BYTES_MAX = 1 << 20,
-    IDLE_BUFFER_BYTES = 8 << 10,
-    ANONYMOUS_MESSAGE_BYTES_MAX = 16 << 10, /* before a login that is needed */
-};
 #define POLL_NS  (100 * NS_PER_MS)
 #define SWEEP_NS (5 * NS_PER_S)
-
-struct connection {
-    struct mongo_server *server;
-    struct link link;
-    struct env_stream *stream; /* NULL once it is closed */
-    struct budget_holder holder;
-    struct buf input;
-    bool paused, working;
-    struct mongo_login login;
-    struct backend backend;
-};
 
 /* One request. Only the shard that runs it touches `command` until it is back. */
 struct mongo_job {
@@ -139,53 +121,7 @@ struct doc_list mongo_ask_shards(struct mongo_command *command, struct bson (*as
 
 /* ---- connections ---- */
 
-static void account(struct connection *connection)
-{
-    if (connection->stream == NULL) return;
-    budget_hold(connection->server->options.budget, &connection->holder,
-                connection->input.cap + env_stream_queued(connection->stream));
-}
-
-static void connection_free(struct connection *connection)
-{
-    link_remove(&connection->link);
-    backend_close(&connection->backend);
-    scram_deinit(&connection->login.scram);
-    buf_deinit(&connection->input);
-    mem_free(connection);
-}
-
-static void work(void *ctx);
-
-static void wake(struct connection *connection)
-{
-    if (connection->working || connection->server->closed || data_stopping(connection->server->options.data)) return;
-    connection->working = true;
-    data_spawn(connection->server->options.data, work, connection);
-}
-
-static void close_connection(struct connection *connection)
-{
-    if (connection->stream == NULL) return;
-    const struct mongo_server_options *options = &connection->server->options;
-    env_stream_close(connection->stream);
-    connection->stream = NULL;
-    connection->server->connection_count--;
-    budget_hold(options->budget, &connection->holder, 0);
-    options->left(options->ctx);
-    wake(connection);
-}
-
-/* Makes the message the next input again. Its reply then answers the reply before, whose id is 0. */
-static void repeat(struct connection *connection, struct bytes message)
-{
-    struct buf input = {0};
-    buf_put_bytes(&input, message);
-    put_u32(input.p + 4, 0);
-    buf_put_bytes(&input, buf_view(&connection->input));
-    buf_deinit(&connection->input);
-    connection->input = input;
-}
+static struct mongo_login *login_of(struct connection *base) { return CONTAINER_OF(base, struct mongo_login, base); }
 
 static void describe(struct mongo_command *command)
 {
@@ -195,96 +131,61 @@ static void describe(struct mongo_command *command)
     backend_request_describe(command->listed, PROTOCOL_MONGODB, command->principal, kind_text_view(&text));
 }
 
-static void serve(struct connection *connection, size_t size)
+static void serve(struct connection *base, size_t size)
 {
-    struct mongo_server *server = connection->server;
+    struct mongo_server *server = base->server;
     struct mongo_job *job = mem_zalloc(sizeof *job);
     struct mongo_command *command = &job->command;
     atomic_init(&job->references, 1);
     job->home = server->options.shard;
-    job->process_id = connection->backend.process_id;
+    job->process_id = base->backend.process_id;
     struct backend_request listed;
-    backend_request_begin(&listed, &connection->backend);
+    backend_request_begin(&listed, &base->backend);
     *command = (struct mongo_command){
-        .server = server, .principal = connection->login.principal, .login = &connection->login, .listed = &listed};
-    memcpy(command->peer, connection->login.peer, sizeof command->peer);
-    struct bytes whole = bytes_of(arena_copy(&command->context.arena, connection->input.p, size), size);
-    buf_consume(&connection->input, size);
-    if (connection->input.n == 0) buf_clear_keep(&connection->input, IDLE_BUFFER_BYTES);
-    bool parsed = mongo_message_parse(&command->context, whole, &command->message);
+        .server = server, .principal = base->principal, .login = login_of(base), .listed = &listed};
+    command->login->connection_id = base->number * server->options.shard_count + server->options.shard;
+    memcpy(command->peer, base->backend.peer, sizeof command->peer);
+    uint8_t *message = arena_copy(&command->context.arena, connection_input(base).p, size);
+    connection_consume(base, size);
+    bool parsed = mongo_message_parse(&command->context, bytes_of(message, size), &command->message);
     if (parsed) describe(command);
     uint16_t shard = parsed ? mongo_command_shard(command) : job->home;
     if (shard == job->home) job_run(job);
-    else if (!run_elsewhere(server, job, shard)) close_connection(connection);
-    bool counts = connection->stream != NULL && job->is_on_data && doc_ok(&command->context);
+    else if (!run_elsewhere(server, job, shard)) connection_close(base, CLOSE_ASKED, NULL);
+    bool counts = base->stream != NULL && job->is_on_data && doc_ok(&command->context);
     if (counts) listed.waited_ns = command->waited_ns;
     backend_request_end(&listed, counts);
-    if (connection->stream != NULL && job->output.n != 0) env_stream_write(connection->stream, buf_view(&job->output));
-    if (connection->stream != NULL && command->message.repeats) repeat(connection, whole);
+    if (base->stream != NULL) connection_write(base, buf_view(&job->output)); /* else another shard may have the job */
+    if (base->stream != NULL && command->message.repeats) {
+        put_u32(message + 4, 0); /* the next reply answers this one, whose id is 0 */
+        connection_put_back(base, bytes_of(message, size));
+    }
     job_unref(job);
 }
 
 /* The size of the next message, if it is whole; else 0. A length that cannot be right closes the connection. */
-static size_t next_message(struct connection *connection)
+static size_t next_message(struct connection *base)
 {
-    if (connection->stream == NULL || connection->input.n < MONGO_HEADER_BYTES) return 0;
-    bool trusted = access_is_logged_in(data_access(connection->server->options.data), connection->login.principal);
-    size_t size = get_u32(connection->input.p);
+    if (base->stream == NULL || !connection_await(base, MONGO_HEADER_BYTES)) return 0;
+    bool trusted = access_is_logged_in(data_access(base->all->data), base->principal);
+    size_t size = get_u32(connection_input(base).p);
     if (size >= MONGO_HEADER_BYTES && size <= (trusted ? MONGO_MESSAGE_BYTES_MAX : ANONYMOUS_MESSAGE_BYTES_MAX))
-        return size <= connection->input.n ? size : 0;
-    close_connection(connection);
+        return connection_await(base, size) ? size : 0;
+    connection_close(base, CLOSE_ASKED, NULL);
     return 0;
 }
 
-/* A client that does not read its replies is not served until it does. */
-static bool is_backed_up(const struct connection *connection)
-{
-    return connection->stream != NULL && env_stream_queued(connection->stream) > QUEUED_BYTES_MAX;
-}
-
-static void work(void *ctx)
+static void work(struct connection *base)
 {
     stall_label("mongodb");
-    struct connection *connection = ctx;
-    for (size_t size; !is_backed_up(connection) && (size = next_message(connection)) != 0; fiber_yield())
-        serve(connection, size);
-    account(connection);
-    if (connection->stream == NULL) {
-        connection_free(connection);
-        return;
-    }
-    connection->working = false;
-    if (!connection->paused || is_backed_up(connection)) return;
-    connection->paused = false;
-    env_stream_resume(connection->stream);
+    for (size_t size; !connection_is_backed_up(base) && (size = next_message(base)) != 0; fiber_yield())
+        serve(base, size);
 }
 
-static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
-{
-    struct connection *connection = ctx;
-    buf_put_bytes(&connection->input, data);
-    if (connection->input.n > READ_AHEAD_BYTES && connection->input.n >= get_u32(connection->input.p) &&
-        !connection->paused) {
-        connection->paused = true;
-        env_stream_pause(stream);
-    }
-    wake(connection);
-    account(connection);
-}
+static void on_deinit(struct connection *base) { scram_deinit(&login_of(base)->scram); }
 
-static void on_drained(struct env_stream *stream, void *ctx) { wake(ctx); }
-
-static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text) { close_connection(ctx); }
-
-static void on_evict(struct budget_holder *holder, const char *why)
-{
-    close_connection(CONTAINER_OF(holder, struct connection, holder));
-}
-
-static void on_terminate(struct backend *backend)
-{
-    close_connection(CONTAINER_OF(backend, struct connection, backend));
-}
+const struct connection_type mongo_connection_type = {
+    .size = sizeof(struct mongo_login), .is_backend = true, .work = work, .deinit = on_deinit};
 
 /* ---- the server ---- */
 
@@ -304,12 +205,18 @@ static void on_sweep(struct env_timer *timer)
     if (server->cursors.count + server->transactions.count != 0) mongo_sweep_later(server);
 }
 
+void mongo_server_stop(struct mongo_server *server)
+{
+    server->closed = true;
+    env_timer_stop(&server->sweep_timer);
+    mongo_transactions_expire(server, UINT64_MAX);
+}
+
 struct mongo_server *mongo_server_new(const struct mongo_server_options *options)
 {
     struct mongo_server *server = mem_zalloc(sizeof *server);
     server->options = *options;
     server->env = env_loop_env(data_loop(options->data));
-    list_init(&server->connections);
     list_init(&server->running);
     server->began_ns = env_now_ns(server->env);
     env_timer_init(data_loop(options->data), &server->sweep_timer, on_sweep);
@@ -317,44 +224,9 @@ struct mongo_server *mongo_server_new(const struct mongo_server_options *options
     return server;
 }
 
-void mongo_server_accept(struct mongo_server *server, struct env_stream *stream, struct bytes first)
-{
-    static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
-    struct connection *connection = mem_zalloc(sizeof *connection);
-    connection->server = server;
-    connection->stream = stream;
-    connection->holder.evict = on_evict;
-    connection->login.principal = access_principal_of(stream);
-    snprintf(connection->login.peer, sizeof connection->login.peer, "%s", env_stream_peer(stream));
-    static const struct backend_type type = {on_terminate};
-    backend_open(&connection->backend, server->options.data, &type, PROTOCOL_MONGODB, &connection->login.principal,
-                 connection->login.peer);
-    list_push_back(&server->connections, &connection->link);
-    server->connections_accepted++;
-    connection->login.connection_id = server->connections_accepted * server->options.shard_count +
-                                      server->options.shard;
-    server->connection_count++;
-    env_stream_set_events(stream, &events, connection);
-    on_data(stream, connection, first);
-}
-
-void mongo_server_close_all(struct mongo_server *server)
-{
-    server->closed = true;
-    env_timer_stop(&server->sweep_timer);
-    for (struct link *link = list_first(&server->connections), *next; link != NULL; link = next) {
-        struct connection *connection = CONTAINER_OF(link, struct connection, link);
-        next = list_next(&server->connections, link);
-        close_connection(connection);
-        if (!connection->working) connection_free(connection);
-    }
-    mongo_transactions_expire(server, UINT64_MAX);
-}
-
 void mongo_server_free(struct mongo_server *server)
 {
     if (server == NULL) return;
-    ASSERT(list_empty(&server->connections));
     mongo_cursors_expire(server, UINT64_MAX);
     mongo_transactions_expire(server, UINT64_MAX);
     collection_cache_clear(&server->cache);

@@ -5,32 +5,13 @@
 
 #include "data/data.h"
 #include "format/pg_message.h"
+#include "sql/session/session.h"
 #include "wire/pg/pg_server.h"
 
-struct pg_server {
-    struct pg_server_options options;
-    struct sql_engine *engine;
-    struct list connections;
-    bool draining;
-};
-
 struct pg_connection {
-    struct pg_server *server;
-    struct link link;
-    struct env_stream *stream; /* NULL once it is closed */
-    struct env_timer startup_timer;
-    struct budget_holder holder;
+    struct connection base;
     struct sql_session *session;        /* NULL until the start-up message has come */
     struct pg_replication *replication; /* NULL: it is no replication connection */
-
-    /* Messages are read from `input`, which does not move while one is in use; the stream adds to `arrived`. */
-    struct buf input, arrived, output;
-    size_t output_sent; /* not 0 only while a large row is being sent in pieces */
-    size_t input_at;
-    bool paused;
-
-    bool working;        /* a fiber has been started for it */
-    struct fiber *fiber; /* while that waits for the client */
 
     bool skipping;     /* after an error in the extended protocol, until Sync */
     bool simple;       /* the message being handled is a simple query */
@@ -46,15 +27,12 @@ bool pg_next_message(struct pg_connection *connection, struct pg_message *out);
 bool pg_peek_message(const struct pg_connection *connection, struct pg_message *out);
 /* The same for what had come when the connection was closed. */
 bool pg_next_message_after_close(struct pg_connection *connection, struct pg_message *out);
-void pg_pause(struct pg_connection *connection, uint64_t ns); /* ends early if the client does something */
 /* These two block, and fail if the client is gone or the statement is cancelled. */
 bool pg_wait_for_message(struct pg_connection *connection, struct pg_message *out, struct sql_error *err);
 bool pg_send_if_full(struct pg_connection *connection, struct sql_error *err);
 bool pg_wait_until_drained(struct pg_connection *connection, struct sql_error *err);
 /* For a caller that must not yield. It ends the connection of a client that has fallen too far behind. */
 void pg_send_without_waiting(struct pg_connection *connection);
-void pg_wake(struct pg_connection *connection); /* there is work for its fiber */
-void pg_flush(struct pg_connection *connection);
 /* Sends a FATAL error, if there is a cause, and closes the stream. The connection is freed later. */
 void pg_close(struct pg_connection *connection, const struct sql_error *cause);
 

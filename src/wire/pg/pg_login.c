@@ -9,10 +9,10 @@ enum authentication { AUTHENTICATION_OK = 0, SASL_BEGIN = 10, SASL_CONTINUE = 11
 
 static void put_authentication(struct pg_connection *connection, enum authentication step, struct bytes data)
 {
-    size_t begun = pg_message_begin(&connection->output, 'R');
-    buf_put_be32(&connection->output, step);
-    buf_put_bytes(&connection->output, data);
-    pg_message_end(&connection->output, begun);
+    size_t begun = pg_message_begin(&connection->base.output, 'R');
+    buf_put_be32(&connection->base.output, step);
+    buf_put_bytes(&connection->base.output, data);
+    pg_message_end(&connection->base.output, begun);
 }
 
 static bool malformed(struct sql_error *err) { return sql_fail(err, "08P01", "malformed " MECHANISM " message"); }
@@ -33,7 +33,7 @@ static bool exchange(struct pg_connection *connection, struct scram *scram, cons
 {
     uint8_t random[SCRAM_NONCE_BYTES];
     struct bytes answer;
-    env_random(env_loop_env(connection->server->options.engine.loop), random, sizeof random);
+    env_random(env_loop_env(data_loop(connection->base.all->data)), random, sizeof random);
     if (!ask(connection, SASL_BEGIN, BYTES_LIT(MECHANISM "\0\0"), &answer, err)) return false;
     struct reader in = reader_of(answer);
     bool offered = strcmp(pg_read_string(&in), MECHANISM) == 0;
@@ -53,7 +53,7 @@ static bool check_password(struct pg_connection *connection, struct access *acce
     struct buf reply = {0};
     struct error refusal;
     char peer[64];
-    snprintf(peer, sizeof peer, "%s", env_stream_peer(connection->stream));
+    snprintf(peer, sizeof peer, "%s", env_stream_peer(connection->base.stream));
     access_find_verifier(access, bytes_str(user), &verifier, out);
     bool ok = exchange(connection, &scram, &verifier, &reply, err);
     if (ok) {
@@ -73,8 +73,8 @@ static bool check_password(struct pg_connection *connection, struct access *acce
 
 bool pg_log_in(struct pg_connection *connection, const char *user, struct sql_error *err)
 {
-    struct access *access = data_access(connection->server->options.engine.data);
-    struct principal principal = access_principal_of(connection->stream);
+    struct access *access = data_access(connection->base.all->data);
+    struct principal principal = connection->base.principal;
     if (!access_is_logged_in(access, principal) && !check_password(connection, access, user, &principal, err))
         return false;
     sql_session_set_principal(connection->session, principal);

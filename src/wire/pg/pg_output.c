@@ -27,7 +27,7 @@ void pg_put_error(struct pg_connection *connection, char type, const char *sever
                   {'D', error->detail}, {'H', error->hint},  {'P', position},        {'W', error->context},
                   {'s', error->schema}, {'t', error->table}, {'c', error->column},   {'n', error->constraint},
                   {'R', error->routine}};
-    struct buf *out = &connection->output;
+    struct buf *out = &connection->base.output;
     size_t begun = pg_message_begin(out, type);
     for (size_t i = 0; i < ARRAY_COUNT(fields); i++) {
         if (*fields[i].value == 0) continue;
@@ -45,7 +45,7 @@ static bool is_binary(const struct sql_result_shape *shape, size_t column)
 
 void pg_put_description(struct pg_connection *connection, const struct sql_result_shape *shape)
 {
-    struct buf *out = &connection->output;
+    struct buf *out = &connection->base.output;
     size_t begun = pg_message_begin(out, shape->returns_rows ? 'T' : 'n');
     if (shape->returns_rows) buf_put_be16(out, (uint16_t)shape->column_count);
     for (size_t i = 0; shape->returns_rows && i < shape->column_count; i++) {
@@ -63,7 +63,7 @@ void pg_put_description(struct pg_connection *connection, const struct sql_resul
 
 bool pg_put_notifications(struct pg_connection *connection)
 {
-    struct buf *out = &connection->output;
+    struct buf *out = &connection->base.output;
     struct sql_notification notification;
     for (size_t start = out->n; out->n - start < (64 << 10);) {
         if (connection->session == NULL || !sql_session_next_notification(connection->session, &notification))
@@ -81,7 +81,7 @@ bool pg_put_notifications(struct pg_connection *connection)
 
 void pg_put_ready(struct pg_connection *connection)
 {
-    struct buf *out = &connection->output;
+    struct buf *out = &connection->base.output;
     for (const char *name, *value; sql_session_next_report(connection->session, &name, &value);) {
         size_t begun = pg_message_begin(out, 'S');
         pg_put_string(out, name);
@@ -118,7 +118,7 @@ static bool is_slow_to_write(const struct sql_result_shape *shape, const struct 
 static bool put_row(struct pg_connection *connection, const struct sql_result_shape *shape, const struct value *values,
                     const struct buf *written, struct sql_error *err)
 {
-    struct buf *out = &connection->output;
+    struct buf *out = &connection->base.output;
     struct sql_context context = *sql_session_value_context(connection->session);
     context.arena = &connection->scratch;
     context.error = err;
@@ -166,7 +166,7 @@ static bool on_row(void *ctx, const struct sql_result_shape *shape, const struct
     for (size_t i = 0; i < shape->column_count; i++)
         large_bytes += is_slow_to_write(shape, values, i) ? 0 : values[i].n;
     if (ok && large_bytes > HEAVY_INPUT_BYTES && large_bytes <= INT32_MAX / 2)
-        fiber_reserve(&connection->output, large_bytes + 64 * shape->column_count);
+        fiber_reserve(&connection->base.output, large_bytes + 64 * shape->column_count);
     ok = ok && put_row(connection, shape, values, written, err);
     for (size_t i = 0; written != NULL && i < shape->column_count; i++) buf_deinit(&written[i]);
     return ok && pg_send_if_full(connection, err);
@@ -175,11 +175,13 @@ static bool on_row(void *ctx, const struct sql_result_shape *shape, const struct
 static void on_complete(void *ctx, const char *tag)
 {
     struct pg_connection *connection = ctx;
-    if (tag == NULL) pg_message_put(&connection->output, 'I', (struct bytes){0});
-    else pg_message_put(&connection->output, 'C', bytes_of(tag, strlen(tag) + 1));
+    if (tag == NULL) pg_message_put(&connection->base.output, 'I', (struct bytes){0});
+    else pg_message_put(&connection->base.output, 'C', bytes_of(tag, strlen(tag) + 1));
 }
 
-static void on_suspended(void *ctx) { pg_message_put(&((struct pg_connection *)ctx)->output, 's', (struct bytes){0}); }
+static struct buf *output_of(struct pg_connection *connection) { return &connection->base.output; }
+
+static void on_suspended(void *ctx) { pg_message_put(output_of(ctx), 's', (struct bytes){0}); }
 
 static void on_notice(void *ctx, const char *severity, const struct sql_error *notice)
 {
@@ -191,7 +193,7 @@ static bool on_drain(void *ctx, struct sql_error *err) { return pg_wait_until_dr
 
 static void on_copy_begin(void *ctx, bool from_client, bool binary, size_t column_count)
 {
-    struct buf *out = &((struct pg_connection *)ctx)->output;
+    struct buf *out = output_of(ctx);
     size_t begun = pg_message_begin(out, from_client ? 'G' : 'H');
     buf_put_u8(out, binary);
     buf_put_be16(out, (uint16_t)column_count);
@@ -216,16 +218,16 @@ static bool on_copy_read(void *ctx, struct bytes *out, struct sql_error *err)
 
 static bool on_copy_write(void *ctx, struct bytes data, struct sql_error *err)
 {
-    fiber_reserve(&((struct pg_connection *)ctx)->output, data.n + 5);
-    pg_message_put(&((struct pg_connection *)ctx)->output, 'd', data);
+    fiber_reserve(output_of(ctx), data.n + 5);
+    pg_message_put(output_of(ctx), 'd', data);
     return pg_send_if_full(ctx, err);
 }
 
-static void on_copy_end(void *ctx) { pg_message_put(&((struct pg_connection *)ctx)->output, 'c', (struct bytes){0}); }
+static void on_copy_end(void *ctx) { pg_message_put(output_of(ctx), 'c', (struct bytes){0}); }
 
 static void on_terminate(void *ctx, const struct sql_error *cause) { pg_close(ctx, cause); }
 
-static void on_notified(void *ctx) { pg_wake(ctx); }
+static void on_notified(void *ctx) { connection_wake(&((struct pg_connection *)ctx)->base); }
 
 const struct sql_frontend pg_frontend = {
     .describe = on_describe,

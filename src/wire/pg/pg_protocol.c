@@ -9,7 +9,7 @@ static bool well_formed(const struct reader *in, struct sql_error *err)
 
 static bool reply(struct pg_connection *connection, char type)
 {
-    pg_message_put(&connection->output, type, (struct bytes){0});
+    pg_message_put(&connection->base.output, type, (struct bytes){0});
     return true;
 }
 
@@ -110,10 +110,10 @@ static bool describe_statement(struct pg_connection *connection, const char *nam
     const uint32_t *types;
     size_t count;
     if (!sql_session_describe_statement(connection->session, name, &types, &count, &shape, err)) return false;
-    size_t begun = pg_message_begin(&connection->output, 't');
-    buf_put_be16(&connection->output, (uint16_t)count);
-    for (size_t i = 0; i < count; i++) buf_put_be32(&connection->output, types[i]);
-    pg_message_end(&connection->output, begun);
+    size_t begun = pg_message_begin(&connection->base.output, 't');
+    buf_put_be16(&connection->base.output, (uint16_t)count);
+    for (size_t i = 0; i < count; i++) buf_put_be32(&connection->base.output, types[i]);
+    pg_message_end(&connection->base.output, begun);
     pg_put_description(connection, &shape);
     return true;
 }
@@ -144,7 +144,7 @@ static bool dispatch(struct pg_connection *connection, const struct pg_message *
     case 'C': return handle_describe_or_close(connection, &in, true, err);
     case 'S': return sql_session_sync(connection->session, err);
     case 'F': return sql_unsupported(err, "the function call message, which large objects use,");
-    case 'H': pg_flush(connection); return true;
+    case 'H': connection_flush(&connection->base); return true;
     case 'd':
     case 'c':
     case 'f': return true; /* the rest of a COPY that has failed */
@@ -174,5 +174,5 @@ void pg_handle_message(struct pg_connection *connection, const struct pg_message
     if (type != 'Q' && type != 'S' && type != 'F') return;
     connection->skipping = false;
     pg_put_ready(connection);
-    pg_flush(connection);
+    connection_flush(&connection->base);
 }

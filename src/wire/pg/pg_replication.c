@@ -156,7 +156,7 @@ static uint64_t now_ns(const struct stream *s) { return env_now_ns(s->txn->engin
 static bool send_change(void *ctx, uint64_t lsn, struct bytes message, struct sql_error *err)
 {
     struct stream *s = ctx;
-    struct buf *out = &s->connection->output;
+    struct buf *out = &s->connection->base.output;
     size_t begun = pg_message_begin(out, 'd');
     buf_put_u8(out, 'w');
     buf_put_be64(out, lsn);
@@ -171,7 +171,7 @@ static bool send_change(void *ctx, uint64_t lsn, struct bytes message, struct sq
 
 static void send_keepalive(struct stream *s)
 {
-    struct buf *out = &s->connection->output;
+    struct buf *out = &s->connection->base.output;
     size_t begun = pg_message_begin(out, 'd');
     s->told_ns = now_ns(s);
     s->reply_is_due = false;
@@ -233,10 +233,10 @@ static bool run_stream(struct stream *s, struct sql_error *err)
         if (s->ended) return true;
         if (!slot_check(s->txn, s->slot, err) || !row_changes_step(s->changes, &pause_ns, err)) return false;
         if (s->reply_is_due || now_ns(s) - s->told_ns >= KEEPALIVE_NS) send_keepalive(s);
-        if (pause_ns != 0) pg_flush(s->connection);
+        if (pause_ns != 0) connection_flush(&s->connection->base);
         save_position(s);
         if (!pg_wait_until_drained(s->connection, err) || !sql_txn_poll(s->txn, err)) return false;
-        if (pause_ns != 0) pg_pause(s->connection, pause_ns);
+        if (pause_ns != 0) connection_wait(&s->connection->base, pause_ns);
     }
     return false;
 }
@@ -246,7 +246,7 @@ static void take_last_feedback(struct stream *s)
 {
     struct pg_message message;
     struct sql_error ignored;
-    while (s->connection->stream == NULL && pg_next_message_after_close(s->connection, &message))
+    while (s->connection->base.stream == NULL && pg_next_message_after_close(s->connection, &message))
         if (message.type == 'd') take_feedback(s, message.body, &ignored);
 }
 
@@ -263,8 +263,8 @@ static bool start(struct pg_connection *connection, const struct replication_com
                                pgoutput_sink(output), &s.changes, err);
     if (ok) {
         struct sql_error ignored;
-        pg_message_put(&connection->output, 'W', bytes_of(as_text, sizeof as_text));
-        pg_flush(connection);
+        pg_message_put(&connection->base.output, 'W', bytes_of(as_text, sizeof as_text));
+        connection_flush(&connection->base);
         connection->has_streamed = true;
         ok = run_stream(&s, err);
         take_last_feedback(&s);

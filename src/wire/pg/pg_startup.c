@@ -68,11 +68,11 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     if (version >> 16 != 3)
         return sql_fail(err, "0A000", "unsupported frontend protocol %u.%u: server supports 3.0", version >> 16,
                         version & 0xffff);
-    if (connection->server->draining) return sql_fail(err, "57P03", "the node is shutting down");
-    struct buf *out = &connection->output;
+    if (connection->base.all->phase != SERVING) return sql_fail(err, "57P03", "the node is shutting down");
+    struct buf *out = &connection->base.output;
     struct startup startup = {0};
-    connection->session = sql_session_new(connection->server->engine, &pg_frontend, connection);
-    sql_session_set_client(connection->session, env_stream_peer(connection->stream));
+    connection->session = sql_session_new(connection->base.server, &pg_frontend, connection);
+    sql_session_set_client(connection->session, env_stream_peer(connection->base.stream));
     bool ok = read_parameters(connection, in, &startup, err);
     if (ok && (version != PG_PROTOCOL_3 || startup.unknown_count > 0)) { /* NegotiateProtocolVersion */
         size_t begun = pg_message_begin(out, 'v');
@@ -95,8 +95,8 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     buf_put_be32(out, key.secret);
     pg_message_end(out, begun);
     pg_put_ready(connection);
-    pg_flush(connection);
-    env_timer_stop(&connection->startup_timer);
+    connection_flush(&connection->base);
+    connection_logged_in(&connection->base);
     return true;
 }
 
@@ -106,11 +106,11 @@ void pg_handle_startup(struct pg_connection *connection, struct bytes body)
     struct sql_error err;
     uint32_t code = reader_be32(&in);
     if (code == PG_SSL_REQUEST || code == PG_GSS_REQUEST) { /* on a node with TLS, the port has answered SSLRequest */
-        buf_put_u8(&connection->output, 'N');
+        buf_put_u8(&connection->base.output, 'N');
     } else if (code == PG_CANCEL_REQUEST) {
         struct sql_signal signal = {.process_id = reader_be32(&in)};
         signal.secret = reader_be32(&in);
-        if (reader_done(&in)) sql_engine_broadcast(connection->server->engine, &signal);
+        if (reader_done(&in)) sql_engine_broadcast(connection->base.server, &signal);
         pg_close(connection, NULL);
     } else if (!start_session(connection, code, &in, &err)) {
         pg_close(connection, &err);

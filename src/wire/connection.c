@@ -1,0 +1,353 @@
+/* connection.c - the client connections of the PostgreSQL, MongoDB, CQL and Kafka front ends.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "wire/connection.h"
+
+#include "base/mem.h"
+#include "data/access/access.h"
+
+enum {
+    READ_AHEAD_BYTES = 1 << 20, /* beyond the message that is awaited */
+    UNSENT_BYTES_MAX = 1 << 20,
+    REQUEST_BYTES_MAX = 16 << 20, /* of a connection's requests together; further ones wait in its input */
+    IDLE_BUFFER_BYTES = 8 << 10,
+};
+#define QUIET_NS (100 * NS_PER_MS)
+
+/* May evict any connection of the shard, also this one. */
+static void count_memory(struct connection *c)
+{
+    size_t bytes = c->input.cap + c->arrived.cap + c->output.cap + c->request_bytes + connection_unsent_bytes(c);
+    budget_hold(c->all->budget, &c->holder, c->is_dropped ? 0 : bytes);
+}
+
+/* ---- input ---- */
+
+struct bytes connection_input(const struct connection *c)
+{
+    return c->input_at < c->input.n ? bytes_of(c->input.p + c->input_at, c->input.n - c->input_at) : BYTES_LIT("");
+}
+
+static void pause_or_resume(struct connection *c)
+{
+    bool is_full = connection_input(c).n + c->arrived.n > c->awaited_bytes + READ_AHEAD_BYTES;
+    if (c->stream == NULL || is_full == c->is_paused) return;
+    c->is_paused = is_full;
+    (is_full ? env_stream_pause : env_stream_resume)(c->stream);
+}
+
+static void append_input(struct connection *c, struct bytes data)
+{
+    ASSERT(!c->is_borrowed);
+    if (c->input_at >= c->input.n / 2) { /* so no more bytes are moved than were consumed */
+        buf_consume(&c->input, c->input_at);
+        c->input_at = 0;
+    }
+    buf_put_bytes(&c->input, data);
+}
+
+static void give_back_input(struct connection *c)
+{
+    c->is_borrowed = false;
+    if (c->arrived.n == 0) return;
+    if (connection_input(c).n == 0) {
+        struct buf spare = c->input;
+        c->input = c->arrived;
+        c->arrived = spare;
+        c->input_at = 0;
+    } else {
+        append_input(c, buf_view(&c->arrived));
+    }
+    buf_clear(&c->arrived);
+}
+
+bool connection_await(struct connection *c, size_t size)
+{
+    if (connection_input(c).n >= size) return true;
+    give_back_input(c);
+    c->awaited_bytes = size;
+    pause_or_resume(c);
+    return connection_input(c).n >= size;
+}
+
+void connection_consume(struct connection *c, size_t size)
+{
+    ASSERT(size <= connection_input(c).n);
+    c->input_at += size;
+    if (size != 0) c->awaited_bytes = 0;
+    if (c->input_at < c->input.n || c->is_borrowed) return;
+    buf_clear_keep(&c->input, IDLE_BUFFER_BYTES);
+    c->input_at = 0;
+}
+
+void connection_borrow(struct connection *c, size_t size)
+{
+    ASSERT(c->is_working);
+    c->is_borrowed = true;
+    connection_consume(c, size);
+}
+
+void connection_put_back(struct connection *c, struct bytes message)
+{
+    ASSERT(!c->is_borrowed);
+    struct buf input = {0};
+    buf_put_bytes(&input, message);
+    buf_put_bytes(&input, connection_input(c));
+    buf_deinit(&c->input);
+    c->input = input;
+    c->input_at = 0;
+}
+
+/* ---- output ---- */
+
+void connection_write(struct connection *c, struct bytes data)
+{
+    if (c->stream != NULL && data.n != 0) env_stream_write(c->stream, data);
+}
+
+static void write_output(struct connection *c, size_t size)
+{
+    if (size != 0) connection_write(c, bytes_of(c->output.p + c->output_sent, size));
+    c->output_sent += size;
+}
+
+void connection_flush(struct connection *c)
+{
+    write_output(c, c->output.n - c->output_sent);
+    buf_clear(&c->output);
+    c->output_sent = 0;
+    count_memory(c);
+}
+
+bool connection_flush_piece(struct connection *c, size_t size)
+{
+    if (c->stream == NULL || c->output.n - c->output_sent <= size) return false;
+    write_output(c, size);
+    count_memory(c);
+    return true;
+}
+
+size_t connection_unsent_bytes(const struct connection *c)
+{
+    return c->stream != NULL ? env_stream_queued(c->stream) : 0;
+}
+
+bool connection_is_backed_up(const struct connection *c) { return connection_unsent_bytes(c) > UNSENT_BYTES_MAX; }
+
+/* ---- lifetime ---- */
+
+static void connection_free(struct connection *c)
+{
+    if (c->type->deinit != NULL) c->type->deinit(c);
+    budget_hold(c->all->budget, &c->holder, 0);
+    env_timer_stop(&c->timer);
+    backend_close(&c->backend);
+    link_remove(&c->link);
+    buf_deinit(&c->input);
+    buf_deinit(&c->arrived);
+    buf_deinit(&c->output);
+    mem_free(c);
+}
+
+/* The front end has done what it can for now. Frees what is not needed any more, which may be the connection. */
+static void settle(struct connection *c)
+{
+    ASSERT(!c->is_working);
+    if (c->stream == NULL && c->request_count == 0) {
+        connection_free(c);
+        return;
+    }
+    give_back_input(c);
+    connection_consume(c, c->is_dropped ? connection_input(c).n : 0);
+    buf_clear_keep(&c->arrived, IDLE_BUFFER_BYTES);
+    if (c->output.n == 0) buf_clear_keep(&c->output, IDLE_BUFFER_BYTES);
+    pause_or_resume(c);
+    count_memory(c);
+}
+
+static void run_work(void *ctx)
+{
+    struct connection *c = ctx;
+    c->type->work(c);
+    c->is_working = false; /* first, so that an eviction while it settles starts another fiber */
+    settle(c);
+}
+
+void connection_wake(struct connection *c)
+{
+    if (c->waiter != NULL) fiber_wake(c->waiter);
+    if (c->is_working || data_stopping(c->all->data)) return;
+    c->is_working = true;
+    data_spawn(c->all->data, run_work, c);
+}
+
+void connection_wait(struct connection *c, uint64_t ns)
+{
+    c->waiter = fiber_current();
+    fiber_suspend_for(ns);
+    c->waiter = NULL;
+}
+
+void connection_advance(struct connection *c)
+{
+    if (c->type->work != NULL) connection_wake(c);
+    else c->type->advance(c);
+    if (!c->is_working) settle(c);
+}
+
+void connection_close(struct connection *c, enum close_cause cause, const char *why)
+{
+    const struct connection_type *type = c->type;
+    if (c->is_dropped) return;
+    c->is_dropped = cause != CLOSE_CLIENT_LEFT || !type->outlives_client;
+    if (c->stream != NULL) {
+        if (type->closing != NULL) type->closing(c, cause, why);
+        write_output(c, c->output.n - c->output_sent);
+        env_stream_close(c->stream);
+        c->stream = NULL;
+        c->all->front_ends[c->protocol].open_count--;
+        c->all->left(c->all->ctx);
+    }
+    if (c->is_dropped) budget_hold(c->all->budget, &c->holder, 0);
+    env_timer_stop(&c->timer);
+    if (c->waiter != NULL) fiber_wake(c->waiter);
+    if (type->work != NULL) connection_wake(c);
+    else env_timer_start(&c->timer, 0);
+}
+
+/* ---- requests ---- */
+
+bool connection_has_room(const struct connection *c, size_t requests_max)
+{
+    return !c->is_dropped && c->request_count < requests_max && c->request_bytes <= REQUEST_BYTES_MAX &&
+           !connection_is_backed_up(c);
+}
+
+void connection_request_begin(struct connection_request *request, struct connection *c, size_t bytes)
+{
+    *request = (struct connection_request){.connection = c, .bytes = bytes, .began_in = c->all->phase};
+    list_push_back(&c->requests, &request->link);
+    c->request_count++;
+    c->request_bytes += bytes;
+}
+
+void connection_request_resize(struct connection_request *request, size_t bytes)
+{
+    request->connection->request_bytes += bytes - request->bytes;
+    request->bytes = bytes;
+    count_memory(request->connection);
+}
+
+void connection_request_end(struct connection_request *request)
+{
+    link_remove(&request->link);
+    request->connection->request_count--;
+    request->connection->request_bytes -= request->bytes;
+}
+
+/* ---- events ---- */
+
+static void on_data(struct env_stream *stream, void *ctx, struct bytes data)
+{
+    struct connection *c = ctx;
+    if (c->is_borrowed) buf_put_bytes(&c->arrived, data);
+    else append_input(c, data);
+    if (c->is_working) { /* its fiber may be busy for long, and nothing settles meanwhile */
+        pause_or_resume(c);
+        count_memory(c);
+    }
+    connection_advance(c);
+}
+
+static void on_drained(struct env_stream *stream, void *ctx) { connection_advance(ctx); }
+
+static void on_closed(struct env_stream *stream, void *ctx, enum status st, const char *text)
+{
+    connection_close(ctx, CLOSE_CLIENT_LEFT, NULL);
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    struct connection *c = CONTAINER_OF(timer, struct connection, timer);
+    if (c->stream != NULL) connection_close(c, CLOSE_ASKED, NULL);
+    else connection_advance(c);
+}
+
+static void on_evict(struct budget_holder *holder, const char *why)
+{
+    connection_close(CONTAINER_OF(holder, struct connection, holder), CLOSE_EVICTED, why);
+}
+
+static void on_terminate(struct backend *backend)
+{
+    connection_close(CONTAINER_OF(backend, struct connection, backend), CLOSE_ASKED, NULL);
+}
+
+void connections_accept(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes first)
+{
+    static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
+    static const struct backend_type backend_type = {on_terminate};
+    struct front_end *front_end = &all->front_ends[protocol];
+    struct connection *c = mem_zalloc(front_end->type->size);
+    *c = (struct connection){all, .protocol = protocol, .type = front_end->type, .server = front_end->server};
+    c->number = ++front_end->accepted_count;
+    front_end->open_count++;
+    c->stream = stream;
+    c->principal = access_principal_of(stream);
+    c->holder.evict = on_evict;
+    c->opened_in = all->phase;
+    list_init(&c->requests);
+    list_push_back(&all->list, &c->link);
+    if (c->type->is_backend)
+        backend_open(&c->backend, all->data, &backend_type, protocol, &c->principal, env_stream_peer(stream));
+    env_timer_init(data_loop(all->data), &c->timer, on_timer);
+    if (c->type->login_timeout_ns != 0) env_timer_start(&c->timer, c->type->login_timeout_ns);
+    env_stream_set_events(stream, &events, c);
+    on_data(stream, c, first);
+}
+
+void connection_logged_in(struct connection *c)
+{
+    if (c->stream != NULL) env_timer_stop(&c->timer);
+}
+
+/* ---- stopping ---- */
+
+bool connection_is_finishing(const struct connection *c)
+{
+    return c->request_count != 0 &&
+           CONTAINER_OF(list_first(&c->requests), struct connection_request, link)->began_in < c->all->phase;
+}
+
+/* A driver that finds its connection closed when it sends fails all requests on it, also those whose answers it has yet to read.
+ * And closing a socket that has unread input discards what the kernel has yet to send. So the close comes a while after the last
+ * answer. The node does not wait for connections of this phase, or clients that reconnect would keep it from stopping. */
+bool connection_close_when_quiet(struct connection *c)
+{
+    uint64_t now_ns = env_now_ns(env_loop_env(data_loop(c->all->data)));
+    if (connection_is_finishing(c) || connection_unsent_bytes(c) != 0) c->quiet_since_ns = 0;
+    else if (c->quiet_since_ns == 0) c->quiet_since_ns = now_ns;
+    else if (now_ns - c->quiet_since_ns >= QUIET_NS) connection_close(c, CLOSE_STOPPING, NULL);
+    return !c->is_dropped && c->opened_in < c->all->phase;
+}
+
+size_t connections_drain(struct connections *all, enum serving_phase phase)
+{
+    size_t left = 0;
+    all->phase = phase;
+    for (struct link *link = list_first(&all->list); link != NULL; link = list_next(&all->list, link)) {
+        struct connection *c = CONTAINER_OF(link, struct connection, link);
+        if (c->type->drain != NULL) left += c->type->drain(c);
+    }
+    return left;
+}
+
+void connections_stop(struct connections *all)
+{
+    all->phase = SERVING_STOPPED;
+    for (struct link *link = list_first(&all->list), *next; link != NULL; link = next) {
+        struct connection *c = CONTAINER_OF(link, struct connection, link);
+        next = list_next(&all->list, link);
+        connection_close(c, CLOSE_STOPPING, NULL);
+        connection_advance(c);
+    }
+}
