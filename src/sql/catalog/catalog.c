@@ -78,6 +78,7 @@ void catalog_adopt_view(struct sql_txn *txn)
 
 bool catalog_refresh(struct sql_txn *txn, struct sql_error *err)
 {
+    if (!dropped_database_refuse(txn, err)) return false; /* jobs come here without beginning a statement */
     if (txn->catalog.detached ? !schema_view_detach(txn, err)
                               : !database_holds_lease(txn->database) && !schema_log_follow(txn, err))
         return false;
