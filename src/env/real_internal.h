@@ -88,7 +88,8 @@ struct real_loop {
     uint64_t poll_ns;              /* env_real_loop_poll */
     uint64_t woke_ns;              /* when this turn began; 0: it has not */
     uint64_t period_ns, worked_ns; /* since when the time of turns is added up, and their sum */
-    uint64_t cpu_ns, cpu_read_ns;  /* the thread's CPU time, and when that was read */
+    uint64_t cpu_ns, user_ns;      /* the thread's CPU time, and the part of it in user mode */
+    uint64_t cpu_read_ns;          /* when those were read */
     bool busy;                     /* in the period before */
     atomic_bool stop;
     atomic_bool runs; /* some thread is in env_real_loop_run */

@@ -25,10 +25,14 @@
 #include "env/real_internal.h"
 #include "env/stall.h"
 
-#define STALL_CPU_NS  (100 * NS_PER_MS)  /* an iteration that computes for this long is logged, */
-#define STALL_WALL_NS (1000 * NS_PER_MS) /* and one that takes this long for any reason */
-#define CPU_READ_NS   (10 * NS_PER_MS)
-#define ROUNDS_NS     (5 * NS_PER_MS) /* an iteration that has taken this long starts no further round of tasks */
+#define STALL_CPU_NS           (100 * NS_PER_MS)  /* an iteration that computes for this long is logged, */
+#define STALL_WALL_NS          (1000 * NS_PER_MS) /* and one that takes this long for any reason */
+#define CPU_READ_NS            (10 * NS_PER_MS)
+
+/* Linux's clock of the calling thread's time in user mode, which libc has no name for. It counts the timer ticks that
+ * found the thread there, so it leaves out what a virtual machine's host spends elsewhere, or on backing a new page. */
+#define CLOCK_THREAD_USER_TIME ((clockid_t)-3)
+#define ROUNDS_NS              (5 * NS_PER_MS) /* an iteration that has taken this long starts no further round of tasks */
 
 static _Thread_local struct real_loop *running; /* the loop that this thread runs */
 
@@ -123,20 +127,30 @@ static void loop_end_turn(struct real_loop *l)
     }
 }
 
+/* How far a clock of the thread's CPU time has advanced since the last call, but at most bound_ns. */
+static uint64_t cpu_time_since(clockid_t clock, uint64_t *last_ns, uint64_t bound_ns)
+{
+    struct timespec time;
+    if (clock_gettime(clock, &time) != 0) return 0;
+    uint64_t before_ns = *last_ns;
+    *last_ns = (uint64_t)time.tv_sec * NS_PER_S + (uint64_t)time.tv_nsec;
+    return MIN(*last_ns - before_ns, bound_ns);
+}
+
 /* Reading the CPU time is a system call, so most iterations skip it. The CPU time that is logged may therefore include
  * up to CPU_READ_NS of earlier iterations. */
 static void log_stall(struct real_loop *l, uint64_t now)
 {
     const char *label = stall_take_label();
-    struct timespec cpu;
-    if (now - l->cpu_read_ns < CPU_READ_NS || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu) != 0) return;
-    uint64_t cpu_ns = (uint64_t)cpu.tv_sec * NS_PER_S + (uint64_t)cpu.tv_nsec, wall_ns = now - l->woke_ns;
-    uint64_t used_ns = l->cpu_read_ns != 0 ? MIN(cpu_ns - l->cpu_ns, wall_ns) : 0;
-    l->cpu_ns = cpu_ns;
+    if (now - l->cpu_read_ns < CPU_READ_NS) return;
+    uint64_t wall_ns = now - l->woke_ns, bound_ns = l->cpu_read_ns != 0 ? wall_ns : 0;
+    uint64_t used_ns = cpu_time_since(CLOCK_THREAD_CPUTIME_ID, &l->cpu_ns, bound_ns);
+    uint64_t user_ns = cpu_time_since(CLOCK_THREAD_USER_TIME, &l->user_ns, used_ns);
     l->cpu_read_ns = now;
     if (used_ns < STALL_CPU_NS && wall_ns < STALL_WALL_NS) return;
-    diag(DIAG_WARN, "loop.stall ms=%" PRIu64 " cpu_ms=%" PRIu64 " request=%s", (uint64_t)(wall_ns / NS_PER_MS),
-         (uint64_t)(used_ns / NS_PER_MS), label != NULL ? label : "other");
+    diag(DIAG_WARN, "loop.stall ms=%" PRIu64 " cpu_ms=%" PRIu64 " request=%s user_ms=%" PRIu64,
+         (uint64_t)(wall_ns / NS_PER_MS), (uint64_t)(used_ns / NS_PER_MS), label != NULL ? label : "other",
+         (uint64_t)(user_ns / NS_PER_MS));
 }
 
 static void count_turn(struct real_loop *l, uint64_t now)

@@ -7,7 +7,7 @@ import sys
 import time
 
 import redis
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 from watched import watched_node
 
 CHAIN = "local a return " + "a or " * 15000 + "7"
@@ -44,7 +44,7 @@ EXHAUSTS_MEMORY = ("return pcall(cjson.decode, "
 
 def check_json_leaks_nothing(binary):
     """On a node whose allocator returns freed memory at once. Usually it keeps that for ten seconds."""
-    with Cluster(binary, 0, ["--shards", "1", "--partitions", "1", "--memory", "256MiB", *PATIENT]) as cluster:
+    with Cluster(binary, 0, ["--memory", "256MiB"]) as cluster:
         node = cluster.new_node()
         node.variables["MALLOC_CONF"] = "dirty_decay_ms:0"
         node.start()

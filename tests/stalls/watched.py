@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Callable, Iterator, TypeVar
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
-from cluster import PATIENT, Cluster  # noqa: E402
+from cluster import Cluster  # noqa: E402
 
 MEMORY_CAP_KIB = 1 << 20
 STALL_CPU_MS = 250  # well below a lease; the node logs from 100 ms on
@@ -63,15 +63,19 @@ class Watched:
                 cpu_seconds: float = 0, prepare: Callable[[], object] = lambda: None) -> Result:
         """Gives the result of send. Once the node has computed for cpu_seconds, calls cancel, and expects it to stop.
 
-        A virtual machine counts as CPU time what its host spends elsewhere, or on backing a page that is touched for
-        the first time. So a request that stalls is sent again, and is a fault if it stalls every time. If its work
-        depends on what it changes, prepare must restore that.
+        A stall in user mode is the request's own work, and a fault at once. But as time in the kernel, a virtual
+        machine also counts what its host spends on backing a page that is touched for the first time. So a request that
+        stalls only there is sent again, and is a fault if it does so every time. If its work depends on what it
+        changes, prepare must restore that.
         """
         for _ in range(ATTEMPTS):
             prepare()
             with self.watching(what, cancel, cpu_seconds):
                 result = send()
             if not (stalls := self.check_log(what)):
+                return result
+            if worked := [line for line in stalls if int(line.rpartition("user_ms=")[2]) >= STALL_CPU_MS]:
+                self.fault(what, worked[0])
                 return result
             print(f"{what[:100]}: {stalls[0]}", flush=True)
         self.fault(what, f"it stalled {ATTEMPTS} times")
@@ -104,9 +108,9 @@ class Watched:
 
 @contextlib.contextmanager
 def watched_node(binary: str) -> Iterator[Watched]:
-    """A node with the default budgets of a machine of 1 GiB."""
-    with Cluster(binary, options=["--shards", "1", "--partitions", "1", "--memory", "256MiB", *PATIENT],
-                 aged=False) as cluster:
+    """A node with the default budgets of a machine of 1 GiB. With one shard, a PING meets the loop that a request has
+    held up. It is not aged, as requests are judged by the CPU time of the whole process."""
+    with Cluster(binary, options=["--shards", "1", "--memory", "256MiB"], aged=False) as cluster:
         began = time.monotonic()
         watched = Watched(cluster)
         yield watched
