@@ -342,7 +342,8 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     c->watch = raft_watch_new();
     node_options_default(&c->base);
     c->base.ordered_pipelines = options->ordered_pipelines;
-    c->base.default_retention_ns = 0; /* so that history is swept within a run */
+    /* The default retention outlasts every run, so one seed in three goes without it, and sweeps history. */
+    if (options->without_undo || world_seed(w) % 3 == 2) c->base.default_retention_ns = 0;
     c->base.partitions = options->partitions;
     if (options->small_limits) shrink_limits(c);
     c->base.split_keys = c->base.split_load = c->base.merge_after_ns = 0;

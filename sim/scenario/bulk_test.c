@@ -248,14 +248,16 @@ static void check_after_faults(struct world *world)
 static bool run_seed(uint64_t seed)
 {
     struct world *world = world_new(seed);
-    struct sim_cluster_options options = {.nodes = 3,
-                                          .shards = 1,
-                                          .partitions = 1,
-                                          .fault_every_ns = 3 * NS_PER_S,
-                                          .faults = faults,
-                                          .small_limits = seed % 4 == 3,
-                                          .split_keys = seed % 3 != 0 ? 1000 : 0,
-                                          .merge_after_ns = 5 * NS_PER_S};
+    struct sim_cluster_options options = {
+        .nodes = 3,
+        .shards = 1,
+        .partitions = 1,
+        .fault_every_ns = 3 * NS_PER_S,
+        .faults = faults,
+        .small_limits = seed % 4 == 3,
+        .without_undo = true, /* it checks that truncated and dropped tables are freed */
+        .split_keys = seed % 3 != 0 ? 1000 : 0,
+        .merge_after_ns = 5 * NS_PER_S};
     now = (struct scenario){
         .cluster = sim_cluster_new(world, &options), .partitioned = seed % 2 == 0, .routed = seed % 5 == 3};
     now.cluster->base.limits.put_bytes_per_turn = INGESTED_BYTES_MIN;
