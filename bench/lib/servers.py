@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Any, Iterator, Mapping, Sequence
 
 from cluster import Cluster
+from conda import conda_environment
 from figures import Sample
-from rounds import ROOT, Failed, Stopwatch, System, binary
+from rounds import Failed, Stopwatch, System, binary
 
 
 def output(*command: object, text: str = "", may_fail: bool = False, **options: Any) -> str:
@@ -56,12 +57,7 @@ def server(command: Sequence[object], variables: Mapping[str, str] | None = None
 
 def conda_programs(name: str, *packages: str) -> Path:
     """The `bin` folder of an environment with peers that Debian lacks. Tests share these environments."""
-    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", ROOT / "build" / "conda")).resolve() / name
-    if not (prefix / "bin").exists():
-        if shutil.which("micromamba") is None:
-            raise Failed(f"micromamba is needed to install {' and '.join(packages)} from conda-forge")
-        output("micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", *packages)
-    return prefix / "bin"
+    return conda_environment(name, *packages) / "bin"
 
 
 def program_beside_cairn(name: str) -> Path:

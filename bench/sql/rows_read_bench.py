@@ -16,7 +16,7 @@ import sys
 from pathlib import Path
 from typing import Any, Iterator
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import PATIENT, Cluster
 from generator import Generator
 from oracle import ask, connect
 from postgres import Postgres
@@ -103,7 +103,7 @@ def main() -> None:
     parser.add_argument("--plans", action="store_true", help="print both plans of each such statement")
     options = parser.parse_args()
     settings = ["fsync=off", "jit=off", "max_parallel_workers_per_gather=0"]
-    with Postgres(settings) as oracle, Cluster(binary(), 1, [*DEFAULT_OPTIONS, *PATIENT], aged=False) as cluster:
+    with Postgres(settings) as oracle, Cluster(binary(), 1, PATIENT, aged=False) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         ask(cairn, "SET cairn.distribute = 'never'")
         count = found = 0

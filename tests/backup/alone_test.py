@@ -4,7 +4,7 @@
 import sys
 
 import pymongo
-from backup_client import OPTIONS, cairn, refused, sql
+from backup_client import cairn, refused, sql
 from cluster import Cluster
 
 NEEDS = ["CREATE TYPE mood AS ENUM ('glad', 'sad')",
@@ -126,7 +126,7 @@ def check_collections(old, new, restore):
     assert collection(new, "carts").database.list_collection_names() == ["carts"]
 
 
-with Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as target:
+with Cluster(sys.argv[1], 1) as source, Cluster(sys.argv[1], 1) as target:
     node, place = source.nodes[0], source.directory / "backups"
     sql(node, "CREATE DATABASE shop", "CREATE ROLE clerk", "CREATE ROLE keeper")
     shop(node, *NEEDS, *SCHEMA.split(";\n")[:-1])

@@ -9,7 +9,7 @@ import sys
 import time
 
 import pymongo
-from backup_client import (OPTIONS, Archiver, Bank, cairn, check_bank, keys_client, next_second, put_file, refused,
+from backup_client import (Archiver, Bank, cairn, check_bank, keys_client, next_second, put_file, refused,
                            request, sql, time_text)
 from cluster import Cluster
 
@@ -97,7 +97,7 @@ def check_bad_input(node, place, key, second):
     assert keys_client(node).dbsize() == 0
 
 
-with Cluster(sys.argv[1], 3, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as target:
+with Cluster(sys.argv[1], 3) as source, Cluster(sys.argv[1], 1) as target:
     old, new, place, key = source.nodes[2], target.nodes[0], source.directory / "backups", source.directory / "key"
     key.write_text(secrets.token_hex(32) + "\n")
     restore = ["backup", "restore", "--from", place, "--key-file", key, "--at"]
@@ -121,7 +121,7 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS
             archiver.wait_for(time.time())
             cairn(old, "backup", "end-archive")
             assert archiver.process.wait() == 1
-    assert sql(old, "SELECT * FROM cairn.holds") == []
+    assert sql(old, "SELECT name FROM cairn.holds") == [("retention",)]
     assert len(re.findall("archived from", cairn(old, "backup", "list", "--from", place, "--key-file", key))) == 1
     assert "the archive is whole" in cairn(old, "backup", "verify", "--from", place, "--key-file", key)
     assert all(path.read_bytes().startswith(b"CAIRNENC") for path in place.glob("*/[0-9a-f]*"))

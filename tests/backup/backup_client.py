@@ -12,9 +12,8 @@ import time
 
 import psycopg2
 import redis  # type: ignore[import]
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, wait_until
+from cluster import PATIENCE_SECONDS, wait_until
 
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT]
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("AWS_", "CAIRN_"))}
 ACCOUNTS = 40
 

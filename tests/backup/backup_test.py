@@ -7,7 +7,7 @@ import re
 import shutil
 import sys
 
-from backup_client import OPTIONS, Bank, cairn, check_bank, keys_client, put_file, refused, request, sql
+from backup_client import Bank, cairn, check_bank, keys_client, put_file, refused, request, sql
 from cluster import Cluster, wait_until
 
 FILES = {
@@ -182,7 +182,7 @@ def only_programs_of_administrators_may_ask(node):
                        bytes(16) + b"\xff", f"root:{PASSWORD}", binary)[0] == 400, verb
 
 
-with Cluster(sys.argv[1], 3, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as target:
+with Cluster(sys.argv[1], 3) as source, Cluster(sys.argv[1], 1) as target:
     old, new, place = source.nodes[0], target.nodes[0], source.directory / "backups"
     fill(old)
     expected = contents(old)
@@ -238,7 +238,7 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS
     cairn(new, "backup", "restore", "--from", "s3://vault/night ly", "--bucket", "pictures", "--as", "from-s3", **s3)
     check_files(new, "from-s3")
 
-    with Cluster(sys.argv[1], 1, OPTIONS) as locked:
+    with Cluster(sys.argv[1], 1) as locked:
         node = locked.nodes[0]
         cairn(node, "backup", "restore", "--from", place, "--except", "dealt,ordered-then")
         assert request(node, "GET", "/status.json")[0] == 401

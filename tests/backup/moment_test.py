@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 
-from backup_client import OPTIONS, cairn, command, keys_client
+from backup_client import cairn, command, keys_client
 from cluster import Cluster, wait_until
 
 TABLES = ("default", "ordered")
@@ -15,7 +15,7 @@ BALLAST = random.Random(0).randbytes(3_000_000)
 VALUES = {f"{tag}key:{number}": b"%d" % number for tag in ("", "{shared}") for number in range(1500)}
 FIELDS = {b"field %d" % number: b"old" for number in range(100)}
 
-with Cluster(sys.argv[1], 1, OPTIONS) as cluster:
+with Cluster(sys.argv[1], 1) as cluster:
     node, place = cluster.nodes[0], cluster.directory / "backups"
     cairn(node, "table", "create", "ordered", "--partitioning", "range")
     keys_client(node).set("ballast{06S}", BALLAST)  # in slot 0, so it is read first

@@ -10,7 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from backup_client import (ENVIRONMENT, OPTIONS, Bank, cairn, check_bank, command, keys_client, put_file, refused,
+from backup_client import (ENVIRONMENT, Bank, cairn, check_bank, command, keys_client, put_file, refused,
                            request, sql)
 from cluster import Cluster, wait_until
 
@@ -128,12 +128,12 @@ def check_secret_is_nowhere(cluster, secret):
         assert not path.is_file() or secret.encode() not in path.read_bytes(), path
 
 
-with tempfile.TemporaryDirectory() as scratch, Cluster(sys.argv[1], 1, OPTIONS) as vault:
+with tempfile.TemporaryDirectory() as scratch, Cluster(sys.argv[1], 1) as vault:
     shared = Path(scratch) / "shared"
     shared.mkdir()
     place = shared / "shop"
     s3 = open_vault(vault.nodes[0])
-    options = [*OPTIONS, "--backup-places", f"{shared},{s3['AWS_ENDPOINT_URL']}"]
+    options = ["--backup-places", f"{shared},{s3['AWS_ENDPOINT_URL']}"]
 
     with Cluster(sys.argv[1], 3, options) as source:
         node = source.nodes[0]

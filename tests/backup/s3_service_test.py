@@ -7,7 +7,7 @@ import http.server
 import sys
 import threading
 
-from backup_client import OPTIONS, cairn, keys_client, request
+from backup_client import cairn, keys_client, request
 from cluster import Cluster, free_port
 
 
@@ -37,7 +37,7 @@ class Service(http.server.BaseHTTPRequestHandler):
         pass
 
 
-with Cluster(sys.argv[1], 1, OPTIONS) as cluster, \
+with Cluster(sys.argv[1], 1) as cluster, \
         http.server.ThreadingHTTPServer(("127.0.0.1", free_port()), Service) as service:
     node = cluster.nodes[0]
     threading.Thread(target=service.serve_forever, daemon=True).start()

@@ -13,7 +13,7 @@ import psycopg2
 import psycopg2.extras
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
 
@@ -157,7 +157,7 @@ def check_recvlogical(cluster):
     temporary.execute("CREATE_REPLICATION_SLOT brief TEMPORARY LOGICAL pgoutput")
     assert run(sql, "SELECT slot_name, temporary, active FROM pg_replication_slots") == [("brief", True, True)]
     temporary.connection.close()
-    wait_until(lambda: run(sql, "SELECT name FROM cairn.holds") == [], "the temporary slot is gone")
+    wait_until(lambda: run(sql, "SELECT name FROM cairn.holds") == [("retention",)], "the temporary slot is gone")
 
 
 SHOP = """
@@ -295,7 +295,7 @@ def check_a_reader_that_never_reads(cluster):
 
 def main():
     settings = ["fsync=off", "wal_level=logical", "wal_retrieve_retry_interval=200ms"]
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, "--hold-limit", "16MiB"]) as cluster:
+    with Cluster(sys.argv[1], 3, ["--hold-limit", "16MiB"]) as cluster:
         with Postgres(settings) as postgres:
             check_messages(cluster, postgres)
             check_recvlogical(cluster)

@@ -7,7 +7,7 @@ import time
 
 import psycopg2
 import pymongo
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 
 SETUP = """
 CREATE TABLE customers (id int PRIMARY KEY);
@@ -194,7 +194,7 @@ def check_refusals(sql):
 
 
 def main():
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT, "--undo-retention", "1h"]) as cluster:
+    with Cluster(sys.argv[1], 3) as cluster:
         sql = connect(cluster.nodes[0].port)
         wait_until(lambda: run(sql, "SELECT state FROM cairn.holds") == [("active",)], "the retention has begun")
         run(sql, "CREATE DATABASE archive")

@@ -8,7 +8,7 @@ import re
 import subprocess
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
 
 JSON = {"Content-Type": "application/json"}
 
@@ -154,7 +154,7 @@ def grants_apply():
     other_nodes_report("root")
 
 
-with Cluster(sys.argv[1], 2, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 2) as cluster:
     node = cluster.nodes[0]
     every_file_is_served()
     sql_runs()

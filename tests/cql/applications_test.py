@@ -1,5 +1,6 @@
 """Requests of the kinds that JanusGraph and KairosDB send, with their timestamps, levels and compression."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import itertools
 import struct
 import sys
@@ -7,7 +8,7 @@ import time
 
 from cassandra import ConsistencyLevel
 from cassandra.query import BatchStatement, BatchType
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from shared_cluster import shared_cluster
 from cql_client import KEYSPACE, connect, same
 
 
@@ -130,6 +131,6 @@ def check_metrics(node):
     session.cluster.shutdown()
 
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     check_graph(cluster.nodes[1])
     check_metrics(cluster.nodes[2])

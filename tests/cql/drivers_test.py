@@ -10,7 +10,7 @@ import lz4.block
 import psycopg2
 from cassandra import ConsistencyLevel, InvalidRequest
 from cassandra.query import SimpleStatement
-from cluster import PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from cql_client import KEYSPACE, connect, fails, same
 from language import CHECKS
 
@@ -89,7 +89,7 @@ def check_bad_frames(node):
 
 
 def main():
-    with Cluster(sys.argv[1], nodes=3, options=["--shards", "2", "--partitions", "4", *PATIENT]) as cluster:
+    with Cluster(sys.argv[1], nodes=3) as cluster:
         session = connect(cluster.nodes[0])
         same(sorted(host.endpoint.port for host in session.cluster.metadata.all_hosts()),
              sorted(node.port for node in cluster.nodes))

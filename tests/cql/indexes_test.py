@@ -8,7 +8,7 @@ from contextlib import closing
 import psycopg2
 from cassandra import InvalidRequest
 from cassandra.protocol import ConfigurationException, SyntaxException
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from cql_client import KEYSPACE, connect, fails, same
 from language import rows
 
@@ -133,7 +133,7 @@ def check_usage(session, node):
             same((where, sql.fetchall()), (where, [(whole_scans, indexes)]))
 
 
-with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1]) as cluster:
     client = connect(cluster.nodes[0])
     client.execute(KEYSPACE.format("test"))
     client.set_keyspace("test")

@@ -10,7 +10,7 @@ import psycopg2
 from cassandra import Unauthorized
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from cql_client import KEYSPACE, connect, fails, same
 
 CAIRN = Path(sys.argv[1]).resolve()
@@ -75,5 +75,5 @@ def check(node, certificates):
 
 with tempfile.TemporaryDirectory() as directory:
     subprocess.run([CAIRN, "cert", "node"], cwd=directory, check=True, stdout=subprocess.DEVNULL)
-    with Cluster(CAIRN, options=[*DEFAULT_OPTIONS, *PATIENT, "--tls", f"{directory}/certs/node"]) as cluster:
+    with Cluster(CAIRN, options=["--tls", f"{directory}/certs/node"]) as cluster:
         check(cluster.nodes[0], Path(directory) / "certs")

@@ -2,10 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 import sys
 
-from cluster import PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from cql_client import connect, same
 
-with Cluster(sys.argv[1], nodes=0, options=["--shards", "1", "--partitions", "1", *PATIENT]) as cluster:
+with Cluster(sys.argv[1], nodes=0) as cluster:
     for _ in range(3):
         node = cluster.new_node()
         node.options += ["--advertise", f"localhost:{node.port}"]

@@ -3,12 +3,14 @@
 The optional second argument is the number of seeds.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: aged
 import sys
 
 import psycopg2
 from cassandra import InvalidRequest
 from cassandra.query import UNSET_VALUE
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import wait_until
+from shared_cluster import shared_cluster
 from cql_client import KEYSPACE, connect, fails, same
 from language import rows
 from timestamp_model import PARTITIONS, SELECT, TABLE, Model
@@ -108,7 +110,7 @@ def check_expired_cell(session):
 
 
 def main():
-    with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         session = connect(cluster.nodes[0])
         session.execute(KEYSPACE.format("test"))
         session.set_keyspace("test")

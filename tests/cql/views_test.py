@@ -3,10 +3,12 @@
 The optional second argument is the number of seeds.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: aged
 import sys
 
 from cassandra import AlreadyExists, InvalidRequest
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import wait_until
+from shared_cluster import shared_cluster
 from cql_client import KEYSPACE, connect, fails, same
 from language import rows
 from timestamp_model import TABLE, Model
@@ -109,7 +111,7 @@ def check_refusals(session):
         session.execute(f"DROP {text}")
 
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     client = connect(cluster.nodes[0])
     client.execute(KEYSPACE.format("test"))
     client.set_keyspace("test")

@@ -62,7 +62,7 @@ def matches(expected, printed):
 
 
 def new_cluster(binary):
-    cluster = Cluster(binary, nodes=3, options=("--shards", "1", "--request-timeout", "60s", "--job-programs"))
+    cluster = Cluster(binary, nodes=3, options=["--job-programs"])
     if SECURE:
         subprocess.run([binary, "cert", "node", "--dir", cluster.directory / "certs"], check=True, capture_output=True)
         cluster.options += ["--tls", str(cluster.directory / "certs/node")]
@@ -89,8 +89,7 @@ def check(page, cluster):
                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                              timeout=3 * PATIENCE_SECONDS).stdout
     if "kill -9 $PID" in script:
-        assert cluster.nodes[1].process.wait(PATIENCE_SECONDS) == -9
-        cluster.nodes[1].kill()
+        assert cluster.nodes[1].wait_for_end() == -9
     results = re.findall(rf"(.*?){SEPARATOR} (\d+)\n", printed, flags=re.S)
     assert len(results) == len(steps), f"the shell ended early:\n{printed}"
     # A command may fail only where the page shows its message.

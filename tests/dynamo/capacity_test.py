@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """ConsumedCapacity counts the entries of indexes, by the rules of DynamoDB's manual. SQL counts the requests."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import sys
 from contextlib import closing
 
 import psycopg2
 from botocore.exceptions import ClientError
-from cluster import Cluster
+from shared_cluster import shared_cluster
 from dynamo_client import connect
 
 KEY = {"p": {"S": "a"}, "r": {"S": "b"}}
@@ -43,7 +44,7 @@ def check_usage(node):
         assert sql.fetchall() == [(whole_scans + 1, *others)]
 
 
-with Cluster(sys.argv[1]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     client = connect(cluster.nodes[0])
     client.create_table(
         TableName="items", BillingMode="PAY_PER_REQUEST", KeySchema=schema("p", "r"),

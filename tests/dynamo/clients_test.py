@@ -1,5 +1,6 @@
 """boto3 and the JavaScript SDK on three nodes: what dynalite lacks, SQL's view of the tables, and bad input."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: aged
 import subprocess
 import sys
 import time
@@ -8,7 +9,8 @@ from decimal import Decimal
 from pathlib import Path
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import wait_until
+from shared_cluster import shared_cluster
 from dynamo_client import Plain, connect, create_table, declared, fails, key_schema, same
 
 
@@ -196,7 +198,7 @@ def bad_input_is_refused(node):
     refused("ValidationException", "TableName", "Scan", {"TableName": ":tokens"})
 
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     everywhere = [connect(node) for node in cluster.nodes]
     transactions_are_atomic(everywhere)
     an_index_is_added_under_writes(everywhere)
@@ -207,5 +209,3 @@ with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as clus
     bad_input_is_refused(cluster.nodes[0])
     subprocess.run(["node", Path(__file__).with_name("sdk.mjs"), *(f"http://{node.address}" for node in cluster.nodes)],
                    check=True)
-    for member in cluster.nodes[::-1]:
-        member.stop()

@@ -15,7 +15,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, free_port, wait_until
+from cluster import Cluster, free_port, wait_until
 from dynamo_client import Plain, declared, key_schema
 
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else 1
@@ -204,7 +204,7 @@ def is_listening(port):
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1]) as cluster:
     oracle_port = free_port()
     dynalite = subprocess.Popen(["node", Path(__file__).with_name("node_modules") / "dynalite/cli.js",
                                  "--host", "127.0.0.1", "--port", str(oracle_port), "--createTableMs", "0"])

@@ -5,7 +5,7 @@ import sys
 from contextlib import closing
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from dynamo_client import connect, create_table
 
 
@@ -23,7 +23,7 @@ def flushes(node):
     return sum(int(line.split()[-1]) for line in lines if line.startswith("cairn_engine_flushes_total"))
 
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT, "--engine-write-buffer", "1MiB"]) as cluster:
+with Cluster(sys.argv[1], 3, ["--engine-write-buffer", "1MiB"]) as cluster:
     client = connect(cluster.nodes[0])
     create_table(client, "items", id="S")
     for name in ("kept", "deleted"):

@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 
 import botocore
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from dynamo_client import connect, create_table, fails, same
 
 CAIRN = Path(sys.argv[1]).resolve()
@@ -66,5 +66,5 @@ def check(node, certificates):
 
 with tempfile.TemporaryDirectory() as directory:
     subprocess.run([CAIRN, "cert", "node"], cwd=directory, check=True, stdout=subprocess.DEVNULL)
-    with Cluster(CAIRN, options=[*DEFAULT_OPTIONS, *PATIENT, "--tls", f"{directory}/certs/node"]) as cluster:
+    with Cluster(CAIRN, options=["--tls", f"{directory}/certs/node"]) as cluster:
         check(cluster.nodes[0], Path(directory) / "certs")

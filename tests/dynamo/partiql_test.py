@@ -1,11 +1,12 @@
 #!/usr/bin/python3
 """PartiQL on three nodes. Random SELECTs are compared with a filter and a sort in Python."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import operator
 import random
 import sys
 
-from cluster import Cluster
+from shared_cluster import shared_cluster
 from dynamo_client import Plain, connect, create_table, declared, fails, key_schema, same
 
 INVALID, UNMET = "ValidationException", "ConditionalCheckFailedException"
@@ -170,7 +171,7 @@ def selects():
             NextToken=run("SELECT * FROM grid WHERE p = 1", Limit=1)["NextToken"])
 
 
-with Cluster(sys.argv[1], nodes=3) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     client, plain = connect(cluster.nodes[1]), Plain(cluster.nodes[2].port, keep_alive=False)
     create_table(client, "things", id="S")
     one_item()

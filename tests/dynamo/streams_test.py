@@ -5,7 +5,7 @@ import sys
 
 import boto3
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from dynamo_client import connect, create_table, declared, fails, key_schema, same
 
 
@@ -97,10 +97,10 @@ def check_a_death(cluster, client, readers, arn):
     fails("TrimmedDataAccessException", read, readers=readers[:1], place=place, count=1)
     client.delete_table(TableName="orders")
     cursor.execute("SELECT name FROM cairn.holds")
-    same(cursor.fetchall(), [])
+    same(cursor.fetchall(), [("retention",)])
 
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as nodes:
+with Cluster(sys.argv[1], 3) as nodes:
     writer = connect(nodes.nodes[0])
     all_readers = [boto3.client("dynamodbstreams", endpoint_url=f"http://{node.address}", config=writer.meta.config)
                    for node in nodes.nodes]

@@ -3,9 +3,11 @@
 
 They are sent as plain JSON, because Debian's boto3 is older than these fields."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import wait_until
+from shared_cluster import shared_cluster
 from dynamo_client import Plain, connect, declared, key_schema, same
 
 
@@ -28,7 +30,7 @@ def warm(reads, writes):
     return {"ReadUnitsPerSecond": reads, "WriteUnitsPerSecond": writes, "Status": "ACTIVE"}
 
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     plain = Plain(cluster.port, keep_alive=False)
     call("CreateTable", BillingMode="PAY_PER_REQUEST", KeySchema=key_schema("id"),
          AttributeDefinitions=declared(id="S"),

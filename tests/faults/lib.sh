@@ -44,7 +44,12 @@ finish() {
 }
 
 note() { printf '    %s\n' "$*"; }
-pass() { printf 'RESULT pass %s\n' "$*"; exit 0; }
+pass() {
+    local i
+    for i in "${!pid[@]}"; do check_not_crashed "$i"; done
+    printf 'RESULT pass %s\n' "$*"
+    exit 0
+}
 skip() { printf 'RESULT skip %s\n' "$*"; exit 77; }
 fail() {
     local i
@@ -53,7 +58,7 @@ fail() {
     exit 1
 }
 need_root() { ((EUID == 0)) || skip "$1 needs root"; }
-need() { command -v "$1" >/dev/null || skip "there is no '$1' here"; }
+need() { command -v "$1" >/dev/null || fail "there is no '$1' here"; }
 
 # Milliseconds, in now; no process is started for it.
 tell_time() { now=$((${EPOCHREALTIME/[.,]/} / 1000)); }
@@ -108,9 +113,12 @@ confine() { # PERCENT NODE …
 status_of() { "$cairn" status --json --address "${address[$1]}" 2>/dev/null; }
 redis() { redis-cli -h "${address[$1]%:*}" -p "${address[$1]#*:}" "${@:2}" 2>&1; } # NODE COMMAND …
 alive() { kill -0 "${pid[$1]}" 2>/dev/null; }
-gone() { ! alive "$1"; }
+declare -A seen_gone=() # by pid: the script has looked for the end of this process
+gone() { ! alive "$1" && seen_gone[${pid[$1]}]=yes; }
+check_not_crashed() { alive "$1" || [[ -v seen_gone[${pid[$1]}] ]] || fail "node $1 ended by itself"; }
 # Ends a node with a signal, and waits until it is gone.
 node_kill() { # NODE SIGNAL
+    check_not_crashed "$1"
     kill "-$2" "${pid[$1]}"
     wait_until 30 gone "$1" || fail "node $1 did not end after SIG$2"
 }

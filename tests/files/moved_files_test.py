@@ -3,13 +3,12 @@
 # SPDX-License-Identifier: Apache-2.0
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from file_clients import MIB, cairn, content, request, wait_for_chunks
 
 DATA = content(9 * MIB)  # three chunks
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT]
 
-with Cluster(sys.argv[1], 2, OPTIONS) as source, Cluster(sys.argv[1], 2, OPTIONS) as target:
+with Cluster(sys.argv[1], 2) as source, Cluster(sys.argv[1], 2) as target:
     old, new, place = source.nodes[0], target.nodes[0], source.directory / "backups"
     cairn(old, "bucket", "create", "single", "--replicas", 1)
     cairn(old, "bucket", "create", "pair", "--replicas", 2)

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from botocore.exceptions import ClientError
-from cluster import DEFAULT_OPTIONS, Cluster, wait_until
+from cluster import Cluster, wait_until
 from file_clients import MIB, cairn, content, hdfs, request, s3_client, volume_bytes, wait_for_chunks
 
 ODD_KEYS = ["a/../b", "../../etc/passwd", "a//b", "/lead", "100%", "a+b c", "ü/日本語/🙂", "<&>\"'", "a", "a/b", "a/b/c"]
@@ -335,7 +335,7 @@ class CommandLine(Case):
 
 
 if __name__ == "__main__":
-    with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, "--free-deleted-after", "2s"]) as cluster:
+    with Cluster(sys.argv[1], nodes=3, options=["--free-deleted-after", "2s"]) as cluster:
         clients = [s3_client(node) for node in cluster.nodes[:2]]
         assert unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
         wait_for_chunks(cluster.nodes[0], "all that was deleted or abandoned is freed", chunks=0, fragments=0)

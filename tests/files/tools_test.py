@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """rclone, s3cmd, fsspec and the JavaScript SDK against three nodes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import os
 import shutil
 import subprocess
@@ -8,7 +9,7 @@ import sys
 from pathlib import Path
 
 import fsspec
-from cluster import Cluster
+from shared_cluster import shared_cluster
 from file_clients import MIB, cairn, content, s3_client
 
 ROOT = Path(__file__).parent.parent.parent
@@ -64,7 +65,7 @@ def with_fsspec(node):
     files.rm("/spec", recursive=True)
 
 
-with Cluster(sys.argv[1], nodes=3) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     with_rclone(cluster.nodes[0], cluster.directory)
     with_s3cmd(cluster.nodes[1], cluster.directory)
     with_fsspec(cluster.nodes[2])

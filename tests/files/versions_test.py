@@ -6,7 +6,7 @@ import sys
 import unittest
 
 from botocore.exceptions import ClientError
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from file_clients import cairn, content, hdfs, request, s3_client, wait_for_chunks
 
 LATER = datetime.datetime(2100, 1, 2, 3, 4, 5, 678000, datetime.timezone.utc)
@@ -175,7 +175,7 @@ class Versions(unittest.TestCase):
         self.assertEqual(s3.get_bucket_lifecycle_configuration(Bucket=self.bucket)["Rules"][0]["Status"], "Disabled")
 
 
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT, "--free-deleted-after", "1s", "--lifecycle-day", "1s"]
+OPTIONS = ["--free-deleted-after", "1s", "--lifecycle-day", "1s"]
 with Cluster(sys.argv[1], nodes=3, options=OPTIONS) as cluster:
     node = cluster.nodes[0]
     s3, reader = map(s3_client, cluster.nodes[:2])

@@ -13,7 +13,7 @@ from botocore.auth import S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
-from cluster import DEFAULT_OPTIONS, Cluster
+from cluster import Cluster
 from file_clients import MIB, content, create_user, request, s3_client
 
 APP = "https://app.test"
@@ -290,7 +290,7 @@ class WithUsers(Case):
         self.refused("AccessDenied", self.s3.delete_object, BypassGovernanceRetention=True, **version)
 
 
-with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, "--s3-domain", "files.test"]) as cluster:
+with Cluster(sys.argv[1], options=["--s3-domain", "files.test"]) as cluster:
     node = cluster.nodes[0]
     assert unittest.main(argv=[sys.argv[0], "WithoutUsers", "WithUsers"], exit=False).result.wasSuccessful()
     node.stop()

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """SQL over files on three nodes: inference, splits, directories, COPY TO, the cache, SQL jobs, and bad input."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: aged
 import csv
 import gzip
 import io
@@ -10,7 +11,8 @@ import sys
 from decimal import Decimal
 from typing import Callable
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import wait_until
+from shared_cluster import shared_cluster
 from job_client import Client
 from parquet_builder import INT32, Leaf, int32s, parquet
 from sql_client import Sql
@@ -312,7 +314,7 @@ def sql_jobs(sql: Sql) -> None:
 
 
 def main() -> None:
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         sessions = [Sql(node) for node in cluster.nodes]
         for sql in sessions[:2]:
             sql.rows("SET cairn.distribute = always")

@@ -10,9 +10,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Iterator
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, Node, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, Node, wait_until
 
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT, "--job-programs", "--job-tasks", "2"]
+OPTIONS = ["--job-programs", "--job-tasks", "2"]
 MAPPER = """awk '{ for (i = 1; i <= NF; i++) print $i "\\t1" }
                  END { print "reporter:counter:text,lines," NR > "/dev/stderr" }'"""
 REDUCER = """awk -F '\\t' '$1 != word { if (NR > 1) print word "\\t" sum; word = $1; sum = 0 } { sum += $2 }

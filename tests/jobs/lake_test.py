@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """read_delta and read_iceberg give the rows of a version, or an error that names what is damaged or lacking."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import gzip
 import itertools
 import json
@@ -9,7 +10,7 @@ import sys
 import unittest
 import uuid
 
-from cluster import Cluster
+from shared_cluster import shared_cluster
 from lake_builder import Delta, Iceberg, bitmap, framed, parquet_table, z85
 from parquet_builder import BYTES, INT32, INT64
 from sql_client import Sql
@@ -232,7 +233,7 @@ class IcebergTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    with Cluster(sys.argv[1], 3) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         sql = Sql(cluster.nodes[1])
         passed = unittest.main(argv=sys.argv[:1], exit=False).result.wasSuccessful()
     sys.exit(0 if passed else 1)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import kafka
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster
+from cluster import PATIENCE_SECONDS, Cluster
 from kafka.protocol.admin import (AlterConfigsRequest, CreateTopicsRequest, DeleteGroupsRequest, DeleteTopicsRequest,
                                   ListGroupsRequest, SaslAuthenticateRequest, SaslHandShakeRequest)
 from kafka.protocol.commit import OffsetCommitRequest, OffsetFetchRequest
@@ -87,5 +87,5 @@ def check(node, certificates):
 
 with tempfile.TemporaryDirectory() as directory:
     subprocess.run([CAIRN, "cert", "node"], cwd=directory, check=True, stdout=subprocess.DEVNULL)
-    with Cluster(CAIRN, options=[*DEFAULT_OPTIONS, *PATIENT, "--tls", f"{directory}/certs/node"]) as cluster:
+    with Cluster(CAIRN, options=["--tls", f"{directory}/certs/node"]) as cluster:
         check(cluster.nodes[0], Path(directory) / "certs")

@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from time import sleep
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from kafka.protocol.admin import (ApiVersionRequest, DeleteGroupsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
                                   DescribeGroupsRequest)
 from kafka.protocol.commit import OffsetCommitRequest, OffsetFetchRequest
@@ -308,7 +308,7 @@ def backups_hold_topics(cluster, client):
 
 
 def main():
-    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(sys.argv[1]) as cluster:
         client = Connection(cluster.port)
         with ThreadPoolExecutor(20) as pool:  # the first topics, while their table is being made
             list(pool.map(lambda n: sleep(n / 300) or Connection(cluster.port).create(f"first-{n}"), range(20)))

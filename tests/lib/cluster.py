@@ -5,8 +5,11 @@ In Python:      with Cluster(sys.argv[1], nodes=3) as cluster: … cluster.port 
 Anywhere else:  tests/lib/cluster.py [--nodes N] CAIRN COMMAND [ARGUMENT …]
                 runs COMMAND with CAIRN_PORT (the last node) and CAIRN_PORTS (all nodes, separated by spaces) set.
 
-Clusters are aged: they flush, sweep history and split within seconds, as others do after hours (see AGED). Benchmarks
-and the long tests of full/ write enough to age by themselves, and get the usual settings.
+Nodes have the settings that users get, except that they are aged: they flush, sweep history and split within seconds,
+as others do after hours (see AGED). Benchmarks and the long tests of full/ write enough to age by themselves. A test
+that passes other settings says why.
+
+A node that ends without the test having stopped it, killed it or awaited its end fails the test.
 
 Ports come from the range in CAIRN_TEST_PORTS (FIRST-LAST). The default lies below the ports that the kernel gives to
 outgoing connections, so that a node finds its port free when it restarts.
@@ -31,8 +34,9 @@ from pathlib import Path
 from typing import Any, Callable, Sequence, TypeVar
 
 PATIENCE_SECONDS = 180  # for any condition; only a test that is about to fail waits this long
-PATIENT = ["--request-timeout", "60s"]  # so that no request times out on a busy machine
-DEFAULT_OPTIONS = ("--shards", "1", "--partitions", "4")
+PATIENT = ["--request-timeout", "60s"]  # for tests whose requests must outlast a fault, or an overloaded node
+WITHOUT_UNDO = ["--undo-retention", "0s"]  # for tests that wait for history or dropped tables to go
+DEFAULT_OPTIONS: tuple[str, ...] = ()
 # In the environment, so that a test's own flags win, and binaries of earlier releases ignore the settings they lack.
 AGED = {
     "CAIRN_ENGINE_WRITE_BUFFER": "1MiB",
@@ -40,8 +44,11 @@ AGED = {
     "CAIRN_SNAPSHOT_HISTORY": "5s",
     "CAIRN_SPLIT_KEYS": "2000",
 }
-# Tests see history and dropped tables go. Benchmarks keep them for an hour, as users do.
-WITHOUT_RETENTION = {"CAIRN_UNDO_RETENTION": "0s"}
+# A sanitizer makes a node several times slower.
+SANITIZED = {"CAIRN_REQUEST_TIMEOUT": "60s"}
+SANITIZER_BUILDS = ("asan", "tsan")
+LOG_LINES = 12  # of each node, shown when a test fails
+CRASH_LOG_LINES = 120  # enough for a sanitizer's report
 
 T = TypeVar("T")
 given_ports: set[int] = set()
@@ -57,17 +64,23 @@ def wait_until(condition: Callable[[], T], what: str) -> T:
     return result
 
 
-def runs_from(folder: str) -> bool:
-    return folder in Path(sys.argv[0]).resolve().parts[-3:-1]
-
-
 def is_quick_test() -> bool:
-    return not runs_from("bench") and not runs_from("full")
+    """Whether the running script is a test, and not one of the long ones."""
+    script, tests = Path(sys.argv[0]).resolve(), Path(__file__).resolve().parents[1]
+    return tests in script.parents and script.parent.name != "full"
+
+
+def is_sanitized(binary: str | Path) -> bool:
+    return Path(binary).resolve().parent.name in SANITIZER_BUILDS
 
 
 def by_tier(quick: T, full: T) -> T:
     """Lets a test do less in the quick tier than in the full one."""
     return quick if "CAIRN_TEST_QUICK" in os.environ else full
+
+
+def is_failure(error: BaseException | None) -> bool:
+    return bool(error.code) if isinstance(error, SystemExit) else error is not None
 
 
 def free_port() -> int:
@@ -96,29 +109,47 @@ class Node:
         self.variables: dict[str, str] = {}  # added to its environment
         self.settings: dict[str, str] = {}  # the same, from its cluster
         self.process: subprocess.Popen[bytes] | None = None
+        self.crashes: list[int] = []  # the exit codes of its processes that ended unasked
+
+    @property
+    def is_started(self) -> bool:
+        return self.process is not None
+
+    @property
+    def is_alive(self) -> bool:
+        return self.process is not None and self.process.poll() is None
 
     def command(self) -> list[str]:
         return [str(self.binary), "serve", "--listen", self.address, "--data", str(self.directory), *self.options]
 
     def start(self) -> None:
         """Returns at once; see wait_ready."""
+        assert self.process is None, f"the node at {self.address} was neither stopped nor killed"
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             env=os.environ | self.settings | self.variables)
 
     def stop(self) -> None:
         """Stops the node in order. A sanitizer's report makes its exit code, and so this call, fail."""
-        assert self.process is not None
+        assert self.process is not None and self.is_alive, f"the node at {self.address} is not running"
         self.process.terminate()
-        code = self.process.wait(PATIENCE_SECONDS)
-        self.process = None
+        code = self.wait_for_end()
         assert code == 0, f"the node at {self.address} ended with {code}"
 
     def kill(self) -> None:
         if self.process is not None:
+            was_alive = self.is_alive
             self.process.kill()
-            self.process.wait()
-            self.process = None
+            code = self.wait_for_end()
+            if not was_alive or code != -signal.SIGKILL:
+                self.crashes.append(code)
+
+    def wait_for_end(self) -> int:
+        """For a node that the test expects to end. Returns its exit code."""
+        assert self.process is not None
+        code = self.process.wait(PATIENCE_SECONDS)
+        self.process = None
+        return code
 
     def tls(self) -> ssl.SSLContext:
         """For a client that presents this node's own certificate."""
@@ -140,7 +171,7 @@ class Node:
 
     def status(self) -> dict[str, Any]:
         """The node's /status.json; empty while it does not answer."""
-        assert self.process is not None and self.process.poll() is None, f"the node at {self.address} is not running"
+        assert self.is_alive, f"the node at {self.address} is not running"
         try:
             code, body = self.http("GET", "/status.json")
         except (OSError, http.client.HTTPException):
@@ -177,8 +208,7 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, binary: str | Path, nodes: int = 1, options: Sequence[str] = DEFAULT_OPTIONS,
-                 aged: bool = True) -> None:
+    def __init__(self, binary: str | Path, nodes: int = 1, options: Sequence[str] = (), aged: bool = True) -> None:
         self.binary = Path(binary).resolve()
         self.options = list(options)
         self.aged = aged and is_quick_test()
@@ -196,7 +226,7 @@ class Cluster:
         join = ["--join", self.nodes[0].address] if self.nodes else []
         directory = self.directory / f"node-{len(self.nodes) + 1}"
         self.nodes.append(Node(self.binary, directory, self.options + join, address))
-        self.nodes[-1].settings = (AGED if self.aged else {}) | ({} if runs_from("bench") else WITHOUT_RETENTION)
+        self.nodes[-1].settings = (AGED if self.aged else {}) | (SANITIZED if is_sanitized(self.binary) else {})
         return self.nodes[-1]
 
     def wait_healthy(self) -> None:
@@ -208,11 +238,10 @@ class Cluster:
             knows_all = len(status.get("nodes", [])) >= len(running)
             return bool(health.get("ready")) and knows_all and not any(health[name] for name in problems)
 
-        running = [node for node in self.nodes if node.process is not None]
+        running = [node for node in self.nodes if node.is_started]
         wait_until(lambda: all(healthy(node) for node in running), "the cluster is healthy")
 
-    def __enter__(self) -> "Cluster":
-        signal.signal(signal.SIGTERM, signal.default_int_handler)
+    def start(self) -> None:
         try:
             for _ in range(self.initial_nodes):
                 node = self.new_node()
@@ -222,20 +251,30 @@ class Cluster:
         except BaseException:
             self.close(failed=True)
             raise
-        return self
-
-    def __exit__(self, error_type: object, *_: object) -> None:
-        crashed = [node.address for node in self.nodes if node.process and node.process.poll() is not None]
-        self.close(failed=error_type is not None or bool(crashed))
-        assert error_type is not None or not crashed, f"these nodes ended by themselves: {crashed}"
 
     def close(self, failed: bool) -> None:
+        """Raises if a node has crashed, whatever else has happened: a test may leave by sys.exit(0)."""
         for node in self.nodes:
             node.kill()
-        logs = {log.name: log.read_text(errors="replace") for log in sorted(self.directory.glob("*.log")) if failed}
+        crashes = {node.address: node.crashes for node in self.nodes if node.crashes}
+        ends = self.ends_of_logs(CRASH_LOG_LINES if crashes else LOG_LINES) if failed or crashes else ""
         shutil.rmtree(self.directory)
-        for name, text in logs.items():  # last, as printing fails if the reader has gone
-            print(f"== the end of {name}", *text.splitlines()[-12:], sep="\n", file=sys.stderr)
+        print(ends, end="", file=sys.stderr)  # last, as printing fails if the reader has gone
+        assert not crashes, f"these nodes ended by themselves, with these exit codes: {crashes}"
+
+    def ends_of_logs(self, count: int) -> str:
+        lines = []
+        for log in sorted(self.directory.glob("*.log")):
+            lines += [f"== the end of {log.name}", *log.read_text(errors="replace").splitlines()[-count:]]
+        return "".join(line + "\n" for line in lines)
+
+    def __enter__(self) -> "Cluster":
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        self.start()
+        return self
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        self.close(failed=is_failure(error))
 
 
 def main() -> None:

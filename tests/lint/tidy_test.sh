@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# clang-tidy on the files that changed most recently.
+# clang-tidy on every file that the commits under test have changed.
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
 # test-build: none
 # test-kind: compute
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-recent=$(python3 tests/lint/recent_sources.py)
-echo "${recent:-no C source has changed recently}"
-[[ -z $recent ]] || xargs env JOBS=1 tests/tidy.sh <<<"$recent"
+changed=$(python3 tests/lint/changed_sources.py)
+echo "${changed:-no C source has changed}"
+[[ -z $changed ]] || xargs tests/tidy.sh <<<"$changed"

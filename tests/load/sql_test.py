@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """`cairn load --sql` against three nodes: inferred types, existing tables, and all or nothing."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: aged
 import subprocess
 import sys
 import unittest
 
 from cluster import Cluster
+from shared_cluster import shared_cluster
 
 cluster: Cluster
 
@@ -60,6 +62,6 @@ class SqlLoadTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    with Cluster(sys.argv[1], nodes=3) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         passed = unittest.main(argv=sys.argv[:1], exit=False).result.wasSuccessful()
     sys.exit(0 if passed else 1)

@@ -3,13 +3,13 @@
 import subprocess
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from mongod import connect
 from pymongo.errors import DuplicateKeyError
 
 COUNT = 6000
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT, "--split-keys", "10000"]) as cluster:
+with Cluster(sys.argv[1], nodes=3, options=["--split-keys", "10000"]) as cluster:
     node = cluster.nodes[2]
     items = connect(node.port).shop.items
     items.insert_many({"_id": i, "name": f"n{i % (COUNT - 1)}", "tags": [i % 10, 10 + i % 3]} for i in range(COUNT))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import bson
 import cluster_checks
-from cluster import PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from language import CHECKS, CHECKS_WITHOUT_MONGOD, fails, same
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure
@@ -150,7 +150,7 @@ def check_bad_messages(node):
 
 
 def main():
-    with Cluster(sys.argv[1], nodes=3, options=["--shards", "2", "--partitions", "4", *PATIENT]) as cluster:
+    with Cluster(sys.argv[1], nodes=3, options=["--shards", "2"]) as cluster:
         clients = [connect(node) for node in cluster.nodes]
         for i, check in enumerate([*CHECKS, *CHECKS_WITHOUT_MONGOD, check_refusals, check_plans, check_monitoring]):
             check(clients[i % 3][check.__name__])

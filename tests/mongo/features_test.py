@@ -1,12 +1,13 @@
 """Collations, special indexes, validators, views, capped collections and the larger stages, on three nodes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: aged
 import socket
 import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from bson import Int64, Timestamp, decode, encode
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from shared_cluster import shared_cluster
 from features import CHECKS
 from language import fails, ids, same
 from mongod import connect
@@ -137,7 +138,7 @@ def check_messages(db, port):
         same(receive()[1]["n"], 150)
 
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     connections = [connect(node.port) for node in cluster.nodes]
     for turn, check in enumerate(CHECKS):
         db = connections[turn % 3][check.__name__]

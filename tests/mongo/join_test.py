@@ -1,5 +1,6 @@
 """The guide's SQL query joins a collection, a CQL table and a DynamoDB table, each written through another node."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import re
 import sys
 from contextlib import closing
@@ -7,7 +8,7 @@ from pathlib import Path
 
 import psycopg2
 from bson import Decimal128
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from shared_cluster import shared_cluster
 from cluster_checks import sql
 from mongod import connect
 
@@ -17,7 +18,7 @@ import dynamo_client  # noqa: E402
 
 QUERY = re.findall(r"```sql\n(.*?)```", Path("docs/guides/mongodb.md").read_text(), re.DOTALL)[-1]
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     first, second, third = cluster.nodes
     products = connect(first.port).shop.products
     products.insert_many([{"_id": "pen", "price": Decimal128("1.50")}, {"_id": "ink", "price": 4}])

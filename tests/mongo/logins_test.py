@@ -3,11 +3,11 @@
 import subprocess
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from language import fails, same
 from pymongo import MongoClient
 
-with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1]) as cluster:
     node = cluster.nodes[0]
 
     def connect(credentials=""):

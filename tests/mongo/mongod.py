@@ -4,9 +4,7 @@ They come from conda-forge into build/conda/mongodb, or under CAIRN_CONDA_ROOT, 
 """
 # SPDX-License-Identifier: Apache-2.0
 import os
-import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -14,18 +12,12 @@ from pathlib import Path
 from typing import Any
 
 from cluster import PATIENCE_SECONDS, free_port, wait_until
+from conda import conda_environment
 from pymongo import MongoClient
 
 
 def conda_programs(package: str, version: str) -> Path:
-    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve() / package
-    if not (prefix / "bin").exists():
-        if shutil.which("micromamba") is None:
-            print(f"skipped: this needs micromamba, to install {package}")
-            sys.exit(77)
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", f"{package}={version}"],
-                       check=True)
-    return prefix / "bin"
+    return conda_environment(package, f"{package}={version}") / "bin"
 
 
 def program() -> Path:

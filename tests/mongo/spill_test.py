@@ -6,7 +6,7 @@ import re
 import sys
 from pathlib import Path
 
-from cluster import PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from language import same
 from pymongo import MongoClient
 
@@ -60,11 +60,10 @@ def answers(cluster):
     return c, results
 
 
-OPTIONS = ["--shards", "1", "--partitions", "1", *PATIENT]
-with Cluster(sys.argv[1], options=OPTIONS) as roomy:
+with Cluster(sys.argv[1]) as roomy:
     expected = answers(roomy)[1]
 same(expected[0], sorted(documents(), key=lambda document: -document["few"]))
-with Cluster(sys.argv[1], options=[*OPTIONS, "--query-memory", "1MiB"]) as tight:
+with Cluster(sys.argv[1], options=["--query-memory", "1MiB"]) as tight:
     collection, spilled = answers(tight)
     for got, wanted in zip(spilled, expected):
         assert got == wanted and len(got) != 0, expected.index(wanted)

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import sys
 
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 from language import fails, same
 from pymongo import MongoClient
 
@@ -46,7 +46,7 @@ def check_changes(c):
     same(c.distinct("_id"), [0])
 
 
-with Cluster(sys.argv[1], options=["--shards", "1", "--partitions", "1", *PATIENT]) as cluster:
+with Cluster(sys.argv[1]) as cluster:
     collection = MongoClient(f"mongodb://{cluster.nodes[0].address}").test.c
     collection.insert_many({"_id": i, "g": i % 3, "u": i, "k": 0, "pad": PADDING} for i in range(COUNT))
     check_pipelines(collection)

@@ -4,7 +4,7 @@
 import sys
 
 from bson import Timestamp
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from language import fails, same
 from pymongo import MongoClient
 
@@ -140,7 +140,7 @@ def check_a_death(cluster, clients):
     same(sorted(event["documentKey"]["_id"] for event in events), list(range(3001)))
 
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as nodes:
+with Cluster(sys.argv[1], 3) as nodes:
     direct = [MongoClient(node.address, directConnection=True) for node in nodes.nodes]
     check_events(direct[0], direct[1])
     check_replacements(direct[2], direct[1])

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import bson
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
+from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
 
 MIB = 1 << 20
 LARGE = 15 * MIB  # a message that every protocol allows, and client-memory does not
@@ -90,7 +90,7 @@ def check(node, protocol, pool):
     wait_until(lambda: node.metric("cairn_client_memory_bytes") == 0, "the memory is given back")
 
 
-options = (*DEFAULT_OPTIONS, "--value-max", "1MiB", "--client-memory", "8MiB", "--stop-grace", "0s")
+options = ("--value-max", "1MiB", "--client-memory", "8MiB", "--stop-grace", "0s")
 with Cluster(sys.argv[1], 1, options) as cluster, ThreadPoolExecutor(1) as pool:
     node = cluster.nodes[0]
     for name, protocol in PROTOCOLS.items():

@@ -27,11 +27,11 @@ from kafka.protocol.produce import ProduceRequest
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in ("lib", "cql", "kafka")]
 import cql_client  # noqa: E402
 import kafka_client  # noqa: E402
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
 
 ACCOUNTS = 20
 PASSWORD = "a password"
-OPTIONS = (*DEFAULT_OPTIONS, *PATIENT, "--stop-grace", "60s")
+OPTIONS = ("--stop-grace", "60s")
 
 
 def connect(node, user="cairn"):
@@ -271,7 +271,7 @@ def check_rolling_restart(cluster, pool):
 
 
 def check_end_of_grace(binary):
-    with Cluster(binary, 1, (*DEFAULT_OPTIONS, "--stop-grace", "200ms")) as cluster:
+    with Cluster(binary, 1, ("--stop-grace", "200ms")) as cluster:
         cursor = connect(cluster.nodes[0])
         cursor.execute("BEGIN")
         cluster.nodes[0].stop()

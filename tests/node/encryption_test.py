@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "upgrade"))
 from steps import must_run, run_step  # noqa: E402
@@ -99,7 +99,7 @@ def assert_readable(node, but=None):
         assert model == but or MARKERS[model] in output_of(node, step), model
 
 
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT, "--query-memory", "1MiB", "--log-segment", "1MiB"]
+OPTIONS = ["--query-memory", "1MiB", "--log-segment", "1MiB"]
 with Cluster(sys.argv[1], options=OPTIONS, aged=False) as cluster:
     plain = places_of_markers(cluster.nodes[0])[0]
 assert {model for model, _ in plain} == set(MARKERS), plain

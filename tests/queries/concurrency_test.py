@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """Statements that meet other transactions' locks, and statements beyond the limits."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import wait_until
+from shared_cluster import shared_cluster
 from oracle import ask, connect
 
 # Reading it takes an advisory lock, so that another connection can tell that the statement has its snapshot.
@@ -86,7 +88,7 @@ def check_limits(port):
 
 
 def main():
-    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         rows(connect(cluster.port), "CREATE TABLE job (id int PRIMARY KEY, n int)")
         check_newest_row_counts(cluster.port)
         check_upsert_behind_included_column(cluster.port)

@@ -4,7 +4,7 @@
 import json
 import sys
 
-from cluster import PATIENT, Cluster, wait_until
+from cluster import WITHOUT_UNDO, Cluster, wait_until
 from oracle import ask, connect, report
 from postgres import Postgres
 
@@ -159,7 +159,7 @@ def check_definitions(connections):
 
 
 def main():
-    options = ["--shards", "2", "--partitions", "1", *PATIENT]
+    options = ["--shards", "2", *WITHOUT_UNDO]  # exchanges cross shards; dropped tables must go
     with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, options) as cluster:
         postgres, connections = connect(oracle.port), [connect(node.port) for node in cluster.nodes]
         cairn = connections[0]

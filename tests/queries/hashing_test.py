@@ -5,7 +5,7 @@ import itertools
 import random
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
 
@@ -76,7 +76,7 @@ def check_sums_at_their_limits(cairn):
 
 def main():
     rng, differences = random.Random(1), 0
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 1) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         assert not ask(postgres, "SET enable_nestloop = off").sqlstate
         check_sums_at_their_limits(cairn)

@@ -4,7 +4,7 @@ import re
 import subprocess
 import sys
 
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
 from statements import wait_for_metrics
@@ -147,7 +147,7 @@ def check_options(node, cairn):
 
 
 def main():
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, ["--shards", "1", *PATIENT]) as cluster:
+    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3) as cluster:
         postgres, connections = connect(oracle.port), [connect(node.port) for node in cluster.nodes]
         rows(connections[1], "SET enable_seqscan = off; SET enable_hashjoin = off; SET cairn.distribute = never")
         rows(connections[2], "SET enable_seqscan = off; SET cairn.distribute = always")

@@ -1,11 +1,12 @@
 """Inverted indexes: random searches find what a scan finds, read few rows, and survive rebuilds, moves and pg_dump."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: aged
 import random
 import re
 import subprocess
 import sys
 
-from cluster import PATIENT, Cluster
+from shared_cluster import shared_cluster
 from oracle import ask, connect
 
 ROWS = 5000
@@ -67,7 +68,7 @@ def check_little_is_read(connection):
 
 def main():
     chance = random.Random(int(sys.argv[2]) if len(sys.argv) > 2 else 1)
-    with Cluster(sys.argv[1], 3, ["--shards", "1", *PATIENT]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         first, second, third = (connect(node.port) for node in cluster.nodes)
         for statement in SCHEMA.split(";\n"):
             rows(first, statement)

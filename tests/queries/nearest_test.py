@@ -4,7 +4,7 @@ import random
 import re
 import sys
 
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect
 
 ROWS, DIMENSIONS, TOPICS, QUERIES = 1500, 64, 75, 20
@@ -23,7 +23,7 @@ def main():
     def vector():  # the cosine of two with one topic is about 0.7
         return "'" + str([round(x + chance.gauss(0, 0.65), 3) for x in chance.choice(topics)]) + "'"
 
-    with Cluster(sys.argv[1], 1, PATIENT) as cluster:
+    with Cluster(sys.argv[1], 1) as cluster:
         session = connect(cluster.port)
         rows(session, f"CREATE EXTENSION vector; CREATE TABLE items (id int PRIMARY KEY, v vector({DIMENSIONS}))")
         rows(session, "CREATE INDEX ON items USING hnsw (v vector_cosine_ops)")

@@ -8,7 +8,7 @@ import json
 import random
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
 
@@ -109,7 +109,7 @@ def check_partition_without_order(cairn):
 def main():
     rng = random.Random(int(sys.argv[2]) if sys.argv[2:] else 1)
     differences = 0
-    with Postgres() as oracle, Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Postgres() as oracle, Cluster(sys.argv[1]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         run(postgres, "SET enable_partition_pruning = off")  # it may wrongly skip a default partition of t2
         for number, (key, partitions) in enumerate(LAYOUTS.items()):

@@ -7,7 +7,7 @@ import re
 import sys
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect
 
 
@@ -30,7 +30,7 @@ def check_estimate_of_alternatives(cairn):
 
 def main():
     differences = []
-    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(sys.argv[1]) as cluster:
         cairn = connect(cluster.port)
         for path in sorted(Path(__file__).with_name("plans").glob("*.txt")):
             expected = path.read_text()

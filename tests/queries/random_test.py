@@ -9,7 +9,7 @@ scans go through column segments, which the changes make stale; on the three nod
 import re
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from generator import Generator
 from oracle import ask, connect, report
 from postgres import Postgres
@@ -95,7 +95,7 @@ def partition_count(cluster):
 
 def compare_seeds(binary, seeds, nodes, options):
     settings = ["fsync=off", "jit=off"]
-    with Postgres(settings) as oracle, Cluster(binary, nodes, [*DEFAULT_OPTIONS, *PATIENT, *options]) as cluster:
+    with Postgres(settings) as oracle, Cluster(binary, nodes, [*options]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.nodes[-1].port)
         before = partition_count(cluster)
 

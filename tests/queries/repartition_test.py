@@ -5,7 +5,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import PATIENT, Cluster, wait_until
+from cluster import WITHOUT_UNDO, Cluster, wait_until
 from oracle import Answer, ask, connect
 
 ROWS = 1500
@@ -125,7 +125,7 @@ def check_forms(cairn, other):
     assert ask(cairn, "INSERT INTO log VALUES (7)").sqlstate == "23505"
 
 
-with Cluster(sys.argv[1], 3, ["--shards", "1", "--partitions", "1", *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 3, WITHOUT_UNDO) as cluster:  # it waits for the former partitions to go
     first = connect(cluster.nodes[0].port)
     check_clients_go_on(cluster.nodes, first)
     check_a_move_that_does_not_end(cluster.nodes, first)

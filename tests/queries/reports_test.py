@@ -6,7 +6,7 @@ import os
 import random
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from oracle import ask, connect, report
 from postgres import Postgres
 
@@ -91,8 +91,7 @@ def check_estimates_of_files(cairn):
 
 def main():
     rng, failures = random.Random(int(os.environ.get("SEED", 1))), 0
-    options = [*DEFAULT_OPTIONS, *PATIENT]
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, options, aged=False) as cluster:
+    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 3, aged=False) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         cluster.nodes[0].http("PUT", "/webhdfs/v1/lake?op=MKDIRS")
         must(cairn, "CREATE SCHEMA files; SET cairn.cache_tables = always")

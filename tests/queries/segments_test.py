@@ -5,7 +5,7 @@ import random
 import re
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from oracle import ask, connect
 from postgres import Postgres
 
@@ -139,7 +139,7 @@ def serializable_scans_conflict(first, second):
 
 def main():
     for budget in [64 << 20, 64 << 10]:
-        options = [*DEFAULT_OPTIONS, *PATIENT, "--shards", "1", "--column-cache", str(budget)]
+        options = ["--column-cache", str(budget)]
         with Postgres(["fsync=off"]) as postgres, Cluster(sys.argv[1], 1, options) as cluster:
             reader, old, writer = (Pair(postgres, cluster.port) for _ in range(3))
             for pair in (reader, old):

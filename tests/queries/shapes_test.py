@@ -4,7 +4,7 @@
 import json
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from postgres import Postgres
 from shapes import CATALOG_SHAPES, SHAPES, connect, many_tables, schema
 from statements_test import is_ordered
@@ -37,7 +37,7 @@ def check(shape, postgres, cairn):
 
 
 def main():
-    with Postgres() as oracle, Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT], aged=False) as cluster:
+    with Postgres() as oracle, Cluster(sys.argv[1], aged=False) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         for sql in schema(10000) + many_tables(60):
             postgres.execute(sql)

@@ -7,7 +7,7 @@ Usage: skipping_test.py CAIRN [SEED]
 import random
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect
 from reads import count_reads
 
@@ -53,7 +53,7 @@ def compare(cairn, rng, table, count):
 
 def main():
     rng = random.Random(int(sys.argv[2]) if sys.argv[2:] else 1)
-    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(sys.argv[1]) as cluster:
         cairn = connect(cluster.port)
         run(cairn, "SET enable_seqscan = off")
         for table, (definition, _) in TABLES.items():

@@ -8,7 +8,7 @@ import re
 import sys
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect, report
 from postgres import Postgres
 
@@ -32,7 +32,7 @@ def compare_file(path, postgres, cairn):
 
 
 def main():
-    with Postgres() as oracle, Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Postgres() as oracle, Cluster(sys.argv[1]) as cluster:
         postgres, cairn = connect(oracle.port), connect(cluster.port)
         paths = sorted(Path(__file__).with_name("statements").glob("*.sql"))
         differences = sum(compare_file(path, postgres, cairn) for path in paths)

@@ -5,7 +5,7 @@ import re
 import sys
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from oracle import ask, connect, report
 
 TESTS = Path(__file__).resolve().parents[1]
@@ -38,7 +38,7 @@ def differs(cairn, query, expected):
 
 def main():
     count = differences = 0
-    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(sys.argv[1]) as cluster:
         for name, statements in scripts():
             cairn = connect(cluster.port)
             ask(cairn, f"CREATE SCHEMA {name}; SET search_path = {name}")

@@ -13,7 +13,7 @@ import random
 import subprocess
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from expressions import ROWS, TABLE, any_expression
 from generator import Generator
 from oracle import ask, connect, report
@@ -165,7 +165,7 @@ class Comparison:
 
 def main():
     count, seed = (int(argument) for argument in (sys.argv[2:] + ["300", "1"][len(sys.argv) - 2:]))
-    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Postgres(["fsync=off", "jit=off"]) as oracle, Cluster(sys.argv[1], 1) as cluster:
         comparison = Comparison(oracle.port, cluster.port)
         comparison.run("CREATE SCHEMA decoy; CREATE TYPE decoy.mood AS ENUM ('glad', 'fine', 'sad')")
         for start in range(0, count, BATCH):

@@ -7,7 +7,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import redis
-from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
 
 
 def connect(node, **options):
@@ -312,7 +312,7 @@ class ThreeNodes(unittest.TestCase):
         self.assertTrue(self.at[2].lock("resource").acquire(blocking=False))
 
 
-with Cluster(sys.argv[1], nodes=3, options=("--shards", "2", "--partitions", "4", *PATIENT)) as cluster:
+with Cluster(sys.argv[1], nodes=3, options=("--shards", "2")) as cluster:
     assert unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
     for stopping in cluster.nodes:
         stopping.stop()

@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """On three nodes: fields that expire, DUMP and RESTORE with a real Redis, WATCH beside groups, and INFO keyspace."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import sys
 import unittest
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import wait_until
+from shared_cluster import shared_cluster
 from peer import Connection, carry, fill, redis_server
 
 FAR = 4000000000000
@@ -137,6 +139,6 @@ class Newer(unittest.TestCase):
         self.assertEqual(self.cairn.ask("ZRANK", "z", "c", "WITHSCORE"), b"*-1\r\n")
 
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     passed = unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
 sys.exit(not passed)

@@ -8,7 +8,7 @@ import threading
 import time
 from typing import Any
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, Node, free_port, wait_until
+from cluster import PATIENCE_SECONDS, PATIENT, Cluster, Node, free_port, wait_until
 
 REGIONS = ("eu", "uk", "us")
 ROUND_TRIP_MS = {frozenset(("eu", "uk")): 30, frozenset(("uk", "us")): 60, frozenset(("eu", "us")): 80}
@@ -20,7 +20,7 @@ class FarCluster(Cluster):
     """Node i, from 0, has the id i + 1 and is in region i % 3. Clients of a node's own port are not delayed."""
 
     def __init__(self, binary: str, nodes: int, options: tuple[str, ...] = (), delays: bool = True) -> None:
-        super().__init__(binary, nodes, (*DEFAULT_OPTIONS, *PATIENT, *options))
+        super().__init__(binary, nodes, (*PATIENT, *options))
         self.delays = delays
         self.cut_off: str | None = None
         self.loop = asyncio.new_event_loop()

@@ -4,7 +4,8 @@ import os
 import re
 import subprocess
 import sys
-from dataclasses import dataclass
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Iterator
 
@@ -12,6 +13,16 @@ ROOT = Path(__file__).resolve().parents[2]
 HEADER_LINES = 40
 BINARY = "{cairn}"  # in a command: the path of the cairn binary of the test's build
 BUILD_DIR = "{build}"  # likewise, that build's directory
+
+QUICK, CI, FULL = "quick", "ci", "full"
+FROM_TIER = {QUICK: frozenset({QUICK, CI, FULL}), CI: frozenset({CI, FULL}), FULL: frozenset({FULL})}
+
+# A test of kind COMPUTE never waits for a real clock. One of kind ALONE needs the whole machine.
+COMPUTE, REAL_TIME, ALONE = "compute", "real-time", "alone"
+CLUSTERS = ("default", "aged")
+
+# CI runs the quick tests of these areas a second time, on nodes with AddressSanitizer.
+SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka"}
 
 # Debian's Python, as only that one sees the client libraries that packages.txt installs.
 INTERPRETERS = {".sh": "bash", ".py": "/usr/bin/python3", ".mjs": "node"}
@@ -23,24 +34,28 @@ PLANTS_BUGS = re.compile(r"mutation_set|CAIRN_MUTATIONS")
 @dataclass(frozen=True)
 class Test:
     name: str  # AREA/…
-    quick: bool  # False: it runs only with --full, or when it is named
+    tiers: frozenset[str]  # those that run it when no test is named
     preset: str  # of CMakePresets.json; "none" if it needs no build
     targets: tuple[str, ...]
     command: tuple[str, ...]
     directory: Path
-    real_time: bool  # it waits for real clocks, so it must not compete with tests that only compute
+    kind: str
+    folder: str  # of tests/, which lists the packages that it needs
+    cluster: str | None = None  # the shared cluster that it borrows
+    replaces: tuple[str, ...] = ()  # the tests that would only repeat part of its work
 
     @property
     def area(self) -> str:
         return self.name.split("/")[0]
 
 
-def read_directives(path: Path, known: set[str]) -> dict[str, str]:
-    """Returns the lines "test-NAME: VALUE" of a file's header."""
+def read_directives(path: Path, known: dict[str, tuple[str, ...]]) -> dict[str, str]:
+    """Returns the lines "test-NAME: VALUE" of a file's header. `known` has each name's values, or () for any."""
     header = "".join(path.read_text().splitlines(keepends=True)[:HEADER_LINES])
     directives = dict(re.findall(r"^\W*test-([a-z]+): *(.*?)(?: *\*/)?$", header, re.MULTILINE))
-    for name in directives.keys() - known:
-        sys.exit(f"{path}: there is no directive 'test-{name}' for this kind of test: see tests/README.md")
+    for name, value in directives.items():
+        if name not in known or (known[name] and value not in known[name]):
+            sys.exit(f"{path}: there is no directive 'test-{name}: {value}' for this kind of test: see tests/README.md")
     return directives
 
 
@@ -52,78 +67,102 @@ def module_name(source: Path) -> str:
     return str(source.relative_to(ROOT).with_suffix("")).removeprefix("src/")
 
 
+def with_sanitizer(test: Test, tiers: frozenset[str]) -> Test:
+    name = "asan/" + test.name.removeprefix("unit/")
+    return replace(test, name=name, tiers=tiers, preset="asan", cluster=test.cluster and "aged")
+
+
 def unit_tests() -> Iterator[Test]:
+    """The sanitizer's run of a unit test checks all that the plain one does, so the full tier has only that."""
     for source in sources("*_test.c"):
         text = source.read_text()
         threaded = STARTS_THREADS.search(text) is not None
-        quick = read_directives(source, {"tier"}).get("tier") != "full"
-        variants = [("unit", "asan", quick)]
-        if threaded:
-            variants.append(("tsan", "tsan", False))
-        if PLANTS_BUGS.search(text):
-            variants.append(("mutations", "mutations", False))
-        for area, preset, in_quick_tier in variants:
-            command = (f"{BUILD_DIR}/{source.stem}",)
-            name = f"{area}/{module_name(source)}"
-            yield Test(name, in_quick_tier, preset, (source.stem,), command, source.parent, threaded)
+        slow = "tier" in read_directives(source, {"tier": (FULL,)})
+        plain = Test(f"unit/{module_name(source)}", frozenset(() if slow else {QUICK, CI}), "release", (source.stem,),
+                     (f"{BUILD_DIR}/{source.stem}",), source.parent, REAL_TIME if threaded else COMPUTE, "unit")
+        yield plain
+        yield with_sanitizer(plain, FROM_TIER[FULL if slow else CI])
+        for preset, wanted in ("tsan", threaded), ("mutations", PLANTS_BUGS.search(text)):
+            if wanted:
+                yield replace(plain, name=f"{preset}/{module_name(source)}", tiers=FROM_TIER[FULL], preset=preset)
 
 
 def fuzz_tests() -> Iterator[Test]:
-    """The quick tier replays each corpus; the full tier also runs libFuzzer for some seconds."""
+    """Each corpus is replayed. In the full tier libFuzzer does that, and then goes on for some seconds."""
     for source in sources("*_fuzz.c"):
         target = source.stem
         corpus = source.parent / "testdata" / f"{target.removesuffix('_fuzz')}_corpus"
-        replay = (f"{BUILD_DIR}/{target}", str(corpus))
-        yield Test(f"unit/{module_name(source)}", True, "asan", (target,), replay, ROOT, False)
+        replay = Test(f"unit/{module_name(source)}", frozenset({QUICK, CI}), "release", (target,),
+                      (f"{BUILD_DIR}/{target}", str(corpus)), ROOT, COMPUTE, "unit")
+        yield replay
+        yield with_sanitizer(replay, frozenset({CI}))
         fuzz = ("bash", "tests/fuzz.sh", f"/{target}.c", os.environ.get("CAIRN_FUZZ_SECONDS", "3"))
-        yield Test(f"fuzz/{module_name(source)}", False, "fuzz", (target,), fuzz, ROOT, False)
+        yield Test(f"fuzz/{module_name(source)}", FROM_TIER[FULL], "fuzz", (target,), fuzz, ROOT, COMPUTE, "fuzz")
 
 
-def tests_of_script(script: Path) -> Iterator[Test]:
-    directives = read_directives(script, {"build", "kind", "cases"})
+def cases_of(script: Path) -> list[str]:
+    # The areas' packages are installed later. -S hides Python's, so that a bare machine is no special case.
+    bare = ["-S"] if script.suffix == ".py" else []
+    environment = os.environ | {"PYTHONPATH": str(ROOT / "tests" / "lib"), "PYTHONDONTWRITEBYTECODE": "1"}
+    return subprocess.run([INTERPRETERS[script.suffix], *bare, str(script), "--cases"], cwd=ROOT, check=True, text=True,
+                          stdout=subprocess.PIPE, env=environment).stdout.split()
+
+
+def tests_of_script(script: Path) -> list[Test]:
+    directives = read_directives(script, {"build": (), "kind": (COMPUTE, ALONE), "cases": ("yes",), "tier": (CI,),
+                                          "cluster": CLUSTERS, "replaces": (), "sanitizer": ()})
     preset, *targets = directives.get("build", "release").split()
     if preset != "none":
         targets.append("cairn")
     folders = script.relative_to(ROOT / "tests").parts[:-1]
     name = "/".join([*(folder for folder in folders if folder != "full"), script.stem.removesuffix("_test")])
-    command = (INTERPRETERS[script.suffix], str(script))
-    cases: list[tuple[str, ...]] = [()]
-    if "cases" in directives:
-        # The areas' packages are installed later. -S hides Python's, so that a bare machine is no special case.
-        bare = ["-S"] if script.suffix == ".py" else []
-        listed = subprocess.run([command[0], *bare, str(script), "--cases"], cwd=ROOT, check=True, text=True,
-                                stdout=subprocess.PIPE, env=os.environ | {"PYTHONPATH": str(ROOT / "tests" / "lib"),
-                                                                          "PYTHONDONTWRITEBYTECODE": "1"})
-        cases = [(case,) for case in listed.stdout.split()]
-    for case in cases:
-        yield Test("/".join([name, *case]), "full" not in folders, preset, tuple(targets),
-                   (*command, BINARY, *case), ROOT, directives.get("kind") != "compute")
+    tier = FULL if "full" in folders else directives.get("tier", QUICK)
+    tests = [Test("/".join([name, *case]), FROM_TIER[tier], preset, tuple(targets),
+                  (INTERPRETERS[script.suffix], str(script), BINARY, *case), ROOT, directives.get("kind", REAL_TIME),
+                  folders[0], directives.get("cluster"), tuple(directives.get("replaces", "").split()))
+             for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
+    if "sanitizer" in directives and not directives["sanitizer"].startswith("no, "):
+        sys.exit(f"{script}: write 'test-sanitizer: no, ' and the reason")
+    if tier == QUICK and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
+        tests += [with_sanitizer(test, frozenset({CI})) for test in tests]
+    return tests
 
 
 def script_tests() -> Iterator[Test]:
-    for folder in ("tests/*", "tests/*/full"):
-        for script in sorted(ROOT.glob(f"{folder}/*_test.*")):
-            if script.suffix in INTERPRETERS:
-                yield from tests_of_script(script)
+    scripts = [script for folder in ("tests/*", "tests/*/full") for script in sorted(ROOT.glob(f"{folder}/*_test.*"))
+               if script.suffix in INTERPRETERS]
+    with ThreadPoolExecutor() as pool:
+        for tests in pool.map(tests_of_script, scripts):
+            yield from tests
 
 
 def all_tests() -> list[Test]:
     tests = [*script_tests(), *unit_tests(), *fuzz_tests()]
-    seen: set[str] = set()
+    names: set[str] = set()
     for test in tests:
-        if test.name in seen:
+        if test.name in names:
             sys.exit(f"two tests are named '{test.name}': rename one")
-        seen.add(test.name)
-    return tests
+        names.add(test.name)
+    replaced = {name for test in tests for name in test.replaces}
+    for name in replaced - names:
+        sys.exit(f"'test-replaces' names '{name}', but there is no such test")
+    return [replace(test, tiers=test.tiers - {FULL}) if test.name in replaced else test for test in tests]
 
 
-def select(tests: list[Test], names: list[str]) -> list[Test]:
-    """A name selects the area or test that it equals, or else every test whose name contains it."""
+def with_packaged_build(test: Test) -> Test:
+    """The full tier gives end-to-end tests the build that is packaged, which is optimised at link time."""
+    return replace(test, preset="lto") if test.preset == "release" and test.folder not in ("unit", "lint") else test
+
+
+def select(tests: list[Test], names: list[str], every_build: bool) -> list[Test]:
+    """A name selects the area or test that it equals, or else every test whose name contains it.
+
+    Without every_build, tests that need a build of their own are left out, unless the name fits no others."""
     chosen: set[Test] = set()
     for name in names:
         matches = [test for test in tests if name in (test.area, test.name)]
         matches = matches or [test for test in tests if name in test.name]
         if not matches:
-            sys.exit(f"no test has '{name}' in its name: './dev test --full --list' lists them")
-        chosen.update(matches)
+            sys.exit(f"no test of this tier has '{name}' in its name: './dev test --full --list' lists tests")
+        chosen.update([test for test in matches if every_build or test.preset in ("none", "release")] or matches)
     return [test for test in tests if test in chosen]

@@ -1,12 +1,12 @@
 """Runs the tests: installs what they need, builds what they need, and prints a line for each.
 
-Tests that only compute run side by side at the lowest priority, and so do the builds. Tests that wait for real clocks
-run beside them at normal priority: one a core in the quick tier, else one at a time. The last line of the output counts
-the results.
+Builds, and tests that only compute, run at the lowest priority beside the tests that wait for real clocks. The longest
+tests start first. The last line of the output counts the results.
 """
 # SPDX-License-Identifier: Apache-2.0
 import argparse
 import contextlib
+import math
 import os
 import queue
 import re
@@ -15,15 +15,21 @@ import subprocess
 import sys
 import threading
 import time
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from pathlib import Path
+from typing import Any
 
-from discover import BINARY, BUILD_DIR, ROOT, Test, all_tests, select
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+from clusters import SharedClusters  # noqa: E402
+from discover import BINARY, BUILD_DIR, CI, COMPUTE, FULL, QUICK, REAL_TIME, ROOT, Test  # noqa: E402
+from discover import all_tests, select, with_packaged_build  # noqa: E402
+from history import History  # noqa: E402
+from schedule import Schedule, schedule_for  # noqa: E402
+from shared_cluster import describe  # noqa: E402
 
 LOGS = ROOT / "build" / "test-logs"
 CORES = len(os.sched_getaffinity(0))
-REAL_TIME_TESTS_MAX = 4  # at a time; they share one disk
-PRESET_ORDER = ["none", "release", "asan", "tsan", "mutations", "fuzz"]
+PRESET_ORDER = ["release", "lto", "asan", "tsan", "mutations", "fuzz"]
 LOWEST_PRIORITY = ["nice", "-n", "19"]
 EXIT_SKIPPED = 77
 HANG_SECONDS = 3600  # only ends a test that hangs: far above what any test needs on a busy machine
@@ -33,6 +39,12 @@ TELLTALE = re.compile(r"error:|FAILED|Assert|ERROR:|WARNING: ThreadSanitizer|SUM
 
 def log_of(name: str) -> Path:
     return LOGS / f"{name}.log"
+
+
+def write_log(name: str, text: str, mode: str) -> None:
+    log_of(name).parent.mkdir(parents=True, exist_ok=True)
+    with log_of(name).open(mode) as log:
+        log.write(text)
 
 
 def passed_mark(test: Test, quick: bool) -> Path:
@@ -62,12 +74,26 @@ def excerpt(lines: list[str]) -> list[str]:
     return [line for line in lines[:-tail] if TELLTALE.search(line)][:20] + lines[-tail:]
 
 
+def builds_for(tests: list[Test]) -> list[tuple[str, list[str]]]:
+    """Presets and their targets. The cairn binary comes first, so that its tests run while the rest is built."""
+    builds = []
+    for preset in PRESET_ORDER:
+        targets = {target for test in tests if test.preset == preset for target in test.targets}
+        builds += [(preset, sorted(part)) for part in (targets & {"cairn"}, targets - {"cairn"}) if part]
+    return builds
+
+
 class Runner:
-    def __init__(self, prebuilt: Path | None, quick: bool) -> None:
+    def __init__(self, schedule: Schedule, history: History, prebuilt: Path | None, quick: bool) -> None:
+        self.schedule = schedule
+        self.history = history
         self.prebuilt = prebuilt
         self.quick = quick
+        self.clusters = SharedClusters()
         self.free_ports: queue.Queue[str] = queue.Queue()
-        for ports in port_ranges(min(CORES, REAL_TIME_TESTS_MAX) if quick else 1):
+        # This process takes the ports of the shared clusters from the first range.
+        os.environ["CAIRN_TEST_PORTS"], *others = port_ranges(1 + schedule.slots[REAL_TIME])
+        for ports in others:
             self.free_ports.put(ports)
         self.lock = threading.Lock()
         self.running: set[subprocess.Popen[bytes]] = set()
@@ -126,31 +152,54 @@ class Runner:
                 self.failed.append(name)
             print(f"{word:8}{name:60}{seconds:6.0f} s", *details, sep="\n        ", flush=True)
 
-    def build(self, preset: str, tests: list[Test]) -> bool:
-        if preset == "none" or self.prebuilt:
+    def build(self, preset: str, targets: list[str]) -> bool:
+        if self.prebuilt:
             return True
-        targets = sorted({target for test in tests for target in test.targets})
-        began = time.monotonic()
-        code = self.execute(f"build/{preset}", [*LOWEST_PRIORITY, "./dev", "make", preset, *targets], ROOT, None)
-        self.report(f"build/{preset}", code, time.monotonic() - began, counts=False)
+        name, began = f"build/{preset}" + ("" if targets == ["cairn"] else "-tests"), time.monotonic()
+        code = self.execute(name, [*LOWEST_PRIORITY, "./dev", "make", preset, *targets], ROOT, None)
+        self.report(name, code, time.monotonic() - began, counts=False)
         return code == 0
+
+    def run_with_ports(self, test: Test, command: list[str], variables: dict[str, str]) -> int:
+        ports = self.free_ports.get()
+        try:
+            settings = [f"{name}={value}" for name, value in (variables | {"CAIRN_TEST_PORTS": ports}).items()]
+            return self.execute(test.name, ["env", *settings, *command], test.directory, HANG_SECONDS)
+        finally:
+            self.free_ports.put(ports)
+
+    def run_on_shared_cluster(self, test: Test, command: list[str]) -> int:
+        """The full tier lends aged clusters to all, so that each test meets one in some tier."""
+        assert test.cluster is not None
+        try:
+            cluster = self.clusters.take(self.build_dir(test.preset) / "cairn", test.cluster if self.quick else "aged")
+        except (AssertionError, OSError) as error:
+            write_log(test.name, f"FAILED to start the shared cluster: {error}\n", "w")
+            return 1
+        code = 1
+        try:
+            code = self.run_with_ports(test, command, describe(cluster))
+        finally:
+            problems = self.clusters.give(cluster, passed=code == 0)
+        write_log(test.name, problems, "a")
+        return 1 if problems else code
 
     def run_test(self, test: Test) -> None:
         directory = str(self.build_dir(test.preset))
         command = [word.replace(BINARY, f"{directory}/cairn").replace(BUILD_DIR, directory) for word in test.command]
         began = time.monotonic()
-        if test.real_time:
-            ports = self.free_ports.get()
-            try:
-                code = self.execute(test.name, ["env", f"CAIRN_TEST_PORTS={ports}", *command], test.directory,
-                                    HANG_SECONDS)
-            finally:
-                self.free_ports.put(ports)
-        else:
+        if test.kind == COMPUTE:
             code = self.execute(test.name, LOWEST_PRIORITY + command, test.directory, HANG_SECONDS)
-        self.report(test.name, code, time.monotonic() - began)
+        elif test.cluster:
+            code = self.run_on_shared_cluster(test, command)
+        else:
+            code = self.run_with_ports(test, command, {})
+        seconds = time.monotonic() - began
+        self.report(test.name, code, seconds)
         if code == 0:
             passed_mark(test, self.quick).touch()
+            with self.lock:
+                self.history.add(test, QUICK if self.quick else FULL, seconds)
 
     def stop(self) -> None:
         with self.lock:
@@ -159,21 +208,33 @@ class Runner:
         for process in processes:
             end_process_group(process)
 
-    def run_all(self, tests: list[Test]) -> None:
-        """The tests of one build run while the next build is made."""
-        futures: list[Future[None]] = []
-        with ThreadPoolExecutor(CORES) as computing, ThreadPoolExecutor(self.free_ports.qsize()) as real_time:
+    def run_all(self, deadline: float) -> None:
+        """Makes one build at a time, and starts each test once its programs are built, until the deadline."""
+        schedule, builds = self.schedule, builds_for(self.schedule.waiting)
+        jobs: dict[Future[Any], Test | tuple[str, list[str]]] = {}
+        with contextlib.closing(self.clusters), ThreadPoolExecutor(schedule.total_slots + 1) as pool:
             try:
-                for preset in sorted({test.preset for test in tests}, key=PRESET_ORDER.index):
-                    batch = [test for test in tests if test.preset == preset]
-                    if self.build(preset, batch):
-                        futures += [(real_time if test.real_time else computing).submit(self.run_test, test)
-                                    for test in batch]
-                for future in futures:
-                    future.result()
+                schedule.building = False
+                while True:
+                    if time.monotonic() < deadline:
+                        if builds and not schedule.building:
+                            schedule.building, build = True, builds.pop(0)
+                            jobs[pool.submit(self.build, *build)] = build
+                        while test := schedule.take():
+                            jobs[pool.submit(self.run_test, test)] = test
+                    if not jobs:
+                        break
+                    for future in wait(jobs, return_when=FIRST_COMPLETED).done:
+                        job, succeeded = jobs.pop(future), future.result()
+                        if isinstance(job, Test):
+                            schedule.running.remove(job)
+                        else:
+                            schedule.building = False
+                            schedule.built |= {(job[0], target) for target in job[1] if succeeded}
+                if problems := self.clusters.stop():
+                    write_log("shared-clusters", problems, "w")
+                    self.report("shared-clusters", 1, 0)
             except BaseException:
-                for future in futures:
-                    future.cancel()
                 self.stop()
                 raise
 
@@ -185,44 +246,70 @@ class Runner:
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev test", description="Without arguments, runs the quick tier.")
-    parser.add_argument("names", nargs="*", metavar="NAME", help="an area, or part of a test's name, of either tier")
+    parser.add_argument("names", nargs="*", metavar="NAME", help="an area, or part of a test's name, of any tier")
     tier = parser.add_mutually_exclusive_group()
-    tier.add_argument("--full", action="store_true", help="run the long suites too")
     tier.add_argument("--quick", action="store_true", help="with NAME: only what the quick tier does")
+    tier.add_argument("--ci", action="store_true", help="add the sanitizers and clang-tidy to the quick tier")
+    tier.add_argument("--full", action="store_true", help="run the long suites too")
+    tier.add_argument("--stalest", type=float, metavar="MINUTES",
+                      help="run for about this long the tests of the full tier that passed longest ago")
     parser.add_argument("--resume", action="store_true", help="leave out the tests that passed when they last ran")
     parser.add_argument("--list", action="store_true", help="list the tests instead of running them")
     parser.add_argument("--prebuilt", type=Path, metavar="DIR", help="use the programs in DIR; build nothing")
     return parser.parse_args()
 
 
+def tier_of(arguments: argparse.Namespace) -> str | None:
+    """None if tests are only named: they then run whatever their tier, with the full tier's work."""
+    if arguments.full or arguments.stalest is not None:
+        return FULL
+    if arguments.ci:
+        return CI
+    return QUICK if arguments.quick or not arguments.names else None
+
+
 def main() -> int:
-    arguments = parse_arguments()
-    tests = select(all_tests(), arguments.names) if arguments.names else all_tests()
-    quick = arguments.quick or not (arguments.full or arguments.names)
-    if quick:
-        tests = [test for test in tests if test.quick]
-    if not tests:
-        sys.exit("none of these tests is in the quick tier")
+    began, arguments, everything = time.monotonic(), parse_arguments(), all_tests()
+    tier = tier_of(arguments)
+    quick = tier in (QUICK, CI)
+    tests = [test for test in everything if tier is None or tier in test.tiers]
+    if arguments.names:
+        tests = select(tests, arguments.names, every_build=tier is not None)
+    if tier == FULL:
+        tests = [with_packaged_build(test) for test in tests]
     earlier = {test for test in tests if arguments.resume and passed_mark(test, quick).exists()}
     tests = [test for test in tests if test not in earlier]
+
+    history = History(ROOT / "tests" / "history.tsv", LOGS / "history.tsv")
+    schedule = schedule_for(tests, CORES, quick)
+    if arguments.stalest is None:
+        tests.sort(key=lambda test: -history.seconds(test, QUICK if quick else FULL))
+    else:
+        tests[:] = history.stalest(tests, arguments.stalest * 60 * schedule.total_slots)
     if arguments.list:
         for test in tests:
-            print(f"{test.name:60}{'quick' if test.quick else 'full':7}{test.preset}")
+            first_tier = next((name for name in (QUICK, CI, FULL) if name in test.tiers), "named")
+            print(f"{test.name:60}{first_tier:7}{test.preset:11}{history.last_passed(test)}".rstrip())
         return 0
 
-    if tests and subprocess.run(["./dev", "deps", *sorted({test.area for test in tests})], cwd=ROOT).returncode != 0:
+    if tests and subprocess.run(["./dev", "deps", *sorted({test.folder for test in tests})], cwd=ROOT).returncode != 0:
         sys.exit("the packages that these tests need could not be installed")
     for test in tests:
         passed_mark(test, quick).unlink(missing_ok=True)
     if earlier:
         print(f"left out: {len(earlier)} tests that passed when they last ran")
-    runner = Runner(arguments.prebuilt.resolve() if arguments.prebuilt else None, quick)
+    runner = Runner(schedule, history, arguments.prebuilt.resolve() if arguments.prebuilt else None, quick)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        runner.run_all(tests)
+        runner.run_all(math.inf if arguments.stalest is None else began + arguments.stalest * 60)
     except KeyboardInterrupt:
         print("\ninterrupted: add --resume to go on from here")
         return 130
+    finally:
+        if tier == FULL:
+            history.commit(everything)
+    if schedule.waiting:
+        print(f"not started: {len(schedule.waiting)} tests")
     print(runner.summary())
     return 1 if runner.failed else 0
 

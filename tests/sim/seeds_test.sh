@@ -4,8 +4,11 @@
 # test-kind: compute
 set -euo pipefail
 cairn=$1
-if [[ -v CAIRN_TEST_QUICK ]]; then seeds=16 rounds=1; else seeds=48 rounds=2; fi
-"$cairn" sim --seeds $seeds
+rounds=2
+if [[ -v CAIRN_TEST_QUICK ]]; then
+    rounds=1
+    "$cairn" sim --seeds 16 # the full tier's sweep begins with these
+fi
 "$cairn" sim --profile transactions --seeds $((3 * rounds)) # each isolation level
 "$cairn" sim --profile tables --seed 74 # rows of a dropped table are swept while a worker has the engine
 "$cairn" sim --profile paxos --seed 5   # a replica moves for its zone while another of its set is about to leave

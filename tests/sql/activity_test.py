@@ -10,7 +10,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
 WAITING_LOCKS = """SELECT waiter.pid, holder.pid
@@ -177,7 +177,7 @@ def check_node_down(cluster):
 with Postgres() as postgres:
     check_blocking([postgres.port] * 3)
     check_reload([postgres.port] * 3)
-with Cluster(sys.argv[1], 3, (*DEFAULT_OPTIONS, *PATIENT)) as cluster:
+with Cluster(sys.argv[1], 3) as cluster:
     check_blocking([node.port for node in cluster.nodes])
     check_shown_text(cluster)
     check_statements(cluster)

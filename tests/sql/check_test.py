@@ -19,7 +19,7 @@ import psycopg2
 
 TESTS = Path(__file__).resolve().parents[1]
 sys.path += [str(TESTS / "lib"), str(TESTS / "upgrade")]
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from fixture import without_owner  # noqa: E402
 from steps import must_run, run_step  # noqa: E402
 
@@ -145,7 +145,7 @@ def writers_go_on(node):
 
 
 def main(binary, old=None, record=None):
-    with Cluster(old or binary, 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(old or binary, 1) as cluster:
         node = cluster.nodes[0]
         if old is None:
             with tarfile.open(BACKUP) as archive:

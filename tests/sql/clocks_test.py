@@ -7,7 +7,7 @@ import struct
 import sys
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 
 TABLES = 6  # with one replica each, so that every node leads some
 
@@ -47,7 +47,7 @@ def later_commits_are_not(reader):
         reader("COMMIT")
 
 
-with Cluster(sys.argv[1], 0, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 0) as cluster:
     faults = cluster.directory / "faults"
     faults.write_bytes(struct.pack("qqq", 0, 0, 400))
     for index in range(3):

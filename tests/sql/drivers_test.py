@@ -1,13 +1,14 @@
 #!/usr/bin/python3
 """Real drivers and ORMs against three nodes: psycopg 2 and 3, SQLAlchemy, Django, node-postgres and JDBC."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import os
 import subprocess
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
+from shared_cluster import shared_cluster  # noqa: E402
 
 DRIVERS = Path(__file__).with_name("drivers")
 COMMANDS = {
@@ -19,7 +20,7 @@ COMMANDS = {
 }
 
 failed = []
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     for turn, name in enumerate(sys.argv[2:] or COMMANDS):
         address = {"PGHOST": "127.0.0.1", "PGPORT": str(cluster.nodes[turn % 3].port), "PGUSER": "cairn",
                    "PGDATABASE": "cairn"}

@@ -12,7 +12,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
 
@@ -177,7 +177,7 @@ def check_relations(port, oracle_port):
 
 
 def main():
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster, Postgres() as postgres:
+    with Cluster(sys.argv[1], 3) as cluster, Postgres() as postgres:
         check_relations(cluster.nodes[0].port, postgres.port)
         for ports in ([postgres.port] * 3, [node.port for node in cluster.nodes]):
             check_notifications(ports)

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import psycopg2
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 from statements import wait_for_metrics
 
 TABLES = int(sys.argv[2]) if len(sys.argv) > 2 else 3000
@@ -128,7 +128,7 @@ def test_dependents_are_found_whatever_their_names(here, there):
 
 
 # An aged cluster would split the catalog into many partitions, whose heartbeats count as CPU time too.
-with Cluster(sys.argv[1], 2, ["--shards", "1", "--partitions", "1", *PATIENT], aged=False) as cluster:
+with Cluster(sys.argv[1], 2, aged=False) as cluster:
     here, there = connect(cluster.nodes[0]), connect(cluster.nodes[1])
     here.execute("CREATE TABLE parent (id int PRIMARY KEY); CREATE VIEW parents AS SELECT * FROM parent")
     test_dependents_are_found_whatever_their_names(here, there)

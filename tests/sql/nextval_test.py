@@ -1,10 +1,11 @@
 """Concurrent calls of nextval, which share writes: each value once, no gaps, and in the order of time across nodes."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
-from cluster import PATIENT, Cluster
+from shared_cluster import shared_cluster
 
 CLIENTS, CALLS = 12, 40
 
@@ -35,7 +36,7 @@ def take_concurrently(cursors, sequence):
     return sorted(returned[1:])
 
 
-with Cluster(sys.argv[1], 3, ["--shards", "1", "--partitions", "1", *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     clients = [connect(cluster.nodes[i % 2]) for i in range(CLIENTS)]
     clients[0].execute(f"CREATE SEQUENCE up; CREATE SEQUENCE down INCREMENT -3; CREATE SEQUENCE wide INCREMENT {2**60}")
     assert take_concurrently(clients, "up") == list(range(1, CLIENTS * CALLS + 1))

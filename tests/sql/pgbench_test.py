@@ -1,14 +1,15 @@
 #!/usr/bin/python3
 """pgbench on three nodes in its three query modes, while the new cluster still balances its leaders."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
+from shared_cluster import shared_cluster  # noqa: E402
 from pgbench import check_balances, history, run  # noqa: E402
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with shared_cluster(sys.argv[1]) as cluster:
     run("pgbench", cluster.nodes[0], "-i", "-q")
     for node, mode in zip(cluster.nodes, ("simple", "extended", "prepared")):
         for script in ("tpcb-like", "select-only"):

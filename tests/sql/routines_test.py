@@ -10,7 +10,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from postgres import BIN  # noqa: E402
 
 SCHEMA = """
@@ -149,7 +149,7 @@ def check_dump(node):
 
 
 def main():
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(sys.argv[1], 3) as cluster:
         nodes = cluster.nodes
         expect(connect(nodes[0]), SCHEMA, None)
         check_bounds(nodes[1])

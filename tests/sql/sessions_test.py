@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import PATIENCE_SECONDS, Cluster, wait_until  # noqa: E402
 
 
 class Session:
@@ -466,7 +466,7 @@ def passes(name):
     return False
 
 
-with Cluster(sys.argv[1], 3, ["--shards", "2", "--partitions", "2", *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 3, ["--shards", "2"]) as cluster:
     failed = [name for name in sys.argv[2:] or unittest.TestLoader().getTestCaseNames(Sessions) if not passes(name)]
     for node in cluster.nodes:
         node.stop()

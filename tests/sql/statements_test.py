@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
 
@@ -66,7 +66,7 @@ def main():
     scripts = sorted(Path(__file__).with_name("statements").glob("*.sql"))
     scripts = [script for script in scripts if script.stem in sys.argv[2:] or len(sys.argv) == 2]
     failed = False
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster, Postgres() as postgres:
+    with Cluster(sys.argv[1], 3) as cluster, Postgres() as postgres:
         for script in scripts:
             for difference in differences(script, [node.port for node in cluster.nodes], postgres.port):
                 print(difference, flush=True)

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
 
 
@@ -69,7 +69,7 @@ def check_beyond_postgres(port):
 
 def main():
     script = (Path(__file__).with_name("testdata") / "types.sql").read_bytes()
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster, Postgres() as postgres:
+    with Cluster(sys.argv[1], 3) as cluster, Postgres() as postgres:
         first, second, third = (node.port for node in cluster.nodes)
         hashed = script.replace(b"/* partitioned */", b"WITH (partitioning = 'hash', partitions = 4)")
         psql(first, "cairn", stdin=hashed)

@@ -9,7 +9,7 @@ from pathlib import Path
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, is_quick_test, wait_until  # noqa: E402
+from cluster import Cluster, is_quick_test, wait_until  # noqa: E402
 from postgres import Postgres  # noqa: E402
 
 SCHEMA = """
@@ -188,7 +188,7 @@ def in_new_database(check, ports):
 with Postgres(["fsync=off", "autovacuum=off"]) as postgres:
     oracle = Session(postgres.port)
     expected = usage_of_steps(oracle, Session(postgres.port), lambda: oracle("SELECT pg_stat_force_next_flush()"))
-with Cluster(sys.argv[1], 3, (*DEFAULT_OPTIONS, *PATIENT)) as cluster:
+with Cluster(sys.argv[1], 3) as cluster:
     all_ports = [node.port for node in cluster.nodes]
     writer, watcher = Session(all_ports[0]), Session(all_ports[1])
     check_dropped_table_is_forgotten(writer, watcher)

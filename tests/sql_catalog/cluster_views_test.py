@@ -26,9 +26,9 @@ def expect(cursor, query, expected):
 def check_map(cluster, cursor):
     nodes = [(node.address, "member", node.port == cluster.port) for node in cluster.nodes]
     expect(cursor, "SELECT address, membership, is_local FROM cairn.nodes ORDER BY 1", sorted(nodes))
-    expect(cursor, "SELECT internal, partitions FROM cairn.tables WHERE name = 'default'", [(False, 4)])
+    expect(cursor, "SELECT internal, partitions FROM cairn.tables WHERE name = 'default'", [(False, 16)])
     expect(cursor, "SELECT count(*), min(cardinality(replicas)) FROM cairn.partitions "
-                   "WHERE table_name = 'default' AND replicas <@ ARRAY(SELECT id FROM cairn.nodes)", [(4, 3)])
+                   "WHERE table_name = 'default' AND replicas <@ ARRAY(SELECT id FROM cairn.nodes)", [(16, 3)])
 
 
 def check_locks(cluster, cursor):

@@ -1,11 +1,12 @@
 #!/usr/bin/python3
 """A parallel dump of each kind of object restores in parallel, into Cairn and into PostgreSQL, and behaves the same."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import subprocess
 import sys
 import tempfile
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from shared_cluster import shared_cluster
 from postgres import BIN, Postgres
 
 SCHEMA = """
@@ -56,8 +57,7 @@ def client(port, name, *arguments, text=None):
 
 
 def main():
-    options = [*DEFAULT_OPTIONS, *PATIENT]
-    with Cluster(sys.argv[1], 3, options) as cluster, Postgres() as postgres, tempfile.TemporaryDirectory() as dump:
+    with shared_cluster(sys.argv[1]) as cluster, Postgres() as postgres, tempfile.TemporaryDirectory() as dump:
         client(cluster.nodes[0].port, "psql", "-Xq", "cairn", text=SCHEMA)
         client(cluster.nodes[1].port, "pg_dump", "--jobs=3", "-Fd", "-f", dump, "cairn")
         for port in cluster.nodes[2].port, postgres.port:

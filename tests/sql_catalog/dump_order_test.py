@@ -1,10 +1,11 @@
 #!/usr/bin/python3
 """A dump restores although views and functions sort before what they need: a sequence, a key, or another's rows."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import subprocess
 import sys
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from shared_cluster import shared_cluster
 from postgres import BIN
 
 SCHEMA = """
@@ -30,7 +31,7 @@ READ = "SELECT n FROM a_numbered; TABLE above; SELECT name FROM kept; TABLE a_se
 
 
 def main():
-    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         def client(name, *arguments, text=None):
             command = [BIN / name, "-h", "127.0.0.1", "-p", str(cluster.port), "-U", "cairn", *arguments]
             done = subprocess.run(command, input=text, capture_output=True, text=True)

@@ -1,13 +1,14 @@
 #!/usr/bin/python3
 """Wherever a system relation can be looked up by a column, each of its values finds the rows that a whole scan has."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import subprocess
 import sys
 from pathlib import Path
 
 import psycopg
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from shared_cluster import shared_cluster
 
 MORE_OBJECTS = """
 CREATE SCHEMA twin;
@@ -51,7 +52,7 @@ def check_key(connection, relation, column, is_oid):
 
 
 def main():
-    with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         address = f"host=127.0.0.1 port={cluster.port} dbname=cairn user=cairn"
         subprocess.run(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", address, "-f", Path(__file__).parent / "schema.sql"],
                        check=True, stdout=subprocess.DEVNULL)

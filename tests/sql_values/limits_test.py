@@ -1,13 +1,14 @@
 #!/usr/bin/python3
 """Expressions that would need too much time, memory or stack end with an error, and the node goes on serving."""
 # SPDX-License-Identifier: Apache-2.0
+# test-cluster: default
 import sys
 from pathlib import Path
 
 import psycopg2
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "lib"))
-from cluster import Cluster  # noqa: E402
+from shared_cluster import shared_cluster  # noqa: E402
 
 
 def nested(wrap, start):
@@ -47,7 +48,7 @@ def sqlstate(cursor, query):
 
 
 def main():
-    with Cluster(sys.argv[1]) as cluster:
+    with shared_cluster(sys.argv[1]) as cluster:
         connection = psycopg2.connect(host="127.0.0.1", port=cluster.port, dbname="cairn", user="test")
         connection.autocommit = True
         cursor = connection.cursor()

@@ -12,9 +12,9 @@ from typing import Any, Iterable, Mapping, Sequence
 import psycopg2
 import redis  # type: ignore[import]
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Node, wait_until
+from cluster import PATIENCE_SECONDS, Node, wait_until
 
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT, "--job-programs"]
+OPTIONS = ["--job-programs"]
 EXAMPLES = Path("examples")
 FAST = "continuous, checkpoint_interval = '50 ms'"
 Row = tuple[Any, ...]

@@ -5,7 +5,7 @@ import sys
 import unittest
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 
 ROWS = 4500
 TOTAL = ROWS * (ROWS + 1) // 2
@@ -84,5 +84,5 @@ class Large(unittest.TestCase):
         connection.rollback()
 
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 3) as cluster:
     unittest.main(argv=sys.argv[:1] + sys.argv[2:])

@@ -8,7 +8,7 @@ import sys
 import unittest
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster
+from cluster import PATIENCE_SECONDS, Cluster
 
 GUARDS = {"row": "SELECT FROM parent WHERE k = 1 FOR UPDATE",
           "table": "LOCK TABLE whole",
@@ -76,5 +76,5 @@ class LostLocks(unittest.TestCase):
         self.assertIn(b"advisory lock was lost", os.read(idle.connection.fileno(), 1000))
 
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 3) as cluster:
     unittest.main(argv=sys.argv[:1] + sys.argv[2:])

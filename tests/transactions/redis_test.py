@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import django.conf
 import redis
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
 
 KEYS = [f"key-{number}" for number in range(40)]
 
@@ -149,7 +149,7 @@ class AcrossSlots(unittest.TestCase):
         wait_until(lambda: json.loads(locks("--json")) == {"locks": []}, "all locks are released")
 
 
-with Cluster(sys.argv[1], nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], nodes=3) as cluster:
     assert unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
     for stopping in cluster.nodes:
         stopping.stop()

@@ -16,7 +16,7 @@ import time
 from typing import Any
 
 from fixture import FIXTURES, OPTIONS, add_nodes, found, run_round, without_owner
-from cluster import PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from steps import must_run, run_step
 from workload import Workload, all_workloads
 
@@ -40,7 +40,7 @@ def save(cluster: Cluster, name: str, reads: list[dict[str, Any]]) -> None:
 
 
 def write_backup(binary: str) -> int:
-    with Cluster(binary, nodes=0, options=OPTIONS + PATIENT, aged=False) as cluster:
+    with Cluster(binary, nodes=0, options=OPTIONS, aged=False) as cluster:
         add_nodes(cluster, [None] * 3, in_regions=True)
         found(cluster)
         version = int(cluster.nodes[0].status()["cluster_version"])
@@ -53,7 +53,7 @@ def write_backup(binary: str) -> int:
 
 def write_archive(binary: str, version: int) -> None:
     """Its backup is made before the round, so all that is read comes from the changes."""
-    with Cluster(binary, nodes=3, options=OPTIONS + PATIENT, aged=False) as cluster:
+    with Cluster(binary, nodes=3, options=OPTIONS, aged=False) as cluster:
         node, workloads = cluster.nodes[0], [workload for workload in all_workloads() if workload.name in ARCHIVED]
 
         def wait_archived() -> None:

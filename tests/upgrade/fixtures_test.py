@@ -8,7 +8,7 @@ import time
 
 from fixture import (ADDRESSES, FIXTURES, OPTIONS, ROUNDS, SPLIT_TABLE, add_nodes, answer_of, fixed_addresses,
                      key_options, partitions_of)
-from cluster import PATIENT, Cluster, Node, wait_until
+from cluster import Cluster, Node, wait_until
 from steps import must_run
 
 HISTORY_SECONDS = 399 * 24 * 3600  # just under the longest retention that a table can have
@@ -83,7 +83,7 @@ def main(binary, name):
     if time.time() > fixture["written_at"] + HISTORY_SECONDS:
         print("SKIP the fixture's history, which is older than any retention")
         reads = [read for read in reads if read["verb"] != "history"]
-    with fixed_addresses(), Cluster(binary, nodes=0, options=OPTIONS + PATIENT) as cluster:
+    with fixed_addresses(), Cluster(binary, nodes=0, options=OPTIONS) as cluster:
         with tarfile.open(FIXTURES / f"{name}.tar.xz") as archive:
             archive.extractall(cluster.directory)
         in_regions = name.endswith("regions")

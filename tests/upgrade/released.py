@@ -15,8 +15,7 @@ def released_binary(commit: str) -> Path:
     if not (tree / "build" / "cairn").exists():
         archive = subprocess.run(["git", "archive", commit], stdout=subprocess.PIPE)
         if archive.returncode != 0:
-            print(f"this clone lacks commit {commit}: run 'git fetch --unshallow', or set CAIRN_RELEASED")
-            sys.exit(77)
+            sys.exit(f"this clone lacks commit {commit}: run 'git fetch --unshallow', or set CAIRN_RELEASED")
         tree.mkdir(parents=True, exist_ok=True)
         subprocess.run(["tar", "-x"], cwd=tree, input=archive.stdout, check=True)
         subprocess.run(["cmake", "--preset", "release", "-DCAIRN_LTO=OFF"], cwd=tree, check=True)

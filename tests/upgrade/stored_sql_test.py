@@ -14,7 +14,7 @@ from pathlib import Path
 
 import psycopg2
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from fixture import without_owner
 from steps import must_run
 
@@ -69,7 +69,7 @@ def check_meaning(node):
 
 
 def main(binary, old=None, record=None):
-    with Cluster(old or binary, 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(old or binary, 1) as cluster:
         node = cluster.nodes[0]
         if old is None:
             with tarfile.open(BACKUP) as archive:

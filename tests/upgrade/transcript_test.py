@@ -4,13 +4,13 @@ import sys
 import time
 
 from transcript import OPTIONS, is_step, observe, read_transcript
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 
 PATIENCE_SECONDS = 60  # for all '?' steps together: some fields appear only once leaders have reported
 
 steps = [(line, facts) for line, facts in read_transcript() if is_step(line)]
 broken = []
-with Cluster(sys.argv[1], nodes=3, options=OPTIONS + PATIENT) as cluster:
+with Cluster(sys.argv[1], nodes=3, options=OPTIONS) as cluster:
     waited = 0.0
     for line, facts in steps:
         assert facts, f"nothing is recorded for: {line}"

@@ -12,7 +12,7 @@ from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, ExecutionProfile
 from cassandra.cluster import Cluster as CqlDriver
 from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy
-from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
 from secure_cluster import CAIRN, Client, password_of
 
 pool = ThreadPoolExecutor()
@@ -304,7 +304,7 @@ def check_privacy():
     assert watcher("SELECT 1 FROM pg_stat_statements WHERE protocol = 'redis'") == []
 
 
-with Cluster(CAIRN, 3, ["--shards", "2", "--partitions", "2", *PATIENT]) as cluster:
+with Cluster(CAIRN, 3, ["--shards", "2"]) as cluster:
     node = cluster.nodes[1]
     Client(node, None).cairn("user", "create", "root", "--role", "admin", "--password-stdin", stdin=password_of("root"))
     for each in cluster.nodes:

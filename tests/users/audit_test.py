@@ -5,7 +5,7 @@ import json
 import tempfile
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from secure_cluster import CAIRN, Client, expect, password_of
 
 ODD_NAME = 'a"\n{"event":"login"}\x1b[2J'
@@ -107,7 +107,7 @@ with tempfile.TemporaryDirectory() as name:
     scratch = Path(name)
     expect("audit log", CAIRN, "serve", "--data", scratch / "data", "--listen", "127.0.0.1:0", "--audit-log",
            scratch / "absent" / "audit.json")
-    with Cluster(CAIRN, 0, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(CAIRN, 0) as cluster:
         node = audited(cluster, scratch / "audit.json")
         Client(node, None).cairn("user", "create", "root", "--role", "admin", "--password-stdin",
                                  stdin=password_of("root"))
@@ -120,7 +120,7 @@ with tempfile.TemporaryDirectory() as name:
         root.cairn("backup", "create", "--to", scratch / "backup")
         assert log.take("backup_begun", "backup_finished") == [
             {"event": "backup_begun", "user": "root"}, {"event": "backup_finished", "user": "root"}]
-    with Cluster(CAIRN, 0, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(CAIRN, 0) as cluster:
         node = audited(cluster, scratch / "restored.json")
         Client(node, None).cairn("backup", "restore", "--from", scratch / "backup")
         node.stop()

@@ -11,7 +11,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, Cluster, free_port, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, free_port, wait_until
 from postgres import BIN, Postgres
 from secure_cluster import CAIRN, Client, password_of, run
 from statements import connect
@@ -130,7 +130,7 @@ def a_local_cluster_with_tls_becomes_ready():
 
 def main():
     run(CAIRN, "cert", "node,console.example", "third")
-    with Cluster(CAIRN, nodes=0, options=DEFAULT_OPTIONS) as cluster:
+    with Cluster(CAIRN, nodes=0) as cluster:
         for name in ("node", "node", "third"):
             node = cluster.new_node()
             node.options += ["--tls", f"certs/{name}"]

@@ -11,7 +11,7 @@ from pathlib import Path
 import botocore.config
 import botocore.session
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from secure_cluster import CAIRN, Client, password_of, run
 
 BROWSER = {"User-Agent": "Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0",
@@ -161,7 +161,7 @@ def the_cluster_key_is_on_no_command_line(cluster, root):
 
 def main():
     os.umask(0o022)
-    with Cluster(CAIRN, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(CAIRN) as cluster:
         node = cluster.nodes[0]
         nobody, root = Client(node, None), Client(node, "root")
         a_page_under_another_name_reads_nothing(nobody)

@@ -3,10 +3,10 @@
 # SPDX-License-Identifier: Apache-2.0
 import json
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from secure_cluster import CAIRN, Client, password_of
 
-with Cluster(CAIRN, 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(CAIRN, 1) as cluster:
     node = cluster.nodes[0]
     Client(node, None).cairn("user", "create", "root", "--role", "admin", "--password-stdin", stdin=password_of("root"))
     root = Client(node, "root").wait_known()

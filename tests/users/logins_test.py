@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import botocore.config
 import botocore.exceptions
 import botocore.session
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from pymongo import errors
 from secure_cluster import CAIRN, Client, expect, password_of, run
 
@@ -161,7 +161,7 @@ def a_dropped_user_is_cut_off(root, app):
 
 def secure_cluster():
     run(CAIRN, "cert", "node")
-    options = [*DEFAULT_OPTIONS, *PATIENT, "--tls", "certs/node", "--retention", "1h"]
+    options = ["--tls", "certs/node", "--retention", "1h"]
     with Cluster(CAIRN, nodes=3, options=options) as cluster:
         first, second, third = cluster.nodes
         nobody, root = Client(first, None, AUTHORITY), Client(first, "root", AUTHORITY)
@@ -194,7 +194,7 @@ def secure_cluster():
 
 
 def cluster_without_tls():
-    with Cluster(CAIRN, nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(CAIRN, nodes=3) as cluster:
         first, second, third = cluster.nodes
         root, early = Client(first, "root"), Client(first, None).redis()
         third.stop()
@@ -224,7 +224,7 @@ def cluster_without_tls():
 
 def beyond_loopback_it_is_locked_from_the_start():
     """LOCALHOST is loopback, but in capitals the node takes it for a name of somewhere else."""
-    cluster = Cluster(CAIRN, nodes=0, options=[*DEFAULT_OPTIONS, *PATIENT, "--tls", "certs/node"])
+    cluster = Cluster(CAIRN, nodes=0, options=["--tls", "certs/node"])
     with cluster:
         node = cluster.new_node()
         node.options += ["--listen", f"LOCALHOST:{node.port}"]

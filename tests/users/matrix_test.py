@@ -8,7 +8,7 @@ import re
 import uuid
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import Cluster
 from pymongo import errors
 from secure_cluster import CAIRN, Client, password_of
 
@@ -293,7 +293,7 @@ def create_users(node):
         root.manage("grant", name="stranger", level="admin", **scope)
 
 
-with Cluster(CAIRN, options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(CAIRN) as cluster:
     create_users(cluster.nodes[0])
     for walk in (walk_http, walk_redis, walk_files, walk_sql, walk_mongo):
         walk({user: Client(cluster.nodes[0], user) for user in ANYBODY})

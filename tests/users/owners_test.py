@@ -5,7 +5,7 @@ tests/sql/statements/owners.sql compares the rules with PostgreSQL's."""
 # SPDX-License-Identifier: Apache-2.0
 import tempfile
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from secure_cluster import CAIRN, Client, password_of, run
 
 
@@ -115,7 +115,7 @@ def a_user_without_inherit_must_set_the_role(root):
 
 
 def a_restore_keeps_the_owners(root):
-    with tempfile.TemporaryDirectory() as directory, Cluster(CAIRN, 1, [*DEFAULT_OPTIONS, *PATIENT]) as other:
+    with tempfile.TemporaryDirectory() as directory, Cluster(CAIRN, 1) as other:
         made = root.cairn("backup", "create", "--to", directory)
         restored = Client(other.nodes[0], None).cairn("backup", "restore", "--from", directory)
         app = Client(other.nodes[0], "app")
@@ -124,7 +124,7 @@ def a_restore_keeps_the_owners(root):
         denied(Client(other.nodes[0], "proxy"), "TABLE secret")
 
 
-with Cluster(CAIRN, 1, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(CAIRN, 1) as cluster:
     Client(cluster.nodes[0], None).cairn("user", "create", "root", "--role", "admin", "--password-stdin",
                                          stdin=password_of("root"))
     root = Client(cluster.nodes[0], "root").wait_known()

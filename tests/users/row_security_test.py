@@ -8,7 +8,7 @@ import botocore.config
 import botocore.exceptions
 import botocore.session
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 from secure_cluster import CAIRN, Client, password_of, run
 
 
@@ -97,7 +97,7 @@ def a_dump_has_the_policies(root):
 
 
 def main():
-    with Cluster(CAIRN, 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(CAIRN, 3) as cluster:
         Client(cluster.nodes[0], None).cairn("user", "create", "root", "--role", "admin", "--password-stdin",
                                              stdin=password_of("root"))
         root = Client(cluster.nodes[0], "root").wait_known()

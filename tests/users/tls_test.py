@@ -11,7 +11,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, Node, free_port, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, Node, free_port, wait_until
 from secure_cluster import CAIRN, expect, run
 
 
@@ -89,7 +89,7 @@ def strangers_do_not_join(cluster):
     for name, options, reason in [("plain", [], "only nodes with its certificate"),
                                   ("foreign", ["--tls", "foreign/node"], "certificate was rejected"),
                                   ("trusting", ["--tls", "trusting"], "unknown ca")]:
-        options += [*DEFAULT_OPTIONS, "--join", member.address]
+        options += ["--join", member.address]
         stranger = Node(cluster.binary, cluster.directory / name, options)
         stranger.start()
         try:
@@ -135,7 +135,7 @@ def main():
     issue("expired", "/OU=cairn-node/CN=expired", -1)
     assert os.stat("certs/ca.key").st_mode & 0o77 == 0 and os.stat("certs/node/tls.key").st_mode & 0o77 == 0
     bad_files_stop_the_start()
-    with Cluster(CAIRN, nodes=3, options=[*DEFAULT_OPTIONS, *PATIENT, "--tls", "certs/node"]) as cluster:
+    with Cluster(CAIRN, nodes=3, options=["--tls", "certs/node"]) as cluster:
         node = cluster.nodes[0]
         with socket.create_connection((node.host, node.port), PATIENCE_SECONDS) as unfinished:
             unfinished.sendall(b"\x16\x03\x01\x02\x00\x01")

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from backup_client import (OPTIONS, Archiver, cairn, keys_client, next_second, refused, request, sql,  # noqa: E402
+from backup_client import (Archiver, cairn, keys_client, next_second, refused, request, sql,  # noqa: E402
                            time_text)
 from cluster import Cluster, wait_until  # noqa: E402
 
@@ -49,7 +49,8 @@ def check_the_limit(node, place, archived):
     for number in range(40):
         keys_client(node).set(f"large{number}", os.urandom(60_000))
     lost = next_second()
-    wait_until(lambda: sql(node, "SELECT state FROM cairn.holds") == [("lost",)], "the hold is lost")
+    state = "SELECT state FROM cairn.holds WHERE name <> 'retention'"
+    wait_until(lambda: sql(node, state) == [("lost",)], "the hold is lost")
     wait_until(lambda: b"HoldGrowing" in request(node, "GET", "/api/alerts")[1], "the alert fires")
     keys_client(node).set("k", "anew")
     with Archiver(node, place) as archiver:
@@ -68,7 +69,7 @@ def check_a_full_disk(cluster):
     node = cluster.nodes[0]
     node.stop()
     reserve = min(shutil.disk_usage(cluster.directory).free // 8, 1 << 40)
-    node.options += ["--undo-retention", "1h", "--disk-reserve", f"{reserve >> 20}MiB"]
+    node.options += ["--disk-reserve", f"{reserve >> 20}MiB"]
     node.start()
     node.wait_ready()
     cairn(node, "backup", "end-archive")
@@ -83,7 +84,7 @@ def check_a_full_disk(cluster):
     assert "hold.shortened" in node.log.read_text()
 
 
-with Cluster(sys.argv[1], 1, [*OPTIONS, "--hold-limit", "1MiB"]) as cluster:
+with Cluster(sys.argv[1], 1, ["--hold-limit", "1MiB"]) as cluster:
     backups = cluster.directory / "backups"
     check_the_limit(cluster.nodes[0], backups, check_gaps(cluster.nodes[0], backups))
     check_a_full_disk(cluster)

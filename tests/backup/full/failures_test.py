@@ -12,7 +12,7 @@ from pathlib import Path
 from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
-from backup_client import (OPTIONS, Bank, cairn, check_bank, command, keys_client, put_file, refused,  # noqa: E402
+from backup_client import (Bank, cairn, check_bank, command, keys_client, put_file, refused,  # noqa: E402
                            request, sql)
 
 VALUES = {f"value:{number}": random.Random(number).randbytes(20_000) for number in range(1000)}
@@ -28,7 +28,7 @@ def limit_file_size():
     resource.setrlimit(resource.RLIMIT_FSIZE, (10_000, 10_000))
 
 
-with Cluster(sys.argv[1], 3, OPTIONS) as source:
+with Cluster(sys.argv[1], 3) as source:
     first, second, third = source.nodes
     place = source.directory / "backups"
     for key, value in VALUES.items():
@@ -86,10 +86,10 @@ with Cluster(sys.argv[1], 3, OPTIONS) as source:
     for node in source.nodes:
         node.kill()
 
-    with Cluster(sys.argv[1], 1, OPTIONS) as small:
+    with Cluster(sys.argv[1], 1) as small:
         refused("needs 3 nodes for its quorums", small.nodes[0], "backup", "restore", "--from", place)
 
-    with Cluster(sys.argv[1], 5, OPTIONS) as target:
+    with Cluster(sys.argv[1], 5) as target:
         node = target.nodes[0]
         interrupted = subprocess.Popen(command(node, "backup", "restore", "--from", place, "--rate", "2MiB"))
         wait_until(lambda: keys_client(node).dbsize() > 100, "the restore is under way")

@@ -12,13 +12,13 @@ import psycopg2
 from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
-from backup_client import ENVIRONMENT, OPTIONS, cairn, command, sql  # noqa: E402
+from backup_client import ENVIRONMENT, cairn, command, sql  # noqa: E402
 
 PASSWORD = "a password"
 ROOT = {"CAIRN_USER": "root", "CAIRN_PASSWORD": PASSWORD}
 
-with (Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as empty,
-      Cluster(sys.argv[1], 1, OPTIONS) as with_roles):
+with (Cluster(sys.argv[1], 1) as source, Cluster(sys.argv[1], 1) as empty,
+      Cluster(sys.argv[1], 1) as with_roles):
     old, targets, place = source.nodes[0], empty.nodes + with_roles.nodes, source.directory / "backups"
     sql(old, "CREATE TABLE done (id int PRIMARY KEY, who text)", "INSERT INTO done VALUES (1, NULL)")
     for new in targets:

@@ -13,7 +13,7 @@ import pymongo
 from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
-from backup_client import OPTIONS, cairn, command, refused  # noqa: E402
+from backup_client import cairn, command, refused  # noqa: E402
 
 TOKENS = [f"{number:0800}" for number in range(60)]
 
@@ -24,7 +24,7 @@ def collections(node):
     return [database[f"sessions{number}"] for number in range(25)]
 
 
-with Cluster(sys.argv[1], 1, OPTIONS) as source, Cluster(sys.argv[1], 1, OPTIONS) as target:
+with Cluster(sys.argv[1], 1) as source, Cluster(sys.argv[1], 1) as target:
     old, new, place = source.nodes[0], target.nodes[0], source.directory / "backups"
     for collection in collections(old):
         collection.create_index("until", expireAfterSeconds=0)

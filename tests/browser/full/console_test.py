@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg2
 import pymongo
 import redis
-from cluster import DEFAULT_OPTIONS, Cluster
+from cluster import Cluster
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "upgrade"))
 from steps import must_run  # noqa: E402
@@ -167,7 +167,7 @@ ACTIONS = {"stop the load": load_stops.set, "split": split, "try the tables": tr
            "pause this node": lambda: send(signal.SIGSTOP, [node]),
            "resume all nodes": lambda: send(signal.SIGCONT, cluster.nodes)}
 
-with Cluster(sys.argv[1], 0, [*DEFAULT_OPTIONS, "--job-programs"]) as cluster:
+with Cluster(sys.argv[1], 0, ["--job-programs"]) as cluster:
     for zone in ("rack-a", "rack-b", "rack-c"):
         added = cluster.new_node()
         added.options += ["--zone", zone]

@@ -3,14 +3,14 @@
 import sys
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster
+from cluster import PATIENT, Cluster
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
 from cql_client import KEYSPACE, connect, same  # noqa: E402
 
 PARTITIONS, ROWS = 55, 2000
 
-with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], options=[*PATIENT]) as cluster:
     session = connect(cluster.nodes[0])
     session.execute(KEYSPACE.format("test"))
     session.set_keyspace("test")

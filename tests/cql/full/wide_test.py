@@ -5,14 +5,14 @@ from pathlib import Path
 
 import psycopg2
 from cassandra.query import BatchStatement
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import PATIENT, Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
 from cql_client import KEYSPACE, connect, same  # noqa: E402
 
 ROWS, BATCH_ROWS = 25_000, 1000
 
-with Cluster(sys.argv[1], options=[*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], options=[*PATIENT]) as cluster:
     session = connect(cluster.nodes[0])
     session.execute(KEYSPACE.format("logs"))
     session.execute("CREATE TABLE logs.lines (file int, line int, PRIMARY KEY (file, line)) WITH gc_grace_seconds = 1")

@@ -1,12 +1,11 @@
 #!/usr/bin/python3
 """Programs that Debian does not package, from conda-forge: Spark, Flink, the AWS CLI and pyarrow.
 
-Each case installs its environment under build/conda, or under CAIRN_CONDA_ROOT, and is skipped without micromamba.
+Each case installs its environment under build/conda, or under CAIRN_CONDA_ROOT.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-cases: yes
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -20,18 +19,12 @@ if sys.argv[1] == "--cases":
 
 sys.path.insert(0, str(HERE.parent))
 from cluster import Cluster  # noqa: E402
+from conda import conda_environment  # noqa: E402
 from file_clients import MIB, cairn, content, hdfs, s3_client  # noqa: E402
 
 
 def environment(name):
-    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve() / name
-    if not (prefix / "bin/python").exists():
-        if shutil.which("micromamba") is None:
-            print("skipped: this needs micromamba, to install", *PACKAGES[name])
-            sys.exit(77)
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", *PACKAGES[name]],
-                       check=True)
-    return prefix
+    return conda_environment(name, *PACKAGES[name])
 
 
 def run_job(cluster, name, *arguments, **variables):
@@ -45,8 +38,7 @@ def spark(cluster):
     victim = cluster.nodes[2]
     run_job(cluster, "spark", f"webhdfs://{cluster.nodes[0].address}/spark", victim.process.pid,
             SPARK_LOCAL_IP="127.0.0.1")
-    assert victim.process.poll() == -9, "the job has killed a node"
-    victim.kill()
+    assert victim.wait_for_end() == -9, "the job has killed a node"
     keys = [entry["Key"] for entry in s3_client(cluster.nodes[1]).list_objects_v2(Bucket="spark")["Contents"]]
     assert "numbers/_SUCCESS" in keys and not any("_temporary" in key for key in keys), keys
 

@@ -5,7 +5,7 @@ Then a disk rots, and a node is decommissioned while it holds the only replica o
 import sys
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, Cluster, wait_until
+from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
 from file_clients import MIB, cairn, content, request, s3_client, volume_bytes, wait_for_chunks  # noqa: E402
@@ -41,7 +41,7 @@ def wait_for_five_replicas(node, partitions):
     wait_until(lambda: sum(map(has_five, node.status().get("partitions", []))) >= partitions, "five replicas exist")
 
 
-with Cluster(sys.argv[1], nodes=6, options=[*DEFAULT_OPTIONS, "--replace-after", "15s"]) as cluster:
+with Cluster(sys.argv[1], nodes=6, options=["--replace-after", "15s"]) as cluster:
     first = cluster.nodes[0]
     cairn(first, "bucket", "create", "coded", "--erasure", "4+2")
     write(first, "coded", CODED)
@@ -80,8 +80,7 @@ with Cluster(sys.argv[1], nodes=6, options=[*DEFAULT_OPTIONS, "--replace-after",
     add_node(cluster)
     leaving = max(cluster.nodes[3:8], key=volume_bytes)
     cairn(first, "node", "decommission", leaving.status()["node"], "--no-wait")
-    leaving.process.wait(PATIENCE_SECONDS)
-    leaving.kill()
+    leaving.wait_for_end()
     check(first, "single", SINGLE)
     wait_for_chunks(first, "all is in place", fragments=CODED_FRAGMENTS + len(SINGLE))
     check(first, "coded", CODED)

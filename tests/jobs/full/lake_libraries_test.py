@@ -6,7 +6,6 @@ They are installed under build/conda, or under CAIRN_CONDA_ROOT. The test is ski
 # SPDX-License-Identifier: Apache-2.0
 import json
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -14,19 +13,12 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 from cluster import Cluster  # noqa: E402
+from conda import conda_environment  # noqa: E402
 from lake_rows import plain_rows  # noqa: E402
 from sql_client import Sql  # noqa: E402
 
 PACKAGES = {"delta": ["python=3.11", "deltalake>=1.4"], "iceberg": ["python=3.13", "pyiceberg", "sqlalchemy"]}
-root = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve()
-for kind, packages in PACKAGES.items():
-    if (root / kind / "bin/python").exists():
-        continue
-    if shutil.which("micromamba") is None:
-        print("skipped: this needs micromamba, to install deltalake and PyIceberg")
-        sys.exit(77)
-    subprocess.run(["micromamba", "create", "-y", "-q", "-p", root / kind, "-c", "conda-forge", "pyarrow", *packages],
-                   check=True)
+ENVIRONMENTS = {kind: conda_environment(kind, "pyarrow", *packages) for kind, packages in PACKAGES.items()}
 
 with Cluster(sys.argv[1], 3) as cluster:
     sql = Sql(cluster.nodes[2])
@@ -34,7 +26,7 @@ with Cluster(sys.argv[1], 3) as cluster:
     for kind in PACKAGES:
         directory = cluster.directory / kind
         directory.mkdir()
-        command = [root / kind / "bin/python", HERE / "lake_tables.py", kind, directory]
+        command = [ENVIRONMENTS[kind] / "bin/python", HERE / "lake_tables.py", kind, directory]
         reads = json.loads(subprocess.check_output(command, env=os.environ | {"PYTHONPATH": ""}))
         for file in filter(Path.is_file, directory.rglob("*")):
             sql.put(f"/lake/{file.relative_to(cluster.directory)}", file.read_bytes())

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import PATIENT, Cluster, wait_until  # noqa: E402
 from job_client import Client  # noqa: E402
 from sql_client import Sql  # noqa: E402
 
@@ -52,7 +52,7 @@ def survives(cluster: Cluster, number: int, query: str, restarts_at_once: bool) 
 
 
 def main() -> None:
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+    with Cluster(sys.argv[1], 3, [*PATIENT]) as cluster:
         sql, numbers = Sql(cluster.nodes[0]), iter(range(2, 100))
         sql.request("PUT", "/data?op=MKDIRS")
         sql.rows(NOTES)

@@ -1,12 +1,11 @@
 #!/usr/bin/python3
 """pyarrow writes Parquet with every codec and encoding; Cairn reads and rewrites it; pyarrow finds the same rows.
 
-pyarrow is installed under build/conda, or under CAIRN_CONDA_ROOT. The test is skipped without micromamba.
+pyarrow is installed under build/conda, or under CAIRN_CONDA_ROOT.
 """
 # SPDX-License-Identifier: Apache-2.0
 import itertools
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -14,14 +13,10 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent))
 from cluster import Cluster  # noqa: E402
+from conda import conda_environment  # noqa: E402
 from sql_client import Sql  # noqa: E402
 
-prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve() / "arrow"
-if not (prefix / "bin/python").exists():
-    if shutil.which("micromamba") is None:
-        print("skipped: this needs micromamba, to install pyarrow")
-        sys.exit(77)
-    subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", "pyarrow"], check=True)
+prefix = conda_environment("arrow", "pyarrow")
 
 
 def pyarrow(verb: str, directory: Path) -> None:

@@ -18,7 +18,7 @@ if sys.argv[1] == "--cases":  # asked before the packages are installed
     sys.exit()
 
 from bson import Binary, Int64
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, Cluster, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, wait_until
 from pymongo import MongoClient
 from pymongo.errors import ConnectionFailure, PyMongoError
 
@@ -100,7 +100,7 @@ def split_between_counters_and_records(cluster, db):
 def main():
     as_set = sys.argv[2] == "replica_set"
     options = ["--mongo-replica-set", "shop"] if as_set else ["--split-keys", "1000"]
-    with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *options]) as cluster:
+    with Cluster(sys.argv[1], 3, [*options]) as cluster:
         hosts = cluster.nodes[2].address + "/?replicaSet=shop" if as_set else ",".join(n.address for n in cluster.nodes)
         client = MongoClient(f"mongodb://{hosts}", serverSelectionTimeoutMS=1000 * PATIENCE_SECONDS,
                              heartbeatFrequencyMS=500)

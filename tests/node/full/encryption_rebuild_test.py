@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 import redis
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until
+from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until
 
 MARKER = os.urandom(12).hex().encode()
 VALUES = {f"key{number}": MARKER + os.urandom(200) for number in range(2000)}
@@ -26,7 +26,7 @@ def assert_whole(cluster, nodes):
         wait_until(lambda: node.http("GET", "/bucket/file") == (200, FILE.encode()), "the file is read")
 
 
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT, "--log-segment", "1MiB", "--log-max", "64MiB", "--engine-write-buffer", "1MiB"]
+OPTIONS = [*PATIENT, "--log-segment", "1MiB", "--log-max", "64MiB", "--engine-write-buffer", "1MiB"]
 with Cluster(sys.argv[1], nodes=3, options=OPTIONS) as cluster:
     old_nodes, new_nodes = list(cluster.nodes), []
     redis.Redis(port=cluster.port).mset(VALUES)
@@ -42,8 +42,7 @@ with Cluster(sys.argv[1], nodes=3, options=OPTIONS) as cluster:
         new_nodes.append(new)
         cluster.wait_healthy()
         wait_until(lambda: cairn(new, "node", "decommission", str(number)) == 0, "the old node is decommissioned")
-        wait_until(lambda: old.process.poll() is not None, "the old node has ended")
-        old.kill()
+        old.wait_for_end()
     assert_whole(cluster, new_nodes)
 
     for node in new_nodes:  # 40 MB each time, in small batches and in large ones

@@ -7,7 +7,7 @@ import sys
 import threading
 from pathlib import Path
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import PATIENT, Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "upgrade"))
 from steps import must_run, run_step  # noqa: E402
@@ -31,7 +31,7 @@ def logged_slowly(operation, step):
     return re.search(f"request.slow protocol={operation} .*\n", node.log.read_text())
 
 
-with Cluster(sys.argv[1], 2, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 2, [*PATIENT]) as cluster:
     node, other = cluster.nodes
     replication = "{'class': 'SimpleStrategy', 'replication_factor': 2}"
     must_run(node, f'cql "CREATE KEYSPACE shop WITH replication = {replication}"')

@@ -5,10 +5,10 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
-from cluster import DEFAULT_OPTIONS, Cluster, wait_until  # noqa: E402
+from cluster import Cluster, wait_until  # noqa: E402
 from oracle import ask, connect  # noqa: E402
 
-with Cluster(sys.argv[1], 3, DEFAULT_OPTIONS) as cluster:
+with Cluster(sys.argv[1], 3) as cluster:
     cairn = connect(cluster.port)
     for sql in ("CREATE TABLE kept (id int PRIMARY KEY) WITH (partitions = 6)",
                 "CREATE TABLE fragile (id int PRIMARY KEY) WITH (partitions = 6, replicas = 1)",

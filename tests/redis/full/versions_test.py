@@ -3,14 +3,12 @@
 
 The servers are installed under build/conda, or under CAIRN_CONDA_ROOT. The test is skipped without micromamba."""
 # SPDX-License-Identifier: Apache-2.0
-import os
 import random
-import shutil
-import subprocess
 import sys
 from pathlib import Path
 
 from cluster import Cluster
+from conda import conda_environment
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from peer import Connection, carry, fill, redis_server  # noqa: E402
@@ -33,12 +31,7 @@ HEXPIRE e 0 FIELDS 1 b; HPEXPIRE e 500 FIELDS 1 c"""
 
 
 def installed(package):
-    prefix = Path(os.environ.get("CAIRN_CONDA_ROOT", "build/conda")).resolve() / package.replace("=", "-")
-    if not (prefix / "bin").exists():
-        if shutil.which("micromamba") is None:
-            print("skipped: this needs micromamba, to install", package)
-            sys.exit(77)
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", package], check=True)
+    prefix = conda_environment(package.replace("=", "-"), package)
     return str(prefix / "bin" / package.split("=")[0])
 
 

@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import PATIENT, Cluster, wait_until
 
 
 def load_until(node, is_enough):
@@ -54,7 +54,7 @@ def check(node):
 
 
 def main():
-    cluster = Cluster(sys.argv[1], 1, [*DEFAULT_OPTIONS, *PATIENT, "--engine-write-buffer", "4MiB",
+    cluster = Cluster(sys.argv[1], 1, [*PATIENT, "--engine-write-buffer", "4MiB",
                                        "--log-max", "128MiB", "--snapshot-history", "5s"])
     disk = cluster.directory / "node-1"
     disk.mkdir()

@@ -9,14 +9,14 @@ import psycopg2
 from pymongo import MongoClient
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import PATIENT, WITHOUT_UNDO, Cluster, wait_until  # noqa: E402
 
 ROWS = 40000
 FILL = f"""SELECT i, (SELECT string_agg(md5(i || '.' || k), '') FROM generate_series(1, 8) k)
            FROM generate_series(1, {ROWS}) i"""
-OPTIONS = ["--snapshot-history", "5s", "--engine-write-buffer", "4MiB"]
+OPTIONS = ["--snapshot-history", "5s", "--engine-write-buffer", "4MiB", *WITHOUT_UNDO]
 
-with Cluster(sys.argv[1], 1, [*DEFAULT_OPTIONS, *PATIENT, *OPTIONS]) as cluster:
+with Cluster(sys.argv[1], 1, [*PATIENT, *OPTIONS]) as cluster:
     node = cluster.nodes[0]
     connection = psycopg2.connect(host=node.host, port=node.port, user="cairn", dbname="cairn")
     connection.autocommit = True

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "lib"))
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import PATIENT, Cluster, wait_until  # noqa: E402
 from pgbench import check_balances, command, history, run  # noqa: E402
 
 DATABASE_PARTITION = "6"  # after the metadata partition and the four of the default table
@@ -62,7 +62,7 @@ def kill_under_load(cluster, victim, witness):
     check_balances(victim)
 
 
-with Cluster(sys.argv[1], 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(sys.argv[1], 3, [*PATIENT]) as cluster:
     run("pgbench", cluster.nodes[0], "-i", "-q")
     planned_changes_under_load(cluster)
     for position, node in enumerate(cluster.nodes):

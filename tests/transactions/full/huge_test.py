@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 import psycopg2
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import PATIENT, Cluster, wait_until
 
 ROWS = 100_000
 ROW_BYTES = 4000
@@ -65,6 +65,6 @@ class Huge(unittest.TestCase):
         wait_until(lambda: any("partition.split" in node.log.read_text() for node in cluster.nodes), "a split")
 
 
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT, "--memory", "64MiB", "--split-keys", str(ROWS // 2)]
+OPTIONS = [*PATIENT, "--memory", "64MiB", "--split-keys", str(ROWS // 2)]
 with Cluster(sys.argv[1], 3, OPTIONS) as cluster:
     unittest.main(argv=sys.argv[:1] + sys.argv[2:])

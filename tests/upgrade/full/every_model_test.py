@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / area) for area in ("upgrade", "soak")]
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
+from cluster import PATIENCE_SECONDS, PATIENT, Cluster, wait_until  # noqa: E402
 from fixture import answer_of  # noqa: E402
 from released import RELEASE_COMMITS, released_binary  # noqa: E402
 from soak import Run  # noqa: E402
@@ -67,7 +67,7 @@ class Upgrade(Run):
         must_run(first, "cairn sql --address $address 'REINDEX INDEX CONCURRENTLY flagged_round_idx'")
 
 
-with Cluster(released_binary(RELEASE_COMMITS[VERSION]), 3, [*DEFAULT_OPTIONS, *PATIENT]) as cluster:
+with Cluster(released_binary(RELEASE_COMMITS[VERSION]), 3, [*PATIENT]) as cluster:
     upgrade = Upgrade(cluster)
     upgrade.run(0)
     assert not upgrade.failures, upgrade.failures[0]

@@ -9,10 +9,10 @@ import sys
 import tempfile
 import threading
 
-from cluster import DEFAULT_OPTIONS, PATIENT, Cluster, wait_until
+from cluster import PATIENT, Cluster, wait_until
 
 CAIRN = sys.argv[1]
-OPTIONS = [*DEFAULT_OPTIONS, *PATIENT]
+OPTIONS = [*PATIENT]
 delivered = []
 attempts = []
 released = threading.Event()

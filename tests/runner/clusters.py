@@ -1,0 +1,57 @@
+"""The shared clusters of a run, which are started when a test first needs one (tests/lib/shared_cluster.py)."""
+# SPDX-License-Identifier: Apache-2.0
+import threading
+from collections import defaultdict
+from pathlib import Path
+
+from cluster import CRASH_LOG_LINES, LOG_LINES, Cluster
+from shared_cluster import NODES
+
+
+class SharedClusters:
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.idle: dict[tuple[Path, bool], list[Cluster]] = defaultdict(list)
+
+    def take(self, binary: Path, kind: str) -> Cluster:
+        with self.lock:
+            if idle := self.idle[binary.resolve(), kind == "aged"]:
+                return idle.pop()
+        cluster = Cluster(binary, NODES)
+        cluster.aged = kind == "aged"
+        cluster.start()
+        return cluster
+
+    def give(self, cluster: Cluster, passed: bool) -> str:
+        """Keeps the cluster for the next test if all is well. Else ends it, and returns text for the test's log."""
+        dead = [node.address for node in cluster.nodes if not node.is_alive]
+        if passed and not dead:
+            with self.lock:
+                self.idle[cluster.binary, cluster.aged].append(cluster)
+            return ""
+        logs = cluster.ends_of_logs(CRASH_LOG_LINES if dead else LOG_LINES)
+        discard(cluster)
+        return logs + (f"FAILED: these nodes of the shared cluster ended by themselves: {dead}\n" if dead else "")
+
+    def stop(self) -> str:
+        """Stops all nodes in order, which is when a sanitizer looks for leaks. Returns what went wrong."""
+        problems = ""
+        for cluster in (cluster for idle in self.idle.values() for cluster in idle):
+            try:
+                for node in cluster.nodes:
+                    node.stop()
+            except Exception as error:
+                problems += f"{cluster.ends_of_logs(CRASH_LOG_LINES)}FAILED: {error}\n"
+        return problems
+
+    def close(self) -> None:
+        for idle in self.idle.values():
+            while idle:
+                discard(idle.pop())
+
+
+def discard(cluster: Cluster) -> None:
+    for node in cluster.nodes:
+        node.kill()
+        node.crashes.clear()  # the caller has reported them
+    cluster.close(failed=False)

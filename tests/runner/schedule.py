@@ -1,0 +1,43 @@
+"""Decides which tests may start. It starts nothing itself."""
+# SPDX-License-Identifier: Apache-2.0
+from dataclasses import dataclass, field
+
+from discover import ALONE, COMPUTE, REAL_TIME, Test
+
+BORROWERS_MAX = 2  # of each kind of shared cluster at a time; each gets a cluster to itself
+
+
+@dataclass
+class Schedule:
+    waiting: list[Test]  # in the order in which they should start
+    slots: dict[str, int]  # for COMPUTE and REAL_TIME
+    total_slots: int
+    running: list[Test] = field(default_factory=list)
+    built: set[tuple[str, str]] = field(default_factory=set)  # (preset, target)
+    building: bool = True
+
+    def has_room(self, test: Test) -> bool:
+        if any(other.kind == ALONE for other in self.running) or len(self.running) >= self.total_slots:
+            return False
+        if test.kind == ALONE:
+            return not self.running and not self.building
+        if test.cluster and sum(other.cluster == test.cluster for other in self.running) >= BORROWERS_MAX:
+            return False
+        return sum(other.kind == test.kind for other in self.running) < self.slots[test.kind]
+
+    def take(self) -> Test | None:
+        for test in self.waiting:
+            if all((test.preset, target) in self.built for target in test.targets) and self.has_room(test):
+                self.waiting.remove(test)
+                self.running.append(test)
+                return test
+        return None
+
+
+def schedule_for(tests: list[Test], cores: int, quick: bool) -> Schedule:
+    """Quick tests that wait for clocks leave the processor idle much of the time, so two share a core, and those that
+    compute fill the gaps at the lowest priority. The long ones load the machine, and run two at a time."""
+    if not quick:
+        return Schedule(tests, {COMPUTE: 2, REAL_TIME: 2}, 2)
+    real_time = min(2 * cores, 6)  # they share one disk
+    return Schedule(tests, {COMPUTE: cores, REAL_TIME: real_time}, cores + real_time)
