@@ -4,6 +4,7 @@
 
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 
 /* How one committed definition looks from one snapshot. */
@@ -60,6 +61,16 @@ static bool is_alike(const struct relation *then, const struct relation *now)
     return alike;
 }
 
+/* Such a function may rely on rows that were committed with it. */
+static bool has_newer_trigger(struct sql_txn *txn, const struct relation *table, hlc_t snapshot)
+{
+    for (size_t i = 0; i < table->trigger_count; i++) {
+        const struct relation *routine = schema_view_object(txn->names.view, table->triggers[i].routine_oid);
+        if (routine != NULL && routine->version > snapshot) return true;
+    }
+    return false;
+}
+
 static enum status has_rows(struct sql_txn *txn, struct data_session *past, uint32_t rows_table,
                             const struct relation *then, bool *out)
 {
@@ -90,10 +101,11 @@ static bool look_back(struct sql_txn *txn, const struct relation *now, struct ea
     uint32_t rows_table;
     if (!placement_table(txn, now, &rows_table, err)) return false;
     struct data_session *past = data_session_fork(txn->data);
+    data_see(past, out->snapshot); /* it may be ahead of this node's clock */
     txn_begin(past, (struct txn_options){.as_of = out->snapshot});
     enum status st = data_get(past, txn->database->table, &key, 1, DATA_NO_LOCK, 0, &stored, &txn->data_error);
     const struct relation *then = st == ST_OK && stored.found ? object_decode(stored.value) : NULL;
-    bool alike = then != NULL && is_alike(then, now), had_rows = true;
+    bool alike = then != NULL && is_alike(then, now) && !has_newer_trigger(txn, now, out->snapshot), had_rows = true;
     if (alike && then->storage_id == now->storage_id) out->then = object_ref(then);
     else if (alike && then->loads != now->loads) st = has_rows(txn, past, rows_table, then, &had_rows);
     object_unref(then);
