@@ -283,8 +283,7 @@ struct filtering {
 static bool visit_if_matching(void *ctx, struct bson document)
 {
     const struct filtering *filtering = ctx;
-    return !filter_match(filtering->context, filtering->filter, document, NULL) ||
-           filtering->visit(filtering->ctx, document);
+    return !filter_match(filtering->context, filtering->filter, document) || filtering->visit(filtering->ctx, document);
 }
 
 /* The selection becomes stages after the view's own, so an index serves it if those only match. The filter is applied once more,

@@ -174,8 +174,8 @@ void collection_validate(struct collection *collection, struct bson before, stru
     context->variables = NULL;
     bool is_exempt = before.type != BSON_MISSING &&
                      strcmp(bson_text(bson_get(collection->options, "validationLevel")), "moderate") == 0 &&
-                     !filter_match(context, collection->validator, before, NULL);
-    bool is_valid = is_exempt || filter_match(context, collection->validator, after, NULL);
+                     !filter_match(context, collection->validator, before);
+    bool is_valid = is_exempt || filter_match(context, collection->validator, after);
     context->collation = outer;
     context->variables = variables;
     if (is_valid || !doc_ok(context)) return;

@@ -38,7 +38,7 @@ static bool value_satisfies(const struct implication *implication, struct bson v
     struct filter wanted = *implication->wanted;
     wanted.path = NULL;
     if (wanted.kind == FILTER_TYPE && bson_is_number(value)) return false; /* it equals numbers of other types */
-    return is_plain(value) && filter_match(implication->context, &wanted, value, NULL);
+    return is_plain(value) && filter_match(implication->context, &wanted, value);
 }
 
 static void note_implication(void *ctx, const struct filter *given)

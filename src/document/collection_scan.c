@@ -65,7 +65,7 @@ static bool offer_document(void *ctx, const struct data_row *row)
     if (hint != NULL &&
         (!index_holds(scan->collection->context, hint, document) || !plan_is_within_bounds(scan->collection, document)))
         return true;
-    return !filter_match(scan->collection->context, scan->filter, document, NULL) || scan->visit(scan->ctx, document);
+    return !filter_match(scan->collection->context, scan->filter, document) || scan->visit(scan->ctx, document);
 }
 
 /* Returns false if `visit` did, or after an error. Visitors do not read through the session, so the values stay valid. */

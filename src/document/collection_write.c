@@ -38,7 +38,7 @@ static bool is_in_partial(struct doc_context *context, const struct collection_i
 {
     struct doc_collation outer = context->collation;
     context->collation = index->collation != NULL ? *index->collation : (struct doc_collation){0};
-    bool matches = filter_match(context, index->partial, document, NULL);
+    bool matches = filter_match(context, index->partial, document);
     context->collation = outer;
     return matches;
 }
@@ -50,7 +50,7 @@ bool index_holds(struct doc_context *context, const struct collection_index *ind
     if (index->type >= INDEX_TEXT) return true; /* a document without such a field has no entries anyway */
     for (struct bson_field field = bson_fields(index->pattern); index->sparse && bson_next(&field);) {
         struct filter exists = {.kind = FILTER_EXISTS, .path = field.name};
-        if (filter_match(context, &exists, document, NULL)) return true;
+        if (filter_match(context, &exists, document)) return true;
     }
     return !index->sparse;
 }

@@ -457,7 +457,7 @@ static bool test_element(struct doc_context *context, const struct filter *filte
     if (filter->kind == FILTER_ELEMENT_DOCUMENT && !bson_is_container(element)) return false;
     if (filter->kind == FILTER_ELEMENT_DOCUMENT) element.type = BSON_DOCUMENT;
     for (const struct filter *child = filter->children; child != NULL; child = child->next)
-        if (!filter_match(context, child, element, NULL)) return false;
+        if (!filter_match(context, child, element)) return false;
     return true;
 }
 
@@ -475,15 +475,13 @@ static bool match_path(struct doc_context *context, const struct filter *filter,
                  !matched && bson_next(&element) && doc_poll(context); position++)
                 matched = test_element(context, filter, element.value);
         if (!matched) continue;
-        if (entry->position != 0) position = entry->position;
-        if (out_position != NULL && position != 0) *out_position = position;
+        *out_position = entry->position != 0 ? entry->position : position;
         return true;
     }
     return false;
 }
 
-static bool match_leaf(struct doc_context *context, const struct filter *filter, struct bson value,
-                       size_t *out_position)
+static bool match_leaf(struct doc_context *context, const struct filter *filter, struct bson value)
 {
     switch (filter->kind) {
     case FILTER_EXPRESSION: return bson_is_true(expression_run(context, filter->operand, value, NULL));
@@ -495,24 +493,131 @@ static bool match_leaf(struct doc_context *context, const struct filter *filter,
     case FILTER_GEO:
     case FILTER_NEAR:
         return geo_query_match(context, filter->compiled, value, filter->path != ITSELF ? filter->path : NULL);
-    default: return match_path(context, filter, value, out_position);
+    default: return match_path(context, filter, value, &(size_t){0});
     }
 }
 
-bool filter_match(struct doc_context *context, const struct filter *filter, struct bson value, size_t *out_position)
+bool filter_match(struct doc_context *context, const struct filter *filter, struct bson value)
 {
     if (filter->kind <= FILTER_NOR) {
-        for (const struct filter *child = filter->children; child != NULL && doc_ok(context); child = child->next) {
-            size_t position = 0; /* a branch that fails may have matched an element on its way */
-            bool matched = filter_match(context, child, value, &position);
-            if (matched && position != 0 && out_position != NULL && filter->kind != FILTER_NOR)
-                *out_position = position;
-            if (matched != (filter->kind == FILTER_AND)) return filter->kind == FILTER_OR;
-        }
+        for (const struct filter *child = filter->children; child != NULL && doc_ok(context); child = child->next)
+            if (filter_match(context, child, value) != (filter->kind == FILTER_AND)) return filter->kind == FILTER_OR;
         return filter->kind != FILTER_OR && doc_ok(context);
     }
     struct arena_mark mark = arena_mark(&context->arena);
-    bool matched = match_leaf(context, filter, value, out_position);
+    bool matched = match_leaf(context, filter, value);
     arena_release(&context->arena, mark);
     return matched;
+}
+
+/* ---- the element that "$" stands for ---- */
+
+/* Several conditions may each have matched an element. The later of these says more about the array in question. */
+enum relevance {
+    NO_ELEMENT,
+    OF_OTHER_ARRAY, /* applications keep arrays whose elements belong together by their positions */
+    OF_ALTERNATIVE, /* of the array, in a branch of $or */
+    OF_ARRAY,
+};
+
+struct matched_element {
+    enum relevance relevance;
+    size_t position;
+    enum filter_kind kind; /* of the condition */
+    const char *path;
+};
+
+/* MongoDB sorts conditions by their kinds, in this order, and then by their paths. The last one decides. */
+static size_t sorted_place(enum filter_kind kind)
+{
+    static const enum filter_kind order[] = {FILTER_ELEMENT_DOCUMENT,
+                                             FILTER_ELEMENT_VALUE,
+                                             FILTER_SIZE,
+                                             FILTER_EQ,
+                                             FILTER_LTE,
+                                             FILTER_LT,
+                                             FILTER_GT,
+                                             FILTER_GTE,
+                                             FILTER_REGEX,
+                                             FILTER_MOD,
+                                             FILTER_EXISTS,
+                                             FILTER_IN,
+                                             FILTER_BITS_ALL_SET,
+                                             FILTER_BITS_ALL_CLEAR,
+                                             FILTER_BITS_ANY_SET,
+                                             FILTER_BITS_ANY_CLEAR};
+    size_t place = 0;
+    while (place < ARRAY_COUNT(order) && order[place] != kind) place++;
+    return place;
+}
+
+static bool overrules(struct matched_element later, struct matched_element earlier)
+{
+    if (later.relevance != earlier.relevance || later.relevance == NO_ELEMENT)
+        return later.relevance > earlier.relevance;
+    if (later.kind != earlier.kind) return sorted_place(later.kind) > sorted_place(earlier.kind);
+    return strcmp(later.path, earlier.path) >= 0;
+}
+
+/* Whether all its conditions are of one kind, and on one path. */
+static bool is_uniform(const struct filter *filter, enum filter_kind kind, const char *path)
+{
+    if (filter->kind > FILTER_OR) return filter->kind == kind && strcmp(filter->path, path) == 0;
+    for (const struct filter *child = filter->children; child != NULL; child = child->next)
+        if (!is_uniform(child, kind, path)) return false;
+    return true;
+}
+
+static struct matched_element find_element(struct doc_context *context, const struct filter *filter,
+                                           struct bson document, struct bytes array);
+
+/* The first element that any branch matches. A list of values or types for one path is one condition to MongoDB. */
+static struct matched_element find_among_branches(struct doc_context *context, const struct filter *any,
+                                                  struct bson document, struct bytes array)
+{
+    struct matched_element first = {NO_ELEMENT};
+    for (const struct filter *branch = any->children; branch != NULL && doc_poll(context); branch = branch->next) {
+        if (!filter_match(context, branch, document)) continue;
+        struct matched_element found = find_element(context, branch, document, array);
+        if (found.relevance > first.relevance ||
+            (found.relevance == first.relevance && found.position < first.position))
+            first = found;
+    }
+    if (first.relevance == NO_ELEMENT || any->children->next == NULL) return first;
+    bool is_list = (first.kind == FILTER_EQ || first.kind == FILTER_TYPE) && is_uniform(any, first.kind, first.path);
+    if (is_list) first.kind = first.kind == FILTER_EQ ? FILTER_IN : first.kind;
+    else if (first.relevance == OF_OTHER_ARRAY) return (struct matched_element){NO_ELEMENT};
+    else first.relevance = OF_ALTERNATIVE;
+    return first;
+}
+
+/* The filter matches the document. */
+static struct matched_element find_element(struct doc_context *context, const struct filter *filter,
+                                           struct bson document, struct bytes array)
+{
+    struct matched_element best = {NO_ELEMENT};
+    if (filter->kind == FILTER_OR) return find_among_branches(context, filter, document, array);
+    for (const struct filter *child = filter->children;
+         filter->kind == FILTER_AND && child != NULL && doc_poll(context); child = child->next) {
+        struct matched_element found = find_element(context, child, document, array);
+        if (overrules(found, best)) best = found;
+    }
+    if (filter->kind < FILTER_EQ || filter->kind > FILTER_ELEMENT_DOCUMENT) return best;
+    size_t position = 0;
+    struct arena_mark mark = arena_mark(&context->arena);
+    match_path(context, filter, document, &position);
+    arena_release(&context->arena, mark);
+    if (position == 0) return best;
+    const char *path = filter->path;
+    bool is_of_array = strncmp(path, (const char *)array.p, array.n) == 0 &&
+                       (path[array.n] == 0 || path[array.n] == '.');
+    bool is_one_value = filter->kind == FILTER_IN && filter->set.count == 1; /* MongoDB makes an $eq of it */
+    return (struct matched_element){is_of_array ? OF_ARRAY : OF_OTHER_ARRAY, position,
+                                    is_one_value ? FILTER_EQ : filter->kind, path};
+}
+
+size_t filter_position(struct doc_context *context, const struct filter *filter, struct bson document,
+                       struct bytes array)
+{
+    return find_element(context, filter, document, array).position;
 }

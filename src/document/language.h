@@ -55,8 +55,10 @@ struct filter *filter_parse(struct doc_context *context, struct bson query); /* 
 struct filter *filter_parse_element(struct doc_context *context, struct bson condition);
 /* Adds a condition like $in, except that each element of the array stands for itself, even a regular expression. */
 void filter_add_among(struct doc_context *context, struct filter *filter, const char *path, struct bson array);
-/* out_position may be NULL. It is set to 1 + the index of the array element that matched, if one did. */
-bool filter_match(struct doc_context *context, const struct filter *filter, struct bson value, size_t *out_position);
+bool filter_match(struct doc_context *context, const struct filter *filter, struct bson value);
+/* What "$" stands for after the path `array`, in a document that matches: 1 + the index of an element, or 0 if there is none. */
+size_t filter_position(struct doc_context *context, const struct filter *filter, struct bson document,
+                       struct bytes array);
 /* The conditions that must all hold. */
 void filter_each_conjunct(const struct filter *filter, void (*each)(void *ctx, const struct filter *), void *ctx);
 
@@ -78,6 +80,7 @@ struct update;
 struct update *update_parse(struct doc_context *context, struct bson change, struct bson array_filters);
 void sort_elements(struct doc_context *context, struct bson order, struct doc_list *elements); /* as $sort in a $push */
 bool update_is_replacement(const struct update *update);
+/* `filter` has found the document; NULL: it is about to be inserted. */
 struct bson update_apply(struct doc_context *context, const struct update *update, const struct filter *filter,
                          struct bson document);
 struct bson update_make_upsert(struct doc_context *context, const struct update *update, const struct filter *filter);

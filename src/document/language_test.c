@@ -60,7 +60,7 @@ static void test_filters(void **state)
     for (size_t i = 0; i < ARRAY_COUNT(cases); i++) {
         const struct filter *filter = filter_parse(&context, parse(cases[i].query));
         assert_true(doc_ok(&context));
-        if (filter_match(&context, filter, document, NULL) != cases[i].matches) fail_msg("%s", cases[i].query);
+        if (filter_match(&context, filter, document) != cases[i].matches) fail_msg("%s", cases[i].query);
     }
     filter_parse(&context, parse("{'n': {'$in': 5}}"));
     assert_int_equal(context.code, DOC_BAD_VALUE);

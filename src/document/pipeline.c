@@ -71,7 +71,7 @@ static void run_match(struct stage *stage)
     if (filter_near(filter) != NULL)
         doc_fail(stage->context, DOC_BAD_VALUE, "$near is not allowed in $match; use the stage $geoNear");
     for (size_t i = 0; has_input(stage, i); i++)
-        if (filter_match(stage->context, filter, stage->input.entries[i].value, NULL))
+        if (filter_match(stage->context, filter, stage->input.entries[i].value))
             doc_list_add(stage->context, &stage->output, stage->input.entries[i].value);
 }
 

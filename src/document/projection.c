@@ -117,19 +117,18 @@ static struct bson keep_matched_element(struct doc_context *context, const struc
                                         struct bson document)
 {
     struct bson value = document;
-    size_t position = 0;
     const char *rest = root->positional;
     for (; rest != NULL && value.type == BSON_DOCUMENT; rest = doc_path_tail(rest))
         value = bson_get_bytes(value, doc_path_head(rest));
     if (value.type != BSON_ARRAY) return document;
-    filter_match(context, root->query, document, &position);
+    size_t length = rest != NULL ? (size_t)(rest - root->positional) - 1 : strlen(root->positional);
+    size_t position = filter_position(context, root->query, document, bytes_of(root->positional, length));
     struct doc_list elements = doc_list_of(context, value);
     if (position == 0 || position > elements.count) {
         doc_fail(context, DOC_BAD_VALUE, "the positional projection of '%s' found no matching element",
                  root->positional);
         return document;
     }
-    size_t length = rest != NULL ? (size_t)(rest - root->positional) - 1 : strlen(root->positional);
     return doc_path_set(context, document, arena_string(&context->arena, bytes_of(root->positional, length)),
                         doc_array_of(context, (struct doc_list){&elements.entries[position - 1], 1}));
 }
@@ -149,7 +148,7 @@ static struct bson select_elements(struct doc_context *context, const struct pro
     struct doc_builder kept = doc_begin(context, BSON_ARRAY);
     size_t index = 0;
     for (struct bson_field element = bson_fields(array); kept.count < limit && bson_next(&element); index++)
-        if (index >= skip && (node->condition == NULL || filter_match(context, node->condition, element.value, NULL)))
+        if (index >= skip && (node->condition == NULL || filter_match(context, node->condition, element.value)))
             doc_put(&kept, "", element.value);
     return kept.count != 0 || node->action == SLICE ? doc_end(&kept) : BSON_NONE;
 }

@@ -11,6 +11,7 @@ struct change {
     const char *operation, *path;
     struct bson operand;
     const struct filter *condition; /* of $pull and $pullAll */
+    struct bytes matched_array;     /* the path before "$"; empty if it has none */
 };
 
 struct array_filter {
@@ -52,8 +53,9 @@ static bool is_positional(struct bytes part)
            (part.n >= 3 && memcmp(part.p, "$[", 2) == 0 && part.p[part.n - 1] == ']');
 }
 
-static void check_update_path(struct doc_context *context, const struct update *update, const char *path)
+static void check_update_path(struct doc_context *context, const struct update *update, struct change *change)
 {
+    const char *path = change->path;
     size_t depth = 0;
     for (const char *rest = path; rest != NULL && doc_ok(context); rest = doc_path_tail(rest)) {
         struct bytes part = doc_path_head(rest);
@@ -62,6 +64,10 @@ static void check_update_path(struct doc_context *context, const struct update *
         if (filter != NULL) filter->used = true;
         if (part.n == 0 || ++depth > BSON_DEPTH_MAX || (is_positional(part) && (lacks_filter || rest == path)))
             doc_fail(context, DOC_BAD_VALUE, "The update path '%s' is not valid, or lacks its array filter", path);
+        if (!bytes_equal(part, BYTES_LIT("$")) || rest == path) continue;
+        if (change->matched_array.n != 0)
+            doc_fail(context, DOC_BAD_VALUE, "Too many positional (i.e. '$') elements found in path '%s'", path);
+        change->matched_array = bytes_of(path, (size_t)(rest - path) - 1);
     }
 }
 
@@ -175,7 +181,7 @@ static void parse_operators(struct doc_context *context, struct update *update)
             update->changes[update->change_count] = (struct change){group.name, field.name, field.value};
             if (update->change_count == PATHS_MAX)
                 doc_fail(context, DOC_BAD_VALUE, "an update has at most %d paths", PATHS_MAX);
-            check_update_path(context, update, field.name);
+            check_update_path(context, update, &update->changes[update->change_count]);
             check_operand(context, &update->changes[update->change_count++]);
         }
     }
@@ -294,7 +300,7 @@ static struct bson change_array(struct doc_context *context, const struct change
     struct doc_list elements = doc_list_of(context, old);
     if (is(change, "$push")) return doc_array_of(context, push(context, change->operand, elements));
     for (size_t i = 0; i < elements.count; i++)
-        if (change->condition != NULL ? filter_match(context, change->condition, elements.entries[i].value, NULL)
+        if (change->condition != NULL ? filter_match(context, change->condition, elements.entries[i].value)
                                       : i == (bson_number(change->operand) < 0 ? 0 : elements.count - 1))
             elements.entries[i].value = BSON_NONE;
     return doc_array_of(context, elements);
@@ -401,7 +407,7 @@ static struct bson change_at(struct doc_context *context, const struct update *u
     for (struct bson_field element = bson_fields(root); bson_next(&element) && doc_poll(context);) {
         struct bson value = element.value, old = bson_next(&originals) ? originals.value : BSON_NONE;
         if (part.n == 1 ? array.count + 1 == position
-                        : filter == NULL || filter_match(context, filter->filter, doc_of(context, name, old), NULL))
+                        : filter == NULL || filter_match(context, filter->filter, doc_of(context, name, old)))
             value = change_at(context, update, change, value, old, doc_path_tail(path), position);
         doc_put(&array, "", bson_or_null(value));
     }
@@ -420,10 +426,11 @@ static struct bson apply_change(struct doc_context *context, const struct update
                         value);
 }
 
-/* Each change copies the document, so only the newest copy is kept. */
+/* Each change copies the document, so only the newest copy is kept. `filter` has found the document; NULL: it is inserted. */
 static struct bson apply_changes(struct doc_context *context, const struct update *update, struct bson document,
-                                 size_t position, bool inserting)
+                                 const struct filter *filter)
 {
+    bool inserting = filter == NULL;
     struct arena_mark mark = arena_mark(&context->arena);
     struct bson original = document;
     for (size_t i = 0; i < update->order.count && doc_poll(context); i++) {
@@ -432,6 +439,8 @@ static struct bson apply_changes(struct doc_context *context, const struct updat
         if (!inserting && *update->changes[index].path == '$')
             doc_fail(context, DOC_DOLLAR_FIELD, "Only an insertion can set the top-level field '%s'",
                      update->changes[index].path);
+        struct bytes array = update->changes[index].matched_array;
+        size_t position = inserting || array.n == 0 ? 0 : filter_position(context, filter, original, array);
         document = apply_change(context, update, &update->changes[index], document, original, position);
         void *held = mem_copy(document.data.p, document.data.n);
         arena_release(&context->arena, mark);
@@ -441,29 +450,21 @@ static struct bson apply_changes(struct doc_context *context, const struct updat
     return document;
 }
 
-static struct bson apply(struct doc_context *context, const struct update *update, struct bson document,
-                         size_t position, bool inserting)
+struct bson update_apply(struct doc_context *context, const struct update *update, const struct filter *filter,
+                         struct bson document)
 {
     struct bson id = bson_get(document, "_id"), result = update->source;
     bool keeps_id = true;
     if (update->source.type == BSON_ARRAY) {
         result = pipeline_apply(context, update->source, document);
     } else if (!update_is_replacement(update)) {
-        result = apply_changes(context, update, document, position, inserting);
+        result = apply_changes(context, update, document, filter);
         keeps_id = false;
     }
     if (keeps_id && bson_get(result, "_id").type == BSON_MISSING) return doc_path_set(context, result, "_id", id);
     if (id.type != BSON_MISSING && bson_compare(id, bson_get(result, "_id")) != 0)
         doc_fail(context, DOC_IMMUTABLE_FIELD, "Performing the update would modify the immutable field '_id'");
     return result;
-}
-
-struct bson update_apply(struct doc_context *context, const struct update *update, const struct filter *filter,
-                         struct bson document)
-{
-    size_t position = 0;
-    filter_match(context, filter, document, &position);
-    return apply(context, update, document, position, false);
 }
 
 struct seed {
@@ -487,5 +488,5 @@ struct bson update_make_upsert(struct doc_context *context, const struct update 
 {
     struct seed seed = {context, BSON_EMPTY};
     filter_each_conjunct(filter, seed_equality, &seed);
-    return apply(context, update, seed.document, 0, true);
+    return update_apply(context, update, NULL, seed.document);
 }

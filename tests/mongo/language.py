@@ -228,6 +228,39 @@ def check_array_updates(db: Any) -> None:
     fails(52, db.c.replace_one, {"_id": 1}, {"n": 1, "$set": {"m": 1}})
 
 
+def check_positional_updates(db: Any) -> None:
+    def updated(query: object, path: str = "items.$.done") -> list[int]:
+        items = [{"k": k, "n": n, "v": [0, 1, 2]} for n, k in enumerate("abc")]
+        db.c.replace_one({"_id": 1}, {"items": items, "editors": ["x", "y", "me"], "tags": ["me"]}, upsert=True)
+        projected = db.c.find_one(query, {"items.$": 1})["items"]
+        db.c.update_one(query, {"$set": {path: True}})
+        done = [item["n"] for item in db.c.find_one(1)["items"] if "done" in item]
+        same([item["n"] for item in projected], done, query)
+        return done
+
+    mine = {"$or": [{"owner": "me"}, {"editors": "me"}]}
+    for other in (mine, {"$and": [mine]}, {"editors": "me"}, {"$nor": [{"editors": "you"}]},
+                  {"$or": [{"items.n": 2}, {"tags": "me"}]}, {"tags": {"$not": {"$size": 2}}}):
+        same(updated({"items.k": "b", **other}), [1], other)
+        same(updated({**other, "items.k": "b"}), [1], other)
+    same(updated({"items": {"$elemMatch": {"k": "b"}}, **mine}), [1])
+    same(updated({"$or": [{"items.k": "c"}, {"items.k": "b"}]}), [1])
+    same(updated({"items.n": {"$gt": 1}, "items.k": "b"}), [2])
+    same(updated({"editors": "y"}), [1])
+    fails(2, db.c.update_one, mine, {"$set": {"items.$.done": True}})
+    for path in ("items.$.v.$", "items.$.$", "absent.$.v.$[].$"):
+        fails(2, db.c.update_one, {"items.k": "b"}, {"$set": {path: 1}})
+        fails(2, db.c.update_one, {"items.k": "none"}, {"$set": {path: 1}})
+
+
+def check_positions_in_two_arrays(db: Any) -> None:
+    """MongoDB calls these ambiguous, and takes one position for both arrays."""
+    db.c.insert_one({"_id": 1, "a": [1, 2, 3], "b": [4, 5, 6]})
+    db.c.update_one({"a": 1, "b": 6}, {"$inc": {"a.$": 10, "b.$": 10}})
+    db.c.update_one({"b": 4, "$or": [{"a": 2}, {"c": 1}]}, {"$inc": {"a.$": 20}})
+    same(db.c.find_one(), {"_id": 1, "a": [11, 22, 3], "b": [4, 5, 16]})
+
+
 def check_sums_and_joins(db: Any) -> None:
     db.c.insert_many([{"x": 0.1, "n": n} for n in [Int64(2**63 - 1), 5, -10, *[0] * 7]])
     totals = {"_id": 0, "x": {"$sum": "$x"}, "mean": {"$avg": "$x"}, "n": {"$sum": "$n"}}
@@ -273,5 +306,5 @@ def check_decimal_order(db: Any) -> None:
 
 CHECKS = [check_filters, check_order_and_cursors, check_projections, check_updates, check_unique_indexes,
           check_indexes_change_no_result, check_aggregation, check_positional_projection, check_array_updates,
-          check_sums_and_joins, check_decimals, check_neutral_options]
-CHECKS_WITHOUT_MONGOD = [check_decimal_order]
+          check_positional_updates, check_sums_and_joins, check_decimals, check_neutral_options]
+CHECKS_WITHOUT_MONGOD = [check_decimal_order, check_positions_in_two_arrays]

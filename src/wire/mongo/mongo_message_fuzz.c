@@ -25,7 +25,7 @@ static void run_language(struct doc_context *context, struct bson body)
     if (doc_ok(context) && bson_get(body, "i").type == BSON_DOCUMENT)
         filter_bind_text(context, filter, bson_get(body, "i"));
     if (!doc_ok(context)) return;
-    filter_match(context, filter, document, NULL);
+    filter_match(context, filter, document);
 
     const struct update *update = update_parse(context, bson_get(body, "u"), bson_get(body, "f"));
     if (doc_ok(context)) update_make_upsert(context, update, filter);

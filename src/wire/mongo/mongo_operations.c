@@ -139,7 +139,7 @@ void mongo_current_operations(struct mongo_command *command)
     const struct filter *filter = filter_parse(context, doc_end(&query));
     struct doc_list all = mongo_operations(command, !bson_is_true(command_field(command, "$ownOps")));
     for (size_t i = 0; i < all.count && doc_poll(context); i++)
-        if (filter_match(context, filter, all.entries[i].value, NULL)) doc_put(&matching, "", all.entries[i].value);
+        if (filter_match(context, filter, all.entries[i].value)) doc_put(&matching, "", all.entries[i].value);
     doc_put(&command->reply, "inprog", doc_end(&matching));
 }
 

@@ -239,7 +239,7 @@ static void list_collections(struct mongo_command *command, void *list)
             doc_put(&entry, "idIndex",
                     doc_path_set(context, doc_path_get(descriptor, "indexes.0.definition"), "collation",
                                  bson_get(options, "collation")));
-        if (filter_match(context, filter, doc_end(&entry), NULL))
+        if (filter_match(context, filter, doc_end(&entry)))
             doc_list_add(context, list, bson_is_true(command_field(command, "nameOnly")) ? brief : doc_end(&entry));
     }
 }
@@ -267,7 +267,7 @@ static void list_databases(struct mongo_command *command, void *list)
             doc_put(&entry, "empty", bson_bool(false));
             left -= MIN(left, bytes);
         }
-        if (filter_match(context, filter, doc_end(&entry), NULL)) doc_list_add(context, list, doc_end(&entry));
+        if (filter_match(context, filter, doc_end(&entry))) doc_list_add(context, list, doc_end(&entry));
     }
 }
 

@@ -246,7 +246,7 @@ void mongo_users_info(struct mongo_command *command)
         if (user->can_log_in && is_wanted(command, wanted, "user", user->name, database_of(command, user)))
             doc_list_add(context, &users, describe(command, user, user->name, database_of(command, user)));
     for (size_t i = 0; i < users.count && doc_poll(context); i++)
-        if (!filter_match(context, filter, users.entries[i].value, NULL)) users.entries[i].value = BSON_NONE;
+        if (!filter_match(context, filter, users.entries[i].value)) users.entries[i].value = BSON_NONE;
     doc_put(&command->reply, "users", doc_array_of(context, users));
 }
 
