@@ -4,6 +4,7 @@ The optional second argument is the number of seeds.
 """
 # SPDX-License-Identifier: Apache-2.0
 # test-cluster: aged
+import itertools
 import sys
 
 import psycopg2
@@ -80,6 +81,34 @@ def check_drivers_timestamps(session):
     same(session.execute("SELECT writetime(v) FROM sent").column_names, ["writetime(v)"])
 
 
+def check_late_repetitions(session):
+    """A request that comes again with its first timestamp changes nothing, whatever was written in between."""
+    session.execute("CREATE TABLE late (p int, c int, s int STATIC, v int, l list<int>, e set<int>,"
+                    " PRIMARY KEY (p, c))")
+    clock = session.cluster.timestamp_generator
+    row = "WHERE p = {0} AND c = 1"
+    insert = "INSERT INTO late (p, c, s, v, l, e) VALUES ({0}, 1, {1}, {1}, [{1}], {{{1}}})"
+    update = "UPDATE late SET s = {1}, v = {1}, l = [{1}], e = e + {{{1}}} " + row
+    writes = [insert, update, f"BEGIN BATCH {update}; INSERT INTO late (p, c) VALUES ({{0}}, 2) APPLY BATCH",
+              "DELETE v, l, e[1] FROM late " + row, "DELETE FROM late " + row,
+              "DELETE FROM late WHERE p = {0} AND c > 0", "DELETE FROM late WHERE p = {0}"]
+
+    def after(text, p, value, timestamp):
+        session.cluster.timestamp_generator = lambda: timestamp
+        session.execute(text.format(p, value))
+        return rows(session, f"SELECT * FROM late WHERE p = {p}")
+
+    for p, (first, second) in enumerate(itertools.product(writes, [*writes, insert + " IF NOT EXISTS"])):
+        sent = clock() - 10**6
+        same(after(first, p, 1, sent), after(first, p, 1, sent))
+        same(after(second, p, 2, sent + 1000), after(first, p, 1, sent))
+    # A deletion that has to be raised above one row covers the others too.
+    after(f"INSERT INTO late (p, c) VALUES (-1, 2) USING TIMESTAMP {FUTURE}", -1, 0, sent)
+    after(insert, -1, 1, sent + 1000)
+    same(after("DELETE FROM late WHERE p = {0}", -1, 0, sent), [])
+    session.cluster.timestamp_generator = clock
+
+
 def check_refusals(session):
     session.execute("CREATE TABLE counts (k int PRIMARY KEY, n counter)")
     update = "UPDATE sent {} SET v = 1 WHERE k = 1"
@@ -119,7 +148,8 @@ def main():
         connection.autocommit = True
         for seed in range(int(sys.argv[2]) if len(sys.argv) > 2 else 1):
             check_model(session, connection.cursor(), seed)
-        for check in check_order_of_the_log, check_drivers_timestamps, check_refusals, check_expired_cell:
+        for check in (check_order_of_the_log, check_drivers_timestamps, check_late_repetitions, check_refusals,
+                      check_expired_cell):
             check(session)
         connection.close()
         session.cluster.shutdown()

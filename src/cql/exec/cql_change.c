@@ -4,8 +4,13 @@
  * cql_history.h decides between two writes of a part. Assigning a whole collection deletes the column just below the statement's
  * timestamp, and so keeps the elements that are written beside it; DELETE of the column removes those too.
  *
- * A timestamp that the application has not chosen is raised above all that its column, or for a deletion its row, held before
- * the request. So the request wins over those before it, and its own statements still tie with each other.
+ * A timestamp of the server is raised above all that its column, or for a deletion its row, held before the request. So the
+ * request wins over those before it, and its own statements still tie with each other.
+ *
+ * A driver repeats a request with its first timestamp, and counts on the copy losing to what was written meanwhile. So a driver's
+ * timestamp is not raised above one that is up to LATENESS_US_MAX later. A greater gap comes from a wrong clock or from a chosen
+ * timestamp, and then the write that arrives last wins. It does at a tie too: merging a repeated assignment of a list with its
+ * first copy would double the elements.
  *
  * The row's marker is treated as a column with an empty value, whose deletion is that of the row. Its stamps are stored in the
  * last cell of the key, which SQL's view never compares. */
@@ -13,6 +18,8 @@
 
 #include "cql/exec/cql_internal.h"
 #include "scalar/expr/heavy.h"
+
+#define LATENESS_US_MAX (INT64_C(15) * 60 * 1000 * 1000) /* about as long as TCP tries to deliver a request */
 
 struct pending_change {
     const struct evaluated_change *change;
@@ -37,12 +44,19 @@ struct column_edit {
     struct cql_items old;         /* of a list */
 };
 
+static bool needs_raising(struct cql_time time, int64_t replaced)
+{
+    if (time.source == TIME_CHOSEN || replaced < time.timestamp) return false;
+    return time.source == TIME_OF_SERVER || replaced == time.timestamp || replaced > time.timestamp + LATENESS_US_MAX;
+}
+
 bool cql_timestamp_over(struct cql_time time, int64_t replaced, int64_t *out, struct sql_error *err)
 {
-    if (!time.chosen && replaced == INT64_MAX)
+    bool is_raised = needs_raising(time, replaced);
+    if (is_raised && replaced == INT64_MAX)
         return cql_invalid(err,
                            "The write would replace one with the greatest timestamp, so it cannot get a later one");
-    *out = time.chosen ? time.timestamp : MAX(time.timestamp, replaced + 1);
+    *out = is_raised ? replaced + 1 : time.timestamp;
     return true;
 }
 

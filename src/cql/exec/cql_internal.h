@@ -112,10 +112,16 @@ bool cql_fill_view(struct cql_request *request, const struct cql_table *base, co
 
 /* ---- cql_change.c; pure ---- */
 
-/* The timestamp of a statement. Unless the application has chosen it, it is raised above that of what it replaces. */
+enum cql_time_source {
+    TIME_OF_SERVER, /* it is raised above the timestamp of what it replaces */
+    TIME_OF_DRIVER, /* likewise, unless it is so little older that the write may be a late repetition */
+    TIME_CHOSEN,    /* by the application; it is never raised */
+};
+
+/* The timestamp of a statement. */
 struct cql_time {
     int64_t timestamp;
-    bool chosen;
+    enum cql_time_source source;
 };
 bool cql_timestamp_over(struct cql_time time, int64_t replaced, int64_t *out, struct sql_error *err);
 

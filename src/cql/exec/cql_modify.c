@@ -145,15 +145,18 @@ static bool evaluate(struct cql_request *request, struct cql_call call, struct m
                         &out->spans);
 }
 
-/* The timestamp that a driver takes from its clock agrees with the order of the log. One that is far from the cluster's time was
- * chosen by the application, like USING TIMESTAMP. As in Cassandra, counters and conditions use the server's clock. */
-static struct cql_time default_time(struct cql_request *request)
+/* A driver's timestamp that is far from the cluster's time was chosen by the application, like USING TIMESTAMP. As in Cassandra,
+ * counters and conditions use the server's clock. */
+static struct cql_time default_time(const struct writing *writing)
 {
+    struct cql_request *request = writing->request;
     const struct cql_message *message = &request->message;
     int64_t now_us = request->context.hooks->clock_us(&request->context) + SQL_EPOCH_UNIX_US;
-    if (!message->has_timestamp || request->write != WRITES_ROWS) return (struct cql_time){now_us};
+    if (!message->has_timestamp || request->write != WRITES_ROWS) return (struct cql_time){now_us, TIME_OF_SERVER};
     int64_t ahead_s = message->timestamp_us / SECOND_US - now_us / SECOND_US;
-    return (struct cql_time){message->timestamp_us, ahead_s < -TIMESTAMP_SLACK_S || ahead_s > TIMESTAMP_SLACK_S};
+    if (ahead_s < -TIMESTAMP_SLACK_S || ahead_s > TIMESTAMP_SLACK_S)
+        return (struct cql_time){message->timestamp_us, TIME_CHOSEN};
+    return (struct cql_time){message->timestamp_us, writing->without_stamps ? TIME_OF_SERVER : TIME_OF_DRIVER};
 }
 
 static bool evaluate_time(struct writing *writing, struct mutation *mutation, const struct term *term,
@@ -165,11 +168,11 @@ static bool evaluate_time(struct writing *writing, struct mutation *mutation, co
         return cql_invalid(writing->err, "Cannot provide custom timestamp for conditional BATCH");
     if (term != NULL && !cql_evaluate(&mutation->scope, term, &value)) return false;
     if (!cql_is_unset(value) && value.n == 0) return cql_invalid(writing->err, "Invalid null value of timestamp");
-    if (!cql_is_unset(value)) time = (struct cql_time){cql_integer(value), true};
+    if (!cql_is_unset(value)) time = (struct cql_time){cql_integer(value), TIME_CHOSEN};
     if (time.timestamp == CQL_NO_TIMESTAMP)
         return cql_invalid(writing->err, "Out of bound timestamp: it must be above %" PRId64, CQL_NO_TIMESTAMP);
     mutation->effect.time = time;
-    return !time.chosen || cql_require_version_3(request, "a timestamp that the application chooses");
+    return time.source != TIME_CHOSEN || cql_require_version_3(request, "a timestamp that the application chooses");
 }
 
 /* ---- the rows that the statements name ---- */
@@ -498,7 +501,7 @@ static void add_effect(struct writing *writing, const struct mutation *mutation,
     bool is_static = cql_is_static_row(named->table, named->span.low);
     if (!(is_static ? statement->changes_static : statement->changes_regular || effect->deletes)) return;
     *CQL_APPEND(&writing->request->arena, named->effects, named->effect_count) = effect;
-    if (!writing->batch || named->table->has_counters || effect->time.chosen) return;
+    if (!writing->batch || named->table->has_counters || effect->time.source == TIME_CHOSEN) return;
     named->is_deleted = named->is_deleted || effect->deletes;
     note_overwrites(writing, mutation, named, is_static);
 }
@@ -559,14 +562,18 @@ struct range_deletion {
     struct cql_span span;
     struct cql_time time;
     struct table_writer *writer;
-    int64_t newest; /* of the rows in it */
-    bool overtaken; /* a row that it has locked was newer than its scan */
+    int64_t newest;  /* of the rows in it */
+    bool overtaken;  /* a row that it has locked was newer than its scan */
+    bool has_spared; /* it has left the later parts of a row */
 };
 
-static void note_timestamps(struct writing *writing, struct range_deletion *deletion, const struct value *stored)
+/* Returns the newest timestamp in the row. */
+static int64_t note_timestamps(struct writing *writing, struct range_deletion *deletion, const struct value *stored)
 {
     struct cql_row row = cql_row_read(&writing->scratch, deletion->table, stored, 0);
-    deletion->newest = MAX(deletion->newest, cql_row_timestamp(deletion->table, &row));
+    int64_t timestamp = cql_row_timestamp(deletion->table, &row);
+    deletion->newest = MAX(deletion->newest, timestamp);
+    return timestamp;
 }
 
 /* Passes over the named rows, which are written last. */
@@ -591,9 +598,11 @@ static bool delete_batch(struct writing *writing, struct range_deletion *deletio
         if (outcomes[i] == ROW_CHANGED) deletion->overtaken = true;
         if (outcomes[i] == ROW_GONE) continue;
         struct arena_mark mark = arena_mark(&writing->scratch);
-        note_timestamps(writing, deletion, doomed[i].values);
-        if (!(deletion->time.chosen ? write_row(writing, deletion->writer, &doomed[i], change)
-                                    : replace_row(writing, deletion->writer, &doomed[i], NULL)))
+        bool is_later = note_timestamps(writing, deletion, doomed[i].values) > deletion->time.timestamp;
+        bool spares = is_later && deletion->time.source != TIME_OF_SERVER;
+        deletion->has_spared = deletion->has_spared || spares;
+        if (!(spares ? write_row(writing, deletion->writer, &doomed[i], change)
+                     : replace_row(writing, deletion->writer, &doomed[i], NULL)))
             return false;
         arena_release(&writing->scratch, mark);
     }
@@ -637,9 +646,13 @@ static bool delete_span(struct writing *writing, struct range_deletion *deletion
                                                   deletion->newest, &timestamp)
                             : cql_timestamp_over(deletion->time, deletion->newest, &timestamp, writing->err)))
         return false;
+    if (deletion->has_spared && timestamp != deletion->time.timestamp) { /* it was raised, and so covers those too */
+        deletion->time = (struct cql_time){timestamp, TIME_OF_SERVER};
+        if (!delete_scanned(writing, deletion)) return false;
+    }
     for (struct named_row *named = first; named < end; named++) {
         named->deleted = MAX(named->deleted, timestamp);
-        named->is_deleted = named->is_deleted || !deletion->time.chosen;
+        named->is_deleted = named->is_deleted || deletion->time.source != TIME_CHOSEN;
     }
     return true;
 }
@@ -703,7 +716,7 @@ static bool evaluate_all(struct writing *writing, const struct cql_call *calls)
     request->write = conditional                                            ? WRITES_CONDITIONALLY
                      : count > 0 && calls[0].statement->table->has_counters ? WRITES_COUNTERS
                                                                             : WRITES_ROWS;
-    struct cql_time time = default_time(request);
+    struct cql_time time = default_time(writing);
     for (size_t i = 0; i < count; i++) {
         const struct term *own = calls[i].statement->timestamp;
         if (!evaluate_time(writing, &writing->mutations[i], own != NULL ? own : calls[i].batch_timestamp, time))
