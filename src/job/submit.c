@@ -112,21 +112,16 @@ static enum status find_files(struct blob_client *c, struct file_name input, str
 {
     char prefix[JOB_PATH_BYTES];
     struct tree_entry entry;
-    enum status st = tree_get(c, input, &entry);
-    if (st != ST_OK) return st;
-    file_deinit(&entry.file);
-    if (!entry.is_directory) {
-        buf_put(&plan->paths, input.path, strlen(input.path) + 1);
-        return ST_OK;
-    }
     snprintf(prefix, sizeof prefix, "%s%s", input.path, input.path[0] != 0 ? "/" : "");
     plan->prefix_length = strlen(prefix);
     struct listing listing = {input.bucket, prefix, "", "", LISTED_MAX, note_file, plan};
-    st = file_list(c, &listing);
-    if (st == ST_OK && listing.truncated) return too_many_tasks(c);
-    if (st == ST_OK && plan->paths.n == 0)
-        return error_set(&c->err, ST_NOT_FOUND, "the input %s has no files", plan->job->spec.input);
-    return st;
+    enum status st = tree_list(c, input.path, &listing, &entry);
+    if (st != ST_OK) return st;
+    file_deinit(&entry.file);
+    if (!entry.is_directory) buf_put(&plan->paths, input.path, strlen(input.path) + 1);
+    if (listing.truncated) return too_many_tasks(c);
+    return plan->paths.n != 0 ? ST_OK
+                              : error_set(&c->err, ST_NOT_FOUND, "the input %s has no files", plan->job->spec.input);
 }
 
 static void note_nodes(void *ctx, const struct content_block *block)

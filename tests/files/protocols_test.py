@@ -287,6 +287,28 @@ class WebHdfs(Case):
                 self.assertEqual((len(keys), len({key.split("/")[0] for key in keys})), (11, 1))
         self.assertEqual(renames.result(), [{"boolean": True}] * 8)
 
+    def test_a_directory_that_moves_is_read_whole_or_not_at_all(self):
+        def count(op, answer):
+            if op == "GETCONTENTSUMMARY":
+                return answer["ContentSummary"]["fileCount"]
+            listing = answer["DirectoryListing"]["partialListing"] if op == "LISTSTATUS_BATCH" else answer
+            return len(listing["FileStatuses"]["FileStatus"])
+
+        def counts(op):
+            seen = set()
+            while not renames.done():
+                status, answer = self.call("GET", "/here", op)[:2]
+                seen.add(count(op, answer) if status == 200 else status)
+            return seen
+
+        for i in range(3):
+            self.create(f"/here/{i}")
+        with ThreadPoolExecutor(4) as pool:
+            renames = pool.submit(lambda: [self.rename(*way) for way in [("/here", "/away"), ("/away", "/here")] * 20])
+            seen = list(pool.map(counts, ["LISTSTATUS", "LISTSTATUS_BATCH", "GETCONTENTSUMMARY"]))
+        self.assertEqual(renames.result(), [{"boolean": True}] * 40)
+        self.assertEqual(seen, [{3, 404}] * 3)
+
 
 class CommandLine(Case):
     def test_a_moved_file_gets_the_redundancy_of_its_bucket(self):

@@ -283,7 +283,7 @@ static enum status keep_row(struct blob_client *c, void *ctx, const struct data_
     return ST_OK;
 }
 
-static enum status list_buckets_body(struct blob_client *c, void *rows)
+enum status bucket_read_rows(struct blob_client *c, void *rows)
 {
     static const uint8_t first[] = {ROW_BUCKET}, end[] = {ROW_BUCKET + 1};
     struct blob_scan scan = {{bytes_of(first, 1), bytes_of(end, 1)}, 0, false, keep_row, rows};
@@ -295,7 +295,7 @@ enum status bucket_list(struct blob_client *c, void (*each)(void *ctx, const cha
                         void *ctx)
 {
     struct buf rows = {0};
-    enum status st = blob_transact(c, BLOB_SNAPSHOT, list_buckets_body, &rows);
+    enum status st = blob_transact(c, BLOB_SNAPSHOT, bucket_read_rows, &rows);
     for (struct reader r = reader_of(buf_view(&rows)); st == ST_OK && reader_left(&r) > 0;) {
         struct bytes key = reader_lp(&r), value = reader_lp(&r);
         struct bucket bucket = {0};
@@ -401,9 +401,11 @@ enum status file_get_version(struct blob_client *c, struct file_name name, const
     buf_deinit(&file_key);
     struct version_id current = version_id_of(&out->version);
     if (st != ST_OK || (values[1].found && (version_id == NULL || strcmp(version_id, current.text) == 0))) return st;
-    if (!values[1].found && !bucket_has_versions(out_bucket)) return no_such_file(c, name);
-    /* A version moves between two rows, so both must be read at one moment. */
-    return blob_transact(c, BLOB_SNAPSHOT, get_version_body, &(struct file_change){name, version_id, out});
+    bool seems_absent = !values[1].found && !bucket_has_versions(out_bucket);
+    if (seems_absent && version_id == NULL) return no_such_file(c, name);
+    /* A version moves between two rows, so both must be read at one moment. Versioning may have begun since the bucket was read. */
+    st = blob_transact(c, BLOB_SNAPSHOT, get_version_body, &(struct file_change){name, version_id, out});
+    return seems_absent && st == ST_NOT_FOUND && c->fault == BLOB_NO_VERSION ? no_such_file(c, name) : st;
 }
 
 enum status file_replace(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard)

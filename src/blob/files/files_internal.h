@@ -12,6 +12,7 @@
 #define CAIRN_BLOB_FILES_FILES_INTERNAL_H
 
 #include "blob/files/multipart.h"
+#include "blob/files/tree.h"
 #include "blob/rows.h"
 
 /* Replaces the content of `out` by the key of that kind for the name, with `suffix` behind its path. */
@@ -36,6 +37,11 @@ enum status file_replace(struct blob_client *c, struct file_name name, struct fi
 enum status bucket_check(struct blob_client *c, const char *name); /* BLOB_NO_BUCKET */
 enum status bucket_write_row(struct blob_client *c, const char *name, const struct bucket *bucket);
 enum status no_such_file(struct blob_client *c, struct file_name name);
+
+/* tree_get within a transaction. It deinits what `entry` holds from an earlier attempt. */
+enum status tree_read_entry(struct blob_client *c, struct file_name name, struct tree_entry *entry);
+/* Within a transaction: replaces the content of the buf by the key and the value of each bucket's row, each after its length. */
+enum status bucket_read_rows(struct blob_client *c, void *rows);
 
 /* Scans the rows of a kind whose path begins with name.path and `suffix`; scan->range is set here. */
 enum status scan_prefix(struct blob_client *c, enum blob_row kind, struct file_name name, const char *suffix,

@@ -146,15 +146,19 @@ static void walk_deinit(struct walk *w)
 }
 
 /* The entries are handed on after the transaction, which may have been repeated. */
+static enum status end_walk(struct walk *w, enum status st)
+{
+    struct listed entry;
+    for (struct reader r = reader_of(buf_view(&w->found)); st == ST_OK && take_entry(w, &r, &entry); fiber_yield())
+        w->listing->each(w->listing->ctx, &entry);
+    walk_deinit(w);
+    return st;
+}
+
 static enum status list(struct blob_client *c, struct listing *listing, enum blob_row kind, const char *after_id)
 {
     struct walk w = {.listing = listing, .kind = kind, .after_id = after_id};
-    struct listed entry;
-    enum status st = blob_transact(c, BLOB_SNAPSHOT, walk_body, &w);
-    for (struct reader r = reader_of(buf_view(&w.found)); st == ST_OK && take_entry(&w, &r, &entry); fiber_yield())
-        listing->each(listing->ctx, &entry);
-    walk_deinit(&w);
-    return st;
+    return end_walk(&w, blob_transact(c, BLOB_SNAPSHOT, walk_body, &w));
 }
 
 enum status file_list(struct blob_client *c, struct listing *listing) { return list(c, listing, ROW_LISTING, ""); }
@@ -162,6 +166,32 @@ enum status file_list(struct blob_client *c, struct listing *listing) { return l
 enum status multipart_list(struct blob_client *c, struct listing *listing, const char *after_id)
 {
     return list(c, listing, ROW_MULTIPART, after_id);
+}
+
+/* ---- a directory ---- */
+
+struct directory_walk {
+    struct walk walk;
+    const char *path;
+    struct tree_entry *entry;
+};
+
+static enum status walk_directory_body(struct blob_client *c, void *ctx)
+{
+    struct directory_walk *d = ctx;
+    buf_clear(&d->walk.found);
+    d->walk.listing->truncated = false;
+    enum status st = tree_read_entry(c, (struct file_name){d->walk.listing->bucket, d->path}, d->entry);
+    return st == ST_OK && d->entry->is_directory ? walk_body(c, &d->walk) : st;
+}
+
+enum status tree_list(struct blob_client *c, const char *path, struct listing *listing, struct tree_entry *out)
+{
+    struct directory_walk d = {{listing, ROW_LISTING, ""}, path, out};
+    *out = (struct tree_entry){0};
+    enum status st = end_walk(&d.walk, blob_transact(c, BLOB_SNAPSHOT, walk_directory_body, &d));
+    if (st != ST_OK) file_deinit(&out->file);
+    return st;
 }
 
 /* ---- versions: a page of current files and a page of history, merged ---- */

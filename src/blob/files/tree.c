@@ -108,20 +108,24 @@ struct change {
     struct layout layout;
 };
 
-static enum status get_body(struct blob_client *c, void *ctx)
+enum status tree_read_entry(struct blob_client *c, struct file_name name, struct tree_entry *entry)
 {
-    struct change *change = ctx;
-    struct tree_entry *entry = change->entry;
     struct bucket bucket;
     enum kind kind;
     file_deinit(&entry->file);
-    enum status st = bucket_get(c, change->name.bucket, &bucket);
+    enum status st = bucket_get(c, name.bucket, &bucket);
     *entry = (struct tree_entry){true, bucket.layout, bucket.root};
-    if (st != ST_OK || change->name.path[0] == 0) return st;
+    if (st != ST_OK || name.path[0] == 0) return st;
     file_deinit(&entry->file);
-    st = look_up(c, change->name, &kind, &entry->file);
+    st = look_up(c, name, &kind, &entry->file);
     entry->is_directory = names_directory(kind);
-    return st == ST_OK && kind == ABSENT ? no_such_file(c, change->name) : st;
+    return st == ST_OK && kind == ABSENT ? no_such_file(c, name) : st;
+}
+
+static enum status get_body(struct blob_client *c, void *ctx)
+{
+    struct change *change = ctx;
+    return tree_read_entry(c, change->name, change->entry);
 }
 
 enum status tree_get(struct blob_client *c, struct file_name name, struct tree_entry *out)
@@ -633,7 +637,7 @@ enum status tree_rename(struct blob_client *c, struct file_name from, struct fil
 /* ---- summing up ---- */
 
 struct summing {
-    struct file_name directory;
+    struct file_name name;
     struct tree_summary sum;
     struct buf path, previous;
 };
@@ -655,25 +659,50 @@ static enum status sum_row(struct blob_client *c, void *ctx, const struct data_r
     return ST_OK;
 }
 
+static enum status add_to_sum(struct blob_client *c, struct summing *s, struct file_name name)
+{
+    struct blob_scan scan = {.each = sum_row, .ctx = s};
+    struct tree_entry entry = {0};
+    uint64_t before = s->sum.bytes;
+    enum status st = tree_read_entry(c, name, &entry);
+    if (st == ST_OK && entry.is_directory) {
+        s->sum.directories++;
+        buf_clear(&s->previous);
+        buf_printf(&s->previous, "%s%s", name.path, separator(name));
+        st = scan_prefix(c, ROW_LISTING, name, separator(name), &scan);
+    } else {
+        s->sum.files++;
+        s->sum.bytes += entry.file.size;
+    }
+    s->sum.space_bytes += (s->sum.bytes - before) * layout_slots(entry.layout) / MAX(entry.layout.data, 1);
+    file_deinit(&entry.file);
+    return st;
+}
+
 static enum status summarize_body(struct blob_client *c, void *ctx)
 {
     struct summing *s = ctx;
-    struct blob_scan scan = {.each = sum_row, .ctx = s};
-    s->sum = (struct tree_summary){.directories = 1};
-    buf_clear(&s->previous);
-    buf_printf(&s->previous, "%s%s", s->directory.path, separator(s->directory));
-    return scan_prefix(c, ROW_LISTING, s->directory, separator(s->directory), &scan);
+    s->sum = (struct tree_summary){0};
+    if (s->name.bucket[0] != 0) return add_to_sum(c, s, s->name);
+    struct buf rows = {0};
+    s->sum.directories = 1;
+    enum status st = bucket_read_rows(c, &rows);
+    for (struct reader r = reader_of(buf_view(&rows)); st == ST_OK && reader_left(&r) > 0; reader_lp(&r)) {
+        struct bytes key = reader_lp(&r);
+        char bucket[BUCKET_NAME_MAX + 1];
+        snprintf(bucket, sizeof bucket, "%.*s", (int)key.n - 1, (const char *)key.p + 1);
+        st = add_to_sum(c, s, (struct file_name){bucket, ""});
+    }
+    buf_deinit(&rows);
+    return st;
 }
 
-enum status tree_summarize(struct blob_client *c, struct file_name directory, struct tree_summary *sum)
+enum status tree_summarize(struct blob_client *c, struct file_name name, struct tree_summary *out)
 {
-    struct summing s = {.directory = directory};
+    struct summing s = {.name = name};
     enum status st = blob_transact(c, BLOB_SNAPSHOT, summarize_body, &s);
     buf_deinit(&s.path);
     buf_deinit(&s.previous);
-    if (st != ST_OK) return st;
-    sum->files += s.sum.files;
-    sum->directories += s.sum.directories;
-    sum->bytes += s.sum.bytes;
-    return ST_OK;
+    if (st == ST_OK) *out = s.sum;
+    return st;
 }

@@ -24,6 +24,8 @@ struct tree_entry {
 
 enum status tree_get(struct blob_client *c, struct file_name name,
                      struct tree_entry *out); /* file_deinit(&out->file) */
+/* tree_get and, if the path is a directory, file_list, both at one moment. */
+enum status tree_list(struct blob_client *c, const char *path, struct listing *listing, struct tree_entry *out);
 /* Makes the directory and its parents, the bucket included, with the owner and mode of `like`. ST_EXISTS: it is a file. */
 enum status tree_make_directory(struct blob_client *c, struct file_name name, const struct file *like);
 enum create_flags {
@@ -66,8 +68,9 @@ enum status tree_remove(struct blob_client *c, struct file_name name, bool recur
 
 struct tree_summary {
     uint64_t files, directories, bytes;
+    uint64_t space_bytes; /* with replicas and parity */
 };
-/* Adds what is in a directory, and the directory itself, to *sum. */
-enum status tree_summarize(struct blob_client *c, struct file_name directory, struct tree_summary *sum);
+/* Counts a file, or a directory with all that is in it, at one moment. The bucket "" stands for the parent of all buckets. */
+enum status tree_summarize(struct blob_client *c, struct file_name name, struct tree_summary *out);
 
 #endif

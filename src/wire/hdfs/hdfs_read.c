@@ -11,9 +11,11 @@
 
 #define LIST_ENTRIES_MAX 1000000u /* as HDFS limits a directory */
 
+static struct tree_entry top_entry(void) { return (struct tree_entry){.is_directory = true, .layout = LAYOUT_DEFAULT}; }
+
 static enum status get_entry(struct hdfs_request *r, struct tree_entry *out)
 {
-    *out = (struct tree_entry){.is_directory = true, .layout = LAYOUT_DEFAULT};
+    *out = top_entry();
     return r->name.bucket[0] != 0 ? tree_get(&r->client, r->name, out) : ST_OK;
 }
 
@@ -175,28 +177,33 @@ static void sort_children(void *arg)
     qsort(children->sorted, children->count, sizeof *children->sorted, compare_children);
 }
 
-static enum status collect_children(struct hdfs_request *r, struct children *children)
+static enum status collect_children(struct hdfs_request *r, struct children *children, struct tree_entry *out)
 {
     char prefix[FILE_PATH_MAX + 2];
+    *out = top_entry();
     if (r->name.bucket[0] == 0) return bucket_list(&r->client, add_bucket, children);
     snprintf(prefix, sizeof prefix, "%s%s", r->name.path, r->name.path[0] != 0 ? "/" : "");
     children->prefix_bytes = strlen(prefix);
     struct listing listing = {r->name.bucket, prefix, "/", "", LIST_ENTRIES_MAX + 1, add_listed, children};
-    enum status st = file_list(&r->client, &listing);
+    enum status st = tree_list(&r->client, r->name.path, &listing, out);
     if (st != ST_OK || !listing.truncated) return st;
     return error_set(&r->client.err, ST_TOO_LARGE, "the directory has more than %u entries; list it through S3",
                      LIST_ENTRIES_MAX);
 }
 
-static enum status put_children(struct hdfs_request *r, struct layout layout, const char *after, size_t *out_omitted)
+/* A file is listed as itself. */
+static enum status put_children(struct hdfs_request *r, const char *after, size_t *out_omitted)
 {
     struct children children = {.request = r};
     struct bytes last = bytes_str(after);
-    enum status st = collect_children(r, &children);
+    struct tree_entry named;
+    enum status st = collect_children(r, &children, &named);
+    if (st == ST_OK && !named.is_directory) put_status(r, NULL, BYTES_LIT(""), &named);
+    file_deinit(&named.file);
     blob_compute(&r->client, children.packed.n, sort_children, &children);
     for (size_t i = 0; st == ST_OK && i < children.count; i++) {
         const struct child *child = &children.sorted[i];
-        struct tree_entry entry = {.is_directory = child->is_directory, .layout = layout};
+        struct tree_entry entry = {.is_directory = child->is_directory, .layout = named.layout};
         if (bytes_compare(child->name, last) <= 0) continue;
         manifest_decode_front(child->front, &entry.file);
         if (i > 0 && bytes_equal(child->name, child[-1].name)) { /* a file that a directory of its name hides */
@@ -215,14 +222,10 @@ static enum status put_children(struct hdfs_request *r, struct layout layout, co
 
 static enum status put_statuses(struct hdfs_request *r, const char *after)
 {
-    struct tree_entry entry;
-    enum status st = get_entry(r, &entry);
-    if (st != ST_OK) return st;
     json_begin_object(&r->json, "FileStatuses");
     json_begin_array(&r->json, "FileStatus");
     size_t omitted = 0;
-    if (entry.is_directory) st = put_children(r, entry.layout, after != NULL ? after : "", &omitted);
-    else put_status(r, NULL, BYTES_LIT(""), &entry);
+    enum status st = put_children(r, after != NULL ? after : "", &omitted);
     json_end_array(&r->json);
     /* Hadoop's client would take the listing for complete. */
     bool may_omit = false;
@@ -234,7 +237,6 @@ static enum status put_statuses(struct hdfs_request *r, const char *after)
                        omitted);
     if (omitted != 0) json_put_u64(&r->json, "omittedEntries", omitted);
     json_end_object(&r->json);
-    file_deinit(&entry.file);
     return st;
 }
 
@@ -258,51 +260,17 @@ enum status hdfs_list_status_batch(struct hdfs_request *r)
 
 /* ---- GETCONTENTSUMMARY ---- */
 
-static uint64_t space_of(uint64_t bytes, struct layout layout)
-{
-    return bytes * layout_slots(layout) / MAX(layout.data, 1);
-}
-
-static void note_bucket(void *ctx, const char *name, const struct bucket *bucket)
-{
-    buf_put(ctx, &bucket->layout, sizeof bucket->layout);
-    buf_put_lp(ctx, bytes_of(name, strlen(name) + 1));
-}
-
-static enum status summarize_root(struct hdfs_request *r, struct tree_summary *sum, uint64_t *space)
-{
-    struct buf buckets = {0};
-    enum status st = bucket_list(&r->client, note_bucket, &buckets);
-    sum->directories = 1;
-    for (struct reader list = reader_of(buf_view(&buckets)); st == ST_OK && reader_left(&list) > 0;) {
-        struct layout layout;
-        uint64_t before = sum->bytes;
-        reader_take(&list, &layout, sizeof layout);
-        st = tree_summarize(&r->client, (struct file_name){(const char *)reader_lp(&list).p, ""}, sum);
-        *space += space_of(sum->bytes - before, layout);
-    }
-    buf_deinit(&buckets);
-    return st;
-}
-
 enum status hdfs_content_summary(struct hdfs_request *r)
 {
-    struct tree_summary sum = {0};
-    struct tree_entry entry;
-    uint64_t space = 0;
-    enum status st = get_entry(r, &entry);
-    if (st != ST_OK) return st;
-    if (r->name.bucket[0] == 0) st = summarize_root(r, &sum, &space);
-    else if (entry.is_directory) st = tree_summarize(&r->client, r->name, &sum);
-    else sum = (struct tree_summary){.files = 1, .bytes = entry.file.size};
-    file_deinit(&entry.file);
+    struct tree_summary sum;
+    enum status st = tree_summarize(&r->client, r->name, &sum);
     if (st != ST_OK) return st;
     json_begin_object(&r->json, "ContentSummary");
     json_put_u64(&r->json, "directoryCount", sum.directories);
     json_put_u64(&r->json, "fileCount", sum.files);
     json_put_u64(&r->json, "length", sum.bytes);
     json_put_i64(&r->json, "quota", -1);
-    json_put_u64(&r->json, "spaceConsumed", r->name.bucket[0] == 0 ? space : space_of(sum.bytes, entry.layout));
+    json_put_u64(&r->json, "spaceConsumed", sum.space_bytes);
     json_put_i64(&r->json, "spaceQuota", -1);
     json_end_object(&r->json);
     return hdfs_answer_json(r);
