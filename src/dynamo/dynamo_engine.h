@@ -15,6 +15,7 @@
 enum { MESSAGE_BYTES_MAX = 16 << 20 };
 
 struct dynamo_operation;
+struct relation;
 struct sql_engine;
 struct dynamo_engine;
 
@@ -63,5 +64,9 @@ bool dynamo_parse(struct dynamo_request *request, struct bytes text); /* sets `p
 /* The parameter TableName, for lists of requests. It is empty if there is none. */
 struct bytes dynamo_table_name(const struct dynamo_request *request, const struct dynamo_operation *operation);
 bool dynamo_run(struct dynamo_request *request, const struct dynamo_operation *operation);
+
+/* For sql_engine_options. */
+bool dynamo_check_item(struct sql_txn *txn, const struct relation *table, const struct value *row,
+                       struct arena *scratch, struct sql_error *err);
 
 #endif

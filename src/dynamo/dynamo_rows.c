@@ -14,6 +14,7 @@ const struct dynamo_table *dynamo_table_of(struct sql_txn *txn, const struct rel
 {
     if (relation == NULL || relation->kind != OBJECT_TABLE || relation->comment == NULL) return NULL;
     if (relation->cache->dynamo_table != NULL) return relation->cache->dynamo_table;
+    if (relation->namespace_oid != schema_find_namespace(&txn->names, DYNAMO_SCHEMA)) return NULL;
     struct sql_error ignored;
     struct sql_context context = {.arena = object_arena(relation), .error = &ignored};
     struct arena_mark mark = arena_mark(context.arena);
@@ -21,8 +22,7 @@ const struct dynamo_table *dynamo_table_of(struct sql_txn *txn, const struct rel
     char name[NAME_BYTES_MAX + 1] = "";
     if (definition_read_stored(&context, bytes_str(relation->comment), table))
         definition_relation_name(table->name, name);
-    if (strcmp(name, relation->name) != 0 || !definition_bind(table, relation) ||
-        relation->namespace_oid != schema_find_namespace(&txn->names, DYNAMO_SCHEMA)) {
+    if (strcmp(name, relation->name) != 0 || !definition_bind(table, relation)) {
         arena_release(context.arena, mark);
         return NULL;
     }
@@ -210,6 +210,50 @@ bool dynamo_item_of_row(struct dynamo_request *request, const struct dynamo_tabl
     if (item_read(&request->context, value_view(row->values[item_column(table)]), out)) return true;
     struct sql_error cause = *request->err;
     return dynamo_invalid(request->err, "A stored item of %.*s can't be read: %s", SHOWN(table->name), cause.message);
+}
+
+/* ---- what SQL may write ---- */
+
+/* The slot is a hash of the key's stored text, and requests look where the shortest form of that text leads. */
+static bool check_hash_key_form(struct sql_context *context, const struct dynamo_index *index, struct bytes stored,
+                                const struct attribute *item)
+{
+    const struct dynamo_key *key = index->keys;
+    const struct attribute *attribute = attribute_member(item, key->name);
+    struct bytes node;
+    if (attribute == NULL || attribute->type != key->type || !jsonb_find(stored, key->name, &node)) return true;
+    struct bytes text = attribute_scalar_text(context->arena, attribute);
+    return bytes_equal(text, jsonb_string(jsonb_at(node, 0))) ||
+           dynamo_invalid(context->error, "The hash key %.*s must be written as %.*s", SHOWN(key->name), SHOWN(text));
+}
+
+/* An index leaves out an item whose attribute is no valid key, so that alone is no fault. */
+static bool check_stored_item(struct sql_context *context, const struct dynamo_table *table, struct bytes stored)
+{
+    struct attribute item;
+    if (!item_read(context, stored, &item)) return false;
+    for (size_t i = 0; i < table->primary.key_count; i++) {
+        const struct attribute *key = attribute_member(&item, table->primary.keys[i].name);
+        if (key != NULL && !check_key(&table->primary, i, key, context->error)) return false;
+    }
+    for (size_t i = 0; i < table->index_count; i++)
+        if (!check_hash_key_form(context, &table->indexes[i], stored, &item)) return false;
+    return check_hash_key_form(context, &table->primary, stored, &item);
+}
+
+bool dynamo_check_item(struct sql_txn *txn, const struct relation *table, const struct value *row,
+                       struct arena *scratch, struct sql_error *err)
+{
+    const struct dynamo_table *definition = dynamo_table_of(txn, table);
+    struct sql_error cause;
+    if (definition == NULL || row[item_column(definition)].null) return true;
+    struct arena_mark mark = arena_mark(scratch);
+    bool ok = check_stored_item(&(struct sql_context){.arena = scratch, .error = &cause}, definition,
+                                value_view(row[item_column(definition)]));
+    arena_release(scratch, mark);
+    if (!ok && strcmp(cause.sqlstate, "53200") == 0) return sql_fail(err, cause.sqlstate, "%s", cause.message);
+    return ok || sql_fail(err, "23514", "new row for relation \"%s\" is no valid item of DynamoDB: %s", table->name,
+                          cause.message);
 }
 
 /* ---- writing ---- */

@@ -80,16 +80,9 @@ static void run_build(void *ctx)
 
 /* ---- expiry ---- */
 
-static const struct dynamo_table *table_in_schema(struct sql_txn *txn, const struct relation *relation)
-{
-    bool in_schema = relation->comment != NULL &&
-                     relation->namespace_oid == schema_find_namespace(&txn->names, DYNAMO_SCHEMA);
-    return in_schema ? dynamo_table_of(txn, relation) : NULL;
-}
-
 static const struct index *expiry_index(struct sql_txn *txn, const struct relation *relation)
 {
-    const struct dynamo_table *table = table_in_schema(txn, relation);
+    const struct dynamo_table *table = dynamo_table_of(txn, relation);
     return table != NULL ? table->expiry.stored : NULL;
 }
 
@@ -107,7 +100,7 @@ static bool survey_tables(struct dynamo_request *request, void *ctx)
     if (!catalog_refresh(request->txn, request->err)) return false;
     const struct relation *const *objects = schema_objects(&request->txn->names, &count);
     for (size_t i = 0; i < count; i++) {
-        const struct dynamo_table *table = table_in_schema(request->txn, objects[i]);
+        const struct dynamo_table *table = dynamo_table_of(request->txn, objects[i]);
         if (table == NULL) continue;
         survey->any_table = true;
         if (!request->engine->building) plan_index_work(table, &survey->statements);

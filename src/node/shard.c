@@ -764,6 +764,7 @@ void shard_open_doors(struct shard *s)
                                      .start_view = standing_start_view,
                                      .start_subscription = standing_start_subscription,
                                      .cql_row_at = cql_row_at,
+                                     .check_item = dynamo_check_item,
                                      .clients_max = s->options.clients_max,
                                      .broadcast = signal_sql,
                                      .ctx = s};

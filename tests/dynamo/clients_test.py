@@ -1,6 +1,8 @@
 """boto3 and the JavaScript SDK on three nodes: what dynalite lacks, SQL's view of the tables, and bad input."""
 # SPDX-License-Identifier: Apache-2.0
 # test-cluster: aged
+import io
+import json
 import subprocess
 import sys
 import time
@@ -8,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
 
-import psycopg2
+import psycopg2.errors
 from cluster import wait_until
 from shared_cluster import shared_cluster
 from dynamo_client import Plain, connect, create_table, declared, fails, key_schema, same
@@ -135,6 +137,30 @@ def a_table_that_is_made_again_is_empty(clients):
     fails("ResourceNotFoundException", second.put_item, TableName=name, Item={"id": {"B": b"\0"}})
 
 
+def sql_writes_only_valid_items(client, cursor):
+    def refused(action, *arguments):
+        try:
+            action(*arguments)
+        except psycopg2.errors.CheckViolation:
+            return
+        raise AssertionError(f"accepted: {arguments}")
+
+    create_table(client, "shapes", id="N", at="S")
+    insert = "INSERT INTO dynamodb.shapes (item) VALUES (%s)"
+    first = {"id": number(1), "at": {"S": "a"}}
+    cursor.execute(insert, [json.dumps(first | {"n": number("1.50"), "set": {"SS": ["b", "a"]}})])
+    for fault in ({"x": 1}, {"x": {"N": "one"}}, {"x": {"SS": []}}, {"x": {"L": [{"M": {"y": "z"}}]}},
+                  {"x": {"S": "s" * 500_000}}, {"id": number("2.0")}, {"at": {"S": ""}}):
+        item = json.dumps(first | {"id": number(2)} | fault)
+        refused(cursor.execute, insert, [item])
+        refused(cursor.execute, "UPDATE dynamodb.shapes SET item = %s", [item])
+        refused(cursor.execute, f"{insert} ON CONFLICT (slot, pk, sk) DO UPDATE SET item = %s",
+                [json.dumps(first), item])
+        refused(cursor.copy_expert, "COPY dynamodb.shapes (item) FROM STDIN", io.StringIO(item))
+    same([item["n"] for item in client.scan(TableName="shapes", ConsistentRead=True)["Items"]], [number("1.5")])
+    client.delete_table(TableName="shapes")
+
+
 def sql_reads_and_joins(client, node):
     awkward = "it's \"a\" \\ name"
     create_table(client, "Orders", **{awkward: "S", "line": "N"})
@@ -146,9 +172,17 @@ def sql_reads_and_joins(client, node):
     cursor.execute("""SELECT a.pk, max(o.sk), sum((o.item->'price'->>'N')::numeric)
                       FROM dynamodb."Orders" o JOIN dynamodb.accounts a ON a.pk = o.pk GROUP BY a.pk""")
     same(cursor.fetchall(), [("a", 2, Decimal("9" * 36 + ".35"))])
-    cursor.execute("""INSERT INTO dynamodb.accounts (item) VALUES ('{"id": {"S": "sql"}}'),
-                      ('{"id": {"S": "broken"}, "x": 1}')""")
+    cursor.execute("""INSERT INTO dynamodb.accounts (item) VALUES ('{"id": {"S": "sql"}}')""")
     same(get(client, "accounts", key("sql")), key("sql"))
+    sql_writes_only_valid_items(client, cursor)
+    # Without its comment it is a plain table, which stands in for one that was filled before the rule.
+    cursor.execute("SELECT obj_description('dynamodb.accounts'::regclass)")
+    cursor.execute("""COMMENT ON TABLE dynamodb.accounts IS NULL;
+                      INSERT INTO dynamodb.accounts (item) VALUES ('{"id": {"S": "broken"}, "x": 1}');
+                      COMMENT ON TABLE dynamodb.accounts IS %s""", cursor.fetchone())
+    found = subprocess.run([node.binary, "check", "dynamodb.accounts", "--address", node.address], capture_output=True,
+                           text=True)
+    assert found.returncode == 1 and "accounts" in found.stdout and "broken" in found.stdout, found
     fails("ValidationException", client.get_item, "can't be read", TableName="accounts", Key=key("broken"),
           ConsistentRead=True)
     client.delete_item(TableName="accounts", Key=key("broken"))

@@ -57,6 +57,10 @@ struct sql_engine_options {
      * Returns false if the row has expired. *out_until_s is when the result changes next, or 0. */
     bool (*cql_row_at)(const struct relation *table, const bool *wanted, struct value *row, int64_t now_s,
                        struct arena *arena, int64_t *out_until_s);
+    /* The rule for the items of a DynamoDB table; it passes any other table's rows. Fails with 23514. May be NULL. */
+    bool (*check_item)(struct sql_txn *txn, const struct relation *table, const struct value *row,
+                       struct arena *scratch, struct sql_error *err);
+    const char *password_dir; /* holds the files that subscriptions may name; NULL or empty: none */
     void (*broadcast)(void *ctx, const struct sql_signal *signal); /* calls sql_engine_signal on the node's shards */
     void *ctx;
 };

@@ -86,6 +86,7 @@ static bool list_rules(struct check *check)
             return false;
     }
     if (partition_parent_oid(table) != 0) rules_add_bound(&check->rules);
+    rules_add_item(&check->rules);
     for (size_t i = 0; i < table->constraint_count; i++)
         if (is_relied_on(check->txn, table, &table->constraints[i])) rules_add_constraint(&check->rules, i);
     return true;

@@ -248,6 +248,14 @@ bool row_check_constraint(struct sql_txn *txn, const struct relation *table, siz
     return blame_constraint(txn, table, name, err);
 }
 
+bool row_check_item(struct sql_txn *txn, const struct relation *table, const struct value *values,
+                    struct arena *scratch, struct sql_error *err)
+{
+    const struct sql_engine_options *options = &txn->engine->options;
+    return table->comment == NULL || options->check_item == NULL ||
+           options->check_item(txn, table, values, scratch, err);
+}
+
 bool row_check(struct sql_txn *txn, const struct relation *table, const struct value *values, bool existing,
                struct arena *scratch, struct sql_error *err)
 {
@@ -257,7 +265,7 @@ bool row_check(struct sql_txn *txn, const struct relation *table, const struct v
         if (table->constraints[i].check_sql != NULL && (!existing || table->constraints[i].validated) &&
             !row_check_constraint(txn, table, i, values, existing, scratch, err))
             return false;
-    return true;
+    return existing || row_check_item(txn, table, values, scratch, err); /* stored items may be older than the rule */
 }
 
 /* The key is decoded for the detail, unless it was cut short or its types can't be decoded. */

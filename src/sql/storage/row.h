@@ -92,6 +92,9 @@ bool row_check_not_null(struct sql_txn *txn, const struct relation *table, size_
                         bool existing, struct arena *scratch, struct sql_error *err);
 bool row_check_constraint(struct sql_txn *txn, const struct relation *table, size_t check, const struct value *values,
                           bool existing, struct arena *scratch, struct sql_error *err);
+bool row_check_item(struct sql_txn *txn, const struct relation *table, const struct value *values,
+                    struct arena *scratch,
+                    struct sql_error *err); /* of a DynamoDB table; it passes the rows of others */
 /* Names the table and, if not NULL, the constraint in the error's fields. Returns false. */
 bool blame_constraint(struct sql_txn *txn, const struct relation *table, const char *constraint, struct sql_error *err);
 

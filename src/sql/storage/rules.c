@@ -22,6 +22,8 @@ void rules_add_not_null(struct rules *rules, size_t column)
 
 void rules_add_bound(struct rules *rules) { add(rules, (struct rule){RULE_BOUND}); }
 
+void rules_add_item(struct rules *rules) { add(rules, (struct rule){RULE_ITEM, .name = "item"}); }
+
 void rules_add_constraint(struct rules *rules, size_t constraint)
 {
     const struct constraint *it = &rules->table->constraints[constraint];
@@ -144,6 +146,7 @@ static bool test_row(const struct rules *rules, const struct rule *rule, const s
     case RULE_CHECK: return row_check_constraint(txn, table, rule->position, row->values, true, scratch, err);
     case RULE_EXCLUSION:
         return exclusion_check_stored(txn, table, &table->constraints[rule->position], row, flags, err);
+    case RULE_ITEM: return row_check_item(txn, table, row->values, scratch, err);
     case RULE_BOUND: {
         struct buf key = {0};
         bool ok = partition_check_row(txn, table, row->values, &key, err);

@@ -15,6 +15,7 @@ enum rule_kind {
     RULE_NOT_NULL, /* of a column, as is the next */
     RULE_DOMAIN,
     RULE_BOUND, /* of a partition, and of the partitions above it */
+    RULE_ITEM,  /* the shape of a DynamoDB table's item */
     RULE_CHECK, /* of a constraint, as are the rest */
     RULE_EXCLUSION,
     RULE_DEFERRABLE_KEY,
@@ -42,6 +43,7 @@ void rules_add_not_null(struct rules *rules, size_t column);
  * With `earlier`, which has earlier definitions by their oids, it adds only what those domains have gained since. */
 bool rules_add_domains(struct rules *rules, size_t column, const struct map *earlier, struct sql_error *err);
 void rules_add_bound(struct rules *rules);
+void rules_add_item(struct rules *rules);                          /* all rows of other tables obey it */
 void rules_add_constraint(struct rules *rules, size_t constraint); /* nothing for one that a unique index enforces */
 
 /* For a table that the transaction has stored. Reads its newest rows, and fails at the first that breaks a rule. */
