@@ -404,12 +404,25 @@ enum status restore_check_empty(struct restore *r)
 
 /* ---- translating ---- */
 
+static bool is_own_table_of_database(const char *table)
+{
+    struct table_name own;
+    return strcmp(table, database_table(&own, database_oid_of_table(table))) == 0;
+}
+
+/* In a cluster that has never had a role, all roles keep their ids. One table alone gets its owner and grants by DDL. */
+static bool may_renumber_roles(const struct restore *r, const char *table)
+{
+    return r->run->cluster.policy.n != 0 && r->manifest->inventory.policy.n != 0 &&
+           r->options->scope != RESTORE_SQL_TABLE && is_own_table_of_database(table);
+}
+
 struct import_target restore_target(const struct restore *r, uint32_t table)
 {
     const struct inventory *source = &r->manifest->inventory;
     struct import_target target = {r->tables[table].id, source_name(r, table), source->tables[table].definition.by,
                                    r->rules};
-    if (strcmp(target.source_name, JOBS_TABLE) != 0) return target;
+    if (strcmp(target.source_name, JOBS_TABLE) != 0 && !may_renumber_roles(r, target.source_name)) return target;
     target.source_users = source->policy;
     target.target_users = r->run->cluster.policy;
     return target;
@@ -454,22 +467,21 @@ bool needs_translation(const struct import_target *target)
 {
     struct table_name registry;
     const char *table = target->source_name;
-    if (target->rules.scope == RESTORE_COLLECTION) return true;
-    if (target->rules.scope == RESTORE_SQL_TABLE)
-        return strcmp(table, database_table(&registry, database_oid_of_table(table))) == 0;
+    if (target->rules.scope == RESTORE_COLLECTION || target->source_users.n != 0) return true;
+    if (target->rules.scope == RESTORE_SQL_TABLE) return is_own_table_of_database(table);
     if (target->rules.scope == RESTORE_DATABASE)
         return strcmp(table, database_table(&registry, OID_DEFAULT_DATABASE)) == 0;
     return strcmp(table, FILES_TABLE) == 0 || strcmp(table, JOBS_TABLE) == 0;
 }
 
-/* The users are restored last. So that jobs can name them before, the same changes are made to a copy of the cluster's users. */
+/* The users are restored last. So that jobs and definitions can name them before, the same changes are made to a copy of the cluster's users. */
 enum status translator_open(struct translator *t, struct error *err)
 {
     if (!policy_decode(t->target->source_users, &t->source_users) ||
         !policy_decode(t->target->target_users, &t->target_users))
         return error_set(err, ST_CORRUPT, "the users can't be decoded");
     struct buf changes = {0};
-    restored_roles_plan(&t->source_users, &t->target_users, &changes, NULL);
+    if (t->target->rules.scope == RESTORE_ALL) restored_roles_plan(&t->source_users, &t->target_users, &changes, NULL);
     size_t count = changes.n / sizeof(struct policy_change);
     enum status st = count != 0 ? policy_apply(&t->target_users, (void *)changes.p, count, err) : ST_OK;
     buf_deinit(&changes);
@@ -499,6 +511,16 @@ static enum status insert_long_row(struct translator *t, struct error *err)
     return run_call(t->run, "insert", &body, NULL, err);
 }
 
+/* The translator's key and value take the place of the record, which is the last one of its key. */
+static enum status put_rewritten(struct translator *t, const struct key_record *record, struct buf *out,
+                                 struct error *err)
+{
+    if (record->elements.n != 0) return insert_long_row(t, err);
+    key_record_put_string(buf_view(&t->key), buf_view(&t->value), out);
+    t->keys++;
+    return ST_OK;
+}
+
 /* Rows of the table of files that change: those of buckets, and all of a single bucket. */
 static enum status rewrite_row(struct translator *t, const struct key_record *record, struct buf *out,
                                struct error *err)
@@ -526,11 +548,7 @@ static enum status rewrite_row(struct translator *t, const struct key_record *re
         if (how != NULL)
             run_note(t->run, "bucket '%.*s' comes back %s", (int)t->key.n - 1, (const char *)t->key.p + 1, how);
     }
-    if (st != ST_OK) return st;
-    if (record->elements.n != 0) return insert_long_row(t, err);
-    key_record_put_string(buf_view(&t->key), buf_view(&t->value), out);
-    t->keys++;
-    return ST_OK;
+    return st == ST_OK ? put_rewritten(t, record, out, err) : st;
 }
 
 /* A role keeps its name, but not always its id. 0: it was dropped. */
@@ -557,22 +575,40 @@ static enum status rewrite_job(struct translator *t, const struct key_record *re
     return ST_OK;
 }
 
+static enum status rewrite_definition(struct translator *t, const struct key_record *record, struct buf *out,
+                                      struct error *err)
+{
+    struct bytes value;
+    if (!restore_gather_value(record, &t->long_value, &value)) return ST_OK;
+    buf_clear(&t->key);
+    buf_clear(&t->value);
+    buf_put_bytes(&t->key, record->key);
+    if (!restored_roles_renumber((struct role_renumbering){&t->source_users, &t->target_users}, record->key, value,
+                                 &t->value))
+        return error_set(err, ST_CORRUPT, "the backup has a definition that can't be decoded");
+    return put_rewritten(t, record, out, err);
+}
+
 enum status translate_records(struct translator *t, struct bytes records, struct buf *out, struct error *err)
 {
     const char *table = t->target->source_name;
     enum restore_scope scope = t->target->rules.scope;
     bool is_files = strcmp(table, FILES_TABLE) == 0, is_jobs = strcmp(table, JOBS_TABLE) == 0;
+    bool renumbers = !is_jobs && t->target->source_users.n != 0;
     bool is_alone = scope == RESTORE_COLLECTION || scope == RESTORE_SQL_TABLE;
     struct reader in = reader_of(records);
     struct key_record record;
     enum status st = ST_OK;
     while (st == ST_OK && key_record_get(&in, &record)) {
         if (is_alone && !alone_translate(&t->target->rules, &record, &t->key)) continue;
+        if (scope == RESTORE_DATABASE && is_registry_row(table, record.key)) continue;
         if (is_files && record.key.n != 0 && (scope == RESTORE_BUCKET || record.key.p[0] == ROW_BUCKET)) {
             st = rewrite_row(t, &record, out, err);
         } else if (is_jobs && record.key.n != 0 && record.key.p[0] == JOB_ROW_JOB) {
             st = rewrite_job(t, &record, out, err);
-        } else if (scope != RESTORE_DATABASE || !is_registry_row(table, record.key)) {
+        } else if (renumbers && restored_roles_are_in_row(record.key)) {
+            st = rewrite_definition(t, &record, out, err);
+        } else {
             key_record_put(&record, out);
             t->keys += record.head.n != 0;
         }

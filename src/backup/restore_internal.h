@@ -68,7 +68,7 @@ struct import_target {
     const char *source_name;
     struct partitioner source;
     struct restore_rules rules;
-    struct bytes source_users, target_users; /* policies, for the table of jobs */
+    struct bytes source_users, target_users; /* policies, for tables whose rows name roles */
 };
 struct import_target restore_target(const struct restore *r, uint32_t table);
 void import_target_put(const struct import_target *target, struct buf *out);

@@ -2,6 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "backup/restored_roles.h"
 
+#include "sql/catalog/catalog.h"
+#include "sql/catalog/defaults.h"
+#include "sql/catalog/object.h"
+#include "sql/catalog/routine.h"
+
+#define ID_OF_NO_ROLE UINT64_MAX
+
 static void add_change(struct buf *changes, struct policy_change change) { buf_put(changes, &change, sizeof change); }
 
 /* The grants and keys of a role, once all roles exist. */
@@ -22,7 +29,7 @@ void restored_roles_plan(const struct policy *from, const struct policy *existin
                          struct buf *kept)
 {
     struct buf rights = {0};
-    /* SQL's objects name their owners and grantees by id too. So the roles whose ids are still free come first, and keep them. */
+    /* The roles whose ids are still free come first, and keep them. */
     size_t first = 0;
     while (first < from->role_count && from->roles[first].id <= existing->last_role_id) first++;
     for (size_t i = 0; i < from->role_count; i++) {
@@ -41,4 +48,49 @@ void restored_roles_plan(const struct policy *from, const struct policy *existin
     }
     buf_put_bytes(changes, buf_view(&rights));
     buf_deinit(&rights);
+}
+
+/* What a dropped role has left behind must not pass to a role of the cluster that happens to have its name and id. */
+static void renumber(struct role_renumbering roles, const char *name, uint64_t *id)
+{
+    if (*id == 0) return;
+    const struct role *old = policy_role(roles.from, *id), *restored = policy_role_named(roles.to, bytes_str(name));
+    if (old == NULL || strcmp(old->name, name) != 0) *id = ID_OF_NO_ROLE;
+    else if (restored != NULL) *id = restored->id;
+}
+
+bool restored_roles_are_in_row(struct bytes key)
+{
+    if (key.n != sizeof(struct catalog_key)) return false;
+    return get_be32(key.p) == PREFIX_OBJECT ||
+           (get_be32(key.p) == PREFIX_DEFAULTS && get_be32(key.p + 4) != DEFAULT_OUTSIDE_BUCKETS);
+}
+
+static void renumber_defaults(struct role_renumbering roles, struct bytes value, struct buf *out)
+{
+    struct arena arena = {0};
+    struct default_list list = defaults_decode(&arena, value);
+    for (size_t i = 0; i < list.count; i++)
+        renumber(roles, list.entries[i].grant.role_name, &list.entries[i].grant.role_id);
+    defaults_encode(list, out);
+    arena_deinit(&arena);
+}
+
+static bool renumber_object(struct role_renumbering roles, struct bytes value, struct buf *out)
+{
+    struct relation *object = object_decode(value);
+    if (object == NULL) return false;
+    for (size_t i = 0; i < object->grant_count; i++)
+        renumber(roles, object->grants[i].role_name, &object->grants[i].role_id);
+    if (object->routine != NULL) renumber(roles, object->routine->owner, &object->routine->owner_role);
+    object_encode(object, out);
+    object_unref(object);
+    return true;
+}
+
+bool restored_roles_renumber(struct role_renumbering roles, struct bytes key, struct bytes value, struct buf *out)
+{
+    if (get_be32(key.p) == PREFIX_OBJECT) return value.n == 0 || renumber_object(roles, value, out);
+    renumber_defaults(roles, value, out);
+    return true;
 }

@@ -10,4 +10,12 @@
 void restored_roles_plan(const struct policy *from, const struct policy *existing, struct buf *changes,
                          struct buf *kept);
 
+/* SQL's definitions name a role by its id and its name, and a restored role keeps only its name for certain. */
+struct role_renumbering {
+    const struct policy *from, *to;
+};
+bool restored_roles_are_in_row(struct bytes key); /* of a database's own table */
+/* Appends such a row's value with the roles' new ids. Returns false if it can't be decoded. */
+bool restored_roles_renumber(struct role_renumbering roles, struct bytes key, struct bytes value, struct buf *out);
+
 #endif

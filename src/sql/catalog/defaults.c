@@ -26,6 +26,43 @@ static enum status find_table(struct sql_txn *txn, enum default_kind kind, bool 
         txn->side, database_table_name(&name, OID_DEFAULT_DATABASE), out, &txn->data_error);
 }
 
+struct default_list defaults_decode(struct arena *arena, struct bytes stored)
+{
+    struct default_list list = {0};
+    for (struct reader in = reader_of(stored); reader_left(&in) > 0 && !in.failed;) {
+        list.entries = arena_grow(arena, list.entries, list.count, sizeof *list.entries);
+        struct default_entry *entry = &list.entries[list.count++];
+        entry->scope = reader_u32(&in);
+        entry->grant.role_id = reader_u64(&in);
+        entry->grant.role_name = arena_string(arena, reader_lp(&in));
+        entry->grant.privileges = reader_u8(&in);
+        uint8_t kind_byte = reader_u8(&in);
+        entry->object_kind = (char)(kind_byte & ~WIDE_PRIVILEGES);
+        entry->name = arena_string(arena, reader_lp(&in));
+        entry->value = arena_string(arena, reader_lp(&in));
+        if ((kind_byte & WIDE_PRIVILEGES) != 0) entry->grant.privileges = reader_u32(&in);
+    }
+    return list;
+}
+
+/* Entries without privileges are left out. Those of settings have 1 there while they are in force. */
+void defaults_encode(struct default_list list, struct buf *out)
+{
+    for (size_t i = 0; i < list.count; i++) {
+        const struct default_entry *entry = &list.entries[i];
+        if (entry->grant.privileges == 0) continue;
+        buf_put_u32(out, entry->scope);
+        buf_put_u64(out, entry->grant.role_id);
+        buf_put_lp(out, bytes_str(entry->grant.role_name));
+        buf_put_u8(out, (uint8_t)entry->grant.privileges);
+        bool wide = entry->grant.privileges > UINT8_MAX;
+        buf_put_u8(out, (uint8_t)(entry->object_kind | (wide ? WIDE_PRIVILEGES : 0)));
+        buf_put_lp(out, bytes_str(entry->name));
+        buf_put_lp(out, bytes_str(entry->value));
+        if (wide) buf_put_u32(out, entry->grant.privileges);
+    }
+}
+
 bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, struct default_list *out,
                    struct sql_error *err)
 {
@@ -44,41 +81,16 @@ bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, 
         st = data_get(in_transaction ? txn->data : txn->side, table, &key, 1, to_change ? DATA_UPDATE : DATA_NO_LOCK,
                       DATA_LATEST, &stored, &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
-    for (struct reader in = reader_of(stored.value); reader_left(&in) > 0 && !in.failed;) {
-        out->entries = arena_grow(&txn->arena, out->entries, out->count, sizeof *out->entries);
-        struct default_entry *entry = &out->entries[out->count++];
-        entry->scope = reader_u32(&in);
-        entry->grant.role_id = reader_u64(&in);
-        entry->grant.role_name = arena_string(&txn->arena, reader_lp(&in));
-        entry->grant.privileges = reader_u8(&in);
-        uint8_t kind_byte = reader_u8(&in);
-        entry->object_kind = (char)(kind_byte & ~WIDE_PRIVILEGES);
-        entry->name = arena_string(&txn->arena, reader_lp(&in));
-        entry->value = arena_string(&txn->arena, reader_lp(&in));
-        if ((kind_byte & WIDE_PRIVILEGES) != 0) entry->grant.privileges = reader_u32(&in);
-    }
+    *out = defaults_decode(&txn->arena, stored.value);
     return true;
 }
 
-/* Entries without privileges are left out. Those of settings have 1 there while they are in force. */
 bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_list list, struct sql_error *err)
 {
     struct catalog_key key;
     struct buf value = {0};
     uint32_t table;
-    for (size_t i = 0; i < list.count; i++) {
-        const struct default_entry *entry = &list.entries[i];
-        if (entry->grant.privileges == 0) continue;
-        buf_put_u32(&value, entry->scope);
-        buf_put_u64(&value, entry->grant.role_id);
-        buf_put_lp(&value, bytes_str(entry->grant.role_name));
-        buf_put_u8(&value, (uint8_t)entry->grant.privileges);
-        bool wide = entry->grant.privileges > UINT8_MAX;
-        buf_put_u8(&value, (uint8_t)(entry->object_kind | (wide ? WIDE_PRIVILEGES : 0)));
-        buf_put_lp(&value, bytes_str(entry->name));
-        buf_put_lp(&value, bytes_str(entry->value));
-        if (wide) buf_put_u32(&value, entry->grant.privileges);
-    }
+    defaults_encode(list, &value);
     enum status st = find_table(txn, kind, true, &table);
     if (value.n > LIST_BYTES_MAX) st = error_set(&txn->data_error, ST_TOO_LARGE, "there are too many defaults");
     if (st == ST_OK)

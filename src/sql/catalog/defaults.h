@@ -32,6 +32,9 @@ struct default_list {
     size_t count;
 };
 
+struct default_list defaults_decode(struct arena *arena, struct bytes stored);
+void defaults_encode(struct default_list list, struct buf *out);
+
 /* With `to_change`, it is locked until the transaction ends. */
 bool defaults_read(struct sql_txn *txn, enum default_kind kind, bool to_change, struct default_list *out,
                    struct sql_error *err);
