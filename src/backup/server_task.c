@@ -63,12 +63,6 @@ static struct bytes without_last_slashes(struct bytes text)
     return text;
 }
 
-static bool is_within(const char *path, const char *directory)
-{
-    size_t length = without_last_slashes(bytes_str(directory)).n;
-    return strncmp(path, directory, length) == 0 && (path[length] == 0 || path[length] == '/');
-}
-
 struct place_check {
     struct env *env;
     const char *allowed;
@@ -81,7 +75,7 @@ static bool folder_is_within(const struct place_check *check, const char *folder
 {
     char path[ENV_PATH_BYTES + 16], resolved[ENV_PATH_BYTES];
     snprintf(path, sizeof path, "%s/%s", check->directory, folder);
-    return env_path_resolve(check->env, path, resolved) && is_within(resolved, root);
+    return env_path_resolve(check->env, path, resolved) && env_path_is_within(resolved, root);
 }
 
 static bool allows(struct place_check *check, struct bytes allowed)
@@ -92,7 +86,7 @@ static bool allows(struct place_check *check, struct bytes allowed)
     snprintf(given, sizeof given, "%.*s", (int)allowed.n, (const char *)allowed.p);
     return env_path_resolve(check->env, given, root) &&
            env_path_resolve(check->env, check->place->location, check->directory) &&
-           is_within(check->directory, root) && folder_is_within(check, BLOCKS, root) &&
+           env_path_is_within(check->directory, root) && folder_is_within(check, BLOCKS, root) &&
            folder_is_within(check, MANIFESTS, root);
 }
 

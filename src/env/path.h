@@ -13,4 +13,12 @@
  * it is not known where it would lead. The simulator has no links, and returns the path as it is. */
 bool env_path_resolve(struct env *env, const char *path, char out[ENV_PATH_BYTES]);
 
+/* Of two resolved paths. A directory is within itself. */
+static inline bool env_path_is_within(const char *path, const char *directory)
+{
+    size_t length = strlen(directory);
+    while (length != 0 && directory[length - 1] == '/') length--;
+    return strncmp(path, directory, length) == 0 && (path[length] == 0 || path[length] == '/');
+}
+
 #endif

@@ -4,6 +4,7 @@
 import os
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -92,8 +93,10 @@ def check_a_lost_slot(move, admin):
 
 
 def check_a_move(move, admin):
-    move.command(0, ["follows the source"])
+    move.command(0, ["follows the source"], url=move.url.replace(":" + PASSWORD, "") + "?password_file=secret",
+                 PGPASSWORD=PASSWORD)
     target = connect(move.cluster.port, "shop")
+    assert "password_file=secret" in str(run(target, "TABLE pg_subscription"))
     run(move.source, "INSERT INTO orders (total) VALUES (9); UPDATE orders SET m = 'high' WHERE id BETWEEN 7 AND 99;"
                      "DELETE FROM log WHERE line = '3'; UPDATE hashed SET id = -id WHERE id < 9; TRUNCATE early")
     run(move.source, "DELETE FROM pairs; INSERT INTO pairs VALUES (1, 2), (3, 4)")
@@ -122,7 +125,10 @@ def check_a_move(move, admin):
 
 
 def main():
-    with Cluster(sys.argv[1]) as cluster, Postgres(["fsync=off", "wal_level=logical"]) as postgres:
+    with (tempfile.TemporaryDirectory(prefix="cairn-test-") as secrets,
+          Cluster(sys.argv[1], 1, ["--password-dir", secrets]) as cluster,
+          Postgres(["fsync=off", "wal_level=logical"]) as postgres):
+        Path(secrets, "secret").write_text(PASSWORD)
         postgres.require_password("mover")
         for statement in [f"CREATE USER mover PASSWORD '{PASSWORD}'", "CREATE DATABASE shop OWNER mover",
                           "SELECT pg_reload_conf()"]:

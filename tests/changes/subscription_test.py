@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -145,6 +146,37 @@ def check_connecting(pair, cluster, postgres):
     assert fails(pair.target, "DROP DATABASE other") == "55006"
 
 
+def check_password_files(pair, cluster, secrets):
+    def subscribe(file):
+        return fails(pair.target, f"CREATE SUBSCRIPTION filed CONNECTION '{address} password_file={file}' "
+                                  "PUBLICATION filed")
+
+    address, password = pair.address.split(" user=")[0] + " user=filed", "0nly-in-its-file"
+    run(pair.source, f"CREATE USER filed SUPERUSER PASSWORD '{password}'")
+    for side in pair.source, pair.target:
+        run(side, "CREATE TABLE filed (id int PRIMARY KEY)")
+    run(pair.source, "INSERT INTO filed VALUES (1); CREATE PUBLICATION filed FOR TABLE filed")
+    outside = secrets.with_name(secrets.name + "-beside")
+    outside.write_text(password)
+    (secrets / "link").symlink_to(outside)
+    (secrets / "empty").write_text("")
+    (secrets / "mover").write_text("wrong")
+    for file in outside, f"../{outside.name}", "link", f"{outside}-absent":
+        assert subscribe(file) == "42501", file
+    for file in "absent", "empty", ".":
+        assert subscribe(file) == "58P01", file
+    assert subscribe(f"mover password={password}") == "42601"
+    assert subscribe(secrets / "mover") == "08001"
+    (secrets / "mover").write_text(password + "\n")
+    assert subscribe("mover") is None
+    pair.ends_equal("filed")
+    assert "password_file=mover" in str(run(pair.target, "TABLE pg_subscription"))
+    stored = [subprocess.run(["grep", "-rqsF", text, cluster.directory]).returncode == 0
+              for text in ("password_file=mover", password)]
+    assert stored == [True, False], stored
+    run(pair.target, "DROP SUBSCRIPTION filed")
+
+
 def check_secrecy(pair, cluster):
     idle = connect(cluster.port)
     run(idle, f"ALTER SUBSCRIPTION sub CONNECTION '{pair.address}'")
@@ -206,6 +238,7 @@ def secure(postgres, binary):
     for path in [certs, *certs.rglob("*")] if ACCOUNT else []:
         shutil.chown(path, ACCOUNT)
     postgres.require_password("mover", kind="hostssl")
+    postgres.require_password("filed")
     postgres.require_password("older", "md5")
     run(connect(postgres.port), f"CREATE USER mover SUPERUSER PASSWORD '{PASSWORD}'; SET password_encryption = md5;"
                                 f"CREATE USER older REPLICATION PASSWORD '{PASSWORD}'")
@@ -215,8 +248,10 @@ def secure(postgres, binary):
     postgres.serve()
 
 
-def main():
-    with Cluster(sys.argv[1], 3) as cluster, Postgres(["fsync=off", "wal_level=logical"]) as postgres:
+def main(secrets):
+    secrets.mkdir()
+    with (Cluster(sys.argv[1], 3, ["--password-dir", str(secrets)]) as cluster,
+          Postgres(["fsync=off", "wal_level=logical"]) as postgres):
         secure(postgres, cluster.binary)
         pair = Pair(cluster, postgres)
         check_following(pair)
@@ -224,7 +259,9 @@ def main():
         check_a_conflict(pair)
         check_a_lost_slot(pair, cluster)
         check_connecting(pair, cluster, postgres)
+        check_password_files(pair, cluster, secrets)
         check_rights(pair, check_secrecy(pair, cluster))
 
 
-main()
+with tempfile.TemporaryDirectory(prefix="cairn-test-") as directory:
+    main(Path(directory) / "secrets")

@@ -33,7 +33,8 @@ bool find_subscription(struct import *im)
 
 const char *connection_literal(struct import *im)
 {
-    return literal(im, conninfo_format(&im->options->source, true, &im->arena));
+    const struct conninfo *source = &im->options->source;
+    return literal(im, conninfo_format(source, source->values[CONNINFO_PASSWORD_FILE] == NULL, &im->arena));
 }
 
 /* ---- setting up ---- */

@@ -31,6 +31,7 @@ static char **arguments_of(struct import *im, bool with_grants)
     const char *given = source.values[CONNINFO_OPTIONS];
     source.values[CONNINFO_OPTIONS] = arena_printf(&im->arena, "%s -c standard_conforming_strings=on",
                                                    given != NULL ? given : "");
+    source.values[CONNINFO_PASSWORD_FILE] = NULL;
     const char *arguments[] = {im->options->pg_dump,
                                arena_printf(&im->arena, "--dbname=%s", conninfo_format(&source, false, &im->arena)),
                                "--schema-only",

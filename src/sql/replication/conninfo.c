@@ -11,7 +11,8 @@
 enum { CONNECT_TIMEOUT_S = 10, CONNECT_TIMEOUT_S_MAX = 3600 };
 
 static const char *const key_names[CONNINFO_KEYS] = {
-    "host",   "port", "user", "password", "dbname", "sslmode", "sslrootcert", "connect_timeout", "application_name",
+    "host",   "port",    "user",        "password",        "password_file",
+    "dbname", "sslmode", "sslrootcert", "connect_timeout", "application_name",
     "options"};
 
 struct parser {
@@ -33,8 +34,8 @@ static bool set_value(struct parser *p, struct bytes key, const char *value)
         return true;
     }
     sql_unsupported(p->err, "an option of this connection string");
-    return sql_hint(p->err, "The options are host, port, user, password, dbname, sslmode, sslrootcert, "
-                            "connect_timeout, application_name and options.");
+    return sql_hint(p->err, "The options are host, port, user, password, password_file, dbname, sslmode, "
+                            "sslrootcert, connect_timeout, application_name and options.");
 }
 
 static bool parse_pairs(struct parser *p, const char *at)
@@ -150,6 +151,8 @@ static bool read_settings(struct parser *p)
     struct conninfo *info = p->out;
     const char *mode = info->values[CONNINFO_SSLMODE], *timeout = info->values[CONNINFO_CONNECT_TIMEOUT];
     if (info->values[CONNINFO_USER] == NULL) return invalid(p, "it names no user");
+    if (info->values[CONNINFO_PASSWORD] != NULL && info->values[CONNINFO_PASSWORD_FILE] != NULL)
+        return invalid(p, "it has both a password and a password_file");
     if (info->values[CONNINFO_DBNAME] == NULL) info->values[CONNINFO_DBNAME] = info->values[CONNINFO_USER];
     if (timeout != NULL && (!bytes_to_u64(bytes_str(timeout), &info->connect_timeout_s) ||
                             info->connect_timeout_s > CONNECT_TIMEOUT_S_MAX))

@@ -1,7 +1,7 @@
 /* conninfo.h - PostgreSQL's connection strings: `host=a dbname=b`, or `postgres://user:password@a/b`.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   says where a source is and how to log in. Nothing comes from the environment or from files of passwords.
+ * Purpose:   says where a source is and how to log in. Nothing comes from the environment, and the caller reads a password_file.
  * Threading: pure.
  * Errors:    they quote nothing of the string, as any part of a malformed one may belong to the password. */
 #ifndef CAIRN_SQL_REPLICATION_CONNINFO_H
@@ -17,6 +17,7 @@ enum conninfo_key {
     CONNINFO_PORT,
     CONNINFO_USER,
     CONNINFO_PASSWORD,
+    CONNINFO_PASSWORD_FILE,
     CONNINFO_DBNAME,
     CONNINFO_SSLMODE,
     CONNINFO_SSLROOTCERT,

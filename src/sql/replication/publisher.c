@@ -5,13 +5,16 @@
 #include <stdlib.h>
 
 #include "sql/catalog/slots.h"
+#include "sql/replication/password_file.h"
 
 bool publisher_connect(struct sql_txn *txn, const struct subscription *subscription, struct arena *arena,
                        struct remote **out, struct sql_error *err)
 {
     struct conninfo info;
     struct remote_options options = {txn->engine->options.loop, txn, &info, subscription->name, .replication = true};
-    if (!conninfo_parse(subscription->connection, arena, &info, err) || !remote_open(&options, out, err)) return false;
+    if (!conninfo_parse(subscription->connection, arena, &info, err) || !password_file_read(txn, &info, arena, err) ||
+        !remote_open(&options, out, err))
+        return false;
     if (remote_version(*out) >= PUBLISHER_VERSION_MIN) return true;
     remote_close(*out);
     *out = NULL;
