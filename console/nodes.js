@@ -6,7 +6,8 @@ import { badge, h, swatch } from './dom.js';
 const TONES = { up: 'good', slow: 'warn', suspect: 'warn', down: 'bad' };
 
 export const nodeName = node => h('strong', {}, swatch(node.id - 1), `Node ${node.id}`);
-export const nodeState = node => node.draining && node.state === 'up' ? badge('warn', 'draining') : badge(TONES[node.state], node.state);
+export const nodeState = node => node.replaced ? badge('warn', 'replaced')
+  : node.draining && node.state === 'up' ? badge('warn', 'draining') : badge(TONES[node.state], node.state);
 
 export function zones(showNode) {
   const byZone = new Map();

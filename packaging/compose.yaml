@@ -1,5 +1,6 @@
 # Three nodes on one machine, on its loopback ports 7000 to 7002. This file has not been tested.
 # From the root of the repository:  docker compose -f packaging/compose.yaml up --build
+# The first time, also:             docker compose -f packaging/compose.yaml exec node1 cairn init
 name: cairn
 
 x-node: &node
@@ -10,6 +11,7 @@ x-node: &node
   stop_grace_period: 30s
   environment:
     CAIRN_LISTEN: 0.0.0.0:7000
+    CAIRN_JOIN: node1:7000,node2:7000,node3:7000
     CAIRN_INSECURE: "yes"
     CAIRN_SHARDS: "1"
 
@@ -21,14 +23,12 @@ services:
     volumes: ["node1:/var/lib/cairn"]
   node2:
     <<: *node
-    command: serve --advertise node2:7000 --join node1:7000
-    depends_on: [node1]
+    command: serve --advertise node2:7000
     ports: ["127.0.0.1:7001:7000"]
     volumes: ["node2:/var/lib/cairn"]
   node3:
     <<: *node
-    command: serve --advertise node3:7000 --join node1:7000
-    depends_on: [node1]
+    command: serve --advertise node3:7000
     ports: ["127.0.0.1:7002:7000"]
     volumes: ["node3:/var/lib/cairn"]
 

@@ -8,6 +8,7 @@
 #include "blob/keeper/keeper.h"
 #include "blob/service_internal.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_replaced.h"
 #include "router/gate/gate.h"
 
 #define MIB         ((uint64_t)1 << 20)
@@ -193,8 +194,9 @@ static struct member member_of(struct blob_service *s, const struct catalog_node
     /* The detector's word, on which all nodes soon agree, rather than the state of this node's own connection. */
     m.reachable = m.state == MEMBER_REMOVED ? service_distance(s, node->id) < DISTANCE_SHUNNED
                                             : !peer->down || node->id == service_self(s);
-    m.lost = !m.reachable && peer->down && s->options.lost_after_ns != 0 &&
-             now_ns - peer->down_since_ns >= s->options.lost_after_ns;
+    m.lost = !m.reachable && peer->down &&
+             ((s->options.lost_after_ns != 0 && now_ns - peer->down_since_ns >= s->options.lost_after_ns) ||
+              catalog_node_is_replaced(s->catalog, node));
     return m;
 }
 

@@ -28,11 +28,14 @@ static int help_main(int argc, char **argv);
 
 /* Every command is one row here. */
 static const struct cli_command commands[] = {
-    {"serve", "[--listen HOST:PORT] [--data DIR] [--join HOST:PORT] …", "runs one node",
+    {"serve", "[--listen HOST:PORT] [--data DIR] [--join HOST:PORT,…] …", "runs one node",
      "Without arguments, it runs a one-node cluster on 127.0.0.1:7000 with its data in ./cairn-data.\n"
      "Clients, HTTP (/status.json, /metrics, /health) and other nodes all use the one port.\n"
      "SIGINT and SIGTERM stop the node cleanly.",
      serve_main, serve_help},
+    {"init", "[--wait TIME] [--address HOST:PORT]", "founds the cluster of new nodes that were all started with --join",
+     "Run it once. It founds a cluster only if every node in the --join list answers that it is empty.", init_main,
+     init_help},
     {"local", "--nodes N [--port P] [--dir D] [--fresh] [-- SETTING …]", "runs a cluster of N nodes on this machine",
      "Stays in the foreground, and Ctrl-C stops all nodes. The same command starts them again with "
      "their data.\n"

@@ -74,6 +74,8 @@ int user_main(int argc, char **argv);
 void user_help(void);
 int serve_main(int argc, char **argv);
 void serve_help(void);
+int init_main(int argc, char **argv);
+void init_help(void);
 int local_main(int argc, char **argv);
 void local_help(void);
 int status_main(int argc, char **argv);

@@ -212,6 +212,11 @@ static const json_t *health_of(const struct cluster *c, uint64_t node_id)
     return find(json_object_get(by, "nodes"), "id", node_id);
 }
 
+static bool is_replaced(const struct cluster *c, const struct asked *a)
+{
+    return a->status == NULL && json_is_true(json_object_get(health_of(c, a->id), "replaced"));
+}
+
 /* "eu/a", with what is known of the two. */
 static const char *site_text(const json_t *n, char out[80])
 {
@@ -236,7 +241,8 @@ void print_nodes(const struct cluster *c)
         uint64_t clients = 0, leads = 0;
         const char *state = text(health, "state");
         if (json_is_integer(json_object_get(health, "since_ms"))) print_uptime(num(health, "since_ms"), since);
-        if (s == NULL && !a->refused && strcmp(state, "up") == 0) state = "no answer";
+        if (is_replaced(c, a)) state = "replaced";
+        else if (s == NULL && !a->refused && strcmp(state, "up") == 0) state = "no answer";
         else if (strcmp(state, "up") == 0 && json_is_true(json_object_get(n, "draining"))) state = "draining";
         else if (s != NULL && !json_is_true(json_object_get(json_object_get(s, "health"), "ready")))
             state = "not ready";
@@ -513,6 +519,16 @@ static size_t print_health(const struct cluster *c, uint64_t node_id, size_t n)
     n = problem(n);
     if (strcmp(state, "up") == 0) printf("node %" PRIu64 ": %s\n", node_id, reason);
     else printf("node %" PRIu64 " is %s: %s\n", node_id, state, reason);
+    return n;
+}
+
+static size_t print_replaced(const struct cluster *c, const struct asked *a, size_t n)
+{
+    n = problem(n);
+    printf("an empty node has taken the address of node %" PRIu64 ", which has %" PRIu64
+           " replicas left, and is retired once nothing "
+           "depends on its disk. If that is only not mounted, mount it and restart the node\n",
+           a->id, num(find(json_object_get(c->seen, "nodes"), "id", a->id), "copies"));
     return n;
 }
 
@@ -817,6 +833,10 @@ static size_t print_problems(const struct cluster *c)
         const char *state = text(health_of(c, a->id), "state");
         bool known_silent = strcmp(state, "down") == 0 || strcmp(state, "suspect") == 0;
         size_t before = n;
+        if (is_replaced(c, a)) {
+            n = print_replaced(c, a, n);
+            continue;
+        }
         n = print_health(c, a->id, n);
         if (a->status == NULL && a->why_not[0] != 0 && !(known_silent && n != before)) {
             n = problem(n);

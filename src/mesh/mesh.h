@@ -75,7 +75,9 @@ enum mesh_kind { /* what is in the body; the layer named decodes it */
                  MESH_QUERY, /* query: between the workers of a distributed query */
                  MESH_TIME,  /* data: a snapshot asks for the node's time (replica/txn/node_time.h) */
                  MESH_TIME_REPLY,
-                 MESH_PINS, /* data → stores: the history that long readers need (replica/txn/pins.h) */
+                 MESH_PINS,  /* data → stores: the history that long readers need (replica/txn/pins.h) */
+                 MESH_EMPTY, /* node: is this node in a cluster, and which directory has it? A call (node/founding.h) */
+                 MESH_EMPTY_REPLY,
                  MESH_KIND_COUNT
 };
 
@@ -124,6 +126,9 @@ struct mesh_options {
     void (*left)(void *ctx); /* a connection given to mesh_accept has ended (for the port's count); may be NULL */
     /* A peer knows of another incarnation of this node, and refuses this one; may be NULL. */
     void (*fenced)(void *ctx, const char *text);
+    /* A member of some cluster has connected to find one of that cluster's nodes, and this node is not in it. Also called while this
+     * node has no id. May be NULL. */
+    void (*stranger)(void *ctx);
     /* Gets a call in place of `deliver` if the caller's binary is older than the cluster version; NULL: it is delivered. */
     void (*outdated_call)(void *ctx, const struct mesh_frame *f, uint16_t callers_version);
     void *ctx;
@@ -178,6 +183,9 @@ void mesh_accept(struct mesh *m, struct env_stream *s, struct bytes first);
  * reason) to done, closes. */
 void mesh_call(struct mesh *m, const char *address, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
                void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx);
+/* The same without naming this node or its cluster, so that any node takes the call. */
+void mesh_call_unnamed(struct mesh *m, const char *address, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
+                       void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx);
 /* Answers a frame that came from a node without id, on its own connection. conn stays valid until then or until it
  * breaks. */
 void mesh_answer(struct mesh *m, void *conn, enum mesh_kind kind, struct bytes body);

@@ -14,7 +14,7 @@ struct mesh_call {
     struct mesh_cutter in;
     struct buf request; /* magic, hello, frame */
     bool greeted;
-    struct mesh_hello hello; /* theirs */
+    struct mesh_hello mine, hello; /* hello: theirs */
     char address[MESH_ADDRESS_MAX];
     void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not);
     void *ctx;
@@ -60,11 +60,9 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
         return call_fail(c, text);
     }
     if (!c->greeted) {
-        struct mesh_hello mine;
         if (f->kind != MESH_HELLO) return call_fail(c, "it did not greet");
-        mesh_hello_of(c->mesh, MESH_LANE_CALL, 0, &mine);
         enum status st = mesh_hello_decode(f->body, &c->hello, &err);
-        if (st == ST_OK) st = mesh_hello_check(&mine, &c->hello, c->address, &err);
+        if (st == ST_OK) st = mesh_hello_check(&c->mine, &c->hello, c->address, &err);
         if (st != ST_OK) return call_fail(c, err.text);
         c->greeted = true;
         c->in.body_max = c->mesh->o.frame_bytes_max;
@@ -102,8 +100,9 @@ static void on_timer(struct env_timer *timer)
     call_fail(c, c->stream != NULL ? "no answer in time" : "too many calls are under way");
 }
 
-void mesh_call(struct mesh *m, const char *address, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
-               void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx)
+static void call_start(struct mesh *m, bool named, const char *address, enum mesh_kind kind, struct bytes body,
+                       uint64_t timeout_ns,
+                       void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx)
 {
     ASSERT(kind > MESH_PONG && kind < MESH_KIND_COUNT && body.n <= m->o.frame_bytes_max && done != NULL);
     struct mesh_call *c = mem_zalloc(sizeof *c);
@@ -119,11 +118,27 @@ void mesh_call(struct mesh *m, const char *address, enum mesh_kind kind, struct 
         env_timer_start(&c->timer, 0);
         return;
     }
-    struct mesh_hello hello;
-    mesh_hello_of(m, MESH_LANE_CALL, 0, &hello);
+    mesh_hello_of(m, MESH_LANE_CALL, 0, &c->mine);
+    if (!named) {
+        c->mine.from_node = 0;
+        c->mine.lineage = (struct lineage){0};
+        memset(c->mine.cluster_id, 0, sizeof c->mine.cluster_id);
+    }
     mesh_magic_put(m, &c->request);
-    mesh_hello_put(&c->request, &hello);
+    mesh_hello_put(&c->request, &c->mine);
     mesh_frame_put(&c->request, (uint8_t)kind, MESH_NODE, (struct bytes){0}, body, true);
     c->stream = env_connect(m->o.loop, address, &call_events, c, on_connected);
     env_timer_start(&c->timer, timeout_ns);
+}
+
+void mesh_call(struct mesh *m, const char *address, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
+               void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx)
+{
+    call_start(m, true, address, kind, body, timeout_ns, done, ctx);
+}
+
+void mesh_call_unnamed(struct mesh *m, const char *address, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
+                       void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx)
+{
+    call_start(m, false, address, kind, body, timeout_ns, done, ctx);
 }

@@ -168,6 +168,9 @@ static bool on_hello(struct mesh_conn *c, struct mesh_frame *f)
     struct buf b = {0};
     if (f->kind != MESH_HELLO) return conn_refuse(c, MESH_REFUSED_FAULT, "the first frame is not a hello");
     enum status st = mesh_hello_decode(f->body, &c->hello, &err);
+    bool stranger = st == ST_OK && c->hello.to_node != 0 &&
+                    memcmp(m->o.cluster_id, c->hello.cluster_id, sizeof m->o.cluster_id) != 0;
+    if (stranger && m->o.stranger != NULL) m->o.stranger(m->o.ctx);
     if (st == ST_OK && m->o.node_id == 0 && c->hello.lane != MESH_LANE_CALL) {
         /* A node that is starting has no identity to compare yet: not a mismatch, which would keep the peer off for long. */
         conn_end(c);
@@ -176,7 +179,7 @@ static bool on_hello(struct mesh_conn *c, struct mesh_frame *f)
     if (st == ST_OK) {
         mesh_hello_of(m, c->hello.lane, 0, &mine);
         st = mesh_hello_check(&mine, &c->hello, env_stream_peer(c->stream), &err);
-        if (c->hello.to_node != 0 && memcmp(mine.cluster_id, c->hello.cluster_id, sizeof mine.cluster_id) != 0) {
+        if (stranger) {
             m->mistaken_for = c->hello.to_node;
             m->mistaken_ns = c->heard_ns;
         }
@@ -235,7 +238,8 @@ static bool on_frame(void *ctx, struct mesh_frame *f)
     if (f->kind <= MESH_PONG || (f->kind >= MESH_ANSWER))
         return conn_refuse(c, MESH_REFUSED_FAULT, "a frame of a kind that only the mesh itself sends");
     bool call = c->id != 0;
-    if (call && (c->asked || (c->hello.from_node == 0 && f->kind != MESH_JOIN && f->kind != MESH_WHO)))
+    if (call &&
+        (c->asked || (c->hello.from_node == 0 && f->kind != MESH_JOIN && f->kind != MESH_WHO && f->kind != MESH_EMPTY)))
         return conn_refuse(c, MESH_REFUSED_FAULT,
                            c->asked ? "a second frame in a call" : "a node without id may only ask to join");
     if (f->kind >= MESH_KIND_COUNT || !mesh_shard_of(m, f->endpoint, &shard)) {

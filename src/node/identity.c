@@ -10,6 +10,8 @@
 #define MAGIC  0x44495243u /* "CRID" */
 #define FORMAT 1
 
+enum { FLAG_FOUNDER = 1, FLAG_FOUNDING = 2, FLAG_MISTAKEN = 4 };
+
 enum status identity_save(struct env *env, const char *dir, const struct identity *id, struct error *err)
 {
     char path[600], tmp[620];
@@ -23,7 +25,8 @@ enum status identity_save(struct env *env, const char *dir, const struct identit
     buf_put(&b, id->uuid, 16);
     buf_put(&b, id->cluster_id, 16);
     buf_put_u64(&b, id->node_id);
-    buf_put_u8(&b, id->founder);
+    buf_put_u8(&b, (id->founder ? FLAG_FOUNDER : 0) | (id->founding ? FLAG_FOUNDING : 0) |
+                       (id->mistaken ? FLAG_MISTAKEN : 0));
     buf_put_u8(&b, id->opened);
     buf_put_u16(&b, id->stores);
     for (uint16_t i = 0; i < id->stores; i++) buf_put(&b, id->store_ids[i], 16);
@@ -59,7 +62,10 @@ static enum status read_identity(struct bytes file, const char *path, struct ide
     memcpy(out->uuid, uuid.p, 16);
     memcpy(out->cluster_id, cluster.p, 16);
     out->node_id = reader_u64(&r);
-    out->founder = reader_u8(&r) != 0;
+    uint8_t flags = reader_u8(&r);
+    out->founder = flags & FLAG_FOUNDER;
+    out->founding = flags & FLAG_FOUNDING;
+    out->mistaken = flags & FLAG_MISTAKEN;
     out->opened = reader_u8(&r) != 0;
     out->stores = reader_u16(&r);
     if (r.failed || out->stores == 0 || out->stores > IDENTITY_STORES_MAX)

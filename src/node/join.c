@@ -6,18 +6,23 @@
  * MESH_WHO:        format u8 | cluster id 16 | node id u64 | lineage
  * MESH_WHO_REPLY:  status u8 (ok; denied: by the catalog it must not start, ever; exists: it must not now, for another process
  *                  answered in its name; busy: another incarnation is heard still, or can't be told from a copy's; stale: the one
- *                  asked is of another cluster, at an address that one of this cluster may have had) | lp text | wall ms u64 */
+ *                  asked is of another cluster, at an address that one of this cluster may have had; not ready: the
+ *                  one asked is in no cluster, or is the caller itself) | lp text | wall ms u64 */
 #include <stdio.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mutation.h"
+#include "model/catalog/catalog_replaced.h"
 #include "model/catalog/catalog_version.h"
 #include "model/result.h"
+#include "node/init.h"
 #include "node/node_internal.h"
+#include "node/replace.h"
 #include "table/place.h"
 
 #define JOIN_FORMAT   1
-#define JOIN_RETRY_NS (500 * NS_PER_MS)
+#define JOIN_RETRY_NS (500 * NS_PER_MS) /* for a round through the --join list */
 
 #define UNHEARD_NS    (2 * NS_PER_S) /* a start that is not in the catalog by then: perhaps the others have moved */
 
@@ -80,6 +85,27 @@ static bool save_start(struct node *n)
     return st == ST_OK;
 }
 
+/* ---- the --join list ---- */
+
+static bool is_own_address(const struct node *n, const char *address) { return strcmp(address, n->advertise) == 0; }
+
+static unsigned count_listed_others(const struct node *n)
+{
+    char address[ADDRESS_BYTES];
+    unsigned count = 0;
+    for (size_t i = 0; address_list_at(n->join, i, address); i++) count += !is_own_address(n, address);
+    return count;
+}
+
+unsigned node_call_listed(struct node *n, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
+                          void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx)
+{
+    char address[ADDRESS_BYTES];
+    for (size_t i = 0; address_list_at(n->join, i, address); i++)
+        if (!is_own_address(n, address)) mesh_call(n->shards[0].mesh, address, kind, body, timeout_ns, done, ctx);
+    return count_listed_others(n);
+}
+
 /* ---- asking to join ---- */
 
 static void ask(struct node *n);
@@ -120,17 +146,23 @@ static void joined(struct node *n, struct reader *r)
         n->asks = 0;
         ask_others(n);
     } else {
-        diag(DIAG_INFO, "node.joined node=%llu through=%s", (unsigned long long)id, n->join);
+        diag(DIAG_INFO, "node.joined node=%llu through=%s", (unsigned long long)id, n->joining);
         open_all(n);
         node_make_control(n, c);
     }
     catalog_unref(c);
 }
 
+static void ask_later(struct node *n) { env_timer_start(&n->join_timer, JOIN_RETRY_NS / address_list_count(n->join)); }
+
 static void on_answer(void *ctx, const struct mesh_frame *f, const char *why_not)
 {
     struct node *n = ctx;
-    if (n->stopping) return;
+    if (n->stopping || n->founded_ns != 0) return;
+    if (n->join_void && !MUTATION("admission_outlives_its_cluster")) {
+        ask_later(n);
+        return;
+    }
     if (f != NULL && f->kind == MESH_JOIN_REPLY) {
         struct reader r = reader_of(f->body);
         uint8_t status = reader_u8(&r);
@@ -141,34 +173,41 @@ static void on_answer(void *ctx, const struct mesh_frame *f, const char *why_not
             return;
         }
         if (status == ST_DENIED || status == ST_VERSION || status == ST_EXISTS) {
-            char line[400];
-            snprintf(line, sizeof line, "%s does not let this node join: %.*s", n->join, (int)MIN(text.n, 300),
+            char line[620];
+            snprintf(line, sizeof line, "%s does not let this node join: %.*s", n->joining, (int)MIN(text.n, 300),
                      (const char *)text.p);
             if (status == ST_DENIED && n->identity.node_id != 0) node_fence(n, line);
             else node_fail(n, (enum status)status, line);
             return;
         }
-        diag(DIAG_INFO, "node.join_again through=%s why=\"%.*s\"", n->join, (int)MIN(text.n, 200),
-             (const char *)text.p);
-    } else if (n->joins % 10 == 1) {
-        diag(DIAG_WARN, "node.join_again through=%s why=\"%s\"", n->join,
-             why_not != NULL ? why_not : "unexpected answer");
+        snprintf(n->join_text, sizeof n->join_text, "%.90s: %.*s", n->joining, (int)MIN(text.n, 200),
+                 (const char *)text.p);
+    } else {
+        snprintf(n->join_text, sizeof n->join_text, "%s", why_not != NULL ? why_not : "unexpected answer");
     }
-    env_timer_start(&n->join_timer, JOIN_RETRY_NS);
+    if ((n->joins - 1) / address_list_count(n->join) % 10 == 0)
+        diag(f != NULL ? DIAG_INFO : DIAG_WARN, "node.join_again through=%s why=\"%s\"", n->joining, n->join_text);
+    ask_later(n);
 }
 
 static void ask(struct node *n)
 {
-    if (n->identity.node_id == 0 && strcmp(n->join, n->advertise) == 0) {
+    size_t count = address_list_count(n->join);
+    if (n->identity.node_id == 0 && is_own_address(n, n->join)) {
         node_fail(n, ST_INVALID,
                   "--join names this node itself: give the address of a member of the cluster, or leave it out "
                   "to found one");
         return;
     }
+    address_list_at(n->join, n->joins++ % count, n->joining);
+    if (n->init != NULL || is_own_address(n, n->joining)) {
+        ask_later(n);
+        return;
+    }
     struct buf body = {0};
     /* A node that has lost its copy of the catalog must not end up in another cluster than its data. */
     if (n->identity.node_id != 0) mesh_set_self(n->shards[0].mesh, n->identity.node_id, n->identity.cluster_id);
-    n->joins++;
+    n->join_void = false;
     ask_clocks(n);
     buf_put_u8(&body, JOIN_FORMAT);
     buf_put(&body, n->identity.uuid, 16);
@@ -176,7 +215,7 @@ static void ask(struct node *n)
     buf_put_lp(&body, bytes_str(n->advertise));
     lineage_put(&n->identity.lineage, &body);
     catalog_put_site(&n->options.site, &body);
-    mesh_call(n->shards[0].mesh, n->join, MESH_JOIN, buf_view(&body), 5 * NS_PER_S, on_answer, n);
+    mesh_call(n->shards[0].mesh, n->joining, MESH_JOIN, buf_view(&body), 5 * NS_PER_S, on_answer, n);
     buf_deinit(&body);
 }
 
@@ -186,6 +225,7 @@ struct joining {
     struct request request;
     struct shard *shard;
     void *conn;
+    bool may_replace; /* a member that has the same address */
 };
 
 static void answer(struct shard *s, void *conn, enum status st, struct bytes text, uint64_t id)
@@ -218,6 +258,7 @@ static void join_proposed(struct request *r)
     } else {
         bool exists = result.bytes.n > 6 && memcmp(result.bytes.p, "EXISTS", 6) == 0;
         bool denied = result.bytes.n > 6 && memcmp(result.bytes.p, "DENIED", 6) == 0;
+        exists = exists && !j->may_replace; /* else this node's catalog was behind, and the next request makes room */
         answer(j->shard, j->conn, exists ? ST_EXISTS : denied ? ST_DENIED : ST_UNAVAILABLE, result.bytes, 0);
     }
     buf_deinit(&r->body);
@@ -245,6 +286,18 @@ enum status join_decode(struct bytes body, uint8_t uuid[16], char *address, size
     return ST_OK;
 }
 
+static void refuse(struct shard *s, void *conn, enum status st, const char *text)
+{
+    answer(s, conn, st, bytes_str(text), 0);
+}
+
+static bool knows_directory(const struct catalog *c, const uint8_t uuid[16])
+{
+    for (size_t i = 0; i < c->node_count; i++)
+        if (memcmp(c->nodes[i].uuid, uuid, sizeof c->nodes[i].uuid) == 0) return true;
+    return false;
+}
+
 void node_on_join(struct shard *s, const struct mesh_frame *f)
 {
     uint8_t uuid[16];
@@ -259,12 +312,18 @@ void node_on_join(struct shard *s, const struct mesh_frame *f)
         answer(s, conn, st, bytes_str(err.text), 0);
         return;
     }
-    if (s->catalog == NULL || s->catalog->epoch == 0) {
-        answer(s, conn, ST_UNAVAILABLE, BYTES_LIT("this node is not part of a cluster yet"), 0);
+    if (s->catalog == NULL || s->catalog->epoch == 0 || s->node->identity.founding) {
+        refuse(s, conn, ST_UNAVAILABLE, "this node is not part of a cluster yet");
+        return;
+    }
+    bool may_replace = s->catalog->cluster_version >= CLUSTER_VERSION_2 && !knows_directory(s->catalog, uuid);
+    const struct catalog_node *member = may_replace ? catalog_member_at(s->catalog, address) : NULL;
+    if (member != NULL) {
+        replace_make_room(s, member, uuid, refuse, conn);
         return;
     }
     struct joining *j = mem_zalloc(sizeof *j);
-    *j = (struct joining){.shard = s, .conn = conn};
+    *j = (struct joining){.shard = s, .conn = conn, .may_replace = may_replace};
     j->request = (struct request){.kind = REQUEST_WRITE,
                                   .table = TABLE_CATALOG,
                                   .opcode = CATALOG_JOIN,
@@ -361,7 +420,7 @@ static void on_found_timer(struct env_timer *timer)
 {
     struct node *n = CONTAINER_OF(timer, struct node, found_timer);
     struct shard *s = &n->shards[0];
-    if (n->stopping) return;
+    if (n->stopping || n->refuses) return;
     const struct catalog *c = control_catalog(n->control);
     if (c->epoch == 0) {
         struct replica *meta = shard_replica(s, PARTITION_META);
@@ -406,6 +465,31 @@ static struct catalog *founders_catalog(const struct node *n)
         .replica_id = 1, .store = store_addr(n->identity.node_id, 0), .roles = RAFT_VOTER, .initial = true};
     catalog_set_partition(c, &meta);
     return c;
+}
+
+static enum status become_founder(struct node *n, struct error *err)
+{
+    n->identity.node_id = 1;
+    n->identity.founder = true;
+    n->founded_ns = MAX(env_now_ns(n->env), 1);
+    env_random(n->env, n->identity.cluster_id, 16);
+    return identity_save(n->env, n->dir, &n->identity, err);
+}
+
+static struct catalog *route_to_itself(struct node *n)
+{
+    struct catalog *c = founders_catalog(n);
+    gate_set_self(n->shards[0].gate, n->identity.node_id);
+    gate_set_catalog(n->shards[0].gate, c);
+    return c;
+}
+
+/* Only now may others join. Before, a crash makes the founder begin again; afterwards, a missing catalog is fetched from them. */
+void node_catalog_saved(struct node *n)
+{
+    if (!n->identity.founding) return;
+    n->identity.founding = false;
+    save_start(n);
 }
 
 /* ---- coming back: may this start be? ---- */
@@ -456,10 +540,36 @@ static void come_back(struct node *n)
         node_on_shard(n, i, has_peers ? open_in_doubt : shard_open_stores, NULL);
 }
 
+enum status node_found_now(struct node *n, struct error *err)
+{
+    ASSERT(n->identity.node_id == 0);
+    env_timer_stop(&n->join_timer);
+    n->identity.founding = true;
+    enum status st = become_founder(n, err);
+    if (st != ST_OK) {
+        node_fail(n, st, err->text);
+        return st;
+    }
+    diag(DIAG_INFO, "node.founded join=%s", n->join);
+    n->ask_catalog = route_to_itself(n);
+    come_back(n);
+    return ST_OK;
+}
+
 static void asked_all(struct node *n)
 {
     if (n->fenced) return;
-    if (n->ask_catalog == NULL && !n->ask_heard) { /* nobody has said yet that it may */
+    /* One stranger among several proves nothing: it may be a member that has lost its disk. */
+    if (n->ask_strangers != 0 && n->ask_strangers == count_listed_others(n)) {
+        char text[900];
+        snprintf(
+            text, sizeof text,
+            "the node given with --join (%.200s) is of another cluster than the data in '%s', which is node %llu's: leave "
+            "--join out to start that one again, or give an empty directory to join",
+            n->join, n->dir, (unsigned long long)n->identity.node_id);
+        n->fenced = true;
+        node_fail(n, ST_DENIED, text);
+    } else if (n->ask_catalog == NULL && !n->ask_heard) { /* nobody has said yet that it may */
         n->asks--;
         env_timer_start(&n->ask_timer, JOIN_RETRY_NS);
     } else if (!n->ask_busy && n->ask_catalog == NULL) {
@@ -476,21 +586,11 @@ static void asked_all(struct node *n)
 
 static void on_who_answer(void *ctx, const struct mesh_frame *f, const char *why_not);
 
-/* Of the node given with --join, though this one has a cluster already: it had better be the same. */
+/* Of a node given with --join, though this one has a cluster already: it had better be the same. */
 static void on_join_answer(void *ctx, const struct mesh_frame *f, const char *why_not)
 {
     struct node *n = ctx;
-    if (f != NULL && f->kind == MESH_WHO_REPLY && f->body.n != 0 && f->body.p[0] == ST_STALE && !n->stopping &&
-        !n->fenced) {
-        char text[600];
-        snprintf(
-            text, sizeof text,
-            "the node given with --join (%s) is of another cluster than the data in '%s', which is node %llu's: leave "
-            "--join out to start that one again, or give an empty directory to join",
-            n->join, n->dir, (unsigned long long)n->identity.node_id);
-        n->fenced = true;
-        node_fail(n, ST_DENIED, text);
-    }
+    n->ask_strangers += f != NULL && f->kind == MESH_WHO_REPLY && f->body.n != 0 && f->body.p[0] == ST_STALE;
     on_who_answer(ctx, f, why_not);
 }
 
@@ -504,7 +604,7 @@ static void on_who_answer(void *ctx, const struct mesh_frame *f, const char *why
         struct reader r = reader_of(f->body);
         uint8_t status = reader_u8(&r);
         struct bytes text = reader_lp(&r);
-        n->ask_heard = true;
+        n->ask_heard = n->ask_heard || (status != ST_STALE && status != ST_NOT_READY);
         if (status == ST_BUSY || status == ST_DENIED || status == ST_EXISTS || status == ST_VERSION)
             snprintf(n->ask_text, sizeof n->ask_text, "%.*s", (int)MIN(text.n, sizeof n->ask_text - 1),
                      (const char *)text.p);
@@ -544,11 +644,11 @@ static void ask_others(struct node *n)
     n->asks++;
     n->ask_busy = n->ask_heard = false;
     who_put_question(n, &body);
-    bool joins = n->join[0] != 0 && strcmp(n->join, n->advertise) != 0;
-    n->asks_out = (unsigned)asked.count + joins;
+    n->ask_strangers = 0;
+    n->asks_out = (unsigned)asked.count;
     for (size_t i = 0; i < asked.count; i++)
         mesh_call(n->shards[0].mesh, asked.addresses[i], MESH_WHO, buf_view(&body), ASK_NS, on_who_answer, n);
-    if (joins) mesh_call(n->shards[0].mesh, n->join, MESH_WHO, buf_view(&body), ASK_NS, on_join_answer, n);
+    n->asks_out += node_call_listed(n, MESH_WHO, buf_view(&body), ASK_NS, on_join_answer, n);
     if (n->asks_out == 0) asked_all(n);
     buf_deinit(&body);
 }
@@ -570,7 +670,7 @@ static enum status judge_start(struct shard *s, const struct who *w, char *why, 
     struct incarnation now = lineage_now(lineage), own = lineage_now(&n->identity.lineage);
     const struct catalog_node *known = s->catalog != NULL ? catalog_node(s->catalog, node_id) : NULL;
     if (node_id == n->identity.node_id) {
-        if (now.boot == own.boot && now.id == own.id) return ST_OK; /* it called itself */
+        if (now.boot == own.boot && now.id == own.id) return ST_NOT_READY; /* it called itself */
         snprintf(why, max,
                  "node %llu runs already, at %s: the data directory given is a copy of that node's. Two processes with "
                  "one identity would break every promise; to have another node, join one with an empty directory",
@@ -641,6 +741,8 @@ void node_on_who(struct shard *s, const struct mesh_frame *f)
             "cairn for both",
             (unsigned long long)s->node->identity.node_id, format, WHO_FORMAT);
         answer_who(s, f->conn, ST_VERSION, why);
+    } else if (s->node->identity.node_id == 0) {
+        answer_who(s, f->conn, ST_NOT_READY, "this node is in no cluster yet");
     } else if (memcmp(cluster, s->node->identity.cluster_id, 16) != 0) {
         answer_who(s, f->conn, ST_STALE, "this node is of another cluster");
     } else if (node_enter(s->node)) {
@@ -671,7 +773,9 @@ void node_found_or_join(struct node *n)
     env_timer_init(n->shards[0].loop, &n->join_timer, on_join_timer);
     env_timer_init(n->shards[0].loop, &n->found_timer, on_found_timer);
     env_timer_init(n->shards[0].loop, &n->ask_timer, on_ask_timer);
-    bool joins = n->join[0] != 0;
+    bool joins = n->join[0] != 0 && !n->identity.founding;
+    if (MUTATION("listed_node_founds") && strncmp(n->join, n->advertise, strlen(n->advertise)) == 0) joins = false;
+    if (n->options.keep_new_cluster) n->identity.mistaken = false;
     enum status st = n->identity.node_id == 0 && joins ? ST_NOT_FOUND : control_load(n->env, n->dir, &c, &err);
     const struct catalog_node *self = c != NULL ? catalog_node(c, n->identity.node_id) : NULL;
     if (self != NULL) lineage_trim(&n->identity.lineage, self->incarnation);
@@ -691,22 +795,13 @@ void node_found_or_join(struct node *n)
         st = error_set(&err, ST_CORRUPT,
                        "'%s/catalog' is missing: start again with --join ADDRESS of another node to fetch it", n->dir);
     if (st == ST_NOT_FOUND) st = ST_OK;
-    if (st == ST_OK && n->identity.node_id == 0) {
-        n->identity.node_id = 1;
-        n->identity.founder = true;
-        env_random(n->env, n->identity.cluster_id, 16);
-        st = identity_save(n->env, n->dir, &n->identity, &err);
-    }
+    if (st == ST_OK && n->identity.node_id == 0) st = become_founder(n, &err);
     if (st != ST_OK) {
         catalog_unref(c);
         node_fail(n, st, err.text);
         return;
     }
-    if (c == NULL) {
-        c = founders_catalog(n);
-        gate_set_self(n->shards[0].gate, n->identity.node_id);
-        gate_set_catalog(n->shards[0].gate, c);
-    }
+    if (c == NULL) c = route_to_itself(n);
     for (uint16_t i = 0; i < n->shard_count; i++) shard_set_access(&n->shards[i], c); /* before any loop runs */
     n->ask_catalog = c;
     if (c->epoch == 0) come_back(n);

@@ -10,6 +10,7 @@
 #include "node/alert/alert.h"
 #include "node/anti_entropy.h"
 #include "node/console/console.h"
+#include "node/init.h"
 #include "node/node_internal.h"
 #include "node/recover/checkpoint.h"
 #include "router/admin/repartition.h"
@@ -133,6 +134,7 @@ static struct replica *meta_replica(void *ctx)
 static void publish(void *ctx, struct catalog *c)
 {
     struct node *n = ctx;
+    init_refuse_if_mistaken(n);
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, shard_set_catalog, catalog_ref(c));
     peers_on_catalog(n->peers, c);
 }
@@ -140,6 +142,7 @@ static void publish(void *ctx, struct catalog *c)
 static void saved(void *ctx, struct catalog *c)
 {
     struct node *n = ctx;
+    node_catalog_saved(n);
     for (uint16_t i = 0; i < n->shard_count; i++) node_on_shard(n, i, shard_catalog_saved, catalog_ref(c));
 }
 
@@ -305,6 +308,7 @@ static void ask_ready(struct shard *s, void *unused)
 static void on_ready_timer(struct env_timer *timer)
 {
     struct node *n = CONTAINER_OF(timer, struct node, ready_timer);
+    if (n->identity.mistaken) return;
     if (n->shards_ready != n->shard_count) {
         if (n->shards_asked == 0 && n->control != NULL && n->opened == n->shard_count) {
             n->shards_ready = 0;

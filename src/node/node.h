@@ -24,7 +24,8 @@ struct node_options {
     const char *dir;
     const char *listen;    /* "host:port"; port 0: any free one */
     const char *advertise; /* the address told to others; NULL: listen, with the port taken */
-    const char *join;      /* of any member, or NULL */
+    const char *join;      /* addresses of other nodes (address_list.h), or NULL: an empty node founds a cluster */
+    bool keep_new_cluster; /* it serves even if it seems to have founded its cluster by mistake */
     uint16_t stores;       /* when the directory is new; later what is there counts */
     uint32_t partitions;   /* of the default table, when founding */
     uint8_t replicas;      /* wanted copies of the default table's partitions, when founding */

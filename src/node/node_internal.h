@@ -8,6 +8,7 @@
 #include "cluster/control/control.h"
 #include "data/data_node.h"
 #include "mesh/mesh.h"
+#include "node/address_list.h"
 #include "node/alert/rules.h"
 #include "node/identity.h"
 #include "node/node.h"
@@ -116,7 +117,7 @@ struct shard {
 struct node {
     struct env *env;
     struct node_options options;
-    char dir[400], listen[300], advertise[300], join[300];
+    char dir[400], listen[300], advertise[300], join[ADDRESS_LIST_BYTES];
     struct env_file *lock;
     struct identity identity; /* written by shard 0 before the stores are opened, read by all after */
     struct shard *shards;
@@ -142,13 +143,21 @@ struct node {
     struct env_timer join_timer, found_timer, ready_timer, stop_timer, ask_timer;
     /* When the others were last asked to let this node in, and the latest of their wall clocks (0: none). Written as `identity` is. */
     uint64_t asked_ns, others_wall_ms;
-    unsigned joins;
+    unsigned joins;              /* requests to join so far; they go to the entries of `join` in turn */
+    char joining[ADDRESS_BYTES]; /* where the last one went */
+    char join_text[300];         /* why the last one failed */
+    bool join_void;              /* its answer must be ignored */
+    struct init *init;           /* the `cairn init` that is under way here */
+    uint64_t founded_ns;         /* when this process founded the cluster; 0: it did not */
+    uint64_t stranger_ns;        /* mesh_options.stranger was last called; 0: never */
+    unsigned ask_strangers;      /* entries of `join` that have answered as members of another cluster, in this round */
     unsigned asks, asks_out;     /* rounds, and calls under way, of asking the others whether this start may be */
     bool ask_busy;               /* someone hears another incarnation of this node still */
     bool ask_heard;              /* someone answered */
     char ask_text[500];          /* … and says so */
     struct catalog *ask_catalog; /* NULL: not there; who is given with --join is asked first */
     bool fenced;
+    bool refuses; /* init_refuse_if_mistaken has done so */
     bool ready_told, init_proposed;
     bool checkpointing;                  /* one is being made: shard 0's */
     _Atomic bool draining;               /* from node_stop on; written by shard 0, read by all */
@@ -216,6 +225,11 @@ void shard_stats_deinit(struct shard *s);
 
 /* join.c */
 void node_found_or_join(struct node *n);
+enum status node_found_now(struct node *n, struct error *err); /* of an empty node that runs; shard 0 */
+void node_catalog_saved(struct node *n);                       /* shard 0 */
+/* Calls each entry of --join but the node's own address, and returns how many. */
+unsigned node_call_listed(struct node *n, enum mesh_kind kind, struct bytes body, uint64_t timeout_ns,
+                          void (*done)(void *ctx, const struct mesh_frame *answer, const char *why_not), void *ctx);
 void node_on_join(struct shard *s, const struct mesh_frame *f);
 /* The body of MESH_JOIN; address has room for max bytes. */
 enum status join_decode(struct bytes body, uint8_t uuid[16], char *address, size_t max, uint16_t *stores,

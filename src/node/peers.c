@@ -9,7 +9,7 @@
 #include "base/mutation.h"
 #include "node/node_internal.h"
 
-#define CALLED_MAX     24u /* in a round; two rounds at once stay below MESH_CALLS_MAX */
+#define CALLED_MAX     24u /* in a round; two rounds at once and the --join list stay within MESH_CALLS_MAX */
 #define CALL_NS        (400 * NS_PER_MS)
 #define CLOCKS_REST_NS (200 * NS_PER_MS)
 #define LOST_AFTER_NS  (20 * NS_PER_S)
@@ -152,10 +152,7 @@ void peers_exchange_addresses(struct peers *p)
     if (p->address_calls != 0 || MUTATION("addresses_from_catalog_only")) return;
     put_addresses(p, &body);
     p->address_calls = call_members(p, MESH_WHERE, buf_view(&body), on_addresses);
-    if (n->join[0] != 0 && strcmp(n->join, n->advertise) != 0) {
-        p->address_calls++;
-        mesh_call(n->shards[0].mesh, n->join, MESH_WHERE, buf_view(&body), CALL_NS, on_addresses, p);
-    }
+    p->address_calls += node_call_listed(n, MESH_WHERE, buf_view(&body), CALL_NS, on_addresses, p);
     buf_deinit(&body);
 }
 

@@ -22,9 +22,12 @@ static const struct setting rows[] = {
     {"listen", NULL, "HOST:PORT", NULL, "address for clients, other nodes and HTTP; port 0 picks a free port",
      SETTING_ADDRESS, false, OWN(listen)},
     {"data", NULL, "DIR", NULL, "data directory; created if it is missing", SETTING_TEXT, false, OWN(dir)},
-    {"join", NULL, "HOST:PORT", "none: found a cluster",
-     "address of any member of the cluster to join; a member uses it only if its catalog file is missing",
+    {"join", NULL, "HOST:PORT,…", "none: found a cluster",
+     "addresses of nodes of the cluster, which may include this one; an empty node joins them, or waits for 'cairn init'",
      SETTING_ADDRESS, false, OWN(join)},
+    {"keep-new-cluster", NULL, NULL, NULL,
+     "serves a newly founded cluster even if another cluster expects one of its members at this address", SETTING_FLAG,
+     false, NODE(keep_new_cluster), 0, 1},
     {"advertise", NULL, "HOST:PORT", "the one it listens on",
      "the address at which other nodes and clients reach this node", SETTING_ADDRESS, false, OWN(advertise)},
     {"config", NULL, "FILE", "none", "file with one 'name = value' per line; the environment and flags override it",
@@ -301,7 +304,9 @@ static enum status set_text(const struct setting *row, struct settings *s, const
     if (strlen(value) >= row->size)
         return error_set(err, ST_INVALID, "the value is longer than %u bytes: give a shorter %s", row->size - 1u,
                          row->argument);
-    enum status st = row->type == SETTING_ADDRESS ? check_address(value, err) : ST_OK;
+    enum status st = ST_OK;
+    if (row->offset == offsetof(struct settings, join)) st = address_list_check(value, err);
+    else if (row->type == SETTING_ADDRESS) st = check_address(value, err);
     if (st == ST_OK) snprintf((char *)s + row->offset, row->size, "%s", value);
     if (row->offset == offsetof(struct settings, dir)) s->dir_as_written[0] = 0;
     return st;

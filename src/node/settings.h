@@ -17,13 +17,14 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "node/address_list.h"
 #include "node/node.h"
 
 #define SETTINGS_FILE_MAX (64u << 10)
 
 struct settings {
     struct node_options node; /* first, so that a row's place holds for node options alone too */
-    char dir[360], listen[272], advertise[272], join[272], config[360];
+    char dir[360], listen[272], advertise[272], join[ADDRESS_LIST_BYTES], config[360];
     char dir_as_written[400]; /* with its quotes, if the file had it in quotes; else empty */
     char tls[360], cluster_key[64], cluster_key_file[360], audit_log[360], encryption_key_file[360];
     char accept_loss[24];

@@ -21,8 +21,10 @@
 #include "job/standing/standing.h"
 #include "job/topology/topology.h"
 #include "model/catalog/catalog_loss.h"
+#include "node/init.h"
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
+#include "node/replace.h"
 #include "router/admin/repartition.h"
 #include "sql/catalog/catalog.h"
 #include "sql/session/session.h"
@@ -57,6 +59,8 @@ static void deliver(void *ctx, const struct mesh_frame *f)
         node_on_join(s, f);
     } else if (f->kind == MESH_WHO) {
         if (s->index == 0 && f->conn != NULL) node_on_who(s, f);
+    } else if (f->kind == MESH_EMPTY) {
+        if (s->index == 0 && f->conn != NULL) init_on_question(s->node, f);
     } else if (f->kind == MESH_WHERE) {
         if (s->index == 0 && f->conn != NULL && s->node->peers != NULL && !s->node->stopping)
             peers_on_where(s->node->peers, f);
@@ -693,6 +697,7 @@ static void on_tick(struct env_timer *timer)
         if (s->index == 0) mem_reuse_tick();
         shard_tell_stats(s);
         if (s->opened && !s->node->stopping) ask_leaders(s, now);
+        if (s->index == 0 && s->opened && !s->node->stopping) replace_retire(s);
     }
     s->quiet = s->reconciled && s->logs_read && s->freed && !s->clock.starting &&
                id_queue_count(&s->steer) + id_queue_count(&s->transfer) == 0;
@@ -842,6 +847,7 @@ enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct e
                                 .fate = n->options.frame_fate != NULL ? frame_fate : NULL,
                                 .left = mesh_left,
                                 .fenced = mesh_fenced,
+                                .stranger = init_on_stranger,
                                 .outdated_call = node_on_outdated_call,
                                 .ctx = s};
     s->mesh = mesh_new(&mesh);

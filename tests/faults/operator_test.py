@@ -96,6 +96,7 @@ class OperatorTest(unittest.TestCase):
             wiped.start()
             wait_until(lambda: f"another cluster answers at {wiped.address}" in cairn(peer, "status"), "a peer says so")
             wait_until(lambda: "take this address for their node 1" in cairn(wiped, "status"), "the node says so")
+            wait_until(lambda: "OtherCluster on node 1" in cairn(wiped, "alerts"), "the node raises the alert")
 
     def test_idle_clients_leave_the_stores_their_descriptors(self) -> None:
         with Cluster(CAIRN, nodes=0) as cluster:

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Every command and every route of the console, on three nodes with TLS and users. A node that refuses is not down."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
 import json
 import os
 import re
@@ -49,7 +50,8 @@ def cairn(line, address, **variables):
 
 def every_command_logs_in(cluster):
     listed = set(re.findall(r"^  cairn (\w+)", run(CAIRN, "help"), flags=re.M))
-    assert listed == WITHOUT_ADDRESS | {line.split()[0] for line, _ in COMMANDS}, "a command is not tried here"
+    assert "is in a cluster already" in cairn("init", cluster.nodes[0].address)[1]
+    assert listed == WITHOUT_ADDRESS | {"init"} | {line.split()[0] for line, _ in COMMANDS}, "a command is not tried"
     assert not [name for name in WITHOUT_ADDRESS if "\n  --address" in run(CAIRN, "help", name)]
     Path("people.csv").write_text("id,name\n1,ann\n2,bob\n")
     addresses = f"127.0.0.1:{free_port()},{cluster.nodes[1].address}"

@@ -10,6 +10,7 @@
 #include "cluster/plan/plan_multi.h"
 #include "cluster/plan/planner.h"
 #include "cluster/plan/use.h"
+#include "model/catalog/catalog_replaced.h"
 
 #define SPREAD_NS      (3 * NS_PER_S) /* between plans that spread leaders */
 #define FULL_NS        NS_PER_S       /* between looks at tables with limits */
@@ -42,6 +43,7 @@ static enum plan_health health(void *ctx, uint64_t node_id)
     bool slow = node_id <= CATALOG_NODES_MAX && env_now_ns(c->env) < c->slow_until_ns[node_id];
     enum plan_health answering = slow && !MUTATION("slow_ignored") ? PLAN_SLOW : PLAN_ALIVE;
     if (node_id == c->options.node_id) return answering;
+    if (catalog_node_is_replaced(c->catalog, catalog_node(c->catalog, node_id))) return PLAN_LOST;
     if (!control_health(c, node_id, &h)) return PLAN_SILENT;
     if (h.state <= SWIM_SLOW) return answering;
     bool long_down = lost != 0 && h.state == SWIM_DOWN && env_now_ns(c->env) - h.since_ns >= lost;

@@ -8,6 +8,7 @@
 #include "cluster/control/move.h"
 #include "cluster/plan/plan_colocate.h"
 #include "cluster/plan/plan_step_internal.h"
+#include "model/catalog/catalog_replaced.h"
 #include "table/replica_sets.h"
 
 #define LEADER_GAIN      0.5 /* moving the replica that serves clients costs an election, too: a follower goes first */
@@ -66,7 +67,8 @@ const struct catalog_table *plan_base(const struct catalog *c, uint32_t rows)
 unsigned plan_up_nodes(const struct catalog *c)
 {
     unsigned n = 0;
-    for (size_t i = 0; i < c->node_count; i++) n += c->nodes[i].state == NODE_UP;
+    for (size_t i = 0; i < c->node_count; i++)
+        n += c->nodes[i].state == NODE_UP && !catalog_node_is_replaced(c, &c->nodes[i]);
     return n;
 }
 
@@ -312,6 +314,18 @@ static bool promote_learner(struct step *s)
     return true;
 }
 
+/* A move waits for a replica on a replaced node, and its source is the only other place, which is not free before the move ends. */
+static bool blocks_its_move(const struct step *s, const struct catalog_replica *m)
+{
+    const struct catalog *c = s->p->in->catalog;
+    if (!catalog_node_is_replaced(c, catalog_node(c, node_of(m)))) return false;
+    for (size_t i = 0; i < s->to.count; i++) {
+        const struct use_node *n = holder_of(s->p, &s->to.replicas[i]);
+        if (s->to.replicas[i].roles == 0 && n != NULL && n->stays && plan_answers(n->health)) return true;
+    }
+    return false;
+}
+
 /* A copy on a node that leaves or is lost goes in one change with the one that takes its place: then a group of three never has two
  * only. Without such a place it stays, as its node may be of use, unless that was removed, or the group has learners to spare. */
 static bool leave(struct step *s, bool done)
@@ -329,7 +343,7 @@ static bool leave(struct step *s, bool done)
         if (done ? s->p->use.leaders_leave && !lost : !removed && !lost) continue; /* leaders first */
         if (only_voter(q) == m) continue;                                          /* a new one must exist first */
         struct use_node *to = missing && !spare ? step_next_place(s, m, &wait) : NULL;
-        if (wait || (to == NULL && missing && !removed && !spare)) continue;
+        if (wait || (to == NULL && missing && !removed && !spare && (done || !blocks_its_move(s, m)))) continue;
         s->out->why = lost ? PLAN_LOST_COPY : PLAN_LEAVE;
         use_expect(&s->p->use, q, m, s->w, -1);
         step_take_replica(s, m);

@@ -127,7 +127,7 @@ bool plan_at_rest(const struct catalog_partition *p, const struct plan_report *r
 bool plan_wants_lost(const struct plan_input *in, const struct catalog_partition *q);
 bool plan_all_there(const struct plan_input *in,
                     const struct catalog_partition *q); /* the nodes of all its copies are alive */
-unsigned plan_up_nodes(const struct catalog *c);        /* neither drained nor removed */
+unsigned plan_up_nodes(const struct catalog *c);        /* neither drained, removed nor replaced */
 /* How many replicas the partition should have, given the nodes there are. */
 unsigned plan_replicas(const struct catalog *c, const struct catalog_partition *p);
 unsigned plan_voters(const struct catalog *c, const struct catalog_partition *p); /* of these; the rest are learners */
@@ -143,5 +143,8 @@ bool plan_leads(const struct catalog_partition *q, const struct catalog_replica 
  * `force`, as many copies or zones as there are now. */
 enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum node_state to, bool force,
                            struct error *err);
+/* May a replaced member (catalog_replaced.h) be removed without asking anybody? Only if nothing depends on its disk any more, which
+ * may merely be unmounted. */
+bool plan_may_retire(const struct plan_input *in, uint64_t node_id, bool chunks_are_whole);
 
 #endif

@@ -4,8 +4,10 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "cluster/control/leads.h"
 #include "cluster/plan/plan_home.h"
 #include "cluster/plan/plan_multi.h"
+#include "model/catalog/catalog_replaced.h"
 
 struct leaving {
     const struct plan_input *in;
@@ -132,4 +134,29 @@ enum status plan_may_leave(const struct plan_input *in, uint64_t node_id, enum n
                          "first, or accept that with --force",
                          then.nodes, then.nodes == 1 ? "" : "s");
     return ST_OK;
+}
+
+/* Has the partition all its voters, by its leader's word, and nothing on that node? The replica of a multi-master table is replaced
+ * at once, and then has to be filled. */
+static bool is_whole_without(const struct plan_input *in, const struct catalog_partition *q, uint64_t node_id)
+{
+    struct plan_report storage;
+    const struct plan_report *report = leads_get(in->reports, q->id, &storage);
+    unsigned voters = 0;
+    if (report == NULL || node_of(&q->stranded) == node_id || catalog_joins(in->catalog, q)) return false;
+    for (size_t k = 0; k < q->count; k++)
+        if (node_of(&q->replicas[k]) == node_id) return false;
+    for (size_t k = 0; k < report->config.count; k++) voters += report->config.members[k].roles == RAFT_VOTER;
+    return voters >= plan_voters(in->catalog, q);
+}
+
+bool plan_may_retire(const struct plan_input *in, uint64_t node_id, bool chunks_are_whole)
+{
+    const struct catalog *c = in->catalog;
+    if (!catalog_node_is_replaced(c, catalog_node(c, node_id)) || in->health(in->ctx, node_id) != PLAN_LOST)
+        return false;
+    struct catalog_partition q;
+    for (struct catalog_at at = {0}; !MUTATION("retired_before_rebuilt") && catalog_each(c, &at, &q);)
+        if (!is_whole_without(in, &q, node_id)) return false;
+    return chunks_are_whole;
 }

@@ -6,6 +6,7 @@
  * GET  /status.json          with ?replicas=all of all copies here, however many there are
  * GET  /hot.json            the keys and partitions that this node is asked for most
  * POST /api/nodes/drain?id=N, /api/nodes/undrain?id=N, /api/nodes/decommission?id=N   node_members.c
+ * POST /api/init            node_init.c
  * GET  /api/rebalance       what is planned next, and why not more
  * GET  /moves.json          copies of partitions that come and go, of partitions led here
  * POST /api/moves/pause[?id=N], /api/moves/resume[?id=N], /api/moves/cancel?id=N, /api/moves/rate?bytes=N   node_moves.c
@@ -509,6 +510,7 @@ static const struct route {
     {"/metrics", "GET", get_metrics, NEEDS_MONITOR},
     {"/status.json", "GET", get_status, NEEDS_MONITOR},
     {"/hot.json", "GET", get_hot, NEEDS_MONITOR},
+    {"/api/init", "POST", init_post, NEEDS_ADMIN},
     {"/api/nodes/decommission", "POST", members_post, NEEDS_ADMIN},
     {"/api/nodes/drain", "POST", members_post, NEEDS_ADMIN},
     {"/api/nodes/undrain", "POST", members_post, NEEDS_ADMIN},
@@ -638,6 +640,14 @@ static const struct route *find_route(const struct http_request *r, bool *out_kn
     return NULL;
 }
 
+/* Before there is a cluster there are no users. Whoever would administer the new cluster may found it: the holder of a node's
+ * certificate, or anybody if the node is not always locked. */
+static enum route_need need_of(const struct shard *s, const struct route *route)
+{
+    if (route == NULL) return NEEDS_LOGIN;
+    return route->handle == init_post && s->node_id == 0 && !s->options.always_locked ? NEEDS_NOTHING : route->need;
+}
+
 static void dispatch(struct shard *s, struct http_exchange *x, const struct http_request *r)
 {
     static const unsigned privileges[] = {
@@ -645,7 +655,7 @@ static void dispatch(struct shard *s, struct http_exchange *x, const struct http
     struct bytes table = {0};
     bool known;
     const struct route *route = find_route(r, &known);
-    enum route_need need = route != NULL ? route->need : NEEDS_LOGIN;
+    enum route_need need = need_of(s, route);
     if (need != NEEDS_NOTHING && !node_http_allows(s, x, r, (struct access_object){ON_CLUSTER}, privileges[need]))
         return;
     bool follows = route == NULL && names_changes(r->path, &table) && reads(r);
@@ -666,6 +676,6 @@ void node_http(void *ctx, struct http_exchange *x, const struct http_request *r)
     bool known;
     const struct route *route = find_route(r, &known);
     if (!admit(ctx, x, r, reads(r))) return;
-    if (route != NULL && route->need == NEEDS_NOTHING) dispatch(ctx, x, r);
+    if (need_of(ctx, route) == NEEDS_NOTHING) dispatch(ctx, x, r);
     else node_http_login(ctx, x, r, route != NULL && route->blocks, dispatch);
 }

@@ -16,9 +16,10 @@
 #define PARAMETER_BYTES     320
 #define KEY_PARAMETER_BYTES 4096
 
-void page_status(struct shard *s, const struct node_report *r, struct buf *out);  /* node_status.c */
-void page_metrics(struct shard *s, const struct node_report *r, struct buf *out); /* node_metrics.c */
-void page_hot(struct shard *s, const struct node_report *r, struct buf *out);     /* node_hot.c */
+void page_status(struct shard *s, const struct node_report *r, struct buf *out);        /* node_status.c */
+void page_metrics(struct shard *s, const struct node_report *r, struct buf *out);       /* node_metrics.c */
+void init_post(struct shard *s, struct http_exchange *x, const struct http_request *r); /* node_init.c */
+void page_hot(struct shard *s, const struct node_report *r, struct buf *out);           /* node_hot.c */
 /* The member "load" of /status.json: what the node is asked for, and its hottest key. */
 void put_load(struct json *j, struct shard *s, const struct node_report *r);
 /* What part of the node's load its hottest key takes, in thousandths. */

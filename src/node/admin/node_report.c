@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "node/init.h"
 #include "table/place.h"
 
 struct gathering {
@@ -190,8 +191,11 @@ static void fill_health(struct shard *s, char *out, size_t max)
 {
     struct node *n = s->node;
     if (n->draining || s->gate == NULL) snprintf(out, max, "the node is stopping");
+    else if (n->identity.mistaken) snprintf(out, max, "%s", INIT_MISTAKEN_TEXT);
     else if (n->control == NULL)
-        snprintf(out, max, "the node has not joined its cluster yet (it asks %.200s)", n->join);
+        snprintf(out, max, "the node has not joined its cluster yet (it asks %.150s)%s%.200s%s", n->join,
+                 n->join_text[0] != 0 ? ". Last: " : "", n->join_text,
+                 n->identity.node_id == 0 ? ". If all nodes are new, 'cairn init' founds the cluster" : "");
     else if (n->opened != n->shard_count) snprintf(out, max, "the node is opening its stores");
     else count_leaderless(s, out, max);
     for (uint16_t i = 0; s->stats != NULL && i < n->shard_count && n->control != NULL && !n->draining; i++) {

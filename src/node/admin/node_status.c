@@ -9,6 +9,7 @@
 #include "base/release.h"
 #include "cluster/control/move.h"
 #include "model/catalog/catalog_loss.h"
+#include "model/catalog/catalog_replaced.h"
 #include "model/catalog/catalog_version.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_regions.h"
@@ -131,9 +132,8 @@ static void put_warnings(struct json *j, struct shard *s, const struct node_repo
         snprintf(
             text, sizeof text,
             "members of another cluster take this address for their node %llu. If this node's directory was wiped, "
-            "it has founded an empty cluster: stop it, decommission node %llu there, and start it again with an "
-            "empty directory and --join",
-            (unsigned long long)mistaken_for, (unsigned long long)mistaken_for);
+            "it has founded an empty cluster: stop it, and start it again with an empty directory and --join",
+            (unsigned long long)mistaken_for);
         json_put_text(j, NULL, text);
     }
     json_end_array(j);
@@ -205,12 +205,13 @@ static void put_nodes(struct json *j, struct shard *s, const struct node_report 
             if (r->nodes[k].node_id == n->id) h = &r->nodes[k];
         json_begin_object(j, NULL);
         json_put_u64(j, "id", n->id);
-        json_put_text(j, "address", n->address);
+        json_put_text(j, "address", catalog_node_address(n, (char[CATALOG_NAME_MAX + 1]){0}));
         json_put_text(j, "zone", n->site.zone);
         json_put_text(j, "region", n->site.region);
         json_put_u64(j, "capacity", n->site.capacity);
         json_put_u64(j, "copies", copies[MIN(n->id, CATALOG_NODES_MAX)]);
         json_put_bool(j, "draining", n->state == NODE_DRAINING);
+        json_put_bool(j, "replaced", catalog_node_is_replaced(c, n));
         put_use(j, r, n->id);
         json_put_u64(j, "stores", n->stores);
         json_put_u64(j, "supports_cluster_version", catalog_node_version(c, n));

@@ -54,6 +54,15 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_GOAL_UNMET] = {"GoalUnmet", "warning", 5,
                           "The cluster lacks the nodes for some table's home region or survival goal.",
                           "'cairn status' names the table and what it needs. Add nodes, or change the goal."},
+    [ALERT_NODE_REPLACED] =
+        {"NodeReplaced", "critical", 10,
+         "An empty node has taken the node's address, and not all of its replicas and chunks are rebuilt elsewhere.",
+         "If its disk is only not mounted, mount it and restart the node. Otherwise it is retired once all is rebuilt; "
+         "'cairn status' shows what is left. 'cairn node decommission' or 'cairn recover' gives that up."},
+    [ALERT_OTHER_CLUSTER] =
+        {"OtherCluster", "critical", 0, "Members of another cluster expect one of theirs at the node's address.",
+         "If the node lost its disk and founded this cluster by mistake, start it with an empty directory and --join. "
+         "Otherwise decommission that member in the other cluster."},
 };
 
 /* What a fault of a node explains of the same node's other faults. An earlier row takes a later one. */
@@ -96,6 +105,8 @@ void alert_evaluate(const struct cluster_facts *facts, struct buf *out_findings)
         const struct node_facts *node = &facts->nodes[i];
         anywhere |= node->faults;
         if (!(node->faults & ALERT_BIT(ALERT_NODE_DOWN))) evaluate_node(node, out_findings);
+        else if (node->faults & ALERT_BIT(ALERT_NODE_REPLACED))
+            add(out_findings, ALERT_NODE_REPLACED, node->id, of_outage | ALERT_BIT(ALERT_NODE_DOWN));
         else if (facts->without_majority == 0) add(out_findings, ALERT_NODE_DOWN, node->id, of_outage);
     }
     if (facts->backup_overdue) add(out_findings, ALERT_BACKUP_OVERDUE, 0, 0);

@@ -27,6 +27,8 @@ enum alert_kind {
     ALERT_JOB_FAILING,
     ALERT_HOLD_GROWING,
     ALERT_GOAL_UNMET,
+    ALERT_NODE_REPLACED,
+    ALERT_OTHER_CLUSTER,
     ALERT_KINDS,
 };
 #define ALERT_BIT(kind) (1u << (kind))

@@ -13,6 +13,7 @@
 #include "env/tls.h"
 #include "model/catalog/catalog_home.h"
 #include "model/catalog/catalog_loss.h"
+#include "model/catalog/catalog_replaced.h"
 #include "node/admin/node_pages.h"
 #include "node/admin/node_regions.h"
 #include "node/alert/alert.h"
@@ -108,6 +109,7 @@ static void inspect_counters(struct alerts *alerts)
         damages += stats->hosts.log.records_damaged + stats->hosts.engines_set_aside;
         stalls += stats->hosts.stalls;
         mismatches += stats->hosts.scrub_mismatches;
+        if (stats->mistaken_for != 0) alerts->faults |= ALERT_BIT(ALERT_OTHER_CLUSTER);
         if (stats->disk_stalls) alerts->faults |= ALERT_BIT(ALERT_DISK_SLOW);
         if (stats->lost != 0 || stats->engine_damaged) alerts->faults |= ALERT_BIT(ALERT_DISK_DAMAGED);
         if (stats->oldest_transaction_ns / NS_PER_MS > (long_ms != 0 ? long_ms : LONG_TRANSACTION_MS))
@@ -200,6 +202,8 @@ static void gather_nodes(struct alerts *alerts, struct node_facts *nodes)
         nodes[i].faults |= health.state == SWIM_DOWN ? ALERT_BIT(ALERT_NODE_DOWN)
                            : id == s->node_id        ? alerts->faults
                                                      : faults;
+        if (is_down(&nodes[i]) && catalog_node_is_replaced(s->catalog, &s->catalog->nodes[i]))
+            nodes[i].faults |= ALERT_BIT(ALERT_NODE_REPLACED);
         if (health.troubles & SWIM_DISK) nodes[i].faults |= ALERT_BIT(ALERT_DISK_SLOW);
         if (health.troubles & SWIM_CLOCK) nodes[i].faults |= ALERT_BIT(ALERT_CLOCK_OFF);
         if (!is_down(&nodes[i])) facts_of(s->catalog, nodes, laggard)->faults |= ALERT_BIT(ALERT_REPLICA_LAGGING);

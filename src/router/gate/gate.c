@@ -262,7 +262,7 @@ static void on_answer(struct env_task *task)
     struct gate *g = CONTAINER_OF(task, struct gate, answer);
     for (struct link *k; (k = list_pop_front(&g->answered)) != NULL;) {
         struct flight *f = CONTAINER_OF(k, struct flight, queue);
-        if (g->stopped) flight_give_up(f, "the node is stopping");
+        if (g->refusal != NULL) flight_give_up(f, g->refusal);
         else if (flight_end_if_gone(f)) continue;
         else if (f->place == NULL || beyond_limit(f))
             flight_finish(f, ST_OVERLOADED, (struct bytes){0},
@@ -292,7 +292,7 @@ void gate_submit(struct gate *g, struct request *r)
     *(await ? &g->stats.awaiting : &g->stats.under_way) += 1;
     if (r->kind == REQUEST_WRITE) g->stats.writes++;
     else g->stats.reads++;
-    if (g->stopped || beyond_limit(f)) {
+    if (g->refusal != NULL || beyond_limit(f)) {
         list_push_back(&g->answered, &f->queue);
         env_defer(g->options.loop, &g->answer);
         return;
@@ -366,7 +366,7 @@ void gate_cancel(struct gate *g, struct request *r)
 
 bool gate_read_now(struct gate *g, struct request *r, struct buf *out)
 {
-    if (g->catalog == NULL || g->catalog->epoch < r->epoch || g->stopped || is_agreed_on(g, r)) return false;
+    if (g->catalog == NULL || g->catalog->epoch < r->epoch || g->refusal != NULL || is_agreed_on(g, r)) return false;
     if (r->near_node != 0 && r->near_node != g->node_id) return false;
     if ((!g->in_touch && r->consistency.level.kind != LEVEL_STRONG) || aim(g, r) != FITS) return false;
     uint64_t id, unused;
@@ -435,16 +435,22 @@ struct gate *gate_new(const struct gate_options *options)
     return g;
 }
 
+void gate_refuse(struct gate *g, const char *why)
+{
+    g->refusal = why;
+    for (struct link *k; (k = list_first(&g->all)) != NULL;) flight_give_up(CONTAINER_OF(k, struct flight, all), why);
+    for (struct link *k; (k = list_first(&g->awaits)) != NULL;)
+        flight_give_up(CONTAINER_OF(k, struct flight, all), why);
+}
+
 void gate_stop(struct gate *g)
 {
     if (g == NULL || g->stopped) return;
     g->stopped = true;
+    g->refusal = "the node is stopping";
     env_timer_stop(&g->tick);
     agreed_stop(g->agreed);
-    for (struct link *k; (k = list_first(&g->all)) != NULL;)
-        flight_give_up(CONTAINER_OF(k, struct flight, all), "the node is stopping");
-    for (struct link *k; (k = list_first(&g->awaits)) != NULL;)
-        flight_give_up(CONTAINER_OF(k, struct flight, all), "the node is stopping");
+    gate_refuse(g, g->refusal);
 }
 
 void gate_free(struct gate *g)

@@ -216,6 +216,8 @@ struct gate *gate_new(const struct gate_options *options);
 /* Answers the requests under way (writes that may have been executed: ST_OUTCOME_UNKNOWN) and refuses new ones. Free it in a
  * later turn of the loop. NULL is fine for both. */
 void gate_stop(struct gate *g);
+/* The same for a node that goes on running. `why` is the text of every error from now on, and must stay. */
+void gate_refuse(struct gate *g, const char *why);
 void gate_free(struct gate *g);
 void gate_set_self(struct gate *g, uint64_t node_id);
 /* Of requests that name none; those under way keep theirs. */

@@ -41,6 +41,7 @@ struct gate {
     struct list answered;                  /* flights, by queue */
     struct env_timer tick;                 /* runs while there are requests */
     bool stopped;
+    const char *refusal; /* not NULL: why new requests are refused */
     /* It has heard from the metadata leader since the node started. Until then the cluster may have given this node up, and what
      * its replicas hold may have been declared lost. So all reads go to leaders. */
     bool in_touch;

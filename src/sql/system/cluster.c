@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/access/key_privacy.h"
 #include "data/data.h"
-#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_replaced.h"
 #include "router/gate/gate.h"
 #include "sql/system/system_internal.h"
 
@@ -18,7 +18,7 @@ bool cluster_nodes_rows(struct system_scan *scan)
         const struct catalog_node *node = &catalog->nodes[i];
         row_begin(scan);
         row_int(scan, "id", (int64_t)node->id);
-        row_text(scan, "address", node->address);
+        row_text(scan, "address", catalog_node_address(node, arena_alloc(scan->context.arena, sizeof node->address)));
         row_text(scan, "membership",
                  node->state == NODE_UP         ? "member"
                  : node->state == NODE_DRAINING ? "draining"
