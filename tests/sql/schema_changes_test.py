@@ -218,6 +218,5 @@ class Check(Case):
         self.assertEqual(self.findings("p"), [(name, "violating rows", 1) for name in ("a", "b", "c", None)])
 
 
-# Undo needs the past.
-with Cluster(sys.argv.pop(1), options=["--undo-retention", "1h"]) as cluster:
+with Cluster(sys.argv.pop(1)) as cluster:
     unittest.main()

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Who may read the past, and give guarded settings to a connection."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
 import time
 
 import psycopg2
@@ -100,6 +101,6 @@ def main():
     assert read_as_of("reader", moment) == "42501"
 
 
-# The past must still be there when the 15 seconds are over.
-with Cluster(CAIRN, 2, ["--undo-retention", "1h"], aged=False) as cluster:
+# An aged cluster keeps less than the 15 seconds of history that this test is about.
+with Cluster(CAIRN, 2, aged=False) as cluster:
     main()
