@@ -33,7 +33,9 @@ static bool is_in_use(const struct dynamo_table *table, const struct index *stor
     const struct dynamo_index *index;
     for (size_t i = 0; (index = wanted_index(table, i)) != NULL; i++)
         if (index->stored == stored) return true;
-    return stored->primary || strchr(stored->name, ':') == NULL; /* without a colon it was made through SQL */
+    /* The engine's names end in a colon and a hash. Any other index was made through SQL, perhaps by a REINDEX that still runs. */
+    const char *colon = strrchr(stored->name, ':');
+    return stored->primary || colon == NULL || colon[1 + strspn(colon + 1, "0123456789abcdef")] != 0;
 }
 
 /* Appends the next statement that the table needs, and a zero. An index that a failed build has left is dropped first. */

@@ -191,7 +191,11 @@ def sql_reads_and_joins(client, node):
         cursor.execute("SELECT count(*) FROM pg_class WHERE relname LIKE 'people:by_town:%'")
         return cursor.fetchone()[0]
 
+    # The first is named as REINDEX CONCURRENTLY names what it builds. Indexes are dropped in their order.
+    for name in "people:other:0123456789ab_ccnew", "people:by_town:0123456789ab":
+        cursor.execute(f'CREATE INDEX "{name}" ON dynamodb.people (slot)')
     wait_until(lambda: leftover_indexes() == 0, "the deleted index is dropped")
+    cursor.execute('DROP INDEX dynamodb."people:other:0123456789ab_ccnew"')
 
 
 def large_answers_come_in_parts(client):
