@@ -76,6 +76,7 @@ wait_until() { # SECONDS COMMAND … : false when it did not come true in time
 # ---- nodes ----
 
 node_wrap() { :; } # NODE: a script may print words to put before the command, such as 'ip netns exec X'
+# One shard gives a node one log and one engine, which the scenarios damage, fill and measure.
 node_options=(--shards 1 --partitions 12)
 declare -A node_extra=()
 node_start() { # NODE

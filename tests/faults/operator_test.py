@@ -64,6 +64,7 @@ class OperatorTest(unittest.TestCase):
         def applied(node: Node) -> dict[int, int]:
             return {replica["partition"]: replica["applied"] for replica in node.status().get("replicas", [])}
 
+        # One log and few replicas, so that the node soon has every entry that the first one has.
         with Cluster(CAIRN, nodes=3, options=["--shards", "1", "--partitions", "1"]) as cluster:
             first, node = cluster.nodes[0], cluster.nodes[2]
             assert node.process is not None
@@ -142,7 +143,7 @@ class OperatorTest(unittest.TestCase):
             self.assertIn("the disk is full", cairn(node, "sql", "CREATE TABLE added (id int)"))
 
     def test_users_text_is_escaped(self) -> None:
-        with Cluster(CAIRN, options=["--shards", "1", "--partitions", "1", "--zone", "a\x1b[2J\nb"]) as cluster:
+        with Cluster(CAIRN, options=["--zone", "a\x1b[2J\nb"]) as cluster:
             node = cluster.nodes[0]
             options = ["partitioning", "directory", "tenant", "until:\x1b"]
             self.assertEqual(ask(node, "TABLE", "CREATE", "t", *options), b"+OK")

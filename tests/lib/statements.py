@@ -6,6 +6,8 @@ from typing import Any
 import psycopg2
 from cluster import Node, wait_until
 
+ONE_SHARD = ["--shards", "1"]  # for tests that call wait_for_metrics
+
 
 def connect(port: int, database: str = "cairn", user: str = "cairn", **options: Any) -> Any:
     connection = psycopg2.connect(host="127.0.0.1", port=port, user=user, dbname=database, **options)

@@ -65,7 +65,7 @@ def refusal_without_majority(client):
 
 
 def main():
-    options = ["--shards", "1", "--partitions", "1", "--request-timeout", "2s"]
+    options = ["--request-timeout", "2s"]  # it waits for writes that time out
     with Cluster(sys.argv[1], nodes=3, options=options) as cluster:
         client = MongoClient(f"mongodb://{cluster.nodes[0].address}", serverSelectionTimeoutMS=120000)
         db = client.test

@@ -150,6 +150,7 @@ def check_bad_messages(node):
 
 
 def main():
+    # Two shards on any machine, so that clients meet on different ones.
     with Cluster(sys.argv[1], nodes=3, options=["--shards", "2"]) as cluster:
         clients = [connect(node) for node in cluster.nodes]
         for i, check in enumerate([*CHECKS, *CHECKS_WITHOUT_MONGOD, check_refusals, check_plans, check_monitoring]):

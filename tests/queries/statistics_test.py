@@ -65,7 +65,7 @@ def check_own_partitions(sql):
     assert 200 <= sql.estimate("SELECT * FROM spread WHERE id > 750") <= 300
 
 
-with Cluster(sys.argv[1], 3, ("--shards", "1", "--partitions", "1", "--split-keys", "30000")) as cluster:
+with Cluster(sys.argv[1], 3, ("--split-keys", "30000")) as cluster:
     sessions = [Session(node) for node in cluster.nodes]
     sql = sessions[0]
     sql("CREATE TABLE orders (id int PRIMARY KEY, state text, price numeric, day date, note text, batch int)")

@@ -312,6 +312,7 @@ class ThreeNodes(unittest.TestCase):
         self.assertTrue(self.at[2].lock("resource").acquire(blocking=False))
 
 
+# Two shards on any machine, so that clients meet on different ones.
 with Cluster(sys.argv[1], nodes=3, options=("--shards", "2")) as cluster:
     assert unittest.main(argv=sys.argv[:1] + sys.argv[2:], exit=False).result.wasSuccessful()
     for stopping in cluster.nodes:

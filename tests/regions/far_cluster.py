@@ -20,7 +20,7 @@ class FarCluster(Cluster):
     """Node i, from 0, has the id i + 1 and is in region i % 3. Clients of a node's own port are not delayed."""
 
     def __init__(self, binary: str, nodes: int, options: tuple[str, ...] = (), delays: bool = True) -> None:
-        super().__init__(binary, nodes, (*PATIENT, *options))
+        super().__init__(binary, nodes, (*PATIENT, *options))  # requests must outlast a cut link
         self.delays = delays
         self.cut_off: str | None = None
         self.loop = asyncio.new_event_loop()

@@ -5,7 +5,7 @@ import sys
 
 import psycopg2
 from cluster import Cluster, wait_until
-from statements import wait_for_metrics
+from statements import ONE_SHARD, wait_for_metrics
 
 PARTITIONS = 24
 LEVELS = ("READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE")
@@ -68,7 +68,7 @@ def test_a_partition_that_is_down_fails_nothing_else(cluster, sql):
     sql("CREATE TABLE late (id int PRIMARY KEY); ALTER TABLE small ADD late int")
 
 
-with Cluster(sys.argv[1], 3, ["--split-keys", "200"]) as cluster:
+with Cluster(sys.argv[1], 3, [*ONE_SHARD, "--split-keys", "200"]) as cluster:
     first, second = connect(cluster.nodes[0]), connect(cluster.nodes[1])
     first("CREATE TABLE small (id int PRIMARY KEY, v int); INSERT INTO small VALUES (1, 1), (2, 2), (3, 3)")
     first("CREATE TABLE filler (id int PRIMARY KEY)")

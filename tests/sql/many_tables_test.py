@@ -8,7 +8,7 @@ from pathlib import Path
 
 import psycopg2
 from cluster import Cluster
-from statements import wait_for_metrics
+from statements import ONE_SHARD, wait_for_metrics
 
 TABLES = int(sys.argv[2]) if len(sys.argv) > 2 else 3000
 ROUNDS = 30
@@ -128,7 +128,7 @@ def test_dependents_are_found_whatever_their_names(here, there):
 
 
 # An aged cluster would split the catalog into many partitions, whose heartbeats count as CPU time too.
-with Cluster(sys.argv[1], 2, aged=False) as cluster:
+with Cluster(sys.argv[1], 2, ONE_SHARD, aged=False) as cluster:
     here, there = connect(cluster.nodes[0]), connect(cluster.nodes[1])
     here.execute("CREATE TABLE parent (id int PRIMARY KEY); CREATE VIEW parents AS SELECT * FROM parent")
     test_dependents_are_found_whatever_their_names(here, there)

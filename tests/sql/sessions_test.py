@@ -466,6 +466,7 @@ def passes(name):
     return False
 
 
+# Two shards on any machine, so that clients meet on different ones.
 with Cluster(sys.argv[1], 3, ["--shards", "2"]) as cluster:
     failed = [name for name in sys.argv[2:] or unittest.TestLoader().getTestCaseNames(Sessions) if not passes(name)]
     for node in cluster.nodes:

@@ -201,6 +201,7 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
 
 def main() -> None:
     first, count = map(int, sys.argv[2:4] or (1, 1))
+    # Three shards on any machine, so that a view has several tasks.
     with Postgres() as postgres, Cluster(sys.argv[1], options=[*OPTIONS, "--shards", "3"]) as cluster:
         oracle = connect(postgres.port).cursor()
         for seed in range(first, first + count):

@@ -28,6 +28,7 @@ from workload import ROUNDS, Workload, all_workloads  # noqa: E402
 FIXTURES = Path(__file__).resolve().parent / "fixtures"
 # Nodes find one another at the addresses in their catalog, so these are part of every fixture.
 ADDRESSES = [f"127.0.16.{number}:11700" for number in (1, 2, 3)]
+# Few and small files, as fixtures are committed.
 OPTIONS = ["--shards", "1", "--partitions", "2", "--log-segment", "1MiB"]
 SPLIT_TABLE = "splitting"
 REGIONS = ("eu", "uk", "us")

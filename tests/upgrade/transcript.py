@@ -18,6 +18,7 @@ from cluster import Cluster, Node  # noqa: E402
 from steps import Outcome, run_step  # noqa: E402
 
 TRANSCRIPT = Path(__file__).resolve().parent / "transcript.txt"
+# The same on any machine, and the same as when the transcript was recorded.
 OPTIONS = ["--shards", "1", "--partitions", "2", "--log-segment", "1MiB"]
 RECORDINGS = 3  # a fact counts only if every recording has it, which leaves out ids and times
 INDENT = "    "

@@ -304,6 +304,7 @@ def check_privacy():
     assert watcher("SELECT 1 FROM pg_stat_statements WHERE protocol = 'redis'") == []
 
 
+# Two shards on any machine, so that clients meet on different ones.
 with Cluster(CAIRN, 3, ["--shards", "2"]) as cluster:
     node = cluster.nodes[1]
     Client(node, None).cairn("user", "create", "root", "--role", "admin", "--password-stdin", stdin=password_of("root"))

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import psycopg2
-from cluster import PATIENT, Cluster, wait_until
+from cluster import Cluster, wait_until
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "upgrade"))
 from steps import must_run  # noqa: E402
@@ -65,7 +65,7 @@ def damaged(key, chance):
         yield key[:at] + noise + key[at + 1:]
 
 
-with Cluster(sys.argv[1], options=[*PATIENT]) as cluster:
+with Cluster(sys.argv[1]) as cluster:
     node = cluster.nodes[0]
     cursor, writer = connect(), connect()
     cursor.execute(SCHEMA)

@@ -10,7 +10,7 @@ from cql_client import KEYSPACE, connect, same  # noqa: E402
 
 PARTITIONS, ROWS = 55, 2000
 
-with Cluster(sys.argv[1], options=[*PATIENT]) as cluster:
+with Cluster(sys.argv[1], options=PATIENT) as cluster:
     session = connect(cluster.nodes[0])
     session.execute(KEYSPACE.format("test"))
     session.set_keyspace("test")

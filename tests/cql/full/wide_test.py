@@ -12,7 +12,7 @@ from cql_client import KEYSPACE, connect, same  # noqa: E402
 
 ROWS, BATCH_ROWS = 25_000, 1000
 
-with Cluster(sys.argv[1], options=[*PATIENT]) as cluster:
+with Cluster(sys.argv[1], options=PATIENT) as cluster:
     session = connect(cluster.nodes[0])
     session.execute(KEYSPACE.format("logs"))
     session.execute("CREATE TABLE logs.lines (file int, line int, PRIMARY KEY (file, line)) WITH gc_grace_seconds = 1")

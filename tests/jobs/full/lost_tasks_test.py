@@ -52,7 +52,7 @@ def survives(cluster: Cluster, number: int, query: str, restarts_at_once: bool) 
 
 
 def main() -> None:
-    with Cluster(sys.argv[1], 3, [*PATIENT]) as cluster:
+    with Cluster(sys.argv[1], 3, PATIENT) as cluster:
         sql, numbers = Sql(cluster.nodes[0]), iter(range(2, 100))
         sql.request("PUT", "/data?op=MKDIRS")
         sql.rows(NOTES)

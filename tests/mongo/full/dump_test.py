@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from bson import Decimal128, Int64, Timestamp, decode_all, encode
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 from features import CASELESS, point  # noqa: E402
@@ -60,7 +60,7 @@ with tempfile.TemporaryDirectory() as scratch:
     with mongod() as (port, _):
         fill(connect(port).shop)
         original = dump(port, first)
-    with Cluster(sys.argv[1], nodes=3, options=[*PATIENT]) as cluster:
+    with Cluster(sys.argv[1], nodes=3) as cluster:
         a, b, c = (node.port for node in cluster.nodes)
         run("mongorestore", a, first)
         check(dump(b, second), original)

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 from bson import Decimal128, Int64
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 from pymongo.errors import OperationFailure
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
@@ -211,7 +211,7 @@ def compare(databases, rounds):
 
 def main(binary, seed="1", rounds="1000"):
     rng.seed(int(seed))
-    with replica_set(1) as [(port, _)], Cluster(binary, options=[*PATIENT]) as cluster:
+    with replica_set(1) as [(port, _)], Cluster(binary) as cluster:
         theirs, ours = connect(port), connect(cluster.port)
         for check in CHECKS:
             check(theirs[check.__name__])

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 from bson import Decimal128, Int64, ObjectId
-from cluster import PATIENT, Cluster
+from cluster import Cluster
 from pymongo.errors import OperationFailure
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
@@ -185,7 +185,7 @@ def compare_expression(comparison):
 
 
 def main():
-    with mongod() as (port, _), Cluster(sys.argv[1], options=[*PATIENT]) as cluster:
+    with mongod() as (port, _), Cluster(sys.argv[1]) as cluster:
         theirs, ours = connect(port), connect(cluster.port)
         for check in CHECKS:
             check(theirs[check.__name__])

@@ -31,7 +31,7 @@ def logged_slowly(operation, step):
     return re.search(f"request.slow protocol={operation} .*\n", node.log.read_text())
 
 
-with Cluster(sys.argv[1], 2, [*PATIENT]) as cluster:
+with Cluster(sys.argv[1], 2, PATIENT) as cluster:
     node, other = cluster.nodes
     replication = "{'class': 'SimpleStrategy', 'replication_factor': 2}"
     must_run(node, f'cql "CREATE KEYSPACE shop WITH replication = {replication}"')

@@ -62,7 +62,7 @@ def kill_under_load(cluster, victim, witness):
     check_balances(victim)
 
 
-with Cluster(sys.argv[1], 3, [*PATIENT]) as cluster:
+with Cluster(sys.argv[1], 3, PATIENT) as cluster:
     run("pgbench", cluster.nodes[0], "-i", "-q")
     planned_changes_under_load(cluster)
     for position, node in enumerate(cluster.nodes):

@@ -67,7 +67,7 @@ class Upgrade(Run):
         must_run(first, "cairn sql --address $address 'REINDEX INDEX CONCURRENTLY flagged_round_idx'")
 
 
-with Cluster(released_binary(RELEASE_COMMITS[VERSION]), 3, [*PATIENT]) as cluster:
+with Cluster(released_binary(RELEASE_COMMITS[VERSION]), 3, PATIENT) as cluster:
     upgrade = Upgrade(cluster)
     upgrade.run(0)
     assert not upgrade.failures, upgrade.failures[0]

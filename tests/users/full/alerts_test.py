@@ -12,7 +12,7 @@ import threading
 from cluster import PATIENT, Cluster, wait_until
 
 CAIRN = sys.argv[1]
-OPTIONS = [*PATIENT]
+OPTIONS = PATIENT
 delivered = []
 attempts = []
 released = threading.Event()
