@@ -21,7 +21,7 @@ FROM_TIER = {QUICK: frozenset({QUICK, CI, FULL}), CI: frozenset({CI, FULL}), FUL
 COMPUTE, REAL_TIME, ALONE = "compute", "real-time", "alone"
 CLUSTERS = ("default", "aged")
 
-# CI runs the quick tests of these areas a second time, on nodes with AddressSanitizer.
+# CI runs the tests of these areas a second time, on nodes with AddressSanitizer.
 SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka"}
 
 # Debian's Python, as only that one sees the client libraries that packages.txt installs.
@@ -123,7 +123,7 @@ def tests_of_script(script: Path) -> list[Test]:
              for case in ([[case] for case in cases_of(script)] if "cases" in directives else [[]])]
     if "sanitizer" in directives and not directives["sanitizer"].startswith("no, "):
         sys.exit(f"{script}: write 'test-sanitizer: no, ' and the reason")
-    if tier == QUICK and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
+    if tier != FULL and preset == "release" and folders[0] in SANITIZED_AREAS and "sanitizer" not in directives:
         tests += [with_sanitizer(test, frozenset({CI})) for test in tests]
     return tests
 

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Bulk runs on three nodes: loads, rewrites and index builds are atomic, and keep their constraints."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
 import io
 import random
 from concurrent.futures import ThreadPoolExecutor

@@ -4,6 +4,7 @@
 The names of the functions are read from the source.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
 import json
 import re
 import sys

@@ -1,5 +1,6 @@
 """A backup that was made at each cluster version restores whole, with data of every protocol, and can be written to."""
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
 # test-cases: yes
 import json
 import sys
