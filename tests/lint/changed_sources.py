@@ -1,7 +1,7 @@
 """Prints every C source that the commits under test have changed, for clang-tidy.
 
 Those are the commits after CAIRN_LINT_BASE. Without it, they are those that the upstream branch lacks; and if there are
-none, as in a fresh clone, those of the six hours up to the newest. Uncommitted changes count too.
+none, as in a fresh clone, those of the twelve hours up to the newest. Uncommitted changes count too.
 
 A file that was only moved, or in which only includes changed, does not count. A changed header counts for the source of
 the same name.
@@ -13,7 +13,7 @@ import subprocess
 from pathlib import Path
 from typing import Iterator
 
-RECENT_SECONDS = 6 * 3600
+RECENT_SECONDS = 12 * 3600
 PATCH = ["--patch", "--unified=0", "--find-renames", "-l0", "--no-color", "--no-ext-diff", "--no-prefix"]
 SOURCES = ["--", "*.c", "*.h", ":!cmake"]
 TRIVIAL_CHANGE = re.compile(r"[-+]\s*(#\s*include\b.*|#(ifndef|define) CAIRN_\w+_H)?")
@@ -42,7 +42,8 @@ def base_commit() -> str | None:
     if "CAIRN_LINT_BASE" in os.environ:
         return os.environ["CAIRN_LINT_BASE"]
     upstream = git("for-each-ref", "--format=%(upstream)", *git("rev-parse", "--symbolic-full-name", "HEAD"))
-    if any(upstream) and (base := git("merge-base", "HEAD", upstream[0])) != git("rev-parse", "HEAD"):
+    exists = any(upstream) and git("for-each-ref", upstream[0])
+    if exists and (base := git("merge-base", "HEAD", upstream[0])) != git("rev-parse", "HEAD"):
         return base[0]
     newest = int(git("show", "--no-patch", "--format=%ct", "HEAD")[0])
     return next(iter(git("rev-list", "--max-count=1", f"--before={newest - RECENT_SECONDS}", "HEAD")), None)

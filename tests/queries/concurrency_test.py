@@ -6,6 +6,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import wait_until
+from cluster import is_sanitized
 from shared_cluster import shared_cluster
 from oracle import ask, connect
 
@@ -67,7 +68,8 @@ def check_workers_take_different_jobs(port):
 
 def check_limits(port):
     cairn = connect(port)
-    assert rows(cairn, "SELECT n" + " + 1" * 900 + " FROM (VALUES (0)) v (n)") == [("900",)]
+    depth = 300 if is_sanitized(sys.argv[1]) else 900  # a sanitizer's stack frames are several times as large
+    assert rows(cairn, "SELECT n" + " + 1" * depth + " FROM (VALUES (0)) v (n)") == [(str(depth),)]
     assert len(rows(cairn, " UNION ".join(f"SELECT {n}" for n in range(1500)))) == 1500
     assert rows(cairn, f"SELECT count(*) FROM job WHERE id IN ({', '.join(map(str, range(20000)))})") == [("3",)]
     assert ask(cairn, "SELECT 1" + " + 1" * 100000).sqlstate == "54001"

@@ -208,8 +208,11 @@ class Runner:
         for process in processes:
             end_process_group(process)
 
-    def run_all(self, deadline: float) -> None:
-        """Makes one build at a time, and starts each test once its programs are built, until the deadline."""
+    def run_all(self, seconds: float) -> None:
+        """Makes one build at a time, and starts each test once its programs are built.
+
+        Starts nothing once the seconds have passed, which count from the start of the first test."""
+        deadline = math.inf
         schedule, builds = self.schedule, builds_for(self.schedule.waiting)
         jobs: dict[Future[Any], Test | tuple[str, list[str]]] = {}
         with contextlib.closing(self.clusters), ThreadPoolExecutor(schedule.total_slots + 1) as pool:
@@ -221,6 +224,7 @@ class Runner:
                             schedule.building, build = True, builds.pop(0)
                             jobs[pool.submit(self.build, *build)] = build
                         while test := schedule.take():
+                            deadline = min(deadline, time.monotonic() + seconds)
                             jobs[pool.submit(self.run_test, test)] = test
                     if not jobs:
                         break
@@ -256,7 +260,10 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--resume", action="store_true", help="leave out the tests that passed when they last ran")
     parser.add_argument("--list", action="store_true", help="list the tests instead of running them")
     parser.add_argument("--prebuilt", type=Path, metavar="DIR", help="use the programs in DIR; build nothing")
-    return parser.parse_args()
+    arguments = parser.parse_args()
+    if arguments.stalest is not None and not arguments.stalest > 0:
+        parser.error("--stalest takes a number of minutes above 0")
+    return arguments
 
 
 def tier_of(arguments: argparse.Namespace) -> str | None:
@@ -269,7 +276,7 @@ def tier_of(arguments: argparse.Namespace) -> str | None:
 
 
 def main() -> int:
-    began, arguments, everything = time.monotonic(), parse_arguments(), all_tests()
+    arguments, everything = parse_arguments(), all_tests()
     tier = tier_of(arguments)
     quick = tier in (QUICK, CI)
     tests = [test for test in everything if tier is None or tier in test.tiers]
@@ -299,9 +306,11 @@ def main() -> int:
     if earlier:
         print(f"left out: {len(earlier)} tests that passed when they last ran")
     runner = Runner(schedule, history, arguments.prebuilt.resolve() if arguments.prebuilt else None, quick)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    for number in signal.SIGTERM, signal.SIGHUP:
+        if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
+            signal.signal(number, signal.default_int_handler)
     try:
-        runner.run_all(math.inf if arguments.stalest is None else began + arguments.stalest * 60)
+        runner.run_all(math.inf if arguments.stalest is None else arguments.stalest * 60)
     except KeyboardInterrupt:
         print("\ninterrupted: add --resume to go on from here")
         return 130

@@ -97,8 +97,10 @@ class Choice(unittest.TestCase):
         tests = [fake("unbuilt", targets=("x",)), fake("alone", ALONE), fake("a"), fake("b", COMPUTE), fake("c")]
         schedule = schedule_for(tests, cores=8, quick=False)
         self.assertEqual(started(schedule), ["a", "b"])
-        schedule.running.clear()
+        schedule.running.pop()
         schedule.building = False
+        self.assertEqual(started(schedule), [])
+        schedule.running.clear()
         self.assertEqual(started(schedule), ["alone"])
         schedule.running.clear()
         schedule.built.add(("release", "x"))

@@ -27,10 +27,14 @@ class Schedule:
 
     def take(self) -> Test | None:
         for test in self.waiting:
-            if all((test.preset, target) in self.built for target in test.targets) and self.has_room(test):
+            if not all((test.preset, target) in self.built for target in test.targets):
+                continue
+            if self.has_room(test):
                 self.waiting.remove(test)
                 self.running.append(test)
                 return test
+            if test.kind == ALONE and not self.building:
+                break  # later tests would keep the machine busy for good
         return None
 
 

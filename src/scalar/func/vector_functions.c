@@ -45,7 +45,7 @@ static bool distance(struct call *call, const struct value *args, struct value *
     return give(out, value_float(kind == TAXICAB ? sum : sqrt(sum)));
 }
 
-/* The condition by which a scan asks an approximate index (sql/bind_nearest.c). It rules out no row by itself. */
+/* The condition by which a scan asks an approximate index (sql/bind/bind_nearest.c). It rules out no row by itself. */
 static bool may_be_near(struct call *call, const struct value *args, struct value *out)
 {
     return give(out, value_bool(true));

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Tables that deltalake and PyIceberg write read, on three nodes, as those libraries read them.
 
-They are installed under build/conda, or under CAIRN_CONDA_ROOT. The test is skipped without micromamba.
+They are installed under build/conda, or under CAIRN_CONDA_ROOT.
 """
 # SPDX-License-Identifier: Apache-2.0
 import json

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Cairn answers the newer commands as Valkey does, and exchanges DUMP payloads with Valkey and with Redis 6 and 8.
 
-The servers are installed under build/conda, or under CAIRN_CONDA_ROOT. The test is skipped without micromamba."""
+The servers are installed under build/conda, or under CAIRN_CONDA_ROOT."""
 # SPDX-License-Identifier: Apache-2.0
 import random
 import sys
