@@ -4,11 +4,13 @@
 # test-cluster: default
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-from cluster import wait_until
-from cluster import is_sanitized
-from shared_cluster import shared_cluster
+from cluster import is_sanitized, wait_until
+from interleaving import count_differences
 from oracle import ask, connect
+from postgres import Postgres
+from shared_cluster import shared_cluster
 
 # Reading it takes an advisory lock, so that another connection can tell that the statement has its snapshot.
 SIGNAL = "(SELECT pg_advisory_lock(1) IS NOT NULL FROM job WHERE id = 3)"
@@ -66,6 +68,34 @@ def check_workers_take_different_jobs(port):
         rows(worker, "ROLLBACK")
 
 
+def check_interleavings(port):
+    scripts = sorted(Path(__file__).with_name("interleavings").glob("*.txt"))
+    with Postgres() as postgres:
+        assert scripts and sum(count_differences(script, postgres.port, port) for script in scripts) == 0
+
+
+def check_overtaken_statements_end(port):
+    """A statement that starts again whenever its row has changed gets its turn, however busy that row is."""
+    rows(connect(port), "CREATE TABLE hot (id int PRIMARY KEY, n int); INSERT INTO hot VALUES (1, 0)")
+    merge = "MERGE INTO hot USING (VALUES (1)) v (id) ON hot.id = v.id WHEN MATCHED THEN UPDATE SET n = n + 1"
+
+    def add(_):
+        connection = connect(port)
+        for _ in range(25):
+            rows(connection, merge)
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(add, range(8)))
+    assert rows(connect(port), "SELECT n FROM hot") == [("200",)]
+
+
+def check_weak_level_keeps_ctid(port):
+    """A statement that locks rows has a snapshot at every level, and so takes no unchanged row for an updated one."""
+    cairn = connect(port)
+    rows(cairn, "SET cairn.consistency = 'eventual'")
+    assert rows(cairn, "UPDATE hot SET n = 0 WHERE ctid = (SELECT ctid FROM hot) RETURNING n") == [("0",)]
+    rows(cairn, "MERGE INTO hot USING (VALUES (1)) v (id) ON hot.id = v.id WHEN MATCHED THEN UPDATE SET n = 1")
+
+
 def check_limits(port):
     cairn = connect(port)
     depth = 300 if is_sanitized(sys.argv[1]) else 900  # a sanitizer's stack frames are several times as large
@@ -95,6 +125,9 @@ def main():
         check_newest_row_counts(cluster.port)
         check_upsert_behind_included_column(cluster.port)
         check_workers_take_different_jobs(cluster.port)
+        check_interleavings(cluster.port)
+        check_overtaken_statements_end(cluster.port)
+        check_weak_level_keeps_ctid(cluster.port)
         check_limits(cluster.port)
 
 

@@ -14,6 +14,7 @@
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/scalar.h"
+#include "sql/storage/locking.h"
 #include "sql/storage/storage.h"
 
 #define TIMESTAMP_SLACK_S (24 * 3600) /* a client's clock may be this wrong, as with a mistaken time zone */
@@ -595,8 +596,15 @@ static bool delete_batch(struct writing *writing, struct range_deletion *deletio
         return false;
     struct cql_row_change change = {table, .covered = CQL_NO_TIMESTAMP, .deleted = deletion->time.timestamp};
     for (size_t i = 0; i < doomed_count; i++) {
-        if (outcomes[i] == ROW_CHANGED) deletion->overtaken = true;
-        if (outcomes[i] == ROW_GONE) continue;
+        switch (outcomes[i]) {
+        case ROW_UPDATED:
+        case ROW_REPLACED: deletion->overtaken = true; break;
+        case ROW_UNCHANGED:
+        case ROW_DELETED:
+        case ROW_CHANGED_HERE:
+        case ROW_NOT_LOCKED: break;
+        }
+        if (doomed[i].values == NULL) continue;
         struct arena_mark mark = arena_mark(&writing->scratch);
         bool is_later = note_timestamps(writing, deletion, doomed[i].values) > deletion->time.timestamp;
         bool spares = is_later && deletion->time.source != TIME_OF_SERVER;

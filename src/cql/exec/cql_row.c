@@ -3,6 +3,7 @@
 #include "cql/exec/cql_internal.h"
 #include "data/clock.h"
 #include "env/clock_guard.h"
+#include "sql/storage/locking.h"
 #include "sql/storage/row.h"
 
 struct cql_row cql_row_read(struct arena *arena, const struct cql_table *table, const struct value *stored, int64_t now)
@@ -51,7 +52,6 @@ bool cql_lock_positions(struct cql_request *request, const struct cql_table *tab
                         size_t count, enum row_lock_mode mode, struct arena *arena, struct table_row *out)
 {
     struct sql_error *err = request->context.error;
-    enum row_lock_outcome *outcomes = ARENA_ARRAY(arena, enum row_lock_outcome, MIN(count, (size_t)TABLE_BATCH_ROWS));
     catalog_guard(request->txn, table->relation);
     for (size_t first = 0; first < count; first += TABLE_BATCH_ROWS) {
         size_t end = MIN(count, first + TABLE_BATCH_ROWS);
@@ -61,8 +61,7 @@ bool cql_lock_positions(struct cql_request *request, const struct cql_table *tab
             index_put_keys(table->relation, relation_primary(table->relation), &position, 1, &key);
             out[i] = (struct table_row){cql_take(arena, &key)};
         }
-        if (!table_lock_rows(request->txn, table->relation, out + first, end - first, mode, ROW_WAIT, arena, outcomes,
-                             err) ||
+        if (!table_lock_keys(request->txn, table->relation, out + first, end - first, mode, ROW_WAIT, arena, err) ||
             !arena_check(arena, 0, err))
             return false;
     }

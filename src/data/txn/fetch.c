@@ -10,6 +10,7 @@
 #include "data/data_internal.h"
 #include "data/txn/advisory.h"
 #include "data/txn/regional_internal.h"
+#include "data/txn/writers.h"
 #include "table/global.h"
 
 #define KEYS_PER_CALL 1024u /* a batch of the SQL executor */
@@ -324,8 +325,10 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
 {
     struct data_value *value = &g->values[key->index];
     const struct txn_value *read = &key->value;
-    struct key_checks checks = {
-        .lock = g->fetch.lock, .version = read->found ? read->version : 0, .read_at = key->read_at};
+    bool relies_on_lock = (g->flags & (DATA_LOCK_NOT_KEPT | DATA_LOCK_UNCONFIRMED)) == 0;
+    struct key_checks checks = {.lock = relies_on_lock ? g->fetch.lock : LOCK_NONE,
+                                .version = read->found ? read->version : 0,
+                                .read_at = key->read_at};
     if (key->skipped) {
         *value = (struct data_value){.skipped = true};
         return ST_OK;
@@ -339,7 +342,7 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
         enum status st = txn_check_earlier_reads(t, g->fetch.table, key->key, checks.version, err);
         if (st != ST_OK) return st;
     }
-    if (g->confirms) {
+    if (g->confirms && relies_on_lock) {
         checks.locked_at = key->read_at;
         t->holds_locks = true;
     }
@@ -378,6 +381,7 @@ enum status data_get(struct data_session *s, uint32_t table_id, const struct byt
                               .lock = (enum lock_mode)lock,
                               .flags = (flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
                                        (flags & DATA_NOWAIT ? TXN_FLAG_NOWAIT : 0) |
+                                       (flags & DATA_LOCK_NOT_KEPT ? TXN_FLAG_INSTANT : 0) |
                                        (flags & GET_ADVISORY ? TXN_FLAG_ADVISORY : 0),
                               .skip_locked = (flags & DATA_SKIP_LOCKED) != 0,
                               .results = &results},

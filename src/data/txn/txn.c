@@ -7,6 +7,7 @@
 #include "data/txn/deadlock.h"
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
+#include "data/txn/writers.h"
 
 #define RANGES_MAX      1000000u
 #define RETRY_FOR_NS    (30 * NS_PER_S)
@@ -315,15 +316,42 @@ uint64_t txn_savepoint(struct data_session *s) { return s->txn->sequence; }
 
 void txn_mark(struct data_session *s) { s->txn->mark = s->txn->sequence; }
 
+/* The transaction's last write of the key that has a number up to `until`. The state is empty if there is none. */
+static enum status find_own_write(struct txn *t, uint32_t table_id, struct bytes key, uint64_t until,
+                                  struct key_state *out, struct error *err)
+{
+    struct table_ref table;
+    *out = (struct key_state){0};
+    enum status st = txn_table(t, table_id, &table, err);
+    return st == ST_OK && t->wrote ? write_set_find_as_of(t->writes, txn_key(t, &table, key), until, out, err) : st;
+}
+
 enum status txn_wrote_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, bool *out,
                                  struct error *err)
 {
-    struct txn *t = s->txn;
-    struct table_ref table;
-    struct key_state own = {0};
-    enum status st = txn_table(t, table_id, &table, err);
-    if (st == ST_OK && t->wrote) st = write_set_find(t->writes, txn_key(t, &table, key), &own, err);
-    *out = own.sequence > t->mark;
+    struct key_state own;
+    enum status st = find_own_write(s->txn, table_id, key, UINT64_MAX, &own, err);
+    *out = own.sequence > s->txn->mark;
+    return st;
+}
+
+enum status txn_first_write_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, uint64_t *out,
+                                       struct error *err)
+{
+    *out = 0;
+    for (uint64_t until = UINT64_MAX;; until = *out - 1) {
+        struct key_state own;
+        enum status st = find_own_write(s->txn, table_id, key, until, &own, err);
+        if (st != ST_OK || own.sequence <= s->txn->mark) return st;
+        *out = own.sequence;
+    }
+}
+
+enum status txn_has_deleted(struct data_session *s, uint32_t table_id, struct bytes key, bool *out, struct error *err)
+{
+    struct key_state own;
+    enum status st = find_own_write(s->txn, table_id, key, UINT64_MAX, &own, err);
+    *out = own.write.kind == ITEM_DELETE;
     return st;
 }
 

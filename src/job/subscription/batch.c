@@ -6,8 +6,10 @@
  * IDENTITY FULL several rows may have one identity, and any of them will do; that is why changes form chains. */
 #include "job/subscription/subscriber_internal.h"
 #include "scalar/expr/heavy.h"
+#include "sql/storage/locking.h"
 #include "sql/storage/row.h"
-#include "sql/storage/triggers.h"
+#include "sql/storage/row_change.h"
+#include "sql/storage/storage.h"
 
 struct change {
     struct value *old;    /* its identity before the batch; NULL: the batch inserts the row */
@@ -158,9 +160,26 @@ bool batch_add(struct subscriber *s, struct target *target, const struct stream_
 
 /* ---- writing ---- */
 
-static bool change_row(struct subscriber *s, const struct target *target, struct table_writer *writer,
-                       struct change *change, const struct table_row *row)
+static bool has_identity_of(const struct target *target, const struct change *change, const struct value *row)
 {
+    const struct chain *wanted = bytes_map_get(&target->batch->by_old, identity_of(target, change->old));
+    return bytes_map_get(&target->batch->by_old, identity_of(target, row)) == wanted;
+}
+
+static bool change_row(struct subscriber *s, const struct target *target, struct table_writer *writer,
+                       struct change *change, const struct table_row *row, enum row_lock_outcome outcome)
+{
+    switch (outcome) {
+    case ROW_UNCHANGED: break;
+    case ROW_UPDATED:
+    case ROW_REPLACED: /* a local writer has come between. The source's change is for whichever row has the identity */
+        if (row->values == NULL || !has_identity_of(target, change, row->values))
+            return locking_start_again(s->txn, s->err);
+        break;
+    case ROW_DELETED: return true;
+    case ROW_CHANGED_HERE: return table_refuse_triggered_change(s->txn, row->key, s->err);
+    case ROW_NOT_LOCKED: ASSERT(!"a subscription waits for its rows");
+    }
     change->is_found = true;
     if (change->values == NULL) return table_delete(writer, row, s->err);
     for (size_t i = 0; i < target->table->column_count; i++)
@@ -191,7 +210,7 @@ static bool change_rows(struct subscriber *s, const struct target *target, struc
     if (found != 0 && !table_lock_rows(s->txn, target->table, wanted, found, mode, ROW_WAIT, scratch, outcomes, s->err))
         return false;
     for (size_t i = 0; i < found; i++)
-        if ((outcomes[i] != ROW_GONE && !change_row(s, target, writer, changes[i], &wanted[i])) ||
+        if (!change_row(s, target, writer, changes[i], &wanted[i], outcomes[i]) ||
             (i % 64 == 63 && !sql_txn_poll(s->txn, s->err)))
             return false;
     return sql_txn_poll(s->txn, s->err);
@@ -242,7 +261,7 @@ bool batch_write(struct subscriber *s, struct target *target, struct arena *aren
     if (!job_session_next_statement(s->session, s->err)) return false;
     bool ok = owner_scope_enter(&scope, s->txn, target->table, s->err) &&
               table_writer_open_authorized(s->txn, target->table, &writer, s->err);
-    if (ok) triggers_route(s->txn, target->table, target->table); /* so that only row triggers fire */
+    if (ok) table_writer_skip(writer, ROW_STEP_STATEMENT_TRIGGERS); /* as in PostgreSQL */
     ok = ok && change_old_rows(s, target, writer) && insert_new_rows(s, target, writer, arena) &&
          table_writer_finish(writer, s->err);
     table_writer_close(writer);

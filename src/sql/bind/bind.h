@@ -17,6 +17,7 @@ struct bound_statement {
     size_t modifying_cte_count;
     uint32_t *grouped_tables; /* see bind_groups_by_key; an oid may repeat */
     size_t grouped_table_count;
+    bool needs_snapshot; /* even for one key: it must know whether a row that it locks has changed */
 
     /* The arrays behind the description. */
     uint32_t *parameter_types;

@@ -126,15 +126,14 @@ static struct plan *bind_action(struct binder *binder, const struct merge *merge
                           .target_count = 1};
     const struct from_item *table = bind_relation_item(binder, relation, merge->table->name);
     struct column_list own = bind_result_ids(binder, table->columns);
-    struct expr_list requirements = {0};
     if (change.kind != PLAN_DELETE)
         bind_require_new_row(binder, table, change.kind == PLAN_UPDATE ? POLICY_UPDATE : POLICY_INSERT,
-                             change.kind == PLAN_UPDATE, &requirements);
+                             change.kind == PLAN_UPDATE, &target);
     *(change.kind == PLAN_INSERT ? &change.produces : &target.columns) = own;
     if (change.kind != PLAN_INSERT) column_list_add(binder->arena, &target.columns, scan.produces.ids[RESULT_KEY]);
     for (size_t i = 0; change.kind != PLAN_DELETE && i < relation->column_count; i++)
         expr_list_add(builder, &change.exprs, expr_column(builder, scan.produces.ids[RESULT_ROW + i]));
-    if (change.kind == PLAN_UPDATE && requirements.count > 0) { /* an UPDATE gives only columns that its input has */
+    if (target.update_policy != NULL) { /* an UPDATE has only the columns that its input has */
         struct plan blanks = {.kind = PLAN_MAP, .produces = bind_result_ids(binder, table->columns)};
         for (size_t i = 0; i < relation->column_count; i++)
             expr_list_add(builder, &blanks.exprs, expr_constant(builder, relation->columns[i].type, value_null()));
@@ -145,7 +144,7 @@ static struct plan *bind_action(struct binder *binder, const struct merge *merge
     *(change.kind == PLAN_DELETE   ? &changed->deleted
       : change.kind == PLAN_UPDATE ? &changed->updated
                                    : &changed->inserted) = true;
-    return bind_checked_change(binder, plan_make(builder, &change, input, NULL), requirements);
+    return plan_make(builder, &change, input, NULL);
 }
 
 static void add_action(struct binder *binder, struct plan *plan)

@@ -537,40 +537,16 @@ static bool bind_on_conflict(struct binder *binder, const PgQuery__OnConflictCla
     return !binder->builder->failed;
 }
 
-static bool uses_columns(struct binder *binder, const struct from_item *table, const struct expr *expr)
-{
-    return expr != NULL &&
-           column_set_overlaps(expr->columns, column_set_of(binder->arena, bind_result_ids(binder, table->columns)));
-}
+static size_t reads_of(const struct from_item *table) { return (table->view != NULL ? table->view : table)->reads; }
 
-/* A statement that reads the table's columns is under its policies for SELECT too. False where no policies apply. */
-static bool returns_columns(struct binder *binder, const struct from_item *table, PgQuery__Node **targets, size_t count)
+/* A statement that reads the table's row is under its policies for SELECT too. False where no policies apply. */
+static bool returning_reads(struct binder *binder, const struct from_item *table, PgQuery__Node **targets, size_t count)
 {
     struct named_columns results = {0};
+    size_t reads = reads_of(table);
     binder->scope->clause = (struct clause){"RETURNING"};
-    if (!bind_under_policies(binder, table) || !bind_targets(binder, targets, count, &results)) return false;
-    for (size_t i = 0; i < results.count; i++)
-        if (uses_columns(binder, table, results.items[i].value)) return true;
-    return false;
-}
-
-/* An upsert's row is checked by the policies of what was done with it. */
-static struct plan *check_inserted(struct binder *binder, const PgQuery__InsertStmt *syntax,
-                                   const struct from_item *table, bool reads, struct plan *insert)
-{
-    struct builder *builder = binder->builder;
-    struct expr_list inserted = {0}, updated = {0};
-    bind_require_new_row(binder, table, POLICY_INSERT,
-                         reads || (syntax->on_conflict_clause != NULL && syntax->on_conflict_clause->infer != NULL),
-                         &inserted);
-    if (insert->on_conflict != CONFLICT_UPDATE || inserted.count == 0)
-        return bind_checked_change(binder, insert, inserted);
-    bind_require_new_row(binder, table, POLICY_UPDATE, true, &updated);
-    if (builder->failed) return insert;
-    struct expr *args[] = {bind_operator(binder, "=", table->xmax, expr_constant(builder, TYPE_INT4, value_int(0)), -1),
-                           expr_combine(builder, EXPR_AND, inserted), expr_combine(builder, EXPR_AND, updated)};
-    struct expr *either = expr_node(builder, EXPR_CASE, TYPE_BOOL, args, ARRAY_COUNT(args));
-    return bind_checked_change(binder, insert, (struct expr_list){&either, 1});
+    return bind_under_policies(binder, table) && bind_targets(binder, targets, count, &results) &&
+           reads_of(table) != reads;
 }
 
 static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out)
@@ -607,10 +583,12 @@ static bool bind_insert_in_scope(struct binder *binder, const PgQuery__InsertStm
         column_list_add(binder->arena, &insert.produces, id);
         table->xmax = expr_column(binder->builder, id);
     }
-    bool reads = returns_columns(binder, table, syntax->returning_list, syntax->n_returning_list);
-    return bind_returning(
-        binder, check_inserted(binder, syntax, table, reads, plan_make(binder->builder, &insert, input, NULL)),
-        syntax->returning_list, syntax->n_returning_list, out);
+    bool reads = returning_reads(binder, table, syntax->returning_list, syntax->n_returning_list) ||
+                 (syntax->on_conflict_clause != NULL && syntax->on_conflict_clause->infer != NULL);
+    bind_require_new_row(binder, table, POLICY_INSERT, reads, insert.targets);
+    if (insert.on_conflict == CONFLICT_UPDATE) bind_require_new_row(binder, table, POLICY_UPDATE, true, insert.targets);
+    return bind_returning(binder, plan_make(binder->builder, &insert, input, NULL), syntax->returning_list,
+                          syntax->n_returning_list, out);
 }
 
 bool bind_insert(struct binder *binder, const PgQuery__InsertStmt *syntax, struct bound_query *out)
@@ -624,21 +602,19 @@ bool bind_insert(struct binder *binder, const PgQuery__InsertStmt *syntax, struc
 
 /* ---- UPDATE and DELETE ---- */
 
-/* Hides the rows that the change may not touch, and returns what its new rows must satisfy. */
-static struct expr_list secure_change(struct binder *binder, const PgQuery__UpdateStmt *syntax,
-                                      const struct from_item *table, struct plan *change, bool names_columns)
+/* Hides the rows that the change may not touch, and sets what its new rows must satisfy. */
+static void secure_change(struct binder *binder, const PgQuery__UpdateStmt *syntax, const struct from_item *table,
+                          struct plan *change, bool reads)
 {
-    struct expr_list requirements = {0};
-    if (table->scan == NULL)
-        return change->kind == PLAN_UPDATE ? table->view_checks : requirements; /* of a view with triggers */
-    bool reads = names_columns || returns_columns(binder, table, syntax->returning_list, syntax->n_returning_list);
-    for (size_t i = 0; i < table->view_barriers.count; i++)
-        bind_add_barrier(binder, table, table->view_barriers.items[i]);
-    bind_hide_rows(binder, table, change->kind == PLAN_UPDATE ? POLICY_UPDATE : POLICY_DELETE);
-    if (reads) bind_hide_rows(binder, table, POLICY_SELECT);
-    change->filter = bind_recheck(binder, table, change->filter);
-    if (change->kind == PLAN_UPDATE) bind_require_new_row(binder, table, POLICY_UPDATE, reads, &requirements);
-    return requirements;
+    if (table->scan != NULL) { /* it is no view with triggers */
+        reads = reads || returning_reads(binder, table, syntax->returning_list, syntax->n_returning_list);
+        for (size_t i = 0; i < table->view_barriers.count; i++)
+            bind_add_barrier(binder, table, table->view_barriers.items[i]);
+        bind_hide_rows(binder, table, change->kind == PLAN_UPDATE ? POLICY_UPDATE : POLICY_DELETE);
+        if (reads) bind_hide_rows(binder, table, POLICY_SELECT);
+        change->filter = bind_recheck(binder, table, change->filter);
+    }
+    if (change->kind == PLAN_UPDATE) bind_require_new_row(binder, table, POLICY_UPDATE, reads, change->targets);
 }
 
 /* A DELETE is bound as an UPDATE without assignments. */
@@ -671,7 +647,7 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
     for (size_t i = 0; i < table->view_conditions.count; i++)
         input = plan_filter(builder, input, table->view_conditions.items[i]);
     expr_list_add_all(builder, &scope->join_conditions, table->view_conditions);
-    size_t references = scope->references;
+    size_t reads = reads_of(table);
     input = bind_from(binder, input, syntax->from_clause, syntax->n_from_clause);
     if (input == NULL) return false;
     if (syntax->where_clause != NULL) {
@@ -686,9 +662,10 @@ static bool bind_change_in_scope(struct binder *binder, enum plan_kind kind, con
     if (kind == PLAN_UPDATE &&
         !bind_assignments(binder, table, syntax->target_list, syntax->n_target_list, &change.exprs))
         return false;
-    struct expr_list requirements = secure_change(binder, syntax, table, &change, references != scope->references);
-    return bind_returning(binder, bind_checked_change(binder, plan_make(builder, &change, input, NULL), requirements),
-                          syntax->returning_list, syntax->n_returning_list, out);
+    secure_change(binder, syntax, table, &change, reads_of(table) != reads);
+    bind_find_reads_below(binder, input, change.targets);
+    return bind_returning(binder, plan_make(builder, &change, input, NULL), syntax->returning_list,
+                          syntax->n_returning_list, out);
 }
 
 static bool bind_change(struct binder *binder, enum plan_kind kind, const PgQuery__UpdateStmt *syntax,

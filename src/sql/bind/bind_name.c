@@ -97,8 +97,14 @@ static const struct from_item *find_qualifier(struct binder *binder, const PgQue
     return bind_fail(binder, ref->location, "42P01", "missing FROM-clause entry for table \"%s\"", name);
 }
 
+static void count_read(const struct from_item *item)
+{
+    if (item != NULL) ((struct from_item *)item)->reads++;
+}
+
 static struct named_column use_column(struct binder *binder, const struct named_column *column, int location)
 {
+    count_read(column->owner);
     if (column->used != NULL && binder->view_depth == 0) *column->used = true;
     struct named_column use = *column;
     use.value = arena_copy(binder->arena, column->value, sizeof *column->value);
@@ -178,12 +184,16 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
 {
     static const char *const lacking[] = {"ctid", "xmax", "cmin", "cmax"};
     if (item != NULL && item->relation != NULL) {
+        if (strcmp(name, "ctid") == 0 || strcmp(name, "tableoid") == 0 || strcmp(name, "xmax") == 0) {
+            count_read(item);
+            if (binder->view_depth == 0) bind_depend_on(binder, item->relation)->reads_system_column = true;
+        }
         if (strcmp(name, "xmin") == 0 && (item->relation->kind == OBJECT_TABLE || item->relation->oid < OID_FIRST_USER))
             return row_version(binder, item, location);
         if (strcmp(name, "xmax") == 0 && item->xmax != NULL) return item->xmax;
         if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
             strcmp(binder->scope->clause.name, "RETURNING") != 0) {
-            binder->names_ctid = true;
+            binder->names_ctid = binder->statement->needs_snapshot = true;
             const struct index *primary = relation_primary(item->relation); /* whose values it shows */
             for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
                 use_column(binder, &item->columns.items[primary->keys[i].column], location);

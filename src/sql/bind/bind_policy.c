@@ -1,8 +1,8 @@
 /* bind_policy.c - puts row-level security and the CHECK OPTION of views into a statement.
  * SPDX-License-Identifier: Apache-2.0
  *
- * What a user may see or change becomes the barrier of the table's scan (plan/barrier.c). What a new row must satisfy is computed
- * on the rows that the change gives, as RETURNING is, and so after BEFORE triggers. Its error undoes the statement. */
+ * What a user may see or change becomes the barrier of the table's scan (plan/barrier.c). What a new row must satisfy goes to the
+ * change's target, and is computed as a step of each row's change (storage/row_change.c). */
 #include "sql/bind/bind_policy.h"
 
 #include "sql/catalog/txn.h"
@@ -174,23 +174,22 @@ void bind_require_old_row(struct binder *binder, const struct from_item *table, 
     require_allowed(binder, table, command, POLICY_USING, reads, out);
 }
 
-void bind_require_new_row(struct binder *binder, const struct from_item *table, enum policy_command command, bool reads,
-                          struct expr_list *out)
+static struct expr *all_of(struct binder *binder, struct expr_list conditions)
 {
-    require_allowed(binder, table, command, POLICY_CHECK, reads, out);
-    expr_list_add_all(binder->builder, out, table->view_checks);
+    return conditions.count != 0 ? expr_combine(binder->builder, EXPR_AND, conditions) : NULL;
+}
+
+void bind_require_new_row(struct binder *binder, const struct from_item *table, enum policy_command command, bool reads,
+                          struct plan_target *target)
+{
+    struct expr_list policies = {0};
+    if (table->relation->kind == OBJECT_TABLE) require_allowed(binder, table, command, POLICY_CHECK, reads, &policies);
+    *(command == POLICY_INSERT ? &target->insert_policy : &target->update_policy) = all_of(binder, policies);
+    target->check_option = all_of(binder, table->view_checks);
 }
 
 struct expr *bind_view_requirement(struct binder *binder, const struct relation *view, struct expr *condition)
 {
     return requirement(binder, condition, "44000",
                        arena_printf(binder->arena, "new row violates check option for view \"%s\"", view->name));
-}
-
-struct plan *bind_checked_change(struct binder *binder, struct plan *change, struct expr_list requirements)
-{
-    if (requirements.count == 0) return change;
-    struct plan_mapper mapper = {binder->builder, change};
-    plan_mapper_add(&mapper, expr_combine(binder->builder, EXPR_AND, requirements), "checked");
-    return plan_mapper_finish(&mapper);
 }

@@ -17,13 +17,12 @@ void bind_add_barrier(struct binder *binder, const struct from_item *table, stru
 /* The item's barrier, and then `condition`, which may be NULL: for a row that was newer than the scan's. May be NULL too. */
 struct expr *bind_recheck(struct binder *binder, const struct from_item *table, struct expr *condition);
 
-/* These append conditions that are true, or else raise an error. With `reads`, the row must be one that SELECT shows too. */
+/* Appends conditions that are true, or else raise an error. With `reads`, the row must be one that SELECT shows too. */
 void bind_require_old_row(struct binder *binder, const struct from_item *table, enum policy_command command, bool reads,
                           struct expr_list *out);
+/* Gives the target such conditions for the rows that it inserts or updates: those of the policies, and of CHECK OPTION. */
 void bind_require_new_row(struct binder *binder, const struct from_item *table, enum policy_command command, bool reads,
-                          struct expr_list *out);
-/* Computes them for each row that a change gives. */
-struct plan *bind_checked_change(struct binder *binder, struct plan *change, struct expr_list requirements);
+                          struct plan_target *target);
 /* `first`, and only where those hold `then`, which may be NULL. */
 struct expr *bind_in_order(struct binder *binder, struct expr_list first, struct expr *then);
 /* For a CHECK OPTION. */

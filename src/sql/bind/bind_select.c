@@ -328,8 +328,33 @@ static bool check_lockable(struct binder *binder, const PgQuery__SelectStmt *syn
     return true;
 }
 
+/* Notes which of the target's columns an outer join or a LATERAL item reads. */
+static bool mark_reads_below(struct binder *binder, const struct plan *plan, struct column_list columns, bool *read)
+{
+    bool any = false;
+    if (!builder_step(binder->builder)) return false;
+    for (size_t i = 0; plan->kind == PLAN_JOIN && i + 1 < columns.count; i++) {
+        bool joins = plan->join != JOIN_INNER && plan->filter != NULL &&
+                     column_set_has(plan->filter->columns, columns.ids[i]);
+        if (joins || column_set_has(plan->inputs[1]->outer, columns.ids[i])) any = read[i] = true;
+    }
+    for (size_t i = 0; i < plan->input_count; i++)
+        if (column_set_has(plan->inputs[i]->outputs, columns.ids[0]))
+            any |= mark_reads_below(binder, plan->inputs[i], columns, read);
+    return any;
+}
+
+void bind_find_reads_below(struct binder *binder, const struct plan *input, struct plan_target *target)
+{
+    bool *read = ARENA_ARRAY(binder->arena, bool, target->columns.count);
+    if (!mark_reads_below(binder, input, target->columns, read)) return;
+    target->read_below = read;
+    binder->statement->needs_snapshot = true;
+}
+
 /* Fills the targets of a PLAN_LOCK; there may be none. */
-static bool bind_locks(struct binder *binder, const PgQuery__SelectStmt *syntax, struct plan *lock)
+static bool bind_locks(struct binder *binder, const PgQuery__SelectStmt *syntax, const struct plan *input,
+                       struct plan *lock)
 {
     const struct scope *scope = binder->scope;
     if (scope->lock_all != NULL && !check_lockable(binder, syntax, scope->lock_all)) return false;
@@ -354,6 +379,7 @@ static bool bind_locks(struct binder *binder, const PgQuery__SelectStmt *syntax,
             clause->wait_policy == PG_QUERY__LOCK_WAIT_POLICY__LockWaitSkip    ? ROW_SKIP_LOCKED
             : clause->wait_policy == PG_QUERY__LOCK_WAIT_POLICY__LockWaitError ? ROW_NOWAIT
                                                                                : ROW_WAIT};
+        bind_find_reads_below(binder, input, &lock->targets[lock->target_count - 1]);
         bind_note_access(binder, item->relation, NULL, true);
         if (lock->target_count == 1 && scope->join_conditions.count != 0)
             lock->filter = expr_combine(binder->builder, EXPR_AND, scope->join_conditions);
@@ -489,7 +515,7 @@ static bool bind_in_scope(struct binder *binder, const PgQuery__SelectStmt *synt
     /* Grouping and sorting replace the targets by columns, which two targets of different collations may share. */
     uint32_t *collations = ARENA_ARRAY(binder->arena, uint32_t, select.targets.count);
     for (size_t i = 0; i < select.targets.count; i++) collations[i] = select.targets.items[i].value->collation;
-    if (!bind_locks(binder, syntax, lock) || !bind_groups(binder, syntax, &select)) return false;
+    if (!bind_locks(binder, syntax, select.plan, lock) || !bind_groups(binder, syntax, &select)) return false;
     bool sets_last = sets_follow_distinct(binder->scope, syntax, &select, &order);
     select.plan = bind_plan_windows(binder, select.plan);
     if (!sets_last) select.plan = bind_plan_sets(binder, select.plan, binder->scope->sets, false);

@@ -34,8 +34,9 @@ struct from_item {
     bool columns_hidden; /* a join above it gives its columns to unqualified names */
     bool is_scalar;      /* a function of one column: its name stands for that value, not for a record */
     bool is_subquery;
-    bool nullable;                   /* on the side of an outer join that may be missing */
-    struct expr *presence;           /* if nullable, named and no stored table: NULL just where its row is missing */
+    size_t reads;          /* how often the statement has named its row or a column, system columns included */
+    bool nullable;         /* on the side of an outer join that may be missing */
+    struct expr *presence; /* if nullable, named and no stored table: NULL just where its row is missing */
     const struct relation *relation; /* or NULL */
     const struct plan *scan;         /* if it is a stored table */
     uint32_t row_oid;                /* of a function: the object whose rows it returns, or 0 */
@@ -357,6 +358,8 @@ void bind_run_once(struct binder *binder, struct bound_query *query);
 /* bind_nearest.c. Lets an approximate index narrow a scan whose first rows by this distance are wanted. */
 struct plan *bind_nearest(struct binder *binder, struct plan *scan, const struct expr *distance);
 
+void bind_find_reads_below(struct binder *binder, const struct plan *input,
+                           struct plan_target *target); /* sets read_below */
 bool bind_select(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_options options,
                  struct bound_query *out);
 /* Casts the results of the inputs to common types, and makes the operator that combines them. */

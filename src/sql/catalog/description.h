@@ -29,8 +29,9 @@ struct query_dependency {
     bool direct;  /* not only through a view */
     bool written; /* rows are changed or locked */
     bool inserted, updated, deleted;
-    bool scanned;                             /* its rows are read: it is not only the target of a plain INSERT */
-    const bool *used_columns;                 /* for each of its columns: whether the statement itself names it */
+    bool scanned;             /* its rows are read: it is not only the target of a plain INSERT */
+    const bool *used_columns; /* for each of its columns: whether the statement itself names it */
+    bool reads_system_column;
     bool *inserted_columns, *updated_columns; /* likewise; NULL: none */
 };
 

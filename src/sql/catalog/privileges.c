@@ -427,7 +427,7 @@ bool privileges_cover_columns(const struct sql_txn *txn, const struct relation *
 static unsigned met_by_columns(const struct sql_txn *txn, const struct query_dependency *used)
 {
     const struct relation *relation = used->relation;
-    bool reads_nothing = used->updated || used->deleted;
+    bool reads_nothing = (used->updated || used->deleted) && !used->reads_system_column;
     for (size_t i = 0; i < relation->column_count; i++) reads_nothing &= !used->used_columns[i];
     return (reads_nothing || privileges_cover_columns(txn, relation, MAY_READ, used->used_columns) ? MAY_READ : 0u) |
            (privileges_cover_columns(txn, relation, MAY_INSERT, used->inserted_columns) ? MAY_INSERT : 0u) |

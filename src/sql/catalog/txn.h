@@ -27,6 +27,7 @@ struct sql_run {
     bool fresh;            /* the view was refreshed since it arrived */
     bool stale;            /* it failed because the view was out of date */
     bool conflicted;       /* it failed for a conflict that another attempt may not meet */
+    bool overtaken;        /* … as a row that it has locked was newer than its snapshot */
     bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
     bool read_latest;      /* it reads one key, so it needs no snapshot */
     bool repeatable;       /* it is in its first attempt, and another would follow a conflict */

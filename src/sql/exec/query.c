@@ -150,7 +150,7 @@ static bool prepare(struct builder *builder, const PgQuery__Node *node, const st
                                                 statement->modifying_cte_count, &query->plan))
         return false;
     query->description = statement->description;
-    query->description.point = query->plan.point;
+    query->description.point = query->plan.point && !statement->needs_snapshot;
     if (statement->description.calls_routines) query->plan.one_scan = false;
     query->columns = builder->columns;
     query->column_count = builder->column_count;

@@ -57,6 +57,12 @@ void plan_each_expr(struct plan *plan, void (*visit)(void *context, struct expr 
         for (size_t i = 0; i < ARRAY_COUNT(places); i++)
             if (*places[i] != NULL) visit(context, places[i]);
     }
+    for (size_t t = 0; t < plan->target_count; t++) {
+        struct plan_target *target = &plan->targets[t];
+        struct expr **places[] = {&target->insert_policy, &target->update_policy, &target->check_option};
+        for (size_t i = 0; i < ARRAY_COUNT(places); i++)
+            if (*places[i] != NULL) visit(context, places[i]);
+    }
     if (plan->scan == NULL) return;
     for (size_t i = 0; i < plan->scan->key_count; i++)
         if (plan->scan->keys[i].value != NULL) visit(context, &plan->scan->keys[i].value);

@@ -201,6 +201,10 @@ struct plan_target {
     int key_slot;
     const bool *assigned; /* for each column: whether SET names it; or NULL */
     bool of_merge;        /* its rows must be as the scan saw them, and each must come once */
+    /* For each column: whether the input has computed something from it that the filter does not check again. NULL: from none. */
+    const bool *read_below;
+    /* What a new row must satisfy, over the target's columns; or NULL. Each is true, or raises its error. */
+    struct expr *insert_policy, *update_policy, *check_option;
 };
 
 struct cte {

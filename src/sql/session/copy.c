@@ -8,13 +8,14 @@
 #include "scalar/expr/heavy.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/parse.h"
+#include "sql/catalog/routine.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/user_types.h"
 #include "sql/catalog/view_triggers.h"
 #include "sql/ddl/ddl.h"
 #include "sql/files/export.h"
 #include "sql/session/session_internal.h"
-#include "sql/storage/triggers.h"
+#include "sql/storage/row_change.h"
 
 enum header_mode { HEADER_NONE, HEADER_PRESENT, HEADER_MATCH };
 
@@ -265,7 +266,8 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
     if (count < copy->column_count) return sql_fail(err, "22P04", "missing data for column \"%s\"", copy->names[count]);
     arena_reset(&copy->scratch);
     struct sql_context context = sql_txn_local_context(copy->session->txn, &copy->scratch, err);
-    struct value *values = arena_alloc(&copy->scratch, table->column_count * sizeof *values), wanted = value_bool(true);
+    struct value *values = arena_alloc(&copy->scratch, (table->column_count + 1) * sizeof *values),
+                 wanted = value_bool(true);
     for (size_t i = 0; i < table->column_count; i++) values[i] = value_null();
     for (size_t i = 0; i < count; i++) {
         const struct column *column = &table->columns[copy->positions[i]];
@@ -287,8 +289,10 @@ static bool insert_row(struct copy_in *in, const struct copy_field *fields, size
         !row_expression_eval(copy->session->txn, in->filter, values, &copy->scratch, &wanted, err))
         return false;
     if (!value_is_true(wanted)) return true;
-    copy->row_count++;
-    return table_insert(in->writer, values, err);
+    struct row_change change = {NULL, values, &copy->scratch};
+    if (!table_change_row(in->writer, &change, err)) return false;
+    copy->row_count += row_was_written(&change) || table->kind == OBJECT_VIEW;
+    return true;
 }
 
 static bool read_rows(struct copy_in *in, struct copy_reader *reader, struct sql_error *err)
@@ -332,7 +336,7 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
     session->txn->storage->streaming = session->txn->run->irrevocable = true;
     progress_begin(session->txn, PROGRESS_COPY, copy->table, NULL);
     if (is_table) storage_offer_load(session->txn, copy->table, NULL, LOAD_INTO_EMPTY);
-    if (!triggers_begin(session->txn, copy->table, TRIGGER_INSERT, NULL, err)) {
+    if (!table_writer_begin(in.writer, TRIGGER_INSERT, NULL, err)) {
         table_writer_close(in.writer);
         return false;
     }
@@ -344,7 +348,6 @@ static bool copy_from_client(struct copy *copy, struct sql_error *err)
         snprintf(err->context, sizeof err->context, "COPY %s, line %" PRIu64 "%s%s", copy->table->name, copy->line,
                  in.failed_column != NULL ? ", column " : "", in.failed_column != NULL ? in.failed_column : "");
     ok = ok && table_writer_finish(in.writer, err);
-    if (is_table) copy->row_count -= table_writer_rows_skipped(in.writer);
     copy_reader_deinit(&reader);
     table_writer_close(in.writer);
     return ok;

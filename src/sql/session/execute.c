@@ -12,7 +12,7 @@
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/session_internal.h"
 
-enum { ATTEMPTS_MAX = 30 };
+enum { ATTEMPTS_MAX = 30, FAILURES_BEFORE_KEEPING_LOCKS = 2 };
 
 static bool is_query(const struct portal *portal) { return statement_is_query(portal->statement->node); }
 
@@ -71,6 +71,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
         uint64_t view_version = session->txn->catalog.version;
         session->txn->run->stale = session->txn->run->conflicted = session->txn->run->read_latest = false;
+        session->txn->run->overtaken = false;
         if (!transaction_enter(session, err) || !catalog_begin_statement(session->txn, err)) return false;
         *out_mark = transaction_mark(session);
         if (run_attempt(session, portal, retry.failures == 0, err)) return true;
@@ -78,8 +79,9 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         portal->state = PORTAL_FAILED;
         transaction_roll_back(session, out_mark);
         enum retry_cause cause = retry_cause_of(session, view_version, err);
-        if (cause != RETRY_NEVER && session->txn->run->alone)
-            txn_abort(session->txn->data); /* no lock is kept through the pause */
+        /* No lock is kept through the pause, unless the statement would else be overtaken again and again. */
+        bool keeps_locks = session->txn->run->overtaken && retry.failures >= FAILURES_BEFORE_KEEPING_LOCKS;
+        if (cause != RETRY_NEVER && session->txn->run->alone && !keeps_locks) txn_abort(session->txn->data);
         if (!sql_txn_retry(session->txn, &retry, cause, err)) return false;
         portal->state = PORTAL_READY;
         session->engine->stats.retries++;

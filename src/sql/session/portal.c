@@ -255,6 +255,10 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
             return sql_hint(err, "Use the REFRESH MATERIALIZED VIEW command.");
         }
     }
+    /* A lock compares a row with the snapshot, so a statement that takes locks does not read at a weaker level. */
+    if (session->settings.level.kind != LEVEL_STRONG)
+        data_set_level(session->txn->data,
+                       description->writes ? (struct level){.kind = LEVEL_STRONG} : session->settings.level);
     if (session->txn->storage->streaming) offer_load(session->txn, description);
     session->txn->run->read_latest = description->point && !description->calls_routines &&
                                      !session->txn->run->shares_snapshot &&

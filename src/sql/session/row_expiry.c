@@ -8,6 +8,7 @@
 #include "base/mutation.h"
 #include "data/sweeper.h"
 #include "sql/catalog/catalog.h"
+#include "sql/storage/locking.h"
 #include "sql/storage/table.h"
 
 enum { BATCH_ROWS = 128 };
@@ -45,6 +46,20 @@ static bool find_expired(const struct pass *pass, const struct relation *relatio
     return ok;
 }
 
+/* A row that has changed may have been renewed, so it is left to the next pass. */
+static bool has_expired(enum row_lock_outcome outcome)
+{
+    switch (outcome) {
+    case ROW_UNCHANGED: return true;
+    case ROW_UPDATED: return MUTATION("renewed_row_expires");
+    case ROW_REPLACED:
+    case ROW_DELETED:
+    case ROW_CHANGED_HERE:
+    case ROW_NOT_LOCKED: break;
+    }
+    return false;
+}
+
 static bool delete_unchanged(struct pass *pass, const struct relation *relation, struct table_row *rows, size_t count,
                              struct arena *arena, struct sql_error *err)
 {
@@ -58,7 +73,7 @@ static bool delete_unchanged(struct pass *pass, const struct relation *relation,
                               err) &&
               table_writer_open(pass->txn, relation, &writer, err);
     for (size_t i = 0; ok && i < count; i++) {
-        if (outcomes[i] == ROW_GONE || (outcomes[i] == ROW_CHANGED && !MUTATION("renewed_row_expires"))) continue;
+        if (!has_expired(outcomes[i])) continue;
         struct sql_context context = sql_txn_local_context(pass->txn, arena, err);
         struct value *remains = NULL;
         ok = (pass->expiry->remains == NULL ||

@@ -11,8 +11,6 @@
 #include "sql/catalog/regional.h"
 #include "sql/storage/table.h"
 
-struct router;
-
 /* Called before a writer changes a row of a partition. */
 void across_note_writer(struct sql_txn *txn, const struct relation *table);
 bool across_has_key(const struct sql_txn *txn, struct bytes key); /* whether it is such a key, of a noted table */
@@ -36,16 +34,9 @@ bool across_find_elsewhere(struct sql_txn *txn, const struct relation *parent, c
 bool across_check_rows(struct sql_txn *txn, const struct relation *parent, const struct index *index,
                        const struct relation *partition, struct sql_error *err);
 
-/* ---- writer.c and routing.c ---- */
+/* ---- writer.c ---- */
 
 /* Every row that it inserts into its table by region has a new random UUID in this column, so a key with it is not looked for. */
 void writer_set_random_column(struct table_writer *writer, const struct column *column);
-void router_set_random_column(struct router *router, const struct column *column);
-
-/* Computes the row's generated columns and checks it. */
-bool writer_complete_row(struct table_writer *writer, struct value *values, struct arena *arena, struct sql_error *err);
-/* Looks in one unique index of the writer's table. out->values stays NULL if the row collides with none. */
-bool writer_find_conflict(struct table_writer *writer, const struct index *index, const struct value *values,
-                          bool for_update, struct arena *arena, struct table_row *out, struct sql_error *err);
 
 #endif

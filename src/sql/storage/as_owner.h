@@ -22,4 +22,10 @@ bool owner_scope_enter(struct owner_scope *scope, struct sql_txn *txn, const str
 /* Changes back, and undoes the owner's settings. If `ok` is false, it returns false and leaves the error as it is. */
 bool owner_scope_leave(const struct owner_scope *scope, struct sql_txn *txn, bool ok, struct sql_error *err);
 
+/* For the action of a foreign key, which changes the table as its owner. What its triggers set or defer stays. A table that has
+ * no owner belongs to the administrators, so the user that logged in acts for them if it is one. owner_role_leave must follow. */
+bool owner_role_enter(struct owner_scope *scope, struct sql_txn *txn, const struct relation *table,
+                      struct sql_error *err);
+bool owner_role_leave(const struct owner_scope *scope, struct sql_txn *txn, bool ok, struct sql_error *err);
+
 #endif

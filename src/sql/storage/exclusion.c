@@ -17,6 +17,7 @@
 #include "scalar/value/range.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/privileges.h"
+#include "sql/storage/locking.h"
 #include "sql/storage/storage_internal.h"
 
 struct check {
@@ -34,7 +35,8 @@ struct check {
     struct value keys[INDEX_KEYS_MAX];              /* of the row that is checked */
     struct bytes row_key;
     struct value other[INDEX_KEYS_MAX]; /* of the row that it is compared with */
-    bool found;                         /* `other` conflicts */
+    struct bytes other_key;
+    bool found; /* `other` conflicts */
 };
 
 /* The caller frees check->arena, also after a failure. */
@@ -117,6 +119,7 @@ static bool compare_with(struct check *check, const struct table_row *row, bool 
     }
     for (size_t i = 0; conflicts && i < check->index->key_count; i++)
         check->other[i] = value_copy(&check->arena, check->other[i]);
+    if (conflicts) check->other_key = arena_bytes(&check->arena, row->key);
     check->found = conflicts;
     return true;
 }
@@ -145,17 +148,36 @@ static bool search(struct check *check, struct table_range range, bool backward)
     return ok;
 }
 
-static bool find_conflict(struct check *check, struct table_row row)
+static bool search_group(struct check *check)
 {
-    bool takes_part;
-    check->row_key = row.key;
-    if (!keys_of(check, row.values, check->keys, &takes_part)) return false;
-    if (!takes_part) return true;
-    if (!lock_group(check)) return false;
     if (!check->by_neighbours) return search(check, (struct table_range){0}, false);
     const struct value *own = &check->keys[check->group_keys];
     return search(check, (struct table_range){.low = own, .low_inclusive = true}, false) &&
            (check->found || search(check, (struct table_range){.high = own}, true));
+}
+
+/* Another transaction may be deleting or changing the row that is found. */
+static bool search_settled(struct check *check)
+{
+    for (bool changed = true; changed;) {
+        changed = check->found = false;
+        if (!search_group(check)) return false;
+        if (check->found && check->flags != 0 &&
+            !locking_await_row(check->txn, check->other_key, &changed, check->context.error))
+            return false;
+    }
+    return true;
+}
+
+/* A row that is not written yet first looks without the lock, so that it does not hold up the writer that it may wait for. */
+static bool find_conflict(struct check *check, struct table_row row)
+{
+    bool takes_part, is_written = row.key.n != 0;
+    check->row_key = row.key;
+    if (!keys_of(check, row.values, check->keys, &takes_part)) return false;
+    if (!takes_part) return true;
+    if (!is_written && !search_settled(check)) return false;
+    return check->found || (lock_group(check) && search_settled(check));
 }
 
 static const char *describe(struct check *check, const struct value *keys)

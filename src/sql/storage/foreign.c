@@ -24,7 +24,10 @@
 #include "sql/catalog/usage.h"
 #include "sql/catalog/user_types.h"
 #include "sql/storage/across.h"
+#include "sql/storage/as_owner.h"
 #include "sql/storage/exclusion.h"
+#include "sql/storage/locking.h"
+#include "sql/storage/row_change.h"
 #include "sql/storage/storage_internal.h"
 #include "sql/storage/triggers.h"
 
@@ -59,7 +62,7 @@ struct reference {
 struct noted_key {
     struct value *values, *new_values;
     struct bytes parent_key; /* in the parent's unique index */
-    bool seen;               /* by the check of a unique constraint */
+    struct bytes first_row;  /* that the check of a unique constraint has seen with it */
 };
 
 /* Different keys of one reference. */
@@ -73,6 +76,7 @@ struct batch {
     size_t count;
     struct bytes_map by_key;
     struct buf key; /* scratch */
+    bool *assigned; /* while an action updates children: the columns that it sets */
 };
 
 static bool reference_of(struct sql_txn *txn, const struct relation *child, const struct constraint *constraint,
@@ -415,6 +419,7 @@ static bool require_in_snapshot(struct batch *batch, const struct relation *pare
     /* Most were only updated. A read of the transaction's own would make a SERIALIZABLE one fail for that. */
     struct data_value *then = ARENA_ARRAY(&batch->arena, struct data_value, changed_count);
     struct data_session *past = data_session_fork(txn->data);
+    data_see(past, snapshot); /* it may be ahead of this node's clock */
     txn_begin(past, (struct txn_options){.as_of = snapshot});
     bool ok = storage_get_through(txn, past, changed, changed_count, DATA_NO_LOCK, DATA_KEYS_ONLY, then, err);
     data_session_close(past);
@@ -609,6 +614,20 @@ static bool violation(struct batch *batch, const struct noted_key *key, struct s
     return blame_constraint(batch->txn, reference->child, name, err);
 }
 
+/* Another transaction may be taking the row, or the first one with a unique key, out of the way. If it does, the scan no longer
+ * holds, and that is a conflict. */
+static bool fail_for_row(struct batch *batch, const struct noted_key *key, struct bytes row_key, struct sql_error *err)
+{
+    struct sql_txn *txn = batch->txn;
+    bool changed = false;
+    if (batch->kind != NOTE_CHILD_ADDED || constraint_is_key(batch->reference.constraint)) {
+        if (!locking_await_row(txn, row_key, &changed, err) ||
+            (!changed && key->first_row.p != NULL && !locking_await_row(txn, key->first_row, &changed, err)))
+            return false;
+    }
+    return changed ? sql_txn_ok(txn, ST_CONFLICT, err) : violation(batch, key, err);
+}
+
 /* ---- actions ---- */
 
 static bool changes_children(enum foreign_action action)
@@ -616,17 +635,31 @@ static bool changes_children(enum foreign_action action)
     return action != FOREIGN_NO_ACTION && action != FOREIGN_RESTRICT;
 }
 
+static bool deletes_children(const struct batch *batch)
+{
+    return batch->kind == NOTE_PARENT_DELETED && batch->reference.constraint->on_delete == FOREIGN_CASCADE;
+}
+
+static bool *columns_to_set(struct batch *batch)
+{
+    const struct constraint *constraint = batch->reference.constraint;
+    bool *assigned = ARENA_ARRAY(&batch->arena, bool, batch->reference.child->column_count);
+    uint32_t chosen = batch->kind == NOTE_PARENT_DELETED ? constraint->set_columns : 0;
+    for (size_t i = 0; i < batch->reference.count; i++)
+        assigned[constraint->columns[i]] |= chosen == 0 || (chosen >> i & 1) != 0;
+    return assigned;
+}
+
 static bool act_on_row(struct batch *batch, struct table_writer *writer, const struct table_row *row,
                        const struct noted_key *key, struct arena *scratch, struct sql_error *err)
 {
     const struct reference *reference = &batch->reference;
     enum foreign_action action = action_of(reference->constraint, batch->kind);
-    if (action == FOREIGN_CASCADE && batch->kind == NOTE_PARENT_DELETED) return table_delete(writer, row, err);
+    if (deletes_children(batch)) return table_change_row(writer, &(struct row_change){row, NULL, scratch}, err);
     struct value *values = arena_copy(scratch, row->values, reference->child->column_count * sizeof *values);
     struct sql_context context = sql_txn_local_context(batch->txn, scratch, err);
-    uint32_t chosen = batch->kind == NOTE_PARENT_DELETED ? reference->constraint->set_columns : 0;
     for (size_t i = 0; i < reference->count; i++) {
-        if (chosen != 0 && (chosen >> i & 1) == 0) continue;
+        if (!batch->assigned[reference->constraint->columns[i]]) continue;
         const struct column *column = &reference->child->columns[reference->constraint->columns[i]];
         struct value *value = &values[reference->constraint->columns[i]];
         *value = value_null();
@@ -646,7 +679,25 @@ static bool act_on_row(struct batch *batch, struct table_writer *writer, const s
     }
     if (action == FOREIGN_SET_DEFAULT)
         put_note(&batch->txn->storage->checks, reference, NOTE_PARENT_GONE, key->values, NULL);
-    return table_update(writer, row, values, err);
+    return table_change_row(writer, &(struct row_change){row, values, scratch, batch->assigned}, err);
+}
+
+static bool act_on_locked_row(struct batch *batch, struct table_writer *writer, const struct table_row *row,
+                              enum row_lock_outcome outcome, struct arena *scratch, struct sql_error *err)
+{
+    const struct noted_key *key;
+    switch (outcome) {
+    case ROW_UNCHANGED:
+    case ROW_UPDATED: break;
+    case ROW_REPLACED: /* the child may live on under another key. If so, the commit fails, as it validates the scan */
+        if (row->values == NULL) return true;
+        break;
+    case ROW_DELETED: return true;
+    case ROW_CHANGED_HERE: return table_refuse_triggered_change(batch->txn, row->key, err);
+    case ROW_NOT_LOCKED: ASSERT(!"an action waits for its rows");
+    }
+    return key_of_child(batch, row->values, scratch, &key, err) &&
+           (key == NULL || act_on_row(batch, writer, row, key, scratch, err));
 }
 
 /* Without a writer, any child of the batch's keys is a violation. */
@@ -658,23 +709,20 @@ static bool visit_rows(struct batch *batch, struct table_writer *writer, const s
     size_t child_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (!key_of_child(batch, rows[i].values, scratch, &key, err)) return false;
-        if (key != NULL && constraint_is_key(batch->reference.constraint) && !key->seen) {
-            batch->keys[key - batch->keys].seen = true;
+        if (key != NULL && constraint_is_key(batch->reference.constraint) && key->first_row.p == NULL) {
+            batch->keys[key - batch->keys].first_row = arena_bytes(&batch->arena, rows[i].key);
             continue;
         }
-        if (key != NULL && writer == NULL) return violation(batch, key, err);
+        if (key != NULL && writer == NULL) return fail_for_row(batch, key, rows[i].key, err);
         if (key != NULL) children[child_count++] = rows[i];
     }
     enum row_lock_outcome *outcomes = arena_alloc(scratch, child_count * sizeof *outcomes);
-    bool deletes = batch->kind == NOTE_PARENT_DELETED && batch->reference.constraint->on_delete == FOREIGN_CASCADE;
     if (!table_lock_rows(batch->txn, batch->reference.child, children, child_count,
-                         deletes ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, ROW_WAIT, scratch, outcomes, err))
+                         deletes_children(batch) ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, ROW_WAIT, scratch, outcomes,
+                         err))
         return false;
-    for (size_t i = 0; i < child_count; i++) {
-        if (outcomes[i] == ROW_GONE) continue;
-        if (!key_of_child(batch, children[i].values, scratch, &key, err)) return false;
-        if (key != NULL && !act_on_row(batch, writer, &children[i], key, scratch, err)) return false;
-    }
+    for (size_t i = 0; i < child_count; i++)
+        if (!act_on_locked_row(batch, writer, &children[i], outcomes[i], scratch, err)) return false;
     return sql_txn_poll(batch->txn, err);
 }
 
@@ -721,18 +769,30 @@ static bool visit_table(struct batch *batch, const struct relation *table, struc
     return ok;
 }
 
+/* As in PostgreSQL, the action is a statement of the child's owner. Its AFTER triggers join those of the statement that caused it. */
+static bool change_children(struct batch *batch, struct sql_error *err)
+{
+    const struct relation *child = batch->reference.child;
+    struct table_writer *writer = NULL;
+    struct owner_scope owner;
+    bool deletes = deletes_children(batch);
+    batch->assigned = deletes ? NULL : columns_to_set(batch);
+    bool ok = owner_role_enter(&owner, batch->txn, child, err) &&
+              table_writer_open_authorized(batch->txn, child, &writer, err) &&
+              table_writer_begin(writer, deletes ? TRIGGER_DELETE : TRIGGER_UPDATE, batch->assigned, err) &&
+              visit_table(batch, child, writer, err) && table_writer_finish(writer, err);
+    table_writer_close(writer);
+    return owner_role_leave(&owner, batch->txn, ok, err);
+}
+
 static bool run_batch(struct batch *batch, struct sql_error *err)
 {
     enum foreign_action action = action_of(batch->reference.constraint, batch->kind);
     bool unique = constraint_is_key(batch->reference.constraint);
     if (unique ? !lock_unique_keys(batch, err) : !lock_parents(batch, action == FOREIGN_NO_ACTION, err)) return false;
     if (batch->count == 0) return true;
-    struct table_writer *writer = NULL;
-    if (changes_children(action) && !table_writer_open_authorized(batch->txn, batch->reference.child, &writer, err))
-        return false;
-    bool ok = visit_table(batch, batch->reference.child, writer, err) &&
-              (writer == NULL || table_writer_finish(writer, err));
-    table_writer_close(writer);
+    bool ok = changes_children(action) ? change_children(batch, err)
+                                       : visit_table(batch, batch->reference.child, NULL, err);
     /* Updated children are held back until the last batch, which would else take their new keys for old ones. */
     return ok && (batch->kind == NOTE_PARENT_UPDATED || pending_flush(batch->txn, err));
 }
@@ -851,6 +911,8 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
     if (!ok) buf_clear(&checks);
     ok = run_notes(txn, checks, false, err) && ok && triggers_finish_statement(txn, err);
     storage->checks_now = storage->nested = false;
+    storage->keys_freed = 0;
+    buf_deinit(&storage->routine_writes);
     return ok;
 }
 

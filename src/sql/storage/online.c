@@ -8,6 +8,7 @@
  * are small. */
 #include "sql/storage/online.h"
 
+#include "sql/storage/locking.h"
 #include "sql/storage/storage_internal.h"
 
 enum { FIRST_BATCH_ROWS = 256, BATCH_ROWS_MAX = 2048, BATCH_BYTES = 8 << 20, ATTEMPTS_MAX = 100 };
@@ -57,16 +58,14 @@ static bool run_batch(struct pass *pass, struct sql_error *err)
     struct sql_txn *txn = pass->txn;
     struct arena *arena = &pass->scratch.arena;
     struct table_row *rows = arena_alloc(arena, pass->batch_rows * sizeof *rows);
-    enum row_lock_outcome *outcomes = arena_alloc(arena, pass->batch_rows * sizeof *outcomes);
     struct online_batch batch = {
         .txn = txn, .table = pass->table, .rows = rows, .may_wait = pass->batch_rows == 1, .scratch = &pass->scratch};
     size_t listed;
-    if (!list_keys(pass, rows, &listed, err) ||
-        !table_lock_rows(txn, pass->table, rows, listed, ROW_LOCK_SHARE, batch.may_wait ? ROW_WAIT : ROW_NOWAIT, arena,
-                         outcomes, err))
+    if (!list_keys(pass, rows, &listed, err) || !table_lock_keys(txn, pass->table, rows, listed, ROW_LOCK_SHARE,
+                                                                 batch.may_wait ? ROW_WAIT : ROW_NOWAIT, arena, err))
         return false;
     for (size_t i = 0; i < listed; i++)
-        if (outcomes[i] != ROW_GONE) rows[batch.count++] = rows[i];
+        if (rows[i].values != NULL) rows[batch.count++] = rows[i];
     progress_count_rows(txn, batch.count);
     return pass->visit(&batch, pass->ctx, err) && pending_flush(txn, err) && sql_txn_restart(txn, err);
 }

@@ -11,7 +11,9 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/txn/writers.h"
 #include "sql/storage/across.h"
+#include "sql/storage/locking.h"
 #include "sql/storage/past.h"
 #include "sql/storage/storage_internal.h"
 #include "sql/storage/triggers.h"
@@ -48,7 +50,12 @@ void pending_note_locked(struct sql_txn *txn, struct bytes key, const struct dat
     if (found->found) pending->seen = arena_bytes(&txn->storage->arena, found->value);
 }
 
-void pending_remove(struct sql_txn *txn, struct bytes key) { pending_of(txn->storage, key)->removes = true; }
+struct pending *pending_remove(struct sql_txn *txn, struct bytes key)
+{
+    struct pending *pending = pending_of(txn->storage, key);
+    pending->removes = true;
+    return pending;
+}
 
 bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool unique, struct sql_error *err)
 {
@@ -88,6 +95,16 @@ bool pending_was_passed_on(struct sql_txn *txn, struct bytes key, bool *out, str
     if (!txn->storage->marked) return true;
     key = stored_key(txn, key, &table);
     return sql_txn_ok(txn, txn_wrote_since_mark(txn->data, table, key, out, &txn->data_error), err);
+}
+
+bool pending_is_deleted(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err)
+{
+    const struct pending *pending = pending_find(txn, key);
+    uint32_t table;
+    *out = pending != NULL && pending->removes;
+    if (*out) return true;
+    key = stored_key(txn, key, &table);
+    return sql_txn_ok(txn, txn_has_deleted(txn->data, table, key, out, &txn->data_error), err);
 }
 
 /* A SERIALIZABLE transaction that has looked for the duplicate and not found it has a conflict. Reading the newest state of a key
@@ -176,6 +193,7 @@ static bool check_and_pass_on(struct sql_txn *txn, struct sql_error *err)
     struct storage_session *storage = txn->storage;
     bool marked = storage->marked, ok = true;
     if (storage->pending.n == 0) return true;
+    if (!locking_take_freed_keys(txn, err)) return false;
     storage->marked = false; /* the check has to see what was passed on before */
     if (storage->crossings.n != 0) ok = across_check_pending(txn, err);
     for (size_t i = 0; ok && i < BUF_COUNT(storage->placed, struct placed_storage); i++)
@@ -210,7 +228,7 @@ bool pending_pass_on_early(struct sql_txn *txn, struct sql_error *err)
 static bool pass_on_but_unique(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
-    if (!pass_on_all(txn, true, err)) return false;
+    if (!locking_take_freed_keys(txn, err) || !pass_on_all(txn, true, err)) return false;
     struct arena old_arena = storage->arena;
     struct buf old = storage->pending;
     storage->arena = (struct arena){0};
@@ -305,7 +323,8 @@ void storage_discard_statement(struct sql_txn *txn)
     buf_deinit(&storage->checks);
     storage->streaming = storage->routines_read = false;
     storage->streamed_id = 0;
-    storage->keys_checked = 0;
+    storage->keys_checked = storage->keys_freed = 0;
+    buf_deinit(&storage->routine_writes);
     storage->marked = false;
     storage->held_bytes = 0;
 }
@@ -323,6 +342,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     buf_deinit(&txn->storage->awaited);
     if (txn->storage->has_loaded) database_collect_garbage(txn->database);
     txn->storage->has_loaded = false;
+    txn->storage->rows_removed = txn->storage->rows_deleted = 0;
     load_forget_renewed(txn->storage);
     statistics_end_transaction(txn, committed);
 }
@@ -340,6 +360,7 @@ void storage_session_free(struct storage_session *storage)
     buf_deinit(&storage->deferred_triggers);
     buf_deinit(&storage->timings);
     buf_deinit(&storage->counts);
+    buf_deinit(&storage->routine_writes);
     load_forget_renewed(storage);
     buf_deinit(&storage->placed);
     buf_deinit(&storage->crossings);

@@ -1,9 +1,8 @@
-/* scan.c - reads and locks the rows of tables, sequences and virtual relations.
+/* scan.c - reads the rows of tables, sequences and virtual relations.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "data/changes/changes.h"
 #include "data/txn/cursors.h"
-#include "router/gate/gate.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/old_snapshot.h"
@@ -406,8 +405,11 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
                      err))
         return false;
     size_t kept = 0;
+    /* The statement or its routine has written that key. The scan gives the row as it was, and the caller's lock reports this. */
+    for (size_t i = 0; lock != DATA_NO_LOCK && i < entries->count; i++)
+        if (found[i].skipped) return fetch(scan, entries, DATA_NO_LOCK, flags, err);
     for (size_t i = 0; i < entries->count; i++) {
-        if (!found[i].found || found[i].skipped) continue;
+        if (!found[i].found) continue;
         if (lock != DATA_NO_LOCK) pending_note_locked(scan->txn, keys[i], &found[i]);
         if (lock == DATA_EXCLUSIVE) pending_find(scan->txn, keys[i])->exclusive = true;
         entries->items[kept++] = (struct data_row){keys[i], arena_bytes(arena, found[i].value), found[i].version};
@@ -777,116 +779,4 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
     *out_rows = rows;
     *out_count = entries.count;
     return true;
-}
-
-/* ---- locks ---- */
-
-bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
-                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
-                     enum row_lock_outcome *outcomes, struct sql_error *err)
-{
-    static const enum data_lock locks[] = {[ROW_LOCK_KEY_SHARE] = DATA_KEY_SHARE,
-                                           [ROW_LOCK_SHARE] = DATA_SHARE,
-                                           [ROW_LOCK_UPDATE] = DATA_UPDATE,
-                                           [ROW_LOCK_EXCLUSIVE] = DATA_EXCLUSIVE};
-    if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
-    uint32_t table;
-    if (relation_is_partitioned(relation)) {
-        if (!routed_lock_rows(txn, rows, count, mode, wait, arena, outcomes, err)) return false;
-        /* A statement that asks for one key has no snapshot, and the row may have taken that key to another region. */
-        bool may_have_moved = txn->run->read_latest && count == 1 && outcomes[0] == ROW_GONE &&
-                              wait != ROW_SKIP_LOCKED && index_crosses_regions(relation, relation_primary(relation));
-        return sql_txn_ok(txn, may_have_moved ? ST_CONFLICT : ST_OK, err);
-    }
-    if (relation->placement.kind != PLACED_IN_DATABASE && !table_attach(txn, relation, &table, err)) return false;
-    struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
-    size_t *positions = arena_alloc(arena, count * sizeof *positions);
-    size_t asked = 0;
-    for (size_t i = 0; i < count; i++) {
-        const struct pending *pending = pending_find(txn, rows[i].key);
-        outcomes[i] = ROW_GONE;
-        if (pending != NULL && pending->removes) continue;
-        if (pending != NULL && pending->seen.p != NULL && (mode != ROW_LOCK_EXCLUSIVE || pending->exclusive)) {
-            outcomes[i] = ROW_LOCKED;
-            if (!row_decode(relation, arena_bytes(arena, pending->seen), NULL, arena, &rows[i].values, err))
-                return false;
-            continue;
-        }
-        keys[asked] = rows[i].key;
-        positions[asked++] = i;
-    }
-    if (asked == 0) return true;
-    struct data_value *found = arena_alloc(arena, asked * sizeof *found);
-    unsigned flags = wait == ROW_NOWAIT ? DATA_NOWAIT : wait == ROW_SKIP_LOCKED ? DATA_SKIP_LOCKED : 0u;
-    if (!storage_get(txn, keys, asked, locks[mode], flags, found, err)) {
-        if (wait == ROW_NOWAIT && strcmp(err->sqlstate, "55P03") == 0)
-            sql_error_set(err, "55P03", "could not obtain lock on row in relation \"%s\"", relation->name);
-        return false;
-    }
-    hlc_t snapshot = txn_snapshot_time(txn->data);
-    for (size_t k = 0; k < asked; k++) {
-        size_t i = positions[k];
-        if (!found[k].found || found[k].skipped) continue;
-        outcomes[i] = found[k].version != DATA_OWN_VERSION && found[k].version > snapshot ? ROW_CHANGED : ROW_LOCKED;
-        if (!row_decode(relation, arena_bytes(arena, found[k].value), NULL, arena, &rows[i].values, err)) return false;
-    }
-    return true;
-}
-
-bool table_row_was_changed(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err)
-{
-    const struct pending *pending = pending_find(txn, key);
-    *out = pending != NULL && pending->removes;
-    return *out || pending_was_passed_on(txn, key, out, err);
-}
-
-bool table_update_changes_key(const struct relation *relation, const struct value *old_values,
-                              const struct value *new_values)
-{
-    for (size_t i = 0; i < relation->index_count; i++) {
-        const struct index *index = &relation->indexes[i];
-        for (size_t k = 0; index->unique && index->predicate_sql == NULL && k < index->key_count; k++) {
-            int column = index->keys[k].column;
-            if (column < 0 || relation->columns[column].generated_sql != NULL) continue;
-            if (value_compare(relation->columns[column].type, old_values[column], new_values[column]) != 0) return true;
-        }
-    }
-    return false;
-}
-
-/* ---- changed keys ----
- *
- * A row whose key is changed is deleted and inserted, and nothing leads from the old key to the new one. So each table has one key
- * whose version is the last commit that did this. It is written by that very commit, so whoever has seen the row vanish sees it. */
-
-bool storage_note_key_change(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    if (gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3) return true;
-    struct catalog_key key;
-    uint32_t home = txn->database->table;
-    if (table_has_home(table) && !placement_table(txn, table, &home, err)) return false;
-    enum status st = data_touch(txn->data, home, catalog_key(&key, PREFIX_KEY_CHANGED, table->storage_id),
-                                &txn->data_error);
-    return sql_txn_ok(txn, st, err);
-}
-
-bool table_check_keys_kept(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
-{
-    /* Without a snapshot the statement has asked for one key, which a row with another key does not match. At the higher
-     * levels, the lock has reported the conflict. */
-    hlc_t snapshot = txn_snapshot_time(txn->data);
-    if (snapshot == 0 || txn->settings->isolation != SQL_READ_COMMITTED) return true;
-    for (size_t i = 0; i < partition_count(relation); i++)
-        if (partition_at(&txn->names, relation, i) != NULL &&
-            !table_check_keys_kept(txn, partition_at(&txn->names, relation, i), err))
-            return false;
-    struct catalog_key key;
-    uint32_t home = storage_table_of(txn, catalog_range(&key, relation->storage_id).lo);
-    if (table_is_by_region(relation) || (table_has_home(relation) && home == txn->database->table))
-        return true; /* it has no rows, or the transaction has not read it */
-    if (!table_has_home(relation)) home = txn->database->table;
-    struct bytes marker = catalog_key(&key, PREFIX_KEY_CHANGED, relation->storage_id);
-    struct data_value last; /* read outside the transaction, whose own write would hide those of others */
-    enum status st = data_get(txn->side, home, &marker, 1, DATA_NO_LOCK, DATA_LATEST, &last, &txn->data_error);
-    return sql_txn_ok(txn, st == ST_OK && last.version > snapshot ? ST_CONFLICT : st, err);
 }

@@ -31,19 +31,21 @@ struct storage_session {
     bool streaming;       /* the statement does not read what it writes, so its writes are passed on in batches */
     uint32_t streamed_id; /* the storage id of the table that it has last written in that way, or 0 */
     bool routines_read;   /* they must not see what it has passed on, even if it is streaming */
-    uint64_t keys_checked;
+    uint64_t keys_checked, keys_freed;
     bool marked;             /* some were passed on early, after txn_mark */
     size_t held_bytes;       /* of the arena, when that last happened */
     struct load_offer offer; /* until the writes are first passed on */
     struct load *load;       /* not NULL: they are being written as bulk runs (load.c) */
     struct progress_report progress;
     struct progress_reporter *reporter;
-    struct buf renewed; /* references to the definitions that the transaction's loads have stored */
-    struct buf awaited; /* the storage ids that nobody can begin to load until the transaction ends */
-    bool has_loaded;    /* the transaction may have left garbage in that way */
-    bool checks_now;    /* routines see its rows, so uniqueness is not left to the commit */
-    bool nested;        /* statements that may write have run inside it */
-    bool outer_checks;  /* a statement that waits for this one has written rows that are not checked yet */
+    struct buf renewed;        /* references to the definitions that the transaction's loads have stored */
+    struct buf awaited;        /* the storage ids that nobody can begin to load until the transaction ends */
+    bool has_loaded;           /* the transaction may have left garbage in that way */
+    bool checks_now;           /* routines see its rows, so uniqueness is not left to the commit */
+    bool nested;               /* statements that may write have run inside it */
+    bool outer_checks;         /* a statement that waits for this one has written rows that are not checked yet */
+    struct buf routine_writes; /* see locking.c */
+    uint64_t rows_removed, rows_deleted; /* by the transaction. An update removes its old row too */
     struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
     struct buf deferred_triggers;
     unsigned suspended; /* statements that wait for this one */

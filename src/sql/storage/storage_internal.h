@@ -43,8 +43,6 @@ bool storage_get_through(struct sql_txn *txn, struct data_session *data, const s
                          enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err);
 /* table_scan_open, with data_read_flags of the caller's. */
 struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags);
-/* The transaction gives a row of the table another key: see table_check_keys_kept. */
-bool storage_note_key_change(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
 /* The key of the row that an index entry with this value points at. */
 struct bytes storage_row_key(struct arena *arena, const struct relation *table, struct bytes entry_value);
 
@@ -60,11 +58,14 @@ struct pending {
     bool locked;  /* by this statement, which found `seen`; p == NULL if it was absent */
     struct bytes seen;
     bool exclusive; /* the lock is DATA_EXCLUSIVE */
+    /* These two ask for locks (locking.c). A row that gives up a unique key waits for FOR KEY SHARE, as a deleted one does. */
+    bool changes_key;
+    enum { FREES_NOTHING, FREES_ROW, FREES_ENTRY } frees : 8; /* what others may be waiting to be rid of */
 };
 
 struct pending *pending_find(const struct sql_txn *txn, struct bytes key);
 void pending_note_locked(struct sql_txn *txn, struct bytes key, const struct data_value *found);
-void pending_remove(struct sql_txn *txn, struct bytes key);
+struct pending *pending_remove(struct sql_txn *txn, struct bytes key);
 bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool unique, struct sql_error *err);
 bool pending_make_room(struct sql_txn *txn, struct sql_error *err); /* after each row */
 /* Passes all of them on in the middle of a statement, whose own reads still do not see them. */
@@ -72,6 +73,8 @@ bool pending_pass_on_early(struct sql_txn *txn, struct sql_error *err);
 bool pending_flush(struct sql_txn *txn, struct sql_error *err);
 /* Whether the statement has written the key, and passed that on early. A locking read shows this by `skipped`. */
 bool pending_was_passed_on(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err);
+/* Whether the last that the statement or the transaction has done to the key is to remove it. */
+bool pending_is_deleted(struct sql_txn *txn, struct bytes key, bool *out, struct sql_error *err);
 bool pending_has_writes(const struct storage_session *storage);
 void pending_clear(struct storage_session *storage);
 
@@ -104,7 +107,12 @@ void load_discard(struct sql_txn *txn);
 void writer_set_rewriting(struct table_writer *writer);
 /* False under session_replication_role = replica and DISABLE TRIGGER ALL. Unique keys are checked all the same. */
 bool foreign_keys_enabled(const struct sql_txn *txn, const struct relation *table);
-/* One of the rows is NULL for an insert or a delete. */
+/* Where a deleted row has gone, if an update has taken it out of its partition. */
+struct row_move {
+    const struct relation *to; /* NULL: nowhere */
+    const struct value *values;
+};
+/* One of the rows is NULL for an insert or a delete. To the tables that are above both partitions, a move is an update. */
 bool foreign_note_change(struct sql_txn *txn, const struct relation *table, const struct value *old_values,
                          const struct value *new_values, struct row_move move, struct sql_error *err);
 /* Notes a new or changed row for the checks of the table's exclusion constraints. `old` may be NULL. */

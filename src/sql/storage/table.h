@@ -1,4 +1,4 @@
-/* table.h - the rows of SQL tables: scans, locks and changes, with indexes and constraints kept.
+/* table.h - the rows of SQL tables: scans and changes, with indexes and constraints kept.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    what the executor reads and writes through. Calls block the session's fiber and run in its transaction.
@@ -52,7 +52,7 @@ struct table_scan_options {
     const bool *wanted;              /* for each column; the others come as NULL. NULL: all */
     uint64_t rows_hint;              /* how many rows the caller expects to take (LIMIT); 0: all */
     /* The caller will lock or change every row that it gets (UPDATE … WHERE id = 1). A scan of whole primary keys then
-     * locks as it reads and returns the newest rows, so that table_lock_row costs no round trip. */
+     * locks as it reads and returns the newest rows, so that table_lock_rows costs no round trip. */
     bool will_lock;
     bool will_delete; /* with will_lock: the lock is ROW_LOCK_EXCLUSIVE */
     /* The privileges were checked for the statement as a whole, which may read a table through a view or a foreign key
@@ -92,34 +92,9 @@ enum { TABLE_BATCH_ROWS = 1024 };
 /* Estimates, valid until the fiber next waits. May sample the table, if it has changed much. Never fails. */
 struct table_statistics table_statistics(struct sql_txn *txn, const struct relation *relation);
 
-/* ---- locking ---- */
-
-enum row_lock_outcome {
-    ROW_LOCKED,  /* and it is as the scan saw it */
-    ROW_CHANGED, /* locked, but newer than the scan's (READ COMMITTED): check the predicate again on out_values */
-    ROW_GONE,    /* deleted, skipped as locked, or already changed by this statement: leave it out */
-};
-
-/* Locks rows of a scan, all in one round trip. For each i, outcomes[i] is set, and unless it is ROW_GONE,
- * rows[i].values becomes the whole newest row, allocated in the arena. Only rows[i].key is read. */
-bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
-                     enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
-                     enum row_lock_outcome *outcomes, struct sql_error *err);
-
-/* Call it when table_lock_rows has found a row of a scan changed or gone: the row may live on under another key. Fails with a
- * conflict if some row's key has changed since the snapshot, so that a READ COMMITTED statement starts again and finds it. */
-bool table_check_keys_kept(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
-bool table_row_was_changed(struct sql_txn *txn, struct bytes key, bool *out,
-                           struct sql_error *err); /* by this statement */
-/* Whether an update changes a column that a foreign key could refer to, and so needs ROW_LOCK_EXCLUSIVE. */
-bool table_update_changes_key(const struct relation *relation, const struct value *old_values,
-                              const struct value *new_values);
-
 /* ---- writing ---- */
 
-/* Changes one table for one statement. It computes generated columns (into `values`, valid until its next call),
- * checks NOT NULL, CHECK and uniqueness, and keeps the indexes. The caller has filled in defaults, and has cast each
- * value to its column's type and typmod. Changes are batched, so a duplicate key may be reported by a later call.
+/* Changes one table for one statement, by the steps of row_change.h. locking.h gives the rows to update or delete.
  * Foreign keys are checked, and their actions run, by the session when the statement ends. */
 struct table_writer;
 
@@ -128,19 +103,11 @@ bool table_writer_open(struct sql_txn *txn, const struct relation *relation, str
 /* The same without a grant on the table; see table_scan_options.authorized. */
 bool table_writer_open_authorized(struct sql_txn *txn, const struct relation *relation, struct table_writer **out,
                                   struct sql_error *err);
+/* table_change_row, for callers that need no outcome. What it puts into `values` is valid until the writer's next call. */
 bool table_insert(struct table_writer *writer, struct value *values, struct sql_error *err);
-/* `old` is a row as table_lock_rows or table_find_conflict returned it, locked with ROW_LOCK_UPDATE. */
 bool table_update(struct table_writer *writer, const struct table_row *old, struct value *values,
                   struct sql_error *err);
 bool table_delete(struct table_writer *writer, const struct table_row *old, struct sql_error *err);
-
-/* For ON CONFLICT: looks for a row that `values` would collide with in one of the unique indexes `arbiters` (none: in
- * any), this statement's own rows included. If there is none, out->values is NULL and the keys are locked, so that
- * table_insert will not collide there. Else out->values is not NULL. With for_update it is that row, locked, in the
- * arena; it is error 21000 if this statement wrote the row. */
-bool table_find_conflict(struct table_writer *writer, struct value *values, const struct index *const *arbiters,
-                         size_t arbiter_count, bool for_update, struct arena *arena, struct table_row *out,
-                         struct sql_error *err);
 
 bool table_writer_finish(struct table_writer *writer, struct sql_error *err); /* after the last change */
 void table_writer_close(struct table_writer *writer);                         /* always; NULL is fine */

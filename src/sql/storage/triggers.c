@@ -9,15 +9,16 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "sql/catalog/partitions.h"
+#include "sql/storage/locking.h"
 #include "sql/storage/storage_internal.h"
 
 /* One kind of change that the statement makes to one table. */
 struct change {
     const struct relation *table;
     unsigned event;
-    bool *assigned; /* or NULL */
+    bool begun;     /* by triggers_begin. Otherwise only row triggers fire */
+    bool *assigned; /* the columns that any of its UPDATEs names; NULL: it is not known */
     struct buf old_rows, new_rows;
-    bool routed; /* it comes through the table's parent, so only row triggers fire */
 };
 
 /* In a buffer it is followed by the old and the new row. Event 0 says that all events before it of its trigger have fired. */
@@ -41,6 +42,8 @@ static void move_statement(struct storage_session *to, const struct storage_sess
     to->streamed_id = from->streamed_id;
     to->routines_read = from->routines_read;
     to->keys_checked = from->keys_checked;
+    to->keys_freed = from->keys_freed;
+    to->routine_writes = from->routine_writes;
     to->marked = from->marked;
     to->held_bytes = from->held_bytes;
     to->offer = from->offer;
@@ -64,6 +67,8 @@ bool storage_suspend(struct sql_txn *txn, bool may_write, struct suspended_state
         if (!pending_flush(txn, err)) return false;
         storage->marked = true;
     }
+    out->last_write = txn_savepoint(txn->data);
+    out->storage.rows_removed = storage->rows_removed;
     out->data = txn_suspend_statement(txn->data);
     move_statement(&out->storage, storage);
     move_statement(storage, &(struct storage_session){.marked = storage->marked && !may_write});
@@ -82,6 +87,8 @@ void storage_resume(struct sql_txn *txn, const struct suspended_statement *suspe
     move_statement(storage, &suspended->storage);
     storage->suspended--;
     txn_resume_statement(txn->data, suspended->data);
+    if (storage->rows_removed != suspended->storage.rows_removed && txn_active(txn->data))
+        locking_note_routine(txn, suspended->last_write);
 }
 
 /* ---- which triggers fire ---- */
@@ -99,17 +106,43 @@ bool triggers_watch_inserts(const struct sql_txn *txn, const struct relation *ta
     return false;
 }
 
-static bool names_column(const struct trigger_call *call, const bool *assigned)
+static bool has_before_row_trigger(const struct relation *table, unsigned event)
+{
+    unsigned wanted = TRIGGER_ROW | TRIGGER_BEFORE | event;
+    for (size_t i = 0; i < table->trigger_count; i++)
+        if ((table->triggers[i].type & wanted) == wanted) return true;
+    return false;
+}
+
+bool triggers_inherit_before_insert(const struct sql_txn *txn, const struct relation *partition)
+{
+    unsigned wanted = TRIGGER_ROW | TRIGGER_BEFORE | TRIGGER_INSERT;
+    for (const struct trigger *trigger = partition->triggers; trigger < partition->triggers + partition->trigger_count;
+         trigger++)
+        if ((trigger->type & wanted) == wanted && trigger->parent_oid != 0 && is_enabled(txn, trigger)) return true;
+    return false;
+}
+
+/* A generated column counts as assigned if one that it reads is, or if a BEFORE trigger may change those. */
+static bool is_assigned(const struct trigger_call *call, int column)
+{
+    const struct relation *table = call->table;
+    if (call->assigned == NULL)
+        return call->new_row == NULL ||
+               value_compare(table->columns[column].type, call->old_row[column], call->new_row[column]) != 0;
+    if (call->assigned[column] || table->columns[column].generated_sql == NULL) return call->assigned[column];
+    const struct table_expressions *expressions = table->cache->expressions; /* its writer has bound them */
+    const bool *read = row_expression_describe(expressions->generated[column])->used_columns;
+    for (size_t i = 0; i < table->column_count; i++)
+        if (read[i] && call->assigned[i]) return true;
+    return has_before_row_trigger(table, TRIGGER_UPDATE);
+}
+
+static bool names_column(const struct trigger_call *call)
 {
     for (size_t i = 0; i < call->trigger->column_count; i++) {
-        int at = relation_column_by_number(call->table, call->trigger->column_numbers[i]);
-        if (at < 0) continue;
-        const struct column *column = &call->table->columns[at];
-        if (assigned != NULL && column->generated_sql == NULL) {
-            if (assigned[at]) return true;
-        } else if (call->new_row == NULL || value_compare(column->type, call->old_row[at], call->new_row[at]) != 0) {
-            return true;
-        }
+        int column = relation_column_by_number(call->table, call->trigger->column_numbers[i]);
+        if (column >= 0 && is_assigned(call, column)) return true;
     }
     return call->trigger->column_count == 0;
 }
@@ -135,14 +168,13 @@ static bool test_when(struct sql_txn *txn, const struct trigger_call *call, bool
 }
 
 /* `when` has the bits TRIGGER_ROW, TRIGGER_BEFORE and TRIGGER_INSTEAD of the moment. */
-static bool fires(struct sql_txn *txn, const struct trigger_call *call, unsigned when, const bool *assigned, bool *out,
-                  struct sql_error *err)
+static bool fires(struct sql_txn *txn, const struct trigger_call *call, unsigned when, bool *out, struct sql_error *err)
 {
     const struct trigger *trigger = call->trigger;
     bool left_to_partitions = (when & TRIGGER_ROW) != 0 && relation_is_partitioned(call->table);
     *out = !left_to_partitions && (trigger->type & (TRIGGER_ROW | TRIGGER_BEFORE | TRIGGER_INSTEAD)) == when &&
            (trigger->type & call->event) != 0 && is_enabled(txn, trigger) &&
-           (call->event != TRIGGER_UPDATE || names_column(call, assigned));
+           (call->event != TRIGGER_UPDATE || names_column(call));
     return !*out || trigger->when_sql == NULL || test_when(txn, call, out, err);
 }
 
@@ -159,23 +191,22 @@ static struct change *find_change(struct sql_txn *txn, uint32_t table_oid, unsig
 static bool fire_for_statement(struct sql_txn *txn, const struct change *change, unsigned when, struct sql_error *err)
 {
     struct trigger_call call = {change->table, .event = change->event, .old_rows = buf_view(&change->old_rows),
-                                .new_rows = buf_view(&change->new_rows)};
-    for (size_t i = 0; !change->routed && i < call.table->trigger_count; i++) {
+                                .new_rows = buf_view(&change->new_rows), .assigned = change->assigned};
+    for (size_t i = 0; change->begun && i < call.table->trigger_count; i++) {
         bool due;
         call.trigger = &call.table->triggers[i];
-        if (!fires(txn, &call, when, change->assigned, &due, err) ||
-            (due && !routine_runner()->fire(txn, &call, NULL, NULL, err)))
+        if (!fires(txn, &call, when, &due, err) || (due && !routine_runner()->fire(txn, &call, NULL, NULL, err)))
             return false;
     }
     return true;
 }
 
-static struct change *add_change(struct sql_txn *txn, const struct relation *table, unsigned event,
-                                 const bool *assigned)
+static struct change *change_of(struct sql_txn *txn, const struct relation *table, unsigned event)
 {
+    struct change *found = find_change(txn, table->oid, event);
+    if (found != NULL) return found;
     if (txn->storage->triggers == NULL) txn->storage->triggers = mem_zalloc(sizeof(struct statement_triggers));
-    struct change change = {object_ref(table), event,
-                            assigned != NULL ? mem_copy(assigned, table->column_count + 1) : NULL, .routed = true};
+    struct change change = {object_ref(table), event};
     buf_put(&txn->storage->triggers->changes, &change, sizeof change);
     return find_change(txn, table->oid, event);
 }
@@ -194,39 +225,25 @@ static bool check_can_fire(const struct sql_txn *txn, const struct relation *tab
 bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned event, const bool *assigned,
                     struct sql_error *err)
 {
-    if (table->trigger_count == 0 && (assigned == NULL || !relation_is_partitioned(table))) return true;
+    if (table->trigger_count == 0) return true;
     if (!check_can_fire(txn, table, event, err)) return false;
-    struct change *change = find_change(txn, table->oid, event);
-    if (change == NULL) change = add_change(txn, table, event, assigned);
-    if (!change->routed) return true;
-    change->routed = false;
+    struct change *change = change_of(txn, table, event);
+    size_t width = change->table->column_count;
+    if (assigned != NULL && !change->begun) change->assigned = mem_zalloc(width + 1);
+    for (size_t i = 0; assigned != NULL && change->assigned != NULL && i < MIN(width, table->column_count); i++)
+        change->assigned[i] |= assigned[i];
+    if (change->begun) return true;
+    change->begun = true;
     struct change begun = *change;
     return fire_for_statement(txn, &begun, TRIGGER_BEFORE, err);
 }
 
-void triggers_route(struct sql_txn *txn, const struct relation *parent, const struct relation *partition)
+bool triggers_before_row(struct sql_txn *txn, struct trigger_call call, struct value *new_row, struct arena *arena,
+                         bool *out_kept, struct sql_error *err)
 {
-    static const unsigned events[] = {TRIGGER_INSERT, TRIGGER_UPDATE, TRIGGER_DELETE};
-    for (size_t i = 0; partition->trigger_count > 0 && i < ARRAY_COUNT(events); i++) {
-        const struct change *above = find_change(txn, parent->oid, events[i]);
-        if (find_change(txn, partition->oid, events[i]) == NULL)
-            add_change(txn, partition, events[i], above != NULL ? above->assigned : NULL);
-    }
-}
-
-static unsigned event_of(const struct value *old_row, const struct value *new_row)
-{
-    return old_row == NULL ? TRIGGER_INSERT : new_row == NULL ? TRIGGER_DELETE : TRIGGER_UPDATE;
-}
-
-bool triggers_before_row(struct sql_txn *txn, const struct relation *table, const struct value *old_row,
-                         struct value *new_row, struct arena *arena, bool *out_kept, struct sql_error *err)
-{
-    struct trigger_call call = {table, NULL, event_of(old_row, new_row), old_row, new_row};
-    if (!check_can_fire(txn, table, call.event, err) ||
-        (find_change(txn, table->oid, call.event) == NULL && !triggers_begin(txn, table, call.event, NULL, err)))
-        return false;
-    const bool *assigned = call.assigned = find_change(txn, table->oid, call.event)->assigned;
+    const struct relation *table = call.table;
+    ASSERT(call.new_row == new_row);
+    if (!check_can_fire(txn, table, call.event, err)) return false;
     *out_kept = true;
     for (size_t i = 0; new_row != NULL && i < table->column_count; i++)
         if (table->columns[i].generated_sql != NULL) new_row[i] = value_null(); /* it is computed after the triggers */
@@ -234,8 +251,8 @@ bool triggers_before_row(struct sql_txn *txn, const struct relation *table, cons
         bool due;
         struct value *result;
         call.trigger = &table->triggers[i];
-        if (!fires(txn, &call, TRIGGER_ROW | (table->kind == OBJECT_VIEW ? TRIGGER_INSTEAD : TRIGGER_BEFORE), assigned,
-                   &due, err))
+        if (!fires(txn, &call, TRIGGER_ROW | (table->kind == OBJECT_VIEW ? TRIGGER_INSTEAD : TRIGGER_BEFORE), &due,
+                   err))
             return false;
         if (!due) continue;
         if (!routine_runner()->fire(txn, &call, arena, &result, err)) return false;
@@ -252,19 +269,18 @@ static void put_row(struct buf *out, const struct relation *table, const struct 
     for (size_t i = 0; row != NULL && i < table->column_count; i++) value_encode(table->columns[i].type, row[i], out);
 }
 
-bool triggers_note_row(struct sql_txn *txn, const struct relation *table, const struct value *old_row,
-                       const struct value *new_row, struct sql_error *err)
+bool triggers_note_row(struct sql_txn *txn, struct trigger_call call, struct sql_error *err)
 {
-    struct trigger_call call = {table, NULL, event_of(old_row, new_row), old_row, new_row};
+    const struct relation *table = call.table;
+    const struct value *old_row = call.old_row, *new_row = call.new_row;
+    struct change *change = change_of(txn, table, call.event);
     struct statement_triggers *state = txn->storage->triggers;
-    struct change *change = find_change(txn, table->oid, call.event);
-    ASSERT(change != NULL); /* its BEFORE triggers have run */
     bool keeps_rows = false;
     for (size_t i = 0; i < table->trigger_count; i++) {
         bool due;
         const struct trigger *trigger = call.trigger = &table->triggers[i];
         keeps_rows |= (trigger->type & call.event) != 0 && (trigger->old_table != NULL || trigger->new_table != NULL);
-        if (!fires(txn, &call, TRIGGER_ROW, change->assigned, &due, err)) return false;
+        if (!fires(txn, &call, TRIGGER_ROW, &due, err)) return false;
         if (!due) continue;
         size_t start = state->events.n;
         buf_extend(&state->events, sizeof(struct event));

@@ -94,7 +94,8 @@ static bool remove_pending(void *ctx, const struct index_entry *entry)
         if (!storage_get(upkeep->txn, &entry->key, 1, DATA_EXCLUSIVE, DATA_LATEST, &stored, upkeep->err)) return false;
         if (!stored.found || !bytes_equal(stored.value, entry->owner)) return true;
     }
-    if (!(upkeep->row_stays && MUTATION("sql_index_entry_left"))) pending_remove(upkeep->txn, entry->key);
+    if (upkeep->row_stays && MUTATION("sql_index_entry_left")) return true;
+    pending_remove(upkeep->txn, entry->key)->frees = entry->unique ? FREES_ENTRY : FREES_NOTHING;
     return true;
 }
 

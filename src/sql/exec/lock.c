@@ -1,0 +1,186 @@
+/* lock.c - locks the rows of an operator's input, and acts on what has happened to them since the scan.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Under READ COMMITTED a lock may find a newer row than the scan saw. The statement's conditions are then checked again, on that row
+ * and the rows that it was joined with, and results are computed from it. That is right only if nothing else in the batch was
+ * computed from the old row. Where something was, or where the row may have got another key, the statement starts again with a new
+ * snapshot. */
+#include "sql/exec/lock.h"
+
+#include "scalar/value/array.h"
+#include "sql/catalog/txn.h"
+#include "sql/storage/locking.h"
+
+struct locked_rows {
+    struct batch *batch;
+    struct table_row *rows; /* of the target that was locked last */
+    bool *updated;          /* for each row, and within it for each target: it is newer than the scan's */
+    bool any_updated;
+};
+
+/* Keeps these rows, with the first `width` columns of the batch. */
+static void keep_locked(struct exec_operator *op, struct locked_rows *locked, size_t width, const uint32_t *rows,
+                        size_t count)
+{
+    size_t targets = op->plan->target_count;
+    if (count == locked->batch->count) return;
+    for (size_t i = 0; i < count; i++) {
+        locked->rows[i] = locked->rows[rows[i]];
+        memmove(locked->updated + i * targets, locked->updated + rows[i] * targets, targets);
+    }
+    batch_gather(&op->scratch, locked->batch->columns, width, rows, count, locked->batch->columns);
+    locked->batch->count = count;
+}
+
+static bool fail_merged_twice(struct exec_operator *op)
+{
+    sql_error_set(exec_error(op), "21000", "MERGE command cannot affect row a second time");
+    return sql_hint(exec_error(op), "Ensure that not more than one source row matches any one target row.");
+}
+
+/* Decides whether a row stays in the batch. MERGE has chosen its WHEN clause by the old row, so it accepts no change at all. */
+static bool judge_row(struct exec_operator *op, const struct plan_target *target, const struct table_row *row,
+                      enum row_lock_outcome outcome, bool *out_kept)
+{
+    struct sql_txn *txn = exec_evaluator(op)->txn;
+    bool outdated = target->of_merge;
+    *out_kept = row->values != NULL;
+    switch (outcome) {
+    case ROW_UNCHANGED:
+    case ROW_NOT_LOCKED: return true;
+    case ROW_UPDATED:
+        if (target->read_below != NULL &&
+            !table_row_differs(txn, target->relation, row, target->read_below, &op->scratch, &outdated, exec_error(op)))
+            return false;
+        return !outdated || locking_start_again(txn, exec_error(op));
+    case ROW_REPLACED: return locking_start_again(txn, exec_error(op));
+    case ROW_DELETED: return !outdated || locking_start_again(txn, exec_error(op));
+    case ROW_CHANGED_HERE:
+        if (op->plan->kind == PLAN_LOCK) return true;
+        return table_refuse_triggered_change(txn, row->key, exec_error(op)) &&
+               (!target->of_merge || fail_merged_twice(op));
+    }
+    return true;
+}
+
+/* See catalog/view_triggers.h. */
+static void take_view_rows(struct exec_operator *op, size_t width, struct table_row *rows, size_t count,
+                           enum row_lock_outcome *outcomes)
+{
+    for (size_t r = 0; r < count; r++) {
+        rows[r].values = ARENA_ARRAY(&op->scratch, struct value, width + 1);
+        for (size_t c = 0; c < width; c++) rows[r].values[c] = record_at(value_bytes(rows[r].key), c);
+        outcomes[r] = ROW_UNCHANGED;
+    }
+}
+
+/* Locks one target's rows, drops those that are gone, and puts the newest values in its columns. */
+static bool lock_target(struct exec_operator *op, size_t target_index, struct locked_rows *locked)
+{
+    const struct plan_target *target = &op->plan->targets[target_index];
+    struct batch *batch = locked->batch;
+    size_t count = batch->count, kept_count = 0, column_count = target->relation->column_count;
+    enum row_lock_outcome *outcomes = ARENA_ARRAY(&op->scratch, enum row_lock_outcome, count);
+    uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, count);
+    for (size_t r = 0; r < count; r++)
+        locked->rows[r] = (struct table_row){value_view(batch->columns[target->key_slot][r])};
+    if (target->relation->kind == OBJECT_VIEW) take_view_rows(op, column_count, locked->rows, count, outcomes);
+    else if (!table_lock_rows(exec_evaluator(op)->txn, target->relation, locked->rows, count, target->mode,
+                              target->wait, &op->scratch, outcomes, exec_error(op)))
+        return false;
+    for (uint32_t r = 0; r < count; r++) {
+        bool is_kept;
+        if (!judge_row(op, target, &locked->rows[r], outcomes[r], &is_kept)) return false;
+        if (is_kept) kept[kept_count++] = r;
+        if (outcomes[r] == ROW_UPDATED)
+            locked->any_updated = locked->updated[r * op->plan->target_count + target_index] = true;
+    }
+    keep_locked(op, locked, (size_t)target->first_slot, kept, kept_count);
+    struct value *values = batch_allocate(&op->scratch, batch->columns + target->first_slot, column_count, kept_count);
+    for (size_t r = 0; r < kept_count; r++)
+        for (size_t c = 0; c < column_count; c++) values[c * kept_count + r] = locked->rows[r].values[c];
+    return true;
+}
+
+/* In PostgreSQL an update gives a row another ctid, and programs rely on that to take a row only once. Here ctid is the key, so the
+ * conditions see an updated row with one that is no row's key. */
+static const struct value *ctid_after_update(struct arena *arena, struct value key)
+{
+    uint8_t *longer = arena_alloc(arena, key.n + 1);
+    memcpy(longer, key.p, key.n);
+    longer[key.n] = 0xff;
+    key = value_bytes(bytes_of(longer, key.n + 1));
+    return arena_copy(arena, &key, sizeof key);
+}
+
+static bool recheck(struct exec_operator *op, struct locked_rows *locked)
+{
+    const struct plan *plan = op->plan;
+    const struct batch *batch = locked->batch;
+    uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, batch->count);
+    size_t count = 0;
+    struct batch row = {ARENA_ARRAY(&op->scratch, const struct value *, plan->width), 1};
+    for (uint32_t r = 0; r < batch->count; r++) {
+        const struct value *passes = NULL;
+        bool updated = false;
+        for (size_t c = 0; c < plan->width; c++) row.columns[c] = batch->columns[c] + r;
+        for (size_t t = 0; t < plan->target_count; t++) {
+            const struct value **key = &row.columns[plan->targets[t].key_slot];
+            if (!locked->updated[r * plan->target_count + t]) continue;
+            *key = ctid_after_update(&op->scratch, **key);
+            updated = true;
+        }
+        if (updated && !expr_eval(exec_evaluator(op), plan->filter, &row, &op->scratch, &passes)) return false;
+        if (passes == NULL || value_is_true(*passes)) kept[count++] = r;
+    }
+    keep_locked(op, locked, plan->width, kept, count);
+    return true;
+}
+
+/* A join can give a row several times, but it is changed once. The lock reports those of earlier batches. */
+static bool drop_repeated_rows(struct exec_operator *op, struct locked_rows *locked)
+{
+    const struct plan *plan = op->plan;
+    size_t all = locked->batch->count, count = 0, bucket_count = 2 * all;
+    if (all < 2 || plan->inputs[0]->kind == PLAN_SCAN) return true;
+    if (plan->targets[0].relation->kind == OBJECT_VIEW) return true; /* equal rows of a view are different rows */
+    uint32_t *kept = ARENA_ARRAY(&op->scratch, uint32_t, all);
+    const struct bytes **seen = ARENA_ARRAY(&op->scratch, const struct bytes *, bucket_count);
+    for (uint32_t r = 0; r < all; r++) {
+        const struct bytes *key = &locked->rows[r].key;
+        size_t at = value_hash_as(REPR_BYTES, value_bytes(*key), 0) % bucket_count;
+        while (seen[at] != NULL && !bytes_equal(*seen[at], *key)) at = (at + 1) % bucket_count;
+        if (seen[at] == NULL) kept[count++] = r;
+        seen[at] = key;
+    }
+    keep_locked(op, locked, plan->width, kept, count);
+    return count == all || !plan->targets[0].of_merge || fail_merged_twice(op);
+}
+
+bool lock_next_rows(struct exec_operator *op, size_t wanted, struct batch *out, const struct table_row **out_rows)
+{
+    const struct plan *plan = op->plan;
+    for (;; arena_reset(&op->scratch)) {
+        struct batch in;
+        if (!exec_input(op, 0, wanted, &in)) return false;
+        out->count = in.count;
+        if (in.count == 0) return true;
+        memcpy(out->columns, in.columns, plan->inputs[0]->layout.count * sizeof *in.columns);
+        struct locked_rows locked = {out, ARENA_ARRAY(&op->scratch, struct table_row, in.count),
+                                     ARENA_ARRAY(&op->scratch, bool, in.count * plan->target_count)};
+        for (size_t t = 0; t < plan->target_count && out->count != 0; t++)
+            if (!lock_target(op, t, &locked)) return false;
+        if (locked.any_updated && plan->filter != NULL && !recheck(op, &locked)) return false;
+        if (plan->kind != PLAN_LOCK && !drop_repeated_rows(op, &locked)) return false;
+        *out_rows = locked.rows;
+        if (out->count != 0) return true;
+    }
+}
+
+static bool lock_next(struct exec_operator *op, size_t wanted, struct batch *out)
+{
+    const struct table_row *rows;
+    return lock_next_rows(op, wanted, out, &rows);
+}
+
+const struct operator_class lock_operator = {sizeof(struct exec_operator), NULL, lock_next};
