@@ -137,7 +137,8 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     else if (f->table->global && f->lock == LOCK_NONE && txn_reads_nearby(t, f->table))
         c->request.consistency.level = LEVEL_OF_GLOBAL_READ;
     if (f->lock != LOCK_NONE) {
-        heartbeat_add_site(t, f->table, &at);
+        /* A request that neither waits nor keeps its lock leaves nothing at the leader to renew or release. */
+        if (!(f->skip_locked && f->flags & TXN_FLAG_INSTANT)) heartbeat_add_site(t, f->table, &at);
         txn_waiter_put(&t->waiter, body);
         buf_put_varint(body, f->lock);
     }

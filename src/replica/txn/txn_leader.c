@@ -369,7 +369,10 @@ static bool grants_advisory(struct txn_leader *l)
 static bool admit_lock(struct txn_ticket *t, bool expired)
 {
     struct replica *r = t->leader->replica;
+    const unsigned only_looks = TXN_FLAG_INSTANT | TXN_FLAG_NOWAIT;
+    bool is_known = map_get(&t->leader->holders, t->header.owner) != NULL;
     struct holder *h = holder_heard(t->leader, t->header.owner);
+    if (!is_known && (t->header.flags & only_looks) == only_looks) h->lease_until_ns = 0; /* no release will come */
     struct reader in = t->body;
     txn_waiter_get(&in, &h->locks.waiter);
     uint64_t mode = reader_varint(&in);

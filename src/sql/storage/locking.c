@@ -328,8 +328,9 @@ static bool await_beside_row(struct sql_txn *txn, struct bytes row_key, unsigned
 bool locking_read_settled(struct sql_txn *txn, struct bytes key, bool is_row, struct data_value *out,
                           struct sql_error *err)
 {
-    if (!await_key(txn, key, is_row ? DATA_SKIP_LOCKED : 0u, out, err)) return false;
+    if (!await_key(txn, key, DATA_SKIP_LOCKED, out, err)) return false; /* which costs no more than a read */
     if (!out->skipped || out->version == DATA_OWN_VERSION) return true;
+    if (!is_row) return await_key(txn, key, 0, out, err);
     return await_beside_row(txn, key, 0, out, err) && storage_get(txn, &key, 1, DATA_NO_LOCK, DATA_LATEST, out, err);
 }
 
