@@ -23,7 +23,12 @@ class Schedule:
             return not self.running and not self.building
         if test.cluster and sum(other.cluster == test.cluster for other in self.running) >= BORROWERS_MAX:
             return False
-        return sum(other.kind == test.kind for other in self.running) < self.slots[test.kind]
+        taken = sum(self.slots_of(other) for other in self.running if other.kind == test.kind)
+        return taken + self.slots_of(test) <= self.slots[test.kind]
+
+    def slots_of(self, test: Test) -> int:
+        """Nodes with a sanitizer keep a core busy, and hold elections if they must share it with many others."""
+        return min(2, self.slots[REAL_TIME] // 2) if test.preset == "asan" and test.kind == REAL_TIME else 1
 
     def take(self) -> Test | None:
         for test in self.waiting:
