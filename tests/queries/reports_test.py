@@ -6,7 +6,7 @@ import os
 import random
 import sys
 
-from cluster import Cluster, wait_until
+from cluster import Cluster, is_sanitized, wait_until
 from oracle import ask, connect, report
 from postgres import Postgres
 
@@ -116,8 +116,9 @@ def main():
                 if (got.sqlstate, got.rows) != (None, expected.rows) and (got.sqlstate, memory) != ("53200", "256kB"):
                     report(f"-- {schema}, {memory}\n{sql}", expected, got)
                     failures += 1
-                if rows_max is not None and memory == "512MB":
+                if rows_max is not None and memory == "512MB" and not is_sanitized(cluster.binary):
                     # It may take several runs, as a producer does not wait long for the keys of a slow consumer.
+                    # With a sanitizer, the consumer may be too slow every time.
                     wait_until(lambda: rows_on_the_way(cairn, sql) <= rows_max, f"few rows flow in {schema}: {sql}")
         must(cairn, "SET search_path = files")
         check_estimates_of_files(cairn)

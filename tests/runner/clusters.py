@@ -1,11 +1,15 @@
 """The shared clusters of a run, which are started when a test first needs one (tests/lib/shared_cluster.py)."""
 # SPDX-License-Identifier: Apache-2.0
+import subprocess
 import threading
 from collections import defaultdict
 from pathlib import Path
 
 from cluster import CRASH_LOG_LINES, LOG_LINES, Cluster
 from shared_cluster import NODES
+
+# Dropped tables keep their partitions for an hour. A cluster with more than these would slow the later tests down.
+PARTITIONS_MAX = 100
 
 
 class SharedClusters:
@@ -25,6 +29,10 @@ class SharedClusters:
     def give(self, cluster: Cluster, passed: bool) -> str:
         """Keeps the cluster for the next test if all is well. Else ends it, and returns text for the test's log."""
         dead = [node.address for node in cluster.nodes if not node.is_alive]
+        if passed and not dead and len(cluster.nodes[0].status().get("replicas", [])) > PARTITIONS_MAX:
+            problems = stop_in_order(cluster)
+            discard(cluster)
+            return problems
         if passed and not dead:
             with self.lock:
                 self.idle[cluster.binary, cluster.aged].append(cluster)
@@ -34,20 +42,23 @@ class SharedClusters:
         return logs + (f"FAILED: these nodes of the shared cluster ended by themselves: {dead}\n" if dead else "")
 
     def stop(self) -> str:
-        """Stops all nodes in order, which is when a sanitizer looks for leaks. Returns what went wrong."""
-        problems = ""
-        for cluster in (cluster for idle in self.idle.values() for cluster in idle):
-            try:
-                for node in cluster.nodes:
-                    node.stop()
-            except Exception as error:
-                problems += f"{cluster.ends_of_logs(CRASH_LOG_LINES)}FAILED: {error}\n"
-        return problems
+        """Returns what went wrong."""
+        return "".join(stop_in_order(cluster) for idle in self.idle.values() for cluster in idle)
 
     def close(self) -> None:
         for idle in self.idle.values():
             while idle:
                 discard(idle.pop())
+
+
+def stop_in_order(cluster: Cluster) -> str:
+    """This is when a sanitizer looks for leaks. Returns what went wrong."""
+    try:
+        for node in cluster.nodes:
+            node.stop()
+    except (AssertionError, subprocess.TimeoutExpired) as error:
+        return f"{cluster.ends_of_logs(CRASH_LOG_LINES)}FAILED: {error}\n"
+    return ""
 
 
 def discard(cluster: Cluster) -> None:

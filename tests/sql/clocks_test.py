@@ -2,6 +2,7 @@
 """SERIALIZABLE snapshots follow the order of acknowledged commits, although one node's clock is 400 ms ahead."""
 # SPDX-License-Identifier: Apache-2.0
 # test-build: release faults_preload
+# test-sanitizer: no, as its runtime refuses to start behind another preloaded library
 import itertools
 import struct
 import sys
