@@ -37,7 +37,7 @@ struct node_options {
     struct catalog_site site;       /* told to the catalog at each start */
     uint64_t repartition_pause_ns;  /* the longest that the cutover of a repartition may make clients wait */
     uint64_t repartition_linger_ns; /* how long its former partitions are kept; only the simulator changes it */
-    uint64_t salt_grace_ns;         /* session/salter.h; likewise */
+    uint64_t salt_grace_ns;         /* router/admin/salter.h; likewise */
     uint64_t move_spread_ns;        /* cluster/throttle.h */
     uint64_t replace_after_ns;      /* copies on a node that is silent for so long are made elsewhere; 0: never */
     uint64_t compare_ns;            /* between two comparisons of replicas of multi tables */

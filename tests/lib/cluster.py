@@ -36,7 +36,6 @@ from typing import Any, Callable, Sequence, TypeVar
 PATIENCE_SECONDS = 180  # for any condition; only a test that is about to fail waits this long
 PATIENT = ["--request-timeout", "60s"]  # for long tests, whose requests must outlast a fault or a saturated node
 WITHOUT_UNDO = ["--undo-retention", "0s"]  # for tests that wait for history or dropped tables to go
-DEFAULT_OPTIONS: tuple[str, ...] = ()
 # In the environment, so that a test's own flags win, and binaries of earlier releases ignore the settings they lack.
 AGED = {
     "CAIRN_ENGINE_WRITE_BUFFER": "1MiB",

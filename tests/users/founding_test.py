@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import tempfile
 
-from cluster import DEFAULT_OPTIONS, PATIENCE_SECONDS, Cluster, Node, by_tier, free_port, wait_until
+from cluster import PATIENCE_SECONDS, Cluster, Node, by_tier, free_port, wait_until
 from secure_cluster import CAIRN, Client, expect, password_of, run
 
 CONTENT = os.urandom(200_000)  # large enough to be stored as a chunk
@@ -98,7 +98,7 @@ def the_operator_gives_up_what_only_the_disk_had(root):
 def main():
     run(CAIRN, "cert", "node")
     addresses = ",".join(f"127.0.0.1:{free_port()}" for _ in range(3))
-    options = [*DEFAULT_OPTIONS, "--tls", "certs/node", "--join", addresses]
+    options = ["--tls", "certs/node", "--join", addresses]
     with Cluster(CAIRN, nodes=0) as cluster:
         nodes = cluster.nodes
         nodes += [Node(cluster.binary, cluster.directory / f"node-{i}", options, address)

@@ -117,7 +117,7 @@ struct catalog_table {
                               that of a successor */
     uint32_t successor_of; /* the table that it is the successor of; 0: of none */
     uint8_t repartition;   /* enum repartition, of a successor */
-    uint64_t run;          /* of who drives it (session/repartition.h): no other may end it */
+    uint64_t run;          /* of who drives it (router/admin/repartition.h): no other may end it */
     uint8_t full;          /* enum catalog_full: it has reached these limits, and takes nothing more */
     char refused[CATALOG_REASON_MAX +
                  1];  /* why its last repartitioning or salting was given up by itself; "": it was not */

@@ -70,7 +70,7 @@ struct query_options {
     size_t parameter_count;
     bool no_parameters;                /* $1 is an error (simple protocol, views) */
     bool describe_only;                /* binds but does not plan (CREATE VIEW): the query can't be opened */
-    struct variable_source *variables; /* for a statement inside a routine (sql/variables.h); else NULL */
+    struct variable_source *variables; /* for a statement inside a routine (sql/bind/variables.h); else NULL */
 };
 
 enum row_lock_mode {

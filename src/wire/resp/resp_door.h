@@ -58,7 +58,7 @@ struct resp_door_config {
     uint64_t client_id_first, client_id_step;
     /* Takes a round to all doors of the node, the one that asks included, then back. NULL: this is the only door. */
     void (*go_round)(void *ctx, struct resp_round *r);
-    /* Asks all nodes before a table is dropped (session/table_change.h). NULL: nobody is asked. */
+    /* Asks all nodes before a table is dropped (router/admin/table_change.h). NULL: nobody is asked. */
     void (*count_users)(void *ctx, struct table_users *u);
     /* Brings this shard's share of INFO keyspace up to date. May be NULL. */
     void (*count_keys)(void *ctx);

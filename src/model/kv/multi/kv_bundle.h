@@ -1,7 +1,7 @@
 /* kv_bundle.h - a few keys with all their rows as one value, and ops that run on it.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   what the registers of tables hold whose replicas agree on each write (session/agreed.h): keys that lie together, with any
+ * Purpose:   what the registers of tables hold whose replicas agree on each write (router/multi/agreed.h): keys that lie together, with any
  *            type, expiry and version that they have elsewhere. An op on them makes a new value of the old one.
  * Bounds:    KV_BUNDLE_MAX bytes: it is written whole each time. An op that would make more of it is answered with an error.
  * Errors:    ST_CORRUPT: the bytes are no bundle; what op_run answers else. Then nothing is appended.
