@@ -910,11 +910,11 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, u
         q->seen_hi = *view.hi;
         if (st == ST_OK && op.opcode == TXN_OP_WRITTEN && !q->near) recent_writes_answer(r, &op, &result, 0);
         if (st == ST_STALE) st = ST_MOVED;
-        if (st == ST_LOCKED && waits_for_intent(r, q)) return false;
+        if (st == ST_LOCKED && waits_for_intent(r, q)) done = false;
         if (st == ST_NOT_READY) done = fetch_for_read(r, q, ts, fetches);
         if (st == ST_TOO_LARGE) done = disk_read_begin(r, q, ts);
     }
-    if (st != ST_NOT_READY && st != ST_TOO_LARGE) {
+    if (done && st != ST_NOT_READY && st != ST_TOO_LARGE) {
         *(q->near ? &r->host->stats.reads_near : &r->host->stats.reads_index) += 1;
         finish(q, st, false, buf_view(&result));
     }
