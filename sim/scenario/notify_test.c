@@ -14,7 +14,7 @@ struct sent {
     bool committed;
 };
 
-struct connection {
+struct listener_client {
     uint64_t listening_since; /* 0: its LISTEN has not succeeded */
     uint64_t newest_began;    /* of the numbers that it got */
     bool got[NUMBERS_MAX];
@@ -23,8 +23,8 @@ struct connection {
 struct client {
     struct pg_client pg;
     bool listens;
-    size_t number;                 /* that it is sending */
-    struct connection *connection; /* of a listener */
+    size_t number;                      /* that it is sending */
+    struct listener_client *connection; /* of a listener */
 };
 
 static struct workload {
@@ -34,7 +34,7 @@ static struct workload {
     enum { MAKING_TABLE, RUNNING, SETTLING, READING_TABLE, DONE } stage;
     uint64_t now, deliveries;
     struct sent sent[NUMBERS_MAX];
-    struct connection connections[CONNECTIONS_MAX];
+    struct listener_client connections[CONNECTIONS_MAX];
     size_t sent_count, connection_count;
     const char *finding;
 } run;
@@ -106,7 +106,7 @@ static void on_succeeded(struct pg_client *pg)
 
 static void on_notified(struct pg_client *pg, struct bytes payload)
 {
-    struct connection *connection = client_of(pg)->connection;
+    struct listener_client *connection = client_of(pg)->connection;
     size_t number = number_of(payload);
     const struct sent *sent = &run.sent[number];
     if (connection->got[number]) run.finding = "a notification came twice";
@@ -128,7 +128,7 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
 }
 
 /* A connection that has ended must still have all that committed before the last one that it got. */
-static void check_connection(const struct connection *connection)
+static void check_connection(const struct listener_client *connection)
 {
     bool open = false;
     for (size_t i = SENDERS; i < CLIENTS; i++)

@@ -238,7 +238,8 @@ def check_positional_updates(db: Any) -> None:
         same([item["n"] for item in projected], done, query)
         return done
 
-    mine = {"$or": [{"owner": "me"}, {"editors": "me"}]}
+    other: dict[str, Any]
+    mine: dict[str, Any] = {"$or": [{"owner": "me"}, {"editors": "me"}]}
     for other in (mine, {"$and": [mine]}, {"editors": "me"}, {"$nor": [{"editors": "you"}]},
                   {"$or": [{"items.n": 2}, {"tags": "me"}]}, {"tags": {"$not": {"$size": 2}}}):
         same(updated({"items.k": "b", **other}), [1], other)
