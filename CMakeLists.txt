@@ -150,6 +150,9 @@ if(CMOCKA_FOUND)
     get_filename_component(name ${source} NAME_WE)
     get_filename_component(dir ${source} DIRECTORY)
     add_executable(${name} ${source})
+    if(dir MATCHES "/sim/scenario$" AND NOT CAIRN_SANITIZE) # they spend their time in the layers, and are long to compile
+      target_compile_options(${name} PRIVATE -O0)
+    endif()
     target_link_libraries(${name} PRIVATE ${LAYERS_OF_${name}} PkgConfig::CMOCKA PkgConfig::JANSSON)
     add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${dir})
     set_tests_properties(${name} PROPERTIES TIMEOUT 300

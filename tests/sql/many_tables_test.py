@@ -3,6 +3,7 @@
 A number as the second argument is how many tables to make.
 """
 # SPDX-License-Identifier: Apache-2.0
+# test-tier: ci
 import sys
 from pathlib import Path
 
