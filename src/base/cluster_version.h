@@ -14,7 +14,13 @@
 #define CLUSTER_VERSION_1      1u /* the first release, whose catalog stores no version */
 #define CLUSTER_VERSION_2      2u
 #define CLUSTER_VERSION_3      3u
-#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_3 /* the newest that this binary knows; new clusters start at it */
+#define CLUSTER_VERSION_4      4u
+#define CLUSTER_VERSION_NEWEST CLUSTER_VERSION_4 /* the newest that this binary knows; new clusters start at it */
+
+/* What code asks for, with gate_has_feature or gate_require_version. A feature's value is the version that brings it. */
+enum cluster_feature {
+    FEATURE_EXPORTED_SNAPSHOTS = CLUSTER_VERSION_4, /* nodes tell which snapshots their sessions have exported */
+};
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
 static inline enum status cluster_version_require(uint32_t current, uint32_t needed, const char *feature,

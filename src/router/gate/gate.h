@@ -171,6 +171,10 @@ hlc_t gate_losses_kept_since(const struct gate *g); /* losses before that time m
 uint64_t gate_epoch(const struct gate *g); /* of the catalog that this node has; 0: none */
 /* The cluster version in this node's catalog; CLUSTER_VERSION_1 while it has none. */
 uint32_t gate_cluster_version(const struct gate *g);
+static inline bool gate_has_feature(const struct gate *g, enum cluster_feature feature)
+{
+    return gate_cluster_version(g) >= (uint32_t)feature;
+}
 /* Call this before starting anything that older binaries can't read. ST_UNSUPPORTED: "FEATURE: not until all nodes are upgraded". */
 static inline enum status gate_require_version(const struct gate *g, uint32_t needed, const char *feature,
                                                struct error *err)

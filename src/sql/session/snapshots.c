@@ -115,7 +115,7 @@ void snapshots_respond(struct sql_engine *engine, struct bytes question, struct 
 static bool is_exported(struct sql_txn *txn, hlc_t time, bool *out, struct sql_error *err)
 {
     /* A node of an earlier release does not tell what its sessions have exported. */
-    *out = gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_NEWEST && is_recent(txn, time);
+    *out = !gate_has_feature(data_gate(txn->engine->options.data), FEATURE_EXPORTED_SNAPSHOTS) && is_recent(txn, time);
     if (*out) return true;
     uint8_t question[13] = {ASK_EXPORTER};
     put_u32(question + 1, txn->database->oid);
