@@ -218,6 +218,8 @@ static const struct store_value store_values[] = {
     {"cairn_rows_dirty_bytes", GAUGE, IN(rows.dirty_bytes), "of these, not yet written to the engine"},
     {"cairn_rows_hits_total", COUNTER, IN(rows.hits), "rows found in memory"},
     {"cairn_rows_misses_total", COUNTER, IN(rows.misses), "rows not found in memory"},
+    {"cairn_rows_scan_hits_total", COUNTER, IN(rows.scan_hits), "scans answered from memory"},
+    {"cairn_rows_scan_misses_total", COUNTER, IN(rows.scan_misses), "scans that read the engine"},
 };
 
 static void put_stores(const struct node_report *r, struct buf *out)

@@ -1,4 +1,4 @@
-/* ordered.c - an ordered set of byte strings in memory, each with a pointer; for the engine's twin.
+/* ordered.c - an ordered set of byte strings in memory, each with a pointer.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "store/engine/ordered.h"
 

@@ -1,4 +1,4 @@
-/* ordered.h - an ordered set of byte strings in memory, each with a pointer; for the engine's twin.
+/* ordered.h - an ordered set of byte strings in memory, each with a pointer. For the engine's twin and the cache of ranges.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    a sorted array cut into blocks of at most ORDERED_BLOCK rows, under one sorted array of blocks: two

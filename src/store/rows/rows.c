@@ -40,6 +40,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "store/rows/range_cache.h"
 #include "store/rows/row_index.h"
 
 enum {
@@ -62,9 +63,11 @@ enum {
     PRELOAD_ROWS = 128, /* in one step */
     PRELOAD_VALUE_MAX = 4096,
     PRELOAD_FETCH_BYTES = 256 << 10,
+    SCANNED_SHARE = 4, /* scanned ranges take at most one such part of the memory */
 };
 
-#define STEP_REST_NS NS_PER_MS /* between two steps of a sweep, or of preloading */
+#define STEP_REST_NS      NS_PER_MS /* between two steps of a sweep, of preloading, or of ageing */
+#define SCANNED_PERIOD_NS (10 * NS_PER_S)
 
 enum row_kind {
     ROW_VALUE,
@@ -144,6 +147,9 @@ struct rows {
     uint64_t bytes_max, dirty_bytes_max;
 
     struct row_index index;
+    struct range_cache *scanned;
+    struct env_timer ageing; /* of `scanned` */
+    bool ageing_goes_on;
     struct buf cold; /* a stack of hashes, u32 each: of rows that were cold and whole when they were flushed */
     uint32_t clock_hash, clock_slot; /* the hand of CLOCK: a segment of the index, and a slot of it */
 
@@ -443,8 +449,8 @@ static struct row *clock_next(struct rows *r)
 static void make_room(struct rows *r, uint64_t more)
 {
     unsigned chances = EVICT_STEPS;
-    uint64_t steps = 2 * EVICT_STEPS + more / sizeof(struct row);
-    for (; steps > 0 && r->stats.bytes + more > r->bytes_max && r->stats.count > r->stats.dirty; steps--) {
+    uint64_t steps = 2 * EVICT_STEPS + more / sizeof(struct row), room = r->bytes_max - range_cache_bytes(r->scanned);
+    for (; steps > 0 && r->stats.bytes + more > room && r->stats.count > r->stats.dirty; steps--) {
         if (r->cold.n != 0) {
             pop_cold(r);
             continue;
@@ -496,6 +502,7 @@ static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kin
 {
     if (r->written != NULL && in_range(key, bytes_of(r->watched[0], 4), bytes_of(r->watched[1], 4)))
         r->written(r->written_ctx, key, kind == ROW_VALUE ? value : (struct bytes){0});
+    range_cache_write(r->scanned, key, kind == ROW_VALUE ? &value : NULL);
     uint32_t hash = hash_of(r, key);
     struct row *w = find(r, key, hash);
     bool again = w != NULL;
@@ -520,6 +527,7 @@ void rows_write_past(struct rows *r, struct bytes key, const struct bytes *value
         return;
     }
     if (w != NULL) drop(r, w);
+    range_cache_forget_row(r->scanned, key);
     buf_put_lp(&r->past, key);
     buf_put_u8(&r->past, value == NULL);
     buf_put_lp(&r->past, value != NULL ? *value : (struct bytes){0});
@@ -681,6 +689,7 @@ void rows_through_put(struct rows *r, struct bytes key, struct bytes value)
 {
     struct row *w = find(r, key, hash_of(r, key));
     if (w != NULL) drop(r, w);
+    range_cache_forget_row(r->scanned, key);
     engine_batch_put(r->batch, key, value);
 }
 
@@ -734,6 +743,8 @@ static void drop_range(struct rows *r, struct bytes lo, struct bytes hi, bool di
 {
     take_in_past(r);
     end_preloads(r, lo, hi);
+    if (dirty_too || !MUTATION("range_complete_after_ingest"))
+        range_cache_forget(r->scanned, (struct key_range){lo, hi});
     if (r->written != NULL && bytes_compare(lo, bytes_of(r->watched[1], 4)) < 0 &&
         (hi.n == 0 || bytes_compare(hi, bytes_of(r->watched[0], 4)) > 0))
         r->written(r->written_ctx, (struct bytes){0}, (struct bytes){0});
@@ -941,6 +952,55 @@ static enum status merge(struct rows *r, struct engine_iter *it, size_t at, size
     }
 }
 
+/* The part of a scan that the engine answers. Its rows go to the caller and to the cache of ranges. */
+struct filling_scan {
+    struct range_cache *cache;
+    bool (*each)(void *ctx, struct bytes key, struct bytes value);
+    void *ctx;
+    bool caller_has_enough, stopped;
+};
+
+static bool give_and_keep(void *ctx, struct bytes key, struct bytes value)
+{
+    struct filling_scan *s = ctx;
+    range_cache_fill_row(s->cache, key, value);
+    s->caller_has_enough = s->caller_has_enough || !s->each(s->ctx, key, value);
+    s->stopped = s->caller_has_enough && !range_cache_reads_ahead(s->cache);
+    return !s->stopped;
+}
+
+static enum status scan_engine(struct rows *r, struct key_range range, bool reverse, struct filling_scan *s)
+{
+    size_t at = 0, end = 0;
+    if (r->stats.dirty != 0) {
+        dirty_sort(r);
+        at = dirty_below(r, range.lo);
+        end = range.hi.n != 0 ? dirty_below(r, range.hi) : r->dirty_n;
+    }
+    enum engine_read mode = next_read_mode(r);
+    struct engine_iter *it = engine_iter_new(r->e, NULL, range.lo, range.hi, mode);
+    if (reverse) engine_iter_last(it);
+    else engine_iter_first(it);
+    skip_deleted(r, it, reverse);
+    enum status st = merge(r, it, at, end - at, reverse, give_and_keep, s);
+    if (mode == ENGINE_PAGE_CACHE) count_page_reads(r, engine_iter_blocks_read(it), st);
+    engine_iter_free(it);
+    return st;
+}
+
+static void age_soon(struct rows *r)
+{
+    if (range_cache_bytes(r->scanned) != 0 && r->ageing.due_ns == 0)
+        env_timer_start(&r->ageing, r->ageing_goes_on ? STEP_REST_NS : SCANNED_PERIOD_NS);
+}
+
+static void on_ageing(struct env_timer *timer)
+{
+    struct rows *r = CONTAINER_OF(timer, struct rows, ageing);
+    r->ageing_goes_on = range_cache_age(r->scanned, r->ageing_goes_on);
+    age_soon(r);
+}
+
 enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool reverse,
                       bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx)
 {
@@ -951,22 +1011,20 @@ enum status rows_scan(struct rows *r, struct bytes lo, struct bytes hi, bool rev
         r->failed_status = ST_OK;
         return st;
     }
-    size_t at = 0, end = 0;
+    struct key_range rest = {lo, hi};
     take_in_past(r);
-    if (r->stats.dirty != 0) {
-        dirty_sort(r);
-        at = dirty_below(r, lo);
-        end = hi.n != 0 ? dirty_below(r, hi) : r->dirty_n;
+    if (range_cache_scan(r->scanned, &rest, reverse, each, ctx)) {
+        r->stats.scan_hits++;
+        return ST_OK;
     }
-    enum engine_read mode = next_read_mode(r);
-    struct engine_iter *it = engine_iter_new(r->e, NULL, lo, hi, mode);
-    if (reverse) engine_iter_last(it);
-    else engine_iter_first(it);
-    skip_deleted(r, it, reverse);
-    enum status st = merge(r, it, at, end - at, reverse, each, ctx);
-    if (mode == ENGINE_PAGE_CACHE) count_page_reads(r, engine_iter_blocks_read(it), st);
-    engine_iter_free(it);
-    return st;
+    struct filling_scan s = {r->scanned, each, ctx};
+    uint64_t cached = range_cache_bytes(r->scanned);
+    r->stats.scan_misses++;
+    enum status st = scan_engine(r, rest, reverse, &s);
+    range_cache_fill_end(r->scanned, st == ST_OK && !s.stopped);
+    if (range_cache_bytes(r->scanned) > cached) make_room(r, range_cache_bytes(r->scanned) - cached);
+    age_soon(r);
+    return s.caller_has_enough ? ST_OK : st; /* what went wrong in reading ahead is not the caller's concern */
 }
 
 /* ---- fetching ---- */
@@ -1264,6 +1322,8 @@ struct rows *rows_new(struct env_loop *loop, struct engine *e, uint64_t bytes_ma
     r->bytes_max = bytes_max;
     r->dirty_bytes_max = dirty_bytes_max;
     row_index_init(&r->index);
+    r->scanned = range_cache_new(bytes_max / SCANNED_SHARE);
+    env_timer_init(loop, &r->ageing, on_ageing);
     list_init(&r->ready);
     r->task.run = on_task;
     env_timer_init(loop, &r->sweep, on_sweep);
@@ -1278,6 +1338,7 @@ void rows_free(struct rows *r)
     ASSERT(!r->closed);
     r->closed = true;
     env_timer_stop(&r->sweep);
+    env_timer_stop(&r->ageing);
     env_timer_stop(&r->preload.timer);
     end_preloads(r, (struct bytes){0}, (struct bytes){0});
     submit_fetches(r);
@@ -1288,6 +1349,7 @@ void rows_free(struct rows *r)
         for (size_t i = 0; i < ROW_INDEX_SLOTS; i++) mem_free(slots[i].row);
     } while (hash != 0);
     row_index_deinit(&r->index);
+    range_cache_free(r->scanned);
     buf_deinit(&r->cold);
     buf_deinit(&r->spill);
     buf_deinit(&r->past);
@@ -1305,4 +1367,8 @@ void rows_free(struct rows *r)
     free_rows_at_last(r);
 }
 
-void rows_stats(const struct rows *r, struct rows_stats *out) { *out = r->stats; }
+void rows_stats(const struct rows *r, struct rows_stats *out)
+{
+    *out = r->stats;
+    out->bytes += range_cache_bytes(r->scanned);
+}

@@ -1,0 +1,43 @@
+/* range_cache.h - ranges of keys of which all rows are in memory, in order. Only rows.c uses it.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    a short scan costs little but the engine's iterator that it builds. A scan leaves the stretch that it has covered
+ *             here, and writes keep that up to date, so the next scan of it builds none.
+ * Contract:   the owner reports every change of a row: by range_cache_write, or else by range_cache_forget.
+ * Bound:      bytes_max; the ranges that were read longest ago go first. A range with a large row is not kept.
+ * Threading:  one thread. */
+#ifndef CAIRN_STORE_RANGE_CACHE_H
+#define CAIRN_STORE_RANGE_CACHE_H
+
+#include "base/bytes.h"
+
+struct range_cache;
+
+/* From lo up to but not including hi. In range_cache_forget an empty hi has no end; other such ranges are not cached. */
+struct key_range {
+    struct bytes lo, hi;
+};
+
+struct range_cache *range_cache_new(uint64_t bytes_max);
+void range_cache_free(struct range_cache *c);
+uint64_t range_cache_bytes(const struct range_cache *c);
+
+void range_cache_write(struct range_cache *c, struct bytes key, const struct bytes *value); /* NULL: it is deleted */
+void range_cache_forget(struct range_cache *c, struct key_range range);
+void range_cache_forget_row(struct range_cache *c, struct bytes key);
+
+/* Calls each with the rows at the start of the range (in reverse, at its end) for as long as they are cached. True: the scan is
+ * over, as each has returned false or no key is left. Otherwise *range is the rest, which may be borrowed from the cache until
+ * range_cache_fill_end. Call that in any case, after range_cache_fill_row for each row of the rest that was read. */
+bool range_cache_scan(struct range_cache *c, struct key_range *range, bool reverse,
+                      bool (*each)(void *ctx, struct bytes key, struct bytes value), void *ctx);
+void range_cache_fill_row(struct range_cache *c, struct bytes key, struct bytes value);
+/* Whether to read a further row although the scan's caller has had enough. */
+bool range_cache_reads_ahead(struct range_cache *c);
+void range_cache_fill_end(struct range_cache *c, bool range_has_no_more);
+
+/* Begins a new period, and drops some of the ranges that nobody has read in the last few. True: more are due, so call it again
+ * soon with same_period. */
+bool range_cache_age(struct range_cache *c, bool same_period);
+
+#endif
