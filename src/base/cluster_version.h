@@ -20,6 +20,7 @@
 /* What code asks for, with gate_has_feature or gate_require_version. A feature's value is the version that brings it. */
 enum cluster_feature {
     FEATURE_EXPORTED_SNAPSHOTS = CLUSTER_VERSION_4, /* nodes tell which snapshots their sessions have exported */
+    FEATURE_RESERVED_COUNTERS = CLUSTER_VERSION_4,  /* TXN_OP_DRAW */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

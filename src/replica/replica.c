@@ -826,8 +826,9 @@ bool replica_hand_over(struct replica *r)
     if (view.transferring) return true;
     uint64_t best = successor(r, view.config, now);
     if (registers && !is_fit_to_lead(r, view.config, best)) return false;
-    if (best != 0 && (!admit_try(r, now) || !txn_leader_hand_over(r))) return true;
-    if (best == 0 || raft_transfer(r->raft, host_now(r->host), best, &err) != ST_OK) return false;
+    if (best == 0) return raft_lease_until(r->raft) > now && !txn_leader_settle_counters(r);
+    if (!admit_try(r, now) || !txn_leader_hand_over(r)) return true;
+    if (raft_transfer(r->raft, host_now(r->host), best, &err) != ST_OK) return false;
     host_wake(r);
     return true;
 }

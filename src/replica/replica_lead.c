@@ -757,7 +757,7 @@ bool replica_read_now(struct replica *r, const struct op *op, struct consistency
     follow_session(r, c);
     size_t result_at = out->n;
     if (!read_leased(r, op, c->after, out, &began, &ended)) return false;
-    if (op->opcode == TXN_OP_WRITTEN) recent_writes_answer(r, op, out, result_at);
+    if (txn_leader_finish_read(r, op, out, result_at) != ST_OK) return false;
     strong_receipt(r, c);
     count_read(r, op, ended, ended - began);
     return true;
@@ -908,7 +908,7 @@ static bool serve_read(struct replica *r, struct replica_request *q, hlc_t ts, u
             st = replica_run_read(&op, &view, q->read_ts, r->last_ts, &result);
         }
         q->seen_hi = *view.hi;
-        if (st == ST_OK && op.opcode == TXN_OP_WRITTEN && !q->near) recent_writes_answer(r, &op, &result, 0);
+        if (st == ST_OK && !q->near) st = txn_leader_finish_read(r, &op, &result, 0);
         if (st == ST_STALE) st = ST_MOVED;
         if (st == ST_LOCKED && waits_for_intent(r, q)) done = false;
         if (st == ST_NOT_READY) done = fetch_for_read(r, q, ts, fetches);

@@ -54,6 +54,7 @@ void txn_add_range_lock_intent(struct txn_run *run, struct bytes lo, struct byte
 enum status txn_op_lock_range(struct txn_run *run);
 enum status txn_op_confirm(struct txn_run *run);
 enum status txn_op_read(struct txn_run *run);
+enum status txn_op_draw(struct txn_run *run);
 enum status txn_op_scan(struct txn_run *run);
 enum status txn_op_elements(struct txn_run *run);
 enum status txn_op_time(struct txn_run *run);

@@ -59,6 +59,7 @@ enum txn_opcode {
     TXN_OP_ERASE_HISTORY,
     TXN_OP_CHANGED = OPCODE_TXN + 0x30, /* txn_changed.h */
     TXN_OP_WRITTEN = OPCODE_TXN + 0x38, /* txn_written.h */
+    TXN_OP_DRAW = OPCODE_TXN + 0x40,    /* txn_counter.h */
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
 

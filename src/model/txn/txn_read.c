@@ -5,6 +5,7 @@
  * partition since. Only the other keys need history. */
 #include "base/buf_array.h"
 #include "base/mutation.h"
+#include "model/txn/txn_counter.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_time.h"
 #include "model/txn/txn_written.h"
@@ -285,6 +286,20 @@ enum status txn_op_read(struct txn_run *run)
     run->number = ts;
     run->kv.now_ms = hlc_ms(ts);
     return (many && on_worker ? read_many_keys : read_keys)(run, count, read_ts, locking);
+}
+
+enum status txn_op_draw(struct txn_run *run)
+{
+    struct op_view *view = run->kv.view;
+    struct txn_draw draw;
+    if (!txn_draw_get(&run->kv.body, &draw) || !key_is_here(view, draw.key)) return txn_malformed(run);
+    if (view->counters->transactions != 0) intents_add_key(&run->intents, view, draw.key, INTENT_READ);
+    enum status st = wait_for(run, view->ts);
+    if (txn_going(run, st)) st = with_key_at(run, draw.key, UINT64_MAX, put_value);
+    if (!txn_going(run, st)) return st;
+    run->verdict = VERDICT_BLOCKED;
+    run->number = view->ts;
+    return ST_OK;
 }
 
 /* A large commit that is decided in another table says so only just before its decision. */

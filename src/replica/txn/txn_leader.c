@@ -41,9 +41,11 @@
 #include "model/txn/txn.h"
 #include "model/txn/txn_directory.h"
 #include "replica/host/host_internal.h"
+#include "replica/txn/counters.h"
 #include "replica/txn/lock_table.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/pins.h"
+#include "replica/txn/recent_writes.h"
 
 #define TICK_NS          (50 * NS_PER_MS)
 #define POLL_NS          (250 * NS_PER_MS)
@@ -92,6 +94,7 @@ struct txn_ticket {
 struct txn_leader {
     struct replica *replica;
     struct lock_table locks;
+    struct counters counters;
     struct map holders; /* by owner id */
     struct list waiting, answered, logging;
     size_t records_logging; /* tickets in `logging` that may make a record */
@@ -112,6 +115,7 @@ static struct txn_leader *leader_needed(struct replica *r)
     l = queues(r)->txn = mem_zalloc(sizeof *l);
     l->replica = r;
     lock_table_init(&l->locks, env_random_u64(r->host->env));
+    counters_init(&l->counters, r);
     list_init(&l->waiting);
     list_init(&l->answered);
     list_init(&l->logging);
@@ -477,7 +481,7 @@ static bool was_applied(const struct txn_ticket *t)
 static bool must_hold_back(const struct txn_ticket *t, uint64_t now_ns)
 {
     const struct txn_leader *l = t->leader;
-    if (t->header.flags & TXN_FLAG_CONTINUES) return false;
+    if (t->header.flags & TXN_FLAG_CONTINUES || t->request->own) return false;
     return now_ns < l->hold_until_ns || (t->makes_record && l->drain_until_ns != 0);
 }
 
@@ -766,7 +770,8 @@ static void report_abandoned(struct txn_leader *l)
 static bool is_idle(const struct txn_leader *l, uint64_t now_ns)
 {
     return now_ns >= l->used_ns + IDLE_NS && l->holders.count == 0 && l->replica->counters.transactions == 0 &&
-           list_empty(&l->waiting) && list_empty(&l->answered) && l->records_logging == 0;
+           list_empty(&l->waiting) && list_empty(&l->answered) && l->records_logging == 0 &&
+           list_empty(&l->counters.all);
 }
 
 void txn_leader_tick(struct replica *r, uint64_t now_ns)
@@ -777,6 +782,7 @@ void txn_leader_tick(struct replica *r, uint64_t now_ns)
     if (l->drain_until_ns <= now_ns) l->drain_until_ns = 0;
     retry_waiting(l, now_ns);
     expire_holders(l, now_ns);
+    counters_tick(&l->counters, now_ns);
     if (now_ns >= l->look_ns) {
         l->look_ns = now_ns + SUSPECT_NS;
         report_abandoned(l);
@@ -798,6 +804,7 @@ void txn_leader_end(struct replica *r)
     struct link *k;
     if (l == NULL) return;
     r->queues->txn = NULL;
+    counters_deinit(&l->counters);
     while ((k = list_first(&l->logging)) != NULL) ticket_free(CONTAINER_OF(k, struct txn_ticket, link));
     while ((k = list_first(&l->waiting)) != NULL || (k = list_first(&l->answered)) != NULL) {
         struct txn_ticket *t = CONTAINER_OF(k, struct txn_ticket, link);
@@ -813,6 +820,21 @@ void txn_leader_end(struct replica *r)
 }
 
 /* ---- what the replica asks ---- */
+
+enum status txn_leader_finish_read(struct replica *r, const struct op *op, struct buf *result, size_t result_at)
+{
+    if (op->opcode == TXN_OP_WRITTEN) recent_writes_answer(r, op, result, result_at);
+    if (op->opcode != TXN_OP_DRAW || !replica_leads(r)) return ST_OK;
+    return counters_answer(&leader_needed(r)->counters, op, result, result_at);
+}
+
+bool txn_leader_settle_counters(struct replica *r)
+{
+    struct txn_leader *l = leader_of(r);
+    if (l != NULL && !counters_settle(&l->counters, HOLD_NS)) return false;
+    if (l != NULL) counters_resume(&l->counters);
+    return true;
+}
 
 bool txn_leader_may_block(const struct replica *r)
 {
@@ -994,8 +1016,10 @@ bool txn_leader_hand_over(struct replica *r)
     if (l == NULL) return true;
     /* The change does not wait for a second hold: locks that are left over or lost do less harm than a leader that must go. */
     bool held_in_vain = l->hold_until_ns != 0 && now_ns >= l->hold_until_ns && now_ns < l->hold_until_ns + HOLD_NS;
-    if (((held_in_vain || !a_transaction_is_ending(l)) && propose_locks(l, true)) || held_in_vain) {
+    bool is_quiet = counters_settle(&l->counters, HOLD_NS) && !a_transaction_is_ending(l);
+    if (((held_in_vain || is_quiet) && propose_locks(l, true)) || held_in_vain) {
         l->hold_until_ns = 0;
+        counters_resume(&l->counters);
         return true;
     }
     if (now_ns >= l->hold_until_ns) l->hold_until_ns = now_ns + HOLD_NS;

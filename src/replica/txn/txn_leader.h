@@ -28,6 +28,12 @@ uint64_t txn_leader_due(const struct replica *r); /* when txn_leader_tick has so
 /* Leadership is lost, or the replica goes: waiting requests are refused, and all locks are dropped. */
 void txn_leader_end(struct replica *r);
 
+/* Completes the result of a read that has just run on the leader's applied rows, which begins at result_at, from the leader's memory.
+ * ST_LOCKED: the read has to wait, and run again. */
+enum status txn_leader_finish_read(struct replica *r, const struct op *op, struct buf *result, size_t result_at);
+/* For a leader that stops without a successor: logs the exact sums of its counters. False: ask again soon. */
+bool txn_leader_settle_counters(struct replica *r);
+
 /* Whether an intent may be in the way of an op that is proposed now. */
 bool txn_leader_may_block(const struct replica *r);
 /* True if the directory is empty and stays so for an entry that is proposed now. Otherwise new records are held back for a moment:

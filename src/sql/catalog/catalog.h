@@ -198,6 +198,8 @@ struct sequence_position {
 };
 bool sequence_position(struct sql_txn *txn, const struct relation *sequence, struct sequence_position *out,
                        struct sql_error *err);
+/* For a sequence that is about to be dropped: undo will read its counter's key as of now. */
+void sequence_settle(struct sql_txn *txn, const struct relation *sequence);
 /* What sequence_next last gave this session: for one sequence, or for any if it is NULL. */
 bool sequence_current(struct sql_txn *txn, const struct relation *sequence, int64_t *out, struct sql_error *err);
 void sequence_end_statement(struct sql_txn *txn);    /* may block: gives back values that were not used */

@@ -4,7 +4,9 @@
  * The objects keep their oids and storage ids, which mean something only within a database. */
 #include "sql/catalog/database_template.h"
 
+
 #include "base/buf_array.h"
+#include "data/txn/counter.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/defaults.h"
 
@@ -64,12 +66,26 @@ static enum status copy_prefix(struct copy *copy, uint32_t prefix, struct error 
     return st;
 }
 
+/* A sequence that was in use a moment ago has a ceiling in its key, and its copy would begin with a gap. */
+static enum status settle_sequences(struct data_session *s, uint32_t table, struct error *err)
+{
+    struct catalog_key key;
+    struct data_cursor *cursor = data_scan(s, table, catalog_range(&key, PREFIX_SEQUENCE), DATA_KEYS_ONLY, 0);
+    const struct data_row *rows;
+    size_t count;
+    enum status st;
+    while ((st = data_next(cursor, &rows, &count, err)) == ST_OK && count > 0)
+        for (size_t i = 0; i < count; i++) data_counter_settle(s, table, rows[i].key);
+    data_cursor_close(cursor);
+    return st;
+}
+
 enum status database_copy(struct data_session *s, uint32_t from, uint32_t to, struct error *err)
 {
     static const enum key_prefix prefixes[] = {PREFIX_OBJECT, PREFIX_NAME, PREFIX_OID_COUNTER, PREFIX_SEQUENCE,
                                                PREFIX_DEFAULTS};
     struct copy copy = {data_session_fork(s), s, from, to};
-    enum status st = ST_OK;
+    enum status st = settle_sequences(copy.reader, from, err);
     txn_begin(copy.reader, (struct txn_options){TXN_REPEATABLE_READ});
     for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(prefixes); i++) st = copy_prefix(&copy, prefixes[i], err);
     for (size_t i = 0; st == ST_OK && i < BUF_COUNT(copy.storage_ids, uint32_t); i++)

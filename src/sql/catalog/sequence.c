@@ -5,11 +5,12 @@
  * `sum` is origin + sum. A statement that needs many values takes them in growing blocks, and gives the rest of its last
  * block back if nobody has taken values since. So one client sees no gaps, and a bulk load needs few log writes.
  *
- * A sequence is a counter outside transactions. ALTER SEQUENCE keeps the counter, so sessions with the old and the new
+ * ALTER SEQUENCE keeps the counter, so sessions with the old and the new
  * definition never take the same value. It makes a new one only for RESTART, a change of direction, or a sequence that
  * has passed its end. */
 #include <inttypes.h>
 
+#include "data/txn/counter.h"
 #include "sql/catalog/sequence_blocks.h"
 
 enum { BLOCK_VALUES_MAX = 4096 };
@@ -122,8 +123,8 @@ static enum status send_delta(const struct counter_call *call, int64_t delta, in
 {
     struct catalog_key key;
     if (call->source.table != 0) return sequence_block_take(call->session, &call->source, delta, out_sum, err);
-    return data_sequence(call->session, call->database->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id),
-                         delta, out_sum, err);
+    return data_counter_draw(call->session, call->database->table, catalog_key(&key, PREFIX_SEQUENCE, call->storage_id),
+                             delta, call->source.increment, out_sum, err);
 }
 
 /* The deltas of one write have one sign, so each call's sum lies between the counter's old and new values. */
@@ -240,13 +241,10 @@ bool sequence_position(struct sql_txn *txn, const struct relation *sequence, str
     const struct sequence *definition = &sequence->sequence;
     struct catalog_key key;
     struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id);
-    struct data_value stored;
-    enum status st = data_get(txn->side, txn->database->table, &counter, 1, DATA_NO_LOCK, DATA_LATEST, &stored,
-                              &txn->data_error);
+    int64_t sum;
+    enum status st = data_counter_sum(txn->side, txn->database->table, counter, &sum, &txn->data_error);
+    if (st == ST_INVALID) return sql_fail(err, "XX001", "sequence \"%s\" is corrupt", sequence->name);
     if (!sql_txn_ok(txn, st, err)) return false;
-    int64_t sum = 0;
-    if (stored.found && !bytes_to_i64(stored.value, &sum))
-        return sql_fail(err, "XX001", "sequence \"%s\" is corrupt", sequence->name);
     wide_int before = (wide_int)definition->origin + sum - definition->increment;
     bool rising = definition->increment > 0;
     out->called = sum != 0 && (rising ? before >= definition->min : before <= definition->max);
@@ -254,6 +252,12 @@ bool sequence_position(struct sql_txn *txn, const struct relation *sequence, str
     if (!value_at(definition, (wide_int)sum - (out->called ? definition->increment : 0), &out->last_value))
         out->last_value = rising ? definition->max : definition->min;
     return true;
+}
+
+void sequence_settle(struct sql_txn *txn, const struct relation *sequence)
+{
+    struct catalog_key key;
+    data_counter_settle(txn->side, txn->database->table, catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id));
 }
 
 bool sequence_current(struct sql_txn *txn, const struct relation *sequence, int64_t *out, struct sql_error *err)
@@ -272,20 +276,10 @@ bool sequence_current(struct sql_txn *txn, const struct relation *sequence, int6
 static void give_back(struct sql_txn *txn, const struct sequence_use *use)
 {
     struct catalog_key key;
-    struct bytes counter = catalog_key(&key, PREFIX_SEQUENCE, use->storage_id);
-    struct data_value stored;
-    int64_t sum;
-    if (use->source.table != 0) {
-        sequence_block_give_back(txn->side, &use->source, use->next_sum, use->end_sum);
-        return;
-    }
-    txn_begin(txn->side, (struct txn_options){0});
-    enum status st = data_get(txn->side, txn->database->table, &counter, 1, DATA_UPDATE, DATA_LATEST, &stored,
-                              &txn->data_error);
-    if (st == ST_OK && stored.found && bytes_to_i64(stored.value, &sum) && sum == use->end_sum &&
-        put(txn, counter, use->next_sum) == ST_OK)
-        txn_commit(txn->side, &txn->data_error);
-    txn_abort(txn->side);
+    if (use->source.table != 0) sequence_block_give_back(txn->side, &use->source, use->next_sum, use->end_sum);
+    else
+        data_counter_give_back(txn->side, txn->database->table, catalog_key(&key, PREFIX_SEQUENCE, use->storage_id),
+                               use->next_sum, use->end_sum);
 }
 
 void sequence_repeat_statement(struct sql_txn *txn)

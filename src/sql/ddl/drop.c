@@ -390,6 +390,7 @@ bool drop_object(struct ddl *ddl, uint32_t oid)
     if (ddl->unchecked && !ddl_check_administrator(ddl)) return false;
     if (fiber_stack_left() < FIBER_STACK_BYTES / 4) return sql_fail(ddl->err, "54001", "stack depth limit exceeded");
     if (!ddl_check_nothing_pending(ddl, object, "DROP TABLE")) return false;
+    if (object->kind == OBJECT_SEQUENCE) sequence_settle(ddl->txn, object);
     buf_put(&ddl->dropping, &oid, sizeof oid);
     return lock_for_drop(ddl, object) && policies_before_drop(ddl, object) && partitions_before_drop(ddl, object) &&
            drop_dependents(ddl, object) && catalog_remove(ddl->txn, object, ddl->err) &&
