@@ -400,7 +400,7 @@ static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
     static const char *const bugs[] = {"run_lost_at_failover", "run_rest_lost_at_split", "run_meets_its_own_rows",
-                                       "load_not_recorded_as_garbage"};
+                                       "load_not_recorded_as_garbage", "range_complete_after_ingest"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = 1;
         while (seed <= HUNT_SEEDS && !caught(bugs[i], run_seed, seed)) seed++;

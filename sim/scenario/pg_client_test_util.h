@@ -23,6 +23,7 @@ struct pg_client {
     char request[1600];
     void (*notified)(struct pg_client *client, struct bytes payload); /* needed only after LISTEN */
     const char *database;                                             /* NULL: cairn */
+    const char *address;                                              /* NULL: a random node's */
 
     struct env_loop *loop;
     struct env_stream *stream;
@@ -112,8 +113,8 @@ static inline void pg_client_on_timer(struct env_timer *timer)
         pg_client_rest(client);
     } else if (client->stream == NULL) {
         uint64_t node = rng_below(client->rng, *sim_cluster_address_count(client->cluster));
-        client->stream = env_connect(client->loop, sim_cluster_addresses(client->cluster)[node], &events, client,
-                                     pg_client_on_connected);
+        const char *address = client->address != NULL ? client->address : sim_cluster_addresses(client->cluster)[node];
+        client->stream = env_connect(client->loop, address, &events, client, pg_client_on_connected);
         struct buf startup = {0};
         buf_put_bytes(&startup, BYTES_LIT("\0\3\0\0user\0cairn\0"));
         if (client->database != NULL) buf_printf(&startup, "database%c%s%c", 0, client->database, 0);

@@ -21,6 +21,7 @@
 enum cluster_feature {
     FEATURE_EXPORTED_SNAPSHOTS = CLUSTER_VERSION_4, /* nodes tell which snapshots their sessions have exported */
     FEATURE_RESERVED_COUNTERS = CLUSTER_VERSION_4,  /* TXN_OP_DRAW */
+    FEATURE_SHORTER_READS = CLUSTER_VERSION_4,      /* TXN_OP_LOCK_FREE, TXN_FLAG_TAKES_SNAPSHOT, TXN_FLAG_FOLLOWS */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

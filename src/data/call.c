@@ -95,7 +95,8 @@ static void decode_answer(struct call *c)
 enum time_kind call_time_kind(struct data *d, const struct call *c)
 {
     const struct request *r = &c->request;
-    if (r->opcode == TXN_OP_LOCK || r->opcode == TXN_OP_LOCK_RANGE || c->answer.verdict == VERDICT_BLOCKED)
+    if (r->opcode == TXN_OP_LOCK || r->opcode == TXN_OP_LOCK_RANGE || r->opcode == TXN_OP_LOCK_FREE ||
+        c->answer.verdict == VERDICT_BLOCKED)
         return TIME_LOCKS;
     if (r->kind == REQUEST_WRITE) return TIME_CONSENSUS;
     const struct gate_partition *p = gate_partition_of(d->gate, r->table, &r->at);

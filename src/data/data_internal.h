@@ -108,8 +108,15 @@ struct txn {
     bool names_its_reads;           /* the statement has called txn_will_read */
     struct snapshot_doubts *doubts; /* NULL: its snapshots vouch for everything */
     struct buf expected;            /* txn_expect_read: table u32, lo lp, hi lp */
-    bool may_repeat;                /* txn_expect_repeat */
-    bool outwaits_leases;           /* txn_outwait_leases */
+    struct {
+        const struct txn_follow *asked; /* for its next read; or NULL */
+        struct buf rows;                /* as in the answer (model/txn/txn_follow.h) */
+        size_t next;                    /* where those begin that have not been got */
+        uint32_t table;
+        hlc_t read_at;
+    } followed;
+    bool may_repeat;      /* txn_expect_repeat */
+    bool outwaits_leases; /* txn_outwait_leases */
 
     struct write_set *writes; /* NULL: empty */
     uint64_t sequence;
@@ -130,7 +137,11 @@ struct txn {
     struct buf awaited; /* all_replicas.c: the spans whose replicas the commit waits for; empty: it does not */
     bool unresolved;    /* its commit has waited for the participants, and one did not answer */
 
-    bool holds_locks;       /* that its commit must have confirmed */
+    bool holds_locks; /* that its commit must have confirmed */
+    struct {
+        struct buf all;
+        size_t count;
+    } locked_values;
     struct buf range_locks; /* struct range_check: one for each partition that has granted a range */
     struct buf lenders;     /* struct data_session *: see txn_rely_on_locks */
     struct {
@@ -262,6 +273,11 @@ enum status delete_by_transactions(struct data_session *s, uint32_t table, struc
 
 /* Takes the snapshot if there is none, and pins it in the table unless the statement names its reads. */
 enum status txn_need_snapshot(struct data_session *s, const struct table_ref *table, struct error *err);
+/* Whether a read of the table can take the snapshot that the statement lacks, by TXN_FLAG_TAKES_SNAPSHOT. */
+bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *table);
+/* After such a read's answer. With VERDICT_MOVED it takes the snapshot in the usual way, and the caller reads again. */
+enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
+                               struct error *err);
 /* Whether a read of these keys at a snapshot of the transaction needs TXN_FLAG_UNCERTAIN. With lo equal to hi, of that key. */
 bool snapshot_has_gap(const struct txn *t, hlc_t snapshot, const struct table_ref *table, struct data_range keys);
 bool snapshot_missed_leaders(const struct txn *t); /* whether the next function can fail */
@@ -296,6 +312,7 @@ struct fetched {
     size_t index; /* the caller's */
     uint16_t slot;
     bool done, skipped;
+    bool was_locked; /* before this fetch, which has not asked for it */
     struct txn_value value;
     struct txn_elements elements; /* with TXN_FLAG_HEADS */
     hlc_t read_at;
@@ -307,16 +324,40 @@ struct fetch {
     enum lock_mode lock;
     uint32_t flags; /* enum txn_flags */
     bool skip_locked;
-    bool loose;     /* at the session's level */
-    bool unguarded; /* the transaction's guards are not sent along */
-    bool uncertain; /* a key lies in a gap of the snapshot */
+    bool loose;                      /* at the session's level */
+    bool unguarded;                  /* the transaction's guards are not sent along */
+    bool uncertain;                  /* a key lies in a gap of the snapshot */
+    bool takes_snapshot;             /* see snapshot_comes_with_read; read_ts is 0 */
+    const struct txn_follow *follow; /* or NULL */
     hlc_t read_ts, above;
     struct buf *results; /* struct buf: takes the answers that the values point into */
 };
-enum status fetch_run(struct data_session *s, const struct fetch *f, struct error *err);
+enum status fetch_run(struct data_session *s, const struct fetch *f,
+                      struct error *err);                   /* of the keys that are not done */
+void results_keep(struct buf *results, struct buf *result); /* takes the buffer, which stays where it is in memory */
 void results_clear(struct buf *results);
 /* A partition has answered VERDICT_GUARD_CHANGED: reads the guards of the table again. ST_STALE if one has changed. */
 enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err);
+
+/* ---- free_locks.c ---- */
+
+/* Has a leader lock the first free keys. Afterwards f->count is the number of keys that it has looked at, and those that it has passed
+ * over are skipped. */
+struct data_choice;
+enum status fetch_choose_free(struct data_session *s, struct fetch *f, const struct data_choice *choice,
+                              struct error *err);
+
+/* ---- locked_values.c ---- */
+
+void locked_values_add(struct txn *t, const struct fetch *f,
+                       const struct fetched *key);                     /* the commit confirms its lock */
+void locked_values_answer(const struct txn *t, const struct fetch *f); /* the keys that it has are then done */
+
+/* ---- followed.c ---- */
+
+/* Takes the rows off the end of an answer to an op with TXN_FLAG_FOLLOWS. */
+enum status followed_take(struct txn *t, uint32_t table, struct txn_answer *answer, struct error *err);
+void followed_answer(struct txn *t, const struct fetch *f); /* the keys that it has the rows of are then done */
 
 /* ---- scan.c ---- */
 

@@ -9,6 +9,8 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/advisory.h"
+#include "data/txn/followed.h"
+#include "data/txn/free_locks.h"
 #include "data/txn/regional_internal.h"
 #include "data/txn/writers.h"
 #include "table/global.h"
@@ -27,8 +29,7 @@ void results_clear(struct buf *results)
     buf_deinit(results);
 }
 
-/* Takes the buffer, which stays where it is in memory. */
-static void results_keep(struct buf *results, struct buf *result)
+void results_keep(struct buf *results, struct buf *result)
 {
     buf_put(results, result, sizeof *result);
     *result = (struct buf){0};
@@ -127,15 +128,17 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     struct txn_address to = table_address(f->table, &at);
     struct txn_header header = txn_header_for(t, f->table->id, f->flags | (f->skip_locked ? TXN_FLAG_NOWAIT : 0));
     struct buf *body = &c->request.body;
-    header.above = f->above;
+    header.above = f->takes_snapshot ? s->token : f->above;
+    header.flags |= (f->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (f->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
     if (f->unguarded) header.guard = 0;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
     if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
     call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
-    c->request.consistency.after = MAX(MAX(f->read_ts, f->above), f->loose ? loose_read_floor(s) : 0);
+    c->request.consistency.after = MAX(MAX(f->read_ts, header.above), f->loose ? loose_read_floor(s) : 0);
     if (f->loose) c->request.consistency.level = s->level;
     else if (f->table->global && f->lock == LOCK_NONE && txn_reads_nearby(t, f->table))
         c->request.consistency.level = LEVEL_OF_GLOBAL_READ;
+    if (f->follow != NULL) txn_follow_put(f->follow, body);
     if (f->lock != LOCK_NONE) {
         /* A request that neither waits nor keeps its lock leaves nothing at the leader to renew or release. */
         if (!(f->skip_locked && f->flags & TXN_FLAG_INSTANT)) heartbeat_add_site(t, f->table, &at);
@@ -174,6 +177,16 @@ static enum status take_values(struct data_session *s, const struct fetch *f, st
     return ST_OK;
 }
 
+static void read_at_snapshot(struct txn *t, struct fetch *f)
+{
+    f->read_ts = t->snapshot;
+    for (size_t i = 0; i < f->count && (t->names_its_reads || t->doubts != NULL); i++) {
+        struct data_range key = {f->keys[i].key, f->keys[i].key};
+        heartbeat_pin_read(t, f->table->id, key);
+        f->uncertain = f->uncertain || snapshot_has_gap(t, t->snapshot, f->table, key);
+    }
+}
+
 static void skip_key(const struct fetch *f, struct batch batch, uint64_t index)
 {
     for (struct fetched *key = f->keys + batch.first; key < f->keys + batch.end; key++) {
@@ -183,10 +196,16 @@ static void skip_key(const struct fetch *f, struct batch batch, uint64_t index)
     }
 }
 
-static enum status take_answer(struct data_session *s, const struct fetch *f, struct batch batch, struct call *c,
+static enum status take_answer(struct data_session *s, struct fetch *f, struct batch batch, struct call *c,
                                struct lock_wait *wait, uint64_t asked_ns, struct error *err)
 {
     if (c->status != ST_OK) return call_error(c, err);
+    if (f->takes_snapshot && (c->answer.verdict == VERDICT_OK || c->answer.verdict == VERDICT_MOVED)) {
+        enum status st = snapshot_take_from(s, f->table, &c->answer, err);
+        f->takes_snapshot = false;
+        read_at_snapshot(s->txn, f);
+        if (st != ST_OK || c->answer.verdict == VERDICT_MOVED) return st;
+    }
     switch (c->answer.verdict) {
     case VERDICT_OK: {
         enum status st = f->read_ts != 0 ? snapshot_check_answer(s->txn, c, err) : ST_OK;
@@ -196,6 +215,7 @@ static enum status take_answer(struct data_session *s, const struct fetch *f, st
             s->txn->watch.asked_ns = asked_ns;
         }
         wait->since_ns = 0;
+        if (st == ST_OK && f->follow != NULL) st = followed_take(s->txn, f->table->id, &c->answer, err);
         return st == ST_OK ? take_values(s, f, batch, c, err) : st;
     }
     case VERDICT_GUARD_CHANGED: return guards_refresh(s, f->table, c->answer.number, err);
@@ -213,20 +233,25 @@ static enum status take_answer(struct data_session *s, const struct fetch *f, st
     }
 }
 
-enum status fetch_run(struct data_session *s, const struct fetch *f, struct error *err)
+enum status fetch_run(struct data_session *s, const struct fetch *asked, struct error *err)
 {
+    struct fetch current = *asked, *f = &current;
+    size_t first = 0;
+    while (first < f->count && f->keys[first].done) first++;
+    if (first == f->count) return ST_OK;
     struct call one;
     struct batch batches[CALLS_AT_ONCE];
     struct lock_wait wait = {0};
-    size_t width = f->lock != LOCK_NONE ? 1 : MIN(f->count, CALLS_AT_ONCE), first = 0;
+    size_t width = f->lock != LOCK_NONE ? 1 : MIN(f->count, CALLS_AT_ONCE);
     struct call *calls = width > 1 ? mem_alloc(width * sizeof *calls) : &one;
     enum status st = ST_OK;
     for (size_t i = 0; f->count > 1 && i < f->count; i++) f->keys[i].slot = place_slot(f->table->by, f->keys[i].key);
     if (f->count > 1) qsort(f->keys, f->count, sizeof *f->keys, compare_fetched);
+    first = 0;
     if (f->lock != LOCK_NONE) begin_wait(s->txn);
     while (st == ST_OK && first < f->count && (st = data_yield(s, err)) == ST_OK) {
         size_t count = 0;
-        for (size_t next = first; next < f->count && count < width; next++) {
+        for (size_t next = first; next < f->count && count < (f->takes_snapshot ? 1 : width); next++) {
             if (f->keys[next].done) continue;
             batches[count].first = next;
             build_call(s, f, &batches[count], &calls[count]);
@@ -274,7 +299,8 @@ struct get {
     struct fetch fetch;
     unsigned flags; /* enum data_read_flags */
     struct data_value *values;
-    bool confirms; /* it takes locks that the commit must have confirmed */
+    struct data_choice *choice; /* or NULL */
+    bool confirms;              /* it takes locks that the commit must have confirmed */
 };
 
 /* Answers a key from the transaction's own writes. It has to be fetched unless that is all there is to do. */
@@ -312,13 +338,11 @@ static enum status choose_read_time(struct data_session *s, struct get *g, struc
     /* A serializable transaction that starts with a lock can wait for it, and take its snapshot later. */
     newest = newest || (locking && t->options.isolation == TXN_SERIALIZABLE && t->snapshot == 0);
     if (newest && t->options.as_of == 0) return ST_OK;
+    g->fetch.follow = locking ? NULL : t->followed.asked;
+    g->fetch.takes_snapshot = !locking && snapshot_comes_with_read(s, g->fetch.table);
+    if (g->fetch.takes_snapshot) return ST_OK;
     enum status st = txn_need_snapshot(s, g->fetch.table, err);
-    g->fetch.read_ts = t->snapshot;
-    for (size_t i = 0; i < g->fetch.count && (t->names_its_reads || t->doubts != NULL); i++) {
-        struct data_range key = {g->fetch.keys[i].key, g->fetch.keys[i].key};
-        heartbeat_pin_read(t, g->fetch.table->id, key);
-        g->fetch.uncertain = g->fetch.uncertain || snapshot_has_gap(t, t->snapshot, g->fetch.table, key);
-    }
+    read_at_snapshot(t, &g->fetch);
     return st;
 }
 
@@ -346,12 +370,30 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
     if (g->confirms && relies_on_lock) {
         checks.locked_at = key->read_at;
         t->holds_locks = true;
+        if (!key->was_locked) locked_values_add(t, &g->fetch, key);
     }
     /* At SERIALIZABLE the value counts as read too, unless it was not asked for. */
     checks.must_exist = checks.lock == LOCK_KEY_SHARE && read->found;
     checks.has_version = !checks.must_exist || (serializable && !(g->flags & (DATA_KEYS_ONLY | DATA_LATEST)));
     t->validates_reads = t->validates_reads || g->flags & DATA_VALIDATE || (serializable && g->fetch.read_ts == 0);
     return txn_add_checks(t, g->fetch.table, key->key, &checks, err);
+}
+
+/* Leaves in the fetch only the keys that are examined. The leader chooses among the first ones that the transaction has not written. */
+static enum status choose_keys(struct data_session *s, struct get *g, size_t count, struct error *err)
+{
+    struct fetch *f = &g->fetch;
+    size_t unwritten = 0;
+    while (unwritten < f->count && f->keys[unwritten].index == unwritten && !g->values[unwritten].version) unwritten++;
+    if (unwritten != 0 && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) {
+        f->count = unwritten;
+        enum status st = fetch_choose_free(s, f, g->choice, err);
+        g->choice->examined = f->count;
+        return st;
+    }
+    g->choice->examined = MIN(count, g->choice->wanted);
+    while (f->count != 0 && f->keys[f->count - 1].index >= g->choice->examined) f->count--;
+    return ST_OK;
 }
 
 static enum status get_keys(struct data_session *s, struct get *g, const struct bytes *keys, size_t count,
@@ -363,15 +405,18 @@ static enum status get_keys(struct data_session *s, struct get *g, const struct 
             return error_set(err, ST_TOO_LARGE, "a key is longer than %u bytes", DATA_KEY_MAX);
         st = read_own_write(s->txn, g, keys[i], i, err);
     }
-    if (st != ST_OK || g->fetch.count == 0) return st;
-    st = choose_read_time(s, g, err);
+    if (st == ST_OK && g->fetch.count != 0) st = choose_read_time(s, g, err);
+    if (st == ST_OK && g->choice != NULL) st = choose_keys(s, g, count, err);
+    if (st == ST_OK && g->fetch.read_ts != 0) followed_answer(s->txn, &g->fetch);
+    if (st == ST_OK && g->confirms) locked_values_answer(s->txn, &g->fetch);
     if (st == ST_OK) st = fetch_run(s, &g->fetch, err);
     for (size_t i = 0; i < g->fetch.count && st == ST_OK; i++) st = take_fetched(s->txn, g, &g->fetch.keys[i], err);
     return st;
 }
 
-enum status data_get(struct data_session *s, uint32_t table_id, const struct bytes *keys, size_t count,
-                     enum data_lock lock, unsigned flags, struct data_value *out, struct error *err)
+static enum status get(struct data_session *s, uint32_t table_id, const struct bytes *keys, size_t count,
+                       enum data_lock lock, unsigned flags, struct data_choice *choice, struct data_value *out,
+                       struct error *err)
 {
     bool implicit = txn_begin_implicit(s);
     struct table_ref table;
@@ -388,13 +433,29 @@ enum status data_get(struct data_session *s, uint32_t table_id, const struct byt
                               .results = &results},
                     .flags = flags | (implicit && count == 1 ? DATA_LATEST : 0),
                     .values = out,
+                    .choice = choice,
                     .confirms = lock != DATA_NO_LOCK && !implicit && commit_confirms_locks(s->data)};
     enum status st = session_table(s, table_id, TABLE_READ, &table, err);
     if (st == ST_OK) st = get_keys(s, &g, keys, count, err);
+    s->txn->followed.asked = NULL;
     if (count > 1) mem_free(g.fetch.keys);
     results_clear(&s->results); /* only now: the keys may have pointed into them */
     s->results = results;
     return txn_end_call(s, implicit, st, err);
+}
+
+enum status data_get(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
+                     enum data_lock lock, unsigned flags, struct data_value *out, struct error *err)
+{
+    return get(s, table, keys, count, lock, flags, NULL, out, err);
+}
+
+enum status data_get_first_free(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
+                                enum data_lock lock, unsigned flags, struct data_choice *choice, struct data_value *out,
+                                struct error *err)
+{
+    ASSERT(s->txn != NULL && lock != DATA_NO_LOCK && count != 0 && choice->wanted != 0);
+    return get(s, table, keys, count, lock, flags | DATA_SKIP_LOCKED, choice, out, err);
 }
 
 enum status data_lock_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,

@@ -11,6 +11,7 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/txn/cursors.h"
+#include "data/txn/followed.h"
 #include "data/txn/regional_internal.h"
 #include "table/global.h"
 
@@ -53,7 +54,9 @@ struct data_cursor {
     struct buf page_lo, page_hi; /* the part of its stretch that has not been returned */
     bool in_page;
     bool expects_few;
-    bool only_read; /* its first page may give it its snapshot */
+    bool only_read;                  /* its first page may give it its snapshot */
+    bool takes_snapshot;             /* the page that is being asked for gives the statement's */
+    const struct txn_follow *follow; /* for that page; or NULL */
     struct page_ahead *ahead;
 
     struct buf rows;     /* struct data_row */
@@ -246,13 +249,17 @@ static void build_request(const struct data_session *s, const struct data_cursor
     uint32_t flags = (c->reverse ? TXN_FLAG_REVERSE : 0) | (c->flags & DATA_KEYS_ONLY ? TXN_FLAG_KEYS_ONLY : 0) |
                      (c->page_rows > BULK_ROWS && c->page.n != 0 ? TXN_FLAG_BULK : 0);
     if (read_ts != 0 && snapshot_has_gap(c->txn, read_ts, &c->table, keys_left(c))) flags |= TXN_FLAG_UNCERTAIN;
-    call_init(&call, &to, TXN_OP_SCAN, txn_header_for(c->txn, c->table.id, flags));
+    flags |= (c->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (c->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
+    struct txn_header header = txn_header_for(c->txn, c->table.id, flags);
+    if (c->takes_snapshot) header.above = s->token;
+    call_init(&call, &to, TXN_OP_SCAN, header);
     if (flags & TXN_FLAG_BULK && c->flags & DATA_BACKGROUND) call.request.op_flags |= OP_BACKGROUND;
-    call.request.consistency = (struct consistency){.after = loose ? loose_read_floor(s) : read_ts};
+    call.request.consistency = (struct consistency){.after = loose ? loose_read_floor(s) : MAX(read_ts, header.above)};
     if (loose) call.request.consistency.level = s->level;
     if (read_ts != 0 && c->flags & DATA_NEARBY && !(flags & TXN_FLAG_UNCERTAIN))
         call.request.consistency.level.kind = LEVEL_SESSION;
     if (!loose && txn_reads_nearby(c->txn, &c->table)) call.request.consistency.level = LEVEL_OF_GLOBAL_READ;
+    if (c->follow != NULL) txn_follow_put(c->follow, &call.request.body);
     buf_put_varint(&call.request.body, read_ts);
     buf_put_varint(&call.request.body, c->page_rows);
     buf_put_lp(&call.request.body, buf_view(&c->lo));
@@ -308,6 +315,13 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     hlc_t read_ts = read_time(c, loose);
     enum txn_verdict verdict = call->status == ST_OK ? call->answer.verdict : VERDICT_COUNT;
     enum status st = ST_OK;
+    bool takes_snapshot = c->takes_snapshot, follows = c->follow != NULL;
+    c->takes_snapshot = false;
+    c->follow = NULL;
+    if (takes_snapshot && (verdict == VERDICT_OK || verdict == VERDICT_MOVED)) {
+        st = snapshot_take_from(s, &c->table, &call->answer, err);
+        if (st != ST_OK || verdict == VERDICT_MOVED) return st;
+    }
     if (verdict == VERDICT_OK && c->only_read) {
         c->only_read = false;
         if (!ends_within(c, &call->request.seen_hi) && !MUTATION("first_page_vouches_for_split_range")) return ST_OK;
@@ -317,6 +331,7 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
         data_see(s, call->answer.number);
         if (c->txn->options.as_of != 0) call_count_read(c->session, call);
         if (read_ts != 0) st = snapshot_check_answer(c->txn, call, err);
+        if (st == ST_OK && follows) st = followed_take(c->txn, c->table.id, &call->answer, err);
         if (st == ST_OK) st = take_page(c, call, err);
         if (st == ST_OK && !loose) ask_ahead(s, c);
     } else if (verdict == VERDICT_GUARD_CHANGED) {
@@ -327,8 +342,9 @@ static enum status take_answer(struct data_session *s, struct data_cursor *c, bo
     return st;
 }
 
-/* `s` is the session that has the cursor's transaction. */
-static enum status prepare_request(struct data_session *s, struct data_cursor *c, bool *out_loose, struct error *err)
+/* `s` is the session that has the cursor's transaction. is_alone: no other request is sent beside this one. */
+static enum status prepare_request(struct data_session *s, struct data_cursor *c, bool is_alone, bool *out_loose,
+                                   struct error *err)
 {
     enum status st = txn_table(c->txn, c->table_id, &c->table, err);
     if (st == ST_OK) st = session_permit(s, c->table_id, TABLE_READ, err);
@@ -337,7 +353,10 @@ static enum status prepare_request(struct data_session *s, struct data_cursor *c
     bool loose = c->snapshot == 0 && !(c->flags & DATA_VALIDATE) && txn_reads_loosely(s);
     c->only_read = !loose && may_do_without_snapshot(s, c);
     if (!loose && !(c->flags & DATA_LATEST)) {
-        if (!c->only_read && (c->snapshot == 0 || c->snapshot == c->txn->options.as_of))
+        bool is_small = is_alone && c->page_rows < AHEAD_ROWS;
+        c->takes_snapshot = is_alone && !c->only_read && c->snapshot == 0 && snapshot_comes_with_read(s, &c->table);
+        c->follow = is_small && !c->only_read ? c->txn->followed.asked : NULL;
+        if (!c->only_read && !c->takes_snapshot && (c->snapshot == 0 || c->snapshot == c->txn->options.as_of))
             st = txn_need_snapshot(s, &c->table, err);
         heartbeat_pin_read(c->txn, c->table.id, keys_left(c));
     }
@@ -348,8 +367,11 @@ static enum status prepare_request(struct data_session *s, struct data_cursor *c
 static enum status fetch_page(struct data_session *s, struct data_cursor *c, struct error *err)
 {
     bool loose;
-    enum status st = prepare_request(s, c, &loose, err);
-    if (st != ST_OK) return st;
+    enum status st = prepare_request(s, c, true, &loose, err);
+    if (st != ST_OK) {
+        c->follow = NULL;
+        return st;
+    }
     struct call call;
     build_request(s, c, loose, &call);
     if (!take_ahead(c, &call)) session_calls_run(s, &call, 1);
@@ -458,7 +480,7 @@ enum status data_cursors_start(struct data_cursor *const *cursors, size_t count,
     for (size_t i = 0; i < count && st == ST_OK; i++) {
         struct data_cursor *c = askers[asker_count].cursor = cursors[i];
         ASSERT(c->session == s && c->page.n == 0);
-        if (!c->exhausted) st = prepare_request(s, c, &askers[asker_count++].loose, err);
+        if (!c->exhausted) st = prepare_request(s, c, false, &askers[asker_count++].loose, err);
     }
     for (size_t i = 0; i < asker_count && st == ST_OK; i++)
         call_count = add_to_calls(s, &askers[i], shared, calls, call_count);
@@ -559,6 +581,7 @@ enum status data_next(struct data_cursor *c, const struct data_row **out_rows, s
         if (st == ST_OK) st = c->in_page ? return_from_page(c, err) : fetch_page(s, c, err);
     }
     data_see(c->session, s->token);
+    c->txn->followed.asked = NULL;
     if (st != ST_OK) return txn_end_call(s, false, st, err);
     if (c->sees_writes) point_at_own_text(c);
     *out_rows = BUF_ITEMS(c->rows, struct data_row);

@@ -20,7 +20,8 @@
  * lags while a node is missing.
  *
  * A READ COMMITTED statement that only reads one key, or one range in one partition, asks nobody. The partition reads
- * at its own time, and later pages of the range use that time.
+ * at its own time, and later pages of the range use that time. In a table of one partition any statement's first read stands in for
+ * the third way: the partition checks that it has the whole table, and its time is then the snapshot.
  *
  * A round waits up to 1.5 seconds for a silent node that is not known to be down, and at READ COMMITTED 100 ms if the
  * others are enough. Later rounds do not wait for that node until it answers again. If it was leading and could not be
@@ -393,6 +394,22 @@ enum status txn_snapshot(struct data_session *s, const uint32_t *tables, size_t 
 enum status txn_need_snapshot(struct data_session *s, const struct table_ref *table, struct error *err)
 {
     return txn_snapshot(s, &table->id, 1, err);
+}
+
+bool snapshot_comes_with_read(struct data_session *s, const struct table_ref *table)
+{
+    const struct txn *t = s->txn;
+    return t->snapshot == 0 && t->options.as_of == 0 && t->options.isolation == TXN_READ_COMMITTED &&
+           t->expected.n == 0 && t->doubts == NULL && table->internal && !table->global &&
+           gate_has_feature(s->data->gate, FEATURE_SHORTER_READS) && is_one_partition(s->data, &table->id, 1);
+}
+
+enum status snapshot_take_from(struct data_session *s, const struct table_ref *table, const struct txn_answer *answer,
+                               struct error *err)
+{
+    ASSERT(s->txn->snapshot == 0);
+    if (answer->verdict == VERDICT_OK) s->txn->snapshot = answer->number;
+    return txn_need_snapshot(s, table, err);
 }
 
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range)

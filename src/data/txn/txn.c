@@ -401,6 +401,8 @@ void txn_end(struct data_session *s)
     buf_deinit(&t->tables);
     buf_deinit(&t->pinning);
     buf_deinit(&t->expected);
+    buf_deinit(&t->followed.rows);
+    buf_deinit(&t->locked_values.all);
     buf_deinit(&t->pinned_ranges);
     snapshot_forget_doubts(t, UINT64_MAX);
     buf_deinit(&t->ranges);

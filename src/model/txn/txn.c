@@ -7,6 +7,7 @@
 #include "model/op_list.h"
 #include "model/op_table.h"
 #include "model/txn/txn_changed.h"
+#include "model/txn/txn_follow.h"
 #include "model/txn/txn_internal.h"
 #include "model/txn/txn_written.h"
 #include "model/view/op_overlay.h"
@@ -73,6 +74,19 @@ static enum status dispatch_noting(struct txn_run *run, uint16_t opcode)
     return st;
 }
 
+static bool follows(uint16_t opcode, const struct txn_header *header)
+{
+    return header->flags & TXN_FLAG_FOLLOWS && (opcode == TXN_OP_READ || opcode == TXN_OP_SCAN);
+}
+
+static enum status dispatch_following(struct txn_run *run, uint16_t opcode)
+{
+    struct txn_follow follow = txn_follow_get(&run->kv.body);
+    enum status st = dispatch(run, opcode);
+    if (txn_going(run, st)) txn_follow_entries(run, &follow);
+    return st;
+}
+
 static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
 {
     if (op_row(op->opcode)->effect == EFFECT_UNKNOWN) return ST_VERSION;
@@ -84,6 +98,7 @@ static enum status txn_model_run(const struct op *op, struct op_view *view, stru
         st = txn_malformed(&run);
     else if (!op_here(view, &run.header.at)) st = ST_STALE;
     else if (view->budget != NULL && is_bulk_step(op, &run.header)) st = ST_TOO_LARGE;
+    else if (follows(op->opcode, &run.header)) st = dispatch_following(&run, op->opcode);
     else st = dispatch_noting(&run, op->opcode);
     /* A write's answer has to be an outcome: the coordinator acts on it, so a late copy of the op must not be run. */
     if (st == ST_LOCKED && op_writes(op->opcode)) st = txn_verdict(&run, VERDICT_BLOCKED, run.number);
@@ -162,6 +177,7 @@ static void txn_keys(const struct op *op, op_keys_each each, void *ctx)
     struct txn_header header;
     struct txn_waiter waiter;
     if ((op->opcode != TXN_OP_READ && op->opcode != TXN_OP_LOCK) || !txn_header_get(&body, &header)) return;
+    if (follows(op->opcode, &header)) txn_follow_get(&body);
     if (op->opcode == TXN_OP_LOCK) {
         txn_waiter_get(&body, &waiter);
         reader_varint(&body);

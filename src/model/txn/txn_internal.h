@@ -55,6 +55,8 @@ enum status txn_op_lock_range(struct txn_run *run);
 enum status txn_op_confirm(struct txn_run *run);
 enum status txn_op_read(struct txn_run *run);
 enum status txn_op_draw(struct txn_run *run);
+struct txn_follow;
+void txn_follow_entries(struct txn_run *run, const struct txn_follow *follow); /* completes the answer */
 enum status txn_op_scan(struct txn_run *run);
 enum status txn_op_elements(struct txn_run *run);
 enum status txn_op_time(struct txn_run *run);

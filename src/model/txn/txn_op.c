@@ -135,6 +135,8 @@ size_t txn_head_incarnation_at(struct bytes head)
     return TYPE_FLAGS_VERSION + (h.has_expiry ? EXPIRY : h.seal != 0 ? SEAL : 0);
 }
 
+hlc_t txn_head_version(struct bytes head) { return kv_head_version(head, 0); }
+
 bool txn_head_is_lock(struct bytes head) { return head.n != 0 && head.p[0] == KV_TYPE_LOCK; }
 
 struct bytes txn_held_put(enum lock_mode mode, hlc_t since, uint8_t space[TXN_HELD_BYTES_MAX])

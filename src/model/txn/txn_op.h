@@ -60,6 +60,7 @@ enum txn_opcode {
     TXN_OP_CHANGED = OPCODE_TXN + 0x30, /* txn_changed.h */
     TXN_OP_WRITTEN = OPCODE_TXN + 0x38, /* txn_written.h */
     TXN_OP_DRAW = OPCODE_TXN + 0x40,    /* txn_counter.h */
+    TXN_OP_LOCK_FREE,                   /* txn_free_locks.h */
 };
 static inline bool txn_is_op(uint16_t opcode) { return (opcode & 0xff00) == OPCODE_TXN; }
 
@@ -99,6 +100,10 @@ enum txn_flags {
     TXN_FLAG_AWAIT_RECORDS = 1 << 21,
     TXN_FLAG_ADVISORY = 1 << 22,        /* LOCK, CONFIRM, from cluster version 3: see TXN_ADVISORY_HOLDER_MS */
     TXN_FLAG_CHANGES_GUARDED = 1 << 24, /* PREPARE, COMMIT, from cluster version 3: some piece has an ITEM_GUARDED */
+    /* READ, SCAN, with FEATURE_SHORTER_READS: it names no time, and the number of its answer is a snapshot of the whole table. A
+     * partition that can't vouch for that answers VERDICT_MOVED. */
+    TXN_FLAG_TAKES_SNAPSHOT = 1 << 17,
+    TXN_FLAG_FOLLOWS = 1 << 18, /* READ, SCAN: see txn_follow.h */
 };
 
 struct txn_header {
@@ -205,6 +210,7 @@ struct txn_value txn_value_get(struct reader *in);
 /* Where the incarnation lies in an encoded head; 0 if the head has none, or is malformed. */
 size_t txn_head_incarnation_at(struct bytes head);
 bool txn_head_is_lock(struct bytes head);
+hlc_t txn_head_version(struct bytes head); /* its front is enough */
 
 /* ---- locks ---- */
 

@@ -213,6 +213,20 @@ static enum status wait_for(struct txn_run *run, hlc_t ts)
     return txn_check_others(run, MUTATION("txn_snapshot_ignores_intents") ? 0 : ts);
 }
 
+/* The time at which to read: the op's own, or with TXN_FLAG_TAKES_SNAPSHOT the partition's. That is a snapshot of the table if no other
+ * partition has keys of it, and if no transaction is prepared here, whose commit another table may have stamped later. */
+static hlc_t time_to_read_at(struct txn_run *run, hlc_t named)
+{
+    const struct op_view *view = run->kv.view;
+    struct point first, end;
+    if (!(run->header.flags & TXN_FLAG_TAKES_SNAPSHOT)) return named;
+    place_all(view->by, &first, &end);
+    bool spans_table = point_equal(view->lo, &first) && point_equal(view->hi, &end);
+    if ((!spans_table && !MUTATION("snapshot_of_a_split_table")) || view->counters->transactions != 0)
+        txn_verdict(run, VERDICT_MOVED, 0);
+    return view->ts;
+}
+
 static bool key_is_here(const struct op_view *view, struct bytes key)
 {
     struct point at;
@@ -266,7 +280,8 @@ enum status txn_op_read(struct txn_run *run)
     }
     if (mode > LOCK_EXCLUSIVE) return txn_malformed(run);
     bool heeds_locks = mode != LOCK_NONE && run->header.flags & TXN_FLAG_CONFIRMS;
-    hlc_t read_ts = reader_varint(body);
+    hlc_t read_ts = time_to_read_at(run, reader_varint(body));
+    if (!txn_going(run, ST_OK)) return ST_OK;
     size_t count = 0;
     for (struct reader keys = *body; reader_left(&keys) != 0; count++) {
         struct bytes key = reader_lp(&keys);
@@ -720,7 +735,8 @@ enum status txn_op_scan(struct txn_run *run)
 {
     struct kv_run *kv = &run->kv;
     struct scan s = {.run = run, .reverse = (run->header.flags & TXN_FLAG_REVERSE) != 0};
-    s.ts = reader_varint(&kv->body);
+    s.ts = time_to_read_at(run, reader_varint(&kv->body));
+    if (!txn_going(run, ST_OK)) return ST_OK;
     s.rows_left = reader_varint(&kv->body);
     struct reader ranges = kv->body;
     struct bytes lo = reader_lp(&kv->body), hi = reader_lp(&kv->body);

@@ -146,7 +146,7 @@ static bool add_steps(int64_t number, int64_t steps, int64_t step, int64_t *out)
 static void reserve_above(struct counter *c, int64_t sum, int64_t step)
 {
     uint64_t now_ns = now_of(c->table);
-    int64_t half, ceiling;
+    int64_t half, ceiling = 0;
     if (c->is_writing || has_failed(c)) return;
     if (add_steps(sum, c->reserve_steps / 2, step, &half) && reaches(c->ceiling, half, step)) return;
     if (c->raised_ns != 0 && now_ns < c->raised_ns + BUSY_NS)

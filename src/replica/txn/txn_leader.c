@@ -42,6 +42,7 @@
 #include "model/txn/txn_directory.h"
 #include "replica/host/host_internal.h"
 #include "replica/txn/counters.h"
+#include "replica/txn/free_locks.h"
 #include "replica/txn/lock_table.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/pins.h"
@@ -424,6 +425,15 @@ static bool admit_lock_range(struct txn_ticket *t, bool expired)
     return false;
 }
 
+static void answer_free_locks(struct txn_ticket *t)
+{
+    struct txn_leader *l = t->leader;
+    struct holder *h = holder_heard(l, t->header.owner);
+    struct free_locks_request request = {l->replica, &l->locks, &h->locks, partition_time(l->replica),
+                                         t->header,  t->body};
+    ticket_answer(t, free_locks_answer(&request, &t->result) ? ST_OK : ST_INVALID);
+}
+
 static void answer_alive(struct txn_ticket *t)
 {
     struct holder *h = holder_heard(t->leader, t->header.owner);
@@ -581,6 +591,7 @@ static bool admit(struct txn_ticket *t, bool expired)
         if (t->header.flags & TXN_FLAG_ADVISORY)
             extend_for_advisory(t->leader, map_get(&t->leader->holders, t->header.owner));
         return confirm_locks(t) || t->state != TICKET_ANSWERED;
+    case TXN_OP_LOCK_FREE: answer_free_locks(t); return false;
     case TXN_OP_ALIVE: answer_alive(t); return false;
     case TXN_OP_LOCKS: answer_locks(t); return false;
     case TXN_OP_RELEASE:
@@ -648,6 +659,7 @@ bool txn_leader_holds_back(struct replica *r, struct replica_request *q)
                              .deadline_ns = now_ns + POLL_NS};
     if (is_plain(t)) lock_owner_join(&l->locks, &t->plain, 0);
     else l->used_ns = now_ns;
+    r->host->stats.lock_requests += op.opcode == TXN_OP_LOCK || op.opcode == TXN_OP_LOCK_FREE;
     bool well_formed = is_plain(t) || (txn_header_get(&t->body, &t->header) && t->header.owner != 0);
     if (!well_formed) refuse_malformed(t);
     bool passes = well_formed && admit(t, false);

@@ -4,7 +4,6 @@
  * The objects keep their oids and storage ids, which mean something only within a database. */
 #include "sql/catalog/database_template.h"
 
-
 #include "base/buf_array.h"
 #include "data/txn/counter.h"
 #include "sql/catalog/catalog.h"

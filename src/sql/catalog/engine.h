@@ -115,6 +115,7 @@ struct sql_engine {
     struct usage *usage;
     struct buf kept_rows; /* schema_lease.c's */
     uint64_t kept_rows_ns;
+    uint16_t rows_passed[64]; /* exec/lock.c's, by the oid of a table */
 };
 
 uint64_t engine_node_id(const struct sql_engine *engine);

@@ -4,18 +4,23 @@
  * Under READ COMMITTED a lock may find a newer row than the scan saw. The statement's conditions are then checked again, on that row
  * and the rows that it was joined with, and results are computed from it. That is right only if nothing else in the batch was
  * computed from the old row. Where something was, or where the row may have got another key, the statement starts again with a new
- * snapshot. */
+ * snapshot.
+ *
+ * With SKIP LOCKED the leader gets more rows than are wanted, and locks the first free ones. The others go back to the input. */
 #include "sql/exec/lock.h"
 
 #include "scalar/value/array.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/locking.h"
 
+enum { SPARE_CANDIDATES = 4 };
+
 struct locked_rows {
     struct batch *batch;
     struct table_row *rows; /* of the target that was locked last */
     bool *updated;          /* for each row, and within it for each target: it is newer than the scan's */
     bool any_updated;
+    struct data_choice *choice; /* not NULL: the batch has candidates, of which only some are to be locked */
 };
 
 /* Keeps these rows, with the first `width` columns of the batch. */
@@ -74,6 +79,23 @@ static void take_view_rows(struct exec_operator *op, size_t width, struct table_
     }
 }
 
+/* Leaves in the batch the rows that it has an outcome for. */
+static bool lock_rows(struct exec_operator *op, const struct plan_target *target, struct locked_rows *locked,
+                      enum row_lock_outcome *outcomes)
+{
+    struct sql_txn *txn = exec_evaluator(op)->txn;
+    size_t count = locked->batch->count;
+    if (locked->choice == NULL)
+        return table_lock_rows(txn, target->relation, locked->rows, count, target->mode, target->wait, &op->scratch,
+                               outcomes, exec_error(op));
+    if (!table_lock_free_rows(txn, target->relation, locked->rows, count, target->mode, locked->choice, &op->scratch,
+                              outcomes, exec_error(op)))
+        return false;
+    locked->batch->count = locked->choice->examined;
+    exec_give_back(op->execution, op->plan->inputs[0], count - locked->batch->count);
+    return true;
+}
+
 /* Locks one target's rows, drops those that are gone, and puts the newest values in its columns. */
 static bool lock_target(struct exec_operator *op, size_t target_index, struct locked_rows *locked)
 {
@@ -85,10 +107,8 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
     for (size_t r = 0; r < count; r++)
         locked->rows[r] = (struct table_row){value_view(batch->columns[target->key_slot][r])};
     if (target->relation->kind == OBJECT_VIEW) take_view_rows(op, column_count, locked->rows, count, outcomes);
-    else if (!table_lock_rows(exec_evaluator(op)->txn, target->relation, locked->rows, count, target->mode,
-                              target->wait, &op->scratch, outcomes, exec_error(op)))
-        return false;
-    for (uint32_t r = 0; r < count; r++) {
+    else if (!lock_rows(op, target, locked, outcomes)) return false;
+    for (uint32_t r = 0; r < batch->count; r++) {
         bool is_kept;
         if (!judge_row(op, target, &locked->rows[r], outcomes[r], &is_kept)) return false;
         if (is_kept) kept[kept_count++] = r;
@@ -157,21 +177,50 @@ static bool drop_repeated_rows(struct exec_operator *op, struct locked_rows *loc
     return count == all || !plan->targets[0].of_merge || fail_merged_twice(op);
 }
 
+/* How many rows SKIP LOCKED has lately had to pass over in the table, as far as this shard knows. NULL: the operator does not choose. */
+static uint16_t *rows_passed_lately(struct exec_operator *op)
+{
+    const struct plan_target *target = op->plan->targets;
+    struct sql_engine *engine = exec_evaluator(op)->txn->engine;
+    if (op->plan->target_count != 1 || target->wait != ROW_SKIP_LOCKED || target->relation->kind != OBJECT_TABLE)
+        return NULL;
+    return &engine->rows_passed[target->relation->oid % ARRAY_COUNT(engine->rows_passed)];
+}
+
+/* A row too many costs little, and a row too few another request. */
+static size_t candidates_for(const struct plan *input, size_t wanted, size_t passed_lately, size_t passed)
+{
+    size_t spare = MAX(passed_lately + passed_lately / 4 + (passed_lately != 0 ? SPARE_CANDIDATES : 0), 8 * passed);
+    return input->is_volatile || wanted >= BATCH_ROWS ? wanted : MIN(wanted + spare, BATCH_ROWS);
+}
+
 bool lock_next_rows(struct exec_operator *op, size_t wanted, struct batch *out, const struct table_row **out_rows)
 {
     const struct plan *plan = op->plan;
+    uint16_t *passed_lately = rows_passed_lately(op);
+    size_t passed = 0;
+    /* If the snapshot is taken by this very call, nothing that a client can see or delay lies between it and the lock. */
+    bool skips_changed = passed_lately != NULL && !plan->inputs[0]->is_volatile &&
+                         txn_snapshot_time(exec_evaluator(op)->txn->data) == 0;
     for (;; arena_reset(&op->scratch)) {
+        struct data_choice choice = {wanted, skips_changed};
         struct batch in;
-        if (!exec_input(op, 0, wanted, &in)) return false;
+        size_t asked = passed_lately != NULL ? candidates_for(plan->inputs[0], wanted, *passed_lately, passed) : wanted;
+        if (!exec_input(op, 0, asked, &in)) return false;
         out->count = in.count;
         if (in.count == 0) return true;
         memcpy(out->columns, in.columns, plan->inputs[0]->layout.count * sizeof *in.columns);
         struct locked_rows locked = {out, ARENA_ARRAY(&op->scratch, struct table_row, in.count),
-                                     ARENA_ARRAY(&op->scratch, bool, in.count * plan->target_count)};
+                                     ARENA_ARRAY(&op->scratch, bool, in.count * plan->target_count),
+                                     .choice = passed_lately != NULL ? &choice : NULL};
         for (size_t t = 0; t < plan->target_count && out->count != 0; t++)
             if (!lock_target(op, t, &locked)) return false;
         if (locked.any_updated && plan->filter != NULL && !recheck(op, &locked)) return false;
         if (plan->kind != PLAN_LOCK && !drop_repeated_rows(op, &locked)) return false;
+        if (passed_lately != NULL) {
+            passed += choice.examined - out->count;
+            *passed_lately = (uint16_t)MIN(MAX(passed, *passed_lately - (*passed_lately + 31u) / 32), BATCH_ROWS);
+        }
         *out_rows = locked.rows;
         if (out->count != 0) return true;
     }

@@ -139,6 +139,14 @@ bool exec_pull(struct execution *execution, const struct plan *plan, size_t want
     return true;
 }
 
+void exec_give_back(struct execution *execution, const struct plan *plan, size_t count)
+{
+    struct exec_operator *op = exec_operator_of(execution, plan);
+    ASSERT(count <= op->given);
+    op->given -= count;
+    if (execution->counts != NULL) execution->counts[plan->number].rows -= count;
+}
+
 size_t exec_ask_more(const struct plan *plan, size_t asked)
 {
     return plan->is_volatile ? asked : MIN(2 * asked, BATCH_ROWS);

@@ -77,6 +77,8 @@ void execution_deinit(struct execution *execution);
 struct exec_operator *exec_operator_of(struct execution *execution, const struct plan *plan);
 /* At most `wanted` rows, with the columns of plan->layout; none at the end. */
 bool exec_pull(struct execution *execution, const struct plan *plan, size_t wanted, struct batch *out);
+/* The last `count` rows of the last pull come again. */
+void exec_give_back(struct execution *execution, const struct plan *plan, size_t count);
 void exec_rewind(struct execution *execution, const struct plan *plan); /* the next pull starts a new run */
 void exec_leave_loop(struct execution *execution);                      /* if it may */
 void exec_return_to_loop(struct execution *execution);

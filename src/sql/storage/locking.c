@@ -74,15 +74,26 @@ static enum row_lock_outcome outcome_of(const struct data_value *found, hlc_t sn
     return !is_own && found->version > snapshot ? ROW_UPDATED : ROW_UNCHANGED;
 }
 
+static const enum data_lock locks[] = {[ROW_LOCK_KEY_SHARE] = DATA_KEY_SHARE,
+                                       [ROW_LOCK_SHARE] = DATA_SHARE,
+                                       [ROW_LOCK_UPDATE] = DATA_UPDATE,
+                                       [ROW_LOCK_EXCLUSIVE] = DATA_EXCLUSIVE};
+
+static bool take_locked_row(struct sql_txn *txn, const struct relation *table, const struct data_value *found,
+                            struct arena *arena, struct table_row *row, enum row_lock_outcome *out_outcome,
+                            struct sql_error *err)
+{
+    *out_outcome = outcome_of(found, txn_snapshot_time(txn->data));
+    row->values = NULL;
+    return !found->found || found->skipped ||
+           row_decode(table, arena_bytes(arena, found->value), NULL, arena, &row->values, err);
+}
+
 /* Gives every outcome but ROW_REPLACED. */
 static bool lock_in_table(struct sql_txn *txn, const struct relation *table, struct table_row *rows, size_t count,
                           enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
                           enum row_lock_outcome *outcomes, struct sql_error *err)
 {
-    static const enum data_lock locks[] = {[ROW_LOCK_KEY_SHARE] = DATA_KEY_SHARE,
-                                           [ROW_LOCK_SHARE] = DATA_SHARE,
-                                           [ROW_LOCK_UPDATE] = DATA_UPDATE,
-                                           [ROW_LOCK_EXCLUSIVE] = DATA_EXCLUSIVE};
     uint32_t rows_table;
     if (table->placement.kind != PLACED_IN_DATABASE && !table_attach(txn, table, &rows_table, err)) return false;
     struct bytes *keys = arena_alloc(arena, count * sizeof *keys);
@@ -109,14 +120,9 @@ static bool lock_in_table(struct sql_txn *txn, const struct relation *table, str
             sql_error_set(err, "55P03", "could not obtain lock on row in relation \"%s\"", table->name);
         return false;
     }
-    hlc_t snapshot = txn_snapshot_time(txn->data);
-    for (size_t k = 0; k < asked; k++) {
-        size_t i = positions[k];
-        outcomes[i] = outcome_of(&found[k], snapshot);
-        if (found[k].found && !found[k].skipped &&
-            !row_decode(table, arena_bytes(arena, found[k].value), NULL, arena, &rows[i].values, err))
+    for (size_t k = 0; k < asked; k++)
+        if (!take_locked_row(txn, table, &found[k], arena, &rows[positions[k]], &outcomes[positions[k]], err))
             return false;
-    }
     return true;
 }
 
@@ -160,6 +166,31 @@ bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struc
     if (is_partitioned && txn->run->read_latest && count == 1 && outcomes[0] == ROW_DELETED && !may_miss_rows &&
         index_crosses_regions(relation, relation_primary(relation)))
         outcomes[0] = ROW_REPLACED;
+    return true;
+}
+
+bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
+                          enum row_lock_mode mode, struct data_choice *choice, struct arena *arena,
+                          enum row_lock_outcome *outcomes, struct sql_error *err)
+{
+    size_t asked = 0; /* the first rows, as far as they are of one table and the statement has not met them */
+    while (relation->kind == OBJECT_TABLE && asked < count && get_be32(rows[asked].key.p) == get_be32(rows[0].key.p) &&
+           pending_find(txn, rows[asked].key) == NULL)
+        asked++;
+    if (asked == 0) {
+        choice->examined = MIN(count, choice->wanted);
+        return table_lock_rows(txn, relation, rows, choice->examined, mode, ROW_SKIP_LOCKED, arena, outcomes, err);
+    }
+    const struct relation *table = relation_is_partitioned(relation) ? table_of_key(txn, rows[0].key) : relation;
+    uint32_t rows_table;
+    if (table == NULL) return sql_txn_stale(txn, err);
+    if (table->placement.kind != PLACED_IN_DATABASE && !table_attach(txn, table, &rows_table, err)) return false;
+    struct bytes *keys = arena_alloc(arena, asked * sizeof *keys);
+    struct data_value *found = arena_alloc(arena, asked * sizeof *found);
+    for (size_t i = 0; i < asked; i++) keys[i] = rows[i].key;
+    if (!storage_get_first_free(txn, keys, asked, locks[mode], choice, found, err)) return false;
+    for (size_t i = 0; i < choice->examined; i++)
+        if (!take_locked_row(txn, table, &found[i], arena, &rows[i], &outcomes[i], err)) return false;
     return true;
 }
 

@@ -8,7 +8,7 @@
 #ifndef CAIRN_SQL_STORAGE_LOCKING_H
 #define CAIRN_SQL_STORAGE_LOCKING_H
 
-#include "data/data.h"
+#include "data/txn/free_locks.h"
 #include "sql/storage/table.h"
 
 enum row_lock_outcome {
@@ -27,7 +27,11 @@ enum row_lock_outcome {
 bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
                      enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
                      enum row_lock_outcome *outcomes, struct sql_error *err);
-/* The same for keys of one partition or plain table that come from no snapshot, so that only the values matter. */
+/* The same with ROW_SKIP_LOCKED, but only until choice->wanted rows are locked. It answers the first choice->examined rows. */
+bool table_lock_free_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
+                          enum row_lock_mode mode, struct data_choice *choice, struct arena *arena,
+                          enum row_lock_outcome *outcomes, struct sql_error *err);
+/* As table_lock_rows, for keys of one partition or plain table that come from no snapshot, so that only the values matter. */
 bool table_lock_keys(struct sql_txn *txn, const struct relation *table, struct table_row *rows, size_t count,
                      enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena, struct sql_error *err);
 

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "data/changes/changes.h"
 #include "data/txn/cursors.h"
+#include "data/txn/followed.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/old_snapshot.h"
@@ -74,6 +75,8 @@ struct table_scan {
     struct bucket_cursor *bucket_cursor;
     const struct data_row *page; /* the rest of the cursor's last page */
     size_t page_left;
+    struct txn_follow follow;
+    uint8_t row_prefix[PREFIX_BYTES];
 
     /* For pg_stat_user_tables. The scan counts when it is first read. */
     enum scan_counting counting;
@@ -95,17 +98,33 @@ unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags)
     return txn->storage->marked ? flags | DATA_BEFORE_MARK : flags;
 }
 
-bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
-                         enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err)
+static bool get_stored(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
+                       enum data_lock lock, unsigned flags, struct data_choice *choice, struct data_value *out,
+                       struct sql_error *err)
 {
     const struct placed_storage *placed = count > 0 ? placed_storage_of(txn, keys[0]) : NULL;
     struct arena arena = {0};
     struct bytes *stored = placed != NULL && placed->rotated ? arena_alloc(&arena, count * sizeof *stored) : NULL;
     for (size_t i = 0; stored != NULL && i < count; i++) stored[i] = placed_key_to_stored(&arena, keys[i]);
-    enum status st = data_get(data, placed != NULL ? placed->table : txn->database->table,
-                              stored != NULL ? stored : keys, count, lock, flags, out, &txn->data_error);
+    uint32_t table = placed != NULL ? placed->table : txn->database->table;
+    if (stored != NULL) keys = stored;
+    enum status st = choice != NULL
+                         ? data_get_first_free(data, table, keys, count, lock, flags, choice, out, &txn->data_error)
+                         : data_get(data, table, keys, count, lock, flags, out, &txn->data_error);
     arena_deinit(&arena);
     return sql_txn_ok(txn, st, err);
+}
+
+bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
+                         enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err)
+{
+    return get_stored(txn, data, keys, count, lock, flags, NULL, out, err);
+}
+
+bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock,
+                            struct data_choice *choice, struct data_value *out, struct sql_error *err)
+{
+    return get_stored(txn, txn->data, keys, count, lock, storage_read_flags(txn, 0), choice, out, err);
 }
 
 bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock, unsigned flags,
@@ -418,6 +437,18 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     return true;
 }
 
+static bool follows_entries(const struct table_scan *scan) { return scan->through != NULL && scan->covering == NULL; }
+
+/* Has the next read of entries bring their rows along, if all of those will be fetched. */
+static void ask_for_rows_too(struct table_scan *scan)
+{
+    if (!follows_entries(scan) || scan->limit_count != 0 || scan->relation->placement.kind != PLACED_IN_DATABASE)
+        return;
+    put_be32(scan->row_prefix, scan->relation->storage_id);
+    scan->follow = (struct txn_follow){bytes_of(scan->row_prefix, PREFIX_BYTES), index_holds_values(scan->through)};
+    txn_follow_next_read(scan->txn->data, &scan->follow);
+}
+
 static bool next_single_keys(struct table_scan *scan, struct entries *out, struct sql_error *err)
 {
     size_t count = 0;
@@ -426,6 +457,7 @@ static bool next_single_keys(struct table_scan *scan, struct entries *out, struc
     scan->next_span += count;
     *out = (struct entries){arena_alloc(&scan->batch_arena, count * sizeof *out->items), count};
     for (size_t i = 0; i < count; i++) out->items[i].key = spans[i].range.lo;
+    ask_for_rows_too(scan);
     return fetch(scan, out, scan->lock, scan->flags, err);
 }
 
@@ -497,6 +529,7 @@ static bool next_entries(struct table_scan *scan, size_t room, struct entries *o
         if (scan->only_read) data_cursor_set_only_read(scan->cursor);
     }
     if (scan->page_left == 0) {
+        ask_for_rows_too(scan);
         if (!sql_txn_ok(txn, data_next(scan->cursor, &scan->page, &scan->page_left, &txn->data_error), err))
             return false;
         txn->schema_checked = true;
@@ -554,8 +587,6 @@ static bool gather_entries(struct table_scan *scan, struct entries *entries, str
     *entries = all;
     return true;
 }
-
-static bool follows_entries(const struct table_scan *scan) { return scan->through != NULL && scan->covering == NULL; }
 
 void table_scan_set_only_read(struct table_scan *scan)
 {

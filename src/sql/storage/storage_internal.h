@@ -3,6 +3,7 @@
 #ifndef CAIRN_SQL_STORAGE_STORAGE_INTERNAL_H
 #define CAIRN_SQL_STORAGE_STORAGE_INTERNAL_H
 
+#include "data/txn/free_locks.h"
 #include "sql/storage/routing.h"
 #include "sql/storage/row.h"
 
@@ -38,6 +39,9 @@ bool index_keep(struct sql_txn *txn, const struct relation *table, const struct 
 bool scan_check_snapshot(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* These data_read_flags, and those that hide what the statement has passed on already. */
 unsigned storage_read_flags(const struct sql_txn *txn, unsigned flags);
+/* As data_get_first_free. */
+bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock,
+                            struct data_choice *choice, struct data_value *out, struct sql_error *err);
 /* As storage_get, in another session than the transaction's. */
 bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
                          enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err);

@@ -9,6 +9,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/status.h"
 #include "store/rows/range_cache.h"
 
 enum { KEYS = 600, VALUE_MAX = 2100 };

@@ -1,0 +1,63 @@
+/* followed.c - keeps the rows that came along with an index's entries.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/txn/followed.h"
+
+#include "data/data_internal.h"
+
+enum { PASSED_ROWS_MAX = 8 }; /* that a caller may leave out between two which it asks for, as it has written them */
+
+void txn_follow_next_read(struct data_session *s, const struct txn_follow *follow)
+{
+    if (s->txn != NULL && gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) s->txn->followed.asked = follow;
+}
+
+enum status followed_take(struct txn *t, uint32_t table, struct txn_answer *answer, struct error *err)
+{
+    struct bytes rest = answer->rest;
+    size_t length = rest.n >= sizeof(uint32_t) ? get_u32(rest.p + rest.n - sizeof(uint32_t)) : 0;
+    if (rest.n < sizeof(uint32_t) + length) return error_set(err, ST_CORRUPT, "a partition's answer is cut short");
+    answer->rest.n -= sizeof(uint32_t) + length;
+    buf_clear(&t->followed.rows);
+    buf_put_bytes(&t->followed.rows, bytes_of(rest.p + answer->rest.n, length));
+    t->followed.table = table;
+    t->followed.read_at = answer->number;
+    t->followed.next = 0;
+    return ST_OK;
+}
+
+static bool find_row(struct reader *rows, struct bytes key, struct txn_value *out)
+{
+    struct reader in = *rows;
+    for (unsigned passed = 0; passed <= PASSED_ROWS_MAX && reader_left(&in) != 0; passed++) {
+        bool is_wanted = bytes_equal(reader_lp(&in), key);
+        uint64_t version = reader_varint(&in);
+        struct bytes value = reader_lp(&in);
+        if (in.failed) return false;
+        if (!is_wanted) continue;
+        *out = (struct txn_value){true, version, value};
+        *rows = in;
+        return true;
+    }
+    return false;
+}
+
+void followed_answer(struct txn *t, const struct fetch *f)
+{
+    struct buf *kept = &t->followed.rows;
+    if (t->followed.next == kept->n || t->followed.table != f->table->id || t->followed.read_at != f->read_ts ||
+        f->lock != LOCK_NONE || f->flags != 0 || f->uncertain)
+        return;
+    struct reader rows = reader_of(bytes_of(kept->p + t->followed.next, kept->n - t->followed.next));
+    const uint8_t *first = rows.p;
+    for (struct fetched *key = f->keys; key < f->keys + f->count; key++) {
+        key->done = find_row(&rows, key->key, &key->value);
+        key->read_at = f->read_ts;
+    }
+    if (rows.p == first) return;
+    struct buf copy = {0}; /* which lasts as long as the results of any other data_get */
+    buf_put(&copy, first, (size_t)(rows.p - first));
+    for (struct fetched *key = f->keys; key < f->keys + f->count; key++)
+        if (key->done) key->value.value.p = copy.p + (key->value.value.p - first);
+    t->followed.next += copy.n;
+    results_keep(f->results, &copy);
+}

@@ -1,0 +1,23 @@
+/* free_locks.h - a leader's answer to TXN_OP_LOCK_FREE (model/txn/txn_free_locks.h).
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Threading: the store's shard. */
+#ifndef CAIRN_REPLICA_FREE_LOCKS_H
+#define CAIRN_REPLICA_FREE_LOCKS_H
+
+#include "replica/replica.h"
+#include "replica/txn/lock_table.h"
+
+struct free_locks_request {
+    struct replica *replica;
+    struct lock_table *table;
+    struct lock_owner *owner;
+    hlc_t now; /* the partition's time */
+    struct txn_header header;
+    struct reader body; /* after the header */
+};
+
+/* Appends the op's result. False: the op is malformed. */
+bool free_locks_answer(const struct free_locks_request *request, struct buf *out);
+
+#endif
