@@ -3,6 +3,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/data_node.h"
 #include "sim/scenario/pg_client_test_util.h"
+#include "sim/world/net.h"
 
 enum { NODES = 3, RUNS = 20, ROUNDS = 4, WORKERS_MAX = 48, JOBS = 400 };
 
@@ -42,7 +43,7 @@ static struct {
     struct sim_cluster *cluster;
     struct rng rng;
     struct pg_client clients[WORKERS_MAX];
-    const char *text;
+    const char *text, *expected_sqlstate;
     unsigned client_count, to_start, succeeded, rows;
     bool taken[JOBS + 1];
 } now;
@@ -64,10 +65,14 @@ static void on_row(struct pg_client *pg, struct bytes value)
     now.taken[job] = true;
 }
 
-static void on_succeeded(struct pg_client *pg) { now.succeeded++; }
+static void on_succeeded(struct pg_client *pg) { now.succeeded += now.expected_sqlstate == NULL; }
 
 static void on_error(struct pg_client *pg, const char *sqlstate, const char *message)
 {
+    if (now.expected_sqlstate != NULL && strcmp(sqlstate, now.expected_sqlstate) == 0) {
+        now.succeeded++;
+        return;
+    }
     printf("%s %s, after: %s\n", sqlstate, message, pg->request);
     fflush(stdout);
     ASSERT(false);
@@ -162,11 +167,12 @@ static struct cost cost_so_far(unsigned node)
     struct replica_info info;
     struct gate_stats routed;
     struct data_stats direct;
+    uint64_t lock_requests = 0; /* the leader may move */
+    for (unsigned i = 0; i < NODES; i++) lock_requests += shard_of(i)->hosts[0]->stats.lock_requests;
     replica_info(host_replica(host, database_partition()->partition_id), &info);
     gate_stats(shard_of(node)->gate, &routed);
     data_stats(shard_of(node)->data, &direct);
-    return (struct cost){info.raft.last_index, host->stats.lock_requests, routed.writes,
-                         routed.reads + routed.reads_here,
+    return (struct cost){info.raft.last_index, lock_requests, routed.writes, routed.reads + routed.reads_here,
                          routed.forwarded + direct.time_messages + direct.pin_messages};
 }
 
@@ -213,7 +219,7 @@ static void test_a_read_is_one_request(void **state)
 {
     for (size_t i = 0; i < ARRAY_COUNT(reads); i++) assert_each(cost_of(reads[i], (leader() + 1) % NODES).reads, 1);
     const char *join = "SELECT a.name, b.balance FROM accounts a, branches b WHERE a.id = 7 AND b.id = 3";
-    assert_each(cost_of(join, (leader() + 1) % NODES).reads, 3); /* one for each table, and one for the schema */
+    assert_each(cost_of(join, (leader() + 1) % NODES).reads, 2);
 }
 
 static void test_a_read_at_the_leader_stays_there(void **state)
@@ -247,6 +253,22 @@ static void test_taking_a_job_costs_at_most_two_lock_requests(void **state)
     }
 }
 
+/* The join reads nothing of the changed table, and its node does not hear of the change. */
+static void test_a_join_that_does_not_ask_for_the_schema_notices_a_change(void **state)
+{
+    const char *join = "SELECT (SELECT balance FROM branches WHERE id = a.branch) FROM accounts a WHERE a.id = -1";
+    unsigned reader = (leader() + 1) % NODES, changer = (leader() + 2) % NODES;
+    assert_each(cost_of(join, reader).reads, 1);
+    net_cut_both(now.cluster->servers[reader].machine, now.cluster->servers[changer].machine);
+    connect_to(changer);
+    run("ALTER TABLE branches RENAME TO offices", 1, 1);
+    connect_to(reader);
+    now.expected_sqlstate = "42P01";
+    run(join, 1, 1);
+    now.expected_sqlstate = NULL;
+    net_heal_all(now.world);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +277,7 @@ int main(void)
         cmocka_unit_test(test_a_read_at_the_leader_stays_there),
         cmocka_unit_test(test_a_row_is_locked_once),
         cmocka_unit_test(test_taking_a_job_costs_at_most_two_lock_requests),
+        cmocka_unit_test(test_a_join_that_does_not_ask_for_the_schema_notices_a_change),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

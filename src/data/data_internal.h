@@ -101,6 +101,7 @@ struct txn {
     uint64_t owner, priority, attempt;
     uint64_t began_ns;
     hlc_t snapshot;
+    uint32_t snapshot_read_from;    /* the table whose first read has given it; or 0 */
     hlc_t suspended_snapshot;       /* the oldest of the statements that are suspended; or 0 */
     struct buf tables;              /* struct table_ref */
     struct buf pinning;             /* uint32_t: the tables whose history it needs */

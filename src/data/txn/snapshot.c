@@ -408,8 +408,21 @@ enum status snapshot_take_from(struct data_session *s, const struct table_ref *t
                                struct error *err)
 {
     ASSERT(s->txn->snapshot == 0);
+    s->txn->snapshot_read_from = answer->verdict == VERDICT_OK ? table->id : 0;
     if (answer->verdict == VERDICT_OK) s->txn->snapshot = answer->number;
     return txn_need_snapshot(s, table, err);
+}
+
+bool txn_snapshot_comes_with_read(struct data_session *s, uint32_t table_id)
+{
+    struct table_ref table;
+    return s->txn != NULL && !txn_reads_loosely(s) && table_ref_of(s->data, table_id, &table, NULL) == ST_OK &&
+           snapshot_comes_with_read(s, &table);
+}
+
+bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table)
+{
+    return s->txn != NULL && s->txn->snapshot_read_from == table;
 }
 
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range)

@@ -10,6 +10,11 @@
 /* Whether a snapshot is right for all tables, also for those that txn_snapshot was not told of. From cluster version 3. */
 bool data_snapshots_cover_all_tables(const struct data *d);
 
+/* Whether the statement's first read of the table may take its snapshot, as the table has one partition; and whether one has. That
+ * partition has then also checked all the guards of the table that the transaction had. */
+bool txn_snapshot_comes_with_read(struct data_session *s, uint32_t table);
+bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table);
+
 /* Names a range that the current READ COMMITTED statement may read. A long statement then keeps the history of the ranges that
  * were named, not of their whole tables. It may still read elsewhere, but that history is kept only from then on. */
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range);

@@ -76,6 +76,7 @@ void txn_statement(struct data_session *s)
     if (t == NULL || t->options.isolation != TXN_READ_COMMITTED) return;
     t->snapshot = t->options.as_of;
     t->names_its_reads = t->may_repeat = false;
+    t->snapshot_read_from = 0;
     buf_clear(&t->expected);
 }
 

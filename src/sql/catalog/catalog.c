@@ -8,7 +8,7 @@
  * partition of the database, as those who guard these may work anywhere.
  *
  * Guards can't cover views, catalogs, or a name that a new object may shadow, so those statements read the database's
- * version key first. So does a statement that failed, before its error is believed, and one that ended without reading
+ * version key first, as do those on several tables in a database of several partitions. So does a statement that failed, before its error is believed, and one that ended without reading
  * anything.
  *
  * A statement that only reads drops its guards when it ends, so that later DDL does not fail its transaction. At

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "data/txn/snapshot.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/session_internal.h"
@@ -23,22 +24,24 @@ static bool only_reads(const struct portal *portal)
 }
 
 /* A plan that checks itself has not done so if it has read nothing: INSERT into a table without keys, or WHERE false. */
-static bool confirm_view(struct sql_session *session, const struct portal *portal, struct sql_error *err)
+static bool confirm_view(struct sql_session *session, const struct portal *portal, bool is_left_to_read,
+                         struct sql_error *err)
 {
-    if (session->txn->run->fresh || session->txn->schema_checked ||
-        (session->txn->run->alone && portal->rows_changed > 0))
-        return true;
+    const struct sql_txn *txn = session->txn;
+    bool is_checked = is_left_to_read ? txn_snapshot_came_with_read(txn->data, txn->database->table)
+                                      : txn->schema_checked || (txn->run->alone && portal->rows_changed > 0);
+    if (txn->run->fresh || is_checked) return true;
     return catalog_refresh_for(session->txn, portal->plan->description, err) &&
            (plan_fits_view(session, portal->plan) || sql_txn_stale(session->txn, err));
 }
 
 static bool run_attempt(struct sql_session *session, struct portal *portal, bool first, struct sql_error *err)
 {
-    if (!portal_plan(session, portal, true, err)) return false;
-    bool ok;
+    bool ok, is_left_to_read;
+    if (!portal_plan_to_run(session, portal, &is_left_to_read, err)) return false;
     if (is_query(portal)) {
         session->txn->run->repeatable = first;
-        ok = portal_start(session, portal, err) && confirm_view(session, portal, err);
+        ok = portal_start(session, portal, err) && confirm_view(session, portal, is_left_to_read, err);
         session->txn->run->repeatable = false;
     } else {
         ok = utility_run(session, portal, err) && storage_finish_statement(session->txn, err);

@@ -104,7 +104,27 @@ static bool replan(struct sql_session *session, struct portal *portal, struct sq
     return statement_plan(session, portal->statement, portal->variables, &portal->plan, err);
 }
 
-bool portal_plan(struct sql_session *session, struct portal *portal, bool current, struct sql_error *err)
+/* A partition checks the guards of the tables that it has rows of. If it is the database's only one, then whatever the statement reads
+ * first tells whether the plan is out of date for any of its tables. */
+static bool leave_check_to_first_read(struct sql_txn *txn, const struct query_description *description)
+{
+    if (txn->names.shadowable || description->kind == QUERY_EXPLAIN || description->calls_routines ||
+        description->dependency_count == 0 || txn->catalog.past != NULL ||
+        !txn_snapshot_comes_with_read(txn->data, txn->database->table))
+        return false;
+    for (size_t i = 0; i < description->dependency_count; i++) {
+        const struct relation *table = description->dependencies[i].relation;
+        if (table->kind != OBJECT_TABLE || table->placement.kind != PLACED_IN_DATABASE || table->unpopulated ||
+            table->temporary || relation_is_partitioned(table))
+            return false;
+    }
+    for (size_t i = 0; i < description->dependency_count; i++)
+        catalog_guard(txn, description->dependencies[i].relation);
+    return true;
+}
+
+static bool plan_portal(struct sql_session *session, struct portal *portal, bool current, bool *out_is_left_to_read,
+                        struct sql_error *err)
 {
     const PgQuery__Node *node = portal->statement->node;
     if (node != NULL && node->node_case == PG_QUERY__NODE__NODE_EXECUTE_STMT &&
@@ -116,7 +136,9 @@ bool portal_plan(struct sql_session *session, struct portal *portal, bool curren
     if (!replan(session, portal, err)) return false;
     if (current && !portal->plan->self_checking &&
         (!session->txn->run->fresh || database_is_cut_off(session->txn->database))) {
-        if (!catalog_refresh_for(session->txn, portal->plan->description, err)) return false;
+        bool is_left = out_is_left_to_read != NULL && !database_is_cut_off(session->txn->database) &&
+                       (*out_is_left_to_read = leave_check_to_first_read(session->txn, portal->plan->description));
+        if (!is_left && !catalog_refresh_for(session->txn, portal->plan->description, err)) return false;
         if (!plan_fits_view(session, portal->plan) && !replan(session, portal, err)) return false;
     }
     const struct query_description *description = query_describe(portal->plan->query);
@@ -128,6 +150,18 @@ bool portal_plan(struct sql_session *session, struct portal *portal, bool curren
     portal->shape = (struct sql_result_shape){description->returns_rows, description->columns,
                                               description->column_count, NULL};
     return set_formats(portal, err);
+}
+
+bool portal_plan(struct sql_session *session, struct portal *portal, bool current, struct sql_error *err)
+{
+    return plan_portal(session, portal, current, NULL, err);
+}
+
+bool portal_plan_to_run(struct sql_session *session, struct portal *portal, bool *out_is_left_to_read,
+                        struct sql_error *err)
+{
+    *out_is_left_to_read = false;
+    return plan_portal(session, portal, true, out_is_left_to_read, err);
 }
 
 /* ---- starting ---- */

@@ -234,6 +234,9 @@ struct portal *portal_find(struct sql_session *session, const char *name);
 void portal_free(struct sql_session *session, struct portal *portal);
 /* Plans it and sets its shape. With `current`, it first refreshes the view, unless a guard can stand in for that. */
 bool portal_plan(struct sql_session *session, struct portal *portal, bool current, struct sql_error *err);
+/* As portal_plan with `current`. With *out_is_left_to_read, the plan is known to be current only once txn_snapshot_came_with_read. */
+bool portal_plan_to_run(struct sql_session *session, struct portal *portal, bool *out_is_left_to_read,
+                        struct sql_error *err);
 bool portal_start(struct sql_session *session, struct portal *portal, struct sql_error *err); /* up to its first rows */
 void portal_rewind(struct portal *portal);                                                    /* to PORTAL_READY */
 bool portal_store(struct sql_session *session, struct portal *portal, struct sql_error *err); /* reads all other rows */
