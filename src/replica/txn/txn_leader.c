@@ -40,76 +40,24 @@
 #include "model/op_table.h"
 #include "model/txn/txn.h"
 #include "model/txn/txn_directory.h"
-#include "replica/host/host_internal.h"
-#include "replica/txn/counters.h"
 #include "replica/txn/free_locks.h"
-#include "replica/txn/lock_table.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/pins.h"
 #include "replica/txn/recent_writes.h"
+#include "replica/txn/txn_leader_internal.h"
 
-#define TICK_NS          (50 * NS_PER_MS)
-#define POLL_NS          (250 * NS_PER_MS)
-#define LEASE_NS         (2 * NS_PER_S)    /* of a transaction's locks, from when it was last heard */
-#define SUSPECT_NS       (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
-#define IDLE_NS          NS_PER_S
-#define DRAIN_NS         (300 * NS_PER_MS)
-#define DRAIN_PAUSE_NS   NS_PER_S
-#define CLAIMED_ITEMS    256u /* of a piece: later ones wait for others' locks, but take none */
-#define LISTED_MAX       1000u
-#define HOLD_NS          (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
-#define HANDED_FOR_NS    (10 * NS_PER_S) /* locks that were handed over earlier belong to a change that did not happen */
-#define ADVISORY_NS      (TXN_ADVISORY_LEADER_MS * NS_PER_MS)
-#define COMPLETE_LIST    BYTES_LIT("\0\1\0\0") /* an ENTRY_LOCKS begins with this if it has all advisory locks */
-#define HANDED_BYTES_MAX (8u << 20)
+#define TICK_NS        (50 * NS_PER_MS)
+#define POLL_NS        (250 * NS_PER_MS)
+#define LEASE_NS       (2 * NS_PER_S)    /* of a transaction's locks, from when it was last heard */
+#define SUSPECT_NS     (750 * NS_PER_MS) /* between looks for records without a lease; the second look reports one */
+#define IDLE_NS        NS_PER_S
+#define DRAIN_NS       (300 * NS_PER_MS)
+#define DRAIN_PAUSE_NS NS_PER_S
+#define CLAIMED_ITEMS  256u /* of a piece: later ones wait for others' locks, but take none */
+#define LISTED_MAX     1000u
+#define ADVISORY_NS    (TXN_ADVISORY_LEADER_MS * NS_PER_MS)
 
-/* A transaction that this leader has heard of. */
-struct holder {
-    struct lock_owner locks;
-    uint64_t since_ns, lease_until_ns;
-    hlc_t pinned;              /* 0: nothing */
-    struct txn_ticket *ticket; /* its request that waits for a lock, if any */
-    bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
-};
-
-enum ticket_state { TICKET_WAITING, TICKET_ANSWERED, TICKET_LOGGING };
-
-struct txn_ticket {
-    struct link link; /* in the leader's list for its state */
-    enum ticket_state state;
-    struct txn_leader *leader;
-    struct replica_request *request;
-    void (*done)(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result);
-    struct op op;
-    struct txn_header header; /* of a transaction's op */
-    struct reader body;       /* … and what follows it */
-    struct lock_owner plain;  /* of any other */
-    bool makes_record;
-    bool names_others; /* its items name locks of other owners */
-    bool held_back;    /* it waits for the end of a drain or a hold, not for a lock */
-    uint64_t deadline_ns;
-    enum status status;
-    struct buf result;
-};
-
-struct txn_leader {
-    struct replica *replica;
-    struct lock_table locks;
-    struct counters counters;
-    struct map holders; /* by owner id */
-    struct list waiting, answered, logging;
-    size_t records_logging; /* tickets in `logging` that may make a record */
-    struct map suspects;    /* attempts whose record had no lease at the last look */
-    uint64_t tick_ns, look_ns, used_ns;
-    uint64_t drain_until_ns, drain_again_ns;
-    uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
-    bool serves_advisory;   /* it has been asked for an advisory lock, or taken over from a leader that had */
-    bool handed_outdated;   /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
-};
-
-static struct txn_leader *leader_of(const struct replica *r) { return r->queues != NULL ? r->queues->txn : NULL; }
-
-static struct txn_leader *leader_needed(struct replica *r)
+struct txn_leader *leader_needed(struct replica *r)
 {
     struct txn_leader *l = leader_of(r);
     if (l != NULL) return l;
@@ -129,7 +77,7 @@ static struct txn_leader *leader_needed(struct replica *r)
 
 /* ---- holders ---- */
 
-static struct holder *holder_heard(struct txn_leader *l, uint64_t id)
+struct holder *holder_heard(struct txn_leader *l, uint64_t id)
 {
     struct holder *h = map_get(&l->holders, id);
     if (h == NULL) {
@@ -142,7 +90,7 @@ static struct holder *holder_heard(struct txn_leader *l, uint64_t id)
     return h;
 }
 
-static bool serves_key(const struct replica *r, struct bytes key)
+bool serves_key(const struct replica *r, struct bytes key)
 {
     struct point at;
     place_of(r->by, key, &at);
@@ -153,7 +101,7 @@ static bool serves_key(const struct replica *r, struct bytes key)
 static hlc_t partition_time(const struct replica *r) { return MAX(ahead_ts(r), r->read_ts); }
 
 /* A leader holds only the part of a range that lies in its partition: after a merge it must not vouch for the neighbour's. */
-static bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range)
+bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range)
 {
     if (bytes_compare(range->key, point_unit(lo)) < 0) range->key = point_unit(lo);
     if (hi->slot == SLOT_ORDERED && (range->range_hi.n == 0 || bytes_compare(point_unit(hi), range->range_hi) < 0))
@@ -341,16 +289,14 @@ static void refuse_malformed(struct txn_ticket *t) { ticket_answer(t, ST_INVALID
  * lease. A new leader does not know the holders, so it outwaits them all, unless it was handed a list that is marked as complete.
  * The leader that has logged such a list grants no more, until the change has happened or it has logged one without the mark. */
 
-static bool propose_locks(struct txn_leader *l, bool may_be_last);
-
-static void extend_for_advisory(struct txn_leader *l, struct holder *h)
+void extend_for_advisory(struct txn_leader *l, struct holder *h)
 {
     l->serves_advisory = true;
     if (h != NULL) h->lease_until_ns = MAX(h->lease_until_ns, l->used_ns + ADVISORY_NS);
 }
 
 /* Only ordered tables have advisory locks. */
-static void outwait_advisory_holders(struct replica *r)
+void outwait_advisory_holders(struct replica *r)
 {
     if (place_ordered(r->by)) queues(r)->advisory_after_ns = host_now(r->host) + ADVISORY_NS;
 }
@@ -900,189 +846,4 @@ static hlc_t last_timestamp(const struct replica *r, const struct entry *e)
 void txn_leader_note_logged(const struct replica *r, const struct entry *e)
 {
     node_time_note_logged(r->host->options.time, e->kind == ENTRY_OPS ? last_timestamp(r, e) : e->ts);
-}
-
-/* ---- handing the locks over ----
- *
- * The leader logs its locks right before the change. Every replica keeps that entry's data in memory, and passes it on to the
- * child of a split or the survivor of a merge. The next leader takes the locks, with new leases, before it grants any.
- *
- * ENTRY_LOCKS, for each transaction: owner, node_id and pinned timestamp as varints, then lp: txn_lock_info to the end. One with
- * LOCK_NONE says since when the owner has had more locks than are kept. The owner 0 has no locks; with the node_id 1
- * it is COMPLETE_LIST. */
-
-static bool put_granted(void *out, struct txn_lock_info *info)
-{
-    info->owner = info->node_id = 0;
-    if (info->granted) txn_lock_info_put(info, out);
-    return true;
-}
-
-/* False: some did not fit. */
-static bool encode_locks(struct txn_leader *l, struct buf *out)
-{
-    bool complete = true;
-    struct buf locks = {0};
-    for (struct link *k = list_first(&l->locks.owners); k != NULL; k = list_next(&l->locks.owners, k)) {
-        struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
-        if (owner->id == 0) continue;
-        hlc_t pinned = CONTAINER_OF(owner, struct holder, locks)->pinned;
-        buf_clear(&locks);
-        lock_owner_describe(&l->locks, owner, put_granted, &locks);
-        if (link_linked(&owner->in_full) && owner->contested.count == 0)
-            txn_lock_info_put(&(struct txn_lock_info){.held_since = owner->full_since}, &locks);
-        complete = complete && out->n + locks.n <= HANDED_BYTES_MAX;
-        if ((locks.n == 0 && pinned == 0) || out->n + locks.n > HANDED_BYTES_MAX) continue;
-        CONTAINER_OF(owner, struct holder, locks)->handed = true;
-        buf_put_varint(out, owner->id);
-        buf_put_varint(out, owner->waiter.node_id);
-        buf_put_varint(out, pinned);
-        buf_put_lp(out, buf_view(&locks));
-    }
-    buf_deinit(&locks);
-    return complete;
-}
-
-static void take_locks_of_one(struct replica *r, const struct point *lo, bool complete, struct reader *in)
-{
-    uint64_t owner = reader_varint(in), node_id = reader_varint(in);
-    hlc_t pinned = reader_varint(in);
-    struct reader locks = reader_of(reader_lp(in));
-    struct txn_lock_info info;
-    if (in->failed || owner == 0) return;
-    struct txn_leader *l = leader_needed(r);
-    l->used_ns = host_now(r->host);
-    struct holder *h = holder_heard(l, owner);
-    if (complete) extend_for_advisory(l, h);
-    h->locks.waiter.node_id = node_id;
-    if (pinned != 0) h->pinned = pinned;
-    while (txn_lock_info_get(&locks, &info)) {
-        struct lock_request request = {.key = info.key,
-                                       .range_hi = info.range_hi,
-                                       .is_range = info.is_range,
-                                       .mode = info.is_range ? LOCK_EXCLUSIVE : info.mode,
-                                       .now = info.held_since};
-        if (info.mode == LOCK_NONE) {
-            if (point_equal(lo, &r->lo)) lock_owner_full_since(&l->locks, &h->locks, info.held_since);
-        } else if (info.is_range ? clip_range(lo, &r->hi, &request) : serves_key(r, info.key))
-            lock_acquire(&l->locks, &h->locks, &request, NULL);
-    }
-}
-
-static struct bytes handed_locks(const struct replica *r)
-{
-    bool recent = r->queues != NULL && host_now(r->host) < r->queues->handed_ns + HANDED_FOR_NS;
-    return recent ? buf_view(&r->queues->handed_locks) : (struct bytes){0};
-}
-
-/* The data is that of a partition that began at `lo`. */
-static void take_locks(struct replica *r, const struct point *lo, struct bytes data)
-{
-    bool complete = data.n >= COMPLETE_LIST.n && bytes_equal(bytes_of(data.p, COMPLETE_LIST.n), COMPLETE_LIST);
-    if (complete) leader_needed(r)->serves_advisory = true;
-    else outwait_advisory_holders(r);
-    if (MUTATION("txn_locks_not_handed_over")) return;
-    for (struct reader in = reader_of(data); !in.failed && reader_left(&in) != 0;)
-        take_locks_of_one(r, lo, complete, &in);
-}
-
-static void forget_handed_locks(struct replica *r)
-{
-    if (r->queues != NULL) buf_deinit(&r->queues->handed_locks);
-}
-
-/* Such a transaction would release its locks here, and the next leader would keep them until their lease ends. */
-static bool a_transaction_is_ending(const struct txn_leader *l)
-{
-    for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
-        uint16_t opcode = CONTAINER_OF(k, struct txn_ticket, link)->op.opcode;
-        if (op_has(opcode, OP_APPLIES_PIECE)) return true;
-    }
-    return false;
-}
-
-static bool propose_locks(struct txn_leader *l, bool may_be_last)
-{
-    struct replica *r = l->replica;
-    struct buf data = {0};
-    bool marks = may_be_last && l->serves_advisory && host_now(r->host) >= r->queues->advisory_after_ns;
-    bool replaces_a_mark = r->queues->advisory_after_index == UINT64_MAX;
-    if (marks || replaces_a_mark) buf_put_bytes(&data, COMPLETE_LIST);
-    marks = encode_locks(l, &data) && marks;
-    if (!marks && data.n != 0 && data.p[0] == 0) data.p[1] = 0;
-    bool done = data.n == 0 || split_propose(r, ENTRY_LOCKS, &data);
-    if (done && marks) r->queues->advisory_after_index = UINT64_MAX;
-    buf_deinit(&data);
-    return done;
-}
-
-bool txn_leader_hand_over(struct replica *r)
-{
-    struct txn_leader *l = leader_of(r);
-    uint64_t now_ns = host_now(r->host);
-    /* Until a new leader has applied an entry of its own term, its predecessor's locks may still wait in the log. */
-    bool locks_are_to_come = r->merge_term == r->led_term ||
-                             (r->applied_term != r->led_term &&
-                              (handed_locks(r).n != 0 || !MUTATION("unapplied_locks_not_awaited")));
-    if (locks_are_to_come && r->led_term != 0) return false;
-    if (l == NULL) return true;
-    /* The change does not wait for a second hold: locks that are left over or lost do less harm than a leader that must go. */
-    bool held_in_vain = l->hold_until_ns != 0 && now_ns >= l->hold_until_ns && now_ns < l->hold_until_ns + HOLD_NS;
-    bool is_quiet = counters_settle(&l->counters, HOLD_NS) && !a_transaction_is_ending(l);
-    if (((held_in_vain || is_quiet) && propose_locks(l, true)) || held_in_vain) {
-        l->hold_until_ns = 0;
-        counters_resume(&l->counters);
-        return true;
-    }
-    if (now_ns >= l->hold_until_ns) l->hold_until_ns = now_ns + HOLD_NS;
-    return false;
-}
-
-void txn_leader_apply_locks(struct replica *r, struct bytes data)
-{
-    if (data.n == 0) return;
-    forget_handed_locks(r);
-    buf_put_bytes(&queues(r)->handed_locks, data);
-    r->queues->handed_ns = host_now(r->host);
-}
-
-void txn_leader_term_begins(struct replica *r, uint64_t term)
-{
-    if (r->into != 0) return; /* they are for the neighbour */
-    if (r->queues != NULL) r->queues->advisory_after_ns = r->queues->advisory_after_index = 0;
-    if (r->led_term == term) take_locks(r, &r->lo, handed_locks(r));
-    if (term == 1 && r->lo.n == 0 && r->queues != NULL)
-        r->queues->advisory_after_ns = 0; /* nobody has served these keys before */
-    forget_handed_locks(r);
-}
-
-void txn_leader_skipped_entries(struct replica *r) { forget_handed_locks(r); }
-
-static bool stays_with_parent(const void *child, struct bytes key)
-{
-    const struct replica *r = child;
-    struct point at;
-    place_of(r->by, key, &at);
-    return point_compare(&at, &r->lo) < 0;
-}
-
-void txn_leader_split(struct replica *parent, struct replica *child)
-{
-    struct txn_leader *l = leader_of(parent);
-    if (l != NULL) lock_table_cut(&l->locks, point_unit(&child->lo), stays_with_parent, child);
-    txn_leader_apply_locks(child, handed_locks(parent));
-    forget_handed_locks(parent);
-    if (parent->queues != NULL) parent->queues->advisory_after_index = 0;
-}
-
-void txn_leader_merged(struct replica *left, struct replica *right)
-{
-    if (leader_of(left) != NULL) lock_table_stop_vouching(&leader_of(left)->locks);
-    if (right == NULL) outwait_advisory_holders(left);
-    if (right == NULL) return;
-    /* A commit that was routed by a wrong map may have claimed keys of the neighbour here. */
-    if (leader_of(left) != NULL)
-        lock_table_cut(&leader_of(left)->locks, point_unit(&right->lo), stays_with_parent, right);
-    if (left->led_term != 0) take_locks(left, &right->lo, handed_locks(right));
-    forget_handed_locks(right);
 }

@@ -1,0 +1,192 @@
+/* lock_handover.c - hands a leader's locks and pins to whoever serves their keys next.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The leader logs its locks right before the change. Every replica keeps that entry's data in memory, and passes it on to the
+ * child of a split or the survivor of a merge. The next leader takes the locks, with new leases, before it grants any.
+ *
+ * ENTRY_LOCKS, for each transaction: owner, node_id and pinned timestamp as varints, then lp: txn_lock_info to the end. One with
+ * LOCK_NONE says since when the owner has had more locks than are kept. The owner 0 has no locks; with the node_id 1
+ * it is COMPLETE_LIST. */
+#include "base/mutation.h"
+#include "model/op_table.h"
+#include "replica/txn/txn_leader_internal.h"
+
+#define HANDED_FOR_NS    (10 * NS_PER_S) /* locks that were handed over earlier belong to a change that did not happen */
+#define COMPLETE_LIST    BYTES_LIT("\0\1\0\0") /* an ENTRY_LOCKS begins with this if it has all advisory locks */
+#define HANDED_BYTES_MAX (8u << 20)
+
+static bool put_granted(void *out, struct txn_lock_info *info)
+{
+    info->owner = info->node_id = 0;
+    if (info->granted) txn_lock_info_put(info, out);
+    return true;
+}
+
+/* False: some did not fit. */
+static bool encode_locks(struct txn_leader *l, struct buf *out)
+{
+    bool complete = true;
+    struct buf locks = {0};
+    for (struct link *k = list_first(&l->locks.owners); k != NULL; k = list_next(&l->locks.owners, k)) {
+        struct lock_owner *owner = CONTAINER_OF(k, struct lock_owner, in_table);
+        if (owner->id == 0) continue;
+        hlc_t pinned = CONTAINER_OF(owner, struct holder, locks)->pinned;
+        buf_clear(&locks);
+        lock_owner_describe(&l->locks, owner, put_granted, &locks);
+        if (link_linked(&owner->in_full) && owner->contested.count == 0)
+            txn_lock_info_put(&(struct txn_lock_info){.held_since = owner->full_since}, &locks);
+        complete = complete && out->n + locks.n <= HANDED_BYTES_MAX;
+        if ((locks.n == 0 && pinned == 0) || out->n + locks.n > HANDED_BYTES_MAX) continue;
+        CONTAINER_OF(owner, struct holder, locks)->handed = true;
+        buf_put_varint(out, owner->id);
+        buf_put_varint(out, owner->waiter.node_id);
+        buf_put_varint(out, pinned);
+        buf_put_lp(out, buf_view(&locks));
+    }
+    buf_deinit(&locks);
+    return complete;
+}
+
+static void take_locks_of_one(struct replica *r, const struct point *lo, bool complete, struct reader *in)
+{
+    uint64_t owner = reader_varint(in), node_id = reader_varint(in);
+    hlc_t pinned = reader_varint(in);
+    struct reader locks = reader_of(reader_lp(in));
+    struct txn_lock_info info;
+    if (in->failed || owner == 0) return;
+    struct txn_leader *l = leader_needed(r);
+    l->used_ns = host_now(r->host);
+    struct holder *h = holder_heard(l, owner);
+    if (complete) extend_for_advisory(l, h);
+    h->locks.waiter.node_id = node_id;
+    if (pinned != 0) h->pinned = pinned;
+    while (txn_lock_info_get(&locks, &info)) {
+        struct lock_request request = {.key = info.key,
+                                       .range_hi = info.range_hi,
+                                       .is_range = info.is_range,
+                                       .mode = info.is_range ? LOCK_EXCLUSIVE : info.mode,
+                                       .now = info.held_since};
+        if (info.mode == LOCK_NONE) {
+            if (point_equal(lo, &r->lo)) lock_owner_full_since(&l->locks, &h->locks, info.held_since);
+        } else if (info.is_range ? clip_range(lo, &r->hi, &request) : serves_key(r, info.key))
+            lock_acquire(&l->locks, &h->locks, &request, NULL);
+    }
+}
+
+static struct bytes handed_locks(const struct replica *r)
+{
+    bool recent = r->queues != NULL && host_now(r->host) < r->queues->handed_ns + HANDED_FOR_NS;
+    return recent ? buf_view(&r->queues->handed_locks) : (struct bytes){0};
+}
+
+/* The data is that of a partition that began at `lo`. */
+static void take_locks(struct replica *r, const struct point *lo, struct bytes data)
+{
+    bool complete = data.n >= COMPLETE_LIST.n && bytes_equal(bytes_of(data.p, COMPLETE_LIST.n), COMPLETE_LIST);
+    if (complete) leader_needed(r)->serves_advisory = true;
+    else outwait_advisory_holders(r);
+    if (MUTATION("txn_locks_not_handed_over")) return;
+    for (struct reader in = reader_of(data); !in.failed && reader_left(&in) != 0;)
+        take_locks_of_one(r, lo, complete, &in);
+}
+
+static void forget_handed_locks(struct replica *r)
+{
+    if (r->queues != NULL) buf_deinit(&r->queues->handed_locks);
+}
+
+/* Such a transaction would release its locks here, and the next leader would keep them until their lease ends. */
+static bool a_transaction_is_ending(const struct txn_leader *l)
+{
+    for (struct link *k = list_first(&l->logging); k != NULL; k = list_next(&l->logging, k)) {
+        uint16_t opcode = CONTAINER_OF(k, struct txn_ticket, link)->op.opcode;
+        if (op_has(opcode, OP_APPLIES_PIECE)) return true;
+    }
+    return false;
+}
+
+bool propose_locks(struct txn_leader *l, bool may_be_last)
+{
+    struct replica *r = l->replica;
+    struct buf data = {0};
+    bool marks = may_be_last && l->serves_advisory && host_now(r->host) >= r->queues->advisory_after_ns;
+    bool replaces_a_mark = r->queues->advisory_after_index == UINT64_MAX;
+    if (marks || replaces_a_mark) buf_put_bytes(&data, COMPLETE_LIST);
+    marks = encode_locks(l, &data) && marks;
+    if (!marks && data.n != 0 && data.p[0] == 0) data.p[1] = 0;
+    bool done = data.n == 0 || split_propose(r, ENTRY_LOCKS, &data);
+    if (done && marks) r->queues->advisory_after_index = UINT64_MAX;
+    buf_deinit(&data);
+    return done;
+}
+
+bool txn_leader_hand_over(struct replica *r)
+{
+    struct txn_leader *l = leader_of(r);
+    uint64_t now_ns = host_now(r->host);
+    /* Until a new leader has applied an entry of its own term, its predecessor's locks may still wait in the log. */
+    bool locks_are_to_come = r->merge_term == r->led_term ||
+                             (r->applied_term != r->led_term &&
+                              (handed_locks(r).n != 0 || !MUTATION("unapplied_locks_not_awaited")));
+    if (locks_are_to_come && r->led_term != 0) return false;
+    if (l == NULL) return true;
+    /* The change does not wait for a second hold: locks that are left over or lost do less harm than a leader that must go. */
+    bool held_in_vain = l->hold_until_ns != 0 && now_ns >= l->hold_until_ns && now_ns < l->hold_until_ns + HOLD_NS;
+    bool is_quiet = counters_settle(&l->counters, HOLD_NS) && !a_transaction_is_ending(l);
+    if (((held_in_vain || is_quiet) && propose_locks(l, true)) || held_in_vain) {
+        l->hold_until_ns = 0;
+        counters_resume(&l->counters);
+        return true;
+    }
+    if (now_ns >= l->hold_until_ns) l->hold_until_ns = now_ns + HOLD_NS;
+    return false;
+}
+
+void txn_leader_apply_locks(struct replica *r, struct bytes data)
+{
+    if (data.n == 0) return;
+    forget_handed_locks(r);
+    buf_put_bytes(&queues(r)->handed_locks, data);
+    r->queues->handed_ns = host_now(r->host);
+}
+
+void txn_leader_term_begins(struct replica *r, uint64_t term)
+{
+    if (r->into != 0) return; /* they are for the neighbour */
+    if (r->queues != NULL) r->queues->advisory_after_ns = r->queues->advisory_after_index = 0;
+    if (r->led_term == term) take_locks(r, &r->lo, handed_locks(r));
+    if (term == 1 && r->lo.n == 0 && r->queues != NULL)
+        r->queues->advisory_after_ns = 0; /* nobody has served these keys before */
+    forget_handed_locks(r);
+}
+
+void txn_leader_skipped_entries(struct replica *r) { forget_handed_locks(r); }
+
+static bool stays_with_parent(const void *child, struct bytes key)
+{
+    const struct replica *r = child;
+    struct point at;
+    place_of(r->by, key, &at);
+    return point_compare(&at, &r->lo) < 0;
+}
+
+void txn_leader_split(struct replica *parent, struct replica *child)
+{
+    struct txn_leader *l = leader_of(parent);
+    if (l != NULL) lock_table_cut(&l->locks, point_unit(&child->lo), stays_with_parent, child);
+    txn_leader_apply_locks(child, handed_locks(parent));
+    forget_handed_locks(parent);
+    if (parent->queues != NULL) parent->queues->advisory_after_index = 0;
+}
+
+void txn_leader_merged(struct replica *left, struct replica *right)
+{
+    if (leader_of(left) != NULL) lock_table_stop_vouching(&leader_of(left)->locks);
+    if (right == NULL) outwait_advisory_holders(left);
+    if (right == NULL) return;
+    /* A commit that was routed by a wrong map may have claimed keys of the neighbour here. */
+    if (leader_of(left) != NULL)
+        lock_table_cut(&leader_of(left)->locks, point_unit(&right->lo), stays_with_parent, right);
+    if (left->led_term != 0) take_locks(left, &right->lo, handed_locks(right));
+    forget_handed_locks(right);
+}

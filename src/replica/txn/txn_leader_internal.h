@@ -1,0 +1,76 @@
+/* txn_leader_internal.h - what txn_leader.c and lock_handover.c share.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_REPLICA_TXN_LEADER_INTERNAL_H
+#define CAIRN_REPLICA_TXN_LEADER_INTERNAL_H
+
+#include "replica/host/host_internal.h"
+#include "replica/txn/counters.h"
+#include "replica/txn/lock_table.h"
+#include "replica/txn/txn_leader.h"
+
+#define HOLD_NS (500 * NS_PER_MS) /* how long commits are held back before a hand-over, at most */
+
+/* A transaction that this leader has heard of. */
+struct holder {
+    struct lock_owner locks;
+    uint64_t since_ns, lease_until_ns;
+    hlc_t pinned;              /* 0: nothing */
+    struct txn_ticket *ticket; /* its request that waits for a lock, if any */
+    bool handed;               /* its locks are in an ENTRY_LOCKS of this leader */
+};
+
+enum ticket_state { TICKET_WAITING, TICKET_ANSWERED, TICKET_LOGGING };
+
+struct txn_ticket {
+    struct link link; /* in the leader's list for its state */
+    enum ticket_state state;
+    struct txn_leader *leader;
+    struct replica_request *request;
+    void (*done)(struct replica_request *q, enum status st, bool maybe_executed, struct bytes result);
+    struct op op;
+    struct txn_header header; /* of a transaction's op */
+    struct reader body;       /* … and what follows it */
+    struct lock_owner plain;  /* of any other */
+    bool makes_record;
+    bool names_others; /* its items name locks of other owners */
+    bool held_back;    /* it waits for the end of a drain or a hold, not for a lock */
+    uint64_t deadline_ns;
+    enum status status;
+    struct buf result;
+};
+
+struct txn_leader {
+    struct replica *replica;
+    struct lock_table locks;
+    struct counters counters;
+    struct map holders; /* by owner id */
+    struct list waiting, answered, logging;
+    size_t records_logging; /* tickets in `logging` that may make a record */
+    struct map suspects;    /* attempts whose record had no lease at the last look */
+    uint64_t tick_ns, look_ns, used_ns;
+    uint64_t drain_until_ns, drain_again_ns;
+    uint64_t hold_until_ns; /* no commit begins before this, as a hand-over waits */
+    bool serves_advisory;   /* it has been asked for an advisory lock, or taken over from a leader that had */
+    bool handed_outdated;   /* the last ENTRY_LOCKS has locks that were taken from a transaction which may go on */
+};
+
+static inline struct txn_leader *leader_of(const struct replica *r)
+{
+    return r->queues != NULL ? r->queues->txn : NULL;
+}
+
+/* ---- txn_leader.c ---- */
+
+struct txn_leader *leader_needed(struct replica *r);
+struct holder *holder_heard(struct txn_leader *l, uint64_t id);
+bool serves_key(const struct replica *r, struct bytes key);
+bool clip_range(const struct point *lo, const struct point *hi, struct lock_request *range);
+void extend_for_advisory(struct txn_leader *l, struct holder *h);
+void outwait_advisory_holders(struct replica *r);
+
+/* ---- lock_handover.c ---- */
+
+/* Logs the locks and pins. False: the entry could not be proposed. */
+bool propose_locks(struct txn_leader *l, bool may_be_last);
+
+#endif
