@@ -388,6 +388,9 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     if (options->split_load != 0) c->base.split_load = options->split_load;
     if (options->split_bytes != 0) c->base.limits.split_bytes = options->split_bytes;
     if (options->merge_after_ns != 0) c->base.merge_after_ns = options->merge_after_ns;
+    /* Databases are split like other tables, so that small ones have several partitions. */
+    c->base.databases = (struct plan_databases){{c->base.split_keys, c->base.split_load, c->base.limits.split_bytes},
+                                                .merge_soon = c->base.merge_after_ns != 0 && world_seed(w) % 2 == 0};
     sim_draw_frame_faults(c);
     for (unsigned i = 0; i < options->nodes; i++) cluster_add(c, NULL);
     admin_start(c);

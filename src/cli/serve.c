@@ -341,6 +341,7 @@ int serve_main(int argc, char **argv)
     }
     env_timer_init(s.loops[0], &s.stop_timer, on_stop_timer);
     s.settings.node.alerts = true;
+    s.settings.node.loop_busy_permille = env_real_loop_busy_permille;
     s.settings.node.ready = on_ready;
     s.settings.node.failed = on_failed;
     s.settings.node.stopped = on_stopped;

@@ -21,6 +21,8 @@ struct data_options {
     unsigned piece_items;    /* of one PREPARE or COMMIT; 0: the default. The simulator makes both small */
     bool few_intents;        /* for the simulator: records widen their intents from TXN_INTENTS_FEW on */
     uint64_t split_keys, split_bytes; /* at which partitions split, for bulk loads to do so in advance; 0: never */
+    uint64_t database_split_keys, database_split_bytes; /* … those of SQL databases */
+    bool databases_merge_soon;                          /* so a load has to keep up its boundaries */
     uint64_t history_ms; /* that new internal tables keep, for readers that have not pinned their snapshot yet */
     uint64_t default_retention_ms; /* of SQL databases and collections; 0: none */
     uint64_t hold_limit_bytes;     /* of the versions that one hold keeps */

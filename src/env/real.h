@@ -15,6 +15,8 @@ void env_real_free(struct env *env);
 struct env_loop *env_real_loop_new(struct env *env);
 /* While the loop is busy, it looks for work for so long before it sleeps. 0, as at first: never. Before it runs. */
 void env_real_loop_poll(struct env_loop *loop, uint64_t ns);
+/* The part of the last half second or so in which the loop computed: not while it polled, or waited for a core. Any thread. */
+unsigned env_real_loop_busy_permille(const struct env_loop *loop);
 void env_real_loop_run(struct env_loop *loop); /* until stopped; may be called again */
 /* Any thread. Tasks that it posted before still run. A loop that does not run yet will stop after its first turn. */
 void env_real_loop_stop(struct env_loop *loop);

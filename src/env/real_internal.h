@@ -91,6 +91,10 @@ struct real_loop {
     uint64_t cpu_ns, user_ns;      /* the thread's CPU time, and the part of it in user mode */
     uint64_t cpu_read_ns;          /* when those were read */
     bool busy;                     /* in the period before */
+    struct {
+        uint64_t since_ns, worked_ns, cpu_ns; /* of the time being measured; cpu_ns: at its beginning */
+        atomic_uint permille;                 /* of the time before */
+    } use;
     atomic_bool stop;
     atomic_bool runs; /* some thread is in env_real_loop_run */
     struct list streams;

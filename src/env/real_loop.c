@@ -27,6 +27,7 @@
 
 #define STALL_CPU_NS           (100 * NS_PER_MS)  /* an iteration that computes for this long is logged, */
 #define STALL_WALL_NS          (1000 * NS_PER_MS) /* and one that takes this long for any reason */
+#define USE_PERIOD_NS          (500 * NS_PER_MS)
 #define CPU_READ_NS            (10 * NS_PER_MS)
 
 /* Linux's clock of the calling thread's time in user mode, which libc has no name for. It counts the timer ticks that
@@ -153,9 +154,28 @@ static void log_stall(struct real_loop *l, uint64_t now)
          (uint64_t)(user_ns / NS_PER_MS));
 }
 
+/* The wall time of iterations includes waiting for a core, and the CPU time includes polling. Only the lesser is surely work. */
+static void count_use(struct real_loop *l, uint64_t now)
+{
+    l->use.worked_ns += now - l->woke_ns;
+    if (now - l->use.since_ns < USE_PERIOD_NS) return;
+    uint64_t worked_ns = MIN(l->use.worked_ns, l->cpu_ns - l->use.cpu_ns);
+    atomic_store_explicit(&l->use.permille, (unsigned)(worked_ns * 1000 / (now - l->use.since_ns)),
+                          memory_order_relaxed);
+    l->use.since_ns = now;
+    l->use.worked_ns = 0;
+    l->use.cpu_ns = l->cpu_ns;
+}
+
+unsigned env_real_loop_busy_permille(const struct env_loop *loop)
+{
+    return atomic_load_explicit(&((const struct real_loop *)loop)->use.permille, memory_order_relaxed);
+}
+
 static void count_turn(struct real_loop *l, uint64_t now)
 {
     log_stall(l, now);
+    count_use(l, now);
     l->worked_ns += now - l->woke_ns;
     l->woke_ns = 0;
     if (now - l->period_ns < REAL_BUSY_PERIOD_US * NS_PER_US) return;

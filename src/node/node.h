@@ -11,6 +11,7 @@
 #define CAIRN_NODE_NODE_H
 
 #include "blob/service.h"
+#include "cluster/plan/plan.h"
 #include "env/env.h"
 #include "mesh/mesh.h"
 #include "model/catalog/catalog.h"
@@ -34,7 +35,9 @@ struct node_options {
     uint64_t split_load;   /* one that is asked for more is, in reads a second; 0: none is for that */
     uint64_t
         merge_after_ns; /* neighbours that together had less than half of each bound for so long are merged; 0: by hand only */
-    struct catalog_site site;       /* told to the catalog at each start */
+    struct plan_databases
+        databases;            /* takes the place of those for SQL databases; a setting that is given changes both */
+    struct catalog_site site; /* told to the catalog at each start */
     uint64_t repartition_pause_ns;  /* the longest that the cutover of a repartition may make clients wait */
     uint64_t repartition_linger_ns; /* how long its former partitions are kept; only the simulator changes it */
     uint64_t salt_grace_ns;         /* router/admin/salter.h; likewise */
@@ -86,7 +89,8 @@ struct node_options {
                          const struct catalog *c); /* each that a shard routes by. NULL, but in the simulator */
     raft_trace_fn raft_trace; /* what the rafts do (raft_options.trace). NULL, but in the simulator */
     void *raft_trace_ctx;
-    void (*stopped)(void *ctx); /* node_stop is done: the loops may be stopped */
+    unsigned (*loop_busy_permille)(const struct env_loop *loop); /* as env_real_loop_busy_permille; NULL: always 0 */
+    void (*stopped)(void *ctx);                                  /* node_stop is done: the loops may be stopped */
     void *ctx;
 };
 void node_options_default(struct node_options *o);

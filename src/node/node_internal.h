@@ -92,6 +92,7 @@ struct shard {
     bool logs_read; /* since the start, of all its replicas */
     struct env_timer tick;
     uint64_t stats_ns;
+    unsigned busy_permille; /* of its loop, averaged over some seconds */
     struct {
         _Atomic uint64_t keys, expires;
     } databases[TABLE_DATABASES]; /* of the partitions led here, by the number for SELECT; all shards read them */

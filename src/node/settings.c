@@ -312,6 +312,23 @@ static enum status set_text(const struct setting *row, struct settings *s, const
     return st;
 }
 
+/* SQL databases have defaults of their own for splits and merges. A setting that is given replaces those too. */
+static void extend_to_databases(const struct setting *row, struct node_options *o)
+{
+    struct plan_bounds *split = &o->databases.split;
+    if (row->offset == offsetof(struct node_options, split_keys)) {
+        split->keys = o->split_keys;
+    } else if (row->offset == offsetof(struct node_options, limits.split_bytes)) {
+        split->bytes = o->limits.split_bytes;
+        split->live_bytes = 0;
+    } else if (row->offset == offsetof(struct node_options, split_load)) {
+        split->load = o->split_load;
+        split->busy_us = 0;
+    } else if (row->offset == offsetof(struct node_options, merge_after_ns)) {
+        o->databases.merge_soon = false;
+    }
+}
+
 static enum status set_row(const struct setting *row, struct settings *s, const char *value, const char *from,
                            struct error *err)
 {
@@ -320,6 +337,7 @@ static enum status set_row(const struct setting *row, struct settings *s, const 
                                                 : setting_parse(row, value, &number, err);
     if (st != ST_OK) return error_prefix(err, st, "%s: ", from);
     if (row->type >= SETTING_NUMBER) setting_store(row, s, number);
+    extend_to_databases(row, &s->node);
     return ST_OK;
 }
 

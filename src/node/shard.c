@@ -20,11 +20,13 @@
 #include "job/sql_views.h"
 #include "job/standing/standing.h"
 #include "job/topology/topology.h"
+#include "model/catalog/catalog_database.h"
 #include "model/catalog/catalog_loss.h"
 #include "node/init.h"
 #include "node/node_internal.h"
 #include "node/recover/salvage.h"
 #include "node/replace.h"
+#include "replica/reshape/cuts.h"
 #include "router/admin/repartition.h"
 #include "sql/catalog/catalog.h"
 #include "sql/session/session.h"
@@ -250,6 +252,18 @@ static void hear_led(struct shard *s, void *arg)
     mem_free(news);
 }
 
+static void report_database(struct shard *s, struct replica *r, struct plan_report *report)
+{
+    const struct plan_bounds *split = &s->options.databases.split;
+    report->history_bytes = replica_history_bytes(r);
+    report->demand = replica_demand(r);
+    report->thread_permille = report->load != 0 ? s->busy_permille : 0;
+    if (split->busy_us != 0 && report->thread_permille >= PLAN_SATURATED_PERMILLE)
+        report->cut = replica_uncrossed_cut(r);
+    report->middle = replica_middle(r, split->keys);
+    report->half = split->live_bytes != 0 ? replica_live_half(r, split->live_bytes) : replica_half(r);
+}
+
 static void tell_led(struct shard *s, struct replica *r, const struct replica_info *info)
 {
     struct node *n = s->node;
@@ -271,8 +285,12 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
         replica_load(r, &load);
         news.report.load = load_total(&load.rates);
         if (load.cut.kind == LOAD_CUT_AT) news.report.cut = load.cut.at;
-        news.report.middle = replica_middle(r, n->options.split_keys);
-        news.report.half = replica_half(r);
+        if (s->catalog != NULL && catalog_is_database(s->catalog, catalog_table_of_rows(s->catalog, info->table))) {
+            report_database(s, r, &news.report);
+        } else {
+            news.report.middle = replica_middle(r, n->options.split_keys);
+            news.report.half = replica_half(r);
+        }
     }
     /* A change of members counts once it is committed and applied. */
     news.settled = news.led && info->raft.config_committed;
@@ -694,6 +712,8 @@ static void on_tick(struct env_timer *timer)
     if (s->resp != NULL) resp_door_tick(s->resp);
     if (now >= s->stats_ns) {
         s->stats_ns = now + NS_PER_S;
+        if (s->options.loop_busy_permille != NULL)
+            s->busy_permille = (3 * s->busy_permille + s->options.loop_busy_permille(s->loop)) / 4;
         if (s->index == 0) mem_reuse_tick();
         shard_tell_stats(s);
         if (s->opened && !s->node->stopping) ask_leaders(s, now);
@@ -805,22 +825,26 @@ static void open_data(struct shard *s)
     struct node *n = s->node;
     char dir[512];
     snprintf(dir, sizeof dir, "%s/tmp", n->dir);
-    s->data = data_new(&(struct data_options){.gate = s->gate,
-                                              .shard_count = n->shard_count,
-                                              .mesh = s->mesh,
-                                              .time = &n->time,
-                                              .shard = s->index,
-                                              .spill_dir = dir,
-                                              .txn_memory_bytes = n->options.txn_memory_bytes,
-                                              .piece_items = n->options.txn_piece_items,
-                                              .few_intents = n->options.txn_few_intents,
-                                              .split_keys = n->options.split_keys,
-                                              .split_bytes = n->options.limits.split_bytes,
-                                              .history_ms = n->options.snapshot_history_ns / NS_PER_MS,
-                                              .default_retention_ms = n->options.default_retention_ns / NS_PER_MS,
-                                              .hold_limit_bytes = n->options.hold_limit_bytes,
-                                              .stopped = data_stopped,
-                                              .ctx = s});
+    s->data = data_new(&(struct data_options){
+        .gate = s->gate,
+        .shard_count = n->shard_count,
+        .mesh = s->mesh,
+        .time = &n->time,
+        .shard = s->index,
+        .spill_dir = dir,
+        .txn_memory_bytes = n->options.txn_memory_bytes,
+        .piece_items = n->options.txn_piece_items,
+        .few_intents = n->options.txn_few_intents,
+        .split_keys = n->options.split_keys,
+        .split_bytes = n->options.limits.split_bytes,
+        .database_split_keys = n->options.databases.split.keys,
+        .database_split_bytes = MAX(n->options.databases.split.bytes, n->options.databases.split.live_bytes),
+        .databases_merge_soon = n->options.databases.merge_soon,
+        .history_ms = n->options.snapshot_history_ns / NS_PER_MS,
+        .default_retention_ms = n->options.default_retention_ns / NS_PER_MS,
+        .hold_limit_bytes = n->options.hold_limit_bytes,
+        .stopped = data_stopped,
+        .ctx = s});
 }
 
 enum status shard_init(struct shard *s, struct node *n, uint16_t index, struct env_loop *loop, struct error *err)

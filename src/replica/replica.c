@@ -238,8 +238,7 @@ struct replica *replica_new(struct host *h, const struct replica_spec *spec)
                           .by = spec->by,
                           .lo = spec->lo,
                           .hi = spec->hi,
-                          .due_ns = UINT64_MAX,
-                          .retain_index = UINT64_MAX};
+                          .due_ns = UINT64_MAX};
     keep_point(&r->first_hi, spec->first_hi.slot != 0 ? &spec->first_hi : &spec->hi);
     windows_init(&r->windows, h->limits.window_sessions_max);
     r->acks_due_ns = UINT64_MAX;
@@ -265,6 +264,7 @@ void replica_free(struct replica *r)
     keep_point(&r->mark, &(struct point){0});
     mem_free(r->sweep_at);
     mem_free(r->cuts);
+    mem_free(r->demand);
     replica_forget_read(r);
     mem_free(r->stop);
     mem_free(r->damage_text);
@@ -380,6 +380,10 @@ static void role_changed(struct replica *r)
     struct raft_view view;
     raft_view(r->raft, &view);
     if (view.leader != 0 || r->led_term != 0) r->ask_catalog_ns = 0;
+    if (view.role != RAFT_LEADER || r->led_term != view.term) {
+        mem_free(r->demand);
+        r->demand = NULL;
+    }
     if (view.role == RAFT_LEADER) {
         if (r->led_term != view.term) {
             if (r->led_term != 0) replica_lost_leadership(r); /* lost and won again between two turns */
@@ -430,7 +434,8 @@ uint64_t replica_news_due(const struct replica *r)
     if (r->told.hi != (uint32_t)point_hash(&r->hi) || r->told.plan_epoch != r->plan_epoch ||
         r->told.copies != snapshot_sends(r) || r->told.behind != r->behind)
         return 0;
-    bool asked = r->told.load != 0 || r->load.counts.reads != 0 || r->load.counts.writes != 0;
+    bool asked = r->told.load != 0 || r->load.counts.reads != 0 || r->load.counts.writes != 0 ||
+                 (r->demand != NULL && r->demand->run_ns != 0);
     bool grown = r->told.promised != r->promised || r->told.keys != (uint64_t)r->counters.keys ||
                  r->told.bytes != r->bytes;
     return asked || grown ? r->told.at_ns + NS_PER_S : UINT64_MAX;

@@ -4,6 +4,8 @@
 #include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog.h"
+#include "model/catalog/catalog_database.h"
 #include "model/kv/kv_build.h"
 #include "model/kv/move/kv_seal.h"
 #include "model/op_table.h"
@@ -13,6 +15,7 @@
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
+#include "replica/reshape/cuts.h"
 #include "replica/txn/node_time.h"
 #include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
@@ -35,8 +38,40 @@ static void finish(struct replica_request *q, enum status st, bool maybe, struct
 
 /* ---- what it is asked for ---- */
 
-static void begin_count(struct replica *r, uint64_t now)
+bool replica_is_of_database(const struct replica *r)
 {
+    const struct catalog *c = r->host->catalog;
+    return r->by.kind == ORDERED && c != NULL && catalog_is_database(c, catalog_table_of_rows(c, r->table));
+}
+
+static struct demand *demand_of(struct replica *r, uint64_t now)
+{
+    if (r->demand == NULL && replica_leads(r) && replica_is_of_database(r)) {
+        r->demand = mem_alloc(sizeof *r->demand);
+        demand_init(r->demand, store_addr_node(r->host->self), now);
+    }
+    return r->demand;
+}
+
+void replica_note_run(struct replica *r)
+{
+    uint64_t now = host_now(r->host);
+    struct demand *demand = demand_of(r, now);
+    if (demand == NULL) return;
+    if (demand->run_ns == 0) r->told.at_ns = 0; /* the planner must hear of it before it merges the partition */
+    demand->run_ns = now;
+    host_wake(r);
+}
+
+struct demand_summary replica_demand(struct replica *r)
+{
+    uint64_t now = host_now(r->host);
+    return demand_of(r, now) != NULL ? demand_summarize(r->demand, now) : (struct demand_summary){0};
+}
+
+static void begin_count(struct replica *r, const struct op *op, uint64_t now)
+{
+    if (r->demand != NULL) demand_count(r->demand, now, op->opcode);
     load_pass(&r->load, now);
     if (!link_linked(&r->loaded)) list_push_back(&r->host->loaded, &r->loaded);
 }
@@ -44,7 +79,7 @@ static void begin_count(struct replica *r, uint64_t now)
 /* Counted once, here, where it is served: not by those who pass it on. */
 static void count_read(struct replica *r, const struct op *op, uint64_t now, uint64_t busy_ns)
 {
-    begin_count(r, now);
+    begin_count(r, op, now);
     background_hear_request(&r->host->background.budget);
     r->load.counts.reads++;
     r->load.counts.busy_ns += busy_ns;
@@ -61,7 +96,7 @@ static void count_submitted(struct replica *r, const struct replica_request *q)
     op_decode(q->op, &op);                /* malformed: it names no keys, and will be refused */
     if (op.flags & OP_BACKGROUND) return; /* it is no reason to split or move the partition */
     background_hear_request(&r->host->background.budget);
-    begin_count(r, r->asked_ns);
+    begin_count(r, &op, r->asked_ns);
     if (write) {
         r->load.counts.writes += kv_commands(&op); /* pipelined ones come as one op */
         r->load.counts.write_bytes += q->op.n;
@@ -85,6 +120,12 @@ void replica_load(const struct replica *r, struct replica_load *out)
     const uint32_t *slots = load_slots_peek(&r->host->hot.slots, now, r->table);
     out->cut = load_cut(slots, r->lo.slot, r->hi.slot);
     out->heaviest_count = load_heaviest(slots, r->lo.slot, r->hi.slot, out->heaviest, ARRAY_COUNT(out->heaviest));
+}
+
+struct point replica_uncrossed_cut(const struct replica *r)
+{
+    const struct load_units *units = &r->host->hot.units;
+    return load_cut_uncrossed(units, host_now(r->host), r->table, &r->lo, &r->hi).at;
 }
 
 /* ---- taking requests ---- */

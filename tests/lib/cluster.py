@@ -42,6 +42,7 @@ AGED = {
     "CAIRN_ENGINE_FLUSH_INTERVAL": "500ms",
     "CAIRN_SNAPSHOT_HISTORY": "5s",
     "CAIRN_SPLIT_KEYS": "2000",
+    "CAIRN_MERGE_AFTER": "10m",  # given, so that a database's parts stay apart and are balanced like any others
 }
 # A sanitizer makes a node several times slower.
 SANITIZED = {"CAIRN_REQUEST_TIMEOUT": "60s"}

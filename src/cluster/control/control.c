@@ -168,6 +168,8 @@ static void lead(struct control *c, uint64_t term)
     c->led_term = term;
     leads_deinit(&c->reports);
     busy_deinit(&c->busy);
+    follow_deinit(&c->follow);
+    map_deinit(&c->saturated);
     leads_init(&c->reports, term, false);
     map_deinit(&c->freed_heard);
     leads_deinit(&c->leaders);
@@ -179,7 +181,7 @@ static void lead(struct control *c, uint64_t term)
     }
     if (term == 0) return;
     c->led_since_ns = env_now_ns(c->env);
-    c->pair_count = 0;
+    c->pairs.count = c->database_pairs.count = 0;
     control_forget_merges(c);
     c->plan_wanted = true;
     control_hurry(c);
@@ -254,7 +256,8 @@ static void on_tick(struct env_timer *timer)
     }
     if (c->saved_epoch < c->catalog->epoch && !c->saving) save(c); /* it failed the last time */
     control_plan_tick(c);
-    busy = busy || c->planning_term != 0 || (c->led_term != 0 && c->plan_wanted) || c->saved_epoch < c->catalog->epoch;
+    busy = busy || c->planning_term != 0 || (c->led_term != 0 && (c->plan_wanted || c->database_pairs.count != 0)) ||
+           c->saved_epoch < c->catalog->epoch;
     c->resting = !busy;
     env_timer_start(&c->tick, busy ? c->options.report_ns : REST_TICKS * c->options.report_ns);
 }
@@ -335,6 +338,8 @@ void control_free(struct control *c)
     leads_deinit(&c->led);
     leads_deinit(&c->reports);
     busy_deinit(&c->busy);
+    follow_deinit(&c->follow);
+    map_deinit(&c->saturated);
     leads_deinit(&c->leaders);
     control_forget_merges(c);
     for (size_t i = 0; map_each(&c->peers, &i, &id, &value);) mem_free(value);

@@ -27,9 +27,10 @@ struct control_options {
     struct mesh *mesh;
     const char *dir; /* of the node; the copy is dir/catalog */
     uint64_t node_id;
-    uint64_t boot;             /* of the node, counted */
-    uint64_t report_ns;        /* between reports */
-    struct plan_bounds split;  /* beyond these partitions are split */
+    uint64_t boot;            /* of the node, counted */
+    uint64_t report_ns;       /* between reports */
+    struct plan_bounds split; /* beyond these partitions are split */
+    struct plan_databases databases;
     uint64_t merge_after_ns;   /* neighbours that have had less than half of that for so long are merged; 0: none */
     uint64_t move_spread_ns;   /* cluster/throttle.h */
     uint64_t replace_after_ns; /* copies on a node that is down for so long are made elsewhere; 0: never */

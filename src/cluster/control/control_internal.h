@@ -7,6 +7,7 @@
 #include "cluster/control/control_copy.h"
 #include "cluster/control/leads.h"
 #include "cluster/plan/busy.h"
+#include "cluster/plan/follow.h"
 #include "cluster/plan/plan_merge.h"
 
 #define PAIRS_MAX       64
@@ -20,6 +21,16 @@ struct peer {
     struct leads_place heard;   /* how far the node's list is followed here */
     uint64_t epoch;             /* the catalog that it has … */
     struct leads_place follows; /* … and how far it follows `leaders`: as we believe. If it does not, it says so */
+};
+
+/* Neighbours that could be merged. */
+struct waiting_pairs {
+    struct {
+        struct plan_pair is;
+        uint64_t since_ns;
+    } at[PAIRS_MAX];
+    size_t count;
+    uint64_t look_ns; /* when they are looked at next */
 };
 
 struct control {
@@ -53,17 +64,15 @@ struct control {
     uint64_t planning_term, planning_ns; /* when the plan began that the planner is at; term 0: none */
     uint64_t planned_ns;                 /* not before then, but for new tables */
     size_t nodes_seen[PLAN_LOST + 1];    /* how many had each health when that was looked at last */
-    struct {
-        struct plan_pair is;
-        uint64_t since_ns;
-    } pairs[PAIRS_MAX]; /* neighbours that could be merged */
-    size_t pair_count;
+    struct waiting_pairs pairs, database_pairs;
+    struct map
+        saturated; /* the rows' id of a database → the second in which it was last split for a saturated thread */
+    struct follow follow;
     struct throttle throttle;
     struct busy busy;
     uint64_t spread_ns;        /* leaders are not spread again before */
-    uint64_t pairs_ns;         /* when they are looked at next */
     uint64_t follow_merges_ns; /* follow_merges begins none before */
-    uint64_t full_ns;          /* … and tables with limits */
+    uint64_t full_ns;          /* when tables with limits are looked at next */
     struct map merges_seen;    /* epoch of a merge that has begun → when it was seen first */
     bool resting;              /* the next tick is far */
     struct watch *watch;

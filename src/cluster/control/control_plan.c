@@ -20,6 +20,9 @@
 #define SLOW_HOLD_NS   (10 * NS_PER_S)   /* a node that was slow counts as slow for so much longer */
 #define MERGE_LATE_NS  (5 * NS_PER_S)    /* one that has not happened by then won't: somebody waits for its keys */
 #define MERGE_REST_NS  (10 * NS_PER_S)   /* after one was withdrawn: follow_merges tries again no sooner */
+#define DATABASE_WAIT_NS \
+    NS_PER_S /* before a database's pair merges: time enough to hear of a load in a new partition */
+#define DATABASE_REST_NS (30 * NS_PER_S) /* … and after a merge was withdrawn */
 
 /* A new leader first listens: what it has not heard of yet is not dead. */
 bool control_may_plan(const struct control *c)
@@ -52,8 +55,12 @@ static enum plan_health health(void *ctx, uint64_t node_id)
 
 struct plan_input control_planning(struct control *c)
 {
-    return (struct plan_input){
-        .catalog = c->catalog, .reports = &c->reports, .health = health, .ctx = c, .freed = &c->freed_heard};
+    return (struct plan_input){.catalog = c->catalog,
+                               .reports = &c->reports,
+                               .health = health,
+                               .ctx = c,
+                               .freed = &c->freed_heard,
+                               .databases = &c->options.databases};
 }
 
 /* No event tells that a node has been down for too long, or well again for long enough. */
@@ -86,6 +93,21 @@ static size_t end_splits(struct control *c)
     return n;
 }
 
+static uint64_t now_s(const struct control *c) { return env_now_ns(c->env) / NS_PER_S + 1; }
+
+/* The parts of a split share the thread until the balancer has moved one, and their loads are averaged over a minute. So a database
+ * is not split for that reason again before both have happened. */
+static bool admit_saturated(struct control *c, uint64_t partition_id)
+{
+    enum { REST_S = 120 };
+    struct catalog_partition p;
+    if (!catalog_partition(c->catalog, partition_id, &p)) return false;
+    uint64_t last_s = (uintptr_t)map_get(&c->saturated, p.table);
+    if (last_s != 0 && now_s(c) < last_s + REST_S) return false;
+    map_set(&c->saturated, p.table, (void *)(uintptr_t)now_s(c));
+    return true;
+}
+
 static size_t begin_splits(struct control *c)
 {
     struct plan_step steps[PLAN_SPLITS_MAX];
@@ -95,6 +117,7 @@ static size_t begin_splits(struct control *c)
     n += plan_colocated_splits(&in, steps + n, ARRAY_COUNT(steps) - n);
     n += plan_splits(&in, &c->options.split, steps + n, ARRAY_COUNT(steps) - n);
     for (size_t i = 0; i < n; i++) {
+        if (steps[i].saturated && !admit_saturated(c, steps[i].partition_id)) continue;
         buf_clear(&c->message);
         catalog_op_split(&c->message, steps[i].epoch, steps[i].partition_id, &steps[i].at, false);
         c->options.propose(c->options.ctx, CATALOG_SPLIT, buf_view(&c->message));
@@ -131,8 +154,10 @@ void control_forget_merges(struct control *c)
 /* It was late, and may be again: its keys can't be used meanwhile, so it is not tried before they have been small for as long again. */
 static void forget_pair(struct control *c, uint64_t left_id)
 {
-    for (size_t i = 0; i < c->pair_count; i++)
-        if (c->pairs[i].is.left_id == left_id) c->pairs[i].since_ns = env_now_ns(c->env);
+    for (size_t i = 0; i < c->pairs.count; i++)
+        if (c->pairs.at[i].is.left_id == left_id) c->pairs.at[i].since_ns = env_now_ns(c->env);
+    c->database_pairs.count = 0;
+    c->database_pairs.look_ns = env_now_ns(c->env) + DATABASE_REST_NS;
 }
 
 /* The next step of each that is wanted. Returns how many are: time alone may bring the next one. */
@@ -174,28 +199,59 @@ static size_t follow_merges(struct control *c)
     return n;
 }
 
+/* The pairs become those named now. One that was named at the last look too keeps its time. */
+static void renew_pairs(struct waiting_pairs *pairs, const struct plan_pair *named, size_t count, uint64_t now_ns)
+{
+    uint64_t since[PAIRS_MAX];
+    for (size_t i = 0; i < count; i++) {
+        since[i] = now_ns;
+        for (size_t k = 0; k < pairs->count; k++)
+            if (pairs->at[k].is.left_id == named[i].left_id && pairs->at[k].is.right_id == named[i].right_id)
+                since[i] = pairs->at[k].since_ns;
+    }
+    pairs->count = count;
+    for (size_t i = 0; i < count; i++) {
+        pairs->at[i].is = named[i];
+        pairs->at[i].since_ns = since[i];
+    }
+}
+
 /* A pair that has been named at each look for long enough is merged. */
 static void look_for_pairs(struct control *c)
 {
     struct plan_pair now[PAIRS_MAX];
     struct plan_input in = control_planning(c);
     uint64_t after = c->options.merge_after_ns, ns = env_now_ns(c->env);
-    if (after == 0 || ns < c->pairs_ns || !control_may_plan(c)) return;
-    c->pairs_ns = ns + after / 8;
-    size_t n = plan_merges(&in, &c->options.split, now, ARRAY_COUNT(now));
-    uint64_t since[PAIRS_MAX];
-    for (size_t i = 0; i < n; i++) {
-        since[i] = ns;
-        for (size_t k = 0; k < c->pair_count; k++)
-            if (c->pairs[k].is.left_id == now[i].left_id && c->pairs[k].is.right_id == now[i].right_id)
-                since[i] = c->pairs[k].since_ns;
-    }
-    c->pair_count = n;
-    for (size_t i = 0; i < n; i++) {
-        c->pairs[i].is = now[i];
-        c->pairs[i].since_ns = since[i];
-        if (ns >= since[i] + after) propose_merge(c, now[i].epoch, now[i].left_id, MERGE_WANT);
-    }
+    if (after == 0 || ns < c->pairs.look_ns || !control_may_plan(c)) return;
+    c->pairs.look_ns = ns + after / 8;
+    renew_pairs(&c->pairs, now, plan_merges(&in, &c->options.split, now, ARRAY_COUNT(now)), ns);
+    for (size_t i = 0; i < c->pairs.count; i++)
+        if (ns >= c->pairs.at[i].since_ns + after) propose_merge(c, now[i].epoch, now[i].left_id, MERGE_WANT);
+}
+
+/* A load that saturates a thread may come in bursts. So that split stays for merge-after, unless it has turned out harmful. */
+static bool was_saturated_lately(struct control *c, const struct plan_input *in, const struct plan_pair *pair)
+{
+    struct catalog_partition left;
+    if (!catalog_partition(c->catalog, pair->left_id, &left)) return false;
+    uint64_t split_s = (uintptr_t)map_get(&c->saturated, left.table);
+    return split_s != 0 && now_s(c) < split_s + c->options.merge_after_ns / NS_PER_S && !plan_pair_is_crossed(in, pair);
+}
+
+static void look_for_database_pairs(struct control *c)
+{
+    struct plan_pair now[PAIRS_MAX];
+    struct plan_input in = control_planning(c);
+    uint64_t ns = env_now_ns(c->env);
+    if (!c->options.databases.merge_soon || ns < c->database_pairs.look_ns || !control_may_plan(c)) return;
+    c->database_pairs.look_ns = ns + catalog_count(c->catalog) * USE_REST_NS;
+    size_t named = plan_database_merges(&in, now, ARRAY_COUNT(now)), count = 0;
+    for (size_t i = 0; i < named; i++)
+        if (!was_saturated_lately(c, &in, &now[i])) now[count++] = now[i];
+    renew_pairs(&c->database_pairs, now, count, ns);
+    for (size_t i = 0; i < count; i++)
+        if (ns >= c->database_pairs.at[i].since_ns + DATABASE_WAIT_NS)
+            propose_merge(c, now[i].epoch, now[i].left_id, MERGE_WANT);
 }
 
 /* ---- limits of tables, and placement ---- */
@@ -288,9 +344,11 @@ void control_plan_tick(struct control *c)
     /* Plans follow from the catalog, from what leaders said, and from how the nodes do. */
     if (c->led_term != 0) look_at_nodes(c);
     c->use_changed |= busy_tick(&c->busy, &c->reports, env_now_ns(c->env));
+    c->use_changed |= follow_tick(&c->follow, &c->reports, env_now_ns(c->env));
     c->plan_wanted |= c->use_changed && env_now_ns(c->env) >= c->planned_ns + catalog_count(c->catalog) * USE_REST_NS;
     if (c->plan_wanted && control_may_plan(c) && env_now_ns(c->env) >= c->planned_ns) control_make_plans(c);
     look_for_pairs(c);
+    look_for_database_pairs(c);
     look_for_full(c);
 }
 

@@ -214,6 +214,7 @@ static void hear_lead(struct control *c, uint64_t node, struct plan_report *said
     if (known != NULL && said->term < known->term) return;
     if (said->leader != 0) {
         said->busy = busy_hear(&c->busy, said->partition_id, said->busy);
+        follow_hear(&c->follow, said, env_now_ns(c->env));
         if (known != NULL) bound_loss(c, known, said);
         c->plan_wanted |= !leads_same_state(known, said);
         c->use_changed |= leads_put(&c->reports, said);

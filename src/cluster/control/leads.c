@@ -5,7 +5,10 @@
  * the load, the keys of an ordered table and the bytes; each is none if it is not known or there is none. `busy` is the
  * leader's time in microseconds a second. Of an asynchronous table, `promised` is the last entry acknowledged ahead of
  * a majority, and `began` the last before the leader's term; otherwise both are 0. `copies` is 1 while the leader sends
- * rows to a member. */
+ * rows to a member.
+ *
+ * From FEATURE_DATABASE_GROUPS, the report of a database's partition has these before the configuration, whose first byte is
+ * never 0x80:  0x80 | loading u8 | varints: history bytes, thread permille, clients' node, clients' seconds, commits, prepares */
 #include "cluster/control/leads.h"
 
 #include "base/mem.h"
@@ -100,6 +103,34 @@ static void install(struct leads *l, struct item *i)
     l->changes[l->change_count++] = (struct leads_change){i->changed, i};
 }
 
+enum { DATABASE_MARK = 0x80 };
+
+static void put_database(const struct plan_report *r, struct buf *out)
+{
+    const struct demand_summary *d = &r->demand;
+    const uint64_t numbers[] = {r->history_bytes,   r->thread_permille, d->clients_node,
+                                d->clients_seconds, d->commits,         d->prepares};
+    bool any = d->loading;
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) any |= numbers[i] != 0;
+    if (!any) return;
+    buf_put_u8(out, DATABASE_MARK);
+    buf_put_u8(out, d->loading);
+    for (size_t i = 0; i < ARRAY_COUNT(numbers); i++) buf_put_varint(out, numbers[i]);
+}
+
+static void get_database(struct reader *in, struct plan_report *out)
+{
+    if (in->failed || reader_left(in) == 0 || *in->p != DATABASE_MARK) return;
+    reader_u8(in);
+    out->demand.loading = reader_u8(in) != 0;
+    out->history_bytes = reader_varint(in);
+    out->thread_permille = (uint32_t)reader_varint(in);
+    out->demand.clients_node = reader_varint(in);
+    out->demand.clients_seconds = (uint32_t)reader_varint(in);
+    out->demand.commits = (uint32_t)reader_varint(in);
+    out->demand.prepares = (uint32_t)reader_varint(in);
+}
+
 static void put_more(const struct plan_report *r, struct buf *out)
 {
     point_put(&r->hi, out);
@@ -113,6 +144,7 @@ static void put_more(const struct plan_report *r, struct buf *out)
     buf_put_u64(out, r->busy);
     buf_put_varint(out, r->promised);
     buf_put_varint(out, r->began);
+    put_database(r, out);
     raft_config_encode(&r->config, out);
 }
 
@@ -131,6 +163,7 @@ static bool get_more(struct bytes in, struct plan_report *out)
     out->busy = reader_u64(&r);
     out->promised = reader_varint(&r);
     out->began = reader_varint(&r);
+    get_database(&r, out);
     return !r.failed && raft_config_decode(reader_bytes(&r, reader_left(&r)), &out->config);
 }
 
@@ -175,8 +208,8 @@ bool leads_same_state(const struct plan_report *known, const struct plan_report 
 {
     bool same = known != NULL && known->term == said->term && known->leader == said->leader &&
                 known->copies == said->copies && known->plan_epoch == said->plan_epoch &&
-                point_equal(&known->hi, &said->hi) && known->config.epoch == said->config.epoch &&
-                known->config.count == said->config.count;
+                point_equal(&known->hi, &said->hi) && known->demand.clients_node == said->demand.clients_node &&
+                known->config.epoch == said->config.epoch && known->config.count == said->config.count;
     for (size_t i = 0; same && i < said->config.count; i++) {
         const struct raft_member *a = &known->config.members[i], *b = &said->config.members[i];
         same = a->replica_id == b->replica_id && a->roles == b->roles;

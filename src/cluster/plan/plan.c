@@ -7,6 +7,7 @@
 #include "cluster/control/leads.h"
 #include "cluster/control/move.h"
 #include "cluster/plan/plan_colocate.h"
+#include "cluster/plan/plan_merge.h"
 #include "cluster/plan/plan_step_internal.h"
 #include "model/catalog/catalog_replaced.h"
 #include "table/replica_sets.h"
@@ -30,7 +31,9 @@ const char *plan_why_text(enum plan_why why)
                                         "its home",
                                         "zones",
                                         "use",
-                                        "leaders"};
+                                        "leaders",
+                                        "its clients",
+                                        "its clients"};
     ASSERT((unsigned)why < ARRAY_COUNT(texts));
     return texts[why];
 }
@@ -562,7 +565,16 @@ static bool find_leader(const struct planning *p, const struct catalog_partition
     for (size_t i = 0; i < q->count; i++)
         at_home = at_home || (q->replicas[i].roles == RAFT_VOTER && may_lead_at_home(p, holder_of(p, &q->replicas[i])));
     if (at_home && out->why == PLAN_LEAD && !may_lead_at_home(p, out->from)) out->why = PLAN_REGION;
+    for (size_t i = 0; p->clients != NULL && i < q->count; i++) {
+        if (q->replicas[i].roles != RAFT_VOTER || node_of(&q->replicas[i]) != p->clients->id) continue;
+        if (out->from == p->clients && MUTATION("balance_pulls_leader_back")) break;
+        if (out->why == PLAN_LEAD) out->why = PLAN_CLIENTS_LEAD;
+        out->to = p->clients;
+        out->replica_id = q->replicas[i].replica_id;
+        return out->to != out->from;
+    }
     bool must = out->from == NULL || out->why != PLAN_LEAD;
+    if (!must && p->joins) return false;
     if (!must && !at_home && p->goal.voters != 0 && p->goal.region >= 0) return false; /* it waits for its home */
     if (!must && q->id == PARTITION_META) return false; /* all plans would begin anew there */
     double best = must ? -1e300 : 0;
@@ -668,6 +680,16 @@ static bool go_home(struct step *s)
     return false;
 }
 
+static bool go_to_clients(struct step *s)
+{
+    struct catalog_replica *goes = clients_replica_to_move(s);
+    if (goes == NULL || is_full(s->p, s->p->clients) || !admit(s, THROTTLE_MOVE)) return false;
+    step_take_replica(s, goes);
+    step_put_replica(s, s->p->clients, RAFT_VOTER);
+    s->out->why = PLAN_CLIENTS_COPY;
+    return true;
+}
+
 /* ---- use ---- */
 
 /* The least used node that is no target yet, of a zone or (zone_count) of all. It may be silent just now: then what would go there
@@ -706,7 +728,7 @@ static void consider(struct planning *p, const struct catalog_partition *q, stru
 {
     for (size_t i = 0; i < q->count; i++) {
         const struct use_node *from = holder_of(p, &q->replicas[i]);
-        if (from == NULL ||
+        if (from == NULL || from == p->clients ||
             (use_size(from) < p->least_size + USE_GAIN_MIN && use_busy(from) < p->least_busy + USE_BUSY_SLACK))
             continue;
         bool leads = plan_leads(q, &q->replicas[i]);
@@ -749,6 +771,7 @@ static bool even_out(struct step *s, const struct even_move *m)
 static bool rests(const struct planning *p, const struct catalog_partition *q, unsigned wanted, struct use_weight w)
 {
     struct choice unused;
+    if (p->clients != NULL && !has_node(q, p->clients->id)) return false;
     for (size_t i = 0; i < q->count; i++) {
         const struct use_node *n = holder_of(p, &q->replicas[i]);
         if (q->replicas[i].roles != RAFT_VOTER || n == NULL || !n->stays || n->health == PLAN_LOST) return false;
@@ -779,11 +802,11 @@ static bool next_step(struct step *s, bool done)
     }
     if (s->p->goal.voters != 0)
         return (done && (drop_removed(s) || (s->p->use.leaders_leave && choose_leader(s)))) || home_step(s, done) ||
-               (done && choose_leader(s));
+               (done && (go_to_clients(s) || choose_leader(s)));
     return (done && (drop_removed(s) || keep_one_voter(s) || (s->p->use.leaders_leave && choose_leader(s)))) ||
            leave(s, done) || ((done || wanted_members(q) < 2) && add_replica(s)) ||
            (done && (remove_surplus(s) || promote(s) || go_home(s) ||
-                     (!s->p->placed && !s->p->set_moves && spread(s)) || choose_leader(s)));
+                     (!s->p->placed && !s->p->set_moves && spread(s)) || go_to_clients(s) || choose_leader(s)));
 }
 
 static void init_step(struct step *s, struct planning *p, const struct catalog_partition *q,
@@ -916,6 +939,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
     const struct catalog_table *t = NULL;
     uint32_t table = UINT32_MAX;
     size_t n = 0;
+    bool merges_soon = false, joins_next = false;
     if (in->throttle != NULL) p.throttle = *in->throttle;
     use_count(&p.use, in);
     home_number_regions(&p);
@@ -930,13 +954,18 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
             t = catalog_table_of_rows(c, q.table);
             p.multi = t != NULL && t->is.by.kind == EVERYWHERE;
             plan_followers_find(&followers, c, t);
+            merges_soon = plan_merges_soon(in, t) && !MUTATION("load_cuts_scattered");
         }
+        bool joins_previous = joins_next;
+        joins_next = merges_soon && plan_will_join_next(in, t, &q);
+        p.joins = joins_previous || joins_next;
         p.goal = home_goal_of(c, &p.regions, t, &q);
         unsigned wanted = p.goal.voters != 0 ? p.goal.replicas : of_table;
         keep_home(&p, t, &q, wanted);
         stay_apart(&p, t, &q, out, n);
         const struct plan_report *r = leads_get(in->reports, q.id, &report);
         struct use_weight w = use_weight(&p.use, q.id, r);
+        p.clients = clients_node_of(&p, &q, r);
         if (q.count == 0) {
             init_step(&s, &p, &q, r, w, wanted, &out[n]);
             if (place(&s, p.base != NULL && catalog_partition_of(c, p.base->rows, &q.lo, &base) ? &base : NULL))
@@ -960,7 +989,7 @@ size_t plan_next(const struct plan_input *in, struct plan_change *out, size_t ma
             }
         }
         /* Until colocated tables have its borders, they could not go along. */
-        held = held || !plan_in_step(c, &followers, &q);
+        held = held || p.joins || !plan_in_step(c, &followers, &q);
         if (done && !held && !p.set_moves && q.merge.with == 0 && p.base == NULL && q.count == wanted &&
             wanted <= TABLE_REPLICAS_MAX && p.use.moving < PLAN_MOVES_MAX)
             consider(&p, &q, w);

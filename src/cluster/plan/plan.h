@@ -14,6 +14,7 @@
 #include "base/map.h"
 #include "cluster/control/throttle.h"
 #include "model/catalog/catalog.h"
+#include "replica/load/demand.h"
 
 /* What a partition's leader last said. */
 struct plan_report {
@@ -32,6 +33,10 @@ struct plan_report {
     /* Of an asynchronous table, else 0: */
     uint64_t promised; /* the last entry that its leader acknowledged ahead of a majority, some moments ago */
     uint64_t began;    /* the last entry before its leader's term */
+    /* Of a database's partition, else 0: */
+    uint64_t history_bytes;       /* the part of `bytes` that is superseded rows */
+    uint32_t thread_permille;     /* how busy its leader's thread has been for some seconds, with all its work */
+    struct demand_summary demand; /* on the metadata leader, clients_node is where the leader should be (follow.h) */
     /* In force there, committed. Last, as it is large (raft.h). */
     struct raft_config config;
 };
@@ -44,6 +49,20 @@ enum plan_health {
 };
 static inline bool plan_answers(enum plan_health h) { return h <= PLAN_SLOW; }
 
+/* Beyond these a partition is split; 0: no bound. */
+struct plan_bounds {
+    uint64_t keys, load, bytes;
+    uint64_t live_bytes; /* without history */
+    uint64_t busy_us;    /* a second; it counts only while the leader's thread is saturated */
+};
+#define PLAN_SATURATED_PERMILLE 850u
+
+/* How SQL databases are kept in one Raft group each. */
+struct plan_databases {
+    struct plan_bounds split;
+    bool merge_soon; /* small neighbours stay on the same stores, and merge once no load needs their boundary */
+};
+
 struct leads;
 struct plan_input {
     const struct catalog *catalog;
@@ -53,25 +72,28 @@ struct plan_input {
     const struct map *freed; /* ids of replicas whose nodes say that nothing is left of them; NULL: all that left */
     const struct throttle *throttle; /* NULL: no change waits for the sake of requests */
     bool (*reaches)(void *ctx,
-                    uint64_t node_id); /* with a throttle; of nodes that were removed, which have no health */
+                    uint64_t node_id);      /* with a throttle; of nodes that were removed, which have no health */
+    const struct plan_databases *databases; /* NULL: they are treated like other tables */
 };
 
 enum plan_why {
-    PLAN_PLACE,     /* a new table's partition gets its copies */
-    PLAN_FORGET,    /* a copy has left its group */
-    PLAN_HANDOVER,  /* its leader's node leaves, or is lost */
-    PLAN_LEAVE,     /* a copy's node is drained or removed */
-    PLAN_LOST_COPY, /* … has been silent for too long */
-    PLAN_MISSING,   /* there are too few copies */
-    PLAN_SURPLUS,   /* … too many */
-    PLAN_PROMOTE,   /* a copy that only followed becomes a voter */
-    PLAN_DEMOTE,    /* … and the other way round */
-    PLAN_FOLLOW,    /* it goes where the partition is that it belongs to */
-    PLAN_HOME,      /* people said where its tenant is to be */
-    PLAN_REGION,    /* its home and goal ask for it */
-    PLAN_SPREAD,    /* two copies share a zone or a region, and need not */
-    PLAN_EVEN,      /* one node has more than its share, another less */
-    PLAN_LEAD,      /* … of leaders, and what these are asked for */
+    PLAN_PLACE,        /* a new table's partition gets its copies */
+    PLAN_FORGET,       /* a copy has left its group */
+    PLAN_HANDOVER,     /* its leader's node leaves, or is lost */
+    PLAN_LEAVE,        /* a copy's node is drained or removed */
+    PLAN_LOST_COPY,    /* … has been silent for too long */
+    PLAN_MISSING,      /* there are too few copies */
+    PLAN_SURPLUS,      /* … too many */
+    PLAN_PROMOTE,      /* a copy that only followed becomes a voter */
+    PLAN_DEMOTE,       /* … and the other way round */
+    PLAN_FOLLOW,       /* it goes where the partition is that it belongs to */
+    PLAN_HOME,         /* people said where its tenant is to be */
+    PLAN_REGION,       /* its home and goal ask for it */
+    PLAN_SPREAD,       /* two copies share a zone or a region, and need not */
+    PLAN_EVEN,         /* one node has more than its share, another less */
+    PLAN_LEAD,         /* … of leaders, and what these are asked for */
+    PLAN_CLIENTS_LEAD, /* a database's leader goes to the node of its clients */
+    PLAN_CLIENTS_COPY, /* … which needs a replica first */
 };
 const char *plan_why_text(enum plan_why why);
 
@@ -106,14 +128,15 @@ enum plan_split plan_split_state(const struct plan_input *in, const struct catal
 /* Partitions that have grown too large, or are asked for too much: where they should be split; those that are the most above the
  * bound first. Few at a time are split at once; a partition is not split while its members change, nor where that does not help,
  * and there is a bound on how many there are. For a colocated table its base's partition is named. */
-struct plan_bounds {
-    uint64_t keys, load, bytes; /* of a partition; 0: no bound */
-};
 struct plan_step {
     uint64_t partition_id, epoch;
     struct point at;
-    double excess; /* how many times the bound */
+    double excess;  /* how many times the bound */
+    bool saturated; /* that is its reason */
 };
+/* `usual`, unless the table is a database. */
+const struct plan_bounds *plan_bounds_of(const struct plan_input *in, const struct catalog_table *t,
+                                         const struct plan_bounds *usual);
 size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds, struct plan_step *out, size_t max);
 /* Partitions that have keys of an assigned tenant beside others: where they should be split, so that it has its own. */
 size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t max);

@@ -6,6 +6,7 @@
 #include "cluster/control/leads.h"
 #include "cluster/control/move.h"
 #include "cluster/plan/plan_colocate.h"
+#include "model/catalog/catalog_database.h"
 #include "model/catalog/catalog_home.h"
 
 #define MERGES_AT_ONCE 2
@@ -120,6 +121,44 @@ bool plan_may_merge(const struct plan_input *in, const struct catalog_partition 
 
 static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
 
+static uint64_t live_bytes(const struct plan_report *r) { return r->bytes - MIN(r->history_bytes, r->bytes); }
+
+/* A split's child has no size until its store has flushed, and counts as large as its neighbour meanwhile. */
+static bool fit_in_one(const struct plan_report *a, const struct plan_report *b, uint64_t bound)
+{
+    bool unmeasured = (a->keys != 0 && a->bytes == 0) || (b->keys != 0 && b->bytes == 0);
+    uint64_t bytes = (live_bytes(a) + live_bytes(b)) * (unmeasured ? 2 : 1);
+    return bound == 0 || a->keys + b->keys == 0 || bytes < bound / 4 * 3;
+}
+
+/* Do at least half of the commits seem to have both partitions as participants? */
+static bool mostly_cross(const struct plan_report *a, const struct plan_report *b)
+{
+    uint64_t crossing = MIN(a->demand.prepares, b->demand.prepares);
+    uint64_t all = (uint64_t)a->demand.commits + b->demand.commits + MAX(a->demand.prepares, b->demand.prepares);
+    return crossing != 0 && 2 * crossing >= all;
+}
+
+/* Does the boundary divide a load for which one thread would have little room? The bounds lie well below those of a split. */
+static bool need_two_threads(const struct plan_report *a, const struct plan_report *b)
+{
+    enum { BUSY_PERMILLE = 500, LEAST_SHARE = 10 };
+    uint64_t threads = a->leader == b->leader ? MAX(a->thread_permille, b->thread_permille)
+                                              : (uint64_t)a->thread_permille + b->thread_permille;
+    bool both_work = LEAST_SHARE * MIN(a->load, b->load) > a->load + b->load;
+    return threads >= BUSY_PERMILLE && both_work && !mostly_cross(a, b);
+}
+
+static bool are_below(const struct plan_report *a, const struct plan_report *b, const struct plan_bounds *split)
+{
+    /* What was deleted stays in the engine's files until a compaction, which an idle store never makes. */
+    uint64_t keys = a->keys + b->keys, bytes = keys != 0 ? a->bytes + b->bytes : 0;
+    return below_half(keys, split->keys) &&
+           (below_half(a->load + b->load, split->load) || MUTATION("merge_ignores_load")) &&
+           (below_half(bytes, split->bytes) || MUTATION("merge_ignores_bytes")) &&
+           fit_in_one(a, b, split->live_bytes) && (split->busy_us == 0 || !need_two_threads(a, b));
+}
+
 static bool are_small(const struct plan_input *in, const struct catalog_partition *left,
                       const struct catalog_partition *right, const struct plan_bounds *split)
 {
@@ -127,11 +166,46 @@ static bool are_small(const struct plan_input *in, const struct catalog_partitio
     const struct plan_report *a = leads_get(in->reports, left->id, &reports[0]),
                              *b = leads_get(in->reports, right->id, &reports[1]);
     if (!plan_may_merge(in, left, a) || !plan_may_merge(in, right, b)) return false;
-    /* What was deleted stays in the engine's files until a compaction, which an idle store never makes. */
-    uint64_t keys = a->keys + b->keys, bytes = keys != 0 ? a->bytes + b->bytes : 0;
-    return below_half(keys, split->keys) &&
-           (below_half(a->load + b->load, split->load) || MUTATION("merge_ignores_load")) &&
-           (below_half(bytes, split->bytes) || MUTATION("merge_ignores_bytes"));
+    if ((a->demand.loading || b->demand.loading) && !MUTATION("merge_during_load")) return false;
+    return are_below(a, b, split);
+}
+
+static bool is_fixed_border(const struct catalog *c, const struct catalog_table *t,
+                            const struct catalog_partition *right)
+{
+    return right->by_hand || catalog_tenant_border(c, t, &right->lo) || catalog_home_border(c, t, &right->lo);
+}
+
+static bool has_size_bound(const struct plan_bounds *split)
+{
+    return split->keys != 0 || split->bytes != 0 || split->live_bytes != 0;
+}
+
+/* A restore makes its boundaries before it fills the partitions. */
+bool plan_merges_soon(const struct plan_input *in, const struct catalog_table *t)
+{
+    return in->databases != NULL && in->databases->merge_soon && has_size_bound(&in->databases->split) &&
+           catalog_is_database(in->catalog, t) && catalog_setting(in->catalog, CATALOG_RESTORE_SETTING)[0] == 0;
+}
+
+bool plan_will_join_next(const struct plan_input *in, const struct catalog_table *t, const struct catalog_partition *p)
+{
+    static const struct plan_report unheard;
+    struct catalog_partition next;
+    struct plan_report reports[2];
+    ASSERT(in->databases != NULL);
+    if (!catalog_next_partition(in->catalog, p, &next) || is_fixed_border(in->catalog, t, &next)) return false;
+    if (catalog_count_of(in->catalog, t->rows) <= t->is.partitions) return false;
+    const struct plan_report *a = leads_get(in->reports, p->id, &reports[0]),
+                             *b = leads_get(in->reports, next.id, &reports[1]);
+    return are_below(a != NULL ? a : &unheard, b != NULL ? b : &unheard, &in->databases->split);
+}
+
+bool plan_pair_is_crossed(const struct plan_input *in, const struct plan_pair *pair)
+{
+    struct plan_report a, b;
+    return leads_get(in->reports, pair->left_id, &a) != NULL && leads_get(in->reports, pair->right_id, &b) != NULL &&
+           mostly_cross(&a, &b);
 }
 
 /* … and so are those with the same intervals in each table that is colocated with theirs, which may be what wanted the border. */
@@ -166,19 +240,25 @@ static bool may_rejoin(const struct plan_input *in, const struct catalog_table *
     return catalog_former_border(in->catalog, t, &right->lo) && plan_all_there(in, left) && plan_all_there(in, right);
 }
 
-static size_t find_pairs(const struct plan_input *in, const struct plan_bounds *split, bool of_tenants,
+enum pair_kind { PAIRS_IN_TIME, PAIRS_OF_DATABASES, PAIRS_OF_TENANTS };
+
+static size_t find_pairs(const struct plan_input *in, const struct plan_bounds *usual, enum pair_kind kind,
                          struct plan_pair *out, size_t max)
 {
     const struct catalog *c = in->catalog;
     struct catalog_partition p, next;
     struct plan_followers followers = {0};
     size_t n = 0;
+    bool of_tenants = kind == PAIRS_OF_TENANTS;
     if (c->map.merged >= 2 * MERGES_AT_ONCE || moves_held(c)) return 0;
     for (size_t t = 0; t < c->table_count; t++) {
         const struct catalog_table *table = &c->tables[t];
         if (of_tenants && !has_former_tenants(c, table)) continue;
         size_t count = catalog_count_of(c, table->rows);
         if (count <= MAX(table->is.partitions, 1) || !catalog_may_split(c, table) || catalog_base(c, table) != NULL)
+            continue;
+        const struct plan_bounds *split = plan_bounds_of(in, table, usual);
+        if (!of_tenants && (plan_merges_soon(in, table) != (kind == PAIRS_OF_DATABASES) || !has_size_bound(split)))
             continue;
         plan_followers_find(&followers, c, table);
         size_t spare = count - MAX(table->is.partitions, 1);
@@ -187,9 +267,8 @@ static size_t find_pairs(const struct plan_input *in, const struct plan_bounds *
         struct catalog_at at = {0};
         bool more = catalog_each_of(c, table->rows, &at, &p);
         while (more && spare > 0 && n < max && catalog_each_of(c, table->rows, &at, &next)) {
-            if (next.by_hand || (of_tenants && !may_rejoin(in, table, &p, &next)) ||
-                !all_are_small(in, &followers, &p, &next, split) || catalog_tenant_border(c, table, &next.lo) ||
-                catalog_home_border(c, table, &next.lo)) {
+            if ((of_tenants && !may_rejoin(in, table, &p, &next)) || !all_are_small(in, &followers, &p, &next, split) ||
+                is_fixed_border(c, table, &next)) {
                 catalog_partition_copy(&p, &next);
                 continue;
             }
@@ -204,11 +283,16 @@ static size_t find_pairs(const struct plan_input *in, const struct plan_bounds *
 
 size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max)
 {
-    return split->keys != 0 || split->bytes != 0 ? find_pairs(in, split, false, out, max) : 0;
+    return find_pairs(in, split, PAIRS_IN_TIME, out, max);
+}
+
+size_t plan_database_merges(const struct plan_input *in, struct plan_pair *out, size_t max)
+{
+    return in->databases != NULL ? find_pairs(in, &in->databases->split, PAIRS_OF_DATABASES, out, max) : 0;
 }
 
 size_t plan_tenant_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out,
                           size_t max)
 {
-    return MUTATION("unassigned_not_merged") ? 0 : find_pairs(in, split, true, out, max);
+    return MUTATION("unassigned_not_merged") ? 0 : find_pairs(in, split, PAIRS_OF_TENANTS, out, max);
 }

@@ -24,6 +24,12 @@ struct plan_pair {
     uint64_t left_id, right_id, epoch; /* of the left one */
 };
 size_t plan_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out, size_t max);
+/* The same of databases that are merged soon, which plan_merges leaves out. */
+size_t plan_database_merges(const struct plan_input *in, struct plan_pair *out, size_t max);
+bool plan_merges_soon(const struct plan_input *in, const struct catalog_table *t);
+/* Of such a database: will p and the next partition be merged, once both are at rest and no load is under way in them? */
+bool plan_will_join_next(const struct plan_input *in, const struct catalog_table *t, const struct catalog_partition *p);
+bool plan_pair_is_crossed(const struct plan_input *in, const struct plan_pair *pair); /* by most of its commits */
 /* Those of them that only a tenant kept apart which has been unassigned: people have asked for that, so nobody waits. */
 size_t plan_tenant_merges(const struct plan_input *in, const struct plan_bounds *split, struct plan_pair *out,
                           size_t max);

@@ -1,7 +1,9 @@
 /* plan_split.c - decides which partitions are split and where, and when a split has ended.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/mutation.h"
 #include "cluster/control/leads.h"
 #include "cluster/plan/plan_colocate.h"
+#include "model/catalog/catalog_database.h"
 
 enum plan_split plan_split_state(const struct plan_input *in, const struct catalog_partition *p)
 {
@@ -39,13 +41,20 @@ static struct point middle_of(const struct catalog_partition *p, const struct pl
 static bool should_split(const struct catalog_partition *p, const struct plan_report *r, const struct plan_bounds *b,
                          struct plan_step *out)
 {
+    bool saturated = r->thread_permille >= PLAN_SATURATED_PERMILLE;
     const struct {
         uint64_t has, bound;
         struct point at;
-    } reasons[] = {{r->load, b->load, r->cut}, {r->bytes, b->bytes, r->half}, {r->keys, b->keys, middle_of(p, r)}};
+        bool saturated;
+    } reasons[] = {{r->load, b->load, r->cut},
+                   {saturated || MUTATION("split_with_room") ? r->busy : 0, b->busy_us, r->cut, true},
+                   {r->bytes, b->bytes, r->half},
+                   {r->bytes - MIN(r->history_bytes, r->bytes), b->live_bytes, r->half},
+                   {r->keys, b->keys, middle_of(p, r)}};
     for (size_t i = 0; i < ARRAY_COUNT(reasons); i++) {
         if (reasons[i].bound == 0 || reasons[i].has <= reasons[i].bound || !inside(p, &reasons[i].at)) continue;
-        *out = (struct plan_step){p->id, p->epoch, reasons[i].at, (double)reasons[i].has / (double)reasons[i].bound};
+        *out = (struct plan_step){p->id, p->epoch, reasons[i].at, (double)reasons[i].has / (double)reasons[i].bound,
+                                  reasons[i].saturated};
         return true;
     }
     return false;
@@ -66,7 +75,13 @@ static void split_for_colocated(const struct plan_input *in, const struct plan_f
     }
 }
 
-size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds, struct plan_step *out, size_t max)
+const struct plan_bounds *plan_bounds_of(const struct plan_input *in, const struct catalog_table *t,
+                                         const struct plan_bounds *usual)
+{
+    return in->databases != NULL && catalog_is_database(in->catalog, t) ? &in->databases->split : usual;
+}
+
+size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual, struct plan_step *out, size_t max)
 {
     const struct catalog *c = in->catalog;
     size_t n = 0, room = c->map.split < SPLITS_AT_ONCE ? SPLITS_AT_ONCE - c->map.split : 0;
@@ -77,11 +92,13 @@ size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds
     size_t most = MIN((size_t)PARTITIONS_A_NODE * MAX(plan_up_nodes(c), 1) + of_tenants, CATALOG_PARTITIONS_MAX);
     max = MIN(max, MIN(room, most - MIN(catalog_count(c) + c->map.split, most)));
     struct plan_followers followers = {0};
+    const struct plan_bounds *bounds = usual;
     bool may = false;
     for (struct catalog_at at = {0}; max != 0 && catalog_each(c, &at, &p);) {
         if (p.table != table) {
             const struct catalog_table *t = catalog_table_of_rows(c, p.table);
             may = catalog_may_split(c, t) && catalog_base(c, t) == NULL;
+            bounds = plan_bounds_of(in, t, usual);
             plan_followers_find(&followers, c, t);
             table = p.table;
         }

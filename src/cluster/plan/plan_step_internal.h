@@ -48,6 +48,9 @@ struct planning {
     struct catalog_regions regions;
     unsigned lasting_nodes[CATALOG_REGIONS_MAX]; /* of each: those that stay and are not lost */
     struct home_goal goal;                       /* of the partition looked at */
+    bool
+        joins; /* … it is part of a database, and will be merged with a neighbour: the balancer leaves it beside that */
+    struct use_node *clients; /* … the node of its clients, if its leader may be there; else NULL */
 };
 
 struct step {
@@ -76,6 +79,14 @@ struct use_node *step_next_place(struct step *s, const struct catalog_replica *b
 /* What speaks against keeping a replica, the gravest first: its node can't be reached, it leaves, the replica should be elsewhere, it
  * stands in a crowd (`relief`: by how much that shrinks if it goes); its node has much. */
 double step_burden(const struct step *s, const struct catalog_replica *m, unsigned relief);
+
+/* ---- plan_clients.c ---- */
+
+/* For planning.clients; p->goal and p->joins are q's. r may be NULL. */
+struct use_node *clients_node_of(const struct planning *p, const struct catalog_partition *q,
+                                 const struct plan_report *r);
+/* The replica that should give way to one on the clients' node; NULL: none is needed there, or none may go. */
+struct catalog_replica *clients_replica_to_move(struct step *s);
 
 /* ---- plan_home.c ---- */
 

@@ -13,6 +13,7 @@ struct planner_job {
     struct leads reports;
     struct map freed;
     struct throttle throttle;
+    struct plan_databases databases;
     struct {
         enum plan_health health;
         bool reached;
@@ -46,7 +47,8 @@ static void run(struct env_job *job)
                             .ctx = j,
                             .freed = &j->freed,
                             .throttle = &j->throttle,
-                            .reaches = reaches};
+                            .reaches = reaches,
+                            .databases = &j->databases};
     /* More at a time where a plan costs more, and a new table at once; but the loop proposes them all in one turn. */
     size_t max = CHANGES_MIN + MIN(catalog_count(j->catalog) / 16, TABLE_PARTITIONS_MAX) +
                  MIN(j->catalog->map.unplaced, TABLE_PARTITIONS_MAX);
@@ -77,6 +79,7 @@ void planner_submit(struct env_worker *worker, struct env_loop *loop, const stru
                               .live_reports = reports,
                               .freed = map_copy(in->freed),
                               .throttle = *in->throttle,
+                              .databases = *in->databases,
                               .done = done,
                               .ctx = in->ctx};
     leads_snapshot_take(reports, &j->reports);

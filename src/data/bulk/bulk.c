@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/bulk/batch_sort.h"
+#include "data/bulk/split_internal.h"
 #include "data/data_internal.h"
 #include "model/txn/txn_bulk.h"
 
@@ -46,8 +47,10 @@ struct data_bulk {
     struct bulk_writer run;
     struct buf last; /* the key last put into a run */
     bool has_last;
-    struct point run_end;             /* of the run's partition, by this node's map */
-    uint64_t split_rows, split_bytes; /* in runs since the last split that was asked for */
+    struct point run_end;               /* of the run's partition, by this node's map */
+    uint64_t split_rows, split_bytes;   /* in runs since the last split that was asked for */
+    struct load_bounds bounds;          /* of the table's partitions */
+    struct load_boundaries *boundaries; /* NULL: it has asked for none, or has ended */
 
     unsigned in_flight;
     struct fiber *waiter;
@@ -77,11 +80,18 @@ struct data_bulk *data_bulk_open(struct data_session *s, const struct data_bulk_
     return b;
 }
 
+static void release_boundaries(struct data_bulk *b)
+{
+    load_boundaries_release(b->boundaries);
+    b->boundaries = NULL;
+}
+
 void data_bulk_close(struct data_bulk *b)
 {
     if (b == NULL) return;
     batch_sort_free(b->sorter);
     b->sorter = NULL;
+    release_boundaries(b);
     b->session = NULL;
     if (b->in_flight != 0) return; /* the last run's fiber comes back here */
     bulk_writer_deinit(&b->run);
@@ -252,9 +262,8 @@ static enum status close_run(struct data_bulk *b, struct error *err)
 /* Partitions are left with room to grow, but too large to be merged in pairs. */
 static bool is_split_due(const struct data_bulk *b)
 {
-    const struct data_options *limits = &b->data->options;
-    return b->start.n != 0 && ((limits->split_keys != 0 && b->split_rows >= limits->split_keys / 2) ||
-                               (limits->split_bytes != 0 && b->split_bytes >= limits->split_bytes / 2));
+    return b->start.n != 0 && ((b->bounds.keys != 0 && b->split_rows >= b->bounds.keys / 2) ||
+                               (b->bounds.bytes != 0 && b->split_bytes >= b->bounds.bytes / 2));
 }
 
 static void open_run(struct data_bulk *b, struct bytes key)
@@ -314,6 +323,7 @@ static enum status find_table(struct data_bulk *b, struct error *err)
 {
     enum status st = session_permit(b->session, b->options.table, TABLE_WRITE, err);
     if (st == ST_OK) st = table_ref_of(b->data, b->options.table, &b->table, err);
+    if (st == ST_OK) b->bounds = load_bounds_of(b->data, b->table.id);
     if (st != ST_OK || b->table.by.kind == ORDERED) return st;
     return error_set(err, ST_UNSUPPORTED, "only a table that is ordered by whole keys can be loaded in bulk");
 }
@@ -322,11 +332,8 @@ static enum status find_table(struct data_bulk *b, struct error *err)
 static void count_added(struct data_bulk *b, size_t bytes)
 {
     uint64_t large = RUN_RATIO_MAX / 2 * (uint64_t)b->run_bytes_max;
-    const struct data_options *limits = &b->data->options;
-    if (b->added_bytes < large && b->added_bytes + bytes >= large && (limits->split_keys | limits->split_bytes) != 0) {
-        data_split_soon(b->data, b->table.id, buf_view(&b->start));
-        data_split_soon(b->data, b->table.id, buf_view(&b->end));
-    }
+    if (b->added_bytes < large && b->added_bytes + bytes >= large && (b->bounds.keys | b->bounds.bytes) != 0)
+        b->boundaries = load_boundaries_ask(b->data, &b->table, buf_view(&b->start), buf_view(&b->end));
     b->added_bytes += bytes;
 }
 
@@ -355,5 +362,6 @@ enum status data_bulk_finish(struct data_bulk *b, struct error *err)
     if (st == ST_OK) st = close_run(b, err);
     if (st == ST_OK) st = await_runs(b, 0, err);
     if (st == ST_OK) data_see(b->session, b->latest);
+    release_boundaries(b);
     return st;
 }

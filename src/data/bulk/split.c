@@ -1,9 +1,12 @@
 /* split.c - splits a table ahead of the keys that are about to be loaded.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/bulk/bulk.h"
-#include "data/data_internal.h"
+#include "data/bulk/split_internal.h"
 #include "model/catalog/catalog.h"
+#include "model/catalog/catalog_database.h"
+#include "replica/load/demand.h"
 
 #define TRY_FOR_NS (10 * NS_PER_S)
 #define PAUSE_NS   (50 * NS_PER_MS)
@@ -48,4 +51,60 @@ void data_split_soon(struct data *d, uint32_t table, struct bytes key)
     struct wanted_split w = {d, table};
     place_of((struct partitioner){.kind = ORDERED}, key, &w.at);
     if (!d->stopping && key.n != 0) data_spawn(d, split, mem_copy(&w, sizeof w));
+}
+
+/* ---- the boundaries of a load ----
+ *
+ * A database's partition is not merged while it receives runs. A load may send none for minutes, while it sorts or waits for its
+ * client, so it also sends empty ones. Their deadline has passed, so they change nothing. If the loading node dies, they just end. */
+
+struct load_boundaries {
+    struct data *data;
+    struct txn_address start;
+    struct env_timer timer;
+};
+
+static bool is_database(struct data *d, uint32_t table)
+{
+    return catalog_is_database(gate_catalog(d->gate), gate_table(d->gate, table));
+}
+
+struct load_bounds load_bounds_of(struct data *d, uint32_t table)
+{
+    const struct data_options *o = &d->options;
+    return is_database(d, table) ? (struct load_bounds){o->database_split_keys, o->database_split_bytes}
+                                 : (struct load_bounds){o->split_keys, o->split_bytes};
+}
+
+static void send_empty_run(struct env_timer *timer)
+{
+    struct load_boundaries *boundaries = CONTAINER_OF(timer, struct load_boundaries, timer);
+    struct call call;
+    if (boundaries->data->stopping || MUTATION("load_falls_silent")) return;
+    call_init(&call, &boundaries->start, TXN_OP_RUN, (struct txn_header){.owner = 1});
+    call.request.op_flags |= OP_BACKGROUND;
+    buf_put_varint(&call.request.body, 0); /* the deadline */
+    buf_put_varint(&call.request.body, 0); /* the size of its rows */
+    call_send(boundaries->data, &call);
+    env_timer_start(timer, DEMAND_LOAD_NS / 3);
+}
+
+struct load_boundaries *load_boundaries_ask(struct data *d, const struct table_ref *table, struct bytes start,
+                                            struct bytes end)
+{
+    data_split_soon(d, table->id, start);
+    data_split_soon(d, table->id, end);
+    if (start.n == 0 || !d->options.databases_merge_soon || !is_database(d, table->id)) return NULL;
+    struct point at = table_point(table, start);
+    struct load_boundaries *boundaries = mem_alloc(sizeof *boundaries);
+    *boundaries = (struct load_boundaries){d, table_address(table, &at)};
+    env_timer_init(data_loop(d), &boundaries->timer, send_empty_run);
+    env_timer_start(&boundaries->timer, 0);
+    return boundaries;
+}
+
+void load_boundaries_release(struct load_boundaries *boundaries)
+{
+    if (boundaries != NULL) env_timer_stop(&boundaries->timer);
+    mem_free(boundaries);
 }

@@ -8,6 +8,7 @@
 #define CAIRN_DATA_BULK_TRANSFER_H
 
 #include "data/data.h"
+#include "model/catalog/catalog_database.h"
 
 struct catalog;
 struct catalog_table;
@@ -20,7 +21,7 @@ uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct ca
 
 /* This one has a value from the first write of a restore to its last. It begins with the prefix if all data, or the
  * default database, is being restored. */
-#define DATA_RESTORE_SETTING "restore-unfinished"
+#define DATA_RESTORE_SETTING CATALOG_RESTORE_SETTING
 #define DATA_RESTORING_ALL   "all "
 /* Then jobs and expiry must wait, because rows, index entries and users are not all there yet. Does not block. */
 bool data_is_being_restored(struct data *d);

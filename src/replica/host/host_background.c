@@ -3,6 +3,7 @@
  *
  * A request waits before anything has been decided about it, and is then submitted anew. So whatever happens to its partition
  * meanwhile, it is treated as one that arrived late. */
+#include "model/txn/txn.h"
 #include "replica/host/host_internal.h"
 
 #define HELD_MAX_NS NS_PER_S /* far below the time after which a router gives up */
@@ -38,6 +39,7 @@ bool host_background_takes(const struct replica_request *q)
 enum status host_background_submit(struct replica *r, struct replica_request *q)
 {
     struct host *h = r->host;
+    if (get_u16(q->op.p + 1) == TXN_OP_RUN) replica_note_run(r);
     if (list_empty(&h->background.held) && background_may_begin(&h->background.budget, host_now(h))) return begin(r, q);
     if (h->background.held_bytes + q->op.n > h->limits.pending_bytes_max) return ST_OVERLOADED;
     h->background.held_bytes += q->op.n;

@@ -16,7 +16,7 @@ struct durable {
     uint32_t table;
     struct point lo, hi;
     uint64_t applied; /* as the engine has it on disk; 0: unknown */
-    uint64_t bytes;
+    uint64_t bytes, history_bytes;
 };
 
 struct flush_job {
@@ -50,15 +50,23 @@ static uint64_t read_durable(struct engine *e, const struct durable *d)
     return as_of.applied;
 }
 
-uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *lo, const struct point *hi)
+static void measure(struct engine *e, struct durable *d)
 {
     struct row_ranges rows;
-    uint64_t bytes = 0;
-    row_ranges_init(&rows, table, lo, hi);
-    for (unsigned i = 0; i < rows.n; i++)
-        bytes += engine_range_bytes(e, buf_view(&rows.at[i].lo), buf_view(&rows.at[i].hi));
+    row_ranges_init(&rows, d->table, &d->lo, &d->hi);
+    for (const struct row_range *range = rows.at; range < rows.at + rows.n; range++) {
+        uint64_t bytes = engine_range_bytes(e, buf_view(&range->lo), buf_view(&range->hi));
+        d->bytes += bytes;
+        if (space_is_history(range->space)) d->history_bytes += bytes;
+    }
     row_ranges_deinit(&rows);
-    return bytes;
+}
+
+uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *lo, const struct point *hi)
+{
+    struct durable d = {.table = table, .lo = *lo, .hi = *hi};
+    measure(e, &d);
+    return d.bytes;
 }
 
 static void flush_run(struct env_job *job)
@@ -70,7 +78,7 @@ static void flush_run(struct env_job *job)
     for (size_t i = 0; f->status == ST_OK && i < f->count; i++) {
         struct durable *d = &f->replicas[i];
         d->applied = read_durable(f->host->engine, d);
-        d->bytes = host_range_bytes(f->host->engine, d->table, &d->lo, &d->hi);
+        measure(f->host->engine, d);
     }
 }
 
@@ -93,7 +101,7 @@ bool host_log_pressed(const struct host *h)
  * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. */
 static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
 {
-    uint64_t through = MIN(MIN(r->durable_applied, r->applied), r->retain_index);
+    uint64_t through = MIN(MIN(r->durable_applied, r->applied), snapshot_retained(r));
     if (view->role != RAFT_LEADER || host_log_pressed(r->host)) return through;
     for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
         struct raft_progress p;
@@ -146,6 +154,7 @@ static void flush_done(struct env_job *job)
         r->durable_applied = MAX(r->durable_applied, f->replicas[i].applied);
         if (r->bytes != f->replicas[i].bytes) host_wake(r); /* it is news */
         r->bytes = f->replicas[i].bytes;
+        if (replica_is_of_database(r)) replica_cuts(r)->history_bytes = f->replicas[i].history_bytes;
         if (r->split_index != 0 && r->split_index <= r->durable_applied) {
             r->split_index = 0;
             merge_tick(r, h->flushed_ns);          /* clients wait for it */

@@ -20,6 +20,7 @@
 #include "replica/host/background.h"
 #include "replica/host/host.h"
 #include "replica/host/host_space.h"
+#include "replica/load/demand.h"
 #include "replica/repair/pace.h"
 #include "replica/txn/recent_deletes.h"
 #include "table/place.h"
@@ -124,13 +125,15 @@ struct half {
     uint32_t table;
     struct partitioner by;
     struct point lo, hi;
-    uint64_t for_bytes; /* replica.bytes when the search began */
+    bool live_only;     /* superseded rows do not count */
+    uint64_t for_bytes; /* the partition's size when the search began */
     uint64_t total;     /* between lo and hi */
     struct point at;    /* the best cut so far, … */
     uint64_t smaller;   /* … and the bytes of its smaller part */
 };
 
 struct cuts {
+    uint64_t history_bytes; /* of a database's partition: the part of replica.bytes that is superseded rows */
     struct middle middle;
     struct half half;
 };
@@ -317,9 +320,8 @@ struct replica {
 
     struct snapshot_send *sends; /* each leads to the next */
     struct snapshot_receive *receive;
-    uint64_t held_ns;      /* since when copies_held is so, or is not */
-    uint64_t retain_index; /* entries above are kept for a snapshot under way; UINT64_MAX: none */
-    uint64_t retired_for;  /* the partition that took its rows over; 0: none did */
+    uint64_t held_ns;     /* since when copies_held is so, or is not */
+    uint64_t retired_for; /* the partition that took its rows over; 0: none did */
 
     struct link admit_link; /* in a list of host.admission[admit_class], unless ADMIT_IDLE */
     uint64_t admitted_ns;
@@ -328,6 +330,7 @@ struct replica {
     struct link applied_link; /* in host.applied: its applied row has to be put before the next engine batch */
     uint64_t asked_ns;        /* when the last request came, or the last entry with ops */
     struct load load;
+    struct demand *demand;      /* NULL: it does not lead a partition of a database */
     struct link loaded;         /* in host.loaded */
     struct replica_share share; /* its part of the host's totals */
     store_addr_t *watched;      /* stores of its members: they are in liveness because of this replica */
@@ -534,6 +537,10 @@ void host_flush_soon(struct host *h);    /* what was put into the rows has to be
 void host_flush_erased(struct host *h);  /* keys were deleted by range: their space comes back only after a flush */
 /* About what the rows of the points take on disk. On workers. */
 uint64_t host_range_bytes(struct engine *e, uint32_t table, const struct point *lo, const struct point *hi);
+static inline bool space_is_history(unsigned space)
+{
+    return space == SPACE_HISTORY || space == SPACE_ELEMENT_HISTORY || space == SPACE_CHANGE;
+}
 void host_write_rows(struct host *h); /* gives the dirty rows to the engine; if that is busy, the next tick does */
 void host_flush_if_due(struct host *h, uint64_t now); /* host_flush.c */
 void host_note_unflushed(struct replica *r);          /* it may have applied something: the next flush looks at it */
@@ -627,6 +634,8 @@ enum status replica_run_read(const struct op *op, struct op_view *view, hlc_t re
                              struct buf *result);
 
 /* replica_lead.c */
+bool replica_is_of_database(const struct replica *r);
+void replica_note_run(struct replica *r);                                          /* a bulk load has sent a run */
 struct op_counters replica_served_counters(const struct replica *r);               /* of what is served, for reads */
 bool replica_read_leased(struct replica *r, const struct op *op, struct buf *out); /* replica_read_now, not counted */
 enum status replica_enqueue(struct replica *r, struct replica_request *q);         /* the last step of replica_submit */
@@ -741,6 +750,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f);
 void request_tick(struct host *h, uint64_t now); /* tells other nodes' gates what is being worked at */
 /* snapshot.c */
 bool snapshot_sends(const struct replica *r);        /* rows to any member */
+uint64_t snapshot_retained(const struct replica *r); /* the log keeps the entries above this index for such members */
 void snapshot_start(struct replica *r, uint64_t to); /* for a member that was just heard from */
 void snapshot_on_chunk(struct host *h, const struct mesh_frame *f);
 void snapshot_on_ack(struct host *h, const struct mesh_frame *f);

@@ -147,9 +147,20 @@ static void sample_transaction(const struct sample *p, const struct op *op)
     }
     struct reader items = reader_of(txn_items_of(op->opcode, body, &makes_record));
     uint64_t writes = 0;
-    for (size_t i = 0; i < HOT_KEYS_OF_OP && txn_item_get(&items, &item); i++)
-        if (txn_item_writes(item.kind) && rng_below(&p->hot->rng, ++writes) == 0) place_of(p->by, item.key, &at);
-    if (writes != 0) add_load(p, &at, false);
+    struct bytes first = {0}, last = {0};
+    for (size_t i = 0; i < HOT_KEYS_OF_OP && txn_item_get(&items, &item); i++) {
+        if (!txn_item_writes(item.kind)) continue;
+        if (writes == 0 || bytes_compare(item.key, first) < 0) first = item.key;
+        if (bytes_compare(item.key, last) > 0) last = item.key;
+        if (rng_below(&p->hot->rng, ++writes) == 0) place_of(p->by, item.key, &at);
+    }
+    if (writes == 0) return;
+    add_load(p, &at, false);
+    if (p->by.kind != ORDERED) return;
+    struct load_commit commit = {p->now_ns, p->table};
+    place_of(p->by, first, &commit.first);
+    place_of(p->by, last, &commit.last);
+    load_units_add_commit(&p->hot->units, &commit, hash_u64(p->now_ns));
 }
 
 /* So many samples are taken that they are near HOT_SAMPLES in a period under load, and all requests if they are few. */

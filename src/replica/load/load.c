@@ -164,6 +164,7 @@ struct load_cut load_cut(const uint32_t *slots, uint32_t lo, uint32_t hi)
 void load_units_deinit(struct load_units *u)
 {
     mem_free(u->samples);
+    mem_free(u->commits);
     *u = (struct load_units){0};
 }
 
@@ -173,6 +174,46 @@ void load_units_add(struct load_units *u, uint64_t now_ns, uint32_t table, const
     if (u->samples == NULL) u->samples = mem_alloc(LOAD_UNITS * sizeof *u->samples);
     size_t i = u->count < LOAD_UNITS ? u->count++ : random % LOAD_UNITS;
     u->samples[i] = (struct load_unit){now_ns, table, reads, *at};
+}
+
+void load_units_add_commit(struct load_units *u, const struct load_commit *commit, uint64_t random)
+{
+    if (u->commits == NULL) u->commits = mem_alloc(LOAD_COMMITS * sizeof *u->commits);
+    u->commits[u->commit_count < LOAD_COMMITS ? u->commit_count++ : random % LOAD_COMMITS] = *commit;
+}
+
+/* The recent commits of one partition, and how many of them a rising cut has reached. */
+struct crossings {
+    const struct point *firsts[LOAD_COMMITS], *lasts[LOAD_COMMITS]; /* both sorted */
+    size_t count, begun, ended;
+};
+
+static int by_place(const void *a, const void *b)
+{
+    return point_compare(*(const struct point *const *)a, *(const struct point *const *)b);
+}
+
+static void crossings_init(struct crossings *c, const struct load_units *u, uint64_t now_ns, uint32_t table,
+                           const struct point *lo, const struct point *hi)
+{
+    c->count = c->begun = c->ended = 0;
+    for (size_t i = 0; i < u->commit_count; i++) {
+        const struct load_commit *s = &u->commits[i];
+        if (s->table != table || s->at_ns + LOAD_UNITS_NS < now_ns || !point_in(&s->first, lo, hi)) continue;
+        c->firsts[c->count] = &s->first;
+        c->lasts[c->count++] = &s->last;
+    }
+    qsort(c->firsts, c->count, sizeof *c->firsts, by_place);
+    qsort(c->lasts, c->count, sizeof *c->lasts, by_place);
+}
+
+/* The cuts of successive calls must not fall. */
+static bool few_cross(struct crossings *c, const struct point *cut)
+{
+    while (c->begun < c->count && point_compare(c->firsts[c->begun], cut) < 0) c->begun++;
+    while (c->ended < c->count && point_compare(c->lasts[c->ended], cut) < 0) c->ended++;
+    ASSERT(c->ended <= c->begun);
+    return 5 * (c->begun - c->ended) <= c->count || MUTATION("split_ignores_crossings");
 }
 
 enum period { EARLIER, LATER, PERIODS };
@@ -202,8 +243,8 @@ static uint32_t larger_part(uint64_t below, uint64_t total) { return permille(MA
 /* With rising keys, any cut that divides one period's load leaves all of the other's on one side. Beside other
  * load, a cut within a run of rising keys may look even, but the run has passed it for good. There the units on both sides were
  * seen in one period only, so a cut must lie between samples of both periods. */
-struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
-                               const struct point *hi)
+static struct load_cut cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
+                                 const struct point *hi, struct crossings *crossings)
 {
     struct found_unit found[LOAD_UNITS];
     struct load_cut out = {.kind = LOAD_CUT_UNKNOWN};
@@ -234,6 +275,10 @@ struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint
             bool lasts = worst <= LOAD_CUT_MOST && found[i - 1].period != found[i].period;
             if (MUTATION("rising_keys_split")) lasts = overall <= LOAD_CUT_MOST;
             best_overall = MIN(best_overall, overall);
+            if (lasts && crossings != NULL) {
+                struct point at = point_between(&found[i - 1].unit->at, &s->at);
+                lasts = few_cross(crossings, &at);
+            }
             if (lasts && overall < best) {
                 best = overall;
                 best_below = below[EARLIER] + below[LATER];
@@ -253,6 +298,20 @@ struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint
     out.at = point_between(&found[cut - 1].unit->at, &found[cut].unit->at);
     out.lower_permille = permille(best_below, total);
     return out;
+}
+
+struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
+                               const struct point *hi)
+{
+    return cut_units(u, now_ns, table, lo, hi, NULL);
+}
+
+struct load_cut load_cut_uncrossed(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
+                                   const struct point *hi)
+{
+    struct crossings crossings;
+    crossings_init(&crossings, u, now_ns, table, lo, hi);
+    return cut_units(u, now_ns, table, lo, hi, &crossings);
 }
 
 size_t load_heaviest(const uint32_t *slots, uint32_t lo, uint32_t hi, struct load_slot *out, size_t max)

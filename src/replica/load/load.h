@@ -82,14 +82,23 @@ struct load_unit {
     uint32_t table, reads; /* reads: that it stands for */
     struct point at;
 };
+#define LOAD_COMMITS 512u /* likewise */
+struct load_commit {
+    uint64_t at_ns;
+    uint32_t table;
+    struct point first, last; /* of the keys that it writes */
+};
 /* All zero is empty. */
 struct load_units {
     struct load_unit *samples; /* LOAD_UNITS of them, once there is one */
     size_t count;
+    struct load_commit *commits; /* LOAD_COMMITS of them, once there is one */
+    size_t commit_count;
 };
 void load_units_deinit(struct load_units *u);
 void load_units_add(struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *at, uint32_t reads,
                     uint64_t random);
+void load_units_add_commit(struct load_units *u, const struct load_commit *commit, uint64_t random);
 
 /* ---- decisions ---- */
 
@@ -115,6 +124,9 @@ struct load_cut load_cut(const uint32_t *slots, uint32_t lo, uint32_t hi);
  * the later half of the samples. */
 struct load_cut load_cut_units(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
                                const struct point *hi);
+/* … and at most a fifth of the commits may write on both sides of it: each of those would cost six log entries instead of one. */
+struct load_cut load_cut_uncrossed(const struct load_units *u, uint64_t now_ns, uint32_t table, const struct point *lo,
+                                   const struct point *hi);
 
 /* The heaviest slots of [lo, hi), the heaviest first; those without load are left out. Returns how many. */
 struct load_slot {

@@ -69,6 +69,13 @@ struct snapshot_send {
 
 bool snapshot_sends(const struct replica *r) { return r->sends != NULL; }
 
+uint64_t snapshot_retained(const struct replica *r)
+{
+    uint64_t index = UINT64_MAX;
+    for (const struct snapshot_send *s = r->sends; s != NULL; s = s->next) index = MIN(index, s->index);
+    return index;
+}
+
 /* The bound is for each partition that copies. */
 static void share_rate(struct host *h) { pace_set_bound(&h->copies_out, h->copy_rate * MAX(h->stats.copying, 1)); }
 
@@ -110,9 +117,6 @@ static void send_free(struct snapshot_send *s)
     struct snapshot_send **at = &r->sends;
     while (*at != s) at = &(*at)->next;
     *at = s->next;
-    r->retain_index = UINT64_MAX;
-    for (const struct snapshot_send *o = r->sends; o != NULL; o = o->next)
-        r->retain_index = MIN(r->retain_index, o->index);
     engine_snapshot_release(r->host->engine, s->snapshot);
     r->host->snapshots--;
     if (!snapshot_sends(r)) r->host->stats.copying--;
@@ -330,7 +334,6 @@ void snapshot_start(struct replica *r, uint64_t to)
     if (!snapshot_sends(r)) h->stats.copying++;
     r->sends = s;
     share_rate(h);
-    r->retain_index = MIN(r->retain_index, s->index);
     h->snapshots++;
     raft_snapshot_begun(r->raft, to, s->index, s->term);
     send_next(s);

@@ -5,6 +5,7 @@
  * ordered one the bytes of a unit, one after the other. */
 #include "base/mutation.h"
 #include "replica/host/host_internal.h"
+#include "replica/reshape/cuts.h"
 
 #define EVEN_ONE_IN  32 /* a cut whose parts differ by so little of the whole ends the search */
 #define AGAIN_ONE_IN 8  /* it is searched again when the partition has changed by so much of the bound */
@@ -16,7 +17,8 @@ static uint64_t bytes_below(const struct half *h, const struct point *at)
     uint64_t bytes = 0;
     row_ranges_init(&rows, h->table, &h->lo, at);
     for (const struct row_range *r = rows.at; r < rows.at + rows.n; r++)
-        if (r->space != SPACE_CHANGE) bytes += engine_range_bytes(h->engine, buf_view(&r->lo), buf_view(&r->hi));
+        if (r->space != SPACE_CHANGE && !(h->live_only && space_is_history(r->space)))
+            bytes += engine_range_bytes(h->engine, buf_view(&r->lo), buf_view(&r->hi));
     row_ranges_deinit(&rows);
     return bytes;
 }
@@ -79,22 +81,32 @@ static void searched(struct env_job *job)
     if (!r->dropped && !r->host->closing) r->host->options.changed(r->host->options.ctx, r);
 }
 
-static bool is_current(const struct half *h, const struct replica *r, uint64_t bound)
+uint64_t replica_history_bytes(const struct replica *r)
 {
-    uint64_t change = MAX(r->bytes, h->for_bytes) - MIN(r->bytes, h->for_bytes);
+    return r->cuts != NULL ? MIN(r->cuts->history_bytes, r->bytes) : 0;
+}
+
+static bool is_current(const struct half *h, const struct replica *r, uint64_t bytes, uint64_t bound)
+{
+    uint64_t change = MAX(bytes, h->for_bytes) - MIN(bytes, h->for_bytes);
     return point_equal(&h->hi, &r->hi) && change <= bound / AGAIN_ONE_IN;
 }
 
-struct point replica_half(struct replica *r)
+static struct point find_half(struct replica *r, uint64_t bound, bool live_only)
 {
     const struct point none = {0};
     struct host *host = r->host;
-    uint64_t bound = host->limits.split_bytes, least = MUTATION("split_off_anything") ? 0 : bound / 4;
-    if (bound == 0 || r->bytes <= bound || r->table == TABLE_CATALOG || host->closing) return none;
+    uint64_t least = MUTATION("split_off_anything") ? 0 : bound / 4;
+    uint64_t bytes = r->bytes - (live_only ? replica_history_bytes(r) : 0);
+    if (bound == 0 || bytes <= bound || r->table == TABLE_CATALOG || host->closing) return none;
     if (r->counters.keys == 0) return none; /* these bytes were deleted; the halves would be merged again */
     struct half *h = &replica_cuts(r)->half;
     if (h->searching) return none;
-    if (is_current(h, r, bound)) return h->smaller >= least ? h->at : none;
+    if (h->live_only == live_only && is_current(h, r, bytes, bound)) {
+        /* History is first measured by a flush, so until then `bytes` includes it. The search's own total does not. */
+        bool is_large = !live_only || h->total > bound - bound / AGAIN_ONE_IN;
+        return is_large && h->smaller >= least ? h->at : none;
+    }
     *h = (struct half){.job = {.run = search, .done = searched},
                        .replica = r,
                        .searching = true,
@@ -103,8 +115,16 @@ struct point replica_half(struct replica *r)
                        .by = r->by,
                        .lo = r->lo,
                        .hi = r->hi,
-                       .for_bytes = r->bytes};
+                       .live_only = live_only,
+                       .for_bytes = bytes};
     r->jobs++;
     host_submit(host, &h->job);
     return none;
+}
+
+struct point replica_half(struct replica *r) { return find_half(r, r->host->limits.split_bytes, false); }
+
+struct point replica_live_half(struct replica *r, uint64_t bound_bytes)
+{
+    return find_half(r, bound_bytes, !MUTATION("history_counts_for_splits"));
 }

@@ -277,6 +277,11 @@ static void withdraw(struct host *h, struct replica *r, const struct mesh_frame 
     }
 }
 
+static void note_sender(struct replica *r, const struct mesh_frame *f)
+{
+    if (r->demand != NULL) demand_note_sender(r->demand, f->from_node);
+}
+
 void request_on_frame(struct host *h, const struct mesh_frame *f)
 {
     struct request_head q;
@@ -317,6 +322,7 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
             p.seen_before = replica_begins_before(r, &q.at);
             p.result = buf_view(&h->scratch);
             drop_if_no_room(h, &p);
+            note_sender(r, f);
         } else {
             struct remote *m = mem_zalloc(sizeof *m);
             m->host = h;
@@ -344,8 +350,10 @@ void request_on_frame(struct host *h, const struct mesh_frame *f)
                                                   .waited_ms = q.waited_ms,
                                                   .consistency = q.consistency,
                                                   .done = remote_done};
+            bool counts = (q.kind == REPLICA_READ || q.kind == REPLICA_WRITE) && !op_is_background(kept);
             enum status st = replica_submit(r, &m->request);
             if (st == ST_OK) {
+                if (counts) note_sender(r, f);
                 list_push_back(&h->remotes, &m->link);
                 if (q.kind == REPLICA_AWAIT) map_set(&h->remote_awaits, m->await_key = await_key(f, &q), m);
                 return;

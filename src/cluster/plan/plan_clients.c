@@ -1,0 +1,48 @@
+/* plan_clients.c - may a database's leader, or a replica for it, go to the node of its clients?
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Drains, homes and zones come first. The parts of a database that was split for its size or load stay on different nodes, or one
+ * application would draw them all back to its own. */
+#include "base/mutation.h"
+#include "cluster/plan/plan_step_internal.h"
+
+#define CLIENTS_USE_MAX 1.5 /* a node gets replicas for its clients until it has so many times its share of the data */
+
+static bool leads_another_part(const struct catalog *c, const struct catalog_partition *q, uint64_t node_id)
+{
+    struct catalog_partition other;
+    for (struct catalog_at at = {0}; catalog_each_of(c, q->table, &at, &other);)
+        for (size_t i = 0; other.id != q->id && i < other.count; i++)
+            if (node_of(&other.replicas[i]) == node_id && plan_leads(&other, &other.replicas[i])) return true;
+    return false;
+}
+
+struct use_node *clients_node_of(const struct planning *p, const struct catalog_partition *q,
+                                 const struct plan_report *r)
+{
+    struct use_node *n = r != NULL && !p->joins ? use_node(&p->use, r->demand.clients_node) : NULL;
+    if (n == NULL || !use_may_get(n) || use_is_slow(n) || n->barred) return NULL;
+    bool has_home = p->goal.voters != 0 && p->goal.region >= 0;
+    if (has_home && n->named_region != p->goal.region && !MUTATION("clients_before_home")) return NULL;
+    return leads_another_part(p->in->catalog, q, n->id) ? NULL : n;
+}
+
+/* A copy costs more than an election, so the clients must have stayed for a minute. */
+struct catalog_replica *clients_replica_to_move(struct step *s)
+{
+    const struct planning *p = s->p;
+    const struct use_node *to = p->clients;
+    struct catalog_partition *q = &s->to;
+    struct catalog_replica *best = NULL;
+    if (to == NULL || s->r->demand.clients_seconds < DEMAND_SECONDS_MAX || q->count < 2) return NULL;
+    for (struct catalog_replica *m = q->replicas; m < q->replicas + q->count; m++) {
+        const struct use_node *from = holder_of(p, m);
+        if (from == NULL || from == to || m->roles == 0) return NULL;
+        if (m->roles != RAFT_VOTER || plan_leads(q, m)) continue;
+        if (p->goal.voters != 0 && from->named_region != to->named_region) continue;
+        if (use_crowd(&p->use, q, m, to->zone) > use_crowd(&p->use, q, m, from->zone)) continue;
+        if (use_size(to) + s->w.size * to->per_size > MAX(CLIENTS_USE_MAX, use_size(from) + USE_GAIN_MIN)) continue;
+        if (best == NULL || step_burden(s, m, 0) > step_burden(s, best, 0)) best = m;
+    }
+    return best;
+}
