@@ -1,5 +1,6 @@
 """Asks PostgreSQL or Cairn, in a form in which their answers can be compared."""
 # SPDX-License-Identifier: Apache-2.0
+import io
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -27,9 +28,15 @@ class Answer:
 
 
 def ask(connection: Any, sql: str, ordered: bool = True) -> Answer:
-    """Floats are cut to 12 digits: a sum depends on the order of its terms."""
+    """Floats are cut to 12 digits: a sum depends on the order of its terms.
+
+    The lines of a COPY FROM STDIN follow it in a comment, as in `COPY t FROM STDIN (FORMAT csv) -- 1,a 2,b`.
+    """
     with connection.cursor() as cursor:
         try:
+            if sql.startswith("COPY ") and " -- " in sql:
+                cursor.copy_expert(sql, io.StringIO("\n".join(sql.split(" -- ")[1].split())))
+                return Answer(tag=f"COPY {cursor.rowcount}")
             cursor.execute(sql)
         except psycopg2.Error as error:
             if error.pgcode is None:

@@ -598,7 +598,7 @@ static bool delete_batch(struct writing *writing, struct range_deletion *deletio
     for (size_t i = 0; i < doomed_count; i++) {
         switch (outcomes[i]) {
         case ROW_UPDATED:
-        case ROW_REPLACED: deletion->overtaken = true; break;
+        case ROW_LOST: deletion->overtaken = true; break;
         case ROW_UNCHANGED:
         case ROW_DELETED:
         case ROW_CHANGED_HERE:

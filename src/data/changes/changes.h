@@ -12,10 +12,6 @@
 /* Puts the writes of the open transaction into the change feed. Does not block. */
 void txn_feed_changes(struct data_session *s);
 
-/* Writes an empty value in the open transaction, so that the key's version tells others when it committed. Unlike data_put it is
- * no conflict, at any isolation level, that another transaction has done the same. */
-enum status data_touch(struct data_session *s, uint32_t table, struct bytes key, struct error *err);
-
 struct data_changes {
     uint32_t table;
     struct data_range range; /* of the keys that begin with range.lo */

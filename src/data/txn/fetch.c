@@ -322,7 +322,8 @@ static enum status read_own_write(struct txn *t, struct get *g, struct bytes key
         if (copy.n != 0) results_keep(g->fetch.results, &copy);
     }
     value->skipped = after_mark && g->fetch.lock != LOCK_NONE;
-    bool needs_stronger_lock = own.checks.lock != LOCK_NONE && own.checks.lock < g->fetch.lock;
+    bool needs_stronger_lock = (own.checks.lock != LOCK_NONE || g->flags & DATA_LOCK_WRITTEN) &&
+                               own.checks.lock < g->fetch.lock;
     if (own.write.kind == 0 || needs_stronger_lock)
         g->fetch.keys[g->fetch.count++] = (struct fetched){.key = key, .index = index};
     return ST_OK;

@@ -65,6 +65,7 @@ enum status fetch_choose_free(struct data_session *s, struct fetch *f, const str
     struct call c;
     enum status st = data_yield(s, err);
     if (st != ST_OK) return st;
+    s->txn->waits++; /* it never does, but from now on the lock views list the transaction (waits.c) */
     size_t asked = build_call(s, f, choice, &c);
     session_calls_run(s, &c, 1);
     st = c.status == ST_OK && c.answer.verdict == VERDICT_OK ? take_answer(s, f, asked, &c, err) : call_error(&c, err);

@@ -27,12 +27,12 @@ static bool visits_whole_table(struct data *d, uint32_t table)
 void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count)
 {
     struct txn *t = s->txn;
-    if (count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) ||
-        (t->announces != 0 && t->announces != table)) {
+    /* Also after a visit to the whole table: a statement that reads nothing would hear of the change only at its commit. */
+    if (t->announces == 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3) t->announces = table;
+    if (count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) || t->announces != table) {
         txn_changes_guarded(s, table);
         return;
     }
-    t->announces = table;
     for (size_t i = 0; i < count; i++) {
         struct range_check check = {.table = table, .kind = ITEM_GUARDED};
         buf_put_bytes(&check.lo, ranges[i].lo);

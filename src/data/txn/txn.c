@@ -303,12 +303,15 @@ enum status data_delete(struct data_session *s, uint32_t table, struct bytes key
     return write_key(s, table, key, (struct key_write){.kind = ITEM_DELETE}, err);
 }
 
-enum status data_touch(struct data_session *s, uint32_t table_id, struct bytes key, struct error *err)
+enum status data_overwrite(struct data_session *s, uint32_t table_id, struct bytes key, const struct bytes *value,
+                           struct error *err)
 {
     struct table_ref table;
+    struct key_write write = {.kind = ITEM_DELETE};
     ASSERT(s->txn != NULL);
-    enum status st = txn_table(s->txn, table_id, &table, err);
-    return st == ST_OK ? txn_add_write(s->txn, &table, key, &(struct key_write){.kind = ITEM_PUT}, err) : st;
+    if (value != NULL) write = (struct key_write){.kind = ITEM_PUT, .value = *value};
+    enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
+    return txn_end_call(s, false, st == ST_OK ? txn_add_write(s->txn, &table, key, &write, err) : st, err);
 }
 
 struct bytes txn_failed_key(const struct data_session *s) { return buf_view(&s->failed_key); }

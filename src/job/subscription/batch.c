@@ -172,11 +172,11 @@ static bool change_row(struct subscriber *s, const struct target *target, struct
     switch (outcome) {
     case ROW_UNCHANGED: break;
     case ROW_UPDATED:
-    case ROW_REPLACED: /* a local writer has come between. The source's change is for whichever row has the identity */
+    case ROW_DELETED:
+    case ROW_LOST: /* a local writer has come between. The source's change is for whichever row has the identity */
         if (row->values == NULL || !has_identity_of(target, change, row->values))
             return locking_start_again(s->txn, s->err);
         break;
-    case ROW_DELETED: return true;
     case ROW_CHANGED_HERE: return table_refuse_triggered_change(s->txn, row->key, s->err);
     case ROW_NOT_LOCKED: ASSERT(!"a subscription waits for its rows");
     }

@@ -1,14 +1,13 @@
 /* bind_merge.c - MERGE.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The join of source and target is computed once, as a WITH query would be. Each of its rows gives the number of the first WHEN
- * clause that applies, the target's key, and the whole new row. An ordinary DELETE, UPDATE and INSERT then each take theirs. */
+ * It is bound as an UPDATE of the join of source and target, in which each row also has the number of the first WHEN clause that
+ * applies (enum merge_expr). */
 #include "sql/bind/bind_policy.h"
 #include "sql/bind/binder_internal.h"
+#include "sql/catalog/routine.h"
 
 #define COMMAND(kind) PG_QUERY__CMD_TYPE__CMD_##kind
-
-enum { RESULT_COMMAND, RESULT_KEY, RESULT_ROW };
 
 struct merge {
     struct from_item *table;
@@ -63,111 +62,73 @@ static bool bind_when(struct binder *binder, struct merge *merge, const PgQuery_
     return true;
 }
 
-/* The value that the chosen clause has for a column of the new row, or with column -1 its command. */
+static unsigned event_of(const PgQuery__MergeWhenClause *clause)
+{
+    return clause->command_type == COMMAND(INSERT)   ? TRIGGER_INSERT
+           : clause->command_type == COMMAND(UPDATE) ? TRIGGER_UPDATE
+           : clause->command_type == COMMAND(DELETE) ? TRIGGER_DELETE
+                                                     : 0;
+}
+
+static unsigned events_of(const PgQuery__MergeStmt *syntax)
+{
+    unsigned events = 0;
+    for (size_t i = 0; i < syntax->n_merge_when_clauses; i++)
+        events |= event_of(syntax->merge_when_clauses[i]->merge_when_clause);
+    return events;
+}
+
+/* The value that the chosen clause has for a column of the new row, or with column -1 its event. */
 static struct expr *chosen(struct binder *binder, const PgQuery__MergeStmt *syntax, const struct merge *merge,
                            struct expr *choice, int column)
 {
     uint32_t type = column < 0 ? TYPE_INT4 : merge->table->relation->columns[column].type;
     struct expr_list args = {0};
     for (size_t i = 0; i < syntax->n_merge_when_clauses; i++) {
-        if (column >= 0 && merge->rows[i].count == 0) continue;
+        unsigned event = event_of(syntax->merge_when_clauses[i]->merge_when_clause);
+        if (column >= 0 ? merge->rows[i].count == 0 : event == 0) continue;
         expr_list_add(binder->builder, &args, equals(binder, choice, i));
-        expr_list_add(binder->builder, &args,
-                      column >= 0 ? merge->rows[i].items[column]
-                                  : number(binder, syntax->merge_when_clauses[i]->merge_when_clause->command_type));
+        expr_list_add(binder->builder, &args, column >= 0 ? merge->rows[i].items[column] : number(binder, event));
     }
     expr_list_add(binder->builder, &args, expr_constant(binder->builder, type, value_null()));
     return args.count == 1 ? args.items[0] : expr_node(binder->builder, EXPR_CASE, type, args.items, args.count);
 }
 
-static struct cte *bind_decisions(struct binder *binder, const PgQuery__MergeStmt *syntax, struct merge *merge,
-                                  struct plan *joined)
+static struct plan *bind_actions(struct binder *binder, const PgQuery__MergeStmt *syntax, struct merge *merge,
+                                 struct plan *joined, struct expr *condition)
 {
     struct builder *builder = binder->builder;
+    const struct from_item *table = merge->table;
+    unsigned events = events_of(syntax);
+    struct plan_target target = {
+        table->relation,  table->scan->produces, ROW_LOCK_UPDATE, ROW_WAIT, .assigned = merge->assigned,
+        .of_merge = true, .merge_events = events};
+    if (events & TRIGGER_INSERT) bind_require_new_row(binder, table, POLICY_INSERT, false, &target);
+    if (events & TRIGGER_UPDATE) bind_require_new_row(binder, table, POLICY_UPDATE, true, &target);
+    struct query_dependency *changed = bind_depend_on(binder, table->relation);
+    changed->inserted |= (events & TRIGGER_INSERT) != 0;
+    changed->updated |= (events & TRIGGER_UPDATE) != 0;
+    changed->deleted |= (events & TRIGGER_DELETE) != 0;
+    binder->statement->needs_snapshot = true;
+
+    struct plan change = {.kind = PLAN_UPDATE,
+                          .targets = arena_copy(binder->arena, &target, sizeof target),
+                          .target_count = 1,
+                          .filter = bind_recheck(binder, table, condition)};
     struct plan_mapper mapper = {builder, joined};
-    struct cte *cte = ARENA_NEW(binder->arena, struct cte);
-    *cte = (struct cte){"merge", .materialized = true};
     expr_list_add(builder, &merge->choice, expr_constant(builder, TYPE_INT4, value_null()));
-    struct expr *choice = plan_mapper_column(
-        &mapper, expr_node(builder, EXPR_CASE, TYPE_INT4, merge->choice.items, merge->choice.count));
-    mapper = (struct plan_mapper){builder, plan_mapper_finish(&mapper)};
-    column_list_add(binder->arena, &cte->results,
-                    plan_mapper_add(&mapper, chosen(binder, syntax, merge, choice, -1), "command"));
-    column_list_add(binder->arena, &cte->results, plan_mapper_add(&mapper, merge->key, "key"));
-    for (size_t i = 0; i < merge->table->relation->column_count && !builder->failed; i++)
-        column_list_add(binder->arena, &cte->results,
-                        bind_separate_column(&mapper, chosen(binder, syntax, merge, choice, (int)i),
-                                             merge->table->relation->columns[i].name, cte->results));
-    cte->plan = plan_mapper_finish(&mapper);
-    return builder->failed ? NULL : cte;
-}
-
-static struct plan *bind_action(struct binder *binder, const struct merge *merge, struct cte *decisions,
-                                PgQuery__CmdType command)
-{
-    struct builder *builder = binder->builder;
-    const struct relation *relation = merge->table->relation;
-    struct plan scan = {.kind = PLAN_CTE_SCAN, .cte = decisions};
-    for (size_t i = 0; i < decisions->results.count; i++) {
-        const struct column_info *info = &builder->columns[decisions->results.ids[i]];
-        column_list_add(
-            binder->arena, &scan.produces,
-            builder_add_column(builder, (struct column_info){info->name, NULL, info->type, info->typmod, info->shape}));
-    }
-    ASSERT(scan.produces.ids != NULL);
-    decisions->references++;
-    struct plan *input = plan_filter(builder, plan_make(builder, &scan, NULL, NULL),
-                                     equals(binder, expr_column(builder, scan.produces.ids[RESULT_COMMAND]), command));
-    struct plan_target target = {relation, .mode = command == COMMAND(DELETE) ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE,
-                                 .assigned = command == COMMAND(UPDATE) ? merge->assigned : NULL, .of_merge = true};
-    struct plan change = {.kind = command == COMMAND(DELETE)   ? PLAN_DELETE
-                                  : command == COMMAND(UPDATE) ? PLAN_UPDATE
-                                                               : PLAN_INSERT,
-                          .target_count = 1};
-    const struct from_item *table = bind_relation_item(binder, relation, merge->table->name);
-    struct column_list own = bind_result_ids(binder, table->columns);
-    if (change.kind != PLAN_DELETE)
-        bind_require_new_row(binder, table, change.kind == PLAN_UPDATE ? POLICY_UPDATE : POLICY_INSERT,
-                             change.kind == PLAN_UPDATE, &target);
-    *(change.kind == PLAN_INSERT ? &change.produces : &target.columns) = own;
-    if (change.kind != PLAN_INSERT) column_list_add(binder->arena, &target.columns, scan.produces.ids[RESULT_KEY]);
-    for (size_t i = 0; change.kind != PLAN_DELETE && i < relation->column_count; i++)
-        expr_list_add(builder, &change.exprs, expr_column(builder, scan.produces.ids[RESULT_ROW + i]));
-    if (target.update_policy != NULL) { /* an UPDATE has only the columns that its input has */
-        struct plan blanks = {.kind = PLAN_MAP, .produces = bind_result_ids(binder, table->columns)};
-        for (size_t i = 0; i < relation->column_count; i++)
-            expr_list_add(builder, &blanks.exprs, expr_constant(builder, relation->columns[i].type, value_null()));
-        input = plan_make(builder, &blanks, input, NULL);
-    }
-    change.targets = arena_copy(binder->arena, &target, sizeof target);
-    struct query_dependency *changed = bind_depend_on(binder, relation);
-    *(change.kind == PLAN_DELETE   ? &changed->deleted
-      : change.kind == PLAN_UPDATE ? &changed->updated
-                                   : &changed->inserted) = true;
-    return plan_make(builder, &change, input, NULL);
-}
-
-static void add_action(struct binder *binder, struct plan *plan)
-{
-    struct bound_statement *statement = binder->statement;
-    struct cte *cte = ARENA_NEW(binder->arena, struct cte);
-    *cte = (struct cte){"action", plan, .materialized = true, .modifies = true};
-    statement->modifying_ctes = arena_grow(binder->arena, statement->modifying_ctes, statement->modifying_cte_count,
-                                           sizeof(struct cte *));
-    statement->modifying_ctes[statement->modifying_cte_count++] = cte;
-    statement->description.writers++;
-}
-
-static bool has_clause(const PgQuery__MergeStmt *syntax, PgQuery__CmdType command)
-{
-    for (size_t i = 0; i < syntax->n_merge_when_clauses; i++)
-        if (syntax->merge_when_clauses[i]->merge_when_clause->command_type == command) return true;
-    return false;
+    struct expr *choice = expr_node(builder, EXPR_CASE, TYPE_INT4, merge->choice.items, merge->choice.count);
+    struct expr *clause = plan_mapper_column(&mapper, choice);
+    for (size_t i = 0; i < table->relation->column_count && !builder->failed; i++)
+        expr_list_add(builder, &change.exprs, chosen(binder, syntax, merge, clause, (int)i));
+    expr_list_add(builder, &change.exprs, clause);
+    expr_list_add(builder, &change.exprs, choice);
+    expr_list_add(builder, &change.exprs, chosen(binder, syntax, merge, clause, -1));
+    return builder->failed ? NULL : plan_make(builder, &change, plan_mapper_finish(&mapper), NULL);
 }
 
 static bool bind_merge_in_scope(struct binder *binder, const PgQuery__MergeStmt *syntax, struct bound_query *out)
 {
-    static const PgQuery__CmdType commands[] = {COMMAND(DELETE), COMMAND(UPDATE), COMMAND(INSERT)};
     struct builder *builder = binder->builder;
     PgQuery__Node *from = syntax->source_relation;
     struct merge merge = {
@@ -195,12 +156,8 @@ static bool bind_merge_in_scope(struct binder *binder, const PgQuery__MergeStmt 
         if (!bind_when(binder, &merge, clause, i)) return false;
     }
     if (condition == NULL) return false;
-    struct cte *decisions = bind_decisions(
-        binder, syntax, &merge,
-        plan_join(builder, has_clause(syntax, COMMAND(INSERT)) ? JOIN_LEFT : JOIN_INNER, source, scan, condition));
-    for (size_t i = 0; decisions != NULL && i < ARRAY_COUNT(commands); i++)
-        if (has_clause(syntax, commands[i])) add_action(binder, bind_action(binder, &merge, decisions, commands[i]));
-    out->plan = plan_one_row(builder);
+    enum join_kind join = events_of(syntax) & TRIGGER_INSERT ? JOIN_LEFT : JOIN_INNER;
+    out->plan = bind_actions(binder, syntax, &merge, plan_join(builder, join, source, scan, condition), condition);
     return !builder->failed;
 }
 

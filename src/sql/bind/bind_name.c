@@ -194,6 +194,7 @@ static struct expr *system_column(struct binder *binder, const struct from_item 
         if (strcmp(name, "ctid") == 0 && item->scan != NULL && item->relation->kind == OBJECT_TABLE &&
             strcmp(binder->scope->clause.name, "RETURNING") != 0) {
             binder->names_ctid = binder->statement->needs_snapshot = true;
+            binder->statement->description.ctid_uses++;
             const struct index *primary = relation_primary(item->relation); /* whose values it shows */
             for (size_t i = 0; primary != NULL && i < primary->key_count; i++)
                 use_column(binder, &item->columns.items[primary->keys[i].column], location);

@@ -26,7 +26,7 @@ enum key_prefix {
     PREFIX_GARBAGE,          /* + storage id: its keys are to be deleted. Empty, or placement_garbage */
     PREFIX_ADVISORY,         /* + lock number: only locked, never written */
     PREFIX_DATABASE,         /* + name: its oid; in the table of the default database alone */
-    PREFIX_KEY_CHANGED,      /* + storage id: empty; written by every transaction that changes the key of a row */
+    PREFIX_KEY_CHANGED,      /* + storage id: see storage/following.c */
     PREFIX_SCHEMA_LOG,       /* + slot: see schema_log.c */
     PREFIX_PROGRESS,         /* + a random number: see storage/progress.c */
     PREFIX_NOTIFICATION,     /* see notification_log.c */

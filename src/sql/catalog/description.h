@@ -48,6 +48,7 @@ struct query_description {
     bool returns_rows;                    /* also with no columns: `SELECT;` */
     bool writes;                          /* changes or locks rows, in a WITH clause too */
     unsigned writers;                     /* INSERT, UPDATE and DELETE clauses */
+    unsigned ctid_uses;                   /* how often it names that column */
     bool point;                           /* touches one row of one table, by its whole primary key */
     bool reads_files;                     /* its columns were inferred from files, so it is planned anew each time */
     bool reads_documents;                 /* it calls cairn.documents */

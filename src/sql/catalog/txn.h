@@ -30,6 +30,8 @@ struct sql_run {
     bool overtaken;        /* … as a row that it has locked was newer than its snapshot */
     bool irrevocable;      /* the client has seen or sent rows, or a part is committed: it can't be run again */
     bool read_latest;      /* it reads one key, so it needs no snapshot */
+    hlc_t read_at;         /* … and this is when it has read that key */
+    hlc_t ctids_read_at;   /* not 0: its conditions have ctids that an earlier statement has read at this time */
     bool repeatable;       /* it is in its first attempt, and another would follow a conflict */
     bool shares_snapshot;  /* with the statement that it runs inside */
 };

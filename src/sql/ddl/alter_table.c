@@ -307,13 +307,15 @@ bool alter_table_command(struct ddl *ddl, const struct relation *found, const Pg
     case COMMAND(ForceRowSecurity):
     case COMMAND(NoForceRowSecurity):
         table->forces_row_security = command->subtype == COMMAND(ForceRowSecurity);
-        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table);
+        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table) &&
+               policy_touch_table(ddl, table->oid);
     case COMMAND(EnableRowSecurity):
     case COMMAND(DisableRowSecurity):
         table->row_security = command->subtype == COMMAND(EnableRowSecurity);
         if (table->row_security && relation_holds_cql_rows(ddl->txn, table))
             return sql_unsupported(ddl->err, "row-level security on a CQL table");
-        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table);
+        return ddl_require_version_3(ddl, "row-level security") && ddl_store(ddl, table) &&
+               policy_touch_table(ddl, table->oid);
     case COMMAND(ReplicaIdentity): return set_replica_identity(ddl, table, command->def->replica_identity_stmt);
     case COMMAND(AttachPartition): return partition_attach(ddl, table->oid, command->def->partition_cmd);
     case COMMAND(DetachPartition): return partition_detach(ddl, table->oid, command->def->partition_cmd);

@@ -156,9 +156,9 @@ static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const st
                          : node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__CASCADED_CHECK_OPTION
                              ? VIEW_CHECK_CASCADED
                              : 0;
-    return view_apply_options(ddl, view, node->options, node->n_options, false) &&
-           set_view_columns(ddl, view, node, description) && view_set_dependencies(ddl, view, description) &&
-           ddl_store(ddl, view);
+    return set_view_columns(ddl, view, node, description) &&
+           view_apply_options(ddl, view, node->options, node->n_options, false) &&
+           view_set_dependencies(ddl, view, description) && ddl_store(ddl, view);
 }
 
 bool create_view(struct ddl *ddl, const PgQuery__ViewStmt *node)

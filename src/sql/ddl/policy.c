@@ -4,6 +4,8 @@
 
 #include <strings.h>
 
+#include "sql/bind/updatable.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 
 enum { POLICIES_MAX = 256, POLICY_ROLES_MAX = 256 };
@@ -14,10 +16,13 @@ static const struct relation *policy_named(struct ddl *ddl, const struct relatio
 }
 
 /* Invariant 1 of row_security.h. The table's lock also orders the changes of its policies. */
-static bool touch_table(struct ddl *ddl, uint32_t oid)
+bool policy_touch_table(struct ddl *ddl, uint32_t oid)
 {
     struct relation *table = ddl_edit(ddl, oid);
-    return table != NULL && ddl_store(ddl, table);
+    bool ok = table != NULL && ddl_store(ddl, table);
+    for (size_t i = 0; ok && i < partition_count(table); i++)
+        ok = policy_touch_table(ddl, table->partitioning->partitions[i]);
+    return ok;
 }
 
 /* *out is NULL if it is missing and that is fine. */
@@ -32,7 +37,7 @@ static bool find_policy(struct ddl *ddl, const PgQuery__RangeVar *table_name, co
     if (*out == NULL && missing_ok)
         sql_txn_notice(ddl->txn, "NOTICE", "00000", "policy \"%s\" for relation \"%s\" does not exist, skipping", name,
                        table->name);
-    if (*out != NULL) return touch_table(ddl, table->oid);
+    if (*out != NULL) return policy_touch_table(ddl, table->oid);
     return missing_ok ||
            sql_fail(ddl->err, "42704", "policy \"%s\" for table \"%s\" does not exist", name, table->name);
 }
@@ -121,7 +126,7 @@ static bool create_policy(struct ddl *ddl, const PgQuery__CreatePolicyStmt *node
 {
     const struct relation *table;
     if (!ddl_require_version_3(ddl, "row-level security") || !ddl_find(ddl, node->table, OBJECT_TABLE, false, &table) ||
-        !touch_table(ddl, table->oid) || !check_name_free(ddl, table, node->policy_name))
+        !policy_touch_table(ddl, table->oid) || !check_name_free(ddl, table, node->policy_name))
         return false;
     size_t count = 0;
     for (uint32_t at = 0; policy_next(&ddl->txn->names, table, &at) != NULL;) count++;
@@ -201,7 +206,7 @@ bool policies_before_drop(struct ddl *ddl, const struct relation *object)
     if (object->kind != OBJECT_POLICY) return true;
     for (size_t i = 0; i < BUF_COUNT(ddl->dropping, uint32_t); i++)
         if (BUF_ITEMS(ddl->dropping, uint32_t)[i] == object->namespace_oid) return true;
-    return touch_table(ddl, object->namespace_oid);
+    return policy_touch_table(ddl, object->namespace_oid);
 }
 
 /* ---- views ---- */
@@ -231,5 +236,10 @@ bool view_apply_options(struct ddl *ddl, struct relation *view, PgQuery__Node *c
         if (mask == 0) return sql_fail(ddl->err, "22023", "invalid value for option \"%s\"", option->defname);
         if (on) view->view_options |= mask;
     }
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    if (view->view_options & (VIEW_CHECK_LOCAL | VIEW_CHECK_CASCADED) &&
+        !(relation_updatable_events(&context, view, -1) & UPDATABLE_UPDATE))
+        sql_txn_notice(ddl->txn, "WARNING", "0A000",
+                       "WITH CHECK OPTION has no effect, as view \"%s\" is not automatically updatable", view->name);
     return view->view_options == 0 || ddl_require_version_3(ddl, "an option of a view");
 }

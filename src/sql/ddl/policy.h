@@ -10,6 +10,8 @@ const char *policy_statement_tag(const PgQuery__Node *node); /* NULL if the stat
 bool policy_statement_run(struct ddl *ddl, const PgQuery__Node *node);
 /* Before any object is dropped: a table takes its policies along, and a policy changes its table. */
 bool policies_before_drop(struct ddl *ddl, const struct relation *object);
+/* Stores a table and its partitions unchanged, so that a change of its row security waits for their writers. */
+bool policy_touch_table(struct ddl *ddl, uint32_t oid);
 /* Sets or resets options of a view that is being edited. */
 bool view_apply_options(struct ddl *ddl, struct relation *view, PgQuery__Node *const *options, size_t count,
                         bool resets);

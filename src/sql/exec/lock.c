@@ -3,15 +3,15 @@
  *
  * Under READ COMMITTED a lock may find a newer row than the scan saw. The statement's conditions are then checked again, on that row
  * and the rows that it was joined with, and results are computed from it. That is right only if nothing else in the batch was
- * computed from the old row. Where something was, or where the row may have got another key, the statement starts again with a new
- * snapshot.
+ * computed from the old row. Where something was, or where a row can't be followed to its new key, the statement starts again with a
+ * new snapshot.
  *
  * With SKIP LOCKED the leader gets more rows than are wanted, and locks the first free ones. The others go back to the input. */
 #include "sql/exec/lock.h"
 
 #include "scalar/value/array.h"
 #include "sql/catalog/txn.h"
-#include "sql/storage/locking.h"
+#include "sql/storage/following.h"
 
 enum { SPARE_CANDIDATES = 4 };
 
@@ -37,18 +37,12 @@ static void keep_locked(struct exec_operator *op, struct locked_rows *locked, si
     locked->batch->count = count;
 }
 
-static bool fail_merged_twice(struct exec_operator *op)
-{
-    sql_error_set(exec_error(op), "21000", "MERGE command cannot affect row a second time");
-    return sql_hint(exec_error(op), "Ensure that not more than one source row matches any one target row.");
-}
-
-/* Decides whether a row stays in the batch. MERGE has chosen its WHEN clause by the old row, so it accepts no change at all. */
+/* Decides whether a row stays in the batch. */
 static bool judge_row(struct exec_operator *op, const struct plan_target *target, const struct table_row *row,
                       enum row_lock_outcome outcome, bool *out_kept)
 {
     struct sql_txn *txn = exec_evaluator(op)->txn;
-    bool outdated = target->of_merge;
+    bool outdated = false;
     *out_kept = row->values != NULL;
     switch (outcome) {
     case ROW_UNCHANGED:
@@ -58,12 +52,10 @@ static bool judge_row(struct exec_operator *op, const struct plan_target *target
             !table_row_differs(txn, target->relation, row, target->read_below, &op->scratch, &outdated, exec_error(op)))
             return false;
         return !outdated || locking_start_again(txn, exec_error(op));
-    case ROW_REPLACED: return locking_start_again(txn, exec_error(op));
-    case ROW_DELETED: return !outdated || locking_start_again(txn, exec_error(op));
+    case ROW_LOST: return locking_start_again(txn, exec_error(op));
+    case ROW_DELETED: return true;
     case ROW_CHANGED_HERE:
-        if (op->plan->kind == PLAN_LOCK) return true;
-        return table_refuse_triggered_change(txn, row->key, exec_error(op)) &&
-               (!target->of_merge || fail_merged_twice(op));
+        return op->plan->kind == PLAN_LOCK || table_refuse_triggered_change(txn, row->key, exec_error(op));
     }
     return true;
 }
@@ -79,15 +71,34 @@ static void take_view_rows(struct exec_operator *op, size_t width, struct table_
     }
 }
 
+/* A statement that scans for one row need not know whether it is the same one. If the row with that key passes the conditions, the
+ * result is that of a statement which began a moment later. That spares the many writers of one row the reads of its versions. */
+bool lock_and_follow(struct exec_operator *op, const struct plan_target *target, enum row_lock_mode mode,
+                     struct table_row *rows, size_t count, enum row_lock_outcome *outcomes)
+{
+    struct sql_txn *txn = exec_evaluator(op)->txn;
+    const struct plan *input = op->plan->inputs[0];
+    bool scans_for_one = count == 1 && input->kind == PLAN_SCAN && input->rows < 2 &&
+                         op->execution->plan->subquery_count == 0;
+    struct row_following how = {mode, target->wait, .reads_versions = !scans_for_one};
+    return table_lock_rows(txn, target->relation, rows, count, mode, target->wait, &op->scratch, outcomes,
+                           exec_error(op)) &&
+           table_follow_rows(txn, target->relation, rows, count, how, &op->scratch, outcomes, exec_error(op));
+}
+
+static bool is_newer_than_ctids(struct exec_operator *op, const struct table_row *row)
+{
+    hlc_t read_at = exec_evaluator(op)->txn->run->ctids_read_at;
+    return read_at != 0 && row->version > read_at && row->version != DATA_OWN_VERSION;
+}
+
 /* Leaves in the batch the rows that it has an outcome for. */
 static bool lock_rows(struct exec_operator *op, const struct plan_target *target, struct locked_rows *locked,
                       enum row_lock_outcome *outcomes)
 {
     struct sql_txn *txn = exec_evaluator(op)->txn;
     size_t count = locked->batch->count;
-    if (locked->choice == NULL)
-        return table_lock_rows(txn, target->relation, locked->rows, count, target->mode, target->wait, &op->scratch,
-                               outcomes, exec_error(op));
+    if (locked->choice == NULL) return lock_and_follow(op, target, target->mode, locked->rows, count, outcomes);
     if (!table_lock_free_rows(txn, target->relation, locked->rows, count, target->mode, locked->choice, &op->scratch,
                               outcomes, exec_error(op)))
         return false;
@@ -108,11 +119,13 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
         locked->rows[r] = (struct table_row){value_view(batch->columns[target->key_slot][r])};
     if (target->relation->kind == OBJECT_VIEW) take_view_rows(op, column_count, locked->rows, count, outcomes);
     else if (!lock_rows(op, target, locked, outcomes)) return false;
+    struct value *keys = batch_allocate(&op->scratch, batch->columns + target->key_slot, 1, count);
+    for (size_t r = 0; r < count; r++) keys[r] = value_bytes(locked->rows[r].key);
     for (uint32_t r = 0; r < batch->count; r++) {
         bool is_kept;
         if (!judge_row(op, target, &locked->rows[r], outcomes[r], &is_kept)) return false;
         if (is_kept) kept[kept_count++] = r;
-        if (outcomes[r] == ROW_UPDATED)
+        if (outcomes[r] == ROW_UPDATED || is_newer_than_ctids(op, &locked->rows[r]))
             locked->any_updated = locked->updated[r * op->plan->target_count + target_index] = true;
     }
     keep_locked(op, locked, (size_t)target->first_slot, kept, kept_count);
@@ -124,7 +137,7 @@ static bool lock_target(struct exec_operator *op, size_t target_index, struct lo
 
 /* In PostgreSQL an update gives a row another ctid, and programs rely on that to take a row only once. Here ctid is the key, so the
  * conditions see an updated row with one that is no row's key. */
-static const struct value *ctid_after_update(struct arena *arena, struct value key)
+const struct value *lock_ctid_after_update(struct arena *arena, struct value key)
 {
     uint8_t *longer = arena_alloc(arena, key.n + 1);
     memcpy(longer, key.p, key.n);
@@ -147,7 +160,7 @@ static bool recheck(struct exec_operator *op, struct locked_rows *locked)
         for (size_t t = 0; t < plan->target_count; t++) {
             const struct value **key = &row.columns[plan->targets[t].key_slot];
             if (!locked->updated[r * plan->target_count + t]) continue;
-            *key = ctid_after_update(&op->scratch, **key);
+            *key = lock_ctid_after_update(&op->scratch, **key);
             updated = true;
         }
         if (updated && !expr_eval(exec_evaluator(op), plan->filter, &row, &op->scratch, &passes)) return false;
@@ -174,7 +187,7 @@ static bool drop_repeated_rows(struct exec_operator *op, struct locked_rows *loc
         seen[at] = key;
     }
     keep_locked(op, locked, plan->width, kept, count);
-    return count == all || !plan->targets[0].of_merge || fail_merged_twice(op);
+    return true;
 }
 
 /* How many rows SKIP LOCKED has lately had to pass over in the table, as far as this shard knows. NULL: the operator does not choose. */

@@ -4,10 +4,15 @@
 #define CAIRN_SQL_EXEC_LOCK_H
 
 #include "sql/exec/operator.h"
-#include "sql/storage/table.h"
+#include "sql/storage/locking.h"
 
 /* The next rows of the input that are locked and still qualify, with the newest values in the columns of each target; none at the
  * end. *out_rows are those of the last target. An operator that changes rows gets each row once. */
 bool lock_next_rows(struct exec_operator *op, size_t wanted, struct batch *out, const struct table_row **out_rows);
+/* table_lock_rows and table_follow_rows, for rows of the operator's input. */
+bool lock_and_follow(struct exec_operator *op, const struct plan_target *target, enum row_lock_mode mode,
+                     struct table_row *rows, size_t count, enum row_lock_outcome *outcomes);
+/* The ctid with which the conditions are checked on a row that another transaction has updated. */
+const struct value *lock_ctid_after_update(struct arena *arena, struct value key);
 
 #endif

@@ -1,4 +1,4 @@
-/* modify.c - INSERT, UPDATE and DELETE.
+/* modify.c - INSERT, UPDATE, DELETE and MERGE.
  * SPDX-License-Identifier: Apache-2.0
  *
  * These operators compute new rows, and give each to table_change_row (storage/row_change.h), which does all the rest. */
@@ -58,26 +58,187 @@ static bool modify_start(struct exec_operator *op)
     struct sql_txn *txn = exec_evaluator(op)->txn;
     const struct plan *plan = op->plan;
     const struct plan_target *target = &plan->targets[0];
-    unsigned event = plan->kind == PLAN_INSERT   ? TRIGGER_INSERT
-                     : plan->kind == PLAN_UPDATE ? TRIGGER_UPDATE
-                                                 : TRIGGER_DELETE;
+    unsigned events = target->of_merge ? target->merge_events
+                      : plan->kind == PLAN_INSERT
+                          ? TRIGGER_INSERT | (plan->on_conflict == CONFLICT_UPDATE ? TRIGGER_UPDATE : 0)
+                      : plan->kind == PLAN_UPDATE ? TRIGGER_UPDATE
+                                                  : TRIGGER_DELETE;
     state->insert_policy = (struct plan_condition){{require_of_row}, state, target->insert_policy};
     state->update_policy = (struct plan_condition){{require_of_row}, state, target->update_policy};
     state->check_option = (struct plan_condition){{require_of_row}, state, target->check_option};
     state->judged = (struct batch){ARENA_ARRAY(op->execution->arena, const struct value *, plan->width), 1};
     if (!table_writer_open_authorized(txn, target->relation, &state->writer, exec_error(op))) return false;
     writer_set_random_column(state->writer, reach_random_column(txn, plan));
-    return table_writer_begin(state->writer, event, target->assigned, exec_error(op)) &&
-           (plan->on_conflict != CONFLICT_UPDATE ||
-            table_writer_begin(state->writer, TRIGGER_UPDATE, target->assigned, exec_error(op)));
+    return table_writer_begin(state->writer, events, target->assigned, exec_error(op));
 }
 
 static void modify_close(struct exec_operator *op) { table_writer_close(((struct modify_state *)op)->writer); }
 
 static void count_changes(struct exec_operator *op, size_t count)
 {
-    if (op->plan == op->execution->counted_change || op->plan->targets[0].of_merge)
-        op->execution->rows_changed += count;
+    if (op->plan == op->execution->counted_change) op->execution->rows_changed += count;
+}
+
+/* ---- MERGE ---- */
+
+/* A batch of joined rows. The target's columns hold the locked rows, and NULL where there is none. */
+struct merged_rows {
+    struct batch batch;
+    struct table_row *rows;
+    enum row_lock_outcome *outcomes;
+    struct value *keys, *chosen, *own; /* columns of the batch; `own` are all of the target's */
+};
+
+static const struct expr *merge_expr(const struct plan *plan, enum merge_expr which)
+{
+    return plan->exprs.items[plan->targets[0].relation->column_count + which];
+}
+
+static unsigned event_in(struct value event) { return event.null ? 0 : (unsigned)event.i; }
+
+static void show_locked_row(const struct plan *plan, struct merged_rows *merged, size_t r)
+{
+    const struct table_row *row = &merged->rows[r];
+    merged->keys[r] = row->values != NULL ? value_bytes(row->key) : value_null();
+    for (size_t c = 0; c < plan->targets[0].relation->column_count; c++)
+        merged->own[c * merged->batch.count + r] = row->values != NULL ? row->values[c] : value_null();
+}
+
+/* Locks the rows that have this event. */
+static bool lock_merged(struct exec_operator *op, struct merged_rows *merged, const struct value *events,
+                        unsigned event)
+{
+    size_t all = merged->batch.count, count = 0;
+    struct table_row *rows = ARENA_ARRAY(&op->scratch, struct table_row, all);
+    enum row_lock_outcome *outcomes = ARENA_ARRAY(&op->scratch, enum row_lock_outcome, all);
+    for (size_t r = 0; r < all; r++)
+        if (event_in(events[r]) == event) rows[count++].key = value_view(merged->keys[r]);
+    if (count != 0 &&
+        !lock_and_follow(op, op->plan->targets, event == TRIGGER_DELETE ? ROW_LOCK_EXCLUSIVE : ROW_LOCK_UPDATE, rows,
+                         count, outcomes))
+        return false;
+    for (size_t r = 0, at = 0; r < all; r++) {
+        if (event_in(events[r]) != event) continue;
+        merged->rows[r] = rows[at];
+        merged->outcomes[r] = outcomes[at++];
+        show_locked_row(op->plan, merged, r);
+    }
+    return true;
+}
+
+static struct batch one_row_of(struct exec_operator *op, const struct batch *batch, size_t r)
+{
+    struct batch one = {ARENA_ARRAY(&op->scratch, const struct value *, op->plan->width), 1};
+    for (size_t c = 0; c < op->plan->width; c++) one.columns[c] = batch->columns[c] + r;
+    return one;
+}
+
+/* For a row that another transaction has changed. If it is gone, or no longer matches, a clause for NOT MATCHED applies. */
+static bool choose_again(struct exec_operator *op, struct merged_rows *merged, size_t r)
+{
+    const struct plan *plan = op->plan;
+    struct batch one = one_row_of(op, &merged->batch, r);
+    struct table_row *row = &merged->rows[r];
+    const struct value *result;
+    if (row->values != NULL) {
+        merged->keys[r] = *lock_ctid_after_update(&op->scratch, merged->keys[r]);
+        if (!expr_eval(exec_evaluator(op), plan->filter, &one, &op->scratch, &result)) return false;
+        if (!value_is_true(*result)) row->values = NULL;
+        show_locked_row(plan, merged, r);
+    }
+    if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_CHOICE), &one, &op->scratch, &result)) return false;
+    merged->chosen[r] = *result;
+    if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_EVENT), &one, &op->scratch, &result)) return false;
+    return event_in(*result) != TRIGGER_DELETE ||
+           table_lock_rows(exec_evaluator(op)->txn, plan->targets[0].relation, row, 1, ROW_LOCK_EXCLUSIVE, ROW_WAIT,
+                           &op->scratch, &merged->outcomes[r], exec_error(op));
+}
+
+static bool fail_merged_twice(struct exec_operator *op, struct bytes key)
+{
+    if (!table_refuse_triggered_change(exec_evaluator(op)->txn, key, exec_error(op))) return false;
+    sql_error_set(exec_error(op), "21000", "MERGE command cannot affect row a second time");
+    return sql_hint(exec_error(op), "Ensure that not more than one source row matches any one target row.");
+}
+
+static bool settle_merged_row(struct exec_operator *op, struct merged_rows *merged, size_t r)
+{
+    switch (merged->outcomes[r]) {
+    case ROW_UNCHANGED: break;
+    case ROW_UPDATED:
+    case ROW_DELETED: return choose_again(op, merged, r);
+    case ROW_LOST: return locking_start_again(exec_evaluator(op)->txn, exec_error(op));
+    case ROW_CHANGED_HERE: return fail_merged_twice(op, merged->rows[r].key);
+    case ROW_NOT_LOCKED: ASSERT(!"a MERGE waits for its rows");
+    }
+    return true;
+}
+
+static bool lock_merged_batch(struct exec_operator *op, const struct batch *in, struct merged_rows *out)
+{
+    const struct plan *plan = op->plan;
+    const struct plan_target *target = &plan->targets[0];
+    size_t count = in->count, chosen_slot = (size_t)merge_expr(plan, MERGE_CHOSEN)->slot;
+    const struct value **columns = ARENA_ARRAY(&op->scratch, const struct value *, plan->width), *events;
+    memcpy(columns, in->columns, plan->inputs[0]->layout.count * sizeof *columns);
+    *out = (struct merged_rows){
+        {columns, count},
+        ARENA_ARRAY(&op->scratch, struct table_row, count),
+        ARENA_ARRAY(&op->scratch, enum row_lock_outcome, count),
+        arena_copy(&op->scratch, columns[target->key_slot], count * sizeof(struct value)),
+        arena_copy(&op->scratch, columns[chosen_slot], count * sizeof(struct value)),
+        batch_allocate(&op->scratch, columns + target->first_slot, target->relation->column_count, count)};
+    columns[target->key_slot] = out->keys;
+    columns[chosen_slot] = out->chosen;
+    for (size_t i = 0; i < target->relation->column_count * count; i++) out->own[i] = value_null();
+    if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_EVENT), &out->batch, &op->scratch, &events) ||
+        !lock_merged(op, out, events, TRIGGER_UPDATE) || !lock_merged(op, out, events, TRIGGER_DELETE))
+        return false;
+    for (size_t r = 0; r < count; r++)
+        if (!settle_merged_row(op, out, r)) return false;
+    return true;
+}
+
+/* Changes the rows in the order of the join, whatever is done to each. */
+static bool merge_batch(struct modify_state *state, const struct merged_rows *merged)
+{
+    struct exec_operator *op = &state->base;
+    const struct plan *plan = op->plan;
+    size_t width = plan->targets[0].relation->column_count;
+    const struct value **computed = ARENA_ARRAY(&op->scratch, const struct value *, width), *events;
+    struct value *row = ARENA_ARRAY(&op->scratch, struct value, width + 1);
+    if (!expr_eval(exec_evaluator(op), merge_expr(plan, MERGE_EVENT), &merged->batch, &op->scratch, &events) ||
+        !expr_eval_all(exec_evaluator(op), plan->exprs.items, width, &merged->batch, &op->scratch, computed))
+        return false;
+    for (size_t r = 0; r < merged->batch.count; r++) {
+        unsigned event = event_in(events[r]);
+        const struct table_row *old = event != TRIGGER_INSERT ? &merged->rows[r] : NULL;
+        bool was_changed = false;
+        if (event == 0) continue;
+        if (old != NULL && !table_row_was_changed(exec_evaluator(op)->txn, old->key, &was_changed, exec_error(op)))
+            return false;
+        if (was_changed) return fail_merged_twice(op, old->key);
+        batch_read_row(computed, width, r, row);
+        state->judged.columns[plan->targets[0].key_slot] = &merged->keys[r];
+        struct row_change change = change_of(state, old, event != TRIGGER_DELETE ? row : NULL);
+        if (!table_change_row(state->writer, &change, exec_error(op)) || !evaluator_work(exec_evaluator(op), 16))
+            return false;
+        count_changes(op, row_was_written(&change));
+    }
+    return true;
+}
+
+/* It gives no rows, as MERGE has no RETURNING. */
+static bool run_merge(struct modify_state *state)
+{
+    struct exec_operator *op = &state->base;
+    for (;; arena_reset(&op->scratch)) {
+        struct batch in;
+        struct merged_rows merged;
+        if (!exec_input(op, 0, op->execution->row_by_row ? 1 : BATCH_ROWS, &in)) return false;
+        if (in.count == 0) return table_writer_finish(state->writer, exec_error(op));
+        if (!lock_merged_batch(op, &in, &merged) || !merge_batch(state, &merged)) return false;
+    }
 }
 
 /* ---- UPDATE and DELETE ---- */
@@ -118,6 +279,7 @@ static bool change_batch(struct modify_state *state, struct batch *batch, const 
 static bool change_next(struct exec_operator *op, size_t wanted, struct batch *out)
 {
     struct modify_state *state = (struct modify_state *)op;
+    if (op->plan->targets[0].of_merge) return run_merge(state);
     /* A volatile routine in WHERE or RETURNING sees the changes of the rows before its own, and of no later ones. */
     if (!op->execution->row_by_row) wanted = BATCH_ROWS;
     else if (op->plan->inputs[0]->is_volatile) wanted = 1;

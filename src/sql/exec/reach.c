@@ -8,6 +8,7 @@
 #include "scalar/value/array.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
+#include "sql/catalog/routine.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/operator.h"
 #include "sql/storage/across.h"
@@ -312,6 +313,16 @@ static bool shares_region(const struct relation *child, const struct constraint 
     return false;
 }
 
+static bool inserts(const struct plan *plan)
+{
+    return plan->kind == PLAN_INSERT || (plan->targets[0].merge_events & TRIGGER_INSERT) != 0;
+}
+
+static bool deletes(const struct plan *plan)
+{
+    return plan->kind == PLAN_DELETE || (plan->targets[0].merge_events & TRIGGER_DELETE) != 0;
+}
+
 static void add_foreign_keys(struct walk *walk, const struct plan *plan, const struct relation *table)
 {
     struct sql_names *names = &walk->txn->names;
@@ -319,7 +330,7 @@ static void add_foreign_keys(struct walk *walk, const struct plan *plan, const s
         const struct constraint *foreign = &table->constraints[i];
         const struct relation *parent = schema_object(names, foreign->parent_oid);
         if (foreign->kind != CONSTRAINT_FOREIGN || parent == NULL || shares_region(table, foreign, parent) ||
-            (plan->kind == PLAN_UPDATE && !assigns_any(plan->targets, foreign->columns, foreign->column_count)))
+            (!inserts(plan) && !assigns_any(plan->targets, foreign->columns, foreign->column_count)))
             continue;
         add_use(walk, (struct table_use){parent, table_is_by_region(parent) ? IF_NOT_AT_HOME : SURELY, true});
     }
@@ -329,8 +340,7 @@ static void add_foreign_keys(struct walk *walk, const struct plan *plan, const s
         for (size_t i = 0; partition_parent_oid(child) == 0 && i < child->constraint_count; i++) {
             const struct constraint *foreign = &child->constraints[i];
             if (foreign->parent_oid == table->oid && !shares_region(child, foreign, table) &&
-                (plan->kind == PLAN_DELETE ||
-                 assigns_key(plan->targets, schema_index(names, foreign->index_oid, NULL))))
+                (deletes(plan) || assigns_key(plan->targets, schema_index(names, foreign->index_oid, NULL))))
                 add_use(walk, (struct table_use){child, SURELY, true});
         }
     }
@@ -350,12 +360,12 @@ static void add_change(struct verdict *verdict, const struct plan *plan, const s
     for (size_t i = 0; stores && parent != NULL && i < parent->index_count; i++)
         if (index_crosses_regions(parent, &parent->indexes[i]) &&
             !across_is_random(parent, &parent->indexes[i], reach_random_column(walk->txn, plan)) &&
-            (plan->kind == PLAN_INSERT || assigns_key(target, &parent->indexes[i])))
+            (inserts(plan) || assigns_key(target, &parent->indexes[i])))
             give_reason(
                 verdict, plan->on_conflict == CONFLICT_ERROR,
                 arena_printf(&walk->arena, "a new key of %s is checked in every region", parent->indexes[i].name));
     int column = parent == table ? partition_key_column(table, 0) : -1;
-    if (stores && column >= 0 && (plan->kind == PLAN_INSERT || assigns_any(target, &column, 1)) &&
+    if (stores && column >= 0 && (inserts(plan) || assigns_any(target, &column, 1)) &&
         !add_rows_homed_by(walk, plan, plan->exprs.items[column], table))
         add_use(walk, (struct table_use){table, BY_VALUES, true});
     for (size_t i = 0; plan->kind != PLAN_INSERT && parent == table && i < BUF_COUNT(walk->uses, struct table_use);

@@ -174,6 +174,7 @@ static bool open_scan(struct exec_operator *op, size_t wanted, struct table_scan
                                          .wanted = scan->wanted,
                                          .rows_hint = first_rows(scan, wanted),
                                          .will_lock = scan->will_lock,
+                                         .locks_if_free = true,
                                          .will_delete = scan->will_delete,
                                          .authorized = true,
                                          .index_only = true,

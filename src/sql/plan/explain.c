@@ -187,6 +187,7 @@ static const char *operator_name(struct printer *printer, const struct plan *pla
                                         [SITE_REPLICATED] = "Replicated ",
                                         [SITE_BROADCAST] = "Broadcast ",
                                         [SITE_SHUFFLE] = "Shuffle "};
+    if (plan->kind == PLAN_UPDATE && plan->targets[0].of_merge) return "Merge";
     switch (plan->kind) {
     case PLAN_SCAN:
         if (scan_is_cached(plan->scan)) return "Cached Scan";

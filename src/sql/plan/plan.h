@@ -191,6 +191,14 @@ struct source_scan {
     source_sample_fn *sample; /* or NULL */
 };
 
+/* A MERGE's input has a NULL key where no row matches, and its filter says whether a row still matches. These follow the new row in
+ * its exprs. */
+enum merge_expr {
+    MERGE_CHOSEN, /* the input's column with the number of the WHEN clause that applies. The new row is computed from it */
+    MERGE_CHOICE, /* that number again, for a row that has changed since the scan */
+    MERGE_EVENT,  /* from MERGE_CHOSEN: TRIGGER_INSERT, TRIGGER_UPDATE or TRIGGER_DELETE; NULL: nothing */
+};
+
 /* A table whose rows an operator locks or changes. */
 struct plan_target {
     const struct relation *relation;
@@ -199,8 +207,9 @@ struct plan_target {
     enum row_lock_wait wait;
     int first_slot; /* in a finished plan: where the operator keeps the locked row */
     int key_slot;
-    const bool *assigned; /* for each column: whether SET names it; or NULL */
-    bool of_merge;        /* its rows must be as the scan saw them, and each must come once */
+    const bool *assigned;  /* for each column: whether SET names it; or NULL */
+    bool of_merge;         /* the PLAN_UPDATE is a MERGE: see enum merge_expr */
+    unsigned merge_events; /* enum trigger_type: what its WHEN clauses can do */
     /* For each column: whether the input has computed something from it that the filter does not check again. NULL: from none. */
     const bool *read_below;
     /* What a new row must satisfy, over the target's columns; or NULL. Each is true, or raises its error. */

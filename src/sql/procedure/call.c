@@ -524,7 +524,7 @@ static bool routine_fire(struct sql_txn *txn, const struct trigger_call *call, s
 
 static int routine_trigger_depth(const struct sql_txn *txn)
 {
-    int depth = 0;
+    int depth = (int)txn->storage->actions;
     for (const struct routine_frame *frame = txn->routines != NULL ? txn->routines->top : NULL; frame != NULL;
          frame = frame->caller)
         depth += frame->trigger != NULL;

@@ -262,6 +262,21 @@ static bool reads_rows_of(struct sql_txn *txn, const struct query_description *d
     return false;
 }
 
+/* A ctid is a row's key, so it does not tell whether the row was updated since. The transaction remembers when it has read ctids. An
+ * UPDATE or DELETE that names the column only once has not read them itself. */
+static bool note_ctids(struct sql_txn *txn, const struct query_description *description, struct sql_error *err)
+{
+    bool takes = description->ctid_uses == 1 &&
+                 (description->kind == QUERY_UPDATE || description->kind == QUERY_DELETE);
+    txn->run->ctids_read_at = takes ? txn->storage->ctids_read_at : 0;
+    if (description->ctid_uses == 0 || takes) return true;
+    txn->storage->ctids_read_at = 0; /* a lock gives rows that are newer than the snapshot */
+    if (description->writes || (txn->run->alone && txn->run->outer == NULL)) return true;
+    if (!storage_snapshot(txn, NULL, 0, err)) return false;
+    txn->storage->ctids_read_at = txn_snapshot_time(txn->data);
+    return true;
+}
+
 static bool prepare_storage(struct sql_session *session, struct planned_run run, struct sql_error *err)
 {
     const struct query_description *description = run.description;
@@ -294,12 +309,14 @@ static bool prepare_storage(struct sql_session *session, struct planned_run run,
         data_set_level(session->txn->data,
                        description->writes ? (struct level){.kind = LEVEL_STRONG} : session->settings.level);
     if (session->txn->storage->streaming) offer_load(session->txn, description);
+    session->txn->run->read_at = 0;
     session->txn->run->read_latest = description->point && !description->calls_routines &&
                                      !session->txn->run->shares_snapshot &&
                                      session->settings.isolation == SQL_READ_COMMITTED && !session->txn->historic;
     return (!description->writes || !writes_lasting ||
             sql_txn_check_writable(session->txn, command_of(description), err)) &&
-           snapshot_documents(session->txn, description, err) && snapshot_placed_tables(session, run, err);
+           snapshot_documents(session->txn, description, err) && snapshot_placed_tables(session, run, err) &&
+           note_ctids(session->txn, description, err);
 }
 
 static bool next_batch(struct portal *portal, struct sql_error *err)

@@ -52,7 +52,7 @@ static bool has_expired(enum row_lock_outcome outcome)
     switch (outcome) {
     case ROW_UNCHANGED: return true;
     case ROW_UPDATED: return MUTATION("renewed_row_expires");
-    case ROW_REPLACED:
+    case ROW_LOST:
     case ROW_DELETED:
     case ROW_CHANGED_HERE:
     case ROW_NOT_LOCKED: break;

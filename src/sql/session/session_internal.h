@@ -115,7 +115,7 @@ struct savepoint {
     char name[NAME_BYTES_MAX + 1];
     uint64_t data;
     struct catalog_mark catalog;
-    size_t deferred_bytes, deferred_trigger_bytes, timing_bytes, settings_undo, listen_bytes;
+    size_t deferred_bytes, deferred_trigger_bytes, timing_bytes, key_change_bytes, settings_undo, listen_bytes;
     bool read_only;
 };
 

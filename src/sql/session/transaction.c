@@ -10,6 +10,7 @@
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/usage_views.h"
+#include "sql/storage/following.h"
 #include "sql/storage/past.h"
 
 enum { SAVEPOINTS_MAX = 100000 };
@@ -58,7 +59,8 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
     bool ok = true, changed_schema = false;
     if (txn_active(session->txn->data)) {
         ok = storage_check_deferred(session->txn, err) && ddl_before_commit(session->txn, err) &&
-             listen_before_commit(session, err) && catalog_prepare_commit(session->txn, err);
+             following_write_records(session->txn, err) && listen_before_commit(session, err) &&
+             catalog_prepare_commit(session->txn, err);
         changed_schema = session->txn->catalog.changes.n > 0;
         advisory_before_commit(session);
         enum status st = ok ? txn_commit(session->txn->data, &session->txn->data_error) : ST_CANCELLED;
@@ -152,6 +154,7 @@ struct savepoint transaction_mark(struct sql_session *session)
                               .listen_bytes = session->listen_requests.n,
                               .deferred_trigger_bytes = session->txn->storage->deferred_triggers.n,
                               .timing_bytes = session->txn->storage->timings.n,
+                              .key_change_bytes = session->txn->storage->key_changes.n,
                               .settings_undo = session->settings.undo_count,
                               .read_only = session->settings.read_only};
 }
@@ -166,6 +169,7 @@ void transaction_roll_back(struct sql_session *session, const struct savepoint *
     session->txn->storage->deferred_triggers.n = MIN(session->txn->storage->deferred_triggers.n,
                                                      mark->deferred_trigger_bytes);
     session->txn->storage->timings.n = MIN(session->txn->storage->timings.n, mark->timing_bytes);
+    session->txn->storage->key_changes.n = MIN(session->txn->storage->key_changes.n, mark->key_change_bytes);
     catalog_roll_back(session->txn, mark->catalog);
     sql_settings_roll_back(&session->settings, mark->settings_undo);
 }

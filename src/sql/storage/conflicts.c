@@ -3,6 +3,7 @@
  *
  * A probe waits for a transaction that is adding or giving up its key. A key that it finds absent stays locked, so the insert that
  * follows can't collide there. */
+#include "data/txn/writers.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/usage.h"
@@ -39,16 +40,40 @@ static bool locked_value(struct sql_txn *txn, struct bytes key, struct bytes *ou
 }
 
 /* DO NOTHING does not lock a row that is there, so that it holds up nobody. */
-static bool exists_unlocked(struct sql_txn *txn, const struct index *index, struct bytes key, bool *out,
+static bool exists_unlocked(struct table_writer *writer, const struct index *index, struct bytes key, bool *out,
                             struct sql_error *err)
 {
+    struct sql_txn *txn = writer->txn;
     struct data_value stored = {0};
     bool written = pending_find(txn, key) != NULL;
     if (!written && !pending_was_passed_on(txn, key, &written, err)) return false;
     if (!written && !locking_read_settled(txn, key, index->primary, &stored, err)) return false;
+    if (stored.found && stored.version != DATA_OWN_VERSION && writer->awaited_index != index) {
+        bool waited;
+        writer->awaited_index = index;
+        if (!locking_await_many_freed(txn, key, &waited, err) ||
+            (waited && !locking_read_settled(txn, key, index->primary, &stored, err)))
+            return false;
+    }
     *out = stored.found;
     bool unseen = stored.found && stored.version != DATA_OWN_VERSION && stored.version > txn_snapshot_time(txn->data);
     return !unseen || txn->settings->isolation == SQL_READ_COMMITTED || sql_txn_ok(txn, ST_CONFLICT, err);
+}
+
+/* For DO NOTHING: finds the key taken, or locks it while it is absent. It waits for a transaction that is adding the key without asking
+ * for the lock, which would else stay on that transaction's row. */
+static bool find_or_lock(struct table_writer *writer, const struct index *index, struct bytes key, bool *out_found,
+                         struct sql_error *err)
+{
+    struct sql_txn *txn = writer->txn;
+    for (struct data_value stored;;) {
+        if (!exists_unlocked(writer, index, key, out_found, err)) return false;
+        if (*out_found || pending_find(txn, key) != NULL) return true;
+        if (!storage_get(txn, &key, 1, DATA_UPDATE, DATA_SKIP_LOCKED, &stored, err)) return false;
+        if (!stored.skipped) pending_note_locked(txn, key, &stored);
+        if (!stored.skipped || stored.version == DATA_OWN_VERSION) return true;
+        if (!storage_get(txn, &key, 1, DATA_UPDATE, DATA_LATEST | DATA_LOCK_NOT_KEPT, &stored, err)) return false;
+    }
 }
 
 /* An UPDATE of an INCLUDE column locks the row, and later writes its entry. Taking the two in that order avoids a deadlock. */
@@ -71,7 +96,7 @@ static bool find_row_of_entry(struct search *search, struct table_writer *writer
     struct sql_txn *txn = writer->txn;
     struct bytes key = buf_view(&writer->scratch.key), stored;
     bool own;
-    if (!search->for_update && !exists_unlocked(txn, index, key, &search->found, err)) return false;
+    if (!search->for_update && !find_or_lock(writer, index, key, &search->found, err)) return false;
     if (search->found) return true;
     if (search->for_update && index_holds_values(index) && !lock_row_of_entry(writer, index, key, err)) return false;
     if (!locked_value(txn, key, &stored, &own, err)) return false;

@@ -3,8 +3,8 @@
  *
  * A change notes the key values that it adds to a child or takes from a parent. Once the statement's writes have reached
  * the transaction, the actions run, in rounds, since each may note more keys. Then one rule is checked for each key that
- * is left: a parent has it, or no child has it. The parent's key is locked either way, and the commit validates both
- * reads, so the rule holds even if a failover loses the lock.
+ * is left: a parent has it, or no child has it. The parent's key is locked either way, and a transaction that
+ * loses a lock does not commit. See search_table for why a search for children misses none.
  *
  * If the parent has PARTITION BY, a key is looked up in the partition that it is routed to, as its unique index has all columns of
  * the partition key. Only a table by region may lack one; there the key is searched for (across.h). A change of a partition notes keys for the foreign keys of the tables above it too.
@@ -18,6 +18,8 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/txn/snapshot.h"
+#include "data/txn/writers.h"
+#include "router/gate/gate.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
@@ -26,12 +28,12 @@
 #include "sql/storage/across.h"
 #include "sql/storage/as_owner.h"
 #include "sql/storage/exclusion.h"
-#include "sql/storage/locking.h"
+#include "sql/storage/following.h"
 #include "sql/storage/row_change.h"
 #include "sql/storage/storage_internal.h"
 #include "sql/storage/triggers.h"
 
-enum { FOREIGN_BATCH_KEYS = 1024 };
+enum { FOREIGN_BATCH_KEYS = 1024, SEARCHES_MAX = 4 };
 
 enum note_kind {
     NOTE_CHILD_ADDED,
@@ -75,8 +77,9 @@ struct batch {
     struct noted_key keys[FOREIGN_BATCH_KEYS];
     size_t count;
     struct bytes_map by_key;
-    struct buf key; /* scratch */
-    bool *assigned; /* while an action updates children: the columns that it sets */
+    struct buf key;    /* scratch */
+    bool search_again; /* a row that the search has found was changed meanwhile */
+    bool *assigned;    /* while an action updates children: the columns that it sets */
 };
 
 static bool reference_of(struct sql_txn *txn, const struct relation *child, const struct constraint *constraint,
@@ -418,9 +421,7 @@ static bool require_in_snapshot(struct batch *batch, const struct relation *pare
     if (changed_count == 0) return true;
     /* Most were only updated. A read of the transaction's own would make a SERIALIZABLE one fail for that. */
     struct data_value *then = ARENA_ARRAY(&batch->arena, struct data_value, changed_count);
-    struct data_session *past = data_session_fork(txn->data);
-    data_see(past, snapshot); /* it may be ahead of this node's clock */
-    txn_begin(past, (struct txn_options){.as_of = snapshot});
+    struct data_session *past = storage_open_past(txn, snapshot);
     bool ok = storage_get_through(txn, past, changed, changed_count, DATA_NO_LOCK, DATA_KEYS_ONLY, then, err);
     data_session_close(past);
     for (size_t i = 0; ok && i < changed_count; i++) {
@@ -470,7 +471,8 @@ static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t r
     if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
     if (lock == DATA_KEY_SHARE && !rows[0].in_primary_key && !share_parent_rows(batch, parent, keys, count, found, err))
         return false;
-    if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST, found, err) ||
+    if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST | (lock == DATA_EXCLUSIVE ? DATA_LOCK_WRITTEN : 0u),
+                     found, err) ||
         !require_in_snapshot(batch, parent, keys, count, found, err))
         return false;
     count_look_ups(batch, parent, found, count);
@@ -557,7 +559,7 @@ static const struct index *child_index(const struct reference *reference, size_t
 }
 
 /* A scan that has at least the children of the batch's keys. */
-static struct table_scan *scan_children(struct batch *batch, const struct reference *reference)
+static struct table_scan *scan_children(struct batch *batch, const struct reference *reference, unsigned flags)
 {
     size_t order[INDEX_KEYS_MAX] = {0};
     struct table_scan_options options = {.relation = reference->child, .index = child_index(reference, order)};
@@ -568,7 +570,7 @@ static struct table_scan *scan_children(struct batch *batch, const struct refere
         ranges[options.range_count++] = (struct table_range){.equal = equal, .equal_count = reference->count};
     }
     options.ranges = ranges;
-    return scan_open(batch->txn, &options, DATA_LATEST | DATA_VALIDATE);
+    return scan_open(batch->txn, &options, DATA_LATEST | flags);
 }
 
 /* *out is NULL if the row refers to none of the batch's keys. */
@@ -614,8 +616,7 @@ static bool violation(struct batch *batch, const struct noted_key *key, struct s
     return blame_constraint(batch->txn, reference->child, name, err);
 }
 
-/* Another transaction may be taking the row, or the first one with a unique key, out of the way. If it does, the scan no longer
- * holds, and that is a conflict. */
+/* Another transaction may be taking the row, or the first one with a unique key, out of the way. */
 static bool fail_for_row(struct batch *batch, const struct noted_key *key, struct bytes row_key, struct sql_error *err)
 {
     struct sql_txn *txn = batch->txn;
@@ -625,7 +626,8 @@ static bool fail_for_row(struct batch *batch, const struct noted_key *key, struc
             (!changed && key->first_row.p != NULL && !locking_await_row(txn, key->first_row, &changed, err)))
             return false;
     }
-    return changed ? sql_txn_ok(txn, ST_CONFLICT, err) : violation(batch, key, err);
+    batch->search_again = changed;
+    return changed || violation(batch, key, err);
 }
 
 /* ---- actions ---- */
@@ -689,10 +691,8 @@ static bool act_on_locked_row(struct batch *batch, struct table_writer *writer, 
     switch (outcome) {
     case ROW_UNCHANGED:
     case ROW_UPDATED: break;
-    case ROW_REPLACED: /* the child may live on under another key. If so, the commit fails, as it validates the scan */
-        if (row->values == NULL) return true;
-        break;
-    case ROW_DELETED: return true;
+    case ROW_DELETED:
+    case ROW_LOST: return true; /* if it lives on under another key, the search runs again */
     case ROW_CHANGED_HERE: return table_refuse_triggered_change(batch->txn, row->key, err);
     case ROW_NOT_LOCKED: ASSERT(!"an action waits for its rows");
     }
@@ -744,6 +744,49 @@ static bool lock_unique_keys(struct batch *batch, struct sql_error *err)
                        ARENA_ARRAY(&batch->arena, struct data_value, batch->count), err);
 }
 
+static bool scan_and_visit(struct batch *batch, const struct reference *reference, unsigned flags,
+                           struct table_writer *writer, struct sql_error *err)
+{
+    struct table_scan *scan = scan_children(batch, reference, flags);
+    struct arena scratch = {0};
+    bool ok = true;
+    batch->search_again = false;
+    for (size_t i = 0; i < batch->count; i++) batch->keys[i].first_row = (struct bytes){0};
+    for (size_t count = 1; ok && count > 0 && !batch->search_again; arena_reset(&scratch)) {
+        const struct table_row *rows;
+        ok = table_scan_next(scan, &rows, &count, err) && visit_rows(batch, writer, rows, count, &scratch, err);
+    }
+    arena_deinit(&scratch);
+    table_scan_close(scan);
+    return ok;
+}
+
+/* While the batch's keys are locked, nobody else gives a row one of them. But the search reads the newest rows page by page, so it
+ * could miss a row that moves. If the rows' own keys are all that can move them, following.h tells whether any have, and the search
+ * runs again. Otherwise the commit validates what was read, and so fails if anybody writes there until then. */
+static bool search_table(struct batch *batch, const struct reference *reference, struct table_writer *writer,
+                         struct sql_error *err)
+{
+    struct sql_txn *txn = batch->txn;
+    size_t order[INDEX_KEYS_MAX];
+    const struct relation *table = reference->child;
+    const struct index *index = child_index(reference, order);
+    bool can_tell = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3 &&
+                    txn->settings->isolation != SQL_SERIALIZABLE &&
+                    (index == NULL || index->primary || index->key_count == reference->count);
+    hlc_t before = 0, after = 0;
+    if (can_tell && !following_last_change(txn, table, &after, err)) return false;
+    for (unsigned searches = 1;; searches++) {
+        can_tell = can_tell && searches < SEARCHES_MAX;
+        before = after;
+        if (!scan_and_visit(batch, reference, can_tell ? 0u : DATA_VALIDATE, writer, err) ||
+            (can_tell && !following_last_change(txn, table, &after, err)))
+            return false;
+        if (batch->search_again && !can_tell) return sql_txn_ok(txn, ST_CONFLICT, err);
+        if (!batch->search_again && (after == before || MUTATION("sql_moved_child_missed"))) return true;
+    }
+}
+
 /* `table` is the child, or one of its partitions. */
 static bool visit_table(struct batch *batch, const struct relation *table, struct table_writer *writer,
                         struct sql_error *err)
@@ -757,16 +800,7 @@ static bool visit_table(struct batch *batch, const struct relation *table, struc
     }
     struct reference reference = batch->reference;
     reference.child = table;
-    struct table_scan *scan = scan_children(batch, &reference);
-    struct arena scratch = {0};
-    bool ok = true;
-    for (size_t count = 1; ok && count > 0; arena_reset(&scratch)) {
-        const struct table_row *rows;
-        ok = table_scan_next(scan, &rows, &count, err) && visit_rows(batch, writer, rows, count, &scratch, err);
-    }
-    arena_deinit(&scratch);
-    table_scan_close(scan);
-    return ok;
+    return search_table(batch, &reference, writer, err);
 }
 
 /* As in PostgreSQL, the action is a statement of the child's owner. Its AFTER triggers join those of the statement that caused it. */
@@ -777,11 +811,13 @@ static bool change_children(struct batch *batch, struct sql_error *err)
     struct owner_scope owner;
     bool deletes = deletes_children(batch);
     batch->assigned = deletes ? NULL : columns_to_set(batch);
+    batch->txn->storage->actions++;
     bool ok = owner_role_enter(&owner, batch->txn, child, err) &&
               table_writer_open_authorized(batch->txn, child, &writer, err) &&
               table_writer_begin(writer, deletes ? TRIGGER_DELETE : TRIGGER_UPDATE, batch->assigned, err) &&
               visit_table(batch, child, writer, err) && table_writer_finish(writer, err);
     table_writer_close(writer);
+    batch->txn->storage->actions--;
     return owner_role_leave(&owner, batch->txn, ok, err);
 }
 

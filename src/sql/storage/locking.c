@@ -1,11 +1,8 @@
 /* locking.c - locks rows, and finds out what has happened to them.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A stored row has a key and a version, but no identity beyond them. Three records make up for that.
- *
- * Changed keys. A row whose key changes is deleted and inserted, and nothing leads from the old key to the new one. Nor does a key
- * show that its row was deleted and another put in its place. So each table has one key whose version is the last commit that did
- * either. That very commit writes it, so whoever has seen the changed row sees it too.
+ * A stored row has a key and a version, and nothing else tells who has changed it. Two records make up for that, and following.c has a
+ * third.
  *
  * Routines' writes. The transaction numbers its writes, and a statement keeps the spans of numbers that its routines have used.
  * The first write of a row since the statement began thus tells who changed it.
@@ -13,15 +10,13 @@
  * Freed keys. A transaction keeps its writes to itself until it commits, so only a lock can tell others that a unique key is about to
  * become free. It locks the index entry that it removes. The lock on a row would not do for a primary key, since FOR UPDATE takes the
  * same one and frees nothing. There it locks a key beside the row's, which never holds a value, and so it does for a row that other
- * constraints may find in their way. No constraint relies on these locks: if one is lost or left out, a probe finds the key taken,
+ * constraints may find in their way. A statement that frees very many keys locks one key for the rest of each index: its bare storage
+ * id. No constraint relies on these locks: if one is lost or left out, a probe finds the key taken,
  * as it would have a moment earlier. */
 #include "sql/storage/locking.h"
 
-#include "data/changes/changes.h"
+#include "base/mutation.h"
 #include "data/txn/writers.h"
-#include "router/gate/gate.h"
-#include "sql/catalog/placement.h"
-#include "sql/catalog/regional.h"
 #include "sql/storage/storage_internal.h"
 
 enum {
@@ -32,39 +27,13 @@ enum {
 
 typedef struct pending *pending_pointer;
 
-/* ---- changed keys ---- */
+/* ---- locks ---- */
 
-bool locking_note_key_change(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
-{
-    if (gate_cluster_version(data_gate(data_of(txn->data))) < CLUSTER_VERSION_3) return true;
-    struct catalog_key key;
-    uint32_t home = txn->database->table;
-    if (table_has_home(table) && !placement_table(txn, table, &home, err)) return false;
-    enum status st = data_touch(txn->data, home, catalog_key(&key, PREFIX_KEY_CHANGED, table->storage_id),
-                                &txn->data_error);
-    return sql_txn_ok(txn, st, err);
-}
-
-/* Without a snapshot the statement has asked for one key, and any row with that key will do. At the higher levels, the lock has
- * reported the conflict. */
-static bool have_keys_changed(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
+hlc_t locking_scan_time(const struct sql_txn *txn)
 {
     hlc_t snapshot = txn_snapshot_time(txn->data);
-    *out = false;
-    if (snapshot == 0 || txn->settings->isolation != SQL_READ_COMMITTED) return true;
-    struct catalog_key key;
-    uint32_t home = txn->database->table;
-    if (table_has_home(table) && !placement_table(txn, table, &home, err)) return false;
-    struct bytes marker = catalog_key(&key, PREFIX_KEY_CHANGED, table->storage_id);
-    struct data_value last; /* read outside the transaction, whose own write would hide those of others */
-    if (!sql_txn_ok(txn, data_get(txn->side, home, &marker, 1, DATA_NO_LOCK, DATA_LATEST, &last, &txn->data_error),
-                    err))
-        return false;
-    *out = last.version > snapshot;
-    return true;
+    return snapshot == 0 && txn->run->read_latest ? txn->run->read_at : snapshot;
 }
-
-/* ---- locks ---- */
 
 static enum row_lock_outcome outcome_of(const struct data_value *found, hlc_t snapshot)
 {
@@ -83,13 +52,13 @@ static bool take_locked_row(struct sql_txn *txn, const struct relation *table, c
                             struct arena *arena, struct table_row *row, enum row_lock_outcome *out_outcome,
                             struct sql_error *err)
 {
-    *out_outcome = outcome_of(found, txn_snapshot_time(txn->data));
+    *out_outcome = outcome_of(found, locking_scan_time(txn));
+    row->version = found->version;
     row->values = NULL;
     return !found->found || found->skipped ||
            row_decode(table, arena_bytes(arena, found->value), NULL, arena, &row->values, err);
 }
 
-/* Gives every outcome but ROW_REPLACED. */
 static bool lock_in_table(struct sql_txn *txn, const struct relation *table, struct table_row *rows, size_t count,
                           enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
                           enum row_lock_outcome *outcomes, struct sql_error *err)
@@ -102,6 +71,7 @@ static bool lock_in_table(struct sql_txn *txn, const struct relation *table, str
     for (size_t i = 0; i < count; i++) {
         const struct pending *pending = pending_find(txn, rows[i].key);
         rows[i].values = NULL;
+        rows[i].version = DATA_OWN_VERSION;
         if (pending != NULL && pending->removes) {
             outcomes[i] = ROW_CHANGED_HERE;
         } else if (pending != NULL && pending->seen.p != NULL && (mode != ROW_LOCK_EXCLUSIVE || pending->exclusive)) {
@@ -134,38 +104,19 @@ bool table_lock_keys(struct sql_txn *txn, const struct relation *table, struct t
     return lock_in_table(txn, table, rows, count, mode, wait, arena, unused, err);
 }
 
-static bool find_replaced(struct sql_txn *txn, const struct relation *table, enum row_lock_outcome *outcomes,
-                          size_t count, struct sql_error *err)
-{
-    bool asked = false, keys_changed = false;
-    for (size_t i = 0; i < count; i++) {
-        if (outcomes[i] != ROW_UPDATED && outcomes[i] != ROW_DELETED) continue;
-        if (!asked && !have_keys_changed(txn, table, &keys_changed, err)) return false;
-        asked = true;
-        if (keys_changed) outcomes[i] = ROW_REPLACED;
-    }
-    return true;
-}
-
 bool table_lock_rows(struct sql_txn *txn, const struct relation *relation, struct table_row *rows, size_t count,
                      enum row_lock_mode mode, enum row_lock_wait wait, struct arena *arena,
                      enum row_lock_outcome *outcomes, struct sql_error *err)
 {
     if (relation->kind != OBJECT_TABLE) return sql_fail(err, "42809", "cannot lock rows in \"%s\"", relation->name);
     bool is_partitioned = relation_is_partitioned(relation);
-    bool may_miss_rows = wait == ROW_SKIP_LOCKED; /* so a row that has moved on is not looked for */
     for (size_t first = 0, end = is_partitioned ? 0 : count; first < count; first = end) {
         while (end < count && get_be32(rows[end].key.p) == get_be32(rows[first].key.p)) end++;
         const struct relation *table = is_partitioned ? table_of_key(txn, rows[first].key) : relation;
         if (table == NULL) return sql_txn_stale(txn, err);
-        if (!lock_in_table(txn, table, rows + first, end - first, mode, wait, arena, outcomes + first, err) ||
-            (!may_miss_rows && !find_replaced(txn, table, outcomes + first, end - first, err)))
+        if (!lock_in_table(txn, table, rows + first, end - first, mode, wait, arena, outcomes + first, err))
             return false;
     }
-    /* A statement that asks for one key has no snapshot, and the row may have taken that key to another region. */
-    if (is_partitioned && txn->run->read_latest && count == 1 && outcomes[0] == ROW_DELETED && !may_miss_rows &&
-        index_crosses_regions(relation, relation_primary(relation)))
-        outcomes[0] = ROW_REPLACED;
     return true;
 }
 
@@ -314,6 +265,14 @@ static bool add_to_batch(struct sql_txn *txn, struct key_batch *batch, struct by
     return true;
 }
 
+/* The lock is shared, so that two such statements do not wait for each other. */
+static bool lock_many_freed(struct sql_txn *txn, struct bytes key, struct sql_error *err)
+{
+    struct data_value ignored;
+    key.n = PREFIX_BYTES;
+    return storage_get(txn, &key, 1, DATA_KEY_SHARE, DATA_LATEST | DATA_LOCK_UNCONFIRMED, &ignored, err);
+}
+
 bool locking_take_freed_keys(struct sql_txn *txn, struct sql_error *err)
 {
     struct storage_session *storage = txn->storage;
@@ -329,12 +288,16 @@ bool locking_take_freed_keys(struct sql_txn *txn, struct sql_error *err)
         }
     ok = ok && lock_batch(txn, &rows, err);
     /* The client of a statement that commits when it ends can't tell that the key was about to become free. */
-    bool has_waiting_client = !txn->bottom.alone && txn->process_id != 0;
-    for (size_t i = 0; ok && has_waiting_client && i < count && storage->keys_freed < FREED_KEYS_MAX; i++) {
+    bool has_waiting_client = !txn->bottom.alone && txn->process_id != 0 && !MUTATION("sql_freed_key_not_locked");
+    struct map whole = {0}; /* the storage ids that were locked */
+    for (size_t i = 0; ok && has_waiting_client && i < count; i++) {
         if (all[i]->frees == FREES_NOTHING || (all[i]->frees == FREES_ENTRY && all[i]->adds)) continue;
-        storage->keys_freed++;
-        ok = add_to_batch(txn, &freed, all[i]->key, all[i]->frees == FREES_ROW, err);
+        if (storage->keys_freed++ < FREED_KEYS_MAX)
+            ok = add_to_batch(txn, &freed, all[i]->key, all[i]->frees == FREES_ROW, err);
+        else if (map_set(&whole, get_be32(all[i]->key.p), txn) == NULL)
+            ok = lock_batch(txn, &freed, err) && lock_many_freed(txn, all[i]->key, err);
     }
+    map_deinit(&whole);
     ok = ok && lock_batch(txn, &freed, err);
     arena_deinit(&rows.arena);
     arena_deinit(&freed.arena);
@@ -363,6 +326,16 @@ bool locking_read_settled(struct sql_txn *txn, struct bytes key, bool is_row, st
     if (!out->skipped || out->version == DATA_OWN_VERSION) return true;
     if (!is_row) return await_key(txn, key, 0, out, err);
     return await_beside_row(txn, key, 0, out, err) && storage_get(txn, &key, 1, DATA_NO_LOCK, DATA_LATEST, out, err);
+}
+
+bool locking_await_many_freed(struct sql_txn *txn, struct bytes key, bool *out_waited, struct sql_error *err)
+{
+    const unsigned flags = DATA_LATEST | DATA_LOCK_NOT_KEPT;
+    struct data_value found;
+    key.n = PREFIX_BYTES;
+    if (!storage_get(txn, &key, 1, DATA_EXCLUSIVE, flags | DATA_SKIP_LOCKED, &found, err)) return false;
+    *out_waited = found.skipped;
+    return !found.skipped || storage_get(txn, &key, 1, DATA_EXCLUSIVE, flags, &found, err);
 }
 
 bool locking_await_row(struct sql_txn *txn, struct bytes row_key, bool *out_changed, struct sql_error *err)

@@ -134,6 +134,7 @@ static bool check_batch(struct sql_txn *txn, struct pending **batch, size_t coun
                    sql_txn_ok(txn, txn_recheck(txn->data, &txn->data_error), err) &&
                    storage_report_duplicate(txn, keys[i], err);
         batch[i]->locked = lock;
+        batch[i]->was_own = found[i].version == DATA_OWN_VERSION;
     }
     return true;
 }
@@ -167,13 +168,19 @@ static enum status pass_on(struct sql_txn *txn, const struct pending *pending)
     ASSERT(!must_be_absent(pending) || pending->seen.p == NULL);
     if (must_be_absent(pending) && !pending->locked)
         return data_insert(data, table, key, pending->value, &txn->data_error);
-    if (pending->adds) return data_put(data, table, key, pending->value, &txn->data_error);
+    /* An entry that is newer than the snapshot is no conflict: an index build has written it, or else its row is newer too. */
+    bool overwrites = pending->is_entry && (!must_be_absent(pending) || pending->was_own);
+    if (pending->adds)
+        return overwrites ? data_overwrite(data, table, key, &pending->value, &txn->data_error)
+                          : data_put(data, table, key, pending->value, &txn->data_error);
     if (!pending->removes) return ST_OK;
     bool added = false;
     enum status st = txn->storage->marked && !MUTATION("sql_removal_undoes_addition")
                          ? txn_wrote_since_mark(data, table, key, &added, &txn->data_error)
                          : ST_OK;
-    return st != ST_OK || added ? st : data_delete(data, table, key, &txn->data_error);
+    if (st != ST_OK || added) return st;
+    return overwrites ? data_overwrite(data, table, key, NULL, &txn->data_error)
+                      : data_delete(data, table, key, &txn->data_error);
 }
 
 static bool pass_on_all(struct sql_txn *txn, bool but_unique, struct sql_error *err)
@@ -336,13 +343,14 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     buf_deinit(&txn->storage->deferred);
     buf_deinit(&txn->storage->deferred_triggers);
     buf_deinit(&txn->storage->timings);
+    buf_deinit(&txn->storage->key_changes);
     buf_deinit(&txn->storage->placed);
     buf_deinit(&txn->storage->crossings);
     buf_deinit(&txn->storage->left_out);
     buf_deinit(&txn->storage->awaited);
     if (txn->storage->has_loaded) database_collect_garbage(txn->database);
     txn->storage->has_loaded = false;
-    txn->storage->rows_removed = txn->storage->rows_deleted = 0;
+    txn->storage->rows_removed = txn->storage->rows_deleted = txn->storage->ctids_read_at = 0;
     load_forget_renewed(txn->storage);
     statistics_end_transaction(txn, committed);
 }
@@ -359,6 +367,7 @@ void storage_session_free(struct storage_session *storage)
     buf_deinit(&storage->deferred);
     buf_deinit(&storage->deferred_triggers);
     buf_deinit(&storage->timings);
+    buf_deinit(&storage->key_changes);
     buf_deinit(&storage->counts);
     buf_deinit(&storage->routine_writes);
     load_forget_renewed(storage);

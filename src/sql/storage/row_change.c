@@ -233,11 +233,11 @@ static bool find_holder(struct table_writer *writer, const struct row_change *ch
     return writer_of_partition(writer, partition, out, err);
 }
 
-bool table_writer_begin(struct table_writer *writer, unsigned event, const bool *assigned, struct sql_error *err)
+bool table_writer_begin(struct table_writer *writer, unsigned events, const bool *assigned, struct sql_error *err)
 {
-    writer->begun_events |= event;
+    writer->begun_events |= events;
     return !runs(writer, ROW_STEP_STATEMENT_TRIGGERS) ||
-           triggers_begin(writer->txn, writer->table, event, assigned, err);
+           triggers_begin(writer->txn, writer->table, events, assigned, err);
 }
 
 bool table_change_row(struct table_writer *writer, struct row_change *change, struct sql_error *err)

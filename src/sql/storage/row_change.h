@@ -61,9 +61,9 @@ static inline bool row_was_written(const struct row_change *change)
 }
 
 void table_writer_skip(struct table_writer *writer, unsigned steps); /* enum row_step; before the first change */
-/* Fires the BEFORE STATEMENT triggers of TRIGGER_INSERT, TRIGGER_UPDATE or TRIGGER_DELETE. Without this call they fire at the
+/* Fires the BEFORE STATEMENT triggers of TRIGGER_INSERT, TRIGGER_UPDATE, TRIGGER_DELETE or several. Without this call they fire at the
  * first such row, and so not at all if there is none. */
-bool table_writer_begin(struct table_writer *writer, unsigned event, const bool *assigned, struct sql_error *err);
+bool table_writer_begin(struct table_writer *writer, unsigned events, const bool *assigned, struct sql_error *err);
 /* Writes are batched, so a duplicate key may be reported by a later call. */
 bool table_change_row(struct table_writer *writer, struct row_change *change, struct sql_error *err);
 

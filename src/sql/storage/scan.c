@@ -53,10 +53,11 @@ struct table_scan {
     const struct index *through;  /* not NULL: the spans hold entries of this index, not rows */
     const struct index *covering; /* not NULL: this index, whose entries give the wanted columns */
     enum data_lock lock;          /* taken as whole primary keys are read */
-    bool placed;                  /* the spans hold the stored keys of a placed table */
-    uint32_t table;               /* that has the spans; 0 until the first read */
-    bool own_rows_only;           /* see snapshot_check_table */
-    bool only_read;               /* table_scan_set_only_read */
+    bool locks_if_free;
+    bool placed;        /* the spans hold the stored keys of a placed table */
+    uint32_t table;     /* that has the spans; 0 until the first read */
+    bool own_rows_only; /* see snapshot_check_table */
+    bool only_read;     /* table_scan_set_only_read */
     const bool *wanted;
     const struct column_limit *limits; /* which entries must be within */
     size_t limit_count;
@@ -125,6 +126,14 @@ bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_
                             struct data_choice *choice, struct data_value *out, struct sql_error *err)
 {
     return get_stored(txn, txn->data, keys, count, lock, storage_read_flags(txn, 0), choice, out, err);
+}
+
+struct data_session *storage_open_past(struct sql_txn *txn, hlc_t time)
+{
+    struct data_session *past = data_session_fork(txn->data);
+    data_see(past, time); /* it may be ahead of this node's clock */
+    txn_begin(past, (struct txn_options){.as_of = time});
+    return past;
 }
 
 bool storage_get(struct sql_txn *txn, const struct bytes *keys, size_t count, enum data_lock lock, unsigned flags,
@@ -254,6 +263,7 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     if (options->index != NULL && !options->index->primary) scan->through = options->index;
     if (options->index_only && index_covers(relation, options->index, options->wanted)) scan->covering = options->index;
     if (options->will_lock && scan->through == NULL) scan->lock = options->will_delete ? DATA_EXCLUSIVE : DATA_UPDATE;
+    scan->locks_if_free = options->locks_if_free && txn->settings->isolation != SQL_SERIALIZABLE;
     scan->flags = flags | (options->backward ? DATA_REVERSE : 0u);
     scan->rows_hint = (size_t)options->rows_hint;
     if (relation->kind != OBJECT_VIRTUAL) catalog_guard(txn, relation);
@@ -420,13 +430,18 @@ static bool fetch(struct table_scan *scan, struct entries *entries, enum data_lo
     struct bytes *keys = arena_alloc(arena, entries->count * sizeof *keys);
     struct data_value *found = arena_alloc(arena, entries->count * sizeof *found);
     for (size_t i = 0; i < entries->count; i++) keys[i] = entries->items[i].key;
-    if (!storage_get(scan->txn, keys, entries->count, lock, flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY), found,
-                     err))
-        return false;
+    bool tries = lock != DATA_NO_LOCK && scan->locks_if_free;
+    unsigned used = (flags & ~(unsigned)(DATA_REVERSE | DATA_NEARBY)) | (tries ? DATA_SKIP_LOCKED | DATA_LATEST : 0u);
+    if (!storage_get(scan->txn, keys, entries->count, lock, used, found, err)) return false;
+    if (scan->txn->run->read_latest && entries->count == 1) scan->txn->run->read_at = found[0].read_at;
     size_t kept = 0;
-    /* The statement or its routine has written that key. The scan gives the row as it was, and the caller's lock reports this. */
-    for (size_t i = 0; lock != DATA_NO_LOCK && i < entries->count; i++)
-        if (found[i].skipped) return fetch(scan, entries, DATA_NO_LOCK, flags, err);
+    /* Another transaction, the statement or its routine has written that key, or is about to. The scan gives the row as it was, and the
+     * caller's lock reports this. */
+    hlc_t snapshot = tries ? txn_snapshot_time(scan->txn->data) : 0;
+    for (size_t i = 0; lock != DATA_NO_LOCK && i < entries->count; i++) {
+        bool may_be_newer = found[i].version != DATA_OWN_VERSION && (!found[i].found || found[i].version > snapshot);
+        if (found[i].skipped || (snapshot != 0 && may_be_newer)) return fetch(scan, entries, DATA_NO_LOCK, flags, err);
+    }
     for (size_t i = 0; i < entries->count; i++) {
         if (!found[i].found) continue;
         if (lock != DATA_NO_LOCK) pending_note_locked(scan->txn, keys[i], &found[i]);

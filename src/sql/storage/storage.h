@@ -45,9 +45,13 @@ struct storage_session {
     bool nested;               /* statements that may write have run inside it */
     bool outer_checks;         /* a statement that waits for this one has written rows that are not checked yet */
     struct buf routine_writes; /* see locking.c */
+    struct buf key_changes;    /* of the transaction; see following.c */
+    hlc_t ctids_read_at;       /* by the last statement of the transaction that has read any; 0: it is not known */
     uint64_t rows_removed, rows_deleted; /* by the transaction. An update removes its old row too */
     struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
     struct buf deferred_triggers;
+    unsigned
+        actions; /* of foreign keys that are running. pg_trigger_depth counts them, as they are triggers in PostgreSQL */
     unsigned suspended; /* statements that wait for this one */
 
     /* Foreign keys to check (foreign.c): at the end of the statement, and at the end of the transaction. */

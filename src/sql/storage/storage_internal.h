@@ -45,6 +45,8 @@ bool storage_get_first_free(struct sql_txn *txn, const struct bytes *keys, size_
 /* As storage_get, in another session than the transaction's. */
 bool storage_get_through(struct sql_txn *txn, struct data_session *data, const struct bytes *keys, size_t count,
                          enum data_lock lock, unsigned flags, struct data_value *out, struct sql_error *err);
+/* A session that reads as of a time that this node has heard of. The caller closes it. */
+struct data_session *storage_open_past(struct sql_txn *txn, hlc_t time);
 /* table_scan_open, with data_read_flags of the caller's. */
 struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_options *options, unsigned flags);
 /* The key of the row that an index entry with this value points at. */
@@ -61,6 +63,8 @@ struct pending {
     bool crosses; /* … in any region (across.h) */
     bool locked;  /* by this statement, which found `seen`; p == NULL if it was absent */
     struct bytes seen;
+    bool is_entry;  /* of an index, for a row that the transaction has locked or inserted */
+    bool was_own;   /* the transaction itself has freed the unique key */
     bool exclusive; /* the lock is DATA_EXCLUSIVE */
     /* These two ask for locks (locking.c). A row that gives up a unique key waits for FOR KEY SHARE, as a deleted one does. */
     bool changes_key;

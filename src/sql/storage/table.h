@@ -13,6 +13,7 @@
 struct table_row {
     struct bytes key;
     struct value *values;
+    uint64_t version; /* as in struct data_value. Only table_lock_rows sets it */
 };
 
 /* ---- reading ---- */
@@ -54,7 +55,9 @@ struct table_scan_options {
     /* The caller will lock or change every row that it gets (UPDATE … WHERE id = 1). A scan of whole primary keys then
      * locks as it reads and returns the newest rows, so that table_lock_rows costs no round trip. */
     bool will_lock;
-    bool will_delete; /* with will_lock: the lock is ROW_LOCK_EXCLUSIVE */
+    bool
+        locks_if_free; /* with will_lock: a row that is locked, or newer than the snapshot, is read as by other scans */
+    bool will_delete;  /* with will_lock: the lock is ROW_LOCK_EXCLUSIVE */
     /* The privileges were checked for the statement as a whole, which may read a table through a view or a foreign key
      * without a grant on it. Otherwise the scan needs one. */
     bool authorized;

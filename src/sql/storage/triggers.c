@@ -222,10 +222,9 @@ static bool check_can_fire(const struct sql_txn *txn, const struct relation *tab
     return true;
 }
 
-bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned event, const bool *assigned,
-                    struct sql_error *err)
+static bool begin_event(struct sql_txn *txn, const struct relation *table, unsigned event, const bool *assigned,
+                        struct sql_error *err)
 {
-    if (table->trigger_count == 0) return true;
     if (!check_can_fire(txn, table, event, err)) return false;
     struct change *change = change_of(txn, table, event);
     size_t width = change->table->column_count;
@@ -236,6 +235,20 @@ bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned 
     change->begun = true;
     struct change begun = *change;
     return fire_for_statement(txn, &begun, TRIGGER_BEFORE, err);
+}
+
+/* As in PostgreSQL, the AFTER triggers of several events fire in the opposite order of their BEFORE triggers. */
+bool triggers_begin(struct sql_txn *txn, const struct relation *table, unsigned events, const bool *assigned,
+                    struct sql_error *err)
+{
+    static const unsigned order[] = {TRIGGER_TRUNCATE, TRIGGER_INSERT, TRIGGER_UPDATE, TRIGGER_DELETE};
+    if (table->trigger_count == 0) return true;
+    for (size_t i = ARRAY_COUNT(order); i > 0; i--)
+        if (events & order[i - 1]) change_of(txn, table, order[i - 1]);
+    for (size_t i = 0; i < ARRAY_COUNT(order); i++)
+        if (events & order[i] && !begin_event(txn, table, order[i], order[i] == TRIGGER_UPDATE ? assigned : NULL, err))
+            return false;
+    return true;
 }
 
 bool triggers_before_row(struct sql_txn *txn, struct trigger_call call, struct value *new_row, struct arena *arena,

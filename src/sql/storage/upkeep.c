@@ -95,7 +95,9 @@ static bool remove_pending(void *ctx, const struct index_entry *entry)
         if (!stored.found || !bytes_equal(stored.value, entry->owner)) return true;
     }
     if (upkeep->row_stays && MUTATION("sql_index_entry_left")) return true;
-    pending_remove(upkeep->txn, entry->key)->frees = entry->unique ? FREES_ENTRY : FREES_NOTHING;
+    struct pending *removal = pending_remove(upkeep->txn, entry->key);
+    removal->is_entry = true;
+    removal->frees = entry->unique ? FREES_ENTRY : FREES_NOTHING;
     return true;
 }
 
@@ -103,7 +105,11 @@ static bool add_pending(void *ctx, const struct index_entry *entry)
 {
     struct upkeep *upkeep = ctx;
     if (!count_change(upkeep)) return false;
-    return pending_add(upkeep->txn, entry->key, entry->owner, entry->unique, upkeep->err);
+    if (!pending_add(upkeep->txn, entry->key, entry->owner, entry->unique, upkeep->err)) return false;
+    bool matters = upkeep->txn->settings->isolation == SQL_REPEATABLE_READ;
+    struct pending *addition = matters ? pending_find(upkeep->txn, entry->key) : NULL;
+    if (addition != NULL) addition->is_entry = true;
+    return true;
 }
 
 bool index_keep(struct sql_txn *txn, const struct relation *table, const struct index *index,

@@ -8,7 +8,7 @@
 #include "sql/catalog/usage.h"
 #include "sql/storage/across.h"
 #include "sql/storage/cached_table.h"
-#include "sql/storage/locking.h"
+#include "sql/storage/following.h"
 #include "sql/storage/move.h"
 #include "sql/storage/writer_internal.h"
 
@@ -234,11 +234,9 @@ static bool changes_unique_key(const struct relation *table, const struct value 
     return false;
 }
 
-static bool note_key_change(struct table_writer *writer, struct sql_error *err)
+static bool note_key_change(struct table_writer *writer, struct bytes from, struct bytes to, struct sql_error *err)
 {
-    if (writer->changed_key) return true;
-    writer->changed_key = true;
-    return locking_note_key_change(writer->txn, writer->table, err);
+    return following_note(writer->txn, writer->table, &writer->key_change_group, from, to, err);
 }
 
 /* Whether the old row may have stood in the way of another transaction's change. Unique indexes report their own entries. */
@@ -264,7 +262,10 @@ static bool remove_old_row(struct table_writer *writer, const struct row_change 
     removal->changes_key = gets_other_key ||
                            (is_update && changes_unique_key(writer->table, old->values, change->values));
     if (may_free_way(writer, !is_update || gets_other_key)) removal->frees = FREES_ROW;
-    return !gets_other_key || note_key_change(writer, err);
+    if (gets_other_key)
+        return note_key_change(writer, old->key, moves_out ? BYTES_LIT("") : buf_view(&writer->row_key), err);
+    /* Uniqueness is checked when the statement ends, so the new row may have come first. */
+    return is_update || !removal->adds || note_key_change(writer, BYTES_LIT(""), old->key, err);
 }
 
 /* Whether a new row takes the primary key of one that the transaction has deleted. */
@@ -272,7 +273,7 @@ static bool replaces_row(struct table_writer *writer, bool *out, struct sql_erro
 {
     struct sql_txn *txn = writer->txn;
     *out = false;
-    if (txn->storage->rows_deleted == 0 || writer->changed_key || writer->rewriting) return true;
+    if (txn->storage->rows_deleted == 0 || writer->rewriting) return true;
     return pending_is_deleted(txn, buf_view(&writer->row_key), out, err);
 }
 
@@ -284,7 +285,7 @@ static bool add_new_row(struct table_writer *writer, const struct row_change *ch
     if (writer->row.n > ROW_BYTES_MAX)
         return sql_fail(err, "54000", "row is too big: size %zu, maximum size %d", writer->row.n, ROW_BYTES_MAX);
     if (change->old == NULL && has_primary && !replaces_row(writer, &replaces, err)) return false;
-    return (!replaces || note_key_change(writer, err)) &&
+    return (!replaces || note_key_change(writer, BYTES_LIT(""), buf_view(&writer->row_key), err)) &&
            pending_add(writer->txn, buf_view(&writer->row_key), buf_view(&writer->row), has_primary, err);
 }
 

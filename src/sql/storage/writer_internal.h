@@ -17,7 +17,8 @@ struct table_writer {
     const struct column *random_column;          /* see across.h */
     unsigned begun_events;                       /* enum trigger_type: those that table_writer_begin has had */
     unsigned checked_actions;                    /* enum published_action: those that publications allow */
-    bool changed_key;                            /* of some row */
+    uint64_t key_change_group;                   /* see following_note */
+    const struct index *awaited_index;           /* the last for which a probe has called locking_await_many_freed */
     struct arena values;                         /* of the last table_insert or table_update */
     struct entry_scratch scratch;                /* for one step */
     struct buf row_key, row;
