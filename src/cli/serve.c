@@ -25,6 +25,7 @@
 #include "base/units.h"
 #include "cli/cli.h"
 #include "cli/key_file.h"
+#include "env/descriptors.h"
 #include "env/real.h"
 #include "node/certificates.h"
 #include "node/settings.h"
@@ -178,17 +179,40 @@ static enum status read_settings(struct env *env, int argc, char **argv, struct 
 
 /* ---- the process ---- */
 
-static void raise_files(const struct settings *s)
+/* Raises the limit on open files, and divides it (env/descriptors.h). */
+static enum status budget_descriptors(const struct settings *s, struct error *err)
 {
+    enum {
+        PROCESS_OPEN = 8,
+        SHARD_OPEN = 8,    /* its event loop and its listener */
+        STORE_OPEN = 6,    /* an empty engine, and a log of one segment */
+        STORE_GROWTH = 20, /* a full log, and the engine's first files */
+        STORE_RESERVE = 8, /* for what a store opens before clients have been closed */
+        WORK_RESERVE = 32,
+        USUAL_LIMIT = 1024,
+    };
     struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return ST_OK;
     limit.rlim_cur = limit.rlim_max;
     if (setrlimit(RLIMIT_NOFILE, &limit) != 0) getrlimit(RLIMIT_NOFILE, &limit);
-    uint64_t wanted = s->node.clients_max + s->node.clients_max / 4 + 1024;
-    if (limit.rlim_cur != RLIM_INFINITY && limit.rlim_cur < wanted)
+    size_t allowed = limit.rlim_cur, stores = s->node.stores;
+    size_t at_start = PROCESS_OPEN + SHARD_OPEN * (size_t)s->shards + STORE_OPEN * stores;
+    size_t to_work = at_start + (STORE_GROWTH + STORE_RESERVE) * stores + WORK_RESERVE;
+    /* With the usual limit, a machine with very many cores starts if it can at all, and has smaller reserves. */
+    if (allowed < MAX(at_start, MIN(to_work, (size_t)USUAL_LIMIT)))
+        return error_set(err, ST_INVALID,
+                         "the limit on open files is %zu, and %u shards with %zu stores need at least %zu: raise "
+                         "'ulimit -n' (LimitNOFILE of systemd), or lower --shards",
+                         allowed, s->shards, stores, to_work);
+    size_t grown = at_start + s->shards + STORE_GROWTH * stores; /* libuv keeps one more for a loop with sockets */
+    size_t reserve_max = (allowed - MIN(allowed, grown)) / 3;
+    descriptors_reserve(MIN(STORE_RESERVE * stores, reserve_max), MIN((size_t)WORK_RESERVE, reserve_max));
+    size_t wanted = s->node.clients_max + s->node.clients_max / 4 + 1024;
+    if (allowed < wanted)
         diag(DIAG_WARN,
-             "serve.few_files limit=%llu wanted=%llu text=\"fewer than --clients-max can connect: raise 'ulimit -n'\"",
-             (unsigned long long)limit.rlim_cur, (unsigned long long)wanted);
+             "serve.few_files limit=%zu wanted=%zu text=\"fewer than --clients-max can connect: raise 'ulimit -n'\"",
+             allowed, wanted);
+    return ST_OK;
 }
 
 /* The data directory holds all rows and the secrets of access keys. New files are private by the umask, and closing the
@@ -330,7 +354,12 @@ int serve_main(int argc, char **argv)
     if (s.settings.node.stores == 0) s.settings.node.stores = MIN(s.settings.shards, STORES_DEFAULT_MAX);
     env_real_diag_stderr(s.settings.node.log_level);
     latency_log_slow_requests();
-    raise_files(&s.settings);
+    if (budget_descriptors(&s.settings, &err) != ST_OK) {
+        cli_error("can't start: %s", err.text);
+        tls_context_close(s.settings.node.tls);
+        env_real_free(s.env);
+        return EXIT_FAILED;
+    }
     make_data_private(s.settings.dir);
     drop_ballast_if_needed(s.settings.dir);
     uint16_t count = s.settings.shards;

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "data/data_internal.h"
+#include "env/descriptors.h"
 #include "env/fiber_away.h"
 
 enum { PACKED_BYTES_MAX = 1 << 20 }; /* a larger block is not compressed */
@@ -30,6 +31,7 @@ struct file_job {
 static enum status create(struct env *env, const char *dir, struct env_file **out, struct error *err)
 {
     char path[600];
+    if (!descriptors_allow(DESCRIPTOR_WORK)) return error_set(err, ST_OVERLOADED, DESCRIPTORS_SHORT_TEXT);
     snprintf(path, sizeof path, "%s/%016" PRIx64, dir, env_random_u64(env));
     enum status st = env_dir_create(env, dir, err);
     if (st == ST_OK) st = env_file_open(env, path, ENV_CREATE, out, err);

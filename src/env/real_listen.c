@@ -12,6 +12,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "env/descriptors.h"
 #include "env/real_internal.h"
 
 struct real_listener {
@@ -200,8 +201,14 @@ static void on_acceptable(uv_poll_t *handle, int status, int events)
         struct real_address peer;
         socklen_t size = sizeof peer;
         int fd = accept4(r->fd, &peer.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-        if (fd >= 0) {
+        if (fd >= 0 && descriptors_allow(DESCRIPTOR_WORK)) {
             real_stream_accepted(loop_of(r), fd, &peer, r->accept, r->ctx);
+            continue;
+        }
+        if (fd >= 0) {
+            close(fd);
+            r->refused++;
+            listener_warn(r, "the last file descriptors are kept for the stores");
             continue;
         }
         int errnum = errno;

@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "base/pairs.h"
 #include "base/units.h"
+#include "env/descriptors.h"
 #include "env/program.h"
 
 enum {
@@ -149,6 +150,7 @@ static bool open_directories(struct sandbox *box)
 enum status sandbox_open(const char *owner, struct sandbox **out, struct error *err)
 {
     char prefix[40];
+    if (!descriptors_allow(DESCRIPTOR_WORK)) return error_set(err, ST_OVERLOADED, DESCRIPTORS_SHORT_TEXT);
     if (geteuid() == 0 && !close_to_others(owner)) return system_error(err, "close the data directory to programs");
     struct sandbox *box = mem_zalloc(sizeof *box);
     box->directory = box->work = box->data = -1;

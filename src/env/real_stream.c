@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "env/descriptors.h"
 #include "env/real_internal.h"
 #include "env/tls_internal.h"
 
@@ -342,7 +343,7 @@ static void connect_next(struct real_stream *r)
     const struct real_address *a = &c->addresses[c->next++];
     uv_tcp_nodelay(&r->tcp, 1);
     uv_tcp_keepalive(&r->tcp, 1, REAL_KEEPALIVE_S);
-    int rc = uv_tcp_connect(&c->request, &r->tcp, &a->any, on_connect);
+    int rc = descriptors_allow(DESCRIPTOR_WORK) ? uv_tcp_connect(&c->request, &r->tcp, &a->any, on_connect) : UV_EMFILE;
     if (rc != 0) connect_failed(r, rc);
 }
 

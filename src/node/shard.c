@@ -14,6 +14,7 @@
 #include "data/changes/holds.h"
 #include "data/data_node.h"
 #include "dynamo/dynamo_engine.h"
+#include "env/descriptors.h"
 #include "env/program.h"
 #include "job/runner.h"
 #include "job/sql_job.h"
@@ -118,6 +119,18 @@ struct shard_places shard_places(const struct shard *s)
     places.http = MIN(HTTP_CONNECTIONS_MAX,
                       MAX(places.http, sockets - MIN(sockets, places.clients + places.unidentified)));
     return places;
+}
+
+/* The stores and peers need more descriptors as data and the cluster grow, and get them from clients. Those that are the
+ * cheapest to make again go first. */
+static void reclaim_descriptors(struct shard *s)
+{
+    const char *why = DESCRIPTORS_SHORT_TEXT;
+    size_t wanted = descriptors_to_reclaim(), closed = 0;
+    while (closed < wanted && (port_close_silent(s->port) || http_door_evict(s->http, why) ||
+                               resp_door_evict(s->resp, why) || connections_evict(&s->connections, why)))
+        closed++;
+    if (closed != 0) diag(DIAG_WARN, "port.clients_closed count=%zu why=\"%s\"", closed, why);
 }
 
 /* The port is closed before the last connections end. */
@@ -710,6 +723,7 @@ static void on_tick(struct env_timer *timer)
     /* A step's probation begins now, also on an idle shard. */
     if (clock_guard_in_doubt(&s->clock)) node_on_shard(s->node, 0, ask_clocks, NULL);
     if (s->resp != NULL) resp_door_tick(s->resp);
+    if (s->resp != NULL && s->http != NULL) reclaim_descriptors(s);
     if (now >= s->stats_ns) {
         s->stats_ns = now + NS_PER_S;
         if (s->options.loop_busy_permille != NULL)

@@ -277,6 +277,18 @@ static void on_evict(struct budget_holder *holder, const char *why)
     connection_close(CONTAINER_OF(holder, struct connection, holder), CLOSE_EVICTED, why);
 }
 
+bool connections_evict(struct connections *all, const char *why)
+{
+    struct connection *newest = NULL;
+    for (struct link *k = list_first(&all->list); k != NULL; k = list_next(&all->list, k)) {
+        struct connection *c = CONTAINER_OF(k, struct connection, link);
+        if (c->stream != NULL) newest = c;
+    }
+    if (newest == NULL) return false;
+    connection_close(newest, CLOSE_EVICTED, why);
+    return true;
+}
+
 static void on_terminate(struct backend *backend)
 {
     connection_close(CONTAINER_OF(backend, struct connection, backend), CLOSE_ASKED, NULL);

@@ -106,6 +106,8 @@ struct connection_request {
 
 /* Takes over the stream, with the bytes read so far. */
 void connections_accept(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes first);
+/* Closes the newest connection, and tells its client why. False if there is none. */
+bool connections_evict(struct connections *all, const char *why);
 /* Begins or continues a phase of stopping. Returns how many connections are still to be waited for. */
 size_t connections_drain(struct connections *all, enum serving_phase phase);
 /* Closes every connection. Those that have work under way are freed when it ends; free the servers after that. */

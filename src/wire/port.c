@@ -7,10 +7,13 @@
 #include "base/diag.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "env/descriptors.h"
 #include "env/tls.h"
 #include "format/pg_message.h"
 #include "mesh/mesh_frame.h"
 #include "wire/port_detect.h"
+
+enum { HTTP_FOR_OPERATORS = 2 };
 
 /* A connection that has not said yet what it speaks. */
 struct unidentified {
@@ -81,14 +84,19 @@ static struct unidentified *first_of(const struct list *l)
     return k != NULL ? CONTAINER_OF(k, struct unidentified, link) : NULL;
 }
 
-/* Silent connections have the places of clients that are not there. */
-static bool room_for_client(struct port *p)
+bool port_close_silent(struct port *p)
 {
-    if (p->stats.open[PORT_RESP] + p->stats.silent < p->o.clients_max) return true;
     if (p->stats.silent == 0) return false;
     p->stats.silent_closed++;
     env_stream_close(unidentified_end(first_of(&p->silent)));
     return true;
+}
+
+/* Silent connections have the places of clients that are not there. */
+static bool room_for_client(struct port *p)
+{
+    bool has_place = p->stats.open[PORT_RESP] + p->stats.silent < p->o.clients_max;
+    return (has_place && descriptors_allow(DESCRIPTOR_CLIENT)) || port_close_silent(p);
 }
 
 static bool has_begun(const struct unidentified *u)
@@ -129,6 +137,7 @@ static void refuse(struct env_stream *s, struct bytes answer)
     env_stream_close(s);
 }
 
+#define FULL_TEXT "max number of clients reached"
 #define HTTP_REFUSAL(status, text) \
     BYTES_LIT("HTTP/1.1 " status "\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" text "\n")
 
@@ -136,7 +145,7 @@ static void refuse_full(struct env_stream *s, enum port_class class)
 {
     struct buf b = {0};
     switch (class) {
-    case PORT_RESP: refuse(s, BYTES_LIT("-ERR max number of clients reached\r\n")); break;
+    case PORT_RESP: refuse(s, BYTES_LIT("-ERR " FULL_TEXT "\r\n")); break;
     case PORT_HTTP: refuse(s, HTTP_REFUSAL("503 Service Unavailable", "max number of HTTP connections reached")); break;
     case PORT_MESH:
         mesh_refuse_put(&b, MESH_REFUSED_FAULT, "max number of peer connections reached");
@@ -151,7 +160,12 @@ static void hand_over(struct port *p, struct env_stream *s, struct bytes first, 
 {
     void (*const doors[PORT_CLASSES])(void *, struct env_stream *, struct bytes) = {p->o.resp, p->o.http, p->o.mesh};
     const size_t max[PORT_CLASSES] = {p->o.clients_max, p->o.http_max, p->o.peers_max};
-    if (class == PORT_RESP ? !room_for_client(p) : p->stats.open[class] >= max[class]) {
+    /* A few HTTP connections count as work, so that a node that is full of clients can still be watched. */
+    bool is_work = class == PORT_MESH || p->stats.open[class] < HTTP_FOR_OPERATORS;
+    bool has_room = class == PORT_RESP
+                        ? room_for_client(p)
+                        : p->stats.open[class] < max[class] && (is_work || descriptors_allow(DESCRIPTOR_CLIENT));
+    if (!has_room) {
         p->stats.refused[class]++;
         refuse_full(s, class);
         return;
@@ -160,7 +174,40 @@ static void hand_over(struct port *p, struct env_stream *s, struct bytes first, 
     doors[class](p->o.ctx, s, first);
 }
 
-/* These clients share their limit with Redis clients. Only PostgreSQL's drivers show a refusal at this point. */
+/* An ERROR frame with the code "Overloaded", in the request's stream. */
+static void put_cql_refusal(struct buf *out, struct bytes request)
+{
+    buf_put_bytes(out, request.p[0] == 3 ? BYTES_LIT("\x83\0") : BYTES_LIT("\x84\0"));
+    buf_put(out, request.p + 2, 2);
+    buf_put_bytes(out, BYTES_LIT("\0\0\0\0\x23\0\0\x10\x01\0\x1d" FULL_TEXT));
+}
+
+/* The document {ok: 0, errmsg: FULL_TEXT}. */
+static void put_mongo_refusal(struct buf *out, struct bytes request)
+{
+    struct bytes document = BYTES_LIT("\x37\0\0\0\x10ok\0\0\0\0\0\2errmsg\0\x1e\0\0\0" FULL_TEXT "\0\0");
+    bool is_query = request.p[12] == 0xd4; /* OP_QUERY is answered by OP_REPLY, and OP_MSG by OP_MSG */
+    struct bytes head = is_query ? BYTES_LIT("\1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\1\0\0\0")
+                                 : BYTES_LIT("\xdd\7\0\0\0\0\0\0\0");
+    buf_put(out, (uint8_t[8]){(uint8_t)(12 + head.n + document.n)}, 8); /* the length, and no id */
+    buf_put(out, request.p + 4, 4);
+    buf_put_bytes(out, head);
+    buf_put_bytes(out, document);
+}
+
+/* Kafka has no error for this: its brokers close the connection too. */
+static void refuse_client(struct env_stream *s, struct bytes first, enum protocol protocol)
+{
+    static const char pg_error[] = "SFATAL\0C53300\0Msorry, too many clients already\0";
+    struct buf answer = {0};
+    if (protocol == PROTOCOL_POSTGRESQL) pg_message_put(&answer, 'E', bytes_of(pg_error, sizeof pg_error));
+    else if (protocol == PROTOCOL_CQL) put_cql_refusal(&answer, first);
+    else if (protocol == PROTOCOL_MONGODB) put_mongo_refusal(&answer, first);
+    refuse(s, buf_view(&answer));
+    buf_deinit(&answer);
+}
+
+/* These clients share their limit with Redis clients. */
 static void hand_over_client(struct port *p, struct env_stream *s, struct bytes first, enum protocol protocol)
 {
     bool is_postgres = protocol == PROTOCOL_POSTGRESQL;
@@ -169,9 +216,7 @@ static void hand_over_client(struct port *p, struct env_stream *s, struct bytes 
         refuse(s, first.p[4] == 4 ? BYTES_LIT("N") : BYTES_LIT("")); /* no encryption */
     } else if (p->o.client == NULL || !room_for_client(p)) {
         p->stats.refused[PORT_RESP]++;
-        refuse(s, is_postgres ? BYTES_LIT("E\0\0\0\x34"
-                                          "SFATAL\0C53300\0Msorry, too many clients already\0\0")
-                              : BYTES_LIT(""));
+        refuse_client(s, first, protocol);
     } else {
         p->stats.open[PORT_RESP]++;
         p->o.client(p->o.ctx, protocol, s, first);

@@ -11,7 +11,7 @@
  *             place that no client needs. One that has begun a line and does not end it is closed.
  * Bounds:     connections not yet identified have a small pool (unidentified_max), where the oldest makes room for others.
  *             Clients have clients_max; peers and HTTP have reserved slots outside of it. Beyond: an error in the protocol's
- *             words ("-ERR max number of clients reached"), then closed.
+ *             words ("-ERR max number of clients reached"), then closed. Clients are also refused when descriptors are short (env/descriptors.h).
  * Threading:  one port object per shard, on its loop. */
 #ifndef CAIRN_WIRE_PORT_H
 #define CAIRN_WIRE_PORT_H
@@ -43,6 +43,7 @@ enum status port_open(const struct port_options *options, struct port **out, str
 uint16_t port_number(const struct port *p);
 void port_set_clients_max(struct port *p, size_t clients_max); /* those that are open stay */
 void port_left(struct port *p, enum port_class c);             /* p is NULL: the port was closed before */
+bool port_close_silent(struct port *p);                        /* the oldest; false if there is none */
 /* Stops accepting and frees the port; connections handed over stay with their doors. NULL is fine. */
 void port_close(struct port *p);
 struct port_stats {

@@ -1,11 +1,14 @@
 #!/usr/bin/python3
 """What operators do to real nodes: quick restarts, swapped addresses, old disks, wiped directories, few descriptors."""
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
 import json
 import os
+import resource
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import time
@@ -14,6 +17,7 @@ import unittest
 from cluster import PATIENCE_SECONDS, Cluster, Node, free_port, wait_until
 
 CAIRN = sys.argv.pop(1)
+FULL = b"max number of clients reached"
 
 
 def ask(node: Node, *words: str | bytes) -> bytes:
@@ -30,8 +34,10 @@ def cairn(node: Node, *words: str) -> str:
 
 
 class FewDescriptors(Node):
+    limit = 0
+
     def command(self) -> list[str]:
-        return ["prlimit", "--nofile=64", *super().command()]
+        return ["prlimit", f"--nofile=32:{self.limit}", *super().command()]
 
 
 class OperatorTest(unittest.TestCase):
@@ -99,24 +105,50 @@ class OperatorTest(unittest.TestCase):
             wait_until(lambda: "take this address for their node 1" in cairn(wiped, "status"), "the node says so")
             wait_until(lambda: "OtherCluster on node 1" in cairn(wiped, "alerts"), "the node raises the alert")
 
-    def test_idle_clients_leave_the_stores_their_descriptors(self) -> None:
+    def start_with_descriptors(self, cluster: Cluster, limit: int, *options: str) -> Node:
+        node = FewDescriptors(cluster.binary, cluster.directory / f"node-{limit}", options)
+        node.limit = limit
+        cluster.nodes.append(node)
+        node.start()
+        return node
+
+    def test_a_node_names_a_limit_on_open_files_that_is_too_low(self) -> None:
         with Cluster(CAIRN, nodes=0) as cluster:
-            options = cluster.options + ["--engine-write-buffer", "1MiB"]
-            node = FewDescriptors(cluster.binary, cluster.directory / "node", options)
-            cluster.nodes.append(node)
-            node.start()
+            node = self.start_with_descriptors(cluster, 64, "--shards", "2")
+            wait_until(lambda: not node.is_alive or "is ready" in node.log.read_text(), "it has started or refused")
+            self.assertIn("the limit on open files is 64", node.log.read_text())
+            self.assertEqual(node.wait_for_end(), 1)
+
+    def test_idle_clients_give_their_descriptors_to_the_stores(self) -> None:
+        def connect(request: bytes = b"PING\r\n") -> tuple[socket.socket, bytes]:
+            connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), PATIENCE_SECONDS))
+            connection.sendall(request)
+            return connection, connection.recv(100)
+
+        with Cluster(CAIRN, nodes=0) as cluster, contextlib.ExitStack() as stack:
+            node = self.start_with_descriptors(cluster, 200, "--shards", "1", "--engine-write-buffer", "1MiB")
             node.wait_ready()
-            with socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE_SECONDS) as writer:
-                replies = writer.makefile("rb")
-                writer.sendall(b"PING\r\n")
-                replies.readline()
-                idle = [socket.create_connection(("127.0.0.1", node.port)) for _ in range(100)]
-                for i in range(400):
-                    writer.sendall(b"SET k%d %s\r\n" % (i, os.urandom(10000).hex().encode()))
-                    self.assertEqual(replies.readline(), b"+OK\r\n")
-                wait_until(lambda: node.status()["stores"][0]["engine"]["disk_bytes"], "the engine has made a file")
-                for connection in idle:
-                    connection.close()
+            writer, _ = connect()
+            idle = [connect() for _ in range(100)]
+            self.assertEqual({reply for _, reply in idle}, {b"+PONG\r\n", b"-ERR %s\r\n" % FULL})
+            admitted = [connection for connection, reply in idle if reply == b"+PONG\r\n"]
+            # As if gigabytes of the engine's files had taken the rest.
+            assert node.process is not None
+            limit = len(os.listdir(f"/proc/{node.process.pid}/fd")) + 4
+            resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (limit, limit))
+            self.assertIn(b"short of file descriptors", admitted[-1].recv(200))
+            for i in range(300):
+                writer.sendall(b"SET k%d %s\r\n" % (i, os.urandom(10000).hex().encode()))
+                self.assertEqual(writer.recv(100), b"+OK\r\n")
+            wait_until(lambda: node.status()["stores"][0]["engine"]["disk_bytes"], "the engine has made a file")
+            self.assertEqual(connect()[1], b"-ERR %s\r\n" % FULL)
+            self.assertIn("too many clients", cairn(node, "sql", "SELECT 1"))
+            cql_options = b"\4\0\0\7\5\0\0\0\0"
+            self.assertEqual(connect(cql_options)[1], b"\x84\0\0\7\0\0\0\0\x23\0\0\x10\1\0\x1d" + FULL)
+            mongo_header = struct.pack("<4i", 100, 7, 0, 2013)
+            reply = connect(mongo_header)[1]
+            self.assertEqual(struct.unpack("<5ibi", reply[:25]), (len(reply), 0, 7, 2013, 0, 0, len(reply) - 21))
+            self.assertIn(FULL, reply)
 
     def test_transactions_that_delete_run_on_a_full_disk(self) -> None:
         with Cluster(CAIRN) as cluster:

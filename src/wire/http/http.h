@@ -62,6 +62,8 @@ struct http_door_options {
 
 struct http_door *http_door_new(const struct http_door_options *options);
 void http_door_free(struct http_door *d); /* closes its connections; exchanges not answered yet stay valid */
+/* Closes the newest connection, and tells its client why. False if there is none. */
+bool http_door_evict(struct http_door *d, const char *why);
 /* Closes the connections that have a transfer, so that its handler returns, and starts no more transfers. NULL is fine. */
 void http_door_stop_transfers(struct http_door *d);
 void http_door_accept(struct http_door *d, struct env_stream *s, struct bytes first);

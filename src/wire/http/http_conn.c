@@ -296,6 +296,19 @@ static void on_evict(struct budget_holder *h, const char *why)
     env_timer_start(&c->evict_timer, 0);
 }
 
+bool http_door_evict(struct http_door *d, const char *why)
+{
+    struct http_conn *newest = NULL;
+    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
+        struct http_conn *c = CONTAINER_OF(k, struct http_conn, link);
+        if (c->evicted_why == NULL) newest = c;
+    }
+    if (newest == NULL) return false;
+    budget_hold(d->o.budget, &newest->holder, 0);
+    on_evict(&newest->holder, why);
+    return true;
+}
+
 static void on_evict_timer(struct env_timer *timer)
 {
     struct http_conn *c = CONTAINER_OF(timer, struct http_conn, evict_timer);

@@ -99,6 +99,8 @@ void resp_door_deliver(struct resp_door *d, const struct mesh_frame *f); /* MESH
 /* A partition of the table that this shard leads has removed a key, or fields of it, by itself. t may be NULL. */
 void resp_door_key_removed(struct resp_door *d, const struct catalog_table *t, struct bytes key, enum key_removal why);
 void resp_door_access_changed(struct resp_door *d); /* users or grants have */
+/* Closes the newest connection, and tells its client why. False if there is none. */
+bool resp_door_evict(struct resp_door *d, const char *why);
 size_t resp_door_clients(const struct resp_door *d);
 size_t resp_door_users(const struct resp_door *d, uint32_t table); /* connections that have chosen it */
 size_t resp_door_busy(const struct resp_door *d); /* commands and parts of commands not yet answered by the gate */

@@ -28,6 +28,19 @@ static void on_evict(struct budget_holder *h, const char *why)
     resp_conn_wake(c);
 }
 
+bool resp_door_evict(struct resp_door *d, const char *why)
+{
+    struct resp_conn *newest = NULL;
+    for (struct link *k = list_first(&d->conns); k != NULL; k = list_next(&d->conns, k)) {
+        struct resp_conn *c = CONTAINER_OF(k, struct resp_conn, link);
+        if (!c->kill && c->stream != NULL) newest = c;
+    }
+    if (newest == NULL) return false;
+    budget_hold(d->config.budget, &newest->holder, 0);
+    on_evict(&newest->holder, why);
+    return true;
+}
+
 void resp_memory_report(struct resp_conn *c)
 {
     if (c->kill) return; /* it is closed in this turn */
