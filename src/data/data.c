@@ -68,6 +68,7 @@ void data_free(struct data *d)
     map_deinit(&d->guarded);
     map_deinit(&d->watched);
     map_deinit(&d->recovering);
+    map_deinit(&d->many_retired);
     mem_free(d->habits);
     mem_free(d->spill_dir);
     mem_free(d);

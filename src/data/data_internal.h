@@ -29,9 +29,10 @@ struct data {
     struct env_timer heartbeat, stop_timer;
     struct rounds *rounds;
     struct backends *backends;
-    struct map guarded;    /* table → hlc_t: data_guarded_changed */
-    struct map watched;    /* owner → struct txn: those whose locks are watched, until one is reported lost */
-    struct map recovering; /* hashes of the records that data_recover is working on */
+    struct map guarded;      /* table → hlc_t: data_guarded_changed */
+    struct map watched;      /* owner → struct txn: those whose locks are watched, until one is reported lost */
+    struct map recovering;   /* hashes of the records that data_recover is working on */
+    struct map many_retired; /* hashes of retired keys that are too many for transactions (erase.c) */
     struct {
         struct mset_batch *gathering; /* NULL: none waits for its turn */
         bool committing;

@@ -2,11 +2,15 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/bulk/erase.h"
 
+#include "base/hash.h"
 #include "data/bulk/transfer.h"
+#include "data/changes/holds.h"
 #include "data/data_internal.h"
 #include "model/txn/txn_erase.h"
 
 enum { FEW_KEYS = 2000, SIMULATED_FEW_KEYS = 8, SIMULATED_ROWS_MAX = 64 };
+enum { COUNTED_MAX = 1 << 16 }; /* others may erase what this shard has counted, so beyond this it forgets them all */
+enum { REST_FACTOR = 9 };
 
 static enum status has_few_keys(struct data_session *s, const struct retired_keys *keys, bool *out, struct error *err)
 {
@@ -18,6 +22,25 @@ static enum status has_few_keys(struct data_session *s, const struct retired_key
     data_cursor_close(cursor);
     *out = total <= few;
     return st;
+}
+
+static uint64_t keys_hash(const struct retired_keys *keys)
+{
+    uint64_t hash = hash64(keys->range.lo, keys->since ^ keys->table);
+    return hash64(keys->suffix, hash64(keys->range.hi, hash));
+}
+
+/* Many keys may have to wait for hours, and are asked about all that time. They get no fewer, so they are counted once. */
+static enum status count_once(struct data_session *s, const struct retired_keys *keys, bool *out_few, struct error *err)
+{
+    struct map *many = &s->data->many_retired;
+    *out_few = false;
+    if (map_get(many, keys_hash(keys)) != NULL) return ST_OK;
+    enum status st = has_few_keys(s, keys, out_few, err);
+    if (st != ST_OK || *out_few) return st;
+    if (many->count == COUNTED_MAX) map_deinit(many);
+    map_set(many, keys_hash(keys), many);
+    return ST_OK;
 }
 
 /* Moves `from` on; it is empty once the range is done. */
@@ -33,11 +56,15 @@ static enum status erase_some(struct data_session *s, const struct table_ref *ta
     buf_put_lp(&call.request.body, buf_view(from));
     buf_put_lp(&call.request.body, keys->range.hi);
     buf_put_lp(&call.request.body, keys->suffix);
+    uint64_t began_ns = env_now_ns(s->data->env);
     calls_run(s->data, &call, 1);
     enum status st = ST_OK;
     if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
         buf_clear(from);
         buf_put_bytes(from, call.answer.rest);
+        /* Keys with a suffix are sought among all rows of their table. Where there are none, no space is gained by haste. */
+        if (keys->suffix.n != 0 && call.answer.number == 0 && from->n != 0)
+            st = data_sleep(s, MIN(REST_FACTOR * (env_now_ns(s->data->env) - began_ns), NS_PER_S), err);
     } else if (call.status == ST_OK && call.answer.verdict == VERDICT_BLOCKED) {
         st = error_set(err, ST_NOT_READY, "a snapshot may still need the keys");
     } else {
@@ -80,7 +107,11 @@ enum status data_erase(struct data_session *s, const struct retired_keys *keys, 
     if (st != ST_OK) return st;
     ASSERT(table.internal);
     bool by_transactions = gate_cluster_version(s->data->gate) < CLUSTER_VERSION_3;
-    if (!by_transactions && (st = has_few_keys(s, keys, &by_transactions, err)) != ST_OK) return st;
-    return by_transactions ? delete_by_transactions(s, keys->table, keys->range, keys->suffix, err)
-                           : erase_by_range(s, &table, keys, err);
+    if (!by_transactions && (st = count_once(s, keys, &by_transactions, err)) != ST_OK) return st;
+    if (by_transactions) return delete_by_transactions(s, keys->table, keys->range, keys->suffix, err);
+    if (data_is_held_before(s->data, keys->table, keys->since)) /* every partition would say so */
+        return error_set(err, ST_NOT_READY, "a hold may still need the keys");
+    st = erase_by_range(s, &table, keys, err);
+    if (st == ST_OK) map_remove(&s->data->many_retired, keys_hash(keys));
+    return st;
 }

@@ -446,6 +446,9 @@ static enum status retire_storage(struct sql_txn *txn, const struct relation *ol
         bool placed = old->placement.kind != PLACED_IN_DATABASE &&
                       (part == 0 || table_has_home(old) || old->indexes[part - 1].local_id != 0);
         bool left = (part == 0 || table_has_home(old)) && (object == NULL || object->placement.home_oid != home_oid);
+        /* Only an empty table is loaded. Its old keys, which are none, would be sought among all the new ones. */
+        if (!left && object != NULL && object->loads > old->loads && placement_rotates_keys(&old->placement))
+            placed = false;
         st = data_put(txn->data, txn->database->table, catalog_key(&key, PREFIX_GARBAGE, storage_id),
                       placed ? placement_garbage(garbage, &old->placement, left) : BYTES_LIT(""), &txn->data_error);
     }

@@ -256,7 +256,7 @@ static enum status delete_storage(struct data_session *data, const struct sql_da
     static const enum key_prefix spaces[] = {PREFIX_SEQUENCE, PREFIX_STATISTICS, PREFIX_KEY_CHANGED, PREFIX_GARBAGE};
     struct catalog_key key;
     struct retired_keys rows = {table, catalog_range(&key, storage_id), .since = garbage->version};
-    enum status st = garbage->value.n != 0 ? placement_collect(data, database, storage_id, rows.since, err)
+    enum status st = garbage->value.n != 0 ? placement_collect(data, database, garbage, err)
                                            : data_erase(data, &rows, err);
     if (st != ST_OK) return st;
     txn_begin(data, (struct txn_options){0});

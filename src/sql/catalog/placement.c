@@ -193,13 +193,17 @@ static enum status erase_at_home(struct data_session *data, uint32_t table, uint
     return st == ST_OK ? data_delete(data, table, catalog_key(&key, PREFIX_KEY_CHANGED, storage_id), err) : st;
 }
 
-enum status placement_collect(struct data_session *data, const struct sql_database *database, uint32_t storage_id,
-                              hlc_t retired, struct error *err)
+enum status placement_collect(struct data_session *data, const struct sql_database *database,
+                              const struct data_row *garbage, struct error *err)
 {
+    uint32_t storage_id = get_be32(garbage->key.p + 4);
+    hlc_t retired = garbage->version;
     struct catalog_key key;
     uint8_t value[PLACEMENT_GARBAGE_BYTES];
     struct garbage_record record = {database->table, catalog_key(&key, PREFIX_GARBAGE, storage_id), sizeof value};
-    enum status st = data_claim(data, record, is_load, value, err);
+    bool is_claimed = garbage->value.n > sizeof value && !is_load(garbage->value.p); /* it stays so */
+    if (is_claimed) memcpy(value, garbage->value.p, sizeof value);
+    enum status st = is_claimed ? ST_OK : data_claim(data, record, is_load, value, err);
     if (st != ST_OK) return st;
     uint32_t home_oid = get_be32(value), table;
     if (home_oid == 0)

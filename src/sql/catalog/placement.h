@@ -44,8 +44,8 @@ struct bytes placement_garbage(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struc
 bool placement_reserve(struct sql_txn *txn, uint32_t storage_id, const struct placement *placement,
                        uint64_t *out_version, struct sql_error *err);
 /* Deletes what such a row names. ST_BUSY if it has to stay for now; ST_NOT_READY as for data_erase. */
-enum status placement_collect(struct data_session *data, const struct sql_database *database, uint32_t storage_id,
-                              hlc_t retired, struct error *err);
+enum status placement_collect(struct data_session *data, const struct sql_database *database,
+                              const struct data_row *garbage, struct error *err);
 
 /* The rows of a hashed table are in no order across partition keys, so a range of its primary key must fix so many leading
  * keys. 0 for any other index. */
