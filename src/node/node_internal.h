@@ -33,6 +33,10 @@ struct shard_stats {
     struct sql_stats sql;
     struct latencies latencies;
     uint64_t failed_logins, oldest_transaction_ns;
+    uint64_t column_cache_bytes;
+    bool has_stopped_replica;
+    uint64_t laggard;             /* a node whose voter has long taken none of the entries that it lacks; 0: none */
+    uint64_t alert_visits;        /* replicas and partitions that alerts have looked at */
     uint64_t alerts[ALERT_KINDS]; /* that fire and are not silenced; shard 0 has them */
     bool engine_damaged;
     struct port_stats port;
@@ -69,6 +73,7 @@ struct shard {
     struct data *data;
     struct port *port;
     struct resp_door *resp;
+    uint64_t alert_visits;          /* see shard_stats */
     struct connections connections; /* of PostgreSQL's, MongoDB's, CQL's and Kafka's clients */
     struct sql_engine *sql;
     struct dynamo_engine *dynamo;

@@ -7,6 +7,8 @@
 
 #include "base/mem.h"
 #include "node/alert/alert.h"
+#include "sql/catalog/engine.h"
+#include "sql/files/column_cache.h"
 #include "sql/session/session.h"
 
 static void add_host_stats(struct shard_stats *t, struct host *h)
@@ -147,9 +149,11 @@ void shard_tell_stats(struct shard *s)
     resp_door_stats(s->resp, &news.stats.resp);
     data_stats(s->data, &news.stats.data);
     if (s->sql != NULL) sql_engine_stats(s->sql, &news.stats.sql);
+    if (s->sql != NULL) news.stats.column_cache_bytes = column_cache_bytes(s->sql->column_cache);
     news.stats.latencies = *latencies_of_thread();
     news.stats.failed_logins = access_failed_logins(s->access);
     news.stats.oldest_transaction_ns = data_oldest_transaction_ns(s->data);
+    alerts_inspect_replicas(s, &news.stats);
     if (s->index == 0) alerts_count(s->node, news.stats.alerts);
     port_stats(s->port, &news.stats.port);
     budget_stats(budget_share(s->node->budget, s->index), &news.stats.budget);

@@ -279,15 +279,15 @@ static void hear_part(struct shard *s, void *arg)
 static void fill_part(struct shard *s, void *arg)
 {
     struct part *p = arg;
-    if (s->index == 0) {
+    if (s->index == 0 && p->scope != REPORT_LOADS) {
         fill_health(s, p->report.unhealthy, sizeof p->report.unhealthy);
         fill_meta(s, p->scope, &p->report);
     }
-    if (p->scope != REPORT_HEALTH) {
+    if (p->scope >= REPORT_METRICS) {
         fill_stores(s, &p->shard, p->scope);
         fill_peers(s, &p->shard);
-        fill_load(s, &p->shard);
     }
+    if (p->scope >= REPORT_LOADS) fill_load(s, &p->shard);
     node_on_shard(s->node, p->gathering->asker->index, hear_part, p);
 }
 

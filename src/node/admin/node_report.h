@@ -104,6 +104,7 @@ struct node_report {
 
 enum report_scope {
     REPORT_HEALTH,
+    REPORT_LOADS,   /* only the shards' load, so idle partitions cost nothing */
     REPORT_METRICS, /* REPORT_ALL without what meta's leader has heard of each partition: asked for again and again */
     REPORT_ALL,
     REPORT_EACH_REPLICA, /* REPORT_ALL, and of the replicas all */

@@ -23,6 +23,7 @@ struct alert {
 
 void alerts_start(struct shard *s); /* they run until the node stops */
 void alerts_put(const struct node *n, bool history, struct json *j);
+void alerts_inspect_replicas(struct shard *s, struct shard_stats *out); /* on any shard, for its next statistics */
 void alerts_count(const struct node *n, uint64_t out_firing[ALERT_KINDS]);
 void alert_put(const struct alert *alert, struct json *j); /* as Alertmanager's webhook has it */
 

@@ -6,6 +6,7 @@
 
 #include "backup/server.h"
 #include "base/diag.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "cluster/control/move.h"
 #include "data/changes/holds.h"
@@ -43,6 +44,14 @@ struct alerts {
     struct {
         uint64_t count, until_ns;
     } events[ALERT_KINDS];
+
+    /* What follows from the catalog and from who is down. It is worked out again only when one of them has changed. */
+    struct {
+        uint64_t inputs; /* their hash */
+        size_t without_majority, short_of_replicas;
+        bool goal_unmet;
+    } placement;
+
     struct fiber *fiber;
     bool reported;
     unsigned rounds;
@@ -55,26 +64,45 @@ static uint64_t setting_number(const struct catalog *catalog, const char *name)
     return strtoull(catalog_setting(catalog, name), NULL, 10);
 }
 
-static void inspect_replica(struct alerts *alerts, const struct report_replica *replica)
+struct inspection {
+    struct shard_stats *out;
+    uint64_t now_ns;
+};
+
+static void inspect_replica(void *ctx, struct replica *replica)
 {
-    if (replica->stopped || replica->fenced) alerts->faults |= ALERT_BIT(ALERT_REPLICA_DIVERGED);
-    for (size_t i = 0; i < replica->follower_count; i++) {
-        const struct report_follower *follower = &replica->followers[i];
-        bool answers = follower->active_ns < LAG_NS / 2; /* else the failure detector has the word */
-        if (follower->roles & RAFT_VOTER && follower->stalled_ns > LAG_NS && answers && !follower->snapshotting)
-            alerts->laggard = MAX(alerts->laggard, store_addr_node(follower->store));
+    const struct inspection *inspection = ctx;
+    struct replica_info info;
+    replica_info(replica, &info);
+    inspection->out->has_stopped_replica |= info.stopped || info.fenced;
+    for (size_t i = 0; info.raft.role == RAFT_LEADER && i < info.raft.config->count; i++) {
+        const struct raft_member *member = &info.raft.config->members[i];
+        struct raft_progress progress;
+        if (member->replica_id == info.replica_id || (member->roles & RAFT_VOTER) == 0 ||
+            !replica_peer_progress(replica, member->replica_id, &progress))
+            continue;
+        bool is_stalled = progress.behind_since_ns != 0 && progress.behind_since_ns + LAG_NS < inspection->now_ns;
+        /* Otherwise the failure detector has the word. */
+        bool answers = progress.last_active_ns == 0 || inspection->now_ns < progress.last_active_ns + LAG_NS / 2;
+        if (is_stalled && answers && !progress.snapshotting)
+            inspection->out->laggard = MAX(inspection->out->laggard, store_addr_node(member->store));
     }
+}
+
+void alerts_inspect_replicas(struct shard *s, struct shard_stats *out)
+{
+    struct inspection inspection = {out, env_now_ns(s->node->env)};
+    for (size_t k = 0; k < s->host_count; k++)
+        s->alert_visits += host_each_troubled(s->hosts[k], inspect_replica, &inspection);
+    out->alert_visits = s->alert_visits;
 }
 
 static void on_report(void *ctx, struct shard *s, const struct node_report *report)
 {
     struct alerts *alerts = ctx;
     uint64_t rate = 0;
-    for (uint16_t i = 0; i < report->shard_count; i++) {
+    for (uint16_t i = 0; i < report->shard_count; i++)
         rate += report->shards[i].rates.reads + report->shards[i].rates.writes;
-        for (size_t k = 0; k < report->shards[i].replica_count; k++)
-            inspect_replica(alerts, &report->shards[i].replicas[k]);
-    }
     if (rate >= HOT_KEY_RATE_MIN && hottest_permille(report) > HOT_KEY_PERMILLE)
         alerts->faults |= ALERT_BIT(ALERT_HOT_KEY);
     alerts->reported = true;
@@ -109,6 +137,8 @@ static void inspect_counters(struct alerts *alerts)
         damages += stats->hosts.log.records_damaged + stats->hosts.engines_set_aside;
         stalls += stats->hosts.stalls;
         mismatches += stats->hosts.scrub_mismatches;
+        alerts->laggard = MAX(alerts->laggard, stats->laggard);
+        if (stats->has_stopped_replica) alerts->faults |= ALERT_BIT(ALERT_REPLICA_DIVERGED);
         if (stats->mistaken_for != 0) alerts->faults |= ALERT_BIT(ALERT_OTHER_CLUSTER);
         if (stats->disk_stalls) alerts->faults |= ALERT_BIT(ALERT_DISK_SLOW);
         if (stats->lost != 0 || stats->engine_damaged) alerts->faults |= ALERT_BIT(ALERT_DISK_DAMAGED);
@@ -149,7 +179,7 @@ static bool inspect_node(struct alerts *alerts)
     alerts->faults = 0;
     alerts->laggard = 0;
     alerts->reported = false;
-    node_report(alerts->shard, REPORT_METRICS, on_report, alerts);
+    node_report(alerts->shard, REPORT_LOADS, on_report, alerts);
     while (!alerts->reported) fiber_suspend();
     node_leave(alerts->shard->node);
     inspect_counters(alerts);
@@ -210,10 +240,27 @@ static void gather_nodes(struct alerts *alerts, struct node_facts *nodes)
     }
 }
 
-static void gather_partitions(const struct shard *s, struct node_facts *nodes, struct cluster_facts *facts)
+static bool has_unmet_goal(const struct catalog *catalog)
 {
-    const struct catalog *catalog = s->catalog;
+    struct catalog_regions regions;
+    catalog_regions(catalog, 0, &regions);
+    for (size_t i = 0; i < catalog->table_count; i++)
+        if (catalog_check_homes(catalog, &catalog->tables[i], &regions, NULL) != ST_OK) return true;
+    return false;
+}
+
+static void judge_placement(struct alerts *alerts, struct node_facts *nodes)
+{
+    const struct catalog *catalog = alerts->shard->catalog;
     struct catalog_partition partition;
+    uint64_t inputs = catalog->epoch;
+    for (size_t i = 0; i < catalog->node_count; i++)
+        if (is_down(&nodes[i])) inputs = hash64(bytes_of(&nodes[i].id, sizeof nodes[i].id), inputs);
+    if (inputs == alerts->placement.inputs) return;
+    alerts->placement.inputs = inputs;
+    alerts->placement.without_majority = alerts->placement.short_of_replicas = 0;
+    alerts->placement.goal_unmet = has_unmet_goal(catalog);
+    alerts->shard->alert_visits += catalog_count(catalog);
     for (struct catalog_at at = {0}; catalog_each(catalog, &at, &partition);) {
         const struct catalog_table *table = catalog_table_of_rows(catalog, partition.table);
         unsigned voters = 0, down = 0, members = 0;
@@ -224,22 +271,23 @@ static void gather_partitions(const struct shard *s, struct node_facts *nodes, s
             down += votes && is_down(facts_of(catalog, nodes, store_addr_node(partition.replicas[i].store)));
         }
         bool needs_majority = table == NULL || table->is.by.kind != EVERYWHERE;
-        facts->without_majority += needs_majority && down != 0 && 2 * down >= voters;
-        facts->short_of_replicas += members < plan_voters(catalog, &partition);
+        alerts->placement.without_majority += needs_majority && down != 0 && 2 * down >= voters;
+        alerts->placement.short_of_replicas += members < plan_voters(catalog, &partition);
     }
-    if (s->copying != 0) facts->short_of_replicas = 0; /* the others wait for their turn */
+}
+
+static void gather_partitions(struct alerts *alerts, struct node_facts *nodes, struct cluster_facts *facts)
+{
+    const struct shard *s = alerts->shard;
+    const struct catalog *catalog = s->catalog;
+    judge_placement(alerts, nodes);
+    facts->without_majority = alerts->placement.without_majority;
+    facts->goal_unmet = alerts->placement.goal_unmet;
+    if (s->copying == 0)
+        facts->short_of_replicas = alerts->placement.short_of_replicas; /* else they wait for their turn */
     struct catalog_loss loss;
     for (uint64_t number = 0; catalog_each_loss(catalog, &number, &loss);)
         if (loss.at_ms + CATALOG_LOSS_RECENT_MS > env_wall_ms(s->node->env)) facts->lost_writes = true;
-}
-
-static bool has_unmet_goal(const struct catalog *catalog)
-{
-    struct catalog_regions regions;
-    catalog_regions(catalog, 0, &regions);
-    for (size_t i = 0; i < catalog->table_count; i++)
-        if (catalog_check_homes(catalog, &catalog->tables[i], &regions, NULL) != ST_OK) return true;
-    return false;
 }
 
 /* ---- the alerts ---- */
@@ -308,10 +356,9 @@ static void evaluate(struct alerts *alerts)
     struct cluster_facts facts = {nodes, catalog->node_count, .jobs_failing = s->node->jobs_failing};
     struct buf findings = {0};
     gather_nodes(alerts, nodes);
-    gather_partitions(s, nodes, &facts);
+    gather_partitions(alerts, nodes, &facts);
     facts.backup_overdue = backup_is_overdue(catalog, env_wall_ms(s->node->env));
     facts.hold_growing = data_holds_need_attention(s->data);
-    facts.goal_unmet = has_unmet_goal(catalog);
     alert_evaluate(&facts, &findings);
     size_t first = 0;
     while (first < catalog->node_count && (is_down(&nodes[first]) || catalog->nodes[first].state == NODE_REMOVED))

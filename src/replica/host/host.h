@@ -169,6 +169,8 @@ struct replica *host_replica(const struct host *h, uint64_t partition_id); /* NU
 bool host_freed(const struct host *h, uint64_t partition_id, uint64_t replica_id);
 /* Calls `each` for the replicas that have served requests lately. */
 void host_each_loaded(struct host *h, void (*each)(void *ctx, struct replica *r), void *ctx);
+/* The replicas that are stopped or fenced, or lead a member that lacks entries. Quiet ones cost nothing. Returns how many it looked at. */
+size_t host_each_troubled(struct host *h, void (*each)(void *ctx, struct replica *r), void *ctx);
 bool host_each_replica(const struct host *h, size_t *at, struct replica **out);
 /* How many replicas the log knows of; is this one among them? */
 size_t host_log_replicas(const struct host *h, uint64_t replica_id, bool *out_known);

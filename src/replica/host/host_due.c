@@ -5,6 +5,7 @@
  * its own state, which changes only in its turn or in a tick that looks at it: both end with due_update. What changes from
  * outside wakes it, and so gives it a turn, or calls due_update (host_admit.c). A replica may be looked at too early, which
  * costs a look, never too late. */
+#include "base/buf_array.h"
 #include "base/mem.h"
 #include "replica/host/host_internal.h"
 #include "replica/txn/txn_leader.h"
@@ -59,6 +60,7 @@ void due_deinit(struct host *h)
 {
     mem_free(h->due.at);
     h->due = (struct due_heap){0};
+    buf_deinit(&h->stirred);
 }
 
 bool replica_waits(const struct replica *r)
@@ -71,11 +73,43 @@ bool replica_waits(const struct replica *r)
                           !list_empty(&qs->reads) || !list_empty(&qs->awaits_due));
 }
 
+static bool is_troubled(const struct replica *r)
+{
+    struct raft_view view;
+    struct raft_progress progress;
+    raft_view(r->raft, &view);
+    for (size_t i = 0; view.role == RAFT_LEADER && i < view.config->count; i++) {
+        uint64_t id = view.config->members[i].replica_id;
+        if (id != r->replica_id && raft_peer_progress(r->raft, id, &progress) && progress.match < view.last_index)
+            return true;
+    }
+    return r->stopped || r->fenced;
+}
+
+/* Trouble is a matter of a replica's own state too, so one that was well stays so until due_update. */
+size_t host_each_troubled(struct host *h, void (*each)(void *ctx, struct replica *r), void *ctx)
+{
+    uint64_t *ids = BUF_ITEMS(h->stirred, uint64_t);
+    size_t visits = BUF_COUNT(h->stirred, uint64_t), kept = 0;
+    for (size_t i = 0; i < visits; i++) {
+        struct replica *r = map_get(&h->replicas, ids[i]);
+        if (r == NULL) continue;
+        r->is_stirred = is_troubled(r);
+        if (!r->is_stirred) continue;
+        ids[kept++] = ids[i];
+        each(ctx, r);
+    }
+    h->stirred.n = kept * sizeof *ids;
+    return visits;
+}
+
 void due_update(struct replica *r, uint64_t now)
 {
     struct host *h = r->host;
     uint64_t due = r->admit_state == ADMIT_WAITING ? UINT64_MAX : raft_deadline(r->raft);
     if (r->dropped) return;
+    if (!r->is_stirred) buf_put(&h->stirred, &r->partition_id, sizeof r->partition_id);
+    r->is_stirred = true;
     if (r->jobs != 0 || r->receive != NULL || snapshot_sends(r) || replica_waits(r)) due = MIN(due, now + h->tick_ns);
     if (replica_leads(r)) {
         if (h->limits.sweep_ns != 0 && replica_sweeps(r)) due = MIN(due, r->sweep_ns);

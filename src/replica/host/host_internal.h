@@ -183,6 +183,7 @@ struct queues {
     struct buf history_at;                        /* … and that for history rows */
     uint64_t history_seen, history_round_applied; /* in this round; applied at its beginning */
     uint64_t history_asked_ns, history_spent_ns;  /* when the last look began; what this round's looks have taken */
+    uint64_t history_write_bytes;                 /* of the replica's load, after the last batch */
     uint64_t history_rest_until_ns;               /* the next round does not begin before */
 
     struct txn_leader *txn;        /* NULL: it has seen no transaction lately */
@@ -238,6 +239,7 @@ struct replica {
     bool born : 1;             /* a split made it since this process began */
     bool closing : 1;          /* CLOSE is in the log: nothing is served or proposed from here on (merge.c) */
     bool finding_middle : 1;
+    bool is_stirred : 1;      /* it is in host.stirred */
     bool retention_known : 1; /* wanted_retention_ms was heard */
     bool copies_held : 1;     /* replica_hold_copies */
     bool is_watched : 1;      /* it is in host.watched */
@@ -430,6 +432,7 @@ struct host {
     struct id_queue unflushed; /* partitions whose log a flush may shorten */
     struct id_queue kept_logs; /* … and those whose log it could not, as a follower needed it */
     struct list loaded;        /* replicas that have counted requests lately */
+    struct buf stirred;        /* uint64_t: partitions whose replica has had a turn since it was last found well */
     bool flushing, flush_wanted;
     bool cleaned;                    /* host_clean has looked through the store */
     unsigned long_runs, checkpoints; /* under way; one excludes the other */

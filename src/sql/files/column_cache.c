@@ -112,6 +112,7 @@ bool cache_item_resize(struct cache_item *item, size_t bytes, uint64_t used_befo
     return true;
 }
 
+size_t column_cache_bytes(const struct column_cache *cache) { return cache->bytes; }
 uint64_t column_cache_clock(const struct column_cache *cache) { return cache->clock; }
 
 /* ---- the columns of splits ---- */

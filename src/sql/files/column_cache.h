@@ -16,6 +16,7 @@
 struct column_cache;
 
 struct column_cache *column_cache_new(size_t bytes_max);
+size_t column_cache_bytes(const struct column_cache *cache);
 void column_cache_free(struct column_cache *cache); /* after all readers are closed; NULL is fine */
 
 /* One column of one split or segment. */
