@@ -19,7 +19,6 @@
 #include "replica/host/host_internal.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
-
 #define FOUND_MAX                64   /* slots or incarnations of one look */
 #define ROWS_MAX                 256  /* rows or keys that one op removes */
 #define EXAMINE_MAX              4096 /* history rows that one look goes through */
@@ -27,7 +26,8 @@
 #define NEIGHBOURS_MIN           256u /* of those, without one between them that stays: then they go by range */
 #define SIMULATED_NEIGHBOURS_MIN 8u
 
-#define HISTORY_REST             20 /* times as long as a round's looks took */
+#define WRITERS_BYTES_MIN        4096 /* written since the last batch of history: then the next one follows at once */
+#define HISTORY_REST             20   /* times as long as a round's looks took */
 #define HISTORY_REST_MAX_NS      (10 * NS_PER_S)
 #define PIN_AGAIN_NS             (3 * NS_PER_S)
 
@@ -241,7 +241,10 @@ static bool raise_watermark(struct replica *r)
  * is overdue, and an idle partition costs one batch a second.
  *
  * Each round steps over the engine's tombstones of all that earlier rounds dropped, until a compaction removes them. They can be
- * millions, so a worker reads the batches, and the sweep rests after a round in proportion to the time that it took. */
+ * millions, so a worker reads the batches, and the sweep rests after a round in proportion to the time that it took.
+ *
+ * When heavy writes end, a whole retention of history is still to be dropped, and what the sweep fell behind by. That work has no
+ * writers to keep up with, so it rests between batches while the store has clients. */
 
 static void sweep_again_after(struct replica *r, uint64_t pause_ns)
 {
@@ -249,9 +252,26 @@ static void sweep_again_after(struct replica *r, uint64_t pause_ns)
     if (!r->dropped) host_wake(r);
 }
 
-static void much_history_dropped(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+static void history_erased(struct replica_request *q, enum status st, bool maybe, struct bytes result)
 {
     if (st == ST_OK) sweep_again_after(CONTAINER_OF(q, struct sweep, request)->replica, 0);
+    proposed(q, st, maybe, result);
+}
+
+/* The load's count is halved now and then, which costs one rest too many. */
+static uint64_t rest_after_batch_ns(struct replica *r)
+{
+    struct queues *qs = queues(r);
+    bool has_writers = r->load.counts.write_bytes >= qs->history_write_bytes + WRITERS_BYTES_MIN;
+    qs->history_write_bytes = r->load.counts.write_bytes;
+    if (has_writers || !r->host->background.budget.has_clients) return 0;
+    return MIN(ENV_REST * (host_now(r->host) - qs->history_asked_ns), r->host->limits.sweep_ns / 4);
+}
+
+static void much_history_dropped(struct replica_request *q, enum status st, bool maybe, struct bytes result)
+{
+    struct replica *r = CONTAINER_OF(q, struct sweep, request)->replica;
+    if (st == ST_OK) sweep_again_after(r, rest_after_batch_ns(r));
     proposed(q, st, maybe, result);
 }
 
@@ -276,7 +296,7 @@ static bool erase_history(struct replica *r, uint64_t neighbours, struct reader 
     buf_put_varint(&body, h->env->simulated ? 64 : ERASE_ROWS_MAX);
     buf_put_lp(&body, first.bytes);
     struct op op = {OP_SEMANTICS, TXN_OP_ERASE_HISTORY, OP_BACKGROUND, .body = buf_view(&body)};
-    bool submitted = submit(r, &op, much_history_dropped);
+    bool submitted = submit(r, &op, history_erased);
     buf_deinit(&body);
     if (!submitted) return false;
     buf_clear(&queues(r)->history_at);
