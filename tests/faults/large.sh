@@ -33,8 +33,9 @@ memory() { # FIELD: the most of any node, in MiB
     local p
     for p in "${pid[@]}"; do sed -nE "s/^$1:\s+([0-9]+) kB/\1/p" "/proc/$p/status"; done | sort -n | tail -1 | awk '{print int($1 / 1024)}'
 }
-terms() { for_each_replica 0 term | awk '{n += $2} END {print n}'; }
-before=$(terms)
+# A new cluster is still spreading its leaders. Those transfers raise the terms too, but are no elections.
+elections() { cat "$work"/node-*.log | awk '/ role=candidate .* why=campaign/ {print $4, $6}' | sort -u | wc -l; }
+before=$(elections)
 base_memory=$(memory VmHWM)
 load_start --clients 2 --think-ms 20 --timeout-ms 30000
 sleep 1
@@ -59,7 +60,7 @@ read -r gap _ writes failed unknown _ <<<"$(load_window)"
 most=$(memory VmHWM)
 wait_whole 60 0 1 2
 load_end
-elections=$(($(terms) - before))
+elections=$(($(elections) - before))
 ((writes >= 30)) || fail "only $writes small writes meanwhile ($failed failed, $unknown unknown)"
 ((most - base_memory <= 8 * mib)) || fail "$((most - base_memory)) MiB of memory for a value of $mib MiB"
 given_back() { (($(memory VmRSS) - base_memory <= 3 * mib)); }
