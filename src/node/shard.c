@@ -59,7 +59,7 @@ static void deliver(void *ctx, const struct mesh_frame *f)
 {
     struct shard *s = ctx;
     if (f->kind == MESH_JOIN) {
-        node_on_join(s, f);
+        if (f->conn != NULL) node_on_join(s, f);
     } else if (f->kind == MESH_WHO) {
         if (s->index == 0 && f->conn != NULL) node_on_who(s, f);
     } else if (f->kind == MESH_EMPTY) {
