@@ -343,9 +343,10 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     node_options_default(&c->base);
     c->base.ordered_pipelines = options->ordered_pipelines;
     /* The default retention outlasts every run, so one seed in three goes without it, and sweeps history. */
-    if (options->without_undo || world_seed(w) % 3 == 2) c->base.default_retention_ns = 0;
+    if (!options->for_filling && (options->without_undo || world_seed(w) % 3 == 2)) c->base.default_retention_ns = 0;
     c->base.partitions = options->partitions;
     if (options->small_limits) shrink_limits(c);
+    if (options->for_filling) c->base.limits.log.reserve_bytes = 4 << 20;
     c->base.split_keys = c->base.split_load = c->base.merge_after_ns = 0;
     if ((options->faults >> FAULT_SPLIT & 1) && rng_chance(world_rng(w), 4))
         c->base.split_keys = 4 + rng_below(world_rng(w), 20);
@@ -388,6 +389,8 @@ struct sim_cluster *sim_cluster_new(struct world *w, const struct sim_cluster_op
     if (options->split_load != 0) c->base.split_load = options->split_load;
     if (options->split_bytes != 0) c->base.limits.split_bytes = options->split_bytes;
     if (options->merge_after_ns != 0) c->base.merge_after_ns = options->merge_after_ns;
+    /* Otherwise every few rows of the filling would get a partition. */
+    if (options->for_filling) c->base.split_keys = c->base.limits.split_bytes = 0;
     /* Databases are split like other tables, so that small ones have several partitions. */
     c->base.databases = (struct plan_databases){{c->base.split_keys, c->base.split_load, c->base.limits.split_bytes},
                                                 .merge_soon = c->base.merge_after_ns != 0 && world_seed(w) % 2 == 0};

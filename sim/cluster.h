@@ -75,7 +75,8 @@ struct sim_cluster_options {
     uint64_t replace_after_ns, split_keys, split_load; /* of node_options; 0: as the run draws them */
     uint64_t split_bytes, merge_after_ns;              /* likewise */
     bool large_transactions;                           /* small transactions take the way of large ones */
-    bool without_undo;               /* no undo-retention, so that history and dropped tables go within a run */
+    bool without_undo; /* no undo-retention, so that history and dropped tables go within a run */
+    bool for_filling;  /* the default undo-retention whatever the seed, and a reserve that the clients' rows fit in */
     bool ordered_pipelines;          /* off by default here: workloads split commands by slot */
     bool few_intents;                /* node_options.txn_few_intents */
     uint64_t compare_ns;             /* node_options.compare_ns; 0: as usual */

@@ -23,6 +23,7 @@
 #include "sim/profile.h"
 #include "sim/scale.h"
 #include "sim/workload/client.h"
+#include "sim/workload/fill.h"
 #include "sim/workload/followers.h"
 #include "sim/workload/levels.h"
 #include "sim/workload/locks.h"
@@ -43,7 +44,7 @@ struct run_options {
     uint32_t faults;
     bool profile_given;
     enum sim_profile profile;
-    bool log, first, beyond, quiet, matrix;
+    bool log, first, beyond, quiet, matrix, fill;
     const char *history_path;
     const char *trace_path;
     uint64_t trace_partition;
@@ -81,6 +82,7 @@ static const char help[] =
     "  --nodes N       nodes of the cluster, 1 to 9 (default: drawn from the seed)\n"
     "  --faults LIST   only these kinds, with commas (default: all); `none`; `--faults help` lists them\n"
     "  --profile NAME  a kind of run: `none`, or one that makes certain bugs likely (default: drawn); `help` lists them\n"
+    "  --fill          after the faults, while the clients go on: fill the disks, drop the table, and check that the space comes back\n"
     "  --first         stop at the first seed that fails\n"
     "  --jobs N        share the seeds among so many processes (default 1)\n"
     "  --log           print what the nodes report, with virtual times\n"
@@ -327,10 +329,12 @@ static const char *run_cluster(struct world *w, const struct run_options *o, boo
     sim_cluster_heal(cluster);
     if (!run_until_ready(w, cluster, 60 * NS_PER_S)) return "a node was not ready within 60 s after the faults ended";
     world_run(w, NS_PER_S);
+    const char *why = o->fill ? sim_fill_and_drop(cluster) : NULL;
+    if (why != NULL) return why;
     sim_clients_finish(clients);
     if (!run_until_finished(w, clients, 60 * NS_PER_S))
         return "the cluster did not serve all keys within 60 s after the faults ended";
-    const char *why = end_streams(w, others->streams, 60 * NS_PER_S);
+    why = end_streams(w, others->streams, 60 * NS_PER_S);
     if (why == NULL) why = finish_tables(w, cluster, others->tables);
     if (why == NULL) why = end_levels(w, cluster, others->levels, 60 * NS_PER_S);
     if (why == NULL) why = end_followers(w, others->followers, 60 * NS_PER_S);
@@ -413,6 +417,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
         .fault_every_ns = rng_between(rng, 300 * NS_PER_MS, 3 * NS_PER_S),
         .faults = o->faults,
         .small_limits = true,
+        .for_filling = o->fill,
     };
     struct sim_clients_options client_options = {
         .count = 8, .think_ns = 23 * NS_PER_MS, .timeout_ns = 8 * NS_PER_S, .objects = 8, .ops_per_object = 60};
@@ -530,6 +535,7 @@ static bool run_seed(const struct run_options *o, struct totals *t, uint64_t *ou
                " --seconds %" PRIu64,
                o->seed, cluster_options.nodes, sim_profile_name(profile), violation, o->seed, o->seconds);
         if (o->nodes != 0) printf(" --nodes %u", o->nodes);
+        if (o->fill) printf(" --fill");
         if (o->matrix) printf(" --matrix");
         else if (o->profile_given) printf(" --profile %s", sim_profile_name(profile));
         printf(" --log\n");
@@ -941,6 +947,10 @@ int sim_main(int argc, char **argv)
         }
         if (strcmp(argv[i], "--matrix") == 0) {
             o.matrix = o.profile_given = other = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--fill") == 0) {
+            o.fill = other = true;
             continue;
         }
         if (strcmp(argv[i], "--scale") == 0) {

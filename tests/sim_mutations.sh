@@ -110,12 +110,12 @@ paxos_oldest_value_taken    paxos
 paxos_outcomes_ignored      paxos
 '
 bugs+=$(find "$(dirname "$0")" -maxdepth 2 -name planted_bugs.txt -exec grep -hv '^#' {} +) # of other areas
-hunt() { # BUG PROFILE
+hunt() { # BUG PROFILE [OPTION …]
     local seed
-    seed=$("$cairn" sim --profile "$2" --seeds 600 --first --mutation "$1" 2>&1 | grep -aoE 'seed=[0-9]+' | head -1)
+    seed=$("$cairn" sim --profile "$2" --seeds 600 --first --mutation "$1" "${@:3}" 2>&1 | grep -aoE 'seed=[0-9]+' | head -1)
     if [[ -z $seed ]]; then
         echo "not caught in 600 seeds of profile $2: $1"
-    elif "$cairn" sim --profile "$2" --seed "${seed#seed=}" >/dev/null 2>&1; then
+    elif "$cairn" sim --profile "$2" --seed "${seed#seed=}" "${@:3}" >/dev/null 2>&1; then
         echo "caught: $1, profile $2, $seed"
     else
         echo "not shown: $1: without it, $seed of profile $2 fails too"

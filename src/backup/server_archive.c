@@ -34,7 +34,8 @@ static enum status keep_hold(struct served *r, struct catalog_hold *hold, hlc_t 
     if (strcmp(found.note, hold->note) != 0) return error_set(r->err, ST_DENIED, "another archiver has taken over");
     *hold = found;
     if (found.state == HOLD_LOST)
-        return error_set(r->err, ST_TOO_OLD, "the changes that were not archived grew beyond hold-limit");
+        return error_set(r->err, ST_TOO_OLD,
+                         "the changes that were not archived grew beyond hold-limit, or a disk was full");
     return data_hold_advance(r->session, ARCHIVE_HOLD, archived, r->err);
 }
 

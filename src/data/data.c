@@ -126,7 +126,15 @@ struct data_session *data_session_fork(const struct data_session *s)
 {
     struct data_session *other = data_session_open(s->data, s->principal);
     other->authorized = s->authorized;
+    other->frees_space = s->frees_space;
     return other;
+}
+
+bool data_set_frees_space(struct data_session *s, bool frees)
+{
+    bool before = s->frees_space;
+    s->frees_space = frees;
+    return before;
 }
 
 void data_session_close(struct data_session *s)

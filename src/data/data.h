@@ -66,6 +66,9 @@ void data_set_lock_timeout(struct data_session *s, uint64_t timeout_ns); /* for 
 /* Below LEVEL_STRONG, reads of a READ COMMITTED transaction that has written and locked nothing may come from a follower, and
  * each sees its own moment rather than one snapshot. */
 void data_set_level(struct data_session *s, struct level level);
+/* While this is on, the session's puts count as *notes* of work that frees space, such as the record of a drop. A full disk admits a
+ * commit whose puts are all notes and come to little. Sessions forked meanwhile inherit it. Returns what it was. */
+bool data_set_frees_space(struct data_session *s, bool frees);
 /* The newest timestamp that the session has read or written at. Later requests see everything up to it. */
 hlc_t data_token(const struct data_session *s);
 uint64_t data_remote_bytes(

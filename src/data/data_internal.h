@@ -42,6 +42,11 @@ struct data {
     struct key_habits *habits;         /* guess.h; NULL: no program has read a key */
     bool resolves_large;               /* see resolution_start_large */
     bool keeps_holds;                  /* see data_watch_holds */
+    struct {
+        uint64_t full_since_ns, full_ns; /* when this node's disk became full, and when it last was; 0: never */
+        uint64_t shorten_ns;             /* when holds may be halved again */
+        uint64_t count;                  /* of holds that it has shortened */
+    } giving_way;
     bool stopping;
     struct data_stats stats;
 };
@@ -55,6 +60,7 @@ struct data_session {
     hlc_t token;
     uint64_t deadline_ns, lock_timeout_ns; /* 0: none */
     bool cancelled;
+    bool frees_space;
     struct link in_sleepers;
     struct fiber *sleeper;
     struct buf results; /* struct buf: what the values of the last data_get point into */
@@ -124,11 +130,13 @@ struct txn {
     uint64_t sequence;
     uint64_t mark; /* `sequence` at txn_mark */
     bool wrote;
-    bool feeds_changes;         /* also in internal tables */
-    bool validates_reads;       /* its reads have to be validated even if it writes nothing */
-    struct buf ranges;          /* struct range_check */
-    struct buf guards;          /* struct guard */
-    bool guards_ranges;         /* it changes guarded keys, and visits only parts of their table */
+    bool adds_data;                  /* it has a put that is no note (data_set_frees_space) */
+    uint64_t note_bytes, freed_keys; /* of its other puts; its deletes */
+    bool feeds_changes;              /* also in internal tables */
+    bool validates_reads;            /* its reads have to be validated even if it writes nothing */
+    struct buf ranges;               /* struct range_check */
+    struct buf guards;               /* struct guard */
+    bool guards_ranges;              /* it changes guarded keys, and visits only parts of their table */
     uint32_t announces;         /* the table whose guarded change all nodes are told of after the commit; 0: none */
     struct buf read_guards;     /* struct guard: rolled back, but a SERIALIZABLE read has relied on them */
     uint64_t read_sequence;     /* `sequence` at the last read that the commit validates */
@@ -253,6 +261,7 @@ enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct 
                            const struct key_checks *checks, struct error *err);
 enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
                           struct error *err);
+void txn_count_put(const struct data_session *s, size_t bytes); /* as data, or as a note */
 enum status txn_add_range(struct txn *t, uint32_t table, enum txn_item_kind kind, struct data_range range, hlc_t since,
                           struct error *err);
 /* A read of the newest state has found the key at this version. ST_CONFLICT if the transaction has read it, or a range around it,

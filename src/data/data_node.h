@@ -7,6 +7,7 @@
 
 #include "data/data.h"
 
+struct disk_space;
 struct mesh_frame;
 struct multi;
 struct txn_record;
@@ -17,6 +18,7 @@ struct data_options {
     struct node_time *time;
     uint16_t shard, shard_count;
     const char *spill_dir;   /* for the write sets of large transactions; copied, and created when first needed */
+    struct disk_space *disk; /* the node's */
     size_t txn_memory_bytes; /* of a write set, beyond which it is spilled; 0: the default */
     unsigned piece_items;    /* of one PREPARE or COMMIT; 0: the default. The simulator makes both small */
     bool few_intents;        /* for the simulator: records widen their intents from TXN_INTENTS_FEW on */

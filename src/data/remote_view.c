@@ -13,6 +13,7 @@
 #include "base/mutation.h"
 #include "data/data_internal.h"
 #include "data/guess.h"
+#include "model/kv/kv.h"
 #include "model/view/op_overlay.h"
 
 #define FIRST_PAGE_ROWS 16u
@@ -410,6 +411,8 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
         bytes += n->key.n + n->value.n;
     if (st == ST_OK) st = count_loaded(views, bytes, &failure);
     if (st == ST_OK) op_overlay_commit(&overlay);
+    if (st == ST_OK && bytes != 0 && kv_effect(op) == EFFECT_GROWS) txn_count_put(s, bytes);
+    else if (st == ST_OK && bytes != 0) s->txn->note_bytes++; /* what it puts are heads that have lost elements */
     op_overlay_deinit(&overlay);
     if (st == ST_OK) return ST_OK;
     return error_set(err, st, "%s", failure.status != ST_OK ? failure.text : status_name(st));

@@ -166,6 +166,12 @@ enum status data_sequence(struct data_session *s, uint32_t table, struct bytes k
     kv_build_key_i64(&body, key, delta);
     struct op op = {.semantics = OP_SEMANTICS, .opcode = KV_INCR, .body = buf_view(&body)};
     enum status st = run_alone(s, table, op, &encoded, err);
+    if (st == ST_OVERLOADED &&
+        s->frees_space) { /* TRUNCATE needs a new id, and only a commit can say that it frees space */
+        struct data_session *own = data_session_fork(s);
+        st = run_atomically(own, table, 0, op, &encoded, err);
+        data_session_close(own);
+    }
     struct reader in = reader_of(buf_view(&encoded));
     if (st == ST_OUTCOME_UNKNOWN) /* at worst some numbers are skipped */
         st = error_set(err, ST_UNAVAILABLE, "the counter's partition did not answer in time");

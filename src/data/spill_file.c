@@ -11,6 +11,7 @@
 #include "data/data_internal.h"
 #include "env/descriptors.h"
 #include "env/fiber_away.h"
+#include "store/disk_space.h"
 
 enum { PACKED_BYTES_MAX = 1 << 20 }; /* a larger block is not compressed */
 
@@ -38,10 +39,23 @@ static enum status create(struct env *env, const char *dir, struct env_file **ou
     return st == ST_OK ? env_unlink(env, path, err) : st;
 }
 
+/* A part of the reserve is theirs, as reads and large deletes have to go on while the disk is full. */
+static enum status check_room(struct spill_place place, size_t bytes, struct error *err)
+{
+    uint64_t free_bytes;
+    const struct disk_space *disk = place.data != NULL ? place.data->options.disk : NULL;
+    if (disk == NULL || !disk_is_short(disk) || env_disk_free(place.env, place.dir, &free_bytes, NULL) != ST_OK ||
+        disk_available(disk, free_bytes) >= disk_notes_above(disk) + bytes)
+        return ST_OK;
+    return error_set(err, ST_DISK_FULL, "the disk is full");
+}
+
 static void write_job(void *ctx)
 {
     struct file_job *job = ctx;
-    if (*job->file == NULL) job->status = create(job->place.env, job->place.dir, job->file, job->err);
+    job->status = check_room(job->place, job->size, job->err);
+    if (job->status == ST_OK && *job->file == NULL)
+        job->status = create(job->place.env, job->place.dir, job->file, job->err);
     if (job->status == ST_OK) job->status = env_file_write(*job->file, job->offset, job->bytes, job->size, job->err);
 }
 

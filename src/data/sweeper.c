@@ -62,6 +62,7 @@ static void run(void *ctx)
     struct data *d = sweeper->data;
     struct sweep sweep = {.session = data_session_open(d, PRINCIPAL_NODE)};
     struct error err;
+    data_set_frees_space(sweep.session, true);
     while (data_sleep(sweep.session, sweep.is_behind ? NS_PER_MS : source->period_ns, &err) == ST_OK) {
         sweep.is_behind = false;
         if (sweeper_may_run(d) && source->find_table(d, &sweep.table) &&

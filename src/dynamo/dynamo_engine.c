@@ -194,11 +194,12 @@ static const struct dynamo_operation {
     bool (*run)(struct dynamo_request *request);
     enum operation_kind kind;
     const char *parameters;
+    bool frees_space; /* see data_set_frees_space */
 } operations[] = {
     {"GetItem", dynamo_get_item, ON_ONE_TABLE, "Key " READ_PARAMETERS},
     {"PutItem", dynamo_put_item, ON_ONE_TABLE, "Item " WRITE_PARAMETERS},
     {"UpdateItem", dynamo_update_item, ON_ONE_TABLE, "Key UpdateExpression " WRITE_PARAMETERS " AttributeUpdates"},
-    {"DeleteItem", dynamo_delete_item, ON_ONE_TABLE, "Key " WRITE_PARAMETERS},
+    {"DeleteItem", dynamo_delete_item, ON_ONE_TABLE, "Key " WRITE_PARAMETERS, true},
     {"Query", dynamo_query, ON_ONE_TABLE,
      "KeyConditionExpression " PAGE_PARAMETERS " ScanIndexForward KeyConditions QueryFilter"},
     {"Scan", dynamo_scan, ON_ONE_TABLE, PAGE_PARAMETERS " Segment TotalSegments ScanFilter"},
@@ -214,13 +215,14 @@ static const struct dynamo_operation {
     {"ExecuteTransaction", dynamo_execute_transaction, ON_MANY_TABLES,
      "TransactStatements ClientRequestToken ReturnConsumedCapacity"},
     {"CreateTable", dynamo_create_table, MANAGES, DEFINITION_PARAMETERS},
-    {"DeleteTable", dynamo_delete_table, MANAGES, "TableName"},
+    {"DeleteTable", dynamo_delete_table, MANAGES, "TableName", true},
     {"DescribeTable", dynamo_describe_table, MANAGES, "TableName"},
     {"UpdateTable", dynamo_update_table, MANAGES,
      "TableName AttributeDefinitions BillingMode ProvisionedThroughput GlobalSecondaryIndexUpdates "
-     "DeletionProtectionEnabled StreamSpecification SSESpecification TableClass OnDemandThroughput WarmThroughput"},
+     "DeletionProtectionEnabled StreamSpecification SSESpecification TableClass OnDemandThroughput WarmThroughput",
+     true},
     {"ListTables", dynamo_list_tables, MANAGES, "ExclusiveStartTableName Limit"},
-    {"UpdateTimeToLive", dynamo_update_time_to_live, MANAGES, "TableName TimeToLiveSpecification"},
+    {"UpdateTimeToLive", dynamo_update_time_to_live, MANAGES, "TableName TimeToLiveSpecification", true},
     {"DescribeTimeToLive", dynamo_describe_time_to_live, MANAGES, "TableName"},
     {"TagResource", dynamo_tag_resource, MANAGES_WITHOUT_ANSWER, "ResourceArn Tags"},
     {"UntagResource", dynamo_untag_resource, MANAGES_WITHOUT_ANSWER, "ResourceArn TagKeys"},
@@ -263,6 +265,7 @@ static bool run_operation(struct dynamo_request *request, struct dynamo_operatio
         !parameter_choice(request->parameters, "ReturnConsumedCapacity", reports, &report, request->err))
         return false;
     request->capacity_report = (enum capacity_report)report;
+    sql_txn_set_frees_space(request->txn, operation.frees_space);
     request->can_cancel = operation.kind < MANAGES; /* it is one transaction */
     if (operation.kind == MANAGES_WITHOUT_ANSWER) return operation.run(request);
     json_begin_object(&request->answer, NULL);

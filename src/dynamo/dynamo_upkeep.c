@@ -17,7 +17,9 @@ enum { EXPIRY_AGE_S_MAX = 5 * 365 * 24 * 60 * 60 }; /* as in DynamoDB, an older 
 static bool begin(struct dynamo_request *request, struct dynamo_engine *engine, struct sql_error *err)
 {
     dynamo_request_init(request, engine, err);
-    return embedded_take(&engine->sessions, (struct principal){.is_node = true}, &request->txn, err);
+    if (!embedded_take(&engine->sessions, (struct principal){.is_node = true}, &request->txn, err)) return false;
+    sql_txn_set_frees_space(request->txn, true); /* it expires items and drops indexes; building one takes bulk runs */
+    return true;
 }
 
 /* ---- indexes ---- */

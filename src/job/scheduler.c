@@ -99,7 +99,13 @@ static enum status cancel_body(struct job_store *s, void *ctx)
     return end_job(s, &job, JOB_CANCELLED);
 }
 
-enum status job_cancel(struct job_store *s, uint64_t id) { return job_transact(s, cancel_body, &(struct cancel){id}); }
+enum status job_cancel(struct job_store *s, uint64_t id)
+{
+    bool freed = data_set_frees_space(s->client.session, true);
+    enum status st = job_transact(s, cancel_body, &(struct cancel){id});
+    data_set_frees_space(s->client.session, freed);
+    return st;
+}
 
 enum status job_finish_standing(struct job_store *s, uint64_t id)
 {

@@ -14,7 +14,7 @@
     X(KV_GET,            kv_op_get,             READS,   BODY,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_SET,            kv_op_set,             GROWS,   FIRST,   ONE,     HEADS,    BY_BODY, 1, OP_DELETES_WHOLE) \
     X(KV_GETDEL,         kv_op_getdel,          SHRINKS, BODY,    ONE,     HEADS,    NO,      1, OP_DELETES_WHOLE) \
-    X(KV_GETEX,          kv_op_getex,           GROWS,   FIRST,   ONE,     HEADS,    NO,      1, OP_DELETES_WHOLE) \
+    X(KV_GETEX,          kv_op_getex,           NOTES,   FIRST,   ONE,     HEADS,    NO,      1, OP_DELETES_WHOLE) \
     X(KV_APPEND,         kv_op_append,          GROWS,   FIRST,   ONE,     PIECES,   YES,     1, 0) \
     X(KV_STRLEN,         kv_op_strlen,          READS,   BODY,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_SETRANGE,       kv_op_setrange,        GROWS,   FIRST,   ONE,     PIECES,   YES,     1, 0) \
@@ -36,8 +36,8 @@
     X(KV_EXISTS,         kv_op_exists,          READS,   LIST,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_TYPE,           kv_op_type,            READS,   BODY,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_TTL,            kv_op_ttl,             READS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
-    X(KV_EXPIRE,         kv_op_expire,          GROWS,   FIRST,   ONE,     HEADS,    YES,     1, OP_DELETES_WHOLE) \
-    X(KV_PERSIST,        kv_op_persist,         GROWS,   BODY,    ONE,     HEADS,    YES,     1, 0) \
+    X(KV_EXPIRE,         kv_op_expire,          NOTES,   FIRST,   ONE,     HEADS,    YES,     1, OP_DELETES_WHOLE) \
+    X(KV_PERSIST,        kv_op_persist,         NOTES,   BODY,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_RENAME,         kv_op_rename,          GROWS,   TWO,     ONE,     HEADS,    YES,     1, 0) \
     X(KV_RENAMENX,       kv_op_rename,          GROWS,   TWO,     ONE,     HEADS,    YES,     1, 0) \
     X(KV_COPY,           kv_op_copy,            GROWS,   TWO,     ONE,     HEADS,    NO,      1, OP_OWN_ENTRY) \
@@ -78,14 +78,14 @@
     X(KV_RANDOMKEY,      kv_op_randomkey,       READS,   NONE,    ONE,     HEADS,    YES,     1, OP_READS_ALL_KEYS) \
     X(KV_FLUSH,          kv_op_flush,           SHRINKS, NONE,    ONE,     HEADS,    YES,     1, OP_FINDS_KEYS) \
     X(KV_MULTI,          kv_op_multi,           BY_BODY, MULTI,   SUB_OPS, SUB_OPS,  YES,     1, OP_MANY_VALUES) \
-    X(KV_EFFECT,         kv_op_effect,          GROWS,   EFFECT,  SUB_OPS, SUB_OPS,  YES,     1, 0) \
-    X(KV_ONCE,           kv_op_once,            GROWS,   MULTI,   SUB_OPS, SUB_OPS,  NO,      1, OP_MANY_VALUES) \
+    X(KV_EFFECT,         kv_op_effect,          BY_BODY, EFFECT,  SUB_OPS, SUB_OPS,  YES,     1, 0) \
+    X(KV_ONCE,           kv_op_once,            BY_BODY, MULTI,   SUB_OPS, SUB_OPS,  NO,      1, OP_MANY_VALUES) \
     X(KV_OUTCOME,        kv_op_outcome,         READS,   BODY,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_CLEAN,          kv_op_clean,           SHRINKS, NONE,    ONE,     GARBAGE,  YES,     1, OP_CLEANS) \
     X(KV_EXPIRE_SWEEP,   kv_op_expire_sweep,    SHRINKS, NONE,    ONE,     HEADS,    YES,     1, OP_EXPIRES_KEYS | OP_FINDS_KEYS) \
     X(KV_GARBAGE_FIND,   kv_op_garbage_find,    READS,   NONE,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_EXPIRED_FIND,   kv_op_expired_find,    READS,   NONE,    ONE,     HEADS,    YES,     1, OP_EXPIRES_KEYS) \
-    X(KV_RETENTION,      kv_op_retention,       SHRINKS, NONE,    ONE,     HEADS,    YES,     1, OP_CLEANS) \
+    X(KV_RETENTION,      kv_op_retention,       KEEPS,   NONE,    ONE,     HEADS,    YES,     1, OP_CLEANS) \
     X(KV_HISTORY_FIND,   kv_op_history_find,    READS,   NONE,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_HISTORY_DROP,   kv_op_history_drop,    SHRINKS, NONE,    ONE,     HEADS,    YES,     1, OP_CLEANS) \
     X(KV_XADD,           kv_op_xadd,            GROWS,   FIRST,   ONE,     STREAM,   YES,     1, 0) \
@@ -100,17 +100,17 @@
     X(KV_XREAD_WAIT,     kv_op_xread,           READS,   READ,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_XLAST,          kv_op_xlast,           READS,   READ,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_XGROUP_CREATE,  kv_op_xgroup_create,   GROWS,   FIRST,   TWO,     HEADS,    YES,     1, 0) \
-    X(KV_XGROUP_SETID,   kv_op_xgroup_setid,    GROWS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
-    X(KV_XGROUP_DESTROY, kv_op_xgroup_destroy,  GROWS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
+    X(KV_XGROUP_SETID,   kv_op_xgroup_setid,    NOTES,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
+    X(KV_XGROUP_DESTROY, kv_op_xgroup_destroy,  SHRINKS, FIRST,   ONE,     HEADS,    YES,     1, 0) \
     X(KV_XGROUP_ADD_CONSUMER, kv_op_xgroup_add_consumer, GROWS, FIRST, ONE, HEADS,   YES,     1, 0) \
-    X(KV_XGROUP_DEL_CONSUMER, kv_op_xgroup_del_consumer, GROWS, FIRST, ONE, HEADS,   YES,     1, 0) \
-    X(KV_XREADGROUP,     kv_op_xreadgroup,      GROWS,   READ,    ONE,     STREAM,   NO,      1, OP_ADDS_CONSUMER) \
+    X(KV_XGROUP_DEL_CONSUMER, kv_op_xgroup_del_consumer, SHRINKS, FIRST, ONE, HEADS,   YES,     1, 0) \
+    X(KV_XREADGROUP,     kv_op_xreadgroup,      NOTES,   READ,    ONE,     STREAM,   NO,      1, OP_ADDS_CONSUMER) \
     X(KV_XREADY,         kv_op_xready,          READS,   READ,    ONE,     HEADS,    YES,     1, 0) \
-    X(KV_XACK,           kv_op_xack,            GROWS,   FIRST,   ONE,     STREAM,   YES,     1, 0) \
+    X(KV_XACK,           kv_op_xack,            SHRINKS, FIRST,   ONE,     STREAM,   YES,     1, 0) \
     X(KV_XPENDING,       kv_op_xpending,        READS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
     X(KV_XPENDING_RANGE, kv_op_xpending_range,  READS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
-    X(KV_XCLAIM,         kv_op_xclaim,          GROWS,   FIRST,   ONE,     STREAM,   NO,      1, OP_ADDS_CONSUMER) \
-    X(KV_XAUTOCLAIM,     kv_op_xautoclaim,      GROWS,   FIRST,   ONE,     HEADS,    NO,      1, OP_ADDS_CONSUMER) \
+    X(KV_XCLAIM,         kv_op_xclaim,          NOTES,   FIRST,   ONE,     STREAM,   NO,      1, OP_ADDS_CONSUMER) \
+    X(KV_XAUTOCLAIM,     kv_op_xautoclaim,      NOTES,   FIRST,   ONE,     HEADS,    NO,      1, OP_ADDS_CONSUMER) \
     X(KV_XINFO_STREAM,   kv_op_xinfo_stream,    READS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
     X(KV_XINFO_GROUPS,   kv_op_xinfo_groups,    READS,   BODY,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_XINFO_CONSUMERS, kv_op_xinfo_consumers, READS,  FIRST,   ONE,     HEADS,    YES,     1, 0) \
@@ -132,8 +132,8 @@
     X(KV_MERGE,          kv_op_merge,           GROWS,   TWO,     TWO,     SUMS,     YES,     1, 0) \
     X(KV_MERGE_PAGE,     kv_op_merge_page,      READS,   NONE,    ONE,     HEADS,    YES,     1, 0) \
     X(KV_MERGE_SUMS,     kv_op_merge_sums,      READS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
-    X(KV_MERGE_FENCE,    kv_op_merge_fence,     GROWS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
-    X(KV_MERGE_FORGET,   kv_op_merge_forget,    GROWS,   PAIRS,   ONE,     HEADS,    YES,     1, 0) \
+    X(KV_MERGE_FENCE,    kv_op_merge_fence,     NOTES,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
+    X(KV_MERGE_FORGET,   kv_op_merge_forget,    NOTES,   PAIRS,   ONE,     HEADS,    YES,     1, 0) \
     X(KV_REGISTER,       kv_op_register,        GROWS,   FIRST,   TWO,     REGISTER, YES,     1, 0) \
     X(KV_REGISTER_READ,  kv_op_register,        READS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
     X(KV_LOCK,           kv_op_lock,            GROWS,   FIRST,   ONE,     HEADS,    YES,     1, OP_NEEDS_LEADER) \
@@ -142,9 +142,9 @@
     X(KV_LOCK_FREE,      kv_op_lock_free,       READS,   FIRST,   ONE,     HEADS,    YES,     1, OP_NEEDS_LEADER) \
     X(KV_LOCK_HOLDERS,   kv_op_lock_holders,    READS,   BODY,    ONE,     HEADS,    YES,     1, OP_NEEDS_LEADER) \
     X(KV_LOCK_FIND,      kv_op_lock_find,       READS,   NONE,    ONE,     HEADS,    YES,     1, OP_NEEDS_LEADER) \
-    X(KV_IF,             kv_op_if,              GROWS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
-    X(KV_ELSE,           NULL,                  GROWS,   NONE,    ONE,     HEADS,    YES,     1, 0) \
-    X(KV_IF_THEN,        kv_op_if_then,         GROWS,   IF_THEN, SUB_OPS, SUB_OPS,  BY_BODY, 1, OP_MANY_VALUES) \
+    X(KV_IF,             kv_op_if,              KEEPS,   FIRST,   ONE,     HEADS,    YES,     1, 0) \
+    X(KV_ELSE,           NULL,                  KEEPS,   NONE,    ONE,     HEADS,    YES,     1, 0) \
+    X(KV_IF_THEN,        kv_op_if_then,         BY_BODY, IF_THEN, SUB_OPS, SUB_OPS,  BY_BODY, 1, OP_MANY_VALUES) \
     X(KV_LENGTH,         kv_op_length,          READS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \
     X(KV_FILLED,         kv_op_length,          READS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \
     X(KV_USAGE,          kv_op_usage,           READS,   BODY,    ONE,     HEADS,    YES,     2, 0) \
@@ -178,8 +178,8 @@
     X(KV_PFADD,          kv_op_pfadd,           GROWS,   FIRST,   ONE,     HEADS,    YES,     2, 0) \
     X(KV_PFCOUNT,        kv_op_pfunion,         READS,   LIST,    ONE,     HEADS,    YES,     2, 0) \
     X(KV_PFMERGE,        kv_op_pfunion,         GROWS,   LIST,    ONE,     HEADS,    YES,     2, 0) \
-    X(KV_HEXPIRE,        kv_op_hexpire,         GROWS,   FIRST,   ONE,     HEADS,    YES,     3, OP_SETS_DEADLINES) \
-    X(KV_HGETEX,         kv_op_hgetex,          GROWS,   FIRST,   ONE,     HEADS,    NO,      3, OP_SETS_DEADLINES) \
+    X(KV_HEXPIRE,        kv_op_hexpire,         NOTES,   FIRST,   ONE,     HEADS,    YES,     3, OP_SETS_DEADLINES) \
+    X(KV_HGETEX,         kv_op_hgetex,          NOTES,   FIRST,   ONE,     HEADS,    NO,      3, OP_SETS_DEADLINES) \
     X(KV_HGETDEL,        kv_op_hgetex,          SHRINKS, FIRST,   ONE,     HEADS,    NO,      3, 0) \
     X(KV_HSETEX,         kv_op_hsetex,          GROWS,   FIRST,   ONE,     HEADS,    YES,     3, OP_SETS_DEADLINES) \
     X(KV_HTTL,           kv_op_httl,            READS,   FIRST,   ONE,     HEADS,    YES,     3, 0) \

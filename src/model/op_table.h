@@ -14,11 +14,17 @@
 enum op_effect {
     EFFECT_UNKNOWN, /* this build has no such op */
     EFFECT_READS,   /* it runs on views that take no writes */
-    EFFECT_GROWS,
     EFFECT_KEEPS, /* it adds no data: it ends a transaction, whose keys can't even be read until then, or sets a hold */
     EFFECT_SHRINKS,
+    EFFECT_NOTES, /* it adds a little, on the way to freeing space: an expiry time, or who has taken an entry of a stream */
+    EFFECT_GROWS,
     EFFECT_BY_BODY, /* its items or its sub-ops decide */
 };
+
+static inline enum op_effect op_effect_of_both(enum op_effect a, enum op_effect b)
+{
+    return a == EFFECT_UNKNOWN || b == EFFECT_UNKNOWN ? EFFECT_GROWS : MAX(a, b);
+}
 
 /* Where the body of a key-value op names its keys. From KEYS_IF_THEN on it has sub-ops. */
 enum kv_keys {

@@ -31,8 +31,8 @@ static void test_rows_are_consistent(void **state)
         expect(nests == (row->timestamps == TIMESTAMPS_SUB_OPS), opcode, "sub-ops take timestamps");
         expect(nests == (row->prefetch == PREFETCH_SUB_OPS), opcode, "the rows of sub-ops are fetched");
         expect(!is_kv || (row->version >= 1 && row->version <= CLUSTER_VERSION_NEWEST), opcode, "no such version");
-        expect((row->effect == EFFECT_BY_BODY) == (opcode == KV_MULTI || op_has(opcode, OP_HAS_ITEMS)), opcode,
-               "a full disk can judge only items and the sub-ops of a MULTI");
+        expect((row->effect == EFFECT_BY_BODY) == (nests || op_has(opcode, OP_HAS_ITEMS)), opcode,
+               "a full disk can judge only items and sub-ops");
         expect((row->shares == SHARES_BY_BODY) == (opcode == KV_SET || opcode == KV_IF_THEN), opcode,
                "kv_may_share knows only the bodies of SET and IF_THEN");
         expect(!op_has(opcode, OP_APPLIES_PIECE) || row->timestamps == TIMESTAMPS_PIECE, opcode,

@@ -364,6 +364,9 @@ static void size_caches(struct node *n)
     struct node_options *o = &n->options;
     struct host_limits defaults;
     host_limits_default(&defaults);
+    n->disk.reserve_bytes = o->limits.log.reserve_bytes;
+    n->disk.stores = n->identity.stores;
+    n->disk.free_bytes = UINT64_MAX;
     if (o->cache_bytes == 0) o->cache_bytes = node_default_cache_bytes(n->env);
     n->query_budget.bytes_max = o->query_memory_bytes != 0 ? o->query_memory_bytes : MAX(o->cache_bytes / 2, 64u << 20);
     n->query_budget.values.bytes_max = MAX(n->query_budget.bytes_max, 384u << 20); /* the largest value must fit */

@@ -20,6 +20,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/engine.h"
 #include "sql/catalog/stats.h"
+#include "store/disk_space.h"
 #include "wire/connection.h"
 #include "wire/http/http_guard.h"
 #include "wire/port.h"
@@ -131,6 +132,7 @@ struct node {
     struct budget *budget; /* of the memory that clients hold, on all shards */
     struct query_budget query_budget;
     struct node_time time;
+    struct disk_space disk;
     struct quota results;                    /* of large results between the stores and the doors */
     struct quota building;                   /* of large results of writes, while their ops run */
     struct shard_stats *heard;               /* shard 0's: the latest of each shard */

@@ -63,7 +63,8 @@ static void add_condition(struct shard_stats *t, struct host *h, size_t store)
                  store, is.damage);
     else if (is.disk_full)
         snprintf(t->store_trouble, sizeof t->store_trouble,
-                 "the disk of store %zu is full: it has less free space than --disk-reserve", store);
+                 "the disk of store %zu is full: what is in flight would leave less free space than --disk-reserve",
+                 store);
 }
 
 static struct node_stats *copy_heard(const struct node *n, unsigned refs)

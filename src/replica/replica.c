@@ -349,7 +349,6 @@ static void persist(struct replica *r, const struct raft_ready *ready)
             txn_leader_note_logged(r, e);
             if (e->kind == ENTRY_OPS) r->asked_ns = MAX(r->asked_ns, h->ticked_ns);
             log_append(h->log, r->replica_id, &e, 1);
-            space_note_entry(r, e);
         }
         struct after *a = mem_zalloc(sizeof *a);
         a->replica = r;

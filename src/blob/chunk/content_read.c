@@ -128,7 +128,10 @@ static void pin_if_due(struct content_reader *r)
     struct blob_service *s = r->client->service;
     if (service_now_ns(s) - r->pinned_ns < s->options.limits.free_after_ns / 4) return;
     r->pinned_ns = service_now_ns(s);
+    bool freed = data_set_frees_space(r->client->session,
+                                      true); /* it replaces tickets, and reads go on on a full disk */
     blob_transact(r->client, BLOB_LATEST, pin_body, &r->unread);
+    data_set_frees_space(r->client->session, freed);
 }
 
 static enum status read_blob(struct content_reader *r, uint64_t at, uint64_t end)

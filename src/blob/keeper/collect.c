@@ -19,12 +19,17 @@ struct collection {
     struct buf holders; /* of the chunks that it deleted */
 };
 
+static bool has_expired(struct blob_client *c, struct bytes value)
+{
+    struct ticket ticket;
+    return ticket_decode(value, &ticket) && (ticket.state == TICKET_FREEING || ticket.expires_ms <= blob_wall_ms(c));
+}
+
 /* Until the archive has passed the ticket's version, it may need the blob for a second at which that belonged to a file. */
 static bool is_due(struct blob_client *c, struct bytes value, hlc_t version)
 {
-    struct ticket ticket;
     if (data_is_unarchived(data_of(c->session), version) && !MUTATION("archive_lets_chunks_go")) return false;
-    return ticket_decode(value, &ticket) && (ticket.state == TICKET_FREEING || ticket.expires_ms <= blob_wall_ms(c));
+    return has_expired(c, value);
 }
 
 static enum status delete_chunk(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
@@ -100,9 +105,11 @@ static enum status collect_page(struct blob_client *c, const struct page *page)
     struct collection collection = {0};
     struct blob_id blob;
     enum status st = ST_OK;
-    for (const struct data_row *row = page->rows; row < page->rows + page->count; row++)
-        if (ticket_key_decode(row->key, &blob) && is_due(c, row->value, row->version))
-            collection.keys[collection.count++] = row->key;
+    for (const struct data_row *row = page->rows; row < page->rows + page->count; row++) {
+        if (!ticket_key_decode(row->key, &blob) || !has_expired(c, row->value)) continue;
+        data_free_from_holds(c->session, c->table, row->version);
+        if (is_due(c, row->value, row->version)) collection.keys[collection.count++] = row->key;
+    }
     /* A backup may still have to read what has been deleted since it began. */
     if (data_history_held(c->service->catalog) && !MUTATION("backup_lets_chunks_go")) return ST_OK;
     while (st == ST_OK && collection.count > 0) {

@@ -262,6 +262,7 @@ static void run_task(void *ctx)
     enum status last = ST_OK;
     task->fiber = fiber_current();
     blob_client_open(&task->client, s, PRINCIPAL_NODE);
+    data_set_frees_space(task->client.session, true); /* its rows only say where fragments are */
     while (!s->stopping) {
         task->rest_ns = 0;
         enum status st = kinds[task->kind].pass(task);

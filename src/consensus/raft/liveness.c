@@ -125,6 +125,7 @@ static bool on_request(struct liveness *l, uint64_t now_ns, const struct livenes
     if (in->sent_ns <= p->for_sent_ns && p->for_sent_ns != 0) return false;
     p->for_sent_ns = in->sent_ns;
     p->clock_off = in->clock_off;
+    p->room = in->room;
     p->last_heard_ns = now_ns;
     if (now_ns >= p->for_until_ns) lapse(p);
     if (in->asks) {
@@ -282,15 +283,15 @@ uint64_t liveness_silent_until(const struct liveness *l)
     return l->options.start_ns + l->options.lease_ns;
 }
 
-/* version u8 = 2 | flags u8 (1 reply, 2 asks, 4 clock off) | from u64 | to u64 | sent_ns u64 | asker_boot u64 | epoch u64 | limit
+/* version u8 = 2 | flags u8 (1 reply, 2 asks, 4 clock off, 8 full, 16 exhausted) | from u64 | to u64 | sent_ns u64 | asker_boot u64 | epoch u64 | limit
  * u64 | catalog_epoch u64 */
-enum { BEAT_VERSION = 2, BEAT_REPLY = 1, BEAT_ASKS = 2, BEAT_CLOCK_OFF = 4 };
+enum { BEAT_VERSION = 2, BEAT_REPLY = 1, BEAT_ASKS = 2, BEAT_CLOCK_OFF = 4, BEAT_ROOM_SHIFT = 3 };
 
 void liveness_encode(const struct liveness_beat *b, struct buf *out)
 {
     buf_put_u8(out, BEAT_VERSION);
-    buf_put_u8(
-        out, (uint8_t)((b->reply ? BEAT_REPLY : 0) | (b->asks ? BEAT_ASKS : 0) | (b->clock_off ? BEAT_CLOCK_OFF : 0)));
+    buf_put_u8(out, (uint8_t)((b->reply ? BEAT_REPLY : 0) | (b->asks ? BEAT_ASKS : 0) |
+                              (b->clock_off ? BEAT_CLOCK_OFF : 0) | b->room << BEAT_ROOM_SHIFT));
     buf_put_u64(out, b->from);
     buf_put_u64(out, b->to);
     buf_put_u64(out, b->sent_ns);
@@ -307,6 +308,7 @@ bool liveness_decode(struct bytes in, struct liveness_beat *out)
     uint8_t flags = reader_u8(&r);
     struct liveness_beat b = {.reply = (flags & BEAT_REPLY) != 0, .asks = (flags & BEAT_ASKS) != 0};
     b.clock_off = (flags & BEAT_CLOCK_OFF) != 0;
+    b.room = flags >> BEAT_ROOM_SHIFT;
     b.from = reader_u64(&r);
     b.to = reader_u64(&r);
     b.sent_ns = reader_u64(&r);
@@ -314,8 +316,7 @@ bool liveness_decode(struct bytes in, struct liveness_beat *out)
     b.epoch = reader_u64(&r);
     b.limit = reader_u64(&r);
     b.catalog_epoch = reader_u64(&r);
-    if (!reader_done(&r) || version != BEAT_VERSION || (flags & ~(BEAT_REPLY | BEAT_ASKS | BEAT_CLOCK_OFF)) != 0)
-        return false;
+    if (!reader_done(&r) || version != BEAT_VERSION || b.room > STORE_EXHAUSTED) return false;
     *out = b;
     return true;
 }

@@ -53,6 +53,9 @@ struct liveness_options {
 };
 
 /* The two messages. Encoded by liveness_encode / liveness_decode into a mesh frame's body. */
+/* What a store says of its disk: see store/disk_space.h. The driver sets and reads it. */
+enum store_room { STORE_HAS_ROOM, STORE_FULL, STORE_EXHAUSTED };
+
 struct liveness_beat {
     bool reply;
     store_addr_t from, to;
@@ -63,6 +66,7 @@ struct liveness_beat {
     uint64_t catalog_epoch; /* of the sender's node; the driver's, not looked at here */
     bool asks;              /* request: false says "I am here, but my disk is stalled: give me no support" */
     bool clock_off;         /* request: "my clock is fenced: hand me no leadership" */
+    uint8_t room;           /* request, from FEATURE_FULL_DISKS: enum store_room */
 };
 
 struct liveness_peer {
@@ -84,6 +88,7 @@ struct liveness_peer {
     uint64_t next_beat_ns;
     unsigned groups;                    /* how many local groups have a member there; 0: no heartbeats */
     bool clock_off;                     /* by its latest heartbeat */
+    uint8_t room;                       /* likewise */
     bool lapse_untold;                  /* our support lapsed in liveness_step; liveness_expire will tell */
     uint64_t told_epoch;                /* the support that liveness_changes last told of; 0: none */
     uint64_t lapse_event, change_event; /* liveness.events when liveness_expire, liveness_changes last told of it */

@@ -632,6 +632,7 @@ bool cql_define(struct cql_request *request, const struct cql_statement *stateme
     struct definer definer = {request, &request->context, &request->arena, request->context.error, statement, keyspace};
     enum schema_target target = statement->kind == STATEMENT_TRUNCATE ? TARGET_TABLE : statement->definition.target;
     request->write = WRITES_ROWS;
+    sql_txn_set_frees_space(request->txn, statement->kind == STATEMENT_DROP || statement->kind == STATEMENT_TRUNCATE);
     if (*keyspace == 0 || cql_is_system_keyspace(keyspace))
         return cql_require_keyspace(request, keyspace, &definer.keyspace);
     if (!lock_keyspace(&definer)) return false;

@@ -715,12 +715,14 @@ static bool evaluate_all(struct writing *writing, const struct cql_call *calls)
 {
     struct cql_request *request = writing->request;
     size_t count = writing->mutation_count;
-    bool conditional = false;
+    bool conditional = false, only_deletes = true;
     for (size_t i = 0; i < count; i++) {
         if (!evaluate(request, calls[i], &writing->mutations[i]) || !arena_check(&request->arena, 0, writing->err))
             return false;
         conditional = conditional || is_conditional(calls[i].statement);
+        only_deletes = only_deletes && calls[i].statement->kind == STATEMENT_DELETE;
     }
+    sql_txn_set_frees_space(request->txn, only_deletes); /* they put tombstones, and rows without a cell */
     request->write = conditional                                            ? WRITES_CONDITIONALLY
                      : count > 0 && calls[0].statement->table->has_counters ? WRITES_COUNTERS
                                                                             : WRITES_ROWS;

@@ -8,19 +8,23 @@
 #include "data/data_internal.h"
 #include "model/txn/txn_erase.h"
 
-enum { FEW_KEYS = 2000, SIMULATED_FEW_KEYS = 8, SIMULATED_ROWS_MAX = 64 };
+enum { FEW_KEYS = 2000, FEW_BYTES = 1 << 20, SIMULATED_FEW_KEYS = 8, SIMULATED_ROWS_MAX = 64 };
 enum { COUNTED_MAX = 1 << 16 }; /* others may erase what this shard has counted, so beyond this it forgets them all */
 enum { REST_FACTOR = 9 };
 
+/* A transaction copies what it deletes into the history, so the values have to be small too. */
 static enum status has_few_keys(struct data_session *s, const struct retired_keys *keys, bool *out, struct error *err)
 {
-    size_t few = s->data->env->simulated ? SIMULATED_FEW_KEYS : FEW_KEYS, total = 0, count = 1;
-    struct data_cursor *cursor = data_scan(s, keys->table, keys->range, DATA_LATEST | DATA_KEYS_ONLY, few + 1);
+    size_t few = s->data->env->simulated ? SIMULATED_FEW_KEYS : FEW_KEYS, total = 0, bytes = 0, count = 1;
+    struct data_cursor *cursor = data_scan(s, keys->table, keys->range, DATA_LATEST, few + 1);
     const struct data_row *rows;
     enum status st = ST_OK;
-    while (total <= few && count != 0 && (st = data_next(cursor, &rows, &count, err)) == ST_OK) total += count;
+    while (total <= few && bytes <= FEW_BYTES && count != 0 && (st = data_next(cursor, &rows, &count, err)) == ST_OK) {
+        total += count;
+        for (size_t i = 0; i < count; i++) bytes += rows[i].value.n;
+    }
     data_cursor_close(cursor);
-    *out = total <= few;
+    *out = total <= few && bytes <= FEW_BYTES;
     return st;
 }
 
@@ -109,6 +113,7 @@ enum status data_erase(struct data_session *s, const struct retired_keys *keys, 
     bool by_transactions = gate_cluster_version(s->data->gate) < CLUSTER_VERSION_3;
     if (!by_transactions && (st = count_once(s, keys, &by_transactions, err)) != ST_OK) return st;
     if (by_transactions) return delete_by_transactions(s, keys->table, keys->range, keys->suffix, err);
+    data_free_from_holds(s, keys->table, keys->since);
     if (data_is_held_before(s->data, keys->table, keys->since)) /* every partition would say so */
         return error_set(err, ST_NOT_READY, "a hold may still need the keys");
     st = erase_by_range(s, &table, keys, err);

@@ -52,8 +52,9 @@ static enum status lengthen(struct data_session *s, void *ctx, struct error *err
         is_younger(s, stored.version, claim->is_new ? UNLOCKED_FOR_NS : DATA_BULK_LATE_NS))
         return ST_NOT_READY;
     if (!claim->is_new) return ST_OK;
-    /* It counts as a change of the schema, whose short values a full disk still takes. Otherwise the space would never come back. */
-    if (data_has_bulk(s->data)) txn_changes_guarded_ranges(s, record.table, NULL, 0);
+    /* An earlier release takes short values on a full disk only in a change of the schema. */
+    if (data_has_bulk(s->data) && !gate_has_feature(s->data->gate, FEATURE_FULL_DISKS))
+        txn_changes_guarded_ranges(s, record.table, NULL, 0);
     struct buf longer = {0};
     buf_put(&longer, claim->value, record.bytes);
     buf_put_u8(&longer, 0);
@@ -66,6 +67,8 @@ enum status data_claim(struct data_session *s, struct garbage_record record, boo
                        uint8_t *out_value, struct error *err)
 {
     struct claim claim = {.record = record, .is_load = is_load, .value = out_value};
+    bool before = data_set_frees_space(s, true);
     enum status st = txn_run(s, TXN_READ_COMMITTED, lengthen, &claim, err);
+    data_set_frees_space(s, before);
     return st == ST_OK && claim.is_new && is_load(out_value) ? ST_NOT_READY : st;
 }

@@ -9,20 +9,34 @@
  *
  * The node that leads the first partition of the table adds up the bytes of new versions every three seconds, for holds
  * that are over ten seconds behind. When a position moves, the rest is estimated, so a hold is measured afresh before
- * it is lost. */
+ * it is lost.
+ *
+ * Every node also has holds give way to its own disk, in the order of what their loss costs:
+ *
+ *   the disk is          who gives way
+ *   short of space       retentions are halved, down to a minute
+ *   filling              then the windows of change streams, likewise; and an alert warns of the rest
+ *   full                 retentions keep nothing
+ *   full for 10 s        windows keep only the last seconds
+ *   full for 20 s        slots and the archive are lost, if they are behind and keep much, or keep what was dropped
+ *
+ * A position that moves, or a hold that is lost, lets the watermarks pass. A reader from before is then refused, so it meets no gap. */
 #include "data/changes/holds.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/versions.h"
 #include "data/clock.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
 #include "model/result.h"
+#include "store/disk_space.h"
 
 #define LOOK_EVERY_NS   (3 * NS_PER_S)
 #define UNMEASURED_MS   10000u     /* a hold that is younger is not measured */
@@ -30,6 +44,12 @@
 #define STARTING_MAX_MS 600000u    /* after which its maker is taken to be gone */
 #define WINDOW_STEPS    32u
 #define SHORTEST_MS     60000u /* a retention that reaches back less is not shortened for space */
+#define HALVE_EVERY_NS  (10 * NS_PER_S)
+#define WINDOWS_GO_NS   (10 * NS_PER_S)
+#define READERS_GO_NS   (20 * NS_PER_S)
+#define STAYS_FULL_NS   (60 * NS_PER_S)   /* a disk that takes writes again may still hold what was dropped */
+#define COSTLY_SHARE    64u               /* of the reserve: a reader's hold that keeps less is not lost for its size */
+#define FULL_SETTING    "disk-full-until" /* until this time of the wall clock, readers give way to drops */
 #define DEFAULT_HOLD    "retention"
 
 const struct catalog *data_holds(struct data *d) { return gate_catalog(d->gate); }
@@ -133,7 +153,8 @@ enum status data_hold_advance(struct data_session *s, const char *name, hlc_t po
     enum status st;
     do {
         if ((st = find_known(s, name, &hold, err)) != ST_OK) return st;
-        if (hold.state == HOLD_LOST) return error_set(err, ST_TOO_OLD, "the hold '%s' grew beyond hold-limit", name);
+        if (hold.state == HOLD_LOST)
+            return error_set(err, ST_TOO_OLD, "the hold '%s' grew beyond hold-limit, or a disk was full", name);
         if (position <= hold.position) return ST_OK;
         struct catalog_hold moved = hold;
         move_position(&moved, position);
@@ -355,22 +376,114 @@ static enum status look_after(struct data_session *s, const struct catalog_hold 
     return st;
 }
 
-bool data_shorten_retentions(struct data_session *s)
+/* ---- giving way to a disk ---- */
+
+static uint64_t age_of(struct data *d, hlc_t time)
 {
+    uint64_t now_ms = data_wall_ms(d);
+    return now_ms - MIN(hlc_ms(time), now_ms);
+}
+
+/* A hold on history without a window is no reader's: it keeps rows that are still in use, of which there is no other copy. */
+static bool may_be_lost(struct data *d, const struct catalog_hold *hold)
+{
+    return hold->state == HOLD_ACTIVE && hold->need == HOLD_NEEDS_VERSIONS && hold->window_ms == 0 &&
+           age_of(d, hold->position) >= UNMEASURED_MS;
+}
+
+static void lose(struct data_session *s, const struct catalog_hold *hold)
+{
+    struct catalog_hold lost = *hold;
+    struct error err;
+    lost.state = HOLD_LOST;
+    if (replace(s, hold, &lost, &err) == ST_OK)
+        diag(DIAG_WARN, "hold.lost name=%s bytes=%" PRIu64 " why=\"a disk is full\"", hold->name, hold->bytes);
+}
+
+/* Halves how far the windows of one kind reach back, unless that is less than `least_ms`; or cuts them to that. False if none did. */
+static bool shorten_windows(struct data_session *s, enum hold_need need, uint64_t least_ms, bool at_once)
+{
+    struct data *d = s->data;
     struct catalog_hold hold;
     struct error err;
     bool shortened = false;
-    for (size_t at = 0; catalog_next_hold(data_holds(s->data), &at, &hold);) {
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);) {
         struct catalog_hold next = hold;
-        uint64_t now_ms = data_wall_ms(s->data), age_ms = now_ms - MIN(hlc_ms(hold.position), now_ms);
-        if (!hold_is_retention(&hold) || hold.state != HOLD_ACTIVE || age_ms < SHORTEST_MS) continue;
-        move_position(&next, hlc_from_ms(now_ms - age_ms / 2));
+        uint64_t age_ms = age_of(d, hold.position), kept_ms = at_once ? least_ms : age_ms / 2;
+        if (hold.need != need || hold.window_ms == 0 || hold.state != HOLD_ACTIVE || age_ms <= least_ms) continue;
+        move_position(&next, hlc_from_ms(data_wall_ms(d) - kept_ms));
         if (replace(s, &hold, &next, &err) != ST_OK) continue;
-        diag(DIAG_WARN, "hold.shortened name=%s seconds=%" PRIu64, hold.name, age_ms / 2000);
+        if (age_ms - kept_ms >= UNMEASURED_MS)
+            diag(DIAG_WARN, "hold.shortened name=%s seconds=%" PRIu64, hold.name, kept_ms / 1000);
+        d->giving_way.count++;
         shortened = true;
     }
     return shortened;
 }
+
+static void lose_costly_readers(struct data_session *s)
+{
+    struct data *d = s->data;
+    struct catalog_hold hold;
+    struct error err;
+    char until[24];
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);)
+        if (may_be_lost(d, &hold) && hold.bytes > d->options.disk->reserve_bytes / COSTLY_SHARE) lose(s, &hold);
+    snprintf(until, sizeof until, "%llu", data_wall_ms(d) + 3 * LOOK_EVERY_NS / NS_PER_MS);
+    if (data_holds_are_in_danger(d)) (void)!data_set_setting(s, FULL_SETTING, until, &err);
+}
+
+/* 0: it is not. Holds can't help a disk that something else has filled. */
+static uint64_t full_for_ns(struct data *d, uint64_t now_ns)
+{
+    const struct disk_space *disk = d->options.disk;
+    bool is_full = disk->full_stores != 0 && disk->engine_bytes > disk->reserve_bytes / COSTLY_SHARE;
+    if (is_full && d->giving_way.full_since_ns == 0) d->giving_way.full_since_ns = now_ns;
+    if (is_full) d->giving_way.full_ns = now_ns;
+    if (now_ns > d->giving_way.full_ns + STAYS_FULL_NS) d->giving_way.full_since_ns = 0;
+    return d->giving_way.full_since_ns != 0 ? now_ns - d->giving_way.full_since_ns + 1 : 0;
+}
+
+static void give_way(struct data_session *s)
+{
+    struct data *d = s->data;
+    const struct disk_space *disk = d->options.disk;
+    uint64_t now_ns = env_now_ns(d->env), full_ns = full_for_ns(d, now_ns);
+    if (full_ns != 0 && !MUTATION("retention_outlasts_full_disk")) {
+        shorten_windows(s, HOLD_NEEDS_HISTORY, 0, true);
+        if (full_ns > WINDOWS_GO_NS) shorten_windows(s, HOLD_NEEDS_VERSIONS, UNMEASURED_MS, true);
+        if (full_ns > READERS_GO_NS && disk->full_stores != 0) lose_costly_readers(s);
+    } else if (disk_is_short(disk) && now_ns >= d->giving_way.shorten_ns) {
+        if (shorten_windows(s, HOLD_NEEDS_HISTORY, SHORTEST_MS, false) ||
+            (disk_is_filling(disk) && shorten_windows(s, HOLD_NEEDS_VERSIONS, SHORTEST_MS, false)))
+            d->giving_way.shorten_ns = now_ns + HALVE_EVERY_NS;
+    }
+}
+
+void data_free_from_holds(struct data_session *s, uint32_t table_id, hlc_t time)
+{
+    struct data *d = s->data;
+    struct catalog_hold hold;
+    if (data_wall_ms(d) >= strtoull(data_setting(d, FULL_SETTING), NULL, 10) || age_of(d, time) < UNMEASURED_MS) return;
+    for (size_t at = 0; catalog_next_hold(data_holds(d), &at, &hold);) {
+        const struct catalog_table *table = gate_table(d->gate, table_id);
+        if (table != NULL && may_be_lost(d, &hold) && hold.position < time &&
+            catalog_hold_covers(data_holds(d), &hold, table))
+            lose(s, &hold);
+    }
+}
+
+bool data_holds_are_in_danger(struct data *d)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; disk_is_filling(d->options.disk) && catalog_next_hold(data_holds(d), &at, &hold);)
+        if (may_be_lost(d, &hold)) return true;
+    return false;
+}
+
+uint64_t data_holds_given_way(const struct data *d) { return d->giving_way.count; }
+
+/* ---- the fiber ---- */
 
 static bool wants_default_retention(const struct data *d, const struct catalog *catalog)
 {
@@ -416,6 +529,7 @@ static void keep_holds(void *ctx)
             if (gate_table_gone(d->gate, table)) (void)!replace(s, &hold, NULL, &err);
             else if (leads_first_partition(d, table)) (void)!look_after(s, &hold, &err);
         }
+        if (!clock->fenced) give_way(s);
         any = has_holds_to_keep(d, data_holds(d));
     }
     data_session_close(s);

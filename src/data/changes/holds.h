@@ -24,8 +24,9 @@ enum status data_hold_advance(struct data_session *s, const char *name, hlc_t po
 enum status data_hold_set_window(struct data_session *s, const char *name, uint64_t window_ms, struct error *err);
 enum status data_hold_set_note(struct data_session *s, const char *name, const char *note, struct error *err);
 enum status data_hold_drop(struct data_session *s, const char *name, struct error *err);
-/* For a node whose disk runs short: halves how far each retention reaches back. False if none reaches back far. */
-bool data_shorten_retentions(struct data_session *s);
+/* For whoever waits to free much that the table had before a time. If some disk has been full for a while, the readers' holds that are
+ * in the way are lost. */
+void data_free_from_holds(struct data_session *s, uint32_t table, hlc_t time);
 /* Brings `bytes` of the caller's copy up to date. */
 enum status data_hold_measure(struct data_session *s, struct catalog_hold *hold, struct error *err);
 
@@ -40,6 +41,9 @@ bool data_is_unarchived(struct data *d, hlc_t time);
 bool data_has_retention(struct data *d, uint32_t table);
 /* Whether some hold has been lost, or has reached half of the limit. */
 bool data_holds_need_attention(struct data *d);
+/* Whether this node's disk is so full that some reader's hold is next to give way; and how many holds have given way to it so far. */
+bool data_holds_are_in_danger(struct data *d);
+uint64_t data_holds_given_way(const struct data *d);
 /* For the node: call it on one shard with each new catalog. While there are holds, a fiber looks after them. */
 void data_watch_holds(struct data *d, const struct catalog *catalog);
 

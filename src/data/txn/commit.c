@@ -30,15 +30,17 @@
 #include "model/txn/txn_sorted.h"
 #include "table/global.h"
 
-#define PIECE_BYTES    (512u << 10)
-#define PIECES_AT_ONCE 8u
-#define GROWTH_MAX     12u          /* how many times the usual number of items a sorted piece may have */
-#define BUFFERED_MAX   (8u << 20)   /* bytes of pieces that wait to be sent */
-#define BEHIND_MAX     (256u << 20) /* bytes of a large commit that may be written after its client has the answer */
-#define NONE           SIZE_MAX
-#define TRIES_UNLOCKED 2u    /* after so many attempts, a lock that was waited for is kept */
-#define DEADLINE_MS    4000u /* a COMMIT that is logged later than this after it was sent is refused */
-#define CLOCK_LAG_MS   1000u /* how far the decider's clock may be behind this node's */
+#define PIECE_BYTES            (512u << 10)
+#define PIECES_AT_ONCE         8u
+#define GROWTH_MAX             12u        /* how many times the usual number of items a sorted piece may have */
+#define BUFFERED_MAX           (8u << 20) /* bytes of pieces that wait to be sent */
+#define BEHIND_MAX             (256u << 20) /* bytes of a large commit that may be written after its client has the answer */
+#define NOTES_BYTES            (1u << 20) /* that a commit which frees space may put, … */
+#define NOTES_BYTES_PER_DELETE 256u       /* … and so many more for each key that it deletes */
+#define NONE                   SIZE_MAX
+#define TRIES_UNLOCKED         2u    /* after so many attempts, a lock that was waited for is kept */
+#define DEADLINE_MS            4000u /* a COMMIT that is logged later than this after it was sent is refused */
+#define CLOCK_LAG_MS           1000u /* how far the decider's clock may be behind this node's */
 
 /* A partition, as far as the coordinator knows: an answer can show that it is smaller. */
 struct participant {
@@ -276,12 +278,20 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     return st;
 }
 
+static bool frees_space(const struct txn *t)
+{
+    return !t->adds_data && t->note_bytes != 0 &&
+           t->note_bytes <= NOTES_BYTES + NOTES_BYTES_PER_DELETE * t->freed_keys &&
+           gate_has_feature(t->data->gate, FEATURE_FULL_DISKS);
+}
+
 static struct txn_header header_for(const struct commit *c, const struct participant *p)
 {
     bool feeds = !p->table.internal || c->txn->feeds_changes;
     struct txn_header header = txn_header_for(c->txn, p->table.id, feeds ? 0 : TXN_FLAG_NO_FEED);
     header.above = c->above;
     if (c->txn->announces != 0) header.flags |= TXN_FLAG_CHANGES_GUARDED;
+    if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->holds_locks) header.flags |= TXN_FLAG_CONFIRMS;
     if (commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_OWN_ROW;
     return header;

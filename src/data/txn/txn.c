@@ -215,6 +215,12 @@ enum status txn_check_earlier_reads(struct txn *t, const struct table_ref *table
                     : ST_OK;
 }
 
+void txn_count_put(const struct data_session *s, size_t bytes)
+{
+    if (s->frees_space) s->txn->note_bytes += bytes;
+    else s->txn->adds_data = true;
+}
+
 enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
                           struct error *err)
 {
@@ -223,6 +229,7 @@ enum status txn_add_write(struct txn *t, const struct table_ref *table, struct b
     if (write->value.n > DATA_VALUE_MAX)
         return error_set(err, ST_TOO_LARGE, "a value is larger than %u MiB", DATA_VALUE_MAX >> 20);
     t->wrote = true;
+    t->freed_keys += write->kind == ITEM_DELETE;
     return write_set_write(writes_of(t), txn_key(t, table, key), ++t->sequence, write, err);
 }
 
@@ -278,6 +285,7 @@ static enum status buffer_write(struct data_session *s, uint32_t table_id, struc
     /* First committer wins. SERIALIZABLE validates what was read instead, and a blind write needs no check there. */
     if (t->options.isolation == TXN_REPEATABLE_READ && t->snapshot != 0 && !write.must_be_absent)
         st = txn_add_checks(t, &table, key, &(struct key_checks){.unchanged_since = t->snapshot}, err);
+    if (st == ST_OK && write.kind != ITEM_DELETE) txn_count_put(s, key.n + write.value.n);
     return st == ST_OK ? txn_add_write(t, &table, key, &write, err) : st;
 }
 
@@ -310,6 +318,7 @@ enum status data_overwrite(struct data_session *s, uint32_t table_id, struct byt
     struct key_write write = {.kind = ITEM_DELETE};
     ASSERT(s->txn != NULL);
     if (value != NULL) write = (struct key_write){.kind = ITEM_PUT, .value = *value};
+    if (value != NULL) txn_count_put(s, key.n + value->n);
     enum status st = session_table(s, table_id, TABLE_WRITE, &table, err);
     return txn_end_call(s, false, st == ST_OK ? txn_add_write(s->txn, &table, key, &write, err) : st, err);
 }

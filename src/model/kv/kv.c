@@ -264,6 +264,34 @@ static void keys_of(void *ctx, const struct op *op)
     }
 }
 
+struct effects {
+    enum op_effect all;
+    unsigned depth;
+};
+
+static void add_effect(void *ctx, const struct op *op)
+{
+    struct effects *e = ctx;
+    enum op_effect effect = (enum op_effect)op_row(op->opcode)->effect;
+    if (effect != EFFECT_BY_BODY) {
+        e->all = op_effect_of_both(e->all, effect);
+    } else if (e->depth == DEPTH_MAX || kv_row(op->opcode) == NULL) {
+        e->all = EFFECT_GROWS;
+    } else {
+        if (op->opcode == KV_ONCE) e->all = op_effect_of_both(e->all, EFFECT_NOTES); /* it keeps its id */
+        e->depth++;
+        each_sub_op(op, add_effect, e);
+        e->depth--;
+    }
+}
+
+enum op_effect kv_effect(const struct op *op)
+{
+    struct effects e = {EFFECT_READS};
+    add_effect(&e, op);
+    return e.all;
+}
+
 static bool key_fits(void *ctx, struct bytes key) { return key.n <= KV_KEY_MAX; }
 
 _Static_assert(KV_ANSWER_MAX == 576 << 20 && KV_ANSWER_MAX > KV_STRING_MAX, "as the error says");

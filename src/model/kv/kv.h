@@ -22,6 +22,7 @@
 #define CAIRN_MODEL_KV_H
 
 #include "model/op.h"
+#include "model/op_table.h"
 
 #define KV_PIECE      65536u
 #define KV_INLINE_MAX 65536u
@@ -37,5 +38,8 @@ void kv_limit_answer(struct op *op, uint64_t bytes);
 
 /* Redis's glob: * ? [a-z] [^a] and \ (util.c's stringmatch of Redis 7 decides the odd cases). */
 bool kv_glob(struct bytes pattern, struct bytes text);
+
+/* What the op does to the size of its partition, with all its sub-ops. */
+enum op_effect kv_effect(const struct op *op);
 
 #endif

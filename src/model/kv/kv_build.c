@@ -455,18 +455,6 @@ uint64_t kv_commands(const struct op *op)
     return r.failed || count == 0 || count > reader_left(&r) ? 1 : count;
 }
 
-static bool opcode_deletes(uint16_t opcode) { return op_row(opcode)->effect == EFFECT_SHRINKS; }
-
-bool kv_only_deletes(const struct op *op)
-{
-    if (op->opcode != KV_MULTI) return opcode_deletes(op->opcode);
-    struct reader r = behind_watches(op);
-    struct op part;
-    for (uint64_t count = reader_varint(&r); count > 0; count--)
-        if (!op_decode(reader_lp(&r), &part) || !(opcode_deletes(part.opcode) || part.flags & OP_READ)) return false;
-    return true;
-}
-
 static bool set_is_plain(struct reader r)
 {
     if (reader_lp(&r).n > KV_KEY_MAX) return false;

@@ -545,7 +545,6 @@ void kv_build_if(struct buf *body, struct bytes key, enum kv_test test, struct b
 void kv_build_then(struct buf *body, uint16_t opcode, uint8_t flags, struct bytes op_body);
 /* How many commands an op stands for: those of a MULTI, else 1. What is malformed is one. */
 uint64_t kv_commands(const struct op *op);
-bool kv_only_deletes(const struct op *op); /* such an op may run on a full disk */
 
 /* Does it compare versions that were seen before (WATCH)? */
 bool kv_watches(const struct op *op);

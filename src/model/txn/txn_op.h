@@ -103,7 +103,8 @@ enum txn_flags {
     /* READ, SCAN, with FEATURE_SHORTER_READS: it names no time, and the number of its answer is a snapshot of the whole table. A
      * partition that can't vouch for that answers VERDICT_MOVED. */
     TXN_FLAG_TAKES_SNAPSHOT = 1 << 17,
-    TXN_FLAG_FOLLOWS = 1 << 18, /* READ, SCAN: see txn_follow.h */
+    TXN_FLAG_FOLLOWS = 1 << 18,     /* READ, SCAN: see txn_follow.h */
+    TXN_FLAG_FREES_SPACE = 1 << 30, /* PREPARE, COMMIT, with FEATURE_FULL_DISKS: see data_set_frees_space */
 };
 
 struct txn_header {

@@ -49,7 +49,7 @@ const struct alert_rule alert_rules[ALERT_KINDS] = {
     [ALERT_HOLD_GROWING] =
         {"HoldGrowing", "warning", 0,
          "The changes that are kept for a reader have reached half of hold-limit, or have been given up; or a node's disk is too "
-         "full for the retentions.",
+         "full for the retentions and for readers that are behind.",
          "The SQL relation cairn.holds names it. Start the reader or the archiver, drop its replication slot, or free some space."},
     [ALERT_GOAL_UNMET] = {"GoalUnmet", "warning", 5,
                           "The cluster lacks the nodes for some table's home region or survival goal.",

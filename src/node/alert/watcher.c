@@ -20,8 +20,7 @@
 #include "node/alert/alert.h"
 
 enum { HISTORY_MAX = 256, HOT_KEY_RATE_MIN = 1000, HOT_KEY_PERMILLE = 500, RESERVES_WANTED = 4 };
-enum { RESERVES_FOR_RETENTION = 16, ROUND_TRIPS_EVERY = 3 };
-#define SHORTEN_EVERY_NS    (10 * NS_PER_S)
+enum { ROUND_TRIPS_EVERY = 3 };
 #define LAG_NS              (8 * NS_PER_S)
 #define REMEMBERED_NS       (20 * NS_PER_S) /* of a fault that is over as soon as it is found, or that comes and goes */
 #define LONG_TRANSACTION_MS 300000u
@@ -40,7 +39,6 @@ struct alerts {
     unsigned faults;
     uint64_t laggard;
     uint64_t free_bytes;
-    uint64_t shortenings, shorten_after_ns; /* of retentions */
     struct {
         uint64_t count, until_ns;
     } events[ALERT_KINDS];
@@ -149,25 +147,12 @@ static void inspect_counters(struct alerts *alerts)
     remember(alerts, ALERT_REPLICA_DIVERGED, mismatches);
     remember(alerts, ALERT_DISK_DAMAGED, damages);
     if (alerts->faults & ALERT_BIT(ALERT_DISK_DAMAGED)) alerts->events[ALERT_REPLICA_DIVERGED].until_ns = 0;
-    if (alerts->free_bytes / RESERVES_WANTED < s->options.limits.log.reserve_bytes)
+    if (alerts->free_bytes / RESERVES_WANTED < s->options.limits.log.reserve_bytes || s->node->disk.full_stores != 0)
         alerts->faults |= ALERT_BIT(ALERT_DISK_FILLING);
+    if (data_holds_are_in_danger(s->data)) alerts->faults |= ALERT_BIT(ALERT_HOLD_GROWING);
+    remember(alerts, ALERT_HOLD_GROWING, data_holds_given_way(s->data));
     if (s->options.tls != NULL && tls_context_expiry_ms(s->options.tls) < env_wall_ms(s->node->env) + EXPIRY_WARNING_MS)
         alerts->faults |= ALERT_BIT(ALERT_CERTIFICATE_EXPIRING);
-}
-
-/* Space comes back only through compactions, which need room themselves. So retentions give way long before the disk is full. */
-static void shorten_retentions_if_short(struct alerts *alerts)
-{
-    struct shard *s = alerts->shard;
-    uint64_t engine_bytes = 0, now_ns = env_now_ns(s->node->env);
-    for (uint16_t i = 0; i < s->node->shard_count; i++) engine_bytes += s->stats->shards[i].hosts.engine.disk_bytes;
-    bool is_short = alerts->free_bytes < engine_bytes / 4 ||
-                    alerts->free_bytes / RESERVES_FOR_RETENTION < s->options.limits.log.reserve_bytes;
-    if (is_short && now_ns >= alerts->shorten_after_ns && data_shorten_retentions(alerts->session)) {
-        alerts->shortenings++;
-        alerts->shorten_after_ns = now_ns + SHORTEN_EVERY_NS;
-    }
-    remember(alerts, ALERT_HOLD_GROWING, alerts->shortenings);
 }
 
 /* False: the node is stopping. */
@@ -183,7 +168,6 @@ static bool inspect_node(struct alerts *alerts)
     while (!alerts->reported) fiber_suspend();
     node_leave(alerts->shard->node);
     inspect_counters(alerts);
-    shorten_retentions_if_short(alerts);
     return !alerts->shard->node->stopping;
 }
 

@@ -534,6 +534,7 @@ static bool applied_entry(struct replica *r, const struct entry *e, enum status 
     r->last_ts = r->applied_ts;
     r->applied_dirty = true;
     host_applied(r);
+    space_note_applied(r, e);
     r->fetch_tries = 0;
     prefetch_applied(r);
     hlc_see(&r->host->clock, r->applied_ts);

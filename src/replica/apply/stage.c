@@ -302,6 +302,13 @@ static void commit_past(struct stage *o)
     }
 }
 
+/* Such rows are only ever scanned, and would make the row cache grow with the writes instead of the data. */
+static bool is_history(struct bytes row)
+{
+    uint8_t space = row.n > SPACE_AT && get_be32(row.p) < TABLE_SYSTEM ? row.p[SPACE_AT] : 0;
+    return space == SPACE_HISTORY || space == SPACE_ELEMENT_HISTORY || space == SPACE_CHANGE;
+}
+
 void stage_commit(struct stage *o)
 {
     for (struct reader in = reader_of(buf_view(&o->ranges)); reader_left(&in) != 0;) {
@@ -313,7 +320,7 @@ void stage_commit(struct stage *o)
         const struct stage_row *r = &o->list[i];
         if (r->early) continue;
         if (r->deleted) rows_delete(o->rows, key_of(o, r));
-        else if (o->brief) rows_put_brief(o->rows, key_of(o, r), value_of(o, r));
+        else if (o->brief || is_history(key_of(o, r))) rows_put_brief(o->rows, key_of(o, r), value_of(o, r));
         else if (o->cold) rows_put_cold(o->rows, key_of(o, r), value_of(o, r));
         else rows_put(o->rows, key_of(o, r), value_of(o, r));
     }

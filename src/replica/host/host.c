@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
@@ -45,6 +46,7 @@ void host_limits_default(struct host_limits *l)
         .log = {.segment_bytes = 32 << 20,
                 .first_segment_bytes = 1 << 20,
                 .bytes_max = 256 << 20,
+                .start_bytes = 16 << 20,
                 .batch_bytes_max = 8 << 20,
                 .fill_batch_bytes = 64 << 10,
                 .reserve_bytes = 64 << 20},
@@ -101,7 +103,7 @@ struct host_condition host_condition(struct host *h)
     if (h->closing) return (struct host_condition){0};
     uint64_t wall_ms = env_wall_ms(h->env), used_ms = hlc_ms(h->clock.last);
     return (struct host_condition){.repairing = h->repair.aside,
-                                   .disk_full = log_full(h->log),
+                                   .disk_full = space_is_full(h),
                                    .damage = engine_damage(h->engine),
                                    .ahead_ms = used_ms - MIN(used_ms, wall_ms)};
 }
@@ -373,6 +375,7 @@ static void send_beat(struct host *h, const struct liveness_beat *b)
 {
     struct liveness_beat beat = *b;
     beat.catalog_epoch = h->catalog != NULL ? h->catalog->epoch : 0;
+    if (h->catalog != NULL && h->catalog->cluster_version >= FEATURE_FULL_DISKS) beat.room = h->space.room;
     buf_clear_keep(&h->message, HOST_BUFFER_KEEP);
     liveness_encode(&beat, &h->message);
     mesh_send(h->mesh, store_addr_node(b->to), store_addr_store(b->to), MESH_URGENT, MESH_BEAT, buf_view(&h->message));
@@ -423,6 +426,7 @@ static void on_beat(struct host *h, const struct mesh_frame *f)
         h->options.outdated(h->options.ctx, f->from_node, in.catalog_epoch);
         return;
     }
+    if (in.room != STORE_HAS_ROOM) h->space.full_peer_until_ns = now + 2 * h->limits.lease_ns;
     if (liveness_peer(&h->liveness, in.from) == NULL) {
         /* A leader there waits for this store's support before it sends anything, so it is given also when no replica
          * here knows of that store yet. */
@@ -447,7 +451,7 @@ static void on_beat(struct host *h, const struct mesh_frame *f)
 static void look_at_fitness(struct host *h)
 {
     struct replica *r;
-    bool fenced = h->options.clock->fenced || h->leaving || (log_full(h->log) && !MUTATION("full_disk_leads_on"));
+    bool fenced = h->options.clock->fenced || h->leaving || (space_is_full(h) && !MUTATION("full_disk_leads_on"));
     if (fenced == h->liveness.clock_off) return;
     liveness_clock_off(&h->liveness, fenced);
     for (size_t i = 0; fenced && host_each_replica(h, &i, &r);)
@@ -503,6 +507,7 @@ static void tick(struct host *h)
     raise_limit(h);
     wake_held(h);
     look_for_stall(h, now);
+    space_tick(h, now);
     look_at_fitness(h);
     for (size_t n; (n = liveness_due(&h->liveness, now, beats, ARRAY_COUNT(beats))) > 0;) {
         for (size_t i = 0; i < n; i++) send_beat(h, &beats[i]);
@@ -535,7 +540,6 @@ static void tick(struct host *h)
     disk_read_tick(h, now);
     host_flush_if_due(h, now);
     repair_tick(h, now);
-    space_tick(h, now);
     /* Nothing happened and nothing is due: so the next tick is when something is, or after QUIET_NS. */
     h->quiet = !h->woken && h->snapshots == 0 && !h->engine_busy && list_empty(&h->dropped) &&
                h->stats.admission_waiting == 0 && h->parked_count == 0 && list_empty(&h->nears) &&
@@ -579,7 +583,9 @@ static enum status open_parts(struct host *h, struct error *err)
     enum status st = env_dir_create(h->env, log_dir, err);
     if (st == ST_OK) st = env_dir_sync(h->env, h->options.dir, err);
     if (st == ST_OK) st = log_open(h->loop, log_dir, h->options.store_id, &h->limits.log, &events, h, &h->log, err);
+    h->space.reclaim.held = st == ST_OK && reclaim_starts_held(h);
     struct engine_options options = {.cache_bytes = h->limits.engine_cache_bytes,
+                                     .compactions_held = h->space.reclaim.held,
                                      .compacts_deletions = true,
                                      .flush_may_rest = host_may_rest,
                                      .has_clients = host_has_clients,
@@ -624,6 +630,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
         mem_free(h);
         return st;
     }
+    h->options.dir = h->repair.dir; /* a copy that stays */
     h->rows = rows_new(h->loop, h->engine, h->limits.rows_bytes_max, h->limits.rows_dirty_bytes_max);
     rows_set_before_flush(h->rows, before_flush, h);
     if (h->options.catalog_row != NULL) rows_watch(h->rows, TABLE_CATALOG, h->options.catalog_row, h->options.ctx);
@@ -641,6 +648,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
     stage_init(&h->stage, h->rows);
     hot_init(&h->hot, h->self); /* not from env: what is sampled is no reason for another run of the simulator */
     h->flushed_ns = host_now(h);
+    h->space.flush_bytes = h->space.keep_bytes = UINT64_MAX; /* until the first tick */
     pace_init(&h->copies_out, host_now(h));
     pace_init(&h->copies_in, host_now(h));
     h->tick_ns = MIN(h->limits.beat_ns / 4, 20 * NS_PER_MS);
@@ -664,6 +672,7 @@ void host_stop(struct host *h)
     h->closing = true;
     relax_stop(h);
     host_hurry(h);
+    reclaim_stop(h);
     env_worker_free(h->worker);
     env_worker_free(h->readers);
     h->worker = h->readers = NULL;
@@ -696,7 +705,7 @@ void host_free(struct host *h)
     due_deinit(h);
     id_queue_deinit(&h->unflushed);
     id_queue_deinit(&h->kept_logs);
-    id_queue_deinit(&h->space.shrunk);
+    space_deinit(h);
     map_deinit(&h->replicas);
     uint64_t gate;
     void *replay;
@@ -754,7 +763,7 @@ static void on_raft(struct host *h, const struct mesh_frame *f)
         /* The log from its beginning is for who has nothing else here; the leader sends a snapshot once it has applied the split. */
         bool void_append = r->by_snapshot && r->applied == 0 && m.type == RAFT_APPEND && m.index == 0 &&
                            m.entry_count != 0;
-        if (!void_append) raft_step(r->raft, host_now(h), &m);
+        if (!void_append && space_takes_entries(r, &m)) raft_step(r->raft, host_now(h), &m);
         host_wake(r);
     } else {
         if (r == NULL) split_early_vote(h, partition_id, &m);

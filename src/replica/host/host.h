@@ -28,6 +28,7 @@
 
 struct host;
 struct catalog;
+struct disk_space;
 struct catalog_term_end;
 
 #define HOST_SCRUB_NS     (600 * NS_PER_S)               /* the default of scrub_ns */
@@ -79,6 +80,7 @@ struct host_options {
     struct clock_guard *clock; /* the shard's */
     struct pins *pins;         /* the shard's */
     struct node_time *time;    /* the node's */
+    struct disk_space *disk;   /* likewise */
     struct env_loop *loop;
     struct mesh *mesh;
     const char *dir; /* of this store; exists */

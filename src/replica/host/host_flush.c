@@ -83,10 +83,7 @@ static void flush_run(struct env_job *job)
 }
 
 /* What the log may hold of entries for those who lag. */
-static uint64_t keep_bytes(const struct host *h)
-{
-    return MIN(h->limits.keep_entries_bytes, h->limits.log.bytes_max / 4);
-}
+static uint64_t keep_bytes(const struct host *h) { return h->space.keep_bytes; }
 
 /* Not by the size of its files, which stays near the bound however little of them is needed: followers would get snapshots for
  * ever, each too late for what was given up meanwhile. */
@@ -98,7 +95,8 @@ bool host_log_pressed(const struct host *h)
 }
 
 /* The log may lose what the engine has on disk and no follower needs from it. A voter that has not answered this leader may need all:
- * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. */
+ * else a node that restarts would get a snapshot of each partition that it led, for want of one entry. A follower whose disk is
+ * exhausted can't take the entries that lie before a drop, but a snapshot from after it. */
 static uint64_t needless_through(const struct replica *r, const struct raft_view *view)
 {
     uint64_t through = MIN(MIN(r->durable_applied, r->applied), snapshot_retained(r));
@@ -106,7 +104,8 @@ static uint64_t needless_through(const struct replica *r, const struct raft_view
     for (const struct raft_member *m = view->config->members; m < view->config->members + view->config->count; m++) {
         struct raft_progress p;
         bool votes = m->roles != RAFT_LEARNER && !MUTATION("log_not_kept_for_the_unheard");
-        if (raft_peer_progress(r->raft, m->replica_id, &p) && (p.match > 0 || votes) && !p.snapshotting)
+        if (raft_peer_progress(r->raft, m->replica_id, &p) && (p.match > 0 || votes) && !p.snapshotting &&
+            !space_peer_is_exhausted(r->host, m->store))
             through = MIN(through, p.match);
     }
     return through;
@@ -198,7 +197,8 @@ void host_note_unflushed(struct replica *r)
 /* When the log needs their room, or when most of them are of replicas that have gone. */
 static void review_kept_logs(struct host *h)
 {
-    if (!host_log_pressed(h) && id_queue_count(&h->kept_logs) <= 2 * h->replicas.count) return;
+    bool has_full_peer = h->ticked_ns < h->space.full_peer_until_ns;
+    if (!host_log_pressed(h) && !has_full_peer && id_queue_count(&h->kept_logs) <= 2 * h->replicas.count) return;
     if (MUTATION("kept_logs_forgotten")) return;
     for (size_t i = 0, n = id_queue_count(&h->kept_logs); i < n; i++) {
         struct replica *r = host_replica(h, id_queue_pop(&h->kept_logs));
@@ -276,9 +276,9 @@ void host_flush_if_due(struct host *h, uint64_t now)
     uint64_t bytes = engine_unflushed_bytes(h->engine);
     struct log_stats log;
     log_stats(h->log, &log);
-    if ((h->flush_wanted && !h->engine_busy) || bytes >= h->limits.flush_bytes ||
+    if ((h->flush_wanted && !h->engine_busy) || bytes >= h->space.flush_bytes ||
         (bytes > 0 && now > h->flushed_ns + h->limits.flush_ns) ||
-        log.needed_bytes > h->flushed_needed_bytes + keep_bytes(h) / 2 ||
+        log.needed_bytes > h->flushed_needed_bytes + MIN(keep_bytes(h) / 2, h->space.unflushed_log_bytes) ||
         (log.needed_bytes >= keep_bytes(h) && now > h->flushed_ns + NS_PER_S) ||
         (h->erased_ns != 0 && now > h->erased_ns + ERASED_FLUSH_NS) || size_has_changed(h, now))
         start_flush(h);

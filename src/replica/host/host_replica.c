@@ -77,7 +77,6 @@ enum status host_hash_rows(struct engine *e, const struct engine_snapshot *s, co
 #define DROPS_MAX 64
 
 struct drop_job {
-    bool disk_full; /* the space is wanted back at once */
     struct env_job job;
     struct host *host;
     struct replica *replicas[DROPS_MAX];
@@ -104,9 +103,6 @@ static void drop_run(struct env_job *job)
     }
     host_take_time(d->host, d->ticket);
     d->status = engine_drop_ranges(d->host->engine, all, n, &d->err);
-    struct error ignored = {0}; /* the rows are gone either way */
-    for (size_t i = 0; d->status == ST_OK && d->disk_full && i < n; i++)
-        if (!all[i].last && engine_compact(d->host->engine, all[i].lo, all[i].hi, &ignored) != ST_OK) break;
     mem_free(all);
 }
 
@@ -135,7 +131,8 @@ static void drop_done(struct env_job *job)
     for (size_t i = 0; i < d->count; i++) {
         if (waits) list_push_back(&h->dropped, &d->replicas[i]->busy);
         else drop_finish(h, d->replicas[i], d->status == ST_OK);
-        row_ranges_deinit(&d->rows[i]);
+        if (d->status == ST_OK && !h->closing) reclaim_note_dropped(h, &d->rows[i]);
+        else row_ranges_deinit(&d->rows[i]);
         buf_deinit(&d->lo[i]);
         buf_deinit(&d->hi[i]);
     }
@@ -304,7 +301,6 @@ void host_reap_dropped(struct host *h)
     }
     if (d == NULL) return;
     h->drops = true;
-    d->disk_full = space_is_tight(h);
     host_submit_unhurried(h, &d->job, &d->ticket);
 }
 

@@ -1,133 +1,136 @@
-/* host_space.c - see host_space.h.
- * SPDX-License-Identifier: Apache-2.0 */
+/* host_space.c - measures a store's use of the disk, and sizes its log and memtable. See host_space.h.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * One size, the *scale*, gives the others: the memtable is flushed at the scale, and the log holds four times as much. It follows the
+ * store's data and its rate of writes, since a flush costs in proportion to neither; the settings are only its upper bounds. It also
+ * follows the free space, so the nearer the disk is to full, the less is in flight. The log measures the free space with each
+ * segment, which is then more often, too. */
 #include "replica/host/host_space.h"
 
 #include "base/diag.h"
-#include "base/mem.h"
-#include "base/mutation.h"
-#include "model/kv/kv_build.h"
-#include "model/op_table.h"
-#include "model/txn/txn.h"
 #include "replica/host/host_internal.h"
 
-/* A drop also writes a few short values, such as its entry in the log of schema changes. Definitions are longer. */
-#define NOTE_BYTES_MAX 20u
+#define MEASURE_NS        (250 * NS_PER_MS)
+#define MEASURE_RARELY_NS NS_PER_S
+#define FULL_NS_MIN       (2 * NS_PER_S)
+#define RATE_FADES_NS     (8 * NS_PER_S)
+#define SCALE_USUAL_MIN   (UINT64_C(4) << 20)   /* with room */
+#define SCALE_MIN         (UINT64_C(128) << 10) /* without */
+#define SCALES_OF_LOG     4
+#define SCALES_OF_DATA    8
+#define SCALES_OF_A_DISK  8 /* a store's share of the free space holds so many */
 
-/* Deletes come in bursts, and one compaction is for many of them: it waits until they pause, but not for ever. */
-#define QUIET_NS       (1500 * NS_PER_MS)
-#define GATHER_NS      (10 * NS_PER_S)
-#define TIGHT_NS       (60 * NS_PER_S) /* the elements of deleted keys go in the background, after the first space is back */
+static uint64_t power_of_two_below(uint64_t n) { return UINT64_C(1) << (63 - __builtin_clzll(n)); }
 
-enum space_effect { MAY_GROW, KEEPS_SIZE, SHRINKS };
+bool space_is_full(const struct host *h) { return h->space.room != STORE_HAS_ROOM || log_full(h->log); }
 
-/* A put of an empty value passes, because a drop in SQL leaves such marks for the work that follows it. */
-static enum space_effect effect_of_piece(const struct op *op)
+uint64_t space_available(const struct host *h) { return disk_available(h->options.disk, log_free_bytes(h->log)); }
+
+uint64_t space_for_reclaiming(const struct host *h)
 {
-    struct reader body = reader_of(op->body);
-    struct txn_header header;
-    struct txn_item item;
-    bool makes_record;
-    enum space_effect effect = KEEPS_SIZE;
-    if (!txn_header_get(&body, &header)) return MAY_GROW;
-    bool changes_schema = header.flags & TXN_FLAG_CHANGES_GUARDED, has_notes = false;
-    for (struct reader items = reader_of(txn_items_of(op->opcode, body, &makes_record)); txn_item_get(&items, &item);) {
-        bool is_mark = item.kind == ITEM_PUT && item.value.n == 0;
-        bool is_note = item.kind == ITEM_PUT && !is_mark && item.value.n <= NOTE_BYTES_MAX;
-        changes_schema = changes_schema || item.kind == ITEM_GUARDED;
-        has_notes = has_notes || is_note;
-        if (item.kind == ITEM_DELETE) effect = SHRINKS;
-        else if (txn_item_writes(item.kind) && !is_mark && !is_note) return MAY_GROW;
-    }
-    return has_notes && !changes_schema ? MAY_GROW : effect;
+    uint64_t free_bytes, last_bytes = disk_last_bytes(h->options.disk);
+    if (env_disk_free(h->env, h->options.dir, &free_bytes, NULL) != ST_OK) return UINT64_MAX;
+    uint64_t available = disk_available(h->options.disk, free_bytes);
+    return available - MIN(available, last_bytes);
 }
 
-static enum space_effect effect_of(struct bytes encoded)
+/* The sums are unsigned, and wrap around to what is right. */
+static void publish(_Atomic uint64_t *sum, uint64_t *part, uint64_t value)
 {
-    struct op op;
-    if (!op_decode(encoded, &op)) return MAY_GROW;
-    switch ((enum op_effect)op_row(op.opcode)->effect) {
-    case EFFECT_UNKNOWN:
-    case EFFECT_READS: /* a read that is logged takes room in the log, and frees none */
-    case EFFECT_GROWS: break;
-    case EFFECT_KEEPS: return KEEPS_SIZE;
-    case EFFECT_SHRINKS: return SHRINKS;
-    case EFFECT_BY_BODY:
-        if (op_has(op.opcode, OP_HAS_ITEMS)) return effect_of_piece(&op);
-        return kv_only_deletes(&op) ? SHRINKS : MAY_GROW;
-    }
-    return MAY_GROW;
+    if (value != *part) atomic_fetch_add(sum, value - *part);
+    *part = value;
 }
 
-enum status space_admit(struct replica *r, const struct replica_request *write)
+static void measure(struct host *h, const struct log_stats *log, uint64_t now_ns)
 {
-    if (!log_full(r->host->log)) return ST_OK;
-    /* Dropping a table, and adding a node, are changes of the catalog. */
-    if (r->table == TABLE_CATALOG || effect_of(write->op) != MAY_GROW) return ST_OK;
-    return replica_has_fit_successor(r) && !MUTATION("full_disk_leads_on") ? ST_BUSY : ST_DISK_FULL;
+    struct host_space *space = &h->space;
+    uint64_t elapsed_ms = MAX(now_ns - space->measured_ns, MEASURE_NS) / NS_PER_MS,
+             fades_ms = RATE_FADES_NS / NS_PER_MS;
+    uint64_t faded = space->log_rate - space->log_rate * MIN(elapsed_ms, fades_ms) / fades_ms;
+    space->log_rate = MAX(faded, (log->synced_bytes - space->logged_bytes) * 1000 / elapsed_ms);
+    space->logged_bytes = log->synced_bytes;
+    space->measured_ns = now_ns;
+    engine_stats(h->engine, &space->engine);
+    publish(&h->options.disk->engine_bytes, &space->engine_bytes, space->engine.disk_bytes);
+    /* An idle log does not look, and compactions change the free space without it. */
+    if (disk_is_short(h->options.disk)) log_measure_space(h->log);
 }
 
-bool space_is_tight(struct host *h)
+/* Entries that a follower still needs can't be reclaimed, and a snapshot in their place takes more room than they do. So they give way
+ * last. */
+static void resize(struct host *h)
 {
-    return log_full(h->log) || (h->space.tight_until_ns != 0 && host_now(h) < h->space.tight_until_ns);
+    struct host_space *space = &h->space;
+    uint64_t share = log_free_bytes(h->log) / h->options.disk->stores;
+    uint64_t by_use = power_of_two_below(
+        2 * MAX(MAX(space->engine_bytes / SCALES_OF_DATA, space->log_rate), SCALE_USUAL_MIN) - 1);
+    uint64_t scale = MIN(by_use, power_of_two_below(MAX(share / SCALES_OF_A_DISK, SCALE_MIN)));
+    space->flush_bytes = MIN(h->limits.flush_bytes, scale);
+    space->keep_bytes = MIN(MIN(h->limits.keep_entries_bytes, h->limits.log.bytes_max / 4), MAX(share / 2, SCALE_MIN));
+    space->unflushed_log_bytes = scale;
+    log_set_size(h->log, SCALES_OF_LOG * scale);
 }
 
-void space_note_entry(struct replica *r, const struct entry *e)
+/* Entries that are not applied yet are in no memtable, and rows of bulk runs never will be. */
+static uint64_t owed_bytes(const struct host *h, const struct log_stats *log)
 {
-    struct host_space *space = &r->host->space;
-    if (e->kind != ENTRY_OPS || !space_is_tight(r->host)) return;
-    struct reader ops = reader_of(entry_data(e));
-    for (uint64_t count = reader_varint(&ops); count > 0 && !ops.failed; count--) {
-        if (effect_of(reader_lp(&ops)) != SHRINKS) continue;
-        uint64_t now_ns = host_now(r->host);
-        if (id_queue_count(&space->shrunk) == 0) space->first_delete_ns = now_ns;
-        space->compact_ns = MIN(now_ns + QUIET_NS, space->first_delete_ns + GATHER_NS);
-        id_queue_push(&space->shrunk, r->partition_id);
+    struct rows_stats rows;
+    rows_stats(h->rows, &rows);
+    uint64_t logged = log->needed_bytes - MIN(log->needed_bytes, h->flushed_needed_bytes);
+    return MAX(engine_unflushed_bytes(h->engine) + rows.dirty_bytes, logged) + log->segment_bytes;
+}
+
+/* A disk stays full until it has gained a little, so that leaders do not go back and forth. While files are being rewritten the free
+ * space swings by the size of one, so a high may not last. */
+static enum store_room judge(const struct host *h)
+{
+    const struct disk_space *disk = h->options.disk;
+    uint64_t available = space_available(h), full_below = disk_full_below(disk);
+    bool swings = disk->reclaiming;
+    bool is_new = h->ticked_ns < h->space.full_since_ns + FULL_NS_MIN;
+    if (h->space.room != STORE_HAS_ROOM) full_below += swings || is_new ? full_below : disk->reserve_bytes / 4;
+    if (available < disk_exhausted_below(disk)) return STORE_EXHAUSTED;
+    return available < full_below || log_full(h->log) ? STORE_FULL : STORE_HAS_ROOM;
+}
+
+static void set_room(struct host *h, enum store_room room)
+{
+    bool was_full = h->space.room != STORE_HAS_ROOM, is_full = room != STORE_HAS_ROOM;
+    h->space.room = room;
+    if (was_full == is_full) return;
+    diag(is_full ? DIAG_WARN : DIAG_INFO, "store.full store=%u full=%d free=%llu owed=%llu", h->options.store, is_full,
+         (unsigned long long)log_free_bytes(h->log), (unsigned long long)h->options.disk->owed_bytes);
+    if (!is_full) {
+        h->options.disk->full_stores--;
         return;
     }
-}
-
-struct compaction {
-    struct env_job job;
-    struct host *host;
-    uint64_t partition_id;
-    struct row_ranges rows;
-    enum status status;
-    struct error err;
-};
-
-static void compaction_run(struct env_job *job)
-{
-    struct compaction *c = CONTAINER_OF(job, struct compaction, job);
-    c->status = ST_OK;
-    for (unsigned i = 0; i < c->rows.n && c->status == ST_OK; i++)
-        c->status = engine_compact(c->host->engine, buf_view(&c->rows.at[i].lo), buf_view(&c->rows.at[i].hi), &c->err);
-}
-
-static void compaction_done(struct env_job *job)
-{
-    struct compaction *c = CONTAINER_OF(job, struct compaction, job);
-    c->host->space.compacting = false;
-    if (c->status != ST_OK && c->status != ST_STOPPED)
-        diag(DIAG_WARN, "store.not_compacted partition=%llu why=\"%s\"", (unsigned long long)c->partition_id,
-             c->err.text);
-    row_ranges_deinit(&c->rows);
-    mem_free(c);
+    h->options.disk->full_stores++;
+    h->space.full_since_ns = h->ticked_ns;
+    h->space.notes_bytes = 0;
+    host_flush_soon(h); /* which lets the log shrink */
+    reclaim_note_full(h);
 }
 
 void space_tick(struct host *h, uint64_t now_ns)
 {
     struct host_space *space = &h->space;
-    if (log_full(h->log)) space->tight_until_ns = now_ns + TIGHT_NS;
-    if (id_queue_count(&space->shrunk) == 0 || space->compacting || now_ns < space->compact_ns || h->failed) return;
-    struct replica *r = host_replica(h, id_queue_pop(&space->shrunk));
-    if (r == NULL) return;
-    host_write_rows(h);
-    struct compaction *c = mem_zalloc(sizeof *c);
-    *c = (struct compaction){.job = {.run = compaction_run, .done = compaction_done},
-                             .host = h,
-                             .partition_id = r->partition_id,
-                             .status = ST_STOPPED};
-    row_ranges_init(&c->rows, r->table, &r->lo, &r->hi);
-    space->compacting = true;
-    host_submit(h, &c->job);
+    struct log_stats log;
+    log_stats(h->log, &log);
+    h->options.disk->free_bytes = log_free_bytes(h->log);
+    bool is_due = space->measured_ns == 0 ||
+                  now_ns >= space->measured_ns + (disk_is_short(h->options.disk) ? MEASURE_NS : MEASURE_RARELY_NS) ||
+                  log.synced_bytes - space->logged_bytes > space->log_rate + SCALE_USUAL_MIN;
+    if (is_due) measure(h, &log, now_ns);
+    resize(h);
+    publish(&h->options.disk->owed_bytes, &space->owed_bytes, owed_bytes(h, &log));
+    set_room(h, judge(h));
+    if (!h->failed) reclaim_tick(h, now_ns);
+}
+
+void space_deinit(struct host *h)
+{
+    publish(&h->options.disk->owed_bytes, &h->space.owed_bytes, 0);
+    publish(&h->options.disk->engine_bytes, &h->space.engine_bytes, 0);
+    if (h->space.room != STORE_HAS_ROOM) h->options.disk->full_stores--;
+    reclaim_deinit(h);
 }

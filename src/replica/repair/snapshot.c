@@ -376,8 +376,9 @@ struct snapshot_receive {
     store_addr_t from_store;
     struct engine_ingest *ingest;
     uint64_t ticket;
-    uint64_t bytes;     /* on disk, once it is taken in */
-    struct list chunks; /* waiting for the worker */
+    uint64_t bytes;                         /* on disk, once it is taken in */
+    uint64_t unwritten_bytes, spared_bytes; /* of rows; of the disk. Written by the job */
+    struct list chunks;                     /* waiting for the worker */
     struct chunk *current;
     uint32_t next;  /* sequence expected */
     uint32_t taken; /* chunks added to the ingest file */
@@ -526,12 +527,24 @@ static void warm(struct host *h, const struct row_range *range, uint64_t *bytes)
 }
 
 /* Worker: the chunk's rows into the file; with the last, the file into the engine. */
+/* A snapshot may replace far more than it brings, so it may use a part of the reserve; but never more than half of what is left. */
+static bool has_room(struct snapshot_receive *s)
+{
+    const struct host *h = s->replica->host;
+    uint64_t room = space_for_reclaiming(h);
+    if (s->ingest == NULL) s->spared_bytes = MIN(room / 2, disk_exhausted_below(h->options.disk));
+    /* RocksDB writes the rows as they come, and the twin with the last ones. */
+    s->unwritten_bytes = s->current->rows.n + (h->env->simulated ? s->unwritten_bytes : 0);
+    return s->unwritten_bytes + s->spared_bytes <= room;
+}
+
 static void receive_run(struct env_job *job)
 {
     struct snapshot_receive *s = CONTAINER_OF(job, struct snapshot_receive, job);
     struct engine *engine = s->replica->host->engine;
     enum status st = ST_OK;
-    if (s->ingest == NULL) st = engine_ingest_new(engine, &s->ingest, &s->err);
+    if (!has_room(s)) st = error_set(&s->err, ST_DISK_FULL, "the disk has no room for it");
+    if (st == ST_OK && s->ingest == NULL) st = engine_ingest_new(engine, &s->ingest, &s->err);
     struct reader in = reader_of(buf_view(&s->current->rows));
     while (st == ST_OK && reader_left(&in) > 0) {
         struct bytes key = reader_lp(&in), value = reader_lp(&in);
@@ -675,6 +688,7 @@ static void receive_done(struct env_job *job)
         return;
     }
     installed(s);
+    reclaim_note_deletes(r, true);
     diag(DIAG_INFO, "snapshot.installed partition=%llu index=%llu chunks=%u", (unsigned long long)r->partition_id,
          (unsigned long long)s->index, s->next);
     ack(s, sequence, ACK_INSTALLED);

@@ -301,6 +301,7 @@ static void collect(void *ctx)
     struct data_session *data = data_session_open(database->engine->options.data, PRINCIPAL_NODE);
     struct collection_pass pass;
     struct error err;
+    data_set_frees_space(data, true);
     for (unsigned tries = 0; database->collect_again;) {
         database->collect_again = false;
         if (collect_once(data, database, &pass) != ST_OK) break;

@@ -145,6 +145,7 @@ static enum status remove_if_due(struct data_session *s, const struct dropped_da
     enum status st = data_internal_table_open(s, database_table_name(&name, database->oid), &table, err);
     if (st == ST_OK && database->name[0] != 0) {
         st = slots_drop_all(s, table, err);
+        data_free_from_holds(s, table, database->at);
         if (data_is_held_before(data_of(s), table, database->at)) return st;
     }
     if (st == ST_OK || st == ST_NOT_FOUND) st = database_registry_open(s, &claim.registry, err);

@@ -211,6 +211,7 @@ enum status placement_collect(struct data_session *data, const struct sql_databa
             data, &(struct retired_keys){database->table, catalog_range(&key, storage_id), .since = retired}, err);
     bool whole_table = (value[4] & ~GARBAGE_AT_HOME) == GARBAGE_TABLE;
     struct table_name name;
+    if (whole_table) data_free_from_holds(data, database->table, retired);
     if (whole_table && data_is_held_before(data_of(data), database->table, retired))
         return error_set(err, ST_NOT_READY, "a hold may still need the table");
     if (whole_table) st = data_internal_table_drop(data, table_name(&name, database, home_oid), err);

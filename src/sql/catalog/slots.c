@@ -147,7 +147,8 @@ static bool slot_ok(struct sql_txn *txn, const struct slot *slot, enum status st
     if (st == ST_EXISTS) return sql_fail(err, "42710", "replication slot \"%s\" already exists", slot->name);
     if (st == ST_OVERLOADED) return sql_fail(err, "53400", "%s", txn->data_error.text);
     if (st != ST_TOO_OLD) return sql_txn_ok(txn, st, err);
-    sql_error_set(err, "55000", "replication slot \"%s\" has been lost: its changes grew beyond hold-limit",
+    sql_error_set(err, "55000",
+                  "replication slot \"%s\" has been lost: its changes grew beyond hold-limit, or a disk was full",
                   slot->name);
     return sql_hint(err, "Drop the slot, and copy the tables again.");
 }

@@ -213,3 +213,9 @@ void sql_txn_notice(struct sql_txn *txn, const char *severity, const char *sqlst
     fiber_return_to_loop();
     txn->notice(txn, severity, &notice);
 }
+
+bool sql_txn_set_frees_space(struct sql_txn *txn, bool frees)
+{
+    data_set_frees_space(txn->side, frees);
+    return data_set_frees_space(txn->data, frees);
+}

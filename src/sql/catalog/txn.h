@@ -131,4 +131,6 @@ bool sql_txn_poll(struct sql_txn *txn, struct sql_error *err);
 int64_t sql_txn_clock_us(const struct sql_txn *txn); /* now, as a timestamp */
 uint64_t sql_txn_clock_ns(struct sql_txn *txn);      /* monotonic, read afresh: for EXPLAIN ANALYZE */
 
+bool sql_txn_set_frees_space(struct sql_txn *txn, bool frees); /* data_set_frees_space, for both of its sessions */
+
 #endif

@@ -79,6 +79,7 @@ void embedded_give(struct embedded_pool *pool, struct sql_txn *txn)
     if (txn == NULL) return;
     struct sql_session *session = session_of_txn(txn);
     sql_session_ready(session);
+    sql_txn_set_frees_space(txn, false);
     if (txn->catalog.detached) catalog_end_transaction(txn);
     if (pool->idle_count < EMBEDDED_IDLE_MAX) pool->idle[pool->idle_count++] = session;
     else sql_session_free(session);

@@ -39,6 +39,7 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, bool
 {
     bool ok, is_left_to_read;
     if (!portal_plan_to_run(session, portal, &is_left_to_read, err)) return false;
+    bool freed = sql_txn_set_frees_space(session->txn, statement_frees_space(portal->statement->node));
     if (is_query(portal)) {
         session->txn->run->repeatable = first;
         ok = portal_start(session, portal, err) && confirm_view(session, portal, is_left_to_read, err);
@@ -47,6 +48,7 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, bool
         ok = utility_run(session, portal, err) && storage_finish_statement(session->txn, err);
         portal->state = PORTAL_STORED;
     }
+    sql_txn_set_frees_space(session->txn, freed);
     if (!ok || !session->txn->run->alone || session->transaction.block != BLOCK_NONE || only_reads(portal)) return ok;
     return transaction_commit(session, err);
 }

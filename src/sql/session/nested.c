@@ -171,7 +171,9 @@ bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_
         portal->variables = options.variables;
         portal->scroll = options.cursor != NULL;
         portal->in_use = true;
+        bool freed = sql_txn_set_frees_space(txn, statement_frees_space(statement->node));
         ok = start(session, portal, options, err);
+        sql_txn_set_frees_space(txn, freed);
         portal->in_use = false;
     }
     txn->context.error = outer_error;

@@ -137,6 +137,7 @@ static void run_pass(struct sweep *sweep, void *ctx)
     struct sql_error err;
     bool listed = embedded_take(pass.expiry->sessions, (struct principal){.is_node = true}, &pass.txn, &err) &&
                   embedded_run(pass.txn, list_tables, &pass, &err);
+    if (listed) sql_txn_set_frees_space(pass.txn, true);
     for (size_t at = 0; listed && at < pass.tables.n; at += sizeof(struct expiring_table)) {
         struct expiring_table table;
         struct catalog_key key;

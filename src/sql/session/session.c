@@ -282,9 +282,11 @@ void sql_session_end(struct sql_session *session)
     session->active = false;
     data_set_deadline(session->txn->data, CLEAN_UP_TIMEOUT_NS);
     data_set_deadline(session->txn->side, CLEAN_UP_TIMEOUT_NS);
+    sql_txn_set_frees_space(session->txn, true);
     if (transaction_enter(session, &err) && catalog_refresh(session->txn, &err) &&
         ddl_drop_temporary(session->txn, &err))
         transaction_commit(session, &err);
+    sql_txn_set_frees_space(session->txn, false);
 }
 
 void sql_session_free(struct sql_session *session)

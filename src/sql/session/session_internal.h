@@ -255,6 +255,7 @@ bool utility_describe(struct sql_session *session, struct portal *portal, struct
 /* The value that a SET gives, in the statement's arena; NULL for the default. */
 bool utility_setting_text(struct sql_session *session, const PgQuery__VariableSetStmt *node, const char **out,
                           struct sql_error *err);
+bool statement_frees_space(const PgQuery__Node *node); /* see data_set_frees_space */
 bool utility_must_run_alone(const PgQuery__Node *node);
 bool utility_needs_data(const PgQuery__Node *node);
 PgQuery__Node *utility_inner_query(const PgQuery__Node *node); /* of DECLARE or CREATE TABLE AS; else NULL */

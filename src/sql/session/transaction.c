@@ -59,8 +59,10 @@ static bool commit_data(struct sql_session *session, struct sql_error *err)
     bool ok = true, changed_schema = false;
     if (txn_active(session->txn->data)) {
         ok = storage_check_deferred(session->txn, err) && ddl_before_commit(session->txn, err) &&
-             following_write_records(session->txn, err) && listen_before_commit(session, err) &&
-             catalog_prepare_commit(session->txn, err);
+             following_write_records(session->txn, err) && listen_before_commit(session, err);
+        bool freed = sql_txn_set_frees_space(session->txn, true); /* it only records what the statements did */
+        ok = ok && catalog_prepare_commit(session->txn, err);
+        sql_txn_set_frees_space(session->txn, freed);
         changed_schema = session->txn->catalog.changes.n > 0;
         advisory_before_commit(session);
         enum status st = ok ? txn_commit(session->txn->data, &session->txn->data_error) : ST_CANCELLED;

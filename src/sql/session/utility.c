@@ -561,6 +561,41 @@ bool utility_must_run_alone(const PgQuery__Node *node)
     }
 }
 
+static bool only_drops(const PgQuery__AlterTableStmt *alter)
+{
+    for (size_t i = 0; i < alter->n_cmds; i++) {
+        if (alter->cmds[i]->node_case != PG_QUERY__NODE__NODE_ALTER_TABLE_CMD) return false;
+        switch (alter->cmds[i]->alter_table_cmd->subtype) {
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DropColumn:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DropConstraint:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DetachPartition:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrig: /* which may be in the way of a DELETE */
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrigUser:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrigAll:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions: /* such as a time to live */ break;
+        default: return false;
+        }
+    }
+    return true;
+}
+
+bool statement_frees_space(const PgQuery__Node *node)
+{
+    switch (node->node_case) {
+    case PG_QUERY__NODE__NODE_DELETE_STMT: return node->delete_stmt->with_clause == NULL;
+    case PG_QUERY__NODE__NODE_ALTER_TABLE_STMT: return only_drops(node->alter_table_stmt);
+    case PG_QUERY__NODE__NODE_REFRESH_MAT_VIEW_STMT: return node->refresh_mat_view_stmt->skip_data;
+    case PG_QUERY__NODE__NODE_TRUNCATE_STMT:
+    case PG_QUERY__NODE__NODE_DROP_STMT:
+    case PG_QUERY__NODE__NODE_DROPDB_STMT:
+    case PG_QUERY__NODE__NODE_DROP_OWNED_STMT:
+    case PG_QUERY__NODE__NODE_DROP_ROLE_STMT:
+    case PG_QUERY__NODE__NODE_DROP_SUBSCRIPTION_STMT:
+    case PG_QUERY__NODE__NODE_DISCARD_STMT: return true;
+    default: return false;
+    }
+}
+
 static bool run_ddl(struct sql_session *session, struct portal *portal, struct sql_error *err)
 {
     struct sql_run *run = session->txn->run;

@@ -42,8 +42,10 @@ static bool marker_of(struct sql_txn *txn, const struct relation *table, struct 
 static bool write_marker(struct sql_txn *txn, struct marker marker, struct bytes value, struct sql_error *err)
 {
     struct catalog_key key;
+    bool freed = data_set_frees_space(txn->data, true); /* a marker is a note beside any write, also a delete */
     enum status st = data_overwrite(txn->data, marker.home, catalog_key(&key, PREFIX_KEY_CHANGED, marker.storage_id),
                                     &value, &txn->data_error);
+    data_set_frees_space(txn->data, freed);
     return sql_txn_ok(txn, st, err);
 }
 

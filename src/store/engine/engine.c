@@ -169,10 +169,12 @@ enum status engine_checkpoint(struct engine *e, const char *dir, struct error *e
     return noted(e, e->ops->checkpoint(e, dir, err), err);
 }
 
-enum status engine_compact(struct engine *e, struct bytes lo, struct bytes hi, struct error *err)
+enum status engine_compact(struct engine *e, const struct engine_compaction *c, struct error *err)
 {
-    return e->ops->compact != NULL ? noted(e, e->ops->compact(e, lo, hi, err), err) : engine_flush(e, err);
+    return noted(e, e->ops->compact(e, c, err), err);
 }
+
+void engine_hold_compactions(struct engine *e, bool held) { e->ops->hold_compactions(e, held); }
 
 enum status engine_verify(struct engine *e, struct error *err)
 {

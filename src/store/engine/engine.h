@@ -28,6 +28,7 @@ struct engine_options {
     uint64_t cache_bytes;        /* block cache; indexes and filters are charged to it */
     uint64_t write_buffer_bytes; /* one memtable; at most three hold rows */
     uint64_t seed;               /* the twin's troubles: refusals, flushes, cold rows; 0: none of them */
+    bool compactions_held;       /* from the start: see engine_hold_compactions */
     bool compacts_deletions;     /* large ones, at once; otherwise only when later writes push them down */
     /* May the flush under way rest between its pieces (env_rest), as compactions do? Asked often, on any thread, until the engine is closed.
      * NULL: never. Neither rests once it falls behind the writes. */
@@ -117,8 +118,17 @@ struct engine_range {
 enum status engine_drop_ranges(struct engine *e, const struct engine_range *ranges, size_t count, struct error *err);
 enum status engine_drop_range(struct engine *e, struct bytes lo, struct bytes hi, struct error *err); /* of one */
 enum status engine_checkpoint(struct engine *e, const char *dir, struct error *err); /* dir must not exist */
-/* Rewrites the files of [lo, hi) without what was deleted, which gives its space back. ST_DISK_FULL does no harm. */
-enum status engine_compact(struct engine *e, struct bytes lo, struct bytes hi, struct error *err);
+struct engine_compaction {
+    const struct engine_range *ranges; /* an empty hi means to the end */
+    size_t count;
+    uint64_t (*room)(void *ctx); /* asked before each step: the bytes that it may write. 0 ends the work */
+    void *ctx;
+};
+/* Rewrites the files of the ranges without what was deleted or overwritten, which gives its space back, and merges small files. A file
+ * whose live rows exceed the room stays as it is. ST_DISK_FULL does no harm; nor does ST_BUSY: older snapshots need the rows. */
+enum status engine_compact(struct engine *e, const struct engine_compaction *c, struct error *err);
+/* While they are held the engine starts no compaction by itself, and does not slow down writes for the lack of one. */
+void engine_hold_compactions(struct engine *e, bool held);
 /* Reads everything that is on disk. ST_CORRUPT if any of it is damaged. */
 enum status engine_verify(struct engine *e, struct error *err);
 /* A hash over the rows of [lo, hi) as of the snapshot, and their count; `skip` (may be NULL) leaves rows out, e.g.
@@ -149,9 +159,10 @@ bool engine_wants_files(struct engine *e);
 void engine_ingest_abort(struct engine_ingest *g); /* removes the file; frees g; NULL is fine */
 
 struct engine_stats {
-    uint64_t memory_bytes, disk_bytes, files, rows_estimate, compactions_running;
+    uint64_t memory_bytes, disk_bytes, files, level0_files, rows_estimate, compactions_running;
     uint64_t flushes;        /* asked for by a caller; the engine also flushes by itself, uncounted */
     bool compactions_behind; /* a few more files in level 0 would slow down writes */
+    bool compaction_due;     /* one would start, if they were not held */
     bool write_stopped;
 };
 void engine_stats(struct engine *e, struct engine_stats *out);

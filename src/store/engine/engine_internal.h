@@ -36,8 +36,9 @@ struct engine_ops {
     enum status (*flush)(struct engine *, struct error *);
     enum status (*drop_ranges)(struct engine *, const struct engine_range *, size_t, struct error *);
     enum status (*checkpoint)(struct engine *, const char *, struct error *);
-    enum status (*verify)(struct engine *, struct error *);                              /* NULL: by reading all rows */
-    enum status (*compact)(struct engine *, struct bytes, struct bytes, struct error *); /* NULL: a flush does it */
+    enum status (*verify)(struct engine *, struct error *); /* NULL: by reading all rows */
+    enum status (*compact)(struct engine *, const struct engine_compaction *, struct error *);
+    void (*hold_compactions)(struct engine *, bool);
     uint64_t (*range_bytes)(struct engine *, struct bytes, struct bytes);
     enum status (*ingest_new)(struct engine *, struct engine_ingest **, struct error *);
     enum status (*ingest_add)(struct engine_ingest *, struct bytes, struct bytes, struct error *);

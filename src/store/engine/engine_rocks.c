@@ -64,6 +64,7 @@ struct rocks {
     rocksdb_writebatch_t *batch; /* the one writer's, reused */
     /* Held by an ingest while RocksDB keeps writers waiting; a write that finds it taken is refused instead. */
     pthread_mutex_t gate;
+    unsigned holds; /* under the gate: compactions are held while there are any */
     struct rocks_dead_files *dead;
     atomic_bool reaping; /* a flush is deleting dead files */
     atomic_uint_fast64_t ingests, flushes;
@@ -71,6 +72,7 @@ struct rocks {
     struct engine_options given;
     atomic_bool no_space; /* RocksDB waits to be resumed */
     atomic_bool hurried;  /* engine_compact is under way: nothing rests */
+    atomic_bool held;     /* `holds` is not 0 */
     atomic_bool gated;    /* an ingest holds the gate */
     atomic_bool open;     /* RocksDB's threads may look at db */
 };
@@ -584,10 +586,14 @@ static enum status flush_memory(struct rocks *e, struct error *err)
     return take_error(text, ST_IO, "engine flush", err);
 }
 
-static void hold_compactions(struct rocks *e, bool held)
+static void hold_compactions(struct engine *base, bool held)
 {
+    struct rocks *e = (struct rocks *)base;
     pthread_mutex_lock(&e->gate);
-    rocks_hold_compactions(e->db, held);
+    ASSERT(held || e->holds != 0);
+    e->holds = held ? e->holds + 1 : e->holds - 1;
+    atomic_store(&e->held, e->holds != 0);
+    if (e->holds == (held ? 1 : 0)) rocks_hold_compactions(e->db, held);
     pthread_mutex_unlock(&e->gate);
 }
 
@@ -596,10 +602,10 @@ static enum status flush_and_reap(struct rocks *e, struct error *err)
 {
     struct rocks_doomed *doomed = rocks_find_dead_files(e->dead, e->db);
     if (doomed == NULL) return flush_memory(e, err);
-    hold_compactions(e, true);
+    hold_compactions(&e->base, true);
     enum status st = flush_memory(e, err);
     if (st == ST_OK) rocks_delete_files(doomed, e->db);
-    hold_compactions(e, false);
+    hold_compactions(&e->base, false);
     rocks_doomed_free(doomed);
     return st;
 }
@@ -710,14 +716,49 @@ static enum status rocks_checkpoint(struct engine *base, const char *dir, struct
     return take_error(text, ST_IO, "checkpoint", err);
 }
 
-static enum status rocks_compact(struct engine *base, struct bytes lo, struct bytes hi, struct error *err)
+/* RocksDB compares no null pointer, not even that of an empty key. */
+static const char *chars_of(struct bytes key) { return key.n != 0 ? (const char *)key.p : ""; }
+
+static enum status compact_ranges(struct rocks *e, const struct engine_compaction *c, struct error *err)
+{
+    static const struct engine_range all;
+    const struct engine_range *ranges = c->count != 0 ? c->ranges : &all;
+    enum status st = ST_OK;
+    for (const struct engine_range *r = ranges; st == ST_OK && r < ranges + MAX(c->count, 1); r++)
+        st = take_error(rocks_compact_range(e->db, chars_of(r->lo), r->lo.n, chars_of(r->hi), r->hi.n), ST_BUSY,
+                        "compacting the engine", err);
+    return st;
+}
+
+static enum status sift(struct rocks *e, const rocksdb_snapshot_t *snapshot, const struct engine_compaction *c,
+                        struct error *err)
+{
+    struct rocks_range *ranges = mem_alloc((c->count + 1) * sizeof *ranges);
+    for (size_t i = 0; i < c->count; i++) {
+        const struct engine_range *r = &c->ranges[i];
+        ranges[i] = (struct rocks_range){chars_of(r->lo), chars_of(r->hi), r->lo.n, r->hi.n};
+    }
+    char *text = rocks_sift(e->db, snapshot, &(struct rocks_sifting){ranges, c->count, c->room, c->ctx});
+    mem_free(ranges);
+    return take_error(text, ST_BUSY, "rewriting the engine's files", err);
+}
+
+/* An ordinary compaction may come to rewrite any file, so it runs only if all of them fit, or all rows that are alive. */
+static enum status rocks_compact(struct engine *base, const struct engine_compaction *c, struct error *err)
 {
     struct rocks *e = (struct rocks *)base;
     atomic_store(&e->hurried, true);
-    enum status st = rocks_flush(base, err);
-    if (st == ST_OK)
-        st = take_error(rocks_compact_range(e->db, (const char *)lo.p, lo.n, (const char *)hi.p, hi.n), ST_BUSY,
-                        "compacting the engine", err);
+    enum status st = rocks_flush(base, err); /* before the snapshot, which would keep it from deleting dead files */
+    const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(e->db);
+    if (st == ST_OK) st = flush_memory(e, err);
+    uint64_t room = c->room(c->ctx);
+    bool fits = property(e, "rocksdb.total-sst-files-size") <= room;
+    if (st == ST_OK && !fits && !rocks_is_oldest_snapshot(e->db, snapshot))
+        st = error_set(err, ST_BUSY, "a snapshot still needs the deleted rows");
+    if (st == ST_OK && !fits) fits = rocks_live_rows_fit(e->db, snapshot, room);
+    if (st == ST_OK && !fits) st = sift(e, snapshot, c, err);
+    rocksdb_release_snapshot(e->db, snapshot);
+    if (st == ST_OK && fits) st = compact_ranges(e, c, err);
     atomic_store(&e->hurried, false);
     return st;
 }
@@ -791,7 +832,7 @@ static enum status take_in(struct rocks_ingest *g, struct error *err)
     if (st != ST_OK || count == 0) return st;
     struct bytes end = g->files[0].writer != NULL ? table_file_last_key(g->files[0].writer) : (struct bytes){0};
     if (g->base.unflushed && end.n != 0) rocks_note_run_end(e->options, (const char *)end.p, end.n);
-    if (g->base.unflushed) rocks_open_upper_level(e->db);
+    if (g->base.unflushed && !atomic_load(&e->held)) rocks_open_upper_level(e->db);
     rocksdb_ingestexternalfileoptions_t *o = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(o, 1);
     rocksdb_ingestexternalfileoptions_set_allow_global_seqno(o, 1);
@@ -869,7 +910,9 @@ static void rocks_stats(struct engine *base, struct engine_stats *out)
     out->disk_bytes = property(e, "rocksdb.total-sst-files-size");
     for (int level = 0; level < rocksdb_options_get_num_levels(e->options); level++)
         out->files += files_at_level(e, level);
-    out->compactions_behind = files_at_level(e, 0) >= L0_FILES_HURRY;
+    out->level0_files = files_at_level(e, 0);
+    out->compactions_behind = out->level0_files >= L0_FILES_HURRY && !atomic_load(&e->held);
+    out->compaction_due = property(e, "rocksdb.compaction-pending") != 0;
     out->rows_estimate = property(e, "rocksdb.estimate-num-keys");
     out->compactions_running = property(e, "rocksdb.num-running-compactions");
     out->flushes = atomic_load(&e->flushes);
@@ -903,6 +946,7 @@ static const struct engine_ops rocks_ops = {
     .checkpoint = rocks_checkpoint,
     .verify = rocks_verify,
     .compact = rocks_compact,
+    .hold_compactions = hold_compactions,
     .ingest_new = rocks_ingest_new,
     .ingest_add = rocks_ingest_add,
     .ingest_clear = rocks_ingest_clear,
@@ -964,6 +1008,10 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         rocks_encrypt_files(e->options);
         rocks_check_blocks(e->options);
         rocks_leave_room_for_runs(e->options);
+        rocks_allow_sifting(e->options);
+        e->held = options->compactions_held;
+        e->holds = options->compactions_held;
+        rocksdb_options_set_disable_auto_compactions(e->options, options->compactions_held);
         if (options->compacts_deletions) rocks_compact_deleted_rows(e->options);
         rocks_on_no_space(e->options, on_no_space, e);
         e->db = rocksdb_open(e->options, dir, &text);

@@ -126,13 +126,19 @@ extern "C" rocks_doomed *rocks_find_dead_files(rocks_dead_files *dead, rocksdb_t
     return bytes >= WORTH_BYTES ? doomed.release() : nullptr;
 }
 
+extern "C" bool rocks_outwait_snapshots(rocksdb_t *db, uint64_t below_sequence)
+{
+    for (int waits = 0; has_snapshot_below(db_of(db), below_sequence); waits++) {
+        if (waits == SNAPSHOT_WAITS) return false;
+        std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    return true;
+}
+
 extern "C" void rocks_delete_files(rocks_doomed *doomed, rocksdb_t *handle)
 {
     rocksdb::DB *db = db_of(handle);
-    for (int waits = 0; has_snapshot_below(db, doomed->dead_at); waits++) {
-        if (waits == SNAPSHOT_WAITS) return;
-        std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
+    if (!rocks_outwait_snapshots(handle, doomed->dead_at)) return;
     /* It passes over a file that a compaction has taken meanwhile. */
     for (const std::string &name : doomed->names) db->DeleteFile(name).PermitUncheckedError();
 }

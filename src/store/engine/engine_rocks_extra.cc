@@ -51,8 +51,10 @@ extern "C" char *rocks_compact_range(rocksdb_t *db, const char *lo, size_t lo_si
     rocksdb::CompactRangeOptions options;
     options.exclusive_manual_compaction = false;
     options.allow_write_stall = true; /* it does not wait for a quiet moment */
+    options.bottommost_level_compaction =
+        rocksdb::BottommostLevelCompaction::kSkip; /* the filter is only for sifting */
     const rocksdb::Slice first(lo, lo_size), last(hi, hi_size);
-    rocksdb::Status status = db_of(db)->CompactRange(options, &first, &last);
+    rocksdb::Status status = db_of(db)->CompactRange(options, &first, hi_size != 0 ? &last : nullptr);
     return status.ok() ? nullptr : strdup(status.ToString().c_str());
 }
 

@@ -66,7 +66,25 @@ void rocks_note_deleted(struct rocks_dead_files *dead, const char *lo, size_t lo
 struct rocks_doomed *rocks_find_dead_files(struct rocks_dead_files *dead, rocksdb_t *db);
 void rocks_delete_files(struct rocks_doomed *doomed, rocksdb_t *db);
 void rocks_doomed_free(struct rocks_doomed *doomed);
+bool rocks_outwait_snapshots(rocksdb_t *db, uint64_t below_sequence); /* false: one is still open after half a second */
 void rocks_hold_compactions(rocksdb_t *db, bool held); /* those under way go on; writers wait during the call */
+
+/* engine_rocks_sift.cc. The first is called before the database is opened; the rest blocks. */
+void rocks_allow_sifting(rocksdb_options_t *options);
+struct rocks_range {
+    const char *lo, *hi;
+    size_t lo_size, hi_size;
+};
+struct rocks_sifting { /* as struct engine_compaction */
+    const struct rocks_range *ranges;
+    size_t count;
+    uint64_t (*room)(void *ctx);
+    void *ctx;
+};
+bool rocks_is_oldest_snapshot(rocksdb_t *db, const rocksdb_snapshot_t *snapshot); /* waits a moment for that */
+bool rocks_live_rows_fit(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, uint64_t bytes_max);
+/* The snapshot has to be flushed, and the oldest. Returns NULL, or the error, to be freed with rocksdb_free. */
+char *rocks_sift(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, const struct rocks_sifting *c);
 
 /* Registers the memtable of engine_rocks_memtable.cc, and returns the value for RocksDB's option "memtable". Any thread. */
 const char *rocks_memtable(void);

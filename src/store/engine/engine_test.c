@@ -479,6 +479,63 @@ static void an_ingest_replaces_a_range_and_is_durable(void **state)
     assert_all(f, "a=2 applied=7 b=1 c=1 n=2 o=1");
 }
 
+static uint64_t given_room(void *ctx) { return *(const uint64_t *)ctx; }
+
+static enum status compact_within(struct engine *e, uint64_t room)
+{
+    static const struct engine_range all;
+    return engine_compact(e, &(struct engine_compaction){&all, 1, given_room, &room}, NULL);
+}
+
+static uint64_t disk_bytes(struct engine *e)
+{
+    struct engine_stats stats;
+    engine_stats(e, &stats);
+    return stats.disk_bytes;
+}
+
+/* Each file has rows that stay, rows under a range tombstone, rows that are deleted one by one, and rows that are overwritten. */
+static void dead_rows_go_without_room_for_a_compaction(void **state)
+{
+    enum { FILES = 30, ROWS = 100, VALUE_BYTES = 1000, FILE_BYTES = 4 * ROWS * VALUE_BYTES };
+    struct fixture *f = *state;
+    struct engine_batch *rows = engine_batch_new(), *deaths = engine_batch_new();
+    uint64_t value[VALUE_BYTES / 8], hashes[2], counts[2], seed = 0;
+    engine_hold_compactions(f->e, true);
+    for (unsigned i = 0; i < FILES * ROWS; i++) {
+        for (const char *kind = "dkor"; *kind != 0; kind++) {
+            char key[16];
+            snprintf(key, sizeof key, "%c%05u", *kind, i);
+            for (size_t k = 0; k < ARRAY_COUNT(value); k++) value[k] = hash_u64(++seed);
+            engine_batch_put(rows, s(key), bytes_of(value, sizeof value));
+            if (*kind == 'd') engine_batch_delete(deaths, s(key));
+            if (*kind == 'o') engine_batch_put(deaths, s(key), s("new"));
+        }
+        if ((i + 1) % ROWS != 0) continue;
+        assert_int_equal(engine_write(f->e, rows, NULL), ST_OK);
+        engine_batch_clear(rows);
+        flush(f);
+    }
+    struct engine_snapshot *older = engine_snapshot_take(f->e);
+    engine_batch_delete_range(deaths, s("r"), s("s"));
+    assert_int_equal(engine_write(f->e, deaths, NULL), ST_OK);
+    assert_int_equal(engine_checksum(f->e, NULL, s(""), s(""), NULL, NULL, &hashes[0], &counts[0], NULL), ST_OK);
+    assert_int_equal(compact_within(f->e, 3 * FILE_BYTES), ST_BUSY);
+    assert_true(disk_bytes(f->e) > FILES * FILE_BYTES);
+    engine_snapshot_release(f->e, older);
+
+    assert_int_equal(compact_within(f->e, FILE_BYTES / 2), ST_OK);
+    assert_true(disk_bytes(f->e) > FILES * FILE_BYTES); /* no file fits */
+    assert_int_equal(compact_within(f->e, 5 * FILE_BYTES), ST_OK);
+    assert_true(disk_bytes(f->e) < FILES * FILE_BYTES / 3);
+    reopen(f);
+    assert_int_equal(engine_checksum(f->e, NULL, s(""), s(""), NULL, NULL, &hashes[1], &counts[1], NULL), ST_OK);
+    assert_int_equal(counts[1], 2 * FILES * ROWS);
+    assert_int_equal(hashes[1], hashes[0]);
+    engine_batch_free(rows);
+    engine_batch_free(deaths);
+}
+
 static void compaction_leaves_room_after_runs(void **state)
 {
     struct fixture *f = *state;
@@ -491,7 +548,7 @@ static void compaction_leaves_room_after_runs(void **state)
         assert_int_equal(engine_ingest_add(g, bytes_of(key, 1), s("1"), NULL), ST_OK);
         assert_int_equal(engine_ingest_finish_unflushed(g, NULL), ST_OK);
     }
-    assert_int_equal(engine_compact(f->e, s("a"), s("zz"), NULL), ST_OK);
+    assert_int_equal(compact_within(f->e, UINT64_MAX), ST_OK);
     engine_stats(f->e, &stats);
     assert_int_equal(stats.files, 3);
     assert_all(f, "a=1 g=1 p=1 z=1");
@@ -936,6 +993,8 @@ int main(void)
         ENCRYPTED(a_damaged_file_is_found),
         {"rocks: many_tombstones_are_left_to_a_worker", many_tombstones_are_left_to_a_worker, set_up, tear_down, NULL},
         {"rocks: compaction_leaves_room_after_runs", compaction_leaves_room_after_runs, set_up, tear_down, NULL},
+        {"rocks: dead_rows_go_without_room_for_a_compaction", dead_rows_go_without_room_for_a_compaction, set_up,
+         tear_down, NULL},
         {"rocks: readers_run_beside_the_writer", readers_run_beside_the_writer, set_up, tear_down, NULL},
         {"rocks: each_engine_has_a_flush_and_a_compaction_thread", each_engine_has_a_flush_and_a_compaction_thread,
          set_up, tear_down, NULL},

@@ -74,6 +74,7 @@ struct twin {
     bool troubled;
     bool rotten; /* engine_twin_rot */
     bool behind; /* engine_twin_set_behind */
+    bool held;   /* its compactions */
     struct rng rng;
     uint64_t seed;
     unsigned busy_left;
@@ -296,6 +297,8 @@ static enum status check_broken(const struct twin *t, struct error *err)
     return error_set(err, t->broken.status, "the disk failed before: %s", t->broken.text);
 }
 
+static bool wants_rewrite(const struct twin *t) { return t->file.bytes > 2 * t->file.image_bytes + REWRITE_BYTES; }
+
 static enum status append(struct twin *t, struct bytes ops, struct error *err)
 {
     struct error own = {0};
@@ -305,14 +308,16 @@ static enum status append(struct twin *t, struct bytes ops, struct error *err)
         if (err != NULL) *err = own;
         return st;
     }
-    if (st == ST_OK && (t->file.bytes > 2 * t->file.image_bytes + REWRITE_BYTES ||
-                        (t->troubled && rng_chance(&t->rng, REWRITE_ONE_IN + t->file.image_bytes / REWRITE_SHARE)))) {
+    if (st == ST_OK && !t->held &&
+        (wants_rewrite(t) ||
+         (t->troubled && rng_chance(&t->rng, REWRITE_ONE_IN + t->file.image_bytes / REWRITE_SHARE)))) {
         /* The image is of the flush before; what was just appended comes after it again. */
         struct buf b = {0};
         buf_reserve(&b, t->file.bytes); /* which has all of it, and more */
         image(t, &b);
         buf_put_bytes(&b, ops);
         st = twin_file_rewrite(&t->file, buf_view(&b), &own);
+        if (st == ST_DISK_FULL) st = ST_OK; /* as a compaction that finds no space, it has changed nothing */
         buf_deinit(&b);
     }
     if (st == ST_OK) return ST_OK;
@@ -409,6 +414,27 @@ static enum status twin_flush(struct engine *base, struct error *err)
     give_file(t);
     return st;
 }
+
+/* All rows are in one file, so it is rewritten only if all that are alive fit. */
+static enum status twin_compact(struct engine *base, const struct engine_compaction *c, struct error *err)
+{
+    struct twin *t = (struct twin *)base;
+    struct buf rows = {0};
+    enum status st = take_file(t, err);
+    if (st != ST_OK) return st;
+    st = flush_all(t, err);
+    uint64_t room = c->room(c->ctx);
+    if (st == ST_OK) image(t, &rows);
+    if (st == ST_OK && rows.n < room && rows.n < t->file.bytes / 8 * 7) {
+        st = twin_file_rewrite(&t->file, buf_view(&rows), err);
+        if (st != ST_OK && st != ST_DISK_FULL) disk_failed(t, st, err);
+    }
+    buf_deinit(&rows);
+    give_file(t);
+    return st;
+}
+
+static void twin_hold_compactions(struct engine *base, bool held) { ((struct twin *)base)->held = held; }
 
 static void nothing(void *ctx, const char *name) {}
 
@@ -826,6 +852,7 @@ static void twin_stats(struct engine *base, struct engine_stats *out)
     out->flushes = t->flushes;
     out->write_stopped = t->busy_left != 0;
     out->compactions_behind = t->behind;
+    out->compaction_due = wants_rewrite(t);
 }
 
 void engine_twin_set_behind(struct engine *e, bool behind) { ((struct twin *)e)->behind = behind; }
@@ -881,6 +908,8 @@ static const struct engine_ops twin_ops = {
     .ingest_clear = twin_ingest_clear,
     .ingest_finish = twin_ingest_finish,
     .ingest_abort = twin_ingest_abort,
+    .compact = twin_compact,
+    .hold_compactions = twin_hold_compactions,
     .range_bytes = twin_range_bytes,
     .stats = twin_stats,
 };
@@ -899,6 +928,7 @@ enum status twin_open(struct env *env, const char *dir, const struct engine_opti
     t->base = (struct engine){&twin_ops, env};
     list_init(&t->snapshots);
     t->write_buffer_bytes = options->write_buffer_bytes;
+    t->held = options->compactions_held;
     t->seed = options->seed;
     t->troubled = options->seed != 0;
     rng_init(&t->rng, options->seed);

@@ -259,6 +259,8 @@ static void dead_files_go_unread(void **state)
     for (int i = 0; i < FILES; i++) rows_deinit(&files[i]);
 }
 
+static uint64_t any_room(void *ctx) { return UINT64_MAX; }
+
 static void a_snapshot_keeps_dead_files(void **state)
 {
     struct rows files[FILES];
@@ -267,7 +269,7 @@ static void a_snapshot_keeps_dead_files(void **state)
     write_batch("a", "z", NULL);
     assert_int_equal(engine_flush(engine, NULL), ST_OK);
     assert_int_equal(row_count(), 0);
-    assert_int_equal(engine_compact(engine, BYTES_LIT("a"), BYTES_LIT("z"), NULL), ST_OK);
+    assert_int_equal(engine_compact(engine, &(struct engine_compaction){.room = any_room}, NULL), ST_OK);
     for (int i = 0; i < FILES; i++) assert_rows(&files[i], before);
     engine_snapshot_release(engine, before);
     for (int i = 0; i < FILES; i++) rows_deinit(&files[i]);

@@ -185,6 +185,7 @@ enum status twin_file_rewrite(struct twin_file *f, struct bytes ops, struct erro
 {
     uint64_t old = f->number;
     enum status st = create(f, old + 1, ops, err);
+    if (st == ST_DISK_FULL && remove_file(f, old + 1, err) == ST_IO) return ST_IO;
     if (st != ST_OK) return st;
     return remove_file(f, old, err);
 }

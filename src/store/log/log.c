@@ -141,7 +141,7 @@ static void roll(struct log *l)
 {
     struct log_segment *s = l->next;
     l->next = NULL;
-    if (s == NULL) s = log_segment_new(l->gather_number + 1, NULL, l->limits.segment_bytes);
+    if (s == NULL) s = log_segment_new(l->gather_number + 1, NULL, l->segment_bytes);
     ASSERT(s->number == l->gather_number + 1);
     log_segment_push(l, s);
     l->gather_number = s->number;
@@ -160,7 +160,8 @@ static struct log_batch *batch_open(struct log *l, uint32_t need)
     uint64_t total = log_round((uint64_t)header_bytes + need, LOG_PAGE);
     struct log_segment *s = log_segment_last(l);
     uint64_t room = s->bytes > l->gather_offset ? s->bytes - l->gather_offset : 0;
-    if (total > room && l->gather_offset > LOG_PAGE && !l->booting) {
+    bool ends_early = l->next != NULL && log_last_is_oversized(l);
+    if ((total > room || ends_early) && l->gather_offset > LOG_PAGE && !l->booting) {
         uint64_t grown = 2 * l->limits.segment_bytes;
         room = grown > l->gather_offset ? grown - l->gather_offset : 0;
         if (l->next != NULL || total > room) {
@@ -434,6 +435,36 @@ uint64_t log_sync_bytes(const struct log *l)
 
 bool log_full(const struct log *l) { return l->full_write || l->full_prepare || l->full_space; }
 
+uint64_t log_free_bytes(const struct log *l) { return l->free_bytes; }
+
+void log_measure_space(struct log *l)
+{
+    l->look_at_space = true;
+    log_files_work(l);
+}
+
+static void take_size(struct log *l, uint64_t bytes)
+{
+    uint64_t eighth = MAX(log_round(bytes / 8, LOG_PAGE), 16 * LOG_PAGE);
+    l->size_bytes = MIN(bytes, l->limits.bytes_max);
+    l->segment_bytes = bytes < l->limits.bytes_max ? MIN(eighth, l->limits.segment_bytes) : l->limits.segment_bytes;
+}
+
+void log_set_size(struct log *l, uint64_t bytes)
+{
+    if (l->failed) return;
+    bool is_idle = l->open == NULL && list_empty(&l->closed_batches);
+    if (is_idle && l->next != NULL && log_last_is_oversized(l)) log_batch_needed(l); /* which ends that segment */
+    if (MIN(bytes, l->limits.bytes_max) == l->size_bytes) return;
+    take_size(l, bytes);
+    if (l->pool != NULL && l->pool->bytes != l->segment_bytes) {
+        list_push_back(&l->leaving, &l->pool->link);
+        l->pool = NULL;
+    }
+    log_reclaim_step(l);
+    log_files_work(l);
+}
+
 uint64_t log_position(const struct log *l)
 {
     if (l->failed) return UINT64_MAX; /* nothing will be durable any more: nobody may think that it is */
@@ -446,6 +477,7 @@ void log_stats(const struct log *l, struct log_stats *out)
     out->segments = 0;
     for (size_t i = 0; i < l->segment_count; i++) out->segments += l->segments[i] != NULL;
     out->bytes = log_total_bytes(l);
+    out->segment_bytes = l->segment_bytes;
 }
 
 /* ---- writing ---- */
@@ -721,6 +753,8 @@ static struct log *log_new(struct env_loop *loop, const char *dir, const uint8_t
     l->limits.segment_bytes = MIN(MAX(log_round(limits->segment_bytes, LOG_PAGE), 16 * LOG_PAGE), 1u << 30);
     l->limits.first_segment_bytes = MAX(log_round(limits->first_segment_bytes, LOG_PAGE), 4 * LOG_PAGE);
     l->limits.batch_bytes_max = MIN(limits->batch_bytes_max, l->limits.segment_bytes / 2);
+    take_size(l, limits->start_bytes != 0 ? limits->start_bytes : limits->bytes_max);
+    l->free_bytes = UINT64_MAX;
     l->events = *events;
     l->ctx = ctx;
     list_init(&l->by_state);

@@ -11,7 +11,7 @@
  *             FAST '18). Replicas of which nothing is left can't be named: then log_replica(l, 0) is not NULL, and
  *             whoever knows of a replica that the log does not know (the engine has it, say) must take it for
  *             suspect, and then clear 0.
- * Space:      when the segments exceed limits.bytes_max the oldest is reclaimed: votes, marks and the entries still
+ * Space:      when the segments exceed log_set_size the oldest is reclaimed: votes, marks and the entries still
  *             needed from it are appended again at the head. limits.reserve_bytes are kept for that when the disk is
  *             full.
  * Errors:     a failed write or sync is final: on_failed runs once, at the end of the turn, nothing is reported
@@ -37,6 +37,7 @@ struct log_limits {
     uint64_t segment_bytes;       /* of all but the first */
     uint64_t first_segment_bytes; /* small: a node starts fast */
     uint64_t bytes_max;           /* of all segments: reclaim beyond. At least 4 segments */
+    uint64_t start_bytes;         /* as if given to log_set_size; 0: bytes_max */
     uint64_t batch_bytes_max;     /* one write */
     uint64_t fill_batch_bytes; /* average batch up to which segments are filled with zeros ahead, which makes each sync
                                    * cheaper; with larger ones it would cost more than it saves */
@@ -102,6 +103,12 @@ uint64_t log_synced(const struct log *l);
 uint64_t log_sync_started_ns(const struct log *l);
 uint64_t log_sync_bytes(const struct log *l); /* of that batch: a large value's takes its time on a sound disk, too */
 bool log_full(const struct log *l);           /* the disk's free space is below the reserve, or a write said so */
+uint64_t log_free_bytes(
+    const struct log *l); /* of the disk; measured with each segment, and once a second while it is written */
+void log_measure_space(struct log *l); /* soon */
+/* From now on the log keeps to this size, in segments of an eighth of it, where that is below its limits. It takes more while it
+ * would otherwise be mostly entries that are needed. Call it regularly: an idle log then leaves its larger segments behind too. */
+void log_set_size(struct log *l, uint64_t bytes);
 
 /* Reads entries lo … hi-1 (fewer if bytes_max is reached, at least one; none if lo is not kept any more) on a worker.
  * The request is the caller's and must live until done has run; entries are references that pass to the caller. */
@@ -121,6 +128,7 @@ enum status log_read_now(struct log *l, struct log_read *q, struct error *err);
 
 struct log_stats {
     uint64_t segments, bytes, batches, synced_bytes, sync_ns_last, sync_ns_total, rewritten_bytes;
+    uint64_t segment_bytes; /* of those that are made now */
     uint64_t records_damaged, batches_torn;
     uint64_t needed_bytes; /* of records of entries that are not compacted */
     bool overfull;         /* they alone come near bytes_max: reclaiming can't help, a snapshot or a flush can */

@@ -24,12 +24,18 @@ static void overfull(struct log *l, bool is)
          l->dir, is, l->stats.needed_bytes, log_total_bytes(l), l->limits.bytes_max);
 }
 
+/* Copying gains little in a log that is mostly needed. */
+static uint64_t bound(const struct log *l)
+{
+    return MIN(MAX(l->size_bytes, 2 * l->stats.needed_bytes), l->limits.bytes_max);
+}
+
 /* The next segment would take the log over its bound. If the oldest is garbage it leaves now, to become that one: else every other
  * segment would be a new file, and another one removed for it, both of which hold up the syncs of the same disk. */
 static bool is_wanted_again(const struct log *l, const struct log_segment *s, uint64_t total)
 {
-    return l->pool == NULL && list_empty(&l->leaving) && s->live_bytes == 0 && s->bytes == l->limits.segment_bytes &&
-           total + s->bytes > l->limits.bytes_max;
+    return l->pool == NULL && list_empty(&l->leaving) && s->live_bytes == 0 && s->bytes == l->segment_bytes &&
+           total + s->bytes > bound(l);
 }
 
 /* Going round must end: what is copied will come to the front again. So a segment that is mostly garbage is always
@@ -41,10 +47,10 @@ static bool worth_it(struct log *l)
     uint64_t total = log_total_bytes(l);
     overfull(l, l->stats.needed_bytes >= l->limits.bytes_max / 4 * 3);
     if (l->segment_count < 2 || s == NULL) return false;
-    if (total <= l->limits.bytes_max) return is_wanted_again(l, s, total);
+    if (total <= bound(l)) return is_wanted_again(l, s, total);
     if (s->stuck_live != 0 && s->live_bytes >= s->stuck_live) return false;
     /* An entry larger than segments ever grow costs much to copy, and is soon given up: it stays while the rest fits. */
-    if (s->live_bytes > 2 * l->limits.segment_bytes && total - s->live_bytes <= l->limits.bytes_max) return false;
+    if (s->live_bytes > 2 * l->limits.segment_bytes && total - s->live_bytes <= bound(l)) return false;
     if (s->live_bytes <= s->bytes / 4 || s->number < l->round_end) return true;
     if (l->progress - l->round_progress < total / 4) return false;
     l->round_end = l->gather_number;

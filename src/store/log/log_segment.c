@@ -32,6 +32,11 @@ struct log_segment *log_segment_last(const struct log *l)
     return l->segments[l->segment_count - 1];
 }
 
+bool log_last_is_oversized(const struct log *l)
+{
+    return l->segment_bytes < l->limits.segment_bytes && log_segment_last(l)->bytes > 2 * l->segment_bytes;
+}
+
 void log_segment_path(const char *dir, uint64_t number, bool temporary, char out[LOG_PATH_MAX])
 {
     int n = snprintf(out, LOG_PATH_MAX, "%s/%016" PRIx64 ".%s", dir, number, temporary ? "tmp" : "seg");
@@ -218,6 +223,7 @@ static void file_run(struct env_job *job)
 void log_space_check(struct log *l, uint64_t free_bytes)
 {
     bool before = log_full(l);
+    l->free_bytes = free_bytes;
     l->full_space = free_bytes < l->limits.reserve_bytes;
     if (log_full(l) != before)
         diag(DIAG_WARN, "log.full dir=%s full=%d free=%" PRIu64 " reserve=%" PRIu64, l->dir, log_full(l), free_bytes,
@@ -264,7 +270,7 @@ static void file_done(struct env_job *job)
         log_segment_free(j->recycled);
         j->recycled = NULL;
     }
-    if (j->status == ST_OK) log_space_check(l, j->free_bytes);
+    if (j->status == ST_OK || j->status == ST_DISK_FULL) log_space_check(l, j->free_bytes);
     if (l->failed) return;
     log_files_work(l);
     log_reclaim_step(l);
@@ -289,7 +295,7 @@ static uint64_t wanted(const struct log *l)
     const struct log_segment *last = log_segment_last(l);
     /* On a disk that is full already, the engine needs what is left to flush deletions, so the next segment is made late. */
     uint64_t quarters = l->full_space ? 3 : 1;
-    if (l->next != NULL || l->gather_offset < last->bytes / 4 * quarters) return 0;
+    if (l->next != NULL || (l->gather_offset < last->bytes / 4 * quarters && !log_last_is_oversized(l))) return 0;
     return last->number + 1;
 }
 
@@ -305,7 +311,7 @@ void log_files_work(struct log *l)
     struct link *k;
     if (l->pool == NULL && (k = list_first(&l->leaving)) != NULL) {
         struct log_segment *s = CONTAINER_OF(k, struct log_segment, link);
-        if (s->refs == 0 && s->bytes == l->limits.segment_bytes) {
+        if (s->refs == 0 && s->bytes == l->segment_bytes) {
             link_remove(k);
             l->pool = s;
         }
@@ -313,7 +319,7 @@ void log_files_work(struct log *l)
     if (number != 0 && (!l->full_prepare || l->retry_prepare || l->pool != NULL)) {
         *j = (struct log_file_job){.what = LOG_FILE_PREPARE,
                                    .number = number,
-                                   .bytes = l->limits.segment_bytes,
+                                   .bytes = l->segment_bytes,
                                    .nonce = l->nonce,
                                    .clear = l->batch_bytes > l->limits.fill_batch_bytes,
                                    .recycled = l->pool};

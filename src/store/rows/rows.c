@@ -51,7 +51,9 @@ enum {
     EVICT_STEPS = 64, /* second chances given before one is refused */
     INDEX_COST = 24,  /* counted for a row's share of the index */
     CACHE_LINE = 64,
-    RANGE_COST = 64, /* counted for a range deletion beside its keys */
+    RANGE_COST = 64,    /* counted for a range deletion beside its keys */
+    ABSENT_MIN = 16384, /* absent rows that may stay, however few others there are */
+    ABSENT_STEPS = 4,
     SHRINK_FACTOR = 4,
     SHRINK_BYTES = 1024,
     SPILL_VALUE_MAX = 4096,
@@ -150,6 +152,7 @@ struct rows {
     struct range_cache *scanned;
     struct env_timer ageing; /* of `scanned` */
     bool ageing_goes_on;
+    uint64_t absent; /* of its rows */
     struct buf cold; /* a stack of hashes, u32 each: of rows that were cold and whole when they were flushed */
     uint32_t clock_hash, clock_slot; /* the hand of CLOCK: a segment of the index, and a slot of it */
 
@@ -248,6 +251,7 @@ static void drop(struct rows *r, struct row *w)
     overtake(w);
     r->stats.bytes -= cost(w);
     r->stats.count--;
+    r->absent -= w->kind == ROW_ABSENT;
     mem_free(w);
 }
 
@@ -469,6 +473,15 @@ static void make_room(struct rows *r, uint64_t more)
     }
 }
 
+/* Keys that come and go would otherwise fill all the memory with their absence. Any clean row may go. */
+static void forget_some_absent(struct rows *r)
+{
+    for (unsigned i = 0; i < ABSENT_STEPS && r->absent > MAX(r->stats.count / 2, (uint64_t)ABSENT_MIN); i++) {
+        struct row *w = clock_next(r);
+        if (w->kind == ROW_ABSENT && !w->dirty) drop(r, w);
+    }
+}
+
 /* ---- a row's state ---- */
 
 /* Gives a row its state, and returns where it is then. */
@@ -479,6 +492,7 @@ static struct row *set(struct rows *r, struct row *w, enum row_kind kind, struct
     else if (w->value_cap > SHRINK_FACTOR * value.n + SHRINK_BYTES) w = resize(r, w, value.n, 0);
     if (value.n != 0) memcpy(w->bytes + w->key_n, value.p, value.n);
     w->value_n = (uint32_t)value.n;
+    r->absent += (uint64_t)(kind == ROW_ABSENT) - (w->kind == ROW_ABSENT);
     w->kind = (uint8_t)kind;
     w->cut = false;
     return w;
@@ -830,6 +844,7 @@ static void clean_all(struct rows *r)
     for (size_t i = 0; i < r->dirty_n; i++) r->stats.bytes -= cost(r->dirty[i].row);
     for (size_t i = 0; i < r->dirty_n; i++) {
         struct row *w = r->dirty[i].row;
+        if (w->kind == ROW_ABSENT) forget_some_absent(r);
         make_room(r, w->brief ? 0 : cost(w));
         r->stats.bytes += cost(w);
         mark_clean(r, w);

@@ -3,6 +3,7 @@
  *
  * Purpose:    serves reads and apply from memory; writes go into it and reach the engine in batches (rows_flush).
  *             It remembers absent rows too, so that a new key costs no engine read, and ranges that were scanned (range_cache.h).
+ *             Of absent rows it keeps not many more than it has others.
  * Bound:      limits on bytes; clean rows are cut to their front, then evicted, by CLOCK, those put as cold first; dirty
  *             ones stay until flushed. rows_full says that apply has to pause because the engine refuses writes.
  * Order:      a batch holds whole entries only: the caller puts all rows of an entry, applied row included, between two

@@ -227,6 +227,7 @@ static enum status dispatch(struct hdfs_request *r)
         if (strcasecmp(op, operations[i].op) != 0) continue;
         http_transfer_describe(r->transfer, PROTOCOL_WEBHDFS, r->principal, operations[i].op,
                                bytes_str(r->name.bucket));
+        data_set_frees_space(r->client.session, strcmp(operations[i].method, "DELETE") == 0);
         if (strcmp(r->head->method, operations[i].method) == 0) return operations[i].run(r);
         return error_set(&r->client.err, ST_INVALID, "%s takes the method %s", operations[i].op, operations[i].method);
     }

@@ -37,33 +37,34 @@ struct job {
 static const struct {
     const char *name;
     void (*run)(struct kafka_request *request);
+    bool frees_space; /* see data_set_frees_space. Consuming does, as records may be deleted only afterwards */
 } handlers[KAFKA_CALL_COUNT] = {
     [KAFKA_PRODUCE] = {"Produce", kafka_produce},
     [KAFKA_FETCH] = {"Fetch", kafka_fetch},
     [KAFKA_LIST_OFFSETS] = {"ListOffsets", kafka_list_offsets},
     [KAFKA_METADATA] = {"Metadata", kafka_metadata},
-    [KAFKA_OFFSET_COMMIT] = {"OffsetCommit", kafka_offset_commit},
+    [KAFKA_OFFSET_COMMIT] = {"OffsetCommit", kafka_offset_commit, true},
     [KAFKA_OFFSET_FETCH] = {"OffsetFetch", kafka_offset_fetch},
     [KAFKA_FIND_COORDINATOR] = {"FindCoordinator", kafka_find_coordinator},
-    [KAFKA_JOIN_GROUP] = {"JoinGroup", kafka_join_group},
-    [KAFKA_HEARTBEAT] = {"Heartbeat", kafka_heartbeat},
-    [KAFKA_LEAVE_GROUP] = {"LeaveGroup", kafka_leave_group},
-    [KAFKA_SYNC_GROUP] = {"SyncGroup", kafka_sync_group},
+    [KAFKA_JOIN_GROUP] = {"JoinGroup", kafka_join_group, true},
+    [KAFKA_HEARTBEAT] = {"Heartbeat", kafka_heartbeat, true},
+    [KAFKA_LEAVE_GROUP] = {"LeaveGroup", kafka_leave_group, true},
+    [KAFKA_SYNC_GROUP] = {"SyncGroup", kafka_sync_group, true},
     [KAFKA_DESCRIBE_GROUPS] = {"DescribeGroups", kafka_describe_groups},
     [KAFKA_LIST_GROUPS] = {"ListGroups", kafka_list_groups},
     [KAFKA_SASL_HANDSHAKE] = {"SaslHandshake", kafka_sasl_handshake},
     [KAFKA_API_VERSIONS] = {"ApiVersions", kafka_api_versions},
     [KAFKA_CREATE_TOPICS] = {"CreateTopics", kafka_create_topics},
-    [KAFKA_DELETE_TOPICS] = {"DeleteTopics", kafka_delete_topics},
-    [KAFKA_DELETE_RECORDS] = {"DeleteRecords", kafka_delete_records},
+    [KAFKA_DELETE_TOPICS] = {"DeleteTopics", kafka_delete_topics, true},
+    [KAFKA_DELETE_RECORDS] = {"DeleteRecords", kafka_delete_records, true},
     [KAFKA_INIT_PRODUCER_ID] = {"InitProducerId", kafka_init_producer_id},
     [KAFKA_DESCRIBE_CONFIGS] = {"DescribeConfigs", kafka_describe_configs},
-    [KAFKA_ALTER_CONFIGS] = {"AlterConfigs", kafka_alter_topics},
+    [KAFKA_ALTER_CONFIGS] = {"AlterConfigs", kafka_alter_topics, true},
     [KAFKA_SASL_AUTHENTICATE] = {"SaslAuthenticate", kafka_sasl_authenticate},
     [KAFKA_CREATE_PARTITIONS] = {"CreatePartitions", kafka_alter_topics},
-    [KAFKA_DELETE_GROUPS] = {"DeleteGroups", kafka_delete_groups},
-    [KAFKA_INCREMENTAL_ALTER_CONFIGS] = {"IncrementalAlterConfigs", kafka_alter_topics},
-    [KAFKA_OFFSET_DELETE] = {"OffsetDelete", kafka_offset_delete},
+    [KAFKA_DELETE_GROUPS] = {"DeleteGroups", kafka_delete_groups, true},
+    [KAFKA_INCREMENTAL_ALTER_CONFIGS] = {"IncrementalAlterConfigs", kafka_alter_topics, true},
+    [KAFKA_OFFSET_DELETE] = {"OffsetDelete", kafka_offset_delete, true},
     [KAFKA_DESCRIBE_CLUSTER] = {"DescribeCluster", kafka_describe_cluster},
 };
 
@@ -155,6 +156,7 @@ static void serve(struct job *job)
     }
     if (!kafka_go_on(request)) return;
     describe(job);
+    data_set_frees_space(request->session, handlers[message->call].frees_space);
     handlers[message->call].run(request);
 }
 

@@ -34,6 +34,7 @@ enum trait {
     ONLY_READS = 16,
     MONITORS = 32, /* needs the privilege to monitor the cluster */
     AUDITED = 64,  /* changes collections or indexes */
+    FREES = 128,   /* see data_set_frees_space */
     DATA = STORED | TRANSACTIONAL,
     WRITE = DATA | CACHES,
     READ = DATA | CACHES | ONLY_READS,
@@ -53,7 +54,7 @@ static const struct command_kind {
     {"insert", mongo_insert, WRITE, MAY_INSERT, "documents ordered bypassDocumentValidation bypassEmptyTsReplacement"},
     {"update", mongo_update, WRITE, MAY_READ | MAY_UPDATE,
      "updates ordered bypassDocumentValidation bypassEmptyTsReplacement let"},
-    {"delete", mongo_delete, WRITE, MAY_READ | MAY_DELETE, "deletes ordered let"},
+    {"delete", mongo_delete, WRITE | FREES, MAY_READ | MAY_DELETE, "deletes ordered let"},
     {"findAndModify findandmodify", mongo_find_and_modify, WRITE, MAY_WRITE,
      "query sort remove update new fields upsert arrayFilters hint bypassDocumentValidation bypassEmptyTsReplacement collation let"},
     {"bulkWrite", mongo_bulk_write, WRITE, 0,
@@ -64,16 +65,16 @@ static const struct command_kind {
     {"count", mongo_count, READ, MAY_READ, "query skip limit hint collation"},
     {"distinct", mongo_distinct, READ, MAY_READ, "key query hint collation"},
     {"explain", mongo_explain, STORED, MAY_READ, "verbosity"},
-    {"commitTransaction abortTransaction", acknowledge, DATA, 0, ""},
+    {"commitTransaction abortTransaction", acknowledge, DATA | FREES, 0, ""},
     {"create", mongo_create, DATA | AUDITED, MAY_ADMINISTER, "idIndex " COLLECTION_OPTIONS},
-    {"collMod", mongo_modify_collection, STORED | AUDITED, MAY_ADMINISTER,
+    {"collMod", mongo_modify_collection, STORED | AUDITED | FREES, MAY_ADMINISTER,
      "index validator validationLevel validationAction viewOn pipeline cappedSize cappedMax changeStreamPreAndPostImages"},
-    {"drop", mongo_drop, STORED | AUDITED, MAY_ADMINISTER, ""},
-    {"dropDatabase", mongo_drop_database, STORED | AUDITED, MAY_ADMINISTER, ""},
+    {"drop", mongo_drop, STORED | AUDITED | FREES, MAY_ADMINISTER, ""},
+    {"dropDatabase", mongo_drop_database, STORED | AUDITED | FREES, MAY_ADMINISTER, ""},
     {"renameCollection", mongo_rename_collection, STORED | AUDITED, 0, "to dropTarget"},
     {"createIndexes", mongo_create_indexes, DATA | AUDITED, MAY_ADMINISTER,
      "indexes ignoreUnknownIndexOptions commitQuorum"},
-    {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED | AUDITED, MAY_ADMINISTER, "index"},
+    {"dropIndexes deleteIndexes", mongo_drop_indexes, STORED | AUDITED | FREES, MAY_ADMINISTER, "index"},
     {"reIndex", mongo_reindex, STORED, MAY_ADMINISTER, ""},
     {"listIndexes", mongo_list_indexes, STORED, MAY_READ, "cursor"},
     {"listCollections", mongo_list_collections, STORED, MAY_READ, "filter cursor nameOnly authorizedCollections"},
@@ -190,7 +191,7 @@ static void check_options(struct mongo_command *command, const struct command_ki
     check_read_concern(command, kind);
     mongo_check_write_concern(command);
     if (!names_transaction(command)) {
-        if (command_field(command, "txnNumber").type != BSON_MISSING && kind->traits != WRITE)
+        if (command_field(command, "txnNumber").type != BSON_MISSING && (kind->traits & ~FREES) != WRITE)
             doc_fail(context, DOC_INVALID_OPTIONS, "%s is not a retryable write", command->name);
         if (doc_name_in(command->name, "commitTransaction abortTransaction"))
             doc_fail(context, DOC_INVALID_OPTIONS, "%s must be run within a transaction", command->name);
@@ -227,6 +228,8 @@ static void run_with_session(struct mongo_command *command, const struct command
                         USE_CANCELS | (command->in_transaction ? 0 : USE_LOCKS));
     doc_check_status(context, data_internal_table(context->session, DOCUMENT_TABLE, &command->table, &err), &err);
     mongo_operation_begin(command);
+    bool removes = kind->run == mongo_find_and_modify && bson_is_true(command_field(command, "remove"));
+    data_set_frees_space(context->session, (kind->traits & FREES) != 0 || removes);
     if (doc_ok(context)) kind->run(command);
     mongo_operation_end(command);
     backend_request_release(command->listed);

@@ -383,6 +383,8 @@ static enum status dispatch(struct s3_request *r, const struct route *route)
     if (st == ST_OK && plain) st = refuse_subresources(r);
     if (st == ST_OK && plain && !only_reads(r)) st = refuse_unknown_params(r);
     if (st == ST_OK && !is_form && s3_actions[route->action].name != NULL) st = check_target(r);
+    data_set_frees_space(r->client.session, s3_is(route->method, "DELETE") || route->action == S3_DELETE ||
+                                                route->action == S3_PUT_LIFECYCLE);
     return st == ST_OK ? route->run(r) : st;
 }
 

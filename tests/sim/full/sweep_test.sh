@@ -5,7 +5,7 @@
 # test-cases: yes
 set -euo pipefail
 if [[ $1 == --cases ]]; then
-    echo default losses deals regions matrix
+    echo default losses deals regions matrix fill
     exit
 fi
 case $2 in
@@ -14,5 +14,11 @@ losses) options=(--profile losses --seeds 100) ;;
 deals) options=(--profile deals --seeds 40) ;;
 regions) options=(--profile regions --seeds 60) ;;
 matrix) options=(--matrix --seeds 88) ;;
+fill)
+    for profile in none streams tables levels changes locks multi paxos salts deals transactions queues splits merges; do
+        "$1" sim --fill --profile "$profile" --seconds 5 --seeds 4 --jobs "$(nproc)"
+    done
+    exit
+    ;;
 esac
 exec "$1" sim "${options[@]}" --jobs "$(nproc)"
