@@ -234,6 +234,12 @@ static void test_a_row_is_locked_once(void **state)
     assert_each(cost_of(text, (leader() + 1) % NODES).lock_requests, 1);
 }
 
+static void test_foreign_keys_are_checked_in_one_request(void **state)
+{
+    run("CREATE TABLE visits (a int REFERENCES accounts, t int REFERENCES tellers, s int REFERENCES stock)", 1, 1);
+    assert_each(cost_of("INSERT INTO visits VALUES (1, 1, 1), (2, 1, 2)", (leader() + 1) % NODES).reads, 1);
+}
+
 static void test_taking_a_job_costs_at_most_two_lock_requests(void **state)
 {
     static const char take[] = "UPDATE jobs SET state = 'done' WHERE id = "
@@ -276,6 +282,7 @@ int main(void)
         cmocka_unit_test(test_a_read_is_one_request),
         cmocka_unit_test(test_a_read_at_the_leader_stays_there),
         cmocka_unit_test(test_a_row_is_locked_once),
+        cmocka_unit_test(test_foreign_keys_are_checked_in_one_request),
         cmocka_unit_test(test_taking_a_job_costs_at_most_two_lock_requests),
         cmocka_unit_test(test_a_join_that_does_not_ask_for_the_schema_notices_a_change),
     };

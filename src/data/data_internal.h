@@ -353,7 +353,7 @@ enum status guards_refresh(struct data_session *s, const struct table_ref *table
 /* ---- free_locks.c ---- */
 
 /* Has a leader lock the first free keys. Afterwards f->count is the number of keys that it has looked at, and those that it has passed
- * over are skipped. */
+ * over are skipped. Without a choice it wants them all, and stops at the first that is locked. */
 struct data_choice;
 enum status fetch_choose_free(struct data_session *s, struct fetch *f, const struct data_choice *choice,
                               struct error *err);

@@ -18,6 +18,7 @@
 #define KEYS_PER_CALL 1024u /* a batch of the SQL executor */
 #define CALLS_AT_ONCE 64u
 #define GET_ADVISORY  (1u << 31) /* beside enum data_read_flags */
+#define GET_AHEAD     (1u << 30)
 #define REQUEST_BYTES (1u << 20)
 
 _Static_assert((int)DATA_KEY_SHARE == (int)LOCK_KEY_SHARE && (int)DATA_EXCLUSIVE == (int)LOCK_EXCLUSIVE,
@@ -397,6 +398,17 @@ static enum status choose_keys(struct data_session *s, struct get *g, size_t cou
     return ST_OK;
 }
 
+/* Leaves in the fetch only the keys that it has locked. One key alone is left to the caller's next call. */
+static enum status lock_ahead(struct data_session *s, struct fetch *f, struct error *err)
+{
+    size_t kept = 0;
+    locked_values_answer(s->txn, f);
+    for (size_t i = 0; i < f->count; i++)
+        if (!f->keys[i].done) f->keys[kept++] = f->keys[i];
+    f->count = kept > 1 ? kept : 0;
+    return f->count != 0 ? fetch_choose_free(s, f, NULL, err) : ST_OK;
+}
+
 static enum status get_keys(struct data_session *s, struct get *g, const struct bytes *keys, size_t count,
                             struct error *err)
 {
@@ -408,6 +420,7 @@ static enum status get_keys(struct data_session *s, struct get *g, const struct 
     }
     if (st == ST_OK && g->fetch.count != 0) st = choose_read_time(s, g, err);
     if (st == ST_OK && g->choice != NULL) st = choose_keys(s, g, count, err);
+    if (st == ST_OK && g->flags & GET_AHEAD) st = lock_ahead(s, &g->fetch, err);
     if (st == ST_OK && g->fetch.read_ts != 0) followed_answer(s->txn, &g->fetch);
     if (st == ST_OK && g->confirms) locked_values_answer(s->txn, &g->fetch);
     if (st == ST_OK) st = fetch_run(s, &g->fetch, err);
@@ -457,6 +470,16 @@ enum status data_get_first_free(struct data_session *s, uint32_t table, const st
 {
     ASSERT(s->txn != NULL && lock != DATA_NO_LOCK && count != 0 && choice->wanted != 0);
     return get(s, table, keys, count, lock, flags | DATA_SKIP_LOCKED, choice, out, err);
+}
+
+enum status data_share_ahead(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
+                             struct error *err)
+{
+    struct data_value ignored[DATA_SHARED_AHEAD_MAX];
+    ASSERT(s->txn != NULL && count <= DATA_SHARED_AHEAD_MAX);
+    if (!gate_has_feature(s->data->gate, FEATURE_SHORTER_READS)) return ST_OK;
+    return get(s, table, keys, count, DATA_KEY_SHARE, DATA_LATEST | DATA_KEYS_ONLY | DATA_SKIP_LOCKED | GET_AHEAD, NULL,
+               ignored, err);
 }
 
 enum status data_lock_advisory(struct data_session *s, uint32_t table, struct bytes key, enum data_lock lock,

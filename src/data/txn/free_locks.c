@@ -15,8 +15,10 @@ static size_t build_call(struct data_session *s, const struct fetch *f, const st
     struct point at = table_point(f->table, f->keys[0].key);
     struct txn_address to = table_address(f->table, &at);
     struct partition_ref partition = table_partition(s->data, f->table, &at);
-    struct free_locks ask = {gate_self(s->data->gate), f->lock, choice->wanted, f->read_ts, t->snapshot};
-    if (t->options.isolation == TXN_READ_COMMITTED && t->snapshot != 0)
+    struct free_locks ask = {gate_self(s->data->gate), f->lock, choice != NULL ? choice->wanted : f->count, f->read_ts,
+                             t->snapshot};
+    if (choice == NULL) ask.passes = PASSES_NONE;
+    else if (t->options.isolation == TXN_READ_COMMITTED && t->snapshot != 0)
         ask.passes = choice->skips_changed ? PASSES_CHANGED : PASSES_DELETED;
     heartbeat_add_site(t, f->table, &at);
     call_init(c, &to, TXN_OP_LOCK_FREE,

@@ -22,4 +22,10 @@ enum status data_get_first_free(struct data_session *s, uint32_t table, const st
                                 enum data_lock lock, unsigned flags, struct data_choice *choice, struct data_value *out,
                                 struct error *err);
 
+/* Only about time: takes DATA_KEY_SHARE on the keys in one request, in their order, as far as it need not wait. A data_get of such a key
+ * with that lock, DATA_LATEST and DATA_KEYS_ONLY then sends nothing. At most DATA_SHARED_AHEAD_MAX keys. */
+#define DATA_SHARED_AHEAD_MAX 16u
+enum status data_share_ahead(struct data_session *s, uint32_t table, const struct bytes *keys, size_t count,
+                             struct error *err);
+
 #endif

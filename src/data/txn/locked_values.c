@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Programs lock a row with FOR UPDATE and then change it. Nobody else can have written it in between, unless the lock was lost. The
- * transaction then can't commit, whatever it has read: the commit names the time of the first grant, as it would after asking again. */
+ * transaction then can't commit, whatever it has read: the commit names the time of the first grant, as it would after asking again.
+ *
+ * A KEY SHARE lock keeps only the key from being deleted. So it answers only whether the key exists, which is what a foreign key asks. */
 #include "data/data_internal.h"
 
 enum {
@@ -14,6 +16,7 @@ enum {
 struct locked_value {
     uint32_t table;
     enum lock_mode mode;
+    bool has_value;
     uint64_t version;
     hlc_t read_at;
     size_t key_bytes, value_bytes;
@@ -21,22 +24,24 @@ struct locked_value {
 
 static bool is_ordinary_lock(const struct fetch *f)
 {
-    return f->lock != LOCK_NONE && (f->flags & ~(uint32_t)TXN_FLAG_NOWAIT) == 0;
+    return f->lock != LOCK_NONE && (f->flags & ~(uint32_t)(TXN_FLAG_NOWAIT | TXN_FLAG_KEYS_ONLY)) == 0;
 }
 
 void locked_values_add(struct txn *t, const struct fetch *f, const struct fetched *key)
 {
     if (f->count > KEYS_MAX && !f->skip_locked) return;
-    if (!is_ordinary_lock(f) || f->lock < LOCK_SHARE || !key->value.found || key->value.value.n > VALUE_MAX) return;
+    if (!is_ordinary_lock(f) || !key->value.found || key->value.value.n > VALUE_MAX) return;
     if (t->locked_values.count++ == KEYS_MAX) {
         t->locked_values.all.n = 0;
         t->locked_values.count = 1;
     }
-    struct locked_value head = {f->table->id, f->lock,    key->value.version,
-                                key->read_at, key->key.n, key->value.value.n};
+    bool has_value = f->lock >= LOCK_SHARE && !(f->flags & TXN_FLAG_KEYS_ONLY);
+    struct bytes value = has_value ? key->value.value : BYTES_LIT("");
+    struct locked_value head = {f->table->id, f->lock,    has_value, key->value.version,
+                                key->read_at, key->key.n, value.n};
     buf_put(&t->locked_values.all, &head, sizeof head);
     buf_put_bytes(&t->locked_values.all, key->key);
-    buf_put_bytes(&t->locked_values.all, key->value.value);
+    buf_put_bytes(&t->locked_values.all, value);
 }
 
 static void answer_key(const struct txn *t, const struct fetch *f, struct fetched *key)
@@ -46,6 +51,9 @@ static void answer_key(const struct txn *t, const struct fetch *f, struct fetche
         memcpy(&head, reader_bytes(&in, sizeof head).p, sizeof head);
         struct bytes name = reader_bytes(&in, head.key_bytes), value = reader_bytes(&in, head.value_bytes);
         if (head.table != f->table->id || head.mode < f->lock || !bytes_equal(name, key->key)) continue;
+        bool asks_existence = f->lock == LOCK_KEY_SHARE && f->flags & TXN_FLAG_KEYS_ONLY && f->read_ts == 0;
+        if (!asks_existence && (!head.has_value || f->flags & TXN_FLAG_KEYS_ONLY)) continue;
+        if (asks_existence) value.n = 0;
         if (f->read_ts != 0 && head.version > f->read_ts) return; /* the leader reports that conflict */
         struct buf copy = {0};
         buf_put_bytes(&copy, value);

@@ -14,10 +14,11 @@
 
 #define FREE_LOCKS_KEYS_MAX 1024u
 
-/* Which keys are passed over, besides those that are locked. */
+/* Which keys are passed over. */
 enum free_locks_passes {
-    PASSES_NO_OTHERS,
-    PASSES_DELETED, /* since the snapshot */
+    PASSES_LOCKED,
+    PASSES_NONE,    /* it looks no further than the first one that is locked */
+    PASSES_DELETED, /* those that are locked, or were deleted since the snapshot */
     PASSES_CHANGED, /* the same, and those that were written since */
 };
 

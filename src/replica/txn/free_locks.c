@@ -17,7 +17,7 @@ static bool is_passed_over(const struct free_locks_request *request, const struc
 {
     const struct replica *r = request->replica;
     struct bytes head;
-    if (ask->passes == PASSES_NO_OTHERS || request->now < ask->snapshot) return false;
+    if (ask->passes < PASSES_DELETED || request->now < ask->snapshot) return false;
     buf_clear(row);
     row_head(row, r->table, r->by, key);
     enum status st = rows_get_front(r->host->rows, buf_view(row), &head);
@@ -49,7 +49,9 @@ bool free_locks_answer(const struct free_locks_request *request, struct buf *out
     txn_waiter_put(&request->owner->waiter, &read);
     buf_put_varint(&read, ask.mode);
     buf_put_varint(&read, ask.read_ts);
-    for (; granted < ask.wanted && examined < FREE_LOCKS_KEYS_MAX && reader_left(&in) != 0; examined++) {
+    for (; granted < ask.wanted && (ask.passes != PASSES_NONE || granted == examined) &&
+           examined < FREE_LOCKS_KEYS_MAX && reader_left(&in) != 0;
+         examined++) {
         struct bytes key = reader_lp(&in);
         struct point at;
         place_of(r->by, key, &at);

@@ -471,8 +471,8 @@ static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t r
     if (lock == DATA_KEY_SHARE && MUTATION("sql_parent_not_locked")) lock = DATA_NO_LOCK;
     if (lock == DATA_KEY_SHARE && !rows[0].in_primary_key && !share_parent_rows(batch, parent, keys, count, found, err))
         return false;
-    if (!storage_get(batch->txn, keys, count, lock, DATA_LATEST | (lock == DATA_EXCLUSIVE ? DATA_LOCK_WRITTEN : 0u),
-                     found, err) ||
+    if (!storage_get(batch->txn, keys, count, lock,
+                     DATA_LATEST | (lock == DATA_EXCLUSIVE ? DATA_LOCK_WRITTEN : DATA_KEYS_ONLY), found, err) ||
         !require_in_snapshot(batch, parent, keys, count, found, err))
         return false;
     count_look_ups(batch, parent, found, count);
@@ -882,10 +882,54 @@ static bool run_first_group(struct sql_txn *txn, struct bytes notes, bool valida
     return ok && pending_flush(txn, err);
 }
 
+/* The key of the parent's row, if the note is that of a new child whose check will lock that row in the database's own table. */
+static bool plain_parent_row(struct sql_txn *txn, const struct note *note, struct bytes values, struct arena *arena,
+                             struct bytes *out)
+{
+    struct reference reference;
+    struct value key[INDEX_KEYS_MAX];
+    if (note->kind != NOTE_CHILD_ADDED || !reference_of_note(txn, note, &reference) ||
+        reference.constraint->kind != CONSTRAINT_FOREIGN || relation_is_partitioned(reference.parent) ||
+        reference.parent->placement.kind != PLACED_IN_DATABASE)
+        return false;
+    const struct index *index = schema_index(&txn->names, reference.constraint->index_oid, NULL);
+    if (!index->primary) return false;
+    struct reader in = reader_of(values);
+    struct buf encoded = {0};
+    for (size_t i = 0; i < reference.count; i++) ASSERT(value_decode(arena, reference.parent_types[i], &in, &key[i]));
+    catalog_guard(txn, reference.parent);
+    put_parent_key(&reference, reference.parent, index, key, &encoded);
+    *out = arena_bytes(arena, buf_view(&encoded));
+    buf_deinit(&encoded);
+    return true;
+}
+
+/* Only about time: locks the parents of the first checks in one request, after which those checks send nothing. It stops at a lock that
+ * is held, so a statement that has to wait holds none that it would not have reached. */
+static bool lock_first_parents(struct sql_txn *txn, struct bytes notes, struct sql_error *err)
+{
+    struct bytes keys[DATA_SHARED_AHEAD_MAX], values;
+    struct arena arena = {0};
+    struct reader in = reader_of(notes);
+    struct note note, first;
+    size_t count = 0;
+    bool has_several_constraints = false;
+    memcpy(&first, notes.p, sizeof first);
+    for (; count < DATA_SHARED_AHEAD_MAX && next_note(&in, &note, &values); count++) {
+        if (!plain_parent_row(txn, &note, values, &arena, &keys[count])) break;
+        has_several_constraints |= note.constraint_oid != first.constraint_oid;
+    }
+    enum status st = has_several_constraints && !MUTATION("sql_parent_not_locked")
+                         ? data_share_ahead(txn->data, txn->database->table, keys, count, &txn->data_error)
+                         : ST_OK;
+    arena_deinit(&arena);
+    return sql_txn_ok(txn, st, err);
+}
+
 /* Takes the buffer. */
 static bool run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err)
 {
-    bool ok = true;
+    bool ok = notes.n == 0 || lock_first_parents(txn, buf_view(&notes), err);
     while (ok && notes.n > 0) {
         struct buf rest = {0};
         ok = run_first_group(txn, buf_view(&notes), validates, &rest, err);
