@@ -19,6 +19,7 @@
 
 /* What code asks for, with gate_has_feature or gate_require_version. A feature's value is the version that brings it. */
 enum cluster_feature {
+    FEATURE_COLLATED_KEYS = CLUSTER_VERSION_4,   /* indexes and constraints follow the collations inside a value */
     FEATURE_DATABASE_GROUPS = CLUSTER_VERSION_4, /* leaders report what keeps a database in one Raft group */
     FEATURE_FULL_DISKS = CLUSTER_VERSION_4,      /* commits say that they free space; heartbeats, that a disk is full */
     FEATURE_KEY_CHANGES = CLUSTER_VERSION_4,     /* a commit lists the primary keys that it has changed */

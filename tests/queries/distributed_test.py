@@ -99,6 +99,24 @@ def check_spilling(postgres, cairn):
     rows(cairn, "RESET ALL")
 
 
+def check_collations(postgres, cairn):
+    """Values that a collation calls equal meet, also after an exchange or a spill."""
+    for sql in ("CREATE COLLATION ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+                "CREATE EXTENSION citext", "CREATE TYPE noted AS (note text COLLATE ci)",
+                "CREATE VIEW cased AS SELECT item, CASE WHEN item % 2 = 0 THEN upper(left(note, 3)) "
+                "ELSE left(note, 3) END COLLATE ci AS note FROM visit"):
+        rows(postgres, sql)
+        rows(cairn, sql)
+    rows(cairn, "SET cairn.statement_memory = '64kB'")
+    for sql in ("SELECT count(*) FROM (SELECT note FROM cased EXCEPT SELECT upper(note) FROM cased WHERE item < 900) s",
+                "SELECT item % 3, cardinality(array_agg(DISTINCT note)) FROM cased GROUP BY 1 ORDER BY 1",
+                "SELECT count(*) FROM (SELECT ROW(note)::noted FROM cased GROUP BY 1) s",
+                "SELECT count(*) FROM cased a JOIN cased b ON ARRAY[a.note] = ARRAY[b.note]",
+                """SELECT max(translate(note, 'f', 'Ä')::citext COLLATE "de-x-icu")::text FROM visit"""):
+        check_same(postgres, cairn, sql)
+    rows(cairn, "RESET ALL; DROP VIEW cased")
+
+
 def check_own_writes(postgres, cairn):
     for sql in ("BEGIN", "DELETE FROM purchase WHERE item < 100", JOINS["Co-partitioned Hash"], "ROLLBACK",
                 "SELECT sum(1 / (item - 2999)) FROM purchase", "DELETE FROM customer WHERE id = 1",
@@ -170,6 +188,7 @@ def main():
         rows(cairn, "ANALYZE")
         check_joins(postgres, cairn)
         check_spilling(postgres, cairn)
+        check_collations(postgres, cairn)
         check_own_writes(postgres, cairn)
         check_write_skew(*connections[1:])
         check_cancel(connections)

@@ -261,7 +261,7 @@ bool batch_write(struct subscriber *s, struct target *target, struct arena *aren
     if (!job_session_next_statement(s->session, s->err)) return false;
     bool ok = owner_scope_enter(&scope, s->txn, target->table, s->err) &&
               table_writer_open_authorized(s->txn, target->table, &writer, s->err);
-    if (ok) table_writer_skip(writer, ROW_STEP_STATEMENT_TRIGGERS); /* as in PostgreSQL */
+    if (ok) table_writer_skip(writer, ROW_STEP_STATEMENT_TRIGGERS | ROW_STEP_NULLS_OF_DOMAINS); /* as in PostgreSQL */
     ok = ok && change_old_rows(s, target, writer) && insert_new_rows(s, target, writer, arena) &&
          table_writer_finish(writer, s->err);
     table_writer_close(writer);

@@ -66,13 +66,34 @@ uint32_t expr_common_collation(struct expr *const *args, size_t count, bool *out
     uint32_t collation = 0;
     bool is_explicit = false;
     for (size_t i = 0; i < count; i++) {
-        if (args[i]->collation == 0 || (is_explicit && !args[i]->collation_explicit)) continue;
+        if (args[i]->collation == 0 || collation_is_of_fields(args[i]->collation) ||
+            (is_explicit && !args[i]->collation_explicit))
+            continue;
         if (collation == 0 || args[i]->collation_explicit != is_explicit) collation = args[i]->collation;
         else if (args[i]->collation != collation) collation = is_explicit ? COLLATION_MISMATCH : COLLATION_UNDECIDED;
         is_explicit = args[i]->collation_explicit;
     }
     if (out_explicit != NULL) *out_explicit = is_explicit;
     return collation;
+}
+
+static bool holds_records(uint32_t type) { return type == TYPE_RECORD || type == TYPE_RECORD_ARRAY; }
+
+uint32_t expr_result_collation(uint32_t type, struct expr *const *args, size_t count)
+{
+    if (!holds_records(type)) return type_is_collatable(type) ? expr_common_collation(args, count, NULL) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (collation_is_of_fields(args[i]->collation)) return args[i]->collation;
+        if (args[i]->type >= TYPE_FIRST_ROW) return type_of_rows(type_object(args[i]->type));
+    }
+    return 0;
+}
+
+/* Whether the records that it gives are those of its arguments. */
+static bool passes_records_on(const struct expr *expr)
+{
+    return expr->kind != EXPR_ROW && expr->kind != EXPR_FIELD &&
+           (expr->function == NULL || expr->function->columns == NULL);
 }
 
 struct expr *expr_make(struct builder *builder, const struct expr *model, struct expr *const *args, size_t count)
@@ -98,6 +119,8 @@ struct expr *expr_make(struct builder *builder, const struct expr *model, struct
             expr->collation_explicit = is_explicit;
         } else if (expr->type == TYPE_NAME) {
             expr->collation = COLLATION_OF_NAMES;
+        } else if (count != 0 && holds_records(expr->type) && passes_records_on(expr)) {
+            expr->collation = expr_result_collation(expr->type, args + skipped, count - skipped);
         }
     }
     if (expr->kind == EXPR_COLUMN) expr->columns = (struct column_set){&expr->number, 1};

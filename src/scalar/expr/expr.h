@@ -96,8 +96,15 @@ struct expr {
 
 /* In place of a collation: two operands have different ones, from their columns or from COLLATE. */
 enum { COLLATION_UNDECIDED = 1, COLLATION_MISMATCH = 2 };
-/* By PostgreSQL's rules: COLLATE wins over a column's collation, and that over the default. `out_explicit` may be NULL. */
+/* A record, or an array of records, has the collations of its fields. In place of one collation it has the oid of the composite
+ * type that it was cast from, or from this number on the position of its fields in a list that the binder keeps. */
+#define COLLATION_FIRST_RECORD 0x80000000u
+static inline bool collation_is_of_fields(uint32_t collation) { return collation >= TYPE_FIRST_ROW; }
+
+/* Of text, by PostgreSQL's rules: COLLATE wins over a column's collation, and that over the default. `out_explicit` may be NULL. */
 uint32_t expr_common_collation(struct expr *const *args, size_t count, bool *out_explicit);
+/* Of a value of any type that is made from these. */
+uint32_t expr_result_collation(uint32_t type, struct expr *const *args, size_t count);
 
 struct expr_list {
     struct expr **items;

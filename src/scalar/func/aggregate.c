@@ -370,23 +370,27 @@ static bool percentile_finish(struct call *call, const struct value *state, stru
     return array_make_shaped(call->context, &shape, results, out);
 }
 
+/* A row is the value, and perhaps a key that is compared in its place. */
 static bool mode_finish(struct call *call, const struct value *state, struct value *out)
 {
-    size_t count, longest = 0;
+    size_t count, longest = 0, width = call->argument_count;
     struct value *rows = collected_rows(call, state, &count);
     if (rows == NULL) return false;
     *out = value_null();
     for (size_t start = 0, end = 0; start < count; start = end) {
-        while (end < count && value_compare(call->result_type, rows[start], rows[end]) == 0) end++;
+        const struct value *keys = rows + width - 1;
+        while (end < count &&
+               value_compare(call->argument_types[width - 1], keys[start * width], keys[end * width]) == 0)
+            end++;
         if (end - start <= longest) continue;
         longest = end - start;
-        *out = rows[start];
+        *out = rows[start * width];
     }
     return true;
 }
 
 static const struct aggregate percentile = {COLLECTED_STATE_COUNT, collect_step, NULL, percentile_finish};
-static const struct aggregate most_common = {COLLECTED_STATE_COUNT, collect_step, NULL, mode_finish};
+const struct aggregate most_common = {COLLECTED_STATE_COUNT, collect_step, NULL, mode_finish};
 
 #define MIN_AND_MAX(type)                                             \
     SQL_AGGREGATE("min", folding, type, (type), .variant = FOLD_MIN), \

@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
-#include "scalar/func/func_internal.h"
+#include "scalar/func/type_functions.h"
 #include "scalar/value/row_types.h"
 
 enum { LENGTH, LOWER_BOUND, UPPER_BOUND };
@@ -145,23 +145,30 @@ static bool positions(struct call *call, const struct value *args, struct value 
                                           : array_make(call->context, TYPE_INT4, found, count, out);
 }
 
+bool array_replace_equal(struct call *call, struct value array, const struct value *compared,
+                         const struct value *replacement, struct value *out)
+{
+    if (array.null) return give(out, array);
+    if (replacement == NULL ? !check_searchable(call, array)
+                            : !require_equality(call->context, array_element_type(array)))
+        return false;
+    struct array_shape shape = array_shape(array);
+    struct value *elements = array_elements(call->context->arena, array, 0);
+    uint32_t type = array_element_type(compared[0]);
+    size_t kept = 0;
+    for (size_t i = 0; i < array_count(array); i++) {
+        if (value_compare(type, array_at(compared[0], i), compared[1]) != 0) elements[kept++] = elements[i];
+        else if (replacement != NULL) elements[kept++] = *replacement;
+    }
+    if (replacement == NULL) shape.length[0] = (int32_t)kept;
+    return array_make_shaped(call->context, &shape, elements, out);
+}
+
 /* array_remove and array_replace. */
 static bool replace_elements(struct call *call, const struct value *args, struct value *out)
 {
-    bool removing = call->argument_count == 2;
-    if (args[0].null) return give(out, args[0]);
-    if (removing ? !check_searchable(call, args[0]) : !require_equality(call->context, array_element_type(args[0])))
-        return false;
-    if (!check_rows(call, args)) return false;
-    struct array_shape shape = array_shape(args[0]);
-    struct value *elements = array_elements(call->context->arena, args[0], 0);
-    size_t kept = 0;
-    for (size_t i = 0; i < array_count(args[0]); i++) {
-        if (value_compare(shape.element_type, elements[i], args[1]) != 0) elements[kept++] = elements[i];
-        else if (!removing) elements[kept++] = args[2];
-    }
-    if (removing) shape.length[0] = (int32_t)kept;
-    return array_make_shaped(call->context, &shape, elements, out);
+    return (args[0].null || check_rows(call, args)) &&
+           array_replace_equal(call, args[0], args, call->argument_count == 3 ? &args[2] : NULL, out);
 }
 
 static bool trim_array(struct call *call, const struct value *args, struct value *out)

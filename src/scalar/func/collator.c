@@ -189,32 +189,34 @@ const char *collator_locale_at(size_t number)
     return number < (size_t)uloc_countAvailable() ? uloc_getAvailable((int32_t)number) : NULL;
 }
 
-static bool key_of_text(struct call *call, uint32_t type, struct value text, const struct value *args,
-                        struct value *out)
+bool collator_key(struct sql_context *context, struct bytes locale, bool deterministic, uint32_t type,
+                  struct value text, struct value *out)
 {
-    char locale[LOCALE_BYTES_MAX];
+    char name[LOCALE_BYTES_MAX];
     struct buf key = {0};
     if (text.null) return give(out, text);
     if (type_sorts_by_key(type)) {
-        type_io_of(type)->put_sort_key(call->context->arena, text, &key);
-        return value_from_buf(call->context, sql_work(call->context, 200 + 8 * (size_t)text.n), &key, out);
+        type_io_of(type)->put_sort_key(context->arena, text, &key);
+        return value_from_buf(context, sql_work(context, 200 + 8 * (size_t)text.n), &key, out);
     }
-    snprintf(locale, sizeof locale, "%.*s", SHOWN(value_view(args[1])));
-    if (shared_collator(locale) == NULL && !collator_exists(locale))
-        return sql_fail(call->context->error, "22023", "could not open the collator of a locale");
-    collator_put_key(locale, args[2].i != 0,
+    snprintf(name, sizeof name, "%.*s", SHOWN(locale));
+    if (shared_collator(name) == NULL && !collator_exists(name))
+        return sql_fail(context->error, "22023", "could not open the collator of a locale");
+    collator_put_key(name, deterministic,
                      type == TYPE_BPCHAR ? text_without_padding(value_view(text)) : value_view(text), &key);
-    return value_from_buf(call->context, sql_work(call->context, 200 + 32 * (size_t)text.n), &key, out);
+    return value_from_buf(context, sql_work(context, 200 + 32 * (size_t)text.n), &key, out);
 }
 
 static bool sort_key(struct call *call, const struct value *args, struct value *out)
 {
     uint32_t element = type_element(call->argument_types[0]);
-    if (element == TYPE_NONE) return key_of_text(call, call->argument_types[0], args[0], args, out);
+    struct bytes locale = value_view(args[1]);
+    if (element == TYPE_NONE)
+        return collator_key(call->context, locale, args[2].i != 0, call->argument_types[0], args[0], out);
     struct array_shape shape = array_shape(args[0]);
     struct value *elements = array_elements(call->context->arena, args[0], 0);
     for (size_t i = 0; i < array_count(args[0]); i++)
-        if (!key_of_text(call, element, elements[i], args, &elements[i])) return false;
+        if (!collator_key(call->context, locale, args[2].i != 0, element, elements[i], &elements[i])) return false;
     shape.element_type = TYPE_BYTEA;
     return array_make_shaped(call->context, &shape, elements, out);
 }

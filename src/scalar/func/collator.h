@@ -33,6 +33,9 @@ struct bytes text_lower(struct arena *arena, struct bytes text); /* character by
 enum { SORT_KEY_MARK = 0xff };
 /* Appends bytes that sort as the text does in the locale. A deterministic key ends with the text, which breaks ties. */
 void collator_put_key(const char *locale, bool deterministic, struct bytes text, struct buf *out);
+/* That key as a bytea. A type with put_sort_key gets its own key, and NULL stays NULL. */
+bool collator_key(struct sql_context *context, struct bytes locale, bool deterministic, uint32_t type,
+                  struct value text, struct value *out);
 bool collator_exists(const char *locale);
 uint32_t collator_version(void);               /* keys of different versions can't be compared */
 const char *collator_locale_at(size_t number); /* lists ICU's locales, such as "de_AT"; NULL past the end */

@@ -32,6 +32,8 @@ enum function_flag {
     FUNCTION_ORDERED_SET = 32, /* f(a) WITHIN GROUP (ORDER BY b) is resolved as f(a, b), and fed in that order */
     FUNCTION_ROUTINE = 1024,   /* a user's: `variant` is its oid, and each call site has a struct of its own */
     FUNCTION_HIDDEN = 1 << 12, /* the binder puts it in the place of another; no name finds it */
+    /* Immutable here, but stable in PostgreSQL. A new index can't use it; those of earlier releases may. */
+    FUNCTION_DECLARED_STABLE = 1 << 13,
 };
 
 /* Set on an operator that means no more than value_compare_as on its arguments, which share a representation. Such an

@@ -19,6 +19,11 @@ bool compare_ordered(struct call *call, const struct value *args, struct value *
 /* Aggregates that fold values with an operation, which the variant names (aggregate.c). */
 enum fold { FOLD_SUM, FOLD_MIN, FOLD_MAX, FOLD_AND, FOLD_OR, FOLD_XOR };
 extern const struct aggregate folding;
+extern const struct aggregate most_common;
+
+/* array_replace, or array_remove if `replacement` is NULL. `compared` is an array with a key for each element, and the key to find. */
+bool array_replace_equal(struct call *call, struct value array, const struct value *compared,
+                         const struct value *replacement, struct value *out);
 
 /* FOLD_AND, FOLD_OR or FOLD_XOR of two bit strings. */
 bool bits_combine(struct sql_context *context, enum fold operation, struct value a, struct value b, struct value *out);

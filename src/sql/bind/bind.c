@@ -118,6 +118,9 @@ struct expr *bind_stored_expr(struct binder *binder, const char *text, struct fr
     return expr;
 }
 
+/* What a record has in place of a collation means nothing outside the statement. */
+static uint32_t of_text(uint32_t collation) { return collation_is_of_fields(collation) ? 0 : collation; }
+
 static void describe_results(struct binder *binder, struct named_columns results)
 {
     struct query_column *columns = ARENA_ARRAY(binder->arena, struct query_column, results.count);
@@ -126,11 +129,11 @@ static void describe_results(struct binder *binder, struct named_columns results
         columns[i] = (struct query_column){.name = arena_strdup(binder->arena, result->name),
                                            .type = result->value->type,
                                            .typmod = result->value->typmod,
-                                           .collation = result->value->collation};
+                                           .collation = of_text(result->value->collation)};
         const struct record_shape *shape = result->value->shape;
         for (size_t f = 0; shape != NULL && f < shape->count; f++)
             field_collation_set(binder->arena, &columns[i].field_collations, shape->count, f,
-                                bind_field_collation(binder, result->value, f));
+                                of_text(bind_field_collation(binder, result->value, f)));
         if (result->relation == NULL) continue;
         columns[i].relation_oid = result->relation->oid;
         columns[i].column_number = result->relation->columns[result->position].number;
@@ -214,6 +217,7 @@ struct expr *bind_noted_row_expression(struct builder *builder, const PgQuery__N
         .clause = {options->clause != NULL ? options->clause : "this expression", .no_subqueries = true}};
     struct binder binder = {builder, builder->arena, &scope, &statement, .no_parameters = true, .notes = notes};
     binder.is_stored = options->is_stored;
+    binder.without_recipes = options->without_recipes;
     for (size_t i = 0; options->of_trigger && i < 2; i++) {
         struct from_item *item = bind_relation_item(&binder, options->relation, i == 0 ? "old" : "new");
         item->printed_name = item->name;

@@ -152,8 +152,8 @@ bool bind_sort_direction(struct binder *binder, const PgQuery__SortBy *syntax, s
 static bool same_call(struct builder *builder, const struct plan_call *a, const struct plan_call *b)
 {
     if (!function_same(a->resolved.function, b->resolved.function) || a->distinct != b->distinct ||
-        a->args.count != b->args.count || a->argument_count != b->argument_count ||
-        (a->filter == NULL) != (b->filter == NULL))
+        a->distinct_by_keys != b->distinct_by_keys || a->args.count != b->args.count ||
+        a->argument_count != b->argument_count || (a->filter == NULL) != (b->filter == NULL))
         return false;
     for (size_t i = 0; i < a->args.count; i++)
         if (!expr_equal(builder, a->args.items[i], b->args.items[i])) return false;
@@ -193,6 +193,11 @@ static struct expr *pending_result(struct binder *binder, const struct pending_c
                : bind_as_row_of(binder, bind_returned_rows(binder, &pending->call.resolved), bind_row(binder, fields));
 }
 
+static int32_t result_domain(struct binder *binder, const struct plan_call *call)
+{
+    return bind_result_domain(binder, call->resolved.function, call->args.items, call->argument_count);
+}
+
 struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, struct pending_call *pending)
 {
     struct builder *builder = binder->builder;
@@ -212,13 +217,11 @@ struct expr *bind_pending(struct binder *binder, struct pending_calls *calls, st
     } else {
         call->result_count = 1;
         builder_add_column(
-            builder,
-            (struct column_info){.name = function != NULL ? function->name : "grouping",
-                                 .type = call->resolved.result_type,
-                                 .typmod = -1,
-                                 .collation = type_is_collatable(call->resolved.result_type)
-                                                  ? expr_common_collation(call->args.items, call->argument_count, NULL)
-                                                  : 0});
+            builder, (struct column_info){.name = function != NULL ? function->name : "grouping",
+                                          .type = call->resolved.result_type,
+                                          .typmod = result_domain(binder, call),
+                                          .collation = expr_result_collation(call->resolved.result_type,
+                                                                             call->args.items, call->argument_count)});
     }
     calls->items = arena_grow(binder->arena, calls->items, calls->count, sizeof *pending);
     calls->items[calls->count++] = *pending;
@@ -325,7 +328,8 @@ static bool bind_aggregate_order(struct binder *binder, const PgQuery__FuncCall 
             strcmp(call->resolved.function->name, "count") == 0) {
             call->args.items[i] = bind_key(binder, arguments.items[i], KEY_FOR_EQUALITY);
             if (call->args.items[i] != NULL) call->resolved.argument_types[i] = call->args.items[i]->type;
-        } else if (bind_check_deterministic(binder, arguments.items[i], "DISTINCT in this aggregate")) {
+        } else {
+            call->distinct_by_keys |= bind_key(binder, arguments.items[i], KEY_FOR_EQUALITY) != arguments.items[i];
             expr_list_add(builder, &call->args, bind_key(binder, arguments.items[i], KEY_FOR_ORDER));
         }
     }
@@ -483,14 +487,16 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     bool is_routine = (call->resolved.function->flags & FUNCTION_ROUTINE) != 0;
     const char *name = is_routine ? "" : call->resolved.function->name;
     if (call->resolved.function->kind == FUNCTION_AGGREGATE && (strcmp(name, "min") == 0 || strcmp(name, "max") == 0)) {
-        uint32_t type = call->resolved.result_type, collation = call->args.items[0]->collation;
+        struct expr chosen = {.type = call->resolved.result_type,
+                              .typmod = result_domain(binder, call),
+                              .collation = call->args.items[0]->collation};
         bool keyed;
         if (!bind_extreme_keys(binder, call->args.items, 1, &keyed)) return NULL;
         if (keyed) call->resolved.result_type = call->resolved.argument_types[0] = TYPE_BYTEA;
         struct expr *result = syntax->over != NULL                         ? bind_window_call(binder, syntax, pending)
                               : bind_aggregate_order(binder, syntax, call) ? bind_aggregate(binder, references, pending)
                                                                            : NULL;
-        return keyed ? bind_text_of_key(binder, result, type, collation) : result;
+        return keyed ? bind_value_of_key(binder, result, &chosen) : result;
     }
     expr_list_add(binder->builder, &call->args, NULL); /* room for one more */
     if (!bind_collate_call(binder, &call->resolved, call->args.items, &call->argument_count)) return NULL;
@@ -502,7 +508,7 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
         return within_domain(binder, call, bind_set_call(binder, pending));
     if (is_routine && call->resolved.function->kind == FUNCTION_SCALAR) return bind_routine_result(binder, call);
     if (call->resolved.function->kind != FUNCTION_AGGREGATE)
-        return within_domain(
-            binder, call, expr_call(binder->builder, EXPR_CALL, &call->resolved, call->args.items, call->args.count));
+        return within_domain(binder, call,
+                             bind_typed_call(binder, EXPR_CALL, &call->resolved, call->args.items, call->args.count));
     return bind_aggregate_order(binder, syntax, call) ? bind_aggregate(binder, references, pending) : NULL;
 }

@@ -9,9 +9,11 @@
  *   `a < b`, ORDER BY, the order of a window or an aggregate
  *       The same on `sort_key(a)` and `sort_key(b)`
  *   `min`, `max`, GREATEST, LEAST
- *       The same on sort keys. The text is taken from the end of the chosen key
- *   `a = b`, GROUP BY, DISTINCT, UNION, PARTITION BY
+ *       The same on sort keys. The value is taken from the end of the chosen key
+ *   `a = b`, GROUP BY, DISTINCT, set operations, PARTITION BY, searches in arrays
  *       Sort keys only if the collation is nondeterministic
+ *
+ * citext and records get `collated_key(a, recipe)` in place of `sort_key(a)`. The recipe names the collation of each field.
  *
  * `hstore`, `tsvector` and `tsquery` are not stored in their order. They get sort keys in the same places, from their
  * `type_io`.
@@ -20,9 +22,9 @@
  * the routine is made again when a variable's collation has changed. */
 #include "sql/bind/bind_collation.h"
 
+#include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/type_io.h"
-#include "sql/catalog/collations.h"
 #include "sql/catalog/txn.h"
 
 struct expr *bind_with_collation(struct binder *binder, struct expr *expr, uint32_t collation)
@@ -67,11 +69,18 @@ static bool find_rules(struct binder *binder, uint32_t collation, int location, 
     return true;
 }
 
-static struct expr *call_hidden(struct binder *binder, enum collated_function which, uint32_t type,
+static struct resolved_call resolve_hidden(struct binder *binder, const struct function *function, uint32_t type,
+                                           struct expr *const *args, size_t count)
+{
+    struct resolved_call call = {function, type, ARENA_ARRAY(binder->arena, uint32_t, count)};
+    for (size_t i = 0; i < count; i++) call.argument_types[i] = args[i]->type;
+    return call;
+}
+
+static struct expr *call_hidden(struct binder *binder, const struct function *function, uint32_t type,
                                 struct expr *const *args, size_t count)
 {
-    struct resolved_call call = {&collated_functions[which], type, ARENA_ARRAY(binder->arena, uint32_t, count)};
-    for (size_t i = 0; i < count; i++) call.argument_types[i] = args[i]->type;
+    struct resolved_call call = resolve_hidden(binder, function, type, args, count);
     return expr_call(binder->builder, EXPR_CALL, &call, args, count);
 }
 
@@ -85,14 +94,25 @@ static struct expr *sort_key(struct binder *binder, struct expr *expr, const cha
 {
     struct expr *args[] = {expr_strip_casts(expr), locale_constant(binder, locale),
                            expr_constant(binder->builder, TYPE_BOOL, value_bool(deterministic))};
-    return call_hidden(binder, COLLATED_SORT_KEY, type_is_array(expr->type) ? type_array_of(TYPE_BYTEA) : TYPE_BYTEA,
+    return call_hidden(binder, &collated_functions[COLLATED_SORT_KEY], collated_key_type(expr->type), args,
+                       ARRAY_COUNT(args));
+}
+
+/* KEYED_KEY or KEYED_WITH_VALUE. */
+static struct expr *key_by_recipe(struct binder *binder, enum keyed_function which, struct expr *expr,
+                                  const char *recipe)
+{
+    struct expr *args[] = {which == KEYED_KEY ? expr_strip_casts(expr) : expr, locale_constant(binder, recipe)};
+    return call_hidden(binder, &keyed_functions[which], which == KEYED_KEY ? collated_key_type(expr->type) : TYPE_BYTEA,
                        args, ARRAY_COUNT(args));
 }
 
-/* The other collatable types have an order of their own, as citext has. */
+static uint32_t scalar_type(uint32_t type) { return type_is_array(type) ? type_element(type) : type; }
+
+/* The types that sort_key takes. */
 static bool is_text(uint32_t type)
 {
-    if (type_is_array(type)) type = type_element(type);
+    type = scalar_type(type);
     return type == TYPE_TEXT || type == TYPE_VARCHAR || type == TYPE_BPCHAR || type == TYPE_NAME;
 }
 
@@ -109,29 +129,65 @@ static struct expr *key_of_row(struct binder *binder, struct expr *row, enum key
     return changed ? bind_row(binder, fields) : row;
 }
 
-/* Whether a value of this type has text whose bytes do not compare as its collation does. `shape` may be NULL. */
-static bool needs_key(struct binder *binder, uint32_t type, uint32_t collation, const struct record_shape *shape,
-                      enum key_use use)
+/* ---- the collations of fields ---- */
+
+static bool same_fields(const struct record_shape *a, const struct record_shape *b)
 {
-    struct collation_rules rules;
-    if (!builder_step(binder->builder)) return false;
-    if (type_sorts_by_key(type)) return use == KEY_FOR_ORDER;
-    if (is_text(type))
-        return (collation != 0 || use != KEY_FOR_EQUALITY) && find_rules(binder, collation, -1, &rules) &&
-               (use == KEY_FOR_EQUALITY ? rules.nondeterministic : rules.order != NULL);
-    if (type_is_array(type)) type = type_element(type);
-    const struct relation *row = type_is_composite(type)
-                                     ? schema_object(&binder->builder->txn->names, type_object(type))
-                                     : NULL;
-    for (size_t i = 0; row != NULL && i < row->column_count; i++)
-        if (needs_key(binder, row->columns[i].type, row->columns[i].collation, NULL, use)) return true;
-    for (size_t i = 0; row == NULL && shape != NULL && i < shape->count; i++) {
-        const struct expr *field = shape->fields != NULL ? shape->fields[i] : NULL;
-        if (needs_key(binder, shape->types[i], field != NULL ? field->collation : 0,
-                      field != NULL ? field->shape : NULL, use))
-            return true;
+    for (size_t i = 0; i < a->count && a->count == b->count; i++)
+        if (a->types[i] != b->types[i] || a->fields[i]->collation != b->fields[i]->collation) return false;
+    return a->count == b->count;
+}
+
+/* Equal records get one number, as expressions with different collations are not taken for the same. */
+uint32_t bind_record_collation(struct binder *binder, const struct record_shape *shape)
+{
+    bool is_plain = true;
+    for (size_t i = 0; i < shape->count; i++)
+        is_plain &= shape->fields[i]->collation == 0 && !type_is_composite(scalar_type(shape->types[i])) &&
+                    !type_sorts_by_key(shape->types[i]);
+    if (is_plain) return 0;
+    size_t at = 0;
+    while (at < binder->record_count && builder_step(binder->builder) && !same_fields(binder->records[at], shape)) at++;
+    if (at == binder->record_count) {
+        binder->records = arena_grow(binder->arena, binder->records, at, sizeof *binder->records);
+        binder->records[binder->record_count++] = shape;
     }
-    return false;
+    return COLLATION_FIRST_RECORD + (uint32_t)at;
+}
+
+/* As collation_recipe, but it knows the fields of records. `shape` may be NULL. */
+static bool find_recipe(struct binder *binder, uint32_t type, uint32_t collation, const struct record_shape *shape,
+                        enum key_use use, const char **out)
+{
+    struct sql_context *context = &binder->builder->context;
+    *out = NULL;
+    type = scalar_type(type);
+    if (!builder_step(binder->builder)) return false;
+    if (type == TYPE_CITEXT && (use == KEY_FOR_EQUALITY || binder->without_recipes)) return true;
+    if (collation >= COLLATION_FIRST_RECORD) shape = binder->records[collation - COLLATION_FIRST_RECORD];
+    else if (collation_is_of_fields(collation)) type = collation;
+    if (type != TYPE_RECORD || shape == NULL) {
+        if (collation == COLLATION_UNDECIDED || collation == COLLATION_MISMATCH)
+            return find_rules(binder, collation, -1, &(struct collation_rules){0});
+        return collation_recipe(context, type, collation, use, out) || bind_failed_at(binder, -1) != NULL;
+    }
+    const char **fields = ARENA_ARRAY(binder->arena, const char *, shape->count);
+    for (size_t i = 0; i < shape->count; i++) {
+        const struct expr *field = shape->fields != NULL ? shape->fields[i] : NULL;
+        if (!find_recipe(binder, shape->types[i], field != NULL ? field->collation : 0,
+                         field != NULL ? field->shape : NULL, use, &fields[i]))
+            return false;
+    }
+    return collation_recipe_of_fields(context, fields, shape->count, out) || bind_failed_at(binder, -1) != NULL;
+}
+
+/* For values that are compared with one another, and so must be keyed alike. */
+static bool find_common_recipe(struct binder *binder, struct expr *const *args, size_t count, enum key_use use,
+                               const char **out)
+{
+    if (!type_is_row(scalar_type(args[0]->type)))
+        return find_recipe(binder, args[0]->type, expr_common_collation(args, count, NULL), NULL, use, out);
+    return find_recipe(binder, TYPE_RECORD, expr_result_collation(TYPE_RECORD, args, count), args[0]->shape, use, out);
 }
 
 uint32_t bind_field_collation(struct binder *binder, const struct expr *record, size_t position)
@@ -142,22 +198,18 @@ uint32_t bind_field_collation(struct binder *binder, const struct expr *record, 
     return row != NULL && position < row->column_count ? row->columns[position].collation : 0;
 }
 
-bool bind_check_record(struct binder *binder, const struct expr *expr, enum key_use use)
-{
-    if (!type_is_row(type_is_array(expr->type) ? type_element(expr->type) : expr->type)) return true;
-    return needs_key(binder, expr->type, 0, expr->shape, use)
-               ? bind_false(binder, expr->location, "0A000",
-                            "comparing whole records by the collation of a field, or by an hstore, a tsvector or a "
-                            "tsquery, is not supported: name the fields")
-               : !binder->builder->failed;
-}
+/* ---- keys ---- */
 
 struct expr *bind_key_in(struct binder *binder, struct expr *expr, uint32_t collation, enum key_use use)
 {
     struct collation_rules rules;
     if (expr != NULL && expr->kind == EXPR_ROW && (expr->type == TYPE_RECORD || expr->shape->fields != NULL))
         return key_of_row(binder, expr, use);
-    if (expr != NULL && !bind_check_record(binder, expr, use)) return NULL;
+    if (expr != NULL && (scalar_type(expr->type) == TYPE_CITEXT || type_is_row(scalar_type(expr->type)))) {
+        const char *recipe;
+        if (!find_recipe(binder, expr->type, collation, expr->shape, use, &recipe)) return NULL;
+        return recipe != NULL ? key_by_recipe(binder, KEYED_KEY, expr, recipe) : expr;
+    }
     if (expr != NULL && use == KEY_FOR_ORDER && type_sorts_by_key(expr->type)) return sort_key(binder, expr, "", true);
     if (expr == NULL || (collation == 0 && use == KEY_FOR_EQUALITY) || !is_text(expr->type)) return expr;
     if (collation == COLLATION_UNDECIDED)
@@ -170,30 +222,37 @@ struct expr *bind_key_in(struct binder *binder, struct expr *expr, uint32_t coll
 struct expr *bind_index_key(struct binder *binder, const struct index_key *key, struct expr *expr)
 {
     if (key->sort_locale == NULL) return expr;
-    return key->sort_key_version == collator_version() ? sort_key(binder, expr, key->sort_locale, false) : NULL;
+    if (key->sort_key_version != collator_version()) return NULL;
+    return index_key_has_recipe(key) ? key_by_recipe(binder, KEYED_KEY, expr, key->sort_locale)
+                                     : sort_key(binder, expr, key->sort_locale, false);
 }
 
-bool bind_check_deterministic(struct binder *binder, const struct expr *expr, const char *construct)
+/* ---- calls ---- */
+
+static enum key_use use_of(enum comparison comparison)
 {
-    const struct expr *key = bind_key(binder, (struct expr *)expr, KEY_FOR_EQUALITY);
-    return key == expr ||
-           (key != NULL && bind_false(binder, expr->location, "0A000",
-                                      "nondeterministic collations are not supported for %s", construct));
+    return comparison == COMPARE_EQ || comparison == COMPARE_NE ? KEY_FOR_EQUALITY : KEY_FOR_ORDER;
 }
 
-static bool collate_comparison(struct binder *binder, struct resolved_call *call, struct expr **args,
-                               uint32_t collation)
+static bool collate_comparison(struct binder *binder, struct resolved_call *call, struct expr **args)
 {
-    enum comparison comparison = call->function->comparison;
+    enum key_use use = use_of(call->function->comparison);
+    struct expr *left = args[0];
+    const char *recipe;
     if (call->function->name[0] == '~') return true; /* ~<~ and its kin compare bytes */
-    enum key_use use = comparison == COMPARE_EQ || comparison == COMPARE_NE ? KEY_FOR_EQUALITY : KEY_FOR_ORDER;
-    if (collation == COLLATION_UNDECIDED && is_text(args[0]->type))
-        return find_rules(binder, collation, args[0]->location, &(struct collation_rules){0});
-    struct expr *left = bind_key_in(binder, args[0], collation, use);
-    if (left == args[0] || left == NULL) return left != NULL;
-    args[0] = left;
-    args[1] = bind_key_in(binder, args[1], collation, use);
-    return operator_resolve(&binder->builder->context, call->function->name, left->type, left->type, call) ||
+    if (is_text(left->type) || type_sorts_by_key(left->type)) {
+        uint32_t collation = expr_common_collation(args, 2, NULL);
+        if (collation == COLLATION_UNDECIDED)
+            return find_rules(binder, collation, left->location, &(struct collation_rules){0});
+        for (size_t i = 0; i < 2; i++) args[i] = bind_key_in(binder, args[i], collation, use);
+    } else if (scalar_type(left->type) == TYPE_CITEXT || type_is_row(scalar_type(left->type))) {
+        bool is_any = type_is_array(args[1]->type) && !type_is_array(left->type);
+        if (is_any && binder->without_recipes) return true;
+        if (!find_common_recipe(binder, args, 2, use, &recipe)) return false;
+        for (size_t i = 0; recipe != NULL && i < 2; i++) args[i] = key_by_recipe(binder, KEYED_KEY, args[i], recipe);
+    }
+    if (args[0] == left || args[0] == NULL) return args[0] != NULL;
+    return operator_resolve(&binder->builder->context, call->function->name, args[0]->type, args[0]->type, call) ||
            bind_failed_at(binder, left->location) != NULL;
 }
 
@@ -201,6 +260,42 @@ static bool is_among(const char *name, const char *const *names)
 {
     while (*names != NULL && strcmp(*names, name) != 0) names++;
     return *names != NULL;
+}
+
+/* Whether it is a built-in function of any array that compares its first two arguments, or their elements; or `mode`. */
+static bool compares_elements(const struct function *function)
+{
+    static const char *const names[] = {
+        "@>",           "<@",   "&&", "array_position", "array_positions", "array_remove", "array_replace",
+        "width_bucket", "mode", NULL};
+    uint32_t first = function->parameters[0];
+    return (first == TYPE_ANYARRAY || first == TYPE_ANYCOMPATIBLEARRAY || first == TYPE_ANYCOMPATIBLE ||
+            (first == TYPE_ANYELEMENT && function->kind == FUNCTION_AGGREGATE)) &&
+           (function->flags & FUNCTION_ROUTINE) == 0 && is_among(function->name, names);
+}
+
+static bool collate_elements(struct binder *binder, struct resolved_call *call, struct expr **args, size_t *count)
+{
+    const struct function *function = call->function;
+    bool is_mode = function->kind == FUNCTION_AGGREGATE, is_bucket = strcmp(function->name, "width_bucket") == 0;
+    const char *recipe;
+    if (binder->without_recipes && (is_bucket || !is_text(args[0]->type))) return true;
+    if (!find_common_recipe(binder, args, MIN(*count, (size_t)2), is_bucket ? KEY_FOR_ORDER : KEY_FOR_EQUALITY,
+                            &recipe))
+        return false;
+    if (recipe == NULL) return true;
+    if (is_mode) {
+        function = &keyed_functions[KEYED_MODE];
+        args[(*count)++] = bind_key(binder, args[0], KEY_FOR_ORDER);
+    } else if (function->result == TYPE_ANYCOMPATIBLEARRAY) {
+        function = &keyed_functions[*count == 2 ? KEYED_REMOVE : KEYED_REPLACE];
+        args[(*count)++] = locale_constant(binder, recipe);
+    } else {
+        for (size_t i = 0; i < 2; i++) args[i] = key_by_recipe(binder, KEYED_KEY, args[i], recipe);
+    }
+    if (args[*count - 1] == NULL) return false;
+    *call = resolve_hidden(binder, function, call->result_type, args, *count);
+    return true;
 }
 
 /* In these languages, the lower case of I depends on its dot. */
@@ -213,34 +308,20 @@ static bool has_own_cases(const char *locale)
 bool bind_collate_call(struct binder *binder, struct resolved_call *call, struct expr **args, size_t *count)
 {
     /* These find equal parts by their bytes. */
-    static const char *const searches[] = {"~~",
-                                           "!~~",
-                                           "position",
-                                           "strpos",
-                                           "replace",
-                                           "split_part",
-                                           "starts_with",
-                                           "^@",
-                                           "@>",
-                                           "<@",
-                                           "string_to_array",
-                                           "&&",
-                                           "array_position",
-                                           "array_positions",
-                                           "array_remove",
-                                           "array_replace",
-                                           "string_to_table",
-                                           "mode",
-                                           NULL};
+    static const char *const searches[] = {
+        "~~",          "!~~", "position",        "strpos",          "replace", "split_part",
+        "starts_with", "^@",  "string_to_array", "string_to_table", NULL};
     static const char *const cases[] = {"lower", "upper", "initcap"};
     for (size_t i = 0; i < *count; i++)
         if (args[i] == NULL) return false;
-    if (call->function->comparison != COMPARE_NONE && *count == 2 && type_sorts_by_key(args[0]->type))
-        return collate_comparison(binder, call, args, 0);
+    if (call->function->comparison != COMPARE_NONE && *count == 2) return collate_comparison(binder, call, args);
+    if (*count != 0 && compares_elements(call->function)) return collate_elements(binder, call, args, count);
     if (*count == 0 || !is_text(args[0]->type)) return true;
     uint32_t collation = expr_common_collation(args, *count, NULL);
-    if (call->function->comparison != COMPARE_NONE) return collate_comparison(binder, call, args, collation);
     const char *name = call->function->name;
+    if (strncmp(name, "hashtext", 8) == 0 && (call->function->flags & FUNCTION_ROUTINE) == 0 &&
+        !binder->without_recipes)
+        return (args[0] = bind_key(binder, args[0], KEY_FOR_EQUALITY)) != NULL; /* it reads only bytes */
     const struct function *by_unicode = function_by_unicode(call->function);
     struct collation_rules rules;
     if (by_unicode == NULL && collation != COLLATION_MISMATCH && (collation == 0 || !is_among(name, searches)))
@@ -263,7 +344,7 @@ bool bind_collate_call(struct binder *binder, struct resolved_call *call, struct
     for (size_t i = 0; i < 2; i++) {
         struct expr *pair[] = {bind_coerce(binder, args[i], TYPE_TEXT, -1, CAST_IMPLICIT),
                                locale_constant(binder, rules.casing)};
-        args[i] = call_hidden(binder, COLLATED_LOWER, TYPE_TEXT, pair, 2);
+        args[i] = call_hidden(binder, &collated_functions[COLLATED_LOWER], TYPE_TEXT, pair, 2);
     }
     return true;
 }
@@ -273,31 +354,40 @@ struct expr *bind_operator_call(struct binder *binder, enum expr_kind kind, stru
 {
     struct expr *args[3] = {left, right};
     size_t count = 2;
-    return bind_collate_call(binder, &call, args, &count) ? expr_call(binder->builder, kind, &call, args, count) : NULL;
+    return bind_collate_call(binder, &call, args, &count) ? bind_typed_call(binder, kind, &call, args, count) : NULL;
 }
+
+/* The sort key of a text ends with the text. */
+static bool is_one_text(uint32_t type) { return is_text(type) && !type_is_array(type); }
 
 bool bind_extreme_keys(struct binder *binder, struct expr **args, size_t count, bool *out_replaced)
 {
     struct collation_rules rules;
-    *out_replaced = false;
-    if (type_sorts_by_key(args[0]->type))
-        return bind_false(binder, args[0]->location, "0A000", "choosing the least or greatest %s is not supported",
-                          bind_type_name(binder, args[0]->type));
-    if (!is_text(args[0]->type)) return bind_check_record(binder, args[0], KEY_FOR_ORDER);
+    const char *recipe;
+    if (!find_common_recipe(binder, args, count, KEY_FOR_ORDER, &recipe)) return false;
+    *out_replaced = recipe != NULL;
+    if (recipe == NULL) return true;
     if (!find_rules(binder, expr_common_collation(args, count, NULL), args[0]->location, &rules)) return false;
-    if (rules.order == NULL) return true;
-    if (type_is_array(args[0]->type))
-        return bind_false(binder, args[0]->location, "0A000",
-                          "choosing the least or greatest array by a collation is not supported");
-    for (size_t i = 0; i < count; i++) args[i] = sort_key(binder, args[i], rules.order, true);
-    *out_replaced = true;
+    for (size_t i = 0; i < count; i++)
+        args[i] = is_one_text(args[i]->type) ? sort_key(binder, args[i], rules.order, true)
+                                             : key_by_recipe(binder, KEYED_WITH_VALUE, args[i], recipe);
     return true;
 }
 
-struct expr *bind_text_of_key(struct binder *binder, struct expr *key, uint32_t type, uint32_t collation)
+struct expr *bind_key_with_record(struct binder *binder, struct expr *record)
+{
+    return key_by_recipe(binder, KEYED_WITH_VALUE, record, (char[]){RECIPE_PLAIN, '\0'});
+}
+
+struct expr *bind_value_of_key(struct binder *binder, struct expr *key, const struct expr *model)
 {
     if (key == NULL) return NULL;
-    return bind_with_collation(binder, call_hidden(binder, COLLATED_TEXT_OF_KEY, type, &key, 1), collation);
+    struct expr *value = call_hidden(
+        binder, is_one_text(model->type) ? &collated_functions[COLLATED_TEXT_OF_KEY] : &keyed_functions[KEYED_VALUE],
+        model->type, &key, 1);
+    value->typmod = model->typmod;
+    value->shape = model->shape;
+    return bind_with_collation(binder, value, model->collation);
 }
 
 struct plan *bind_unique(struct binder *binder, struct plan *input, struct column_list columns,

@@ -6,9 +6,10 @@
 #define CAIRN_SQL_BIND_BIND_COLLATION_H
 
 #include "sql/bind/binder_internal.h"
+#include "sql/catalog/collations.h"
 
-enum key_use { KEY_FOR_EQUALITY, KEY_FOR_ORDER };
-
+/* What a record of these fields has in place of a collation. 0 if none of them differs from the database's. */
+uint32_t bind_record_collation(struct binder *binder, const struct record_shape *shape);
 uint32_t bind_field_collation(struct binder *binder, const struct expr *record, size_t position);
 struct expr *bind_collate(struct binder *binder, const PgQuery__CollateClause *syntax);
 /* The same expression, as a column of this collation would have it. */
@@ -22,21 +23,20 @@ static inline struct expr *bind_key(struct binder *binder, struct expr *expr, en
 }
 /* What the entries of an index hold for this key. NULL, without an error, if this node would make other entries. */
 struct expr *bind_index_key(struct binder *binder, const struct index_key *key, struct expr *expr);
-/* Fails with 0A000 if the collation of `expr` calls different texts equal. */
-bool bind_check_deterministic(struct binder *binder, const struct expr *expr, const char *construct);
 
 /* Changes a resolved call, and its arguments in place, as their collation asks. It may add one: `args` must have room. */
 bool bind_collate_call(struct binder *binder, struct resolved_call *call, struct expr **args, size_t *count);
 /* expr_call, after bind_collate_call, for an operator of two operands. */
 struct expr *bind_operator_call(struct binder *binder, enum expr_kind kind, struct resolved_call call,
                                 struct expr *left, struct expr *right);
-/* For min, max, GREATEST and LEAST: replaces texts by sort keys, if need be, and turns the chosen key into its text. */
+/* For min, max, GREATEST and LEAST: replaces values by keys that carry them, if need be. */
 bool bind_extreme_keys(struct binder *binder, struct expr **args, size_t count, bool *out_replaced);
-struct expr *bind_text_of_key(struct binder *binder, struct expr *key, uint32_t type, uint32_t collation);
+/* Such a key for a record, which `min` can then choose. */
+struct expr *bind_key_with_record(struct binder *binder, struct expr *record);
+/* Takes the value out of the chosen key. It gets the type, the modifier, the shape and the collation of `model`. */
+struct expr *bind_value_of_key(struct binder *binder, struct expr *key, const struct expr *model);
 /* As plan_unique, but it compares by each column's collation. */
 struct plan *bind_unique(struct binder *binder, struct plan *input, struct column_list columns,
                          const uint32_t *collations);
-/* A record that is one value compares by the bytes of its fields. Fails with 0A000 where a collation wants another result. */
-bool bind_check_record(struct binder *binder, const struct expr *expr, enum key_use use);
 
 #endif

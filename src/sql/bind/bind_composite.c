@@ -36,6 +36,10 @@ struct expr *bind_shaped(struct binder *binder, struct expr *expr)
 int32_t bind_field_modifier(struct binder *binder, const struct expr *record, size_t position)
 {
     struct row_type row;
+    if (record->type == TYPE_RECORD && record->shape->fields != NULL) {
+        int32_t modifier = record->shape->fields[position]->typmod;
+        return modifier_is_domain(modifier) ? modifier : -1;
+    }
     bool known = type_is_composite(record->type) && find_fields(binder, record->type, &row) && position < row.count;
     return known ? row.fields[position].modifier : -1;
 }
@@ -191,5 +195,7 @@ struct expr *bind_assign_part(struct binder *binder, struct expr *old, PgQuery__
     expr_list_add(binder->builder, &write,
                   assign_within(binder, element, use, steps + subscripts, count - subscripts, value, name));
     expr_list_add_all(binder->builder, &write, (struct expr_list){read.items + 1, read.count - 1});
-    return expr_node(binder->builder, EXPR_ASSIGN, old->type, write.items, write.count);
+    struct expr model = {.kind = EXPR_ASSIGN, .type = old->type, .typmod = -1, .location = old->location};
+    if (modifier_is_domain(use.modifier)) model.typmod = old->typmod; /* the one new element has been checked */
+    return expr_make(binder->builder, &model, write.items, write.count);
 }

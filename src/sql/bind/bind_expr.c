@@ -178,13 +178,14 @@ static struct expr *bind_choice(struct binder *binder, PgQuery__Node **nodes, si
     if (direction == 0 ? !check_no_sets(binder, sets_before, construct)
                        : !bind_check_ordered(binder, args.items[0], "a comparison function"))
         return NULL;
-    uint32_t type = model.type, collation = expr_common_collation(args.items, count, NULL);
+    struct expr chosen = {
+        .type = model.type, .typmod = model.typmod, .collation = expr_result_collation(model.type, args.items, count)};
     bool keyed = false;
     if (direction != 0 && !bind_extreme_keys(binder, args.items, count, &keyed)) return NULL;
     if (!keyed) return expr_make(binder->builder, &model, args.items, count);
     model.type = TYPE_BYTEA;
     model.typmod = -1;
-    return bind_text_of_key(binder, expr_make(binder->builder, &model, args.items, count), type, collation);
+    return bind_value_of_key(binder, expr_make(binder->builder, &model, args.items, count), &chosen);
 }
 
 /* `type` is that of a cast around it, or TYPE_NONE. */
@@ -249,7 +250,8 @@ struct expr *bind_row(struct binder *binder, struct named_columns fields)
                          .type = TYPE_RECORD,
                          .typmod = -1,
                          .location = fields.count != 0 ? args[0]->location : -1,
-                         .shape = shape};
+                         .shape = shape,
+                         .collation = bind_record_collation(binder, shape)};
     return expr_make(binder->builder, &model, args, fields.count);
 }
 

@@ -9,6 +9,7 @@
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_types.h"
 
 #define FROM_ITEMS_MAX 1000
 
@@ -58,6 +59,16 @@ struct from_item *bind_relation_item(struct binder *binder, const struct relatio
     return item;
 }
 
+/* It means what it meant when the entries were made. */
+static struct expr *bind_index_part(struct binder *binder, const struct index *index, const char *text,
+                                    struct from_item *item)
+{
+    binder->without_recipes = !index->uses_recipes;
+    struct expr *expr = bind_stored_expr(binder, text, item);
+    binder->without_recipes = false;
+    return expr;
+}
+
 const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_item *item)
 {
     const struct relation *relation = item->relation;
@@ -69,15 +80,15 @@ const struct index_exprs *bind_index_exprs(struct binder *binder, struct from_it
             const struct index_key *key = &index->keys[k];
             struct expr *expr = key->column >= 0
                                     ? item->columns.items[key->column].value
-                                    : bind_known(binder, bind_stored_expr(binder, key->expression_sql, item));
+                                    : bind_known(binder, bind_index_part(binder, index, key->expression_sql, item));
             if (expr == NULL) return NULL;
             expr = bind_index_key(binder, key, expr); /* no condition is about a NULL, so it stands for a useless key */
             all[i].keys[k] = expr != NULL ? expr_simplify(binder->builder, expr)
                                           : expr_constant(binder->builder, TYPE_BYTEA, value_null());
         }
         if (index->predicate_sql == NULL) continue;
-        struct expr *predicate = bind_require(binder, bind_stored_expr(binder, index->predicate_sql, item), TYPE_BOOL,
-                                              "WHERE");
+        struct expr *predicate = bind_require(binder, bind_index_part(binder, index, index->predicate_sql, item),
+                                              TYPE_BOOL, "WHERE");
         if (predicate == NULL) return NULL;
         all[i].predicate = expr_simplify(binder->builder, predicate);
     }
@@ -368,6 +379,8 @@ static void add_function_columns(struct binder *binder, struct plan_mapper *reco
         for (size_t k = 0; k < shape->count; k++) {
             struct expr *field = bind_field(binder, row, k);
             if (typmods != NULL) field->typmod = typmods[k];
+            if (typmods != NULL)
+                field = bind_with_collation(binder, field, domain_collation(&binder->builder->txn->names, typmods[k]));
             named_columns_add(binder, out, (struct named_column){shape->names[k], field});
         }
     }
@@ -463,6 +476,10 @@ static bool merge_column(struct binder *binder, struct join *join, const char *n
     struct expr *value = join->kind == JOIN_FULL ? expr_make(binder->builder, &model, values, 2)
                                                  : values[join->kind == JOIN_RIGHT];
     if (value != merged.value) merged = (struct named_column){left->name, value};
+    if (modifier_is_domain(value->typmod) && value->typmod != model.typmod) { /* only one side has the domain */
+        merged.value = arena_copy(binder->arena, value, sizeof *value);
+        merged.value->typmod = -1;
+    }
     named_columns_add(binder, &join->item->columns, merged);
     return true;
 }

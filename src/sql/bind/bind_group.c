@@ -315,18 +315,29 @@ int bind_separate_column(struct plan_mapper *mapper, struct expr *expr, const ch
     return column;
 }
 
-/* A nondeterministic collation puts different texts into one group, which then shows the least of them. */
-static struct expr *first_of_group(struct grouper *grouper, struct expr *key)
+/* A nondeterministic collation puts different values into one group, which then shows the least of them. `compared` is the
+ * column of their sort key, which a grouping set without this key makes NULL. */
+static struct expr *first_of_group(struct grouper *grouper, struct expr *key, int compared)
 {
     struct binder *binder = grouper->binder;
+    struct builder *builder = binder->builder;
     struct pending_call pending = {.call.argument_count = 1, .location = key->location};
-    if (grouper->has_grouping_sets)
-        return bind_unsupported(binder, key->location, "a nondeterministic collation in grouping sets");
-    if (!function_resolve(&binder->builder->context, "min", &key->type, 1, &pending.call.resolved))
+    struct expr *least = type_is_row(key->type) ? bind_key_with_record(binder, key) : key;
+    uint32_t resolved_as = least == key ? key->type : TYPE_TEXT; /* bytea has no min, but is ordered as text is */
+    if (!function_resolve(&builder->context, "min", &resolved_as, 1, &pending.call.resolved))
         return bind_failed_at(binder, key->location);
-    expr_list_add(binder->builder, &pending.call.args, key);
-    pending.call.resolved.result_type = key->type;
-    return bind_pending(binder, &binder->scope->aggregates, &pending);
+    expr_list_add(builder, &pending.call.args, least);
+    pending.call.resolved.result_type = least->type;
+    if (least != key) pending.call.resolved.argument_types[0] = least->type;
+    struct expr *value = bind_pending(binder, &binder->scope->aggregates, &pending);
+    if (least != key) value = bind_value_of_key(binder, value, key);
+    else if (modifier_is_domain(key->typmod)) value->typmod = key->typmod;
+    if (!grouper->has_grouping_sets) return value;
+    struct expr *cases[] = {expr_test(builder, EXPR_IS_NULL, expr_column(builder, compared)),
+                            expr_constant(builder, key->type, value_null()), value};
+    struct expr model = {
+        .kind = EXPR_CASE, .type = key->type, .typmod = key->typmod, .location = key->location, .shape = key->shape};
+    return expr_make(builder, &model, cases, ARRAY_COUNT(cases));
 }
 
 bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struct select_state *select)
@@ -351,7 +362,8 @@ bool bind_groups(struct binder *binder, const PgQuery__SelectStmt *syntax, struc
         if (compared == NULL) return false;
         int column = bind_separate_column(&mapper, compared, NULL, taken);
         column_list_add(binder->arena, &grouper.key_columns, column);
-        struct expr *value = compared == key ? expr_column(binder->builder, column) : first_of_group(&grouper, key);
+        struct expr *value = compared == key ? expr_column(binder->builder, column)
+                                             : first_of_group(&grouper, key, column);
         if (value == NULL) return false;
         expr_list_add(binder->builder, &grouper.key_values, value);
     }

@@ -132,6 +132,7 @@ struct expr *bind_as_row_of(struct binder *binder, uint32_t oid, struct expr *ro
         if (row->shape->types[i] != relation->columns[i].type) return row;
     struct expr model = *row;
     model.type = type_of_rows(oid);
+    model.collation = 0;
     return expr_make(binder->builder, &model, row->args, row->arg_count);
 }
 

@@ -3,6 +3,8 @@
 #include "scalar/value/row_types.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
+#include "sql/catalog/txn.h"
+#include "sql/catalog/user_types.h"
 
 #define REPEATED_SIZE_MAX 8 /* a small expression is repeated, so that it can still match an index */
 
@@ -78,11 +80,6 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
     if (left != NULL && is_xmin(*left) && is_xmin(*right))
         return bind_false(binder, location, "0A000", "comparing the xmin of two rows is not supported");
     if (left != NULL && !bind_check_row_values(binder, *left, *right, location)) return false;
-    enum comparison comparison = out->function->comparison;
-    enum key_use use = comparison == COMPARE_EQ || comparison == COMPARE_NE ? KEY_FOR_EQUALITY : KEY_FOR_ORDER;
-    if (left != NULL && comparison != COMPARE_NONE &&
-        !(bind_check_record(binder, *left, use) && bind_check_record(binder, *right, use)))
-        return false;
     if (left != NULL) *left = bind_coerce(binder, *left, out->argument_types[0], -1, CAST_IMPLICIT);
     *right = bind_coerce(binder, *right, out->argument_types[left != NULL], -1, CAST_IMPLICIT);
     return !binder->builder->failed;
@@ -250,11 +247,17 @@ __attribute__((noinline)) static struct expr *bind_nullif(struct binder *binder,
     struct expr *right = bind_expr(binder, syntax->rexpr);
     struct resolved_call call;
     struct expr_list shared = {0};
+    struct expr *written = left;
     if (!bind_comparison(binder, "=", &left, &right, syntax->location, &call)) return NULL;
-    left = bind_share(binder, &shared, left);
+    /* The result has the type that the operator takes, so it is no longer of a domain. One for any row leaves the type alone. */
+    bool is_row = type_is_composite(written->type);
+    left = bind_share(binder, &shared, is_row ? written : left);
     struct expr *args[] = {bind_operator_call(binder, EXPR_CALL, call, left, right),
                            expr_constant(builder, left->type, value_null()), left};
-    struct expr model = {.kind = EXPR_CASE, .type = left->type, .typmod = left->typmod, .location = syntax->location};
+    struct expr model = {.kind = EXPR_CASE,
+                         .type = left->type,
+                         .typmod = is_row ? left->typmod : modifier_below_domains(&builder->txn->names, left->typmod),
+                         .location = syntax->location};
     return bind_shared_body(binder, shared, expr_make(builder, &model, args, 3));
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each adds columns to both terms. The recursive term computes them from those of the last round's row, which it reads unseen. */
+#include "sql/bind/bind_collation.h"
 #include "sql/bind/binder_internal.h"
 
 struct extended_term {
@@ -88,7 +89,7 @@ static bool add_cycle(struct extended_term *to, const PgQuery__CTECycleClause *s
         if (!operator_resolve(&binder->builder->context, "=", TYPE_RECORD, TYPE_RECORD, &equal))
             return bind_failed_at(binder, -1) != NULL;
         to->mapper.input = plan_filter(binder->builder, to->mapper.input, unmarked);
-        choice[0] = expr_call(binder->builder, EXPR_ANY, &equal, (struct expr *[]){row, to->last[1].value}, 2);
+        choice[0] = bind_operator_call(binder, EXPR_ANY, equal, row, to->last[1].value);
         mark = expr_make(binder->builder, &model, choice, ARRAY_COUNT(choice));
     }
     return add_column(to, syntax->cycle_mark_column, mark) && add_path(to, syntax->cycle_path_column, row);

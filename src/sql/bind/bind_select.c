@@ -64,7 +64,7 @@ static bool bind_values(struct binder *binder, const PgQuery__SelectStmt *syntax
         for (size_t r = 0; r < model.row_count; r++) column[r] = model.exprs.items[r * width + c];
         if (!bind_unify(binder, "VALUES", column, model.row_count, &info.type, &info.typmod)) return false;
         for (size_t r = 0; r < model.row_count; r++) model.exprs.items[r * width + c] = column[r];
-        info.collation = expr_common_collation(column, model.row_count, NULL);
+        info.collation = expr_result_collation(info.type, column, model.row_count);
         add_result_column(binder, &model, info, &out->results);
     }
     out->plan = plan_make(binder->builder, &model, NULL, NULL);
@@ -95,6 +95,39 @@ static bool unify_column(struct binder *binder, const char *construct, struct ex
     return true;
 }
 
+/* Gives INTERSECT, EXCEPT or a recursive UNION one more column for each that is compared by its sort key. */
+static bool add_compared_keys(struct binder *binder, struct plan *plan)
+{
+    struct builder *builder = binder->builder;
+    size_t width = plan->produces.count;
+    struct column_list compared = {0};
+    struct expr_list exprs = {0};
+    for (size_t i = 0; i < plan->input_count; i++) {
+        struct plan_mapper mapper = {builder, plan->inputs[i]};
+        struct expr **own = plan->exprs.items + i * width;
+        expr_list_add_all(builder, &exprs, (struct expr_list){own, width});
+        for (size_t c = 0; c < width; c++) {
+            /* All inputs must be keyed alike, so each takes the collation and the shape of the result. */
+            struct expr *result = expr_column(builder, plan->produces.ids[c]);
+            result->number = own[c]->number;
+            result = expr_make(builder, result, NULL, 0);
+            struct expr *key = bind_key(binder, result, KEY_FOR_EQUALITY);
+            if (key == NULL) return false;
+            if (i == 0) column_list_add(binder->arena, &compared, (int)(key != result ? plan->produces.count : c));
+            if (key == result) continue;
+            expr_list_add(builder, &exprs, plan_mapper_column(&mapper, key));
+            if (i == 0)
+                column_list_add(
+                    binder->arena, &plan->produces,
+                    builder_add_column(builder, (struct column_info){.name = "key", .type = key->type, .typmod = -1}));
+        }
+        plan->inputs[i] = plan_mapper_finish(&mapper);
+    }
+    plan->exprs = exprs;
+    if (plan->produces.count != width) plan->compared = compared;
+    return true;
+}
+
 bool bind_combine(struct binder *binder, struct plan model, struct bound_query *inputs, size_t count,
                   struct bound_query *out)
 {
@@ -120,10 +153,7 @@ bool bind_combine(struct binder *binder, struct plan model, struct bound_query *
         if (!unify_column(binder, construct, column, count, &info) ||
             (compares && !bind_check_ordered(binder, column[0], "an equality operator")))
             return false;
-        collations[c] = info.collation = expr_common_collation(column, count, NULL);
-        if (compares && model.kind != PLAN_APPEND &&
-            !bind_check_deterministic(binder, bind_with_collation(binder, column[0], info.collation), construct))
-            return false;
+        collations[c] = info.collation = expr_result_collation(info.type, column, count);
         for (size_t i = 0; i < count; i++)
             model.exprs.items[i * width + c] = plan_mapper_column(&mappers[i], column[i]);
         add_result_column(binder, &model, info, &out->results);
@@ -131,6 +161,7 @@ bool bind_combine(struct binder *binder, struct plan model, struct bound_query *
     model.inputs = ARENA_ARRAY(binder->arena, struct plan *, count);
     model.input_count = count;
     for (size_t i = 0; i < count; i++) model.inputs[i] = plan_mapper_finish(&mappers[i]);
+    if (compares && model.kind != PLAN_APPEND && !add_compared_keys(binder, &model)) return false;
     out->plan = plan_make(builder, &model, NULL, NULL);
     if (model.kind == PLAN_APPEND && !model.all) out->plan = bind_unique(binder, out->plan, model.produces, collations);
     return !builder->failed;
@@ -238,7 +269,8 @@ static bool bind_order(struct binder *binder, const PgQuery__SelectStmt *syntax,
         if (!bind_target_reference(binder, select, by->node, clause, &expr) ||
             !bind_sort_direction(binder, by, expr, &key))
             return false;
-        if (expr->kind == EXPR_ROW) expr = bind_key(binder, expr, KEY_FOR_ORDER); /* each field has its own collation */
+        /* Each field gets its own key, unless the row must be found in the select list. */
+        if (expr->kind == EXPR_ROW && syntax->n_distinct_clause == 0) expr = bind_key(binder, expr, KEY_FOR_ORDER);
         if (expr == NULL) return false;
         size_t position = out->keys.count;
         add_key(binder, out, key, target_of(binder, select, expr));

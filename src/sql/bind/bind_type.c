@@ -91,6 +91,7 @@ static struct expr *make_cast(struct binder *binder, struct expr *expr, uint32_t
         if (expr->kind == EXPR_ROW && expr->shape->fields != NULL) { /* its fields stay visible to collations */
             model.kind = EXPR_ROW;
             model.number = 0;
+            model.collation = bind_record_collation(binder, expr->shape);
             return expr_make(binder->builder, &model, expr->args, expr->arg_count);
         }
     }
@@ -207,6 +208,48 @@ struct expr *bind_require(struct binder *binder, struct expr *expr, uint32_t typ
 struct expr *bind_known(struct binder *binder, struct expr *expr)
 {
     return expr != NULL && expr->type == TYPE_UNKNOWN ? bind_coerce(binder, expr, TYPE_TEXT, -1, CAST_IMPLICIT) : expr;
+}
+
+/* The domain that an argument binds a polymorphic parameter's element type to: its modifier, or -1 for a plain type. 0 if the
+ * parameter is not polymorphic. A domain over an array is taken as its base type where an array is wanted. */
+static int32_t bound_domain(struct binder *binder, uint32_t parameter, const struct expr *argument)
+{
+    int32_t modifier = modifier_is_domain(argument->typmod) ? argument->typmod : -1;
+    if (parameter == TYPE_ANYARRAY || parameter == TYPE_ANYCOMPATIBLEARRAY) {
+        modifier = modifier_below_domains(&binder->builder->txn->names, modifier);
+        return modifier_is_domain(modifier) ? modifier_of_element(modifier) : -1;
+    }
+    return parameter == TYPE_ANYELEMENT || parameter == TYPE_ANYNONARRAY || parameter == TYPE_ANYCOMPATIBLE ? modifier
+                                                                                                            : 0;
+}
+
+/* These functions only pass on values of their arguments, so a domain that all of those have holds for the result. A user's
+ * function may return anything, and so gives the base type, which is checked when it is stored. */
+int32_t bind_result_domain(struct binder *binder, const struct function *function, struct expr *const *args,
+                           size_t count)
+{
+    if (function == NULL || (function->flags & FUNCTION_ROUTINE) != 0) return -1;
+    bool gives_array = function->result == TYPE_ANYARRAY || function->result == TYPE_ANYCOMPATIBLEARRAY;
+    /* json_populate_record and its kin make new values of their first argument's type. */
+    bool makes_values = function->parameters[0] == TYPE_ANYELEMENT && function->kind != FUNCTION_AGGREGATE &&
+                        function->kind != FUNCTION_WINDOW;
+    if (!gives_array && function->result != TYPE_ANYCOMPATIBLE && (function->result != TYPE_ANYELEMENT || makes_values))
+        return -1;
+    int32_t domain = 0;
+    for (size_t i = 0; i < count && i < FUNCTION_PARAMETERS_MAX; i++) {
+        int32_t own = bound_domain(binder, function->parameters[i], args[i]);
+        if (own != 0) domain = domain == 0 || domain == own ? own : -1;
+    }
+    if (!modifier_is_domain(domain)) return -1;
+    return gives_array ? modifier_of_array(domain) : domain;
+}
+
+struct expr *bind_typed_call(struct binder *binder, enum expr_kind kind, const struct resolved_call *call,
+                             struct expr *const *args, size_t count)
+{
+    struct expr *result = expr_call(binder->builder, kind, call, args, count);
+    if (result != NULL && kind == EXPR_CALL) result->typmod = bind_result_domain(binder, call->function, args, count);
+    return result;
 }
 
 static bool is_row_of_relation(struct binder *binder, uint32_t type)

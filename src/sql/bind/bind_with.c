@@ -124,7 +124,9 @@ static bool bind_recursive(struct binder *binder, struct cte_binding *binding, s
     for (size_t i = 0; i < out->results.count; i++) {
         const struct expr *first = binding->columns.items[i].value, *overall = out->results.items[i].value;
         struct sql_context *context = &binder->builder->context;
-        if (first->type != overall->type || first->typmod != overall->typmod)
+        /* Earlier releases derived other domains for some expressions, and the views that they stored must stay readable. */
+        bool is_excused = (binder->is_stored || binder->view_depth != 0) && modifier_is_domain(first->typmod);
+        if (first->type != overall->type || (first->typmod != overall->typmod && !is_excused))
             return bind_false(binder, binding->syntax->location, "42804",
                               "recursive query \"%s\" column %zu has type %s in non-recursive term but type %s overall",
                               cte->name, i + 1, type_format(context, first->type, first->typmod),

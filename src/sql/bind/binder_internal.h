@@ -172,8 +172,11 @@ struct binder {
     struct variable_source *variables;   /* or NULL */
     const PgQuery__Node *other_notation; /* what bind_notation.c is trying, or NULL */
     bool other_notation_failed;
-    bool is_stored;  /* it binds resolved text */
-    bool names_ctid; /* so far */
+    bool is_stored;                      /* it binds resolved text */
+    bool names_ctid;                     /* so far */
+    bool without_recipes;                /* it binds a part of an index that lacks uses_recipes */
+    const struct record_shape **records; /* see COLLATION_FIRST_RECORD */
+    size_t record_count;
 };
 
 /* A bound SELECT or RETURNING. Each result is a column that the plan gives. */
@@ -236,6 +239,12 @@ struct expr *bind_known(struct binder *binder, struct expr *expr); /* text, if i
 /* Casts all to their common type, in place. */
 bool bind_unify(struct binder *binder, const char *construct, struct expr **exprs, size_t count, uint32_t *out_type,
                 int32_t *out_typmod);
+/* The modifier of a built-in function's result: that of a domain, as in `unnest(array of a domain)`, or -1. */
+int32_t bind_result_domain(struct binder *binder, const struct function *function, struct expr *const *args,
+                           size_t count);
+/* expr_call, with that modifier. */
+struct expr *bind_typed_call(struct binder *binder, enum expr_kind kind, const struct resolved_call *call,
+                             struct expr *const *args, size_t count);
 bool bind_check_ordered(struct binder *binder, const struct expr *expr, const char *operator_kind);
 
 /* ---- bind_name.c ---- */

@@ -16,17 +16,19 @@ struct row_expression {
     size_t column_count; /* of the relation */
 };
 
-/* Whether it prints a value of any type, as `at || '!'` does, with a text that a cast would take from the session. */
-static bool prints_by_session(const struct expr *expr)
+/* Whether it calls a function that is FUNCTION_DECLARED_STABLE, or prints a value of any type, as `at || '!'` does, with a text that
+ * a cast would take from the session. */
+static bool is_stable_in_postgres(const struct expr *expr)
 {
     const struct function *function = expr->function;
+    if (function != NULL && (function->flags & FUNCTION_DECLARED_STABLE) != 0) return true;
     bool prints = function != NULL && function->result == TYPE_TEXT && (function->flags & FUNCTION_ROUTINE) == 0;
     for (size_t i = 0; i < expr->arg_count; i++) {
         if (expr->args[i] == NULL) continue;
         uint32_t parameter = prints && i < FUNCTION_PARAMETERS_MAX ? function->parameters[i] : TYPE_NONE;
         if (((parameter == TYPE_ANYELEMENT || parameter == TYPE_ANYNONARRAY) &&
              !cast_is_immutable(expr->args[i]->type, TYPE_TEXT)) ||
-            prints_by_session(expr->args[i]))
+            is_stable_in_postgres(expr->args[i]))
             return true;
     }
     return false;
@@ -49,9 +51,14 @@ bool row_expression_bind(struct sql_txn *txn, const PgQuery__Node *node, const s
     /* As in PostgreSQL, a part that constants rule out does not keep the whole from being immutable. */
     const struct expr *simple = expr_simplify(&builder, expr);
     result->has_default_style = (simple->flags & (EXPR_STABLE | EXPR_VOLATILE)) == 0;
-    bool immutable = result->has_default_style && !prints_by_session(simple);
-    result->description = (struct row_expression_description){
-        expr->type, expr->typmod, immutable, (expr->flags & EXPR_VOLATILE) != 0, used, name, expr->collation};
+    bool immutable = result->has_default_style && !is_stable_in_postgres(simple);
+    result->description = (struct row_expression_description){expr->type,
+                                                              expr->typmod,
+                                                              immutable,
+                                                              (expr->flags & EXPR_VOLATILE) != 0,
+                                                              used,
+                                                              name,
+                                                              type_is_collatable(expr->type) ? expr->collation : 0};
     result->expr = plan_finish_expr(&builder, expr);
     *out = result;
     return !builder.failed;

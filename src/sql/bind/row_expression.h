@@ -14,6 +14,7 @@ struct row_expression_options {
     const char *column_name;         /* with type, for the error; NULL: the expression is a condition */
     bool of_trigger;                 /* it reads two rows of the relation, old and then new */
     bool is_stored;                  /* row_expression_parse sets it */
+    bool without_recipes;            /* it is a part of an index that lacks uses_recipes */
 };
 
 struct row_expression_description {

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/built_in/built_in.h"
 
+#include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/func/extension.h"
 #include "scalar/func/json_populate.h"
@@ -30,19 +31,46 @@ extern const struct function session_functions[], privilege_functions[], partiti
 /* A function's place in this list gives its number, which is in its oid and in the plans that nodes send each other. NULL
  * keeps the place of the front end's table. */
 static const struct function *tables[] = {
-    comparison_functions,    arithmetic_functions,     aggregate_functions,
-    statistics_functions,    math_functions,           numeric_math_functions,
-    text_functions,          binary_functions,         pattern_functions,
-    datetime_functions,      datetime_field_functions, array_functions,
-    json_read_functions,     json_build_functions,     datetime_format_functions,
-    number_format_functions, misc_functions,           cast_functions,
-    system_functions,        session_functions,        NULL,
-    time_window_functions,   privilege_functions,      partition_functions,
-    policy_functions,        collated_functions,       unicode_pattern_functions,
-    json_populate_functions, range_functions,          bit_functions,
-    text_search_functions,   json_path_functions,      default_search_functions,
-    network_functions,       operator_name_functions,  part_functions,
-    unicode_text_functions,  spreading_functions,      row_functions,
+    comparison_functions,
+    arithmetic_functions,
+    aggregate_functions,
+    statistics_functions,
+    math_functions,
+    numeric_math_functions,
+    text_functions,
+    binary_functions,
+    pattern_functions,
+    datetime_functions,
+    datetime_field_functions,
+    array_functions,
+    json_read_functions,
+    json_build_functions,
+    datetime_format_functions,
+    number_format_functions,
+    misc_functions,
+    cast_functions,
+    system_functions,
+    session_functions,
+    NULL,
+    time_window_functions,
+    privilege_functions,
+    partition_functions,
+    policy_functions,
+    collated_functions,
+    keyed_functions,
+    unicode_pattern_functions,
+    json_populate_functions,
+    range_functions,
+    bit_functions,
+    text_search_functions,
+    json_path_functions,
+    default_search_functions,
+    network_functions,
+    operator_name_functions,
+    part_functions,
+    unicode_text_functions,
+    spreading_functions,
+    row_functions,
 };
 
 static const struct extension extensions[] = {

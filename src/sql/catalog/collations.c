@@ -19,8 +19,11 @@
 
 #include "base/cluster_version.h"
 #include "router/gate/gate.h"
+#include "scalar/expr/builder.h"
+#include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
+#include "scalar/value/type_io.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/txn.h"
 
@@ -185,6 +188,75 @@ struct collation_rules collation_rules(struct sql_txn *txn, struct arena *arena,
     if (!sorts_by_bytes(is->collate))
         rules.order = arena_string(arena, bytes_of(is->collate, strcspn(is->collate, ".")));
     return rules;
+}
+
+bool collation_recipe_of_fields(struct sql_context *context, const char *const *fields, size_t count, const char **out)
+{
+    enum { RECIPE_BYTES_MAX = 1 << 16 };
+    struct buf recipe = {0};
+    while (count > 0 && fields[count - 1] == NULL) count--;
+    buf_put_u8(&recipe, RECIPE_FIELDS);
+    for (size_t i = 0; i < count && recipe.n <= RECIPE_BYTES_MAX; i++) {
+        if (fields[i] != NULL) buf_put_bytes(&recipe, bytes_str(fields[i]));
+        else buf_put_u8(&recipe, RECIPE_PLAIN);
+    }
+    buf_put_u8(&recipe, RECIPE_END);
+    bool fits = recipe.n <= RECIPE_BYTES_MAX;
+    *out = count != 0 && fits ? arena_string(context->arena, buf_view(&recipe)) : NULL;
+    buf_deinit(&recipe);
+    return fits || sql_fail(context->error, "54000", "a record has too many fields with collations to be compared");
+}
+
+static bool recipe_of_composite(struct sql_context *context, uint32_t type, enum key_use use, const char **out)
+{
+    const struct relation *row = schema_object(&context->txn->names, type_object(type));
+    size_t count = row != NULL ? row->column_count : 0;
+    const char **fields = ARENA_ARRAY(context->arena, const char *, count);
+    if (!sql_check_stack(context->error) || !sql_work(context, 100 * count) ||
+        !arena_check(context->arena, 0, context->error))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!collation_recipe(context, row->columns[i].type, row->columns[i].collation, use, &fields[i])) return false;
+    return collation_recipe_of_fields(context, fields, count, out);
+}
+
+bool collation_recipe(struct sql_context *context, uint32_t type, uint32_t collation, enum key_use use,
+                      const char **out)
+{
+    const char *locale = NULL;
+    struct collation_rules rules = {0};
+    if (type_is_array(type)) type = type_element(type);
+    if (type_is_composite(type)) return recipe_of_composite(context, type, use, out);
+    if (type == TYPE_RECORD || type_category(type) == 'S') {
+        if (collation != 0 || use == KEY_FOR_ORDER) rules = collation_rules(context->txn, context->arena, collation);
+        if (use == KEY_FOR_ORDER || (rules.nondeterministic && (type != TYPE_CITEXT || use == KEY_FOR_INDEX)))
+            locale = rules.order;
+    }
+    if (use == KEY_FOR_ORDER && type_sorts_by_key(type)) locale = "";
+    else if (locale != NULL && locale[0] == '\0') locale = "und"; /* both name ICU's root */
+    *out = locale == NULL ? NULL
+                          : arena_printf(context->arena, "%c%zu:%s",
+                                         rules.nondeterministic ? RECIPE_EQUAL : RECIPE_ORDER, strlen(locale), locale);
+    return true;
+}
+
+bool collation_sort_locale(struct sql_context *context, uint32_t type, uint32_t collation, const char **out)
+{
+    if (!collation_recipe(context, type, collation, KEY_FOR_INDEX, out)) return false;
+    if (*out != NULL && type_category(type) == 'S' && type != TYPE_CITEXT)
+        *out = collation_rules(context->txn, context->arena, collation).order;
+    return true;
+}
+
+bool index_key_has_recipe(const struct index_key *key)
+{
+    if (key->sort_locale == NULL) return false;
+    return key->type == TYPE_CITEXT ? key->sort_locale[0] == RECIPE_EQUAL : type_category(key->type) != 'S';
+}
+
+uint32_t index_key_stored_type(const struct index_key *key)
+{
+    return index_key_has_recipe(key) ? collated_key_type(key->type) : key->type;
 }
 
 static bool check_library_locale(const char *locale, struct sql_error *err)

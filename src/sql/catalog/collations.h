@@ -9,6 +9,8 @@
 
 #include "sql/catalog/schema.h"
 
+struct sql_context;
+
 enum {
     COLLATION_DEFAULT = 100,
     COLLATION_C = 950,
@@ -38,6 +40,26 @@ extern const struct collation_definition usual_locale;
 /* False if there is none. Its texts lie in the arena or in the session's view. */
 bool collation_describe(struct sql_txn *txn, struct arena *arena, uint32_t oid, struct collation *out);
 struct collation_rules collation_rules(struct sql_txn *txn, struct arena *arena, uint32_t oid);
+
+enum key_use {
+    KEY_FOR_EQUALITY,
+    KEY_FOR_ORDER,
+    KEY_FOR_INDEX, /* as for equality, but citext follows a nondeterministic collation, which its `=` does not */
+};
+
+/* How a value of this type must be keyed (func/collated_key.h). *out is NULL if it compares rightly as it is. The fields of a
+ * composite type have their own collations; those of a record are taken to have this one. */
+bool collation_recipe(struct sql_context *context, uint32_t type, uint32_t collation, enum key_use use,
+                      const char **out);
+/* The recipe of a record from those of its fields, each of which may be NULL, as the result may. */
+bool collation_recipe_of_fields(struct sql_context *context, const char *const *fields, size_t count, const char **out);
+/* As collation_recipe, for the key of an index. It gives a bare locale for text, as index_key.sort_locale has it. */
+bool collation_sort_locale(struct sql_context *context, uint32_t type, uint32_t collation, const char **out);
+/* Whether the key's sort_locale is a recipe. One of citext may be a bare locale, if an earlier release has made the index. */
+bool index_key_has_recipe(const struct index_key *key);
+/* The type of the values that the entries of an index hold for this key. */
+uint32_t index_key_stored_type(const struct index_key *key);
+
 /* By search_path if `schema` is NULL. 0 if there is none. */
 uint32_t collation_find(struct sql_names *names, const char *schema, const char *name);
 /* The oid of the built-in collation for ICU's locale "de_AT"; 0 if it has none. */

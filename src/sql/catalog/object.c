@@ -584,6 +584,18 @@ static void transfer_view_outputs(struct transfer *transfer, struct relation *vi
     NUMBER(sinks->files_interval_us);
 }
 
+static bool has_recipes(const struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++)
+        if (object->indexes[i].uses_recipes) return true;
+    return false;
+}
+
+static void transfer_recipes(struct transfer *transfer, struct relation *object)
+{
+    for (size_t i = 0; i < object->index_count; i++) NUMBER(object->indexes[i].uses_recipes);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -611,6 +623,7 @@ static const struct section {
     {'s', has_shown_settings, transfer_shown_settings},
     {'K', has_view_outputs, transfer_view_outputs},
     {'Q', has_spread_rows, transfer_spread_rows},
+    {'L', has_recipes, transfer_recipes},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)

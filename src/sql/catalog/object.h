@@ -16,6 +16,7 @@ struct relation_cache {
     size_t references;
     struct arena arena;
     const struct table_expressions *expressions; /* bound by storage at their first use, in `arena` */
+    const struct rules *domain_rules;            /* likewise: those that a writer tests */
     const char *quoted_name; /* of an enum, once it was asked for: with its schema, which takes so many bytes */
     size_t quoted_schema_bytes;
     const void *type_definition; /* of a domain or a type of rows: what sql/bind/user_types.c has bound, in `arena` */

@@ -66,7 +66,7 @@ const struct relation *partition_for_row(struct sql_names *names, const struct r
 
 static bool same_text(const char *a, const char *b) { return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0; }
 
-static bool indexes_alike(const struct index *a, const struct index *b)
+bool partition_indexes_alike(const struct index *a, const struct index *b)
 {
     bool alike = a->key_count == b->key_count && a->primary == b->primary && a->unique == b->unique &&
                  a->method == b->method && a->nulls_not_distinct == b->nulls_not_distinct &&
@@ -75,7 +75,7 @@ static bool indexes_alike(const struct index *a, const struct index *b)
         const struct index_key *x = &a->keys[i], *y = &b->keys[i];
         alike = x->column == y->column && x->descending == y->descending && x->nulls_first == y->nulls_first &&
                 x->collation == y->collation && same_text(x->expression_sql, y->expression_sql) &&
-                same_text(x->operator_class, y->operator_class);
+                same_text(x->operator_class, y->operator_class) && same_text(x->sort_locale, y->sort_locale);
     }
     return alike;
 }
@@ -83,7 +83,7 @@ static bool indexes_alike(const struct index *a, const struct index *b)
 const struct index *partition_index(const struct relation *partition, const struct index *of_parent)
 {
     for (size_t i = 0; i < partition->index_count; i++)
-        if (partition->indexes[i].valid && indexes_alike(&partition->indexes[i], of_parent))
+        if (partition->indexes[i].valid && partition_indexes_alike(&partition->indexes[i], of_parent))
             return &partition->indexes[i];
     return NULL;
 }

@@ -79,6 +79,7 @@ const struct relation *partition_for_row(struct sql_names *names, const struct r
 
 /* What stands for a parent's index or constraint in its partition: the first that is defined alike. NULL if there is none. */
 const struct index *partition_index(const struct relation *partition, const struct index *of_parent);
+bool partition_indexes_alike(const struct index *a, const struct index *b);
 const struct constraint *partition_constraint(const struct relation *partition, const struct relation *parent,
                                               const struct constraint *of_parent);
 /* The other way round: NULL if the table is no partition, or this is its own. */

@@ -4,6 +4,7 @@
 
 #include "scalar/value/range.h"
 #include "sql/catalog/txn.h"
+#include "sql/catalog/user_types.h"
 
 enum form { NOT_POLYMORPHIC, ELEMENT, ARRAY, RANGE, MULTIRANGE };
 
@@ -75,6 +76,7 @@ const struct function_column *routine_result_columns(struct sql_names *names, co
         if (!parameter_is_output(parameter)) continue;
         columns[count].name = *parameter->name != 0 ? arena_strdup(arena, parameter->name)
                                                     : arena_printf(arena, "column%zu", count + 1);
+        columns[count].collation = domain_collation(names, parameter->domain);
         columns[count++].type = routine_actual_type(routine, parameter->type, argument_types);
     }
     return count > (routine->is_procedure ? 0 : 1) ? columns : NULL;

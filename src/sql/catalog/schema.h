@@ -74,7 +74,8 @@ struct index_key {
     bool descending, nulls_first;
     const char *operator_class; /* as the user named it, or NULL. In a B-tree it changes nothing */
     uint32_t collation;         /* as COLLATE named it, or 0 */
-    /* Not NULL: the collation calls different texts equal, so the entries hold the sort keys of this ICU locale. */
+    /* Not NULL: a collation calls different values equal, so the entries hold sort keys. For text this is their ICU locale, and
+     * for other types their recipe (collations.h). */
     const char *sort_locale;
     uint32_t sort_key_version; /* of the ICU that made them, or 0 */
 };
@@ -113,6 +114,7 @@ struct index {
     bool inverted;            /* it has an entry for each term of each key */
     bool clustered;           /* only shown */
     bool stores_included; /* its entries hold the INCLUDE columns; one made below cluster version 3 only lists them */
+    bool uses_recipes;    /* its predicate and expressions follow the collations inside a value (bind_collation.c) */
 };
 
 /* The operator class of a first key that makes the index hold each element of an array (storage/upkeep.c). */

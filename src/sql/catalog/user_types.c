@@ -80,11 +80,16 @@ const struct relation *schema_domain(struct sql_names *names, int32_t modifier)
     return object != NULL && object->kind == OBJECT_DOMAIN ? object : NULL;
 }
 
-int32_t base_modifier(struct sql_names *names, int32_t modifier)
+int32_t modifier_below_domains(struct sql_names *names, int32_t modifier)
 {
     for (const struct relation *domain; (domain = schema_domain(names, modifier)) != NULL;)
         modifier = domain->columns[0].typmod;
-    return modifier_declared(modifier);
+    return modifier;
+}
+
+int32_t base_modifier(struct sql_names *names, int32_t modifier)
+{
+    return modifier_declared(modifier_below_domains(names, modifier));
 }
 
 bool column_has_type_of(const struct column *column, const struct relation *object)
@@ -104,6 +109,6 @@ const char *column_default_sql(struct sql_names *names, const struct column *col
 
 uint32_t domain_collation(struct sql_names *names, int32_t modifier)
 {
-    const struct relation *domain = schema_domain(names, modifier);
+    const struct relation *domain = schema_domain(names, modifier % 2 != 0 ? modifier_of_element(modifier) : modifier);
     return domain != NULL ? domain->columns[0].collation : 0;
 }

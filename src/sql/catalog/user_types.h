@@ -24,8 +24,10 @@ struct type_use type_use_of(struct sql_names *names, uint32_t declared);
 bool type_identity(struct sql_names *names, uint32_t declared, uint32_t *out_namespace, const char **out_name);
 /* NULL unless the modifier stands for a domain, and not for an array of one. */
 const struct relation *schema_domain(struct sql_names *names, int32_t modifier);
-uint32_t domain_collation(struct sql_names *names, int32_t modifier); /* 0 also if the modifier is no domain */
-/* The modifier of the type that lies below all domains. */
+/* Of a domain, or of an array of one. 0 for any other modifier. */
+uint32_t domain_collation(struct sql_names *names, int32_t modifier);
+/* The modifier of the type that lies below all domains. It may be that of an array of a domain, which base_modifier gives as -1. */
+int32_t modifier_below_domains(struct sql_names *names, int32_t modifier);
 int32_t base_modifier(struct sql_names *names, int32_t modifier);
 
 static inline bool object_has_row_type(const struct relation *object)

@@ -133,6 +133,7 @@ static struct flow_call compile_call(struct compiler *c, const struct plan_call 
                                  .result_count = call->result_count,
                                  .distinct = call->distinct};
     check_function(c, call->resolved.function);
+    if (call->distinct_by_keys) refuse(c, "DISTINCT with a nondeterministic collation in this aggregate", NULL);
     note_number(c, call->distinct);
     *columns = with_columns_of(c, *columns, call->args);
     if (call->filter == NULL) return compiled;
@@ -589,6 +590,7 @@ static struct flow_operator *compile_sets(struct compiler *c, const struct plan 
     struct flow_operator *inputs[2];
     struct column_list renamed[2] = {0};
     size_t width = plan->produces.count;
+    if (plan->compared.count != 0) return refuse(c, "INTERSECT or EXCEPT with a nondeterministic collation", NULL);
     c->needs_version_3 = true;
     note_number(c, (uint64_t)plan->kind << 1 | plan->all);
     note_columns(c, plan->produces.ids, width);

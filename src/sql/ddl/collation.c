@@ -6,8 +6,9 @@
 
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
-#include "sql/catalog/collations.h"
+#include "sql/catalog/partitions.h"
 #include "sql/ddl/owners.h"
+#include "sql/storage/row.h"
 
 static bool find_any(struct ddl *ddl, PgQuery__Node *const *names, size_t count, uint32_t *out)
 {
@@ -65,33 +66,71 @@ bool column_take_collation(struct ddl *ddl, struct column *column, uint32_t coll
     return use_collation(ddl, &column->collation);
 }
 
-bool collation_is_nondeterministic(struct ddl *ddl, uint32_t collation)
+bool collation_find_recipe(struct ddl *ddl, uint32_t type, uint32_t collation, enum key_use use, const char **out)
 {
-    return collation != 0 && collation_rules(ddl->txn, ddl->arena, collation).nondeterministic;
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    return collation_recipe(&context, type, collation, use, out);
+}
+
+bool ddl_has_collated_keys(const struct ddl *ddl) { return ddl_cluster_version(ddl) >= FEATURE_COLLATED_KEYS; }
+
+/* Rows are routed by the bytes of such a column. An earlier release may have taken one whose fields have collations. */
+static bool is_partition_key(const struct relation *table, const struct index_key *key)
+{
+    for (size_t i = 0; key->column >= 0 && i < table->placement.key_count; i++)
+        if (table->placement.key_numbers[i] == table->columns[key->column].number) return true;
+    for (size_t i = 0; key->column >= 0 && relation_is_partitioned(table) && i < table->partitioning->key_count; i++)
+        if (partition_key_column(table, i) == key->column) return true;
+    return false;
+}
+
+static bool choose_sort_key(struct ddl *ddl, struct relation *table, const struct index *index, struct index_key *key)
+{
+    struct sql_context context = sql_txn_local_context(ddl->txn, ddl->arena, ddl->err);
+    const char *locale;
+    uint32_t collation;
+    if (!index_key_collation(ddl->txn, table, key, ddl->arena, &collation, ddl->err) ||
+        !collation_sort_locale(&context, key->type, collation, &locale))
+        return false;
+    bool of_fields = !type_is_collatable(key->type);
+    if (of_fields && (index->inverted || !ddl_has_collated_keys(ddl) || is_partition_key(table, key))) locale = NULL;
+    if (locale != NULL && (index->inverted || (type_is_array(key->type) && !ddl_has_collated_keys(ddl))))
+        return sql_unsupported(ddl->err, "a nondeterministic collation in this kind of index");
+    if (locale != NULL && !ddl_has_collated_keys(ddl)) locale = collation_rules(ddl->txn, ddl->arena, collation).order;
+    key->sort_locale = object_text(table, locale);
+    key->sort_key_version = locale != NULL ? collator_version() : 0;
+    return true;
 }
 
 bool index_choose_sort_keys(struct ddl *ddl, struct relation *table, struct index *index)
 {
+    bool computes = index->predicate_sql != NULL;
     for (struct index_key *key = index->keys; key < index->keys + index->key_count; key++) {
-        uint32_t collation = key->collation;
-        const struct row_expression *expression;
-        struct row_expression_options options = {.relation = table, .clause = "index expressions"};
-        if (collation == 0 && key->column >= 0) {
-            collation = table->columns[key->column].collation;
-        } else if (collation == 0 && type_is_collatable(key->type)) {
-            if (!row_expression_parse(ddl->txn, key->expression_sql, &options, ddl->arena, &expression, ddl->err))
-                return false;
-            collation = row_expression_describe(expression)->collation;
-        }
-        if (collation == COLLATION_UNDECIDED || collation == COLLATION_MISMATCH)
-            return sql_fail(ddl->err, "42P22", "could not determine which collation to use for index expression");
-        bool keyed = collation_is_nondeterministic(ddl, collation);
-        if (keyed && (type_is_array(key->type) || index->inverted))
-            return sql_unsupported(ddl->err, "a nondeterministic collation in this kind of index");
-        key->sort_locale = keyed ? object_text(table, collation_rules(ddl->txn, ddl->arena, collation).order) : NULL;
-        key->sort_key_version = keyed ? collator_version() : 0;
+        computes |= key->column < 0;
+        if (!choose_sort_key(ddl, table, index, key)) return false;
     }
+    index->uses_recipes = computes && ddl_has_collated_keys(ddl);
     return true;
+}
+
+void index_keep_sort_keys(struct relation *table, struct index *index)
+{
+    for (struct index_key *key = index->keys; key < index->keys + index->key_count; key++) {
+        key->sort_locale = object_text(table, key->sort_locale);
+        key->sort_key_version = key->sort_locale != NULL ? collator_version() : 0;
+    }
+}
+
+bool index_prepare_sort_keys(struct ddl *ddl, struct relation *table, struct index *index)
+{
+    const struct relation *parent = partition_parent(&ddl->txn->names, table);
+    for (size_t i = 0; parent != NULL && i < parent->index_count; i++) {
+        if (!partition_indexes_alike(index, &parent->indexes[i])) continue;
+        index->uses_recipes = parent->indexes[i].uses_recipes;
+        index_keep_sort_keys(table, index);
+        return true;
+    }
+    return index_choose_sort_keys(ddl, table, index);
 }
 
 /* ---- definitions ---- */

@@ -3,6 +3,7 @@
 #ifndef CAIRN_SQL_DDL_COLLATION_H
 #define CAIRN_SQL_DDL_COLLATION_H
 
+#include "sql/catalog/collations.h"
 #include "sql/ddl/ddl_internal.h"
 
 bool create_collation(struct ddl *ddl, const PgQuery__DefineStmt *node);
@@ -12,9 +13,14 @@ bool ddl_find_collation(struct ddl *ddl, const PgQuery__List *names, bool missin
 bool ddl_collation_named(struct ddl *ddl, PgQuery__Node *const *names, size_t count, uint32_t type, uint32_t *out);
 /* Gives a column the collation of a query's result. */
 bool column_take_collation(struct ddl *ddl, struct column *column, uint32_t collation);
-bool collation_is_nondeterministic(struct ddl *ddl, uint32_t collation);
+bool collation_find_recipe(struct ddl *ddl, uint32_t type, uint32_t collation, enum key_use use, const char **out);
+bool ddl_has_collated_keys(const struct ddl *ddl); /* FEATURE_COLLATED_KEYS */
 /* Notes in each key of an index that is about to be filled whether its entries hold sort keys. */
 bool index_choose_sort_keys(struct ddl *ddl, struct relation *table, struct index *index);
+/* The same, but a partition's index stays keyed as its parent's is, since scans of the parent give one key to all partitions. */
+bool index_prepare_sort_keys(struct ddl *ddl, struct relation *table, struct index *index);
+/* Only notes the version of ICU. */
+void index_keep_sort_keys(struct relation *table, struct index *index);
 
 bool is_locale_option(const char *name);
 /* Reads the options of CREATE DATABASE. `collate` stays NULL if the database is to store no locale. */

@@ -139,6 +139,22 @@ static bool add_key(struct ddl *ddl, struct relation *table, struct constraint *
 
 static bool is_integer(uint32_t type) { return type == TYPE_INT2 || type == TYPE_INT4 || type == TYPE_INT8; }
 
+/* The parent's index says which keys are equal. The fields of a composite type have the same collations on both sides. */
+static bool check_collations(struct ddl *ddl, const struct column *from, const struct column *to)
+{
+    const char *of_child, *of_parent;
+    if (!type_is_collatable(to->type)) return true;
+    if (!collation_find_recipe(ddl, from->type, from->collation, KEY_FOR_INDEX, &of_child) ||
+        !collation_find_recipe(ddl, to->type, to->collation, KEY_FOR_INDEX, &of_parent))
+        return false;
+    if (of_child != NULL && (of_parent == NULL || strcmp(of_child, of_parent) != 0))
+        return sql_unsupported(ddl->err,
+                               "a foreign key with a nondeterministic collation that the referenced column lacks");
+    return of_parent == NULL || ddl_has_collated_keys(ddl) ||
+           sql_fail(ddl->err, "0A000",
+                    "a nondeterministic collation in a foreign key: not until all nodes are upgraded");
+}
+
 bool foreign_check_types(struct ddl *ddl, const struct relation *table, const struct constraint *foreign)
 {
     const struct relation *parent = foreign->parent_oid == table->oid ? table : ddl_object(ddl, foreign->parent_oid);
@@ -146,8 +162,7 @@ bool foreign_check_types(struct ddl *ddl, const struct relation *table, const st
     for (size_t i = 0; i < foreign->column_count; i++) {
         const struct column *from = &table->columns[foreign->columns[i]],
                             *to = &parent->columns[relation_column_by_number(parent, foreign->parent_numbers[i])];
-        if (collation_is_nondeterministic(ddl, from->collation) || collation_is_nondeterministic(ddl, to->collation))
-            return sql_unsupported(ddl->err, "a foreign key on a column with a nondeterministic collation");
+        if (!check_collations(ddl, from, to)) return false;
         if (from->type == to->type || (is_integer(from->type) && is_integer(to->type)) ||
             cast_allowed(from->type, to->type, CAST_IMPLICIT))
             continue;

@@ -12,6 +12,7 @@
 #include "sql/ddl/regional_ddl.h"
 #include "sql/ddl/tuning.h"
 #include "sql/ddl/types.h"
+#include "sql/storage/row_change.h"
 
 #define CONSTRAINT_TYPE(kind) PG_QUERY__CONSTR_TYPE__CONSTR_##kind
 
@@ -413,6 +414,7 @@ bool table_fill(struct ddl *ddl, const struct relation *table, struct inner_quer
     const struct value *row;
     struct table_writer *writer;
     if (!callbacks->inner_start(query, ddl->err) || !table_writer_open(txn, table, &writer, ddl->err)) return false;
+    table_writer_skip(writer, ROW_STEP_NULLS_OF_DOMAINS);
     txn->storage->streaming = true;
     progress_begin(txn, PROGRESS_FILL, table, NULL);
     storage_offer_load(txn, table, NULL, LOAD_INTO_NEW);

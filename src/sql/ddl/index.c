@@ -106,7 +106,7 @@ bool index_build(struct ddl *ddl, const struct relation *table, const struct ind
 /* The rows are ordered by the primary key, so a table that gets one is rewritten. */
 bool index_finish(struct ddl *ddl, struct relation *table)
 {
-    if (!index_choose_sort_keys(ddl, table, &table->indexes[table->index_count - 1])) return false;
+    if (!index_prepare_sort_keys(ddl, table, &table->indexes[table->index_count - 1])) return false;
     struct index index = table->indexes[table->index_count - 1];
     bool has_rows = table->oid != ddl->empty_table;
     if (!index.primary)
@@ -255,7 +255,7 @@ static bool create_online(struct ddl *ddl, struct relation *table, struct index 
 {
     uint32_t oid = index->oid;
     index->valid = false;
-    return index_choose_sort_keys(ddl, table, index) && ddl_store(ddl, table) && sql_txn_restart(ddl->txn, ddl->err) &&
+    return index_prepare_sort_keys(ddl, table, index) && ddl_store(ddl, table) && sql_txn_restart(ddl->txn, ddl->err) &&
            index_fill_online(ddl, oid) && ddl_commit_step(ddl, mark_valid, &oid);
 }
 

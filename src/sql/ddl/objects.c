@@ -134,6 +134,29 @@ bool view_set_dependencies(struct ddl *ddl, struct relation *view, const struct 
     return true;
 }
 
+/* An earlier release has derived other domains for some expressions. So the new columns are compared with those that the old query
+ * has today. */
+static bool renew_domains(struct ddl *ddl, struct relation *view, const struct query_description *wanted)
+{
+    bool differs = false;
+    for (size_t i = 0; i < MIN(view->column_count, wanted->column_count); i++) {
+        int32_t kept = view->columns[i].typmod, given = wanted->columns[i].typmod;
+        differs |= kept != given && (modifier_is_domain(kept) || modifier_is_domain(given));
+    }
+    PgQuery__ParseResult *tree;
+    struct query *query;
+    if (!differs) return true;
+    if (!sql_parse(bytes_str(view->view_sql), ddl->arena, &tree, ddl->err) ||
+        !query_prepare(ddl->txn, tree->stmts[0]->stmt,
+                       &(struct query_options){.no_parameters = true, .describe_only = true}, &query, ddl->err))
+        return false;
+    const struct query_description *today = query_describe(query);
+    for (size_t i = 0; i < MIN(view->column_count, today->column_count); i++)
+        if (view->columns[i].type == today->columns[i].type) view->columns[i].typmod = today->columns[i].typmod;
+    query_unref(query);
+    return true;
+}
+
 static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const struct query_description *description,
                         const char *text)
 {
@@ -150,7 +173,7 @@ static bool define_view(struct ddl *ddl, const PgQuery__ViewStmt *node, const st
     if (!ddl_check_owner(ddl, old)) return false;
     struct relation *view = old != NULL ? ddl_edit(ddl, old->oid)
                                         : ddl_new(ddl, OBJECT_VIEW, namespace_oid, name.relname);
-    if (view == NULL) return false;
+    if (view == NULL || !renew_domains(ddl, view, description)) return false;
     view->view_sql = object_text(view, text);
     view->view_options = node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__LOCAL_CHECK_OPTION ? VIEW_CHECK_LOCAL
                          : node->with_check_option == PG_QUERY__VIEW_CHECK_OPTION__CASCADED_CHECK_OPTION

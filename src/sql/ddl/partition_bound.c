@@ -4,7 +4,7 @@
 
 #include "scalar/value/scalar.h"
 #include "scalar/value/type_io.h"
-#include "sql/catalog/collations.h"
+#include "sql/ddl/collation.h"
 #include "sql/ddl/partition_ddl.h"
 
 static struct partitioning *partitioning_of(struct relation *table)
@@ -16,11 +16,11 @@ static struct partitioning *partitioning_of(struct relation *table)
 /* Keys are compared as bytes. */
 static bool check_collation(struct ddl *ddl, const struct relation *table, uint32_t type, uint32_t collation)
 {
-    struct collation_rules rules = collation_rules(ddl->txn, ddl->arena,
-                                                   collation != 0 ? collation : COLLATION_DEFAULT);
-    bool differs = rules.nondeterministic || (rules.order != NULL && table->partitioning->strategy == BY_RANGE);
-    return !type_is_collatable(type) || !differs ||
-           sql_unsupported(ddl->err, "a key with this collation in PARTITION BY");
+    const char *recipe;
+    enum key_use use = table->partitioning->strategy == BY_RANGE && !type_sorts_by_key(type) ? KEY_FOR_ORDER
+                                                                                             : KEY_FOR_INDEX;
+    return collation_find_recipe(ddl, type, collation, use, &recipe) &&
+           (recipe == NULL || sql_unsupported(ddl->err, "a key with this collation in PARTITION BY"));
 }
 
 static bool check_stored(struct ddl *ddl, const struct column *column)

@@ -9,6 +9,7 @@
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/owners.h"
+#include "sql/ddl/prove.h"
 #include "sql/ddl/regional_ddl.h"
 #include "table/definition.h"
 
@@ -96,6 +97,19 @@ static bool check_local(struct ddl *ddl, const struct relation *table, const str
     return true;
 }
 
+/* Rows are placed by the bytes of their key. A composite key that an earlier release has accepted stays as it is. */
+static bool check_collation(struct ddl *ddl, const struct relation *table, const struct column *column)
+{
+    const struct relation *original = prove_original(ddl, table->oid);
+    const char *recipe;
+    for (size_t i = 0; original != NULL && !type_is_collatable(column->type) && i < original->placement.key_count; i++)
+        if (original->placement.key_numbers[i] == column->number &&
+            original->columns[relation_column_by_number(original, column->number)].type == column->type)
+            return true;
+    return collation_find_recipe(ddl, column->type, column->collation, KEY_FOR_INDEX, &recipe) &&
+           (recipe == NULL || sql_unsupported(ddl->err, "a partition key with a nondeterministic collation"));
+}
+
 bool placement_check(struct ddl *ddl, const struct relation *table)
 {
     const struct placement *placement = &table->placement;
@@ -103,8 +117,7 @@ bool placement_check(struct ddl *ddl, const struct relation *table)
     for (size_t i = 0; i < placement->key_count; i++) {
         int column = relation_column_by_number(table, placement->key_numbers[i]);
         if (column < 0) return sql_fail(ddl->err, "42P16", "cannot drop a column of the partition key");
-        if (collation_is_nondeterministic(ddl, table->columns[column].collation))
-            return sql_unsupported(ddl->err, "a partition key with a nondeterministic collation");
+        if (!check_collation(ddl, table, &table->columns[column])) return false;
         size_t at = 0, count = primary != NULL ? primary->key_count : 0;
         while (at < count && primary->keys[at].column != column) at++;
         if (placement->kind == PLACED_BY_RANGE && (at == count || at != i))

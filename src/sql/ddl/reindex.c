@@ -41,8 +41,9 @@ static bool rebuild_locked(struct ddl *ddl, void *ctx)
     if (table == NULL) return false;
     for (struct index *index = table->indexes; index < table->indexes + table->index_count; index++) {
         if (!is_chosen(index, rebuild->index_oid)) continue;
-        if (!catalog_new_oid(ddl->txn, &index->storage_id, ddl->err) || !index_choose_sort_keys(ddl, table, index))
-            return false;
+        if (!catalog_new_oid(ddl->txn, &index->storage_id, ddl->err)) return false;
+        if (relation_is_partitioned(table)) index_keep_sort_keys(table, index);
+        else if (!index_prepare_sort_keys(ddl, table, index)) return false;
         index_choose_included(ddl, index);
         index->valid = true;
     }

@@ -132,6 +132,7 @@ static void transfer_call(struct transfer *transfer, const struct plan *plan, st
     transfer_expr(transfer, &call->filter);
     NUMBER(call->argument_count);
     NUMBER(call->distinct);
+    NUMBER(call->distinct_by_keys);
     NUMBER(call->result_count);
     NUMBER(call->resolved.result_type);
     transfer_function(transfer, &call->resolved.function, (const uint32_t **)&call->resolved.argument_types,

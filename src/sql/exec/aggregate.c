@@ -34,14 +34,17 @@ struct aggregate_state {
     bool has_input_left; /* of a first phase that gives its groups early */
 };
 
+/* Otherwise equal rows of a DISTINCT are left out after they are sorted. */
+static bool hashes_distinct(const struct plan_call *call) { return call->distinct && !call->distinct_by_keys; }
+
 /* The rows of a group come in the order of the call, and with DISTINCT equal ones come together. */
 static void set_up_collecting(struct exec_operator *op, struct running_aggregate *aggregate)
 {
     const struct plan_call *call = aggregate->plan;
     size_t sort_count = call->args.count - call->argument_count,
-           distinct_count = call->distinct ? call->argument_count : 0;
+           distinct_count = hashes_distinct(call) ? call->argument_count : 0;
     struct row_table *table = row_table_new(op->execution, 1 + call->args.count,
-                                            call->distinct ? 1 + distinct_count : 0);
+                                            hashes_distinct(call) ? 1 + distinct_count : 0);
     struct row_order *order = ARENA_ARRAY(op->execution->arena, struct row_order, 1 + sort_count + distinct_count);
     table->memory_kind = MEMORY_SPILLABLE;
     for (size_t k = 0; k < table->index.key_count; k++)
@@ -171,7 +174,7 @@ static bool step_each(struct aggregate_state *state, struct running_aggregate *a
             uint32_t group = groups->numbers[set * groups->count + (selected != NULL ? selected[r] : r)];
             row[0] = value_int(group);
             if (group == NO_ROW) continue;
-            if (call->distinct) row_table_intern(collected, row, &added);
+            if (hashes_distinct(call)) row_table_intern(collected, row, &added);
             else if (collected != NULL) row_table_add(collected, row, 0);
             else if (!step(state, aggregate, group, row + 1)) return false;
         }
@@ -255,7 +258,8 @@ static bool take_collected(struct aggregate_state *state, struct running_aggrega
         const struct value *row = r < sorter->table->count ? sorter->table->rows[r] : NULL;
         if (spilled) ok = row_sorter_next(sorter, &row);
         if (!ok || row == NULL) break;
-        bool skipped = spilled && call->distinct && repeats(sorter, row, &last, &last_arena);
+        bool skipped = call->distinct && (spilled || call->distinct_by_keys) &&
+                       repeats(sorter, row, &last, &last_arena);
         ok = (skipped || step(state, aggregate, (uint32_t)row[0].i, row + 1)) && evaluator_work(exec_evaluator(op), 1);
         if (r % BATCH_ROWS != BATCH_ROWS - 1) continue;
         arena_reset(&op->scratch);

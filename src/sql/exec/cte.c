@@ -82,8 +82,10 @@ static bool recurse_start(struct exec_operator *op)
     if (state->seen == NULL) {
         state->last_round = row_table_new(op->execution, width, 0);
         state->this_round = row_table_new(op->execution, width, 0);
-        state->seen = row_table_new(op->execution, width, width);
-        for (size_t c = 0; c < width; c++) row_table_set_key(state->seen, c, op->plan->exprs.items[c]->type);
+        size_t count = plan_compared_count(op->plan);
+        state->seen = row_table_new(op->execution, count, count);
+        for (size_t k = 0; k < count; k++)
+            row_table_set_key(state->seen, k, op->plan->exprs.items[plan_compared_at(op->plan, k)]->type);
     }
     row_table_clear(state->last_round);
     row_table_clear(state->this_round);
@@ -108,6 +110,7 @@ static bool recurse_next(struct exec_operator *op, size_t wanted, struct batch *
     struct recurse_state *state = (struct recurse_state *)op;
     const struct plan *plan = op->plan;
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, plan->width);
+    struct value *keys = ARENA_ARRAY(&op->scratch, struct value, plan->width);
     while (out->count == 0) {
         struct batch in;
         exec_evaluator(op)->outer[plan->cte->round_column] = value_int(state->round);
@@ -124,7 +127,9 @@ static bool recurse_next(struct exec_operator *op, size_t wanted, struct batch *
             bool added = true;
             for (size_t c = 0; c < plan->width; c++)
                 row[c] = in.columns[plan->exprs.items[state->input * plan->width + c]->slot][r];
-            if (!plan->all) row_table_intern(state->seen, row, &added);
+            for (size_t k = 0; !plan->all && k < plan_compared_count(plan); k++)
+                keys[k] = row[plan_compared_at(plan, k)];
+            if (!plan->all) row_table_intern(state->seen, keys, &added);
             if (added) row_table_add(state->this_round, row, 0);
         }
         if (!row_table_check_memory(state->seen) || !row_table_check_memory(state->this_round)) return false;

@@ -68,6 +68,7 @@ static bool modify_start(struct exec_operator *op)
     state->check_option = (struct plan_condition){{require_of_row}, state, target->check_option};
     state->judged = (struct batch){ARENA_ARRAY(op->execution->arena, const struct value *, plan->width), 1};
     if (!table_writer_open_authorized(txn, target->relation, &state->writer, exec_error(op))) return false;
+    table_writer_skip(state->writer, ROW_STEP_NULLS_OF_DOMAINS);
     writer_set_random_column(state->writer, reach_random_column(txn, plan));
     return table_writer_begin(state->writer, events, target->assigned, exec_error(op));
 }

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/data.h"
 #include "scalar/value/array.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/inverted.h"
@@ -106,7 +107,7 @@ static bool order_ranges(struct exec_operator *op, struct table_range *ranges, s
     const struct scan *scan = op->plan->scan;
     struct row_order order[INDEX_KEYS_MAX];
     for (size_t k = 0; k < scan->key_count; k++)
-        order[k] = (struct row_order){(int)k, type_representation(scan->index->keys[k].type),
+        order[k] = (struct row_order){(int)k, type_representation(index_key_stored_type(&scan->index->keys[k])),
                                       scan->index->keys[k].descending != scan->backward};
     struct row_table tuples = {op->execution, .count = *count,
                                .rows = arena_alloc(&op->scratch, *count * sizeof(struct value *))};

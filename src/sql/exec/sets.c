@@ -88,7 +88,8 @@ const struct operator_class unique_operator = {sizeof(struct unique_state), uniq
 /* Once the table is full, rows that it lacks are put aside, from both sides. So all equal rows are in the same pass. */
 struct comparison_state {
     struct exec_operator base;
-    struct row_table *seen; /* rows, each with a count */
+    struct row_table *seen; /* the compared columns of rows, each with a count */
+    struct value *keys;     /* room for one of those */
     struct spill_parts parts;
     bool full;
 };
@@ -112,10 +113,19 @@ static bool check_room(struct comparison_state *state)
     return true;
 }
 
+/* Returns the row's compared columns, followed by a count of 0. */
+static const struct value *keys_of(struct comparison_state *state, const struct value *row)
+{
+    const struct plan *plan = state->base.plan;
+    if (plan->compared.count == 0) return row;
+    for (size_t k = 0; k < plan->compared.count; k++) state->keys[k] = row[plan->compared.ids[k]];
+    return state->keys;
+}
+
 static bool count_right_rows(struct comparison_state *state)
 {
     struct exec_operator *op = &state->base;
-    size_t width = op->plan->width;
+    size_t width = op->plan->width, count_at = plan_compared_count(op->plan);
     struct batch in = {ARENA_ARRAY(&op->scratch, const struct value *, width)};
     struct value *row = ARENA_ARRAY(&op->scratch, struct value, width + 1);
     row_table_clear(state->seen);
@@ -124,9 +134,10 @@ static bool count_right_rows(struct comparison_state *state)
         if (!pull_side(state, 1, BATCH_ROWS, &in)) return false;
         for (size_t r = 0; r < in.count; r++) {
             batch_read_row(in.columns, width, r, row);
-            uint32_t hash = row_table_hash(state->seen, row), found = row_table_find(state->seen, row, hash);
-            if (found != NO_ROW) state->seen->rows[found][width].i++;
-            else if (!state->full) row_table_add(state->seen, row, hash)[width].i++;
+            const struct value *keys = keys_of(state, row);
+            uint32_t hash = row_table_hash(state->seen, keys), found = row_table_find(state->seen, keys, hash);
+            if (found != NO_ROW) state->seen->rows[found][count_at].i++;
+            else if (!state->full) row_table_add(state->seen, keys, hash)[count_at].i++;
             else if (!spill_parts_add(op, &state->parts, 1, hash, row, width)) return false;
         }
         if (!check_room(state)) return false;
@@ -142,10 +153,14 @@ static void compare_sets_close(struct exec_operator *op)
 static bool compare_sets_start(struct exec_operator *op)
 {
     struct comparison_state *state = (struct comparison_state *)op;
-    size_t width = op->plan->width;
-    if (state->seen == NULL) state->seen = row_table_new(op->execution, width + 1, width);
+    size_t count = plan_compared_count(op->plan);
+    if (state->seen == NULL) {
+        state->seen = row_table_new(op->execution, count + 1, count);
+        state->keys = ARENA_ARRAY(op->execution->arena, struct value, count + 1);
+    }
     state->seen->memory_kind = MEMORY_SPILLABLE;
-    for (size_t c = 0; c < width; c++) row_table_set_key(state->seen, c, op->plan->exprs.items[c]->type);
+    for (size_t k = 0; k < count; k++)
+        row_table_set_key(state->seen, k, op->plan->exprs.items[plan_compared_at(op->plan, k)]->type);
     compare_sets_close(op);
     return count_right_rows(state);
 }
@@ -154,15 +169,16 @@ static bool compare_sets_start(struct exec_operator *op)
 static bool judge_row(struct comparison_state *state, const struct value *row, bool *out_passes)
 {
     const struct plan *plan = state->base.plan;
-    uint32_t hash = row_table_hash(state->seen, row), found = row_table_find(state->seen, row, hash);
+    const struct value *keys = keys_of(state, row);
+    uint32_t hash = row_table_hash(state->seen, keys), found = row_table_find(state->seen, keys, hash);
     *out_passes = false;
     if (found == NO_ROW && state->full) return spill_parts_add(&state->base, &state->parts, 0, hash, row, plan->width);
     if (plan->kind == PLAN_EXCEPT && !plan->all) {
         *out_passes = found == NO_ROW;
-        if (*out_passes) row_table_add(state->seen, row, hash);
+        if (*out_passes) row_table_add(state->seen, keys, hash);
         return true;
     }
-    struct value *count = found != NO_ROW ? &state->seen->rows[found][plan->width] : NULL;
+    struct value *count = found != NO_ROW ? &state->seen->rows[found][plan_compared_count(plan)] : NULL;
     bool matched = count != NULL && count->i > 0;
     if (matched) count->i = plan->all ? count->i - 1 : 0;
     *out_passes = matched == (plan->kind == PLAN_INTERSECT);

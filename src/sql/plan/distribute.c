@@ -386,7 +386,7 @@ static bool spread_operator(struct planner *planner, struct plan *plan, struct s
             .unsorted = plan->exprs.count == 0 ? &inputs[0] : NULL};
         return true;
     case PLAN_INTERSECT:
-    case PLAN_EXCEPT: return spread_comparison(builder, plan, inputs, result);
+    case PLAN_EXCEPT: return plan->compared.count == 0 && spread_comparison(builder, plan, inputs, result);
     default: return false;
     }
 }

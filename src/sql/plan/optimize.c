@@ -287,7 +287,7 @@ static struct plan *optimize_set_operation(struct planner *planner, const struct
     struct plan *plan = plan_copy(builder, logical);
     struct expr_list moving = {0}, above = {0};
     for (size_t i = 0; i < conditions->count; i++) {
-        bool moves = logical->kind != PLAN_RECURSE &&
+        bool moves = logical->kind != PLAN_RECURSE && logical->compared.count == 0 &&
                      (conditions->items[i]->flags & (EXPR_VOLATILE | EXPR_HAS_SUBQUERY)) == 0;
         expr_list_add(builder, moves ? &moving : &above, conditions->items[i]);
     }

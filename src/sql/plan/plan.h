@@ -97,7 +97,8 @@ struct plan_call {
     struct sort_key *order; /* of the sort keys; their `column` is not used */
     struct expr *filter;
     bool distinct;
-    size_t result_count; /* a set of records gives a column for each field */
+    bool distinct_by_keys; /* with `distinct`: rows are equal if their sort keys are */
+    size_t result_count;   /* a set of records gives a column for each field */
     struct frame frame;
 };
 
@@ -247,6 +248,8 @@ struct plan {
     enum join_method method;
     size_t row_count;
     size_t partition_count;
+    /* Of INTERSECT, EXCEPT and a recursive UNION: the positions of the columns that decide whether rows are equal. Empty: all. */
+    struct column_list compared;
     const bool *grouping_sets; /* for each set and key, whether the set has the key; NULL: one set of all keys */
     size_t set_count;
     bool once, ordinality, all;
@@ -286,6 +289,15 @@ struct plan *plan_make(struct builder *builder, const struct plan *model, struct
 struct plan *plan_copy(struct builder *builder, const struct plan *plan);
 void plan_derive(struct builder *builder, struct plan *plan);
 bool plan_passes_columns(const struct plan *plan);
+
+static inline size_t plan_compared_count(const struct plan *plan)
+{
+    return plan->compared.count != 0 ? plan->compared.count : plan->width;
+}
+static inline size_t plan_compared_at(const struct plan *plan, size_t i)
+{
+    return plan->compared.count != 0 ? (size_t)plan->compared.ids[i] : i;
+}
 
 /* How far beyond a row a window operator must have read to compute that row's results. */
 enum window_reach { REACH_NEXT_ROW, REACH_PEERS, REACH_PARTITION };

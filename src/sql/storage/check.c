@@ -54,7 +54,7 @@ static void note_row(struct check *check, const char *object, enum problem probl
 /* After an expression has failed. Returns false if that came of the moment, such as a cancel, and not of the data. */
 static bool note_failure(struct check *check, const char *object, bool of_index)
 {
-    static const char *const classes[] = {"22", "42", "54", "0A", "3F", "P0"};
+    static const char *const classes[] = {"22", "23", "42", "54", "0A", "3F", "P0"};
     for (size_t i = 0; i < ARRAY_COUNT(classes); i++) {
         if (strncmp(check->err->sqlstate, classes[i], 2) != 0) continue;
         struct check_finding *finding = findings_note(check->findings, object, of_index, PROBLEM_NOT_COMPUTABLE, 1);
@@ -87,6 +87,9 @@ static bool list_rules(struct check *check)
     }
     if (partition_parent_oid(table) != 0) rules_add_bound(&check->rules);
     rules_add_item(&check->rules);
+    for (size_t i = 0; i < table->index_count; i++)
+        if (!rules_add_collated_key(&check->rules, i, check->err) && !note_failure(check, table->indexes[i].name, true))
+            return false;
     for (size_t i = 0; i < table->constraint_count; i++)
         if (is_relied_on(check->txn, table, &table->constraints[i])) rules_add_constraint(&check->rules, i);
     return true;
@@ -401,8 +404,9 @@ static bool check_all(struct check *check)
     for (size_t i = 0; ok && i < table->index_count; i++)
         if (is_compared(&table->indexes[i])) ok = count_entries(check, i);
     for (size_t i = 0; ok && i < check->rules.count; i++)
-        if (check->rules.items[i].kind == RULE_DEFERRABLE_KEY)
-            ok = rule_test_key(&check->rules, &check->rules.items[i], note_broken_rule, check, check->err);
+        if (check->rules.items[i].kind == RULE_DEFERRABLE_KEY || check->rules.items[i].kind == RULE_COLLATED_KEY)
+            ok = rule_test_key(&check->rules, &check->rules.items[i], note_broken_rule, check, check->err) ||
+                 note_failure(check, check->rules.items[i].name, false);
     return ok;
 }
 

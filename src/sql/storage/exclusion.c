@@ -13,6 +13,7 @@
 
 #include "base/hash.h"
 #include "base/mutation.h"
+#include "router/gate/gate.h"
 #include "scalar/func/func.h"
 #include "scalar/value/range.h"
 #include "sql/catalog/exclusions.h"
@@ -58,8 +59,9 @@ static bool check_init(struct check *check, struct sql_txn *txn, const struct re
         if (!type_is_ordered(type) || type_representation(resolved->argument_types[0]) != type_representation(type))
             return sql_fail(err, "0A000", "an exclusion constraint on type %s is not supported",
                             type_format(&check->context, type, -1));
-        if (check->index->keys[key].sort_locale != NULL)
-            return sql_unsupported(err, "an exclusion constraint with a nondeterministic collation");
+        enum comparison comparison = resolved->function->comparison;
+        if (check->index->keys[key].sort_locale != NULL && comparison != COMPARE_EQ && comparison != COMPARE_NE)
+            return sql_unsupported(err, "this operator with a nondeterministic collation in an exclusion constraint");
         if (exclusion_is_equality(exclusion, i)) check->group_keys++;
         else check->by_neighbours = type_is_range(type) && strcmp(exclusion->operators[i], "&&") == 0;
     }
@@ -86,13 +88,26 @@ static bool keys_of(struct check *check, const struct value *row, struct value *
     return true;
 }
 
+/* For a key with a nondeterministic collation: bytes that are equal if the values are. */
+static struct value sort_key_of(struct check *check, size_t key, struct value value)
+{
+    struct buf encoded = {0};
+    index_put_key(&check->index->keys[key], value, &encoded);
+    value = value_bytes(arena_bytes(&check->arena, buf_view(&encoded)));
+    buf_deinit(&encoded);
+    return value;
+}
+
 /* The lock is an advisory one of its own kind. A transaction that has changed the table's definition holds up all writers. */
 static bool lock_group(struct check *check)
 {
     if (check->flags == 0 || check->table->version == DATA_OWN_VERSION || MUTATION("sql_exclusion_not_locked"))
         return true;
     uint64_t hash = check->exclusion->oid;
-    for (size_t i = 0; i < check->group_keys; i++) hash = value_hash(check->index->keys[i].type, check->keys[i], hash);
+    for (size_t i = 0; i < check->group_keys; i++)
+        hash = check->index->keys[i].sort_locale != NULL
+                   ? value_hash(TYPE_BYTEA, sort_key_of(check, i, check->keys[i]), hash)
+                   : value_hash(check->index->keys[i].type, check->keys[i], hash);
     uint8_t key[13];
     put_be32(key, PREFIX_ADVISORY);
     key[4] = 3;
@@ -113,7 +128,13 @@ static bool compare_with(struct check *check, const struct table_row *row, bool 
         const struct resolved_call *resolved = &check->operators[i];
         struct call call = {&check->context, resolved->function, resolved->argument_types, 2, TYPE_BOOL};
         struct value result;
-        if (!function_call(&call, (struct value[]){check->keys[i], check->other[i]}, &result)) return false;
+        if (check->index->keys[i].sort_locale != NULL) {
+            bool equal = value_compare(TYPE_BYTEA, sort_key_of(check, i, check->keys[i]),
+                                       sort_key_of(check, i, check->other[i])) == 0;
+            result = value_bool(equal == (resolved->function->comparison == COMPARE_EQ));
+        } else if (!function_call(&call, (struct value[]){check->keys[i], check->other[i]}, &result)) {
+            return false;
+        }
         conflicts = value_is_true(result);
         if (i < check->group_keys) *out_in_group = conflicts;
     }
@@ -265,6 +286,11 @@ bool exclusion_check_types(struct sql_txn *txn, const struct relation *table, co
 {
     struct check check;
     bool ok = check_init(&check, txn, table, exclusion, err);
+    for (size_t k = 0; ok && k < check.index->key_count; k++)
+        ok = check.index->keys[k].sort_locale == NULL ||
+             gate_has_feature(data_gate(txn->engine->options.data), FEATURE_COLLATED_KEYS) ||
+             sql_fail(err, "0A000",
+                      "a nondeterministic collation in an exclusion constraint: not until all nodes are upgraded");
     arena_deinit(&check.arena);
     return ok;
 }

@@ -20,6 +20,7 @@
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "router/gate/gate.h"
+#include "scalar/func/collator.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/privileges.h"
@@ -531,17 +532,29 @@ static bool lock_parents(struct batch *batch, bool only_missing, struct sql_erro
     return true;
 }
 
-/* An index of the child that begins with the foreign key's columns. order[k] says which of them its key k is. */
-static const struct index *child_index(const struct reference *reference, size_t *order)
+/* Whether a key of the child's index calls the same values equal as the parent's index does, for one column of the reference. */
+static bool has_parents_equality(const struct reference *reference, const struct index *parent_index, size_t column,
+                                 const struct index_key *key)
 {
+    const struct index_key *parent = parent_index->keys;
+    while (parent->column != reference->parent_columns[column]) parent++;
+    if (key->sort_locale == NULL || parent->sort_locale == NULL) return key->sort_locale == parent->sort_locale;
+    return key->sort_key_version == collator_version() && strcmp(key->sort_locale, parent->sort_locale) == 0;
+}
+
+/* An index of the child that begins with the foreign key's columns. order[k] says which of them its key k is. */
+static const struct index *child_index(struct batch *batch, const struct reference *reference, size_t *order)
+{
+    const struct index *parent_index = schema_index(&batch->txn->names, reference->constraint->index_oid, NULL);
     for (size_t n = 0; n < reference->child->index_count; n++) {
         const struct index *index = &reference->child->indexes[n];
         size_t matched = 0;
         uint64_t used = 0;
         for (size_t k = 0; k < MIN(index->key_count, reference->count); k++) {
             for (size_t i = 0; i < reference->count; i++) {
-                if (index->inverted || index->keys[k].sort_locale != NULL) break;
+                if (index->inverted) break;
                 if (index->keys[k].column != reference->constraint->columns[i] || (used >> i & 1) != 0) continue;
+                if (!has_parents_equality(reference, parent_index, i, &index->keys[k])) continue;
                 uint32_t type = index->keys[k].type, parent_type = reference->parent_types[i];
                 if (type != parent_type &&
                     (type_representation(type) != type_representation(parent_type) || type_category(type) == 'D'))
@@ -562,7 +575,7 @@ static const struct index *child_index(const struct reference *reference, size_t
 static struct table_scan *scan_children(struct batch *batch, const struct reference *reference, unsigned flags)
 {
     size_t order[INDEX_KEYS_MAX] = {0};
-    struct table_scan_options options = {.relation = reference->child, .index = child_index(reference, order)};
+    struct table_scan_options options = {.relation = reference->child, .index = child_index(batch, reference, order)};
     struct table_range *ranges = ARENA_ARRAY(&batch->arena, struct table_range, batch->count);
     for (size_t i = 0; options.index != NULL && i < batch->count; i++) {
         struct value *equal = ARENA_ARRAY(&batch->arena, struct value, reference->count);
@@ -770,7 +783,7 @@ static bool search_table(struct batch *batch, const struct reference *reference,
     struct sql_txn *txn = batch->txn;
     size_t order[INDEX_KEYS_MAX];
     const struct relation *table = reference->child;
-    const struct index *index = child_index(reference, order);
+    const struct index *index = child_index(batch, reference, order);
     bool can_tell = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3 &&
                     txn->settings->isolation != SQL_SERIALIZABLE &&
                     (index == NULL || index->primary || index->key_count == reference->count);

@@ -2,9 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 
+#include "scalar/expr/expr.h"
+#include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/value/scalar.h"
 #include "sql/bind/print.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/covering.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
@@ -44,15 +47,32 @@ bool table_expressions(struct sql_txn *txn, const struct relation *table, const 
     for (size_t i = 0; i < table->index_count; i++) {
         const struct index *index = &table->indexes[i];
         bound->indexes[i].keys = ARENA_ARRAY(arena, expression_pointer, index->key_count);
-        if (!bind(txn, index->predicate_sql, condition, &bound->indexes[i].predicate, err)) return false;
+        struct row_expression_options predicate = condition;
+        predicate.without_recipes = !index->uses_recipes;
+        if (!bind(txn, index->predicate_sql, predicate, &bound->indexes[i].predicate, err)) return false;
         for (size_t k = 0; k < index->key_count; k++) {
-            struct row_expression_options options = {table, "index expressions", index->keys[k].type, -1, index->name};
+            struct row_expression_options options = {
+                table, "index expressions", index->keys[k].type,
+                -1,    index->name,         .without_recipes = !index->uses_recipes};
             if (k == 0 && index_is_of_elements(index)) options.type = type_array_of(options.type);
             if (!bind(txn, index->keys[k].expression_sql, options, &bound->indexes[i].keys[k], err)) return false;
         }
     }
     *out = table->cache->expressions = bound;
     return true;
+}
+
+bool index_key_collation(struct sql_txn *txn, const struct relation *table, const struct index_key *key,
+                         struct arena *arena, uint32_t *out, struct sql_error *err)
+{
+    const struct row_expression *expression;
+    struct row_expression_options options = {.relation = table, .clause = "index expressions"};
+    *out = key->collation == 0 && key->column >= 0 ? table->columns[key->column].collation : key->collation;
+    if (*out != 0 || key->column >= 0 || !type_is_collatable(key->type)) return true;
+    if (!row_expression_parse(txn, key->expression_sql, &options, arena, &expression, err)) return false;
+    *out = row_expression_describe(expression)->collation;
+    return (*out != COLLATION_UNDECIDED && *out != COLLATION_MISMATCH) ||
+           sql_fail(err, "42P22", "could not determine which collation to use for index expression");
 }
 
 void row_encode(const struct relation *table, const struct value *values, struct buf *out)
@@ -91,9 +111,25 @@ bool row_decode(const struct relation *table, struct bytes stored, const bool *w
     return (ok && !in.failed) || sql_fail(err, "XX001", "a row of table \"%s\" is corrupt", table->name);
 }
 
+/* A scan gives a sort key, and a writer the value. A value whose key is too large for a value is too large for an entry too. */
+static void put_by_recipe(const struct index_key *key, struct value value, struct buf *out)
+{
+    struct arena arena = {0};
+    struct sql_error ignored;
+    struct sql_context context = {&arena, &ignored};
+    bool keyed = value.null || value_is_collated_key(key->type, value) ||
+                 collated_key(&context, bytes_str(key->sort_locale), key->type, value, &value);
+    value_encode_key(keyed ? collated_key_type(key->type) : key->type, value, index_key_flags(key), out);
+    arena_deinit(&arena);
+}
+
 void index_put_key(const struct index_key *key, struct value value, struct buf *out)
 {
     struct buf sort_key = {0};
+    if (key->sort_locale != NULL && index_key_has_recipe(key)) {
+        put_by_recipe(key, value, out);
+        return;
+    }
     if (key->sort_locale != NULL && !value.null && (value.n == 0 || value.p[0] != SORT_KEY_MARK)) {
         struct bytes text = value_view(value);
         collator_put_key(key->sort_locale, false, key->type == TYPE_BPCHAR ? text_without_padding(text) : text,
@@ -125,28 +161,39 @@ bool index_keys_are_unique(const struct index *index, const struct value *keys, 
     return true;
 }
 
-bool index_entry(struct sql_txn *txn, const struct relation *table, const struct index *index,
-                 const struct value *values, struct bytes row_key, struct arena *scratch, struct buf *out,
-                 enum entry_kind *out_kind, struct sql_error *err)
+bool index_key_values(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                      const struct value *values, struct arena *scratch, struct value *out, bool *out_included,
+                      struct sql_error *err)
 {
     const struct table_expressions *expressions;
     if (!table_expressions(txn, table, &expressions, err)) return false;
     const struct index_expressions *bound = &expressions->indexes[index - table->indexes];
-    struct value keys[INDEX_KEYS_MAX], included = value_bool(true);
-    buf_clear(out);
-    *out_kind = ENTRY_NONE;
+    struct value included = value_bool(true);
     if (bound->predicate != NULL && !row_expression_eval(txn, bound->predicate, values, scratch, &included, err))
         return false;
-    if (!value_is_true(included)) return true;
-    for (size_t i = 0; i < index->key_count; i++) {
+    *out_included = value_is_true(included);
+    for (size_t i = 0; *out_included && i < index->key_count; i++) {
         if (index->keys[i].sort_locale != NULL && index->keys[i].sort_key_version != collator_version()) {
             sql_error_set(err, "55000", "index \"%s\" was built with version %u of ICU, and this node has version %u",
                           index->name, index->keys[i].sort_key_version, collator_version());
             return sql_hint(err, "Give all nodes the same version, and then run REINDEX.");
         }
-        if (bound->keys[i] == NULL) keys[i] = values[index->keys[i].column];
-        else if (!row_expression_eval(txn, bound->keys[i], values, scratch, &keys[i], err)) return false;
+        if (bound->keys[i] == NULL) out[i] = values[index->keys[i].column];
+        else if (!row_expression_eval(txn, bound->keys[i], values, scratch, &out[i], err)) return false;
     }
+    return true;
+}
+
+bool index_entry(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                 const struct value *values, struct bytes row_key, struct arena *scratch, struct buf *out,
+                 enum entry_kind *out_kind, struct sql_error *err)
+{
+    struct value keys[INDEX_KEYS_MAX];
+    bool included;
+    buf_clear(out);
+    *out_kind = ENTRY_NONE;
+    if (!index_key_values(txn, table, index, values, scratch, keys, &included, err)) return false;
+    if (!included) return true;
     index_put_keys(table, index, keys, index->key_count, out);
     if (index->local_id != 0 && !index->unique) bucket_follow_row(table, row_key, out);
     if (out->n > INDEX_ENTRY_BYTES_MAX)

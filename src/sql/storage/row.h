@@ -24,6 +24,15 @@ struct table_expressions {
 bool table_expressions(struct sql_txn *txn, const struct relation *table, const struct table_expressions **out,
                        struct sql_error *err);
 
+/* The collation that an index's key has from its COLLATE, its column or its expression. */
+bool index_key_collation(struct sql_txn *txn, const struct relation *table, const struct index_key *key,
+                         struct arena *arena, uint32_t *out, struct sql_error *err);
+
+/* Computes the keys of a row, unless the index's predicate leaves it out. */
+bool index_key_values(struct sql_txn *txn, const struct relation *table, const struct index *index,
+                      const struct value *values, struct arena *scratch, struct value *out, bool *out_included,
+                      struct sql_error *err);
+
 void row_encode(const struct relation *table, const struct value *values, struct buf *out);
 /* The values may point into `stored`. `wanted` may be NULL. */
 bool row_decode(const struct relation *table, struct bytes stored, const bool *wanted, struct arena *arena,

@@ -5,7 +5,7 @@
  *   2. Generated columns.
  *   3. The route of an updated row. One that leaves its partition enters again, as a delete and then as an insert.
  *   4. Policies. They come before the write, so that their functions judge the table without this change.
- *   5. Constraints of the row itself.
+ *   5. Domains, and the constraints of the row itself.
  *   6. ON CONFLICT. If a row is found, the change ends here, and the caller may enter again with an update of that row.
  *   7. The write: the row and its index entries join the statement's pending writes.
  *   8. Events for the end of the statement: foreign keys, exclusion constraints and AFTER triggers.
@@ -16,6 +16,7 @@
  * In this file `writer` is the one that the caller has opened. `holder` is that of the table that stores the row: the same
  * one, unless the caller's table has PARTITION BY. */
 #include "sql/storage/locking.h"
+#include "sql/storage/rules.h"
 #include "sql/storage/triggers.h"
 #include "sql/storage/writer_internal.h"
 
@@ -118,10 +119,19 @@ static bool require(const struct row_condition *condition, const struct row_chan
     return condition == NULL || change->values == NULL || condition->require(condition, change->values, err);
 }
 
+static bool check_domains(struct table_writer *holder, const struct row_change *change, struct sql_error *err)
+{
+    return !runs(holder, ROW_STEP_DOMAINS) ||
+           rules_check_domains(holder->txn, holder->table,
+                               change->old != NULL ? change->old->values : change->moved_from, change->values,
+                               runs(holder, ROW_STEP_NULLS_OF_DOMAINS), &holder->scratch.arena, err);
+}
+
 /* Every rule that one row can break by itself belongs here, whatever has produced its values. */
 static bool check_constraints(struct table_writer *holder, const struct row_change *change, struct sql_error *err)
 {
-    return row_check(holder->txn, holder->table, change->values, holder->rewriting, &holder->scratch.arena, err) &&
+    return check_domains(holder, change, err) &&
+           row_check(holder->txn, holder->table, change->values, holder->rewriting, &holder->scratch.arena, err) &&
            (change->old != NULL || check_bound(holder, change, err));
 }
 
@@ -206,6 +216,7 @@ static bool move_row(struct table_writer *writer, struct table_writer *from, con
     struct row_change removal = {.old = change->old, .arena = change->arena}, addition = *change;
     const struct relation *further;
     struct table_writer *to;
+    addition.moved_from = change->old->values;
     addition.old = NULL;
     addition.assigned = NULL;
     if (!run_steps(writer, from, &removal, true, &further, err)) return false;

@@ -19,6 +19,10 @@ enum row_step {
     ROW_STEP_PARTITION_BOUND = 1 << 3,
     ROW_STEP_FOREIGN_KEYS = 1 << 4, /* and deferrable keys, which are noted with them */
     ROW_STEP_EXCLUSIONS = 1 << 5,
+    ROW_STEP_DOMAINS = 1 << 6,
+    /* That step for NULLs. PostgreSQL stores a NULL that already has the domain's type, as one from an outer join has. So a caller
+     * that has cast all other values to the domain, or that follows a publisher, leaves it out. */
+    ROW_STEP_NULLS_OF_DOMAINS = 1 << 7,
 };
 
 /* Something that the statement requires of a new row. */
@@ -50,6 +54,7 @@ struct row_change {
         *assigned; /* for each column, whether an update names it. NULL: UPDATE OF goes by the values that change */
     const struct row_condition *policy, *check_option; /* or NULL */
     const struct conflict_probe *probe;                /* or NULL */
+    const struct value *moved_from; /* set by table_change_row: the old values, in the insert that ends a move */
 
     enum row_outcome outcome;
     struct table_row conflicting; /* with ROW_CONFLICTS and probe->for_update; in the arena */

@@ -2,8 +2,12 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/storage/rules.h"
 
+#include <stdio.h>
+
+#include "base/hash.h"
 #include "scalar/expr/builder.h"
 #include "scalar/value/array.h"
+#include "sql/catalog/collations.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/user_types.h"
 #include "sql/storage/exclusion.h"
@@ -34,11 +38,40 @@ void rules_add_constraint(struct rules *rules, size_t constraint)
     if (kind != RULE_DEFERRABLE_KEY || it->deferrable) add(rules, (struct rule){kind, constraint, it->name});
 }
 
+static bool index_is_deferrable_key(const struct relation *table, const struct index *index)
+{
+    for (size_t i = 0; i < table->constraint_count; i++)
+        if (constraint_is_key(&table->constraints[i]) && table->constraints[i].index_oid == index->oid)
+            return table->constraints[i].deferrable;
+    return false;
+}
+
+bool rules_add_collated_key(struct rules *rules, size_t index, struct sql_error *err)
+{
+    struct sql_context context = sql_txn_local_context(rules->txn, rules->arena, err);
+    struct index *wanted = arena_copy(rules->arena, &rules->table->indexes[index], sizeof *wanted);
+    bool differs = false;
+    if (!wanted->unique && !index_is_deferrable_key(rules->table, wanted)) return true;
+    wanted->keys = arena_copy(rules->arena, wanted->keys, wanted->key_count * sizeof *wanted->keys);
+    for (struct index_key *key = wanted->keys; key < wanted->keys + wanted->key_count; key++) {
+        bool had_recipe = index_key_has_recipe(key);
+        uint32_t collation;
+        if (!index_key_collation(rules->txn, rules->table, key, rules->arena, &collation, err) ||
+            !collation_sort_locale(&context, key->type, collation, &key->sort_locale))
+            return false;
+        differs |= index_key_has_recipe(key) && !had_recipe;
+    }
+    if (differs) add(rules, (struct rule){RULE_COLLATED_KEY, index, wanted->name, .wanted = wanted});
+    return true;
+}
+
 /* ---- domains ---- */
 
 /* What a type asks of a value is a list of these. */
 struct domain_rule {
     enum { DOMAIN_NOT_NULL, DOMAIN_CHECK, DOMAIN_OF_ELEMENTS, DOMAIN_OF_FIELD } kind;
+    uint32_t domain;  /* of the first two kinds: its oid */
+    const char *name; /* of the check */
     const struct row_expression *check;
     const struct domain_rule *inner; /* for the elements, or the field */
     size_t field;
@@ -60,13 +93,13 @@ static bool list_for_domain(struct rules *rules, const struct relation *domain, 
         const struct constraint *check = &domain->constraints[i],
                                 *old = was != NULL ? relation_constraint(was, check->oid) : NULL;
         struct row_expression_options options = {domain, "check constraints", TYPE_BOOL, -1, NULL};
-        struct domain_rule rule = {DOMAIN_CHECK};
+        struct domain_rule rule = {DOMAIN_CHECK, domain->oid, arena_strdup(rules->arena, check->name)};
         if (!check->validated || (old != NULL && old->validated)) continue;
         if (!row_expression_parse(rules->txn, check->check_sql, &options, rules->arena, &rule.check, err)) return false;
-        prepend(rules, list, rule);
+        if (!rules->of_writer || row_expression_describe(rule.check)->immutable) prepend(rules, list, rule);
     }
     if (domain->columns[0].not_null && (was == NULL || !was->columns[0].not_null))
-        prepend(rules, list, (struct domain_rule){DOMAIN_NOT_NULL});
+        prepend(rules, list, (struct domain_rule){DOMAIN_NOT_NULL, domain->oid});
     return true;
 }
 
@@ -101,35 +134,88 @@ bool rules_add_domains(struct rules *rules, size_t column, const struct map *ear
     return true;
 }
 
-static bool test_value(const struct rules *rules, const char *column, const struct domain_rule *rule,
-                       struct value value, struct arena *scratch, struct sql_error *err)
+struct domain_test {
+    struct sql_txn *txn;
+    const struct relation *table;
+    const char *column; /* for the error about a stored row; NULL for a new one */
+    bool with_nulls;
+    struct arena *scratch;
+    struct sql_error *err;
+};
+
+static bool fail_domain(const struct domain_test *test, const struct domain_rule *rule)
 {
-    const char *table = rules->table->name;
-    bool ok = sql_check_stack(err);
+    struct sql_error *err = test->err;
+    bool is_null = rule->kind == DOMAIN_NOT_NULL;
+    if (test->column != NULL)
+        return sql_fail(err, is_null ? "23502" : "23514", "column \"%s\" of table \"%s\" contains %s", test->column,
+                        test->table->name, is_null ? "null values" : "values that violate the new constraint");
+    struct sql_context context = sql_txn_local_context(test->txn, test->scratch, err);
+    const char *domain = type_format(&context, rule->domain, -1);
+    if (is_null) return sql_fail(err, "23502", "domain %s does not allow null values", domain);
+    sql_error_set(err, "23514", "value for domain %s violates check constraint \"%s\"", domain, rule->name);
+    snprintf(err->constraint, sizeof err->constraint, "%s", rule->name);
+    return false;
+}
+
+static bool test_value(const struct domain_test *test, const struct domain_rule *rule, struct value value)
+{
+    if (value.null && !test->with_nulls) return true;
+    bool ok = sql_check_stack(test->err);
     for (struct value holds; ok && rule != NULL; rule = rule->next) {
         switch (rule->kind) {
-        case DOMAIN_NOT_NULL:
-            ok = !value.null ||
-                 sql_fail(err, "23502", "column \"%s\" of table \"%s\" contains null values", column, table);
-            break;
+        case DOMAIN_NOT_NULL: ok = !value.null || fail_domain(test, rule); break;
         case DOMAIN_CHECK:
-            ok = row_expression_eval(rules->txn, rule->check, &value, scratch, &holds, err) &&
-                 (holds.null || value_is_true(holds) ||
-                  sql_fail(err, "23514",
-                           "column \"%s\" of table \"%s\" contains values that violate the new constraint", column,
-                           table));
+            ok = row_expression_eval(test->txn, rule->check, &value, test->scratch, &holds, test->err) &&
+                 (holds.null || value_is_true(holds) || fail_domain(test, rule));
             break;
         case DOMAIN_OF_ELEMENTS:
-            for (size_t i = 0; ok && !value.null && i < array_count(value); i++)
-                ok = test_value(rules, column, rule->inner, array_at(value, i), scratch, err);
+            for (size_t i = 0; ok && !value.null && i < array_count(value); i++) {
+                struct arena_mark mark = arena_mark(test->scratch);
+                ok = test_value(test, rule->inner, array_at(value, i)) &&
+                     (i % 256 != 255 || sql_txn_poll(test->txn, test->err));
+                arena_release(test->scratch, mark);
+            }
             break;
         case DOMAIN_OF_FIELD:
             ok = value.null || rule->field >= record_count(value) ||
-                 test_value(rules, column, rule->inner, record_at(value, rule->field), scratch, err);
+                 test_value(test, rule->inner, record_at(value, rule->field));
             break;
         }
     }
     return ok;
+}
+
+/* They are kept with the table, which every change of one of its domains stores again (ddl/domain.c). */
+static bool list_for_writer(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    struct rules *rules = ARENA_NEW(object_arena(table), struct rules);
+    *rules = (struct rules){txn, table, object_arena(table), .of_writer = true};
+    for (size_t i = 0; i < table->column_count; i++)
+        if (!rules_add_domains(rules, i, NULL, err)) return false;
+    rules->txn = NULL;
+    table->cache->domain_rules = rules;
+    return true;
+}
+
+static bool is_unchanged(struct value a, struct value b)
+{
+    if (a.null || b.null) return a.null == b.null;
+    return a.n != 0 || b.n != 0 ? bytes_equal(value_view(a), value_view(b)) : a.i == b.i && a.scale == b.scale;
+}
+
+bool rules_check_domains(struct sql_txn *txn, const struct relation *table, const struct value *old,
+                         const struct value *values, bool with_nulls, struct arena *scratch, struct sql_error *err)
+{
+    if (table->cache->domain_rules == NULL && !list_for_writer(txn, table, err)) return false;
+    const struct rules *rules = table->cache->domain_rules;
+    struct domain_test test = {txn, table, NULL, with_nulls, scratch, err};
+    for (size_t i = 0; i < rules->count; i++) {
+        size_t column = rules->items[i].position;
+        if (old != NULL && is_unchanged(old[column], values[column])) continue;
+        if (!test_value(&test, rules->items[i].domains, values[column])) return false;
+    }
+    return true;
 }
 
 /* ---- tests ---- */
@@ -142,7 +228,9 @@ static bool test_row(const struct rules *rules, const struct rule *rule, const s
     const struct relation *table = rules->table;
     switch (rule->kind) {
     case RULE_NOT_NULL: return row_check_not_null(txn, table, rule->position, row->values, true, scratch, err);
-    case RULE_DOMAIN: return test_value(rules, rule->name, rule->domains, row->values[rule->position], scratch, err);
+    case RULE_DOMAIN:
+        return test_value(&(struct domain_test){txn, table, rule->name, true, scratch, err}, rule->domains,
+                          row->values[rule->position]);
     case RULE_CHECK: return row_check_constraint(txn, table, rule->position, row->values, true, scratch, err);
     case RULE_EXCLUSION:
         return exclusion_check_stored(txn, table, &table->constraints[rule->position], row, flags, err);
@@ -153,6 +241,7 @@ static bool test_row(const struct rules *rules, const struct rule *rule, const s
         buf_deinit(&key);
         return ok;
     }
+    case RULE_COLLATED_KEY:
     case RULE_DEFERRABLE_KEY:
     case RULE_FOREIGN_KEY: break;
     }
@@ -223,11 +312,65 @@ static bool test_key(const struct rules *rules, const struct rule *rule, unsigne
     return ok;
 }
 
+/* Sets *out_hash to that of the row's key in the wanted index, or to 0 if the row can't be a duplicate. */
+static bool hash_wanted_key(const struct rules *rules, const struct rule *rule, const struct table_row *row,
+                            struct arena *scratch, uint64_t *out_hash, struct sql_error *err)
+{
+    struct value keys[INDEX_KEYS_MAX];
+    struct buf key = {0};
+    bool takes_part;
+    *out_hash = 0;
+    if (!index_key_values(rules->txn, rules->table, &rules->table->indexes[rule->position], row->values, scratch, keys,
+                          &takes_part, err))
+        return false;
+    for (size_t k = 0; takes_part && k < rule->wanted->key_count; k++) {
+        takes_part = !keys[k].null || rule->wanted->nulls_not_distinct;
+        index_put_key(&rule->wanted->keys[k], keys[k], &key);
+    }
+    if (takes_part) *out_hash = hash64(buf_view(&key), 0) | 1;
+    buf_deinit(&key);
+    return true;
+}
+
+/* No index brings these duplicates together, so it remembers the hashes of keys. To bound its memory, pass 0 counts the rows, and
+ * each further pass takes a share of the hashes. */
+static bool test_collated_key(const struct rules *rules, const struct rule *rule,
+                              bool (*report)(void *ctx, const struct rule *rule, const struct table_row *row),
+                              void *ctx, struct sql_error *err)
+{
+    enum { HASHES_PER_PASS = 1 << 21 };
+    struct arena scratch = {0};
+    uint64_t row_count = 0;
+    bool ok = true;
+    for (uint64_t pass = 0; ok && (pass == 0 || (pass - 1) * HASHES_PER_PASS < row_count); pass++) {
+        struct table_scan *scan = scan_open(rules->txn, &(struct table_scan_options){rules->table}, 0);
+        struct map seen = {0};
+        for (size_t count = 1; ok && count > 0;) {
+            const struct table_row *rows;
+            ok = sql_txn_poll(rules->txn, err) && table_scan_next(scan, &rows, &count, err);
+            if (ok && pass == 0) row_count += count;
+            for (size_t r = 0; ok && pass != 0 && r < count; r++, arena_reset(&scratch)) {
+                uint64_t hash, passes = (row_count - 1) / HASHES_PER_PASS + 1;
+                ok = hash_wanted_key(rules, rule, &rows[r], &scratch, &hash, err);
+                if (!ok || hash == 0 || (hash >> 1) % passes != pass - 1 || map_set(&seen, hash, &seen) == NULL)
+                    continue;
+                sql_error_set(err, "23505", "duplicate key value violates unique constraint \"%s\"", rule->name);
+                ok = report(ctx, rule, &rows[r]);
+            }
+        }
+        map_deinit(&seen);
+        table_scan_close(scan);
+    }
+    arena_deinit(&scratch);
+    return ok;
+}
+
 bool rule_test_key(const struct rules *rules, const struct rule *rule,
                    bool (*report)(void *ctx, const struct rule *rule, const struct table_row *row), void *ctx,
                    struct sql_error *err)
 {
-    return test_key(rules, rule, 0, report, ctx, err);
+    return rule->kind == RULE_COLLATED_KEY ? test_collated_key(rules, rule, report, ctx, err)
+                                           : test_key(rules, rule, 0, report, ctx, err);
 }
 
 /* ---- proof ---- */

@@ -151,7 +151,7 @@ static struct bytes bound_key(struct table_scan *scan, struct buf *key, const st
                               const struct value *value, bool after)
 {
     size_t length = key->n;
-    if (value != NULL) value_encode_key(part->type, *value, index_key_flags(part), key);
+    if (value != NULL) index_put_key(part, *value, key);
     if (after) buf_put(key, "\xff\xff\xff", scan->through != NULL ? 3 : 1);
     struct bytes copy = arena_bytes(&scan->arena, buf_view(key));
     key->n = length;

@@ -65,7 +65,8 @@ void writer_set_rewriting(struct table_writer *writer)
 {
     writer->rewriting = true;
     table_writer_skip(writer, ROW_STEP_STATEMENT_TRIGGERS | ROW_STEP_ROW_TRIGGERS | ROW_STEP_PUBLICATIONS |
-                                  ROW_STEP_PARTITION_BOUND | ROW_STEP_FOREIGN_KEYS | ROW_STEP_EXCLUSIONS);
+                                  ROW_STEP_PARTITION_BOUND | ROW_STEP_FOREIGN_KEYS | ROW_STEP_EXCLUSIONS |
+                                  ROW_STEP_DOMAINS);
 }
 
 void writer_set_random_column(struct table_writer *writer, const struct column *column)

@@ -102,9 +102,9 @@ bool pg_proc_rows(struct system_scan *scan)
         row_int(scan, "proisstrict", (flags & FUNCTION_TAKES_NULL) == 0);
         row_int(scan, "proretset", function->kind == FUNCTION_SET);
         row_char(scan, "provolatile",
-                 (flags & FUNCTION_VOLATILE) != 0 ? 'v'
-                 : (flags & FUNCTION_STABLE) != 0 ? 's'
-                                                  : 'i');
+                 (flags & FUNCTION_VOLATILE) != 0                              ? 'v'
+                 : (flags & (FUNCTION_STABLE | FUNCTION_DECLARED_STABLE)) != 0 ? 's'
+                                                                               : 'i');
         row_char(scan, "proparallel", (flags & FUNCTION_SESSION) != 0 ? 'r' : 's');
         row_int(scan, "pronargs", (int64_t)count);
         row_int(scan, "prorettype", function->result);

@@ -77,6 +77,5 @@ DROP COLLATION IF EXISTS ci;
 CREATE COLLATION ci (provider = icu, locale = 'und-u-ks-level1', deterministic = false);
 -- refused
 CREATE TABLE spread (name text COLLATE ci PRIMARY KEY) WITH (partitions = 2);
-CREATE TABLE child (a text COLLATE ci PRIMARY KEY, b text REFERENCES child);
-SELECT 'a' COLLATE ci INTERSECT SELECT 'A';
+CREATE TABLE child (a text PRIMARY KEY, b text COLLATE ci REFERENCES child);
 CREATE COLLATION latin (locale = 'de_DE.ISO-8859-1');

@@ -19,7 +19,7 @@ SELECT q::text FROM queries s ORDER BY s.q;
 SELECT count(*) FROM queries WHERE q <= 'a | b';
 DROP TABLE stores;
 DROP EXTENSION hstore;
--- refused
-SELECT greatest(v, 'a') FROM vectors;
+SELECT greatest(v, 'a') FROM vectors ORDER BY v;
 SELECT r FROM (SELECT ROW(v) r FROM vectors OFFSET 0) s ORDER BY r;
+-- refused
 CREATE TABLE by_words (v tsvector) PARTITION BY RANGE (v);
