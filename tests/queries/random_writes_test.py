@@ -26,7 +26,7 @@ STATEMENTS_PER_SEED = 250
 SHRINK_RUNS = 150
 WRITERS = [1, 2, 3]
 CHANGES = ["INSERT", "UPDATE", "DELETE", "MERGE", "upsert", "COPY"]
-ALWAYS_ALTERS = r"REPLACE TRIGGER|ADD CONSTRAINT|x TYPE|CREATE POLICY"  # so both servers wait for a writer
+ALWAYS_ALTERS = r"REPLACE TRIGGER|ADD CONSTRAINT low |x TYPE|CREATE POLICY"  # so both servers wait for a writer
 CONTENTS = " UNION ALL ".join(f"SELECT '{name}', id, {name}::text FROM {name}" for name in "abcd")
 EFFECTS = "WITH old AS (DELETE FROM log RETURNING entry) TABLE old UNION ALL SELECT total::text FROM total"
 
@@ -103,6 +103,8 @@ class Author:
         return self.postgres.observe(f"SELECT 1 FROM {self.postgres.schema}.{table.name} WHERE {column} = {value}")
 
     def may_run(self, session, statement):
+        if self.waiters and statement.sql.endswith("FOR SHARE"):  # only in PostgreSQL would it pass them
+            return False
         if session in self.roles and statement.kind == "upsert" and " WHERE " in statement.sql:
             return False  # Cairn checks the policies before it shows a row to that condition
         # REPEATABLE READ can't take a key that was freed since its snapshot.
@@ -117,11 +119,13 @@ class Author:
             return False
         if not waited and self.others_with_locks(session):  # PostgreSQL checks a row before it waits for its lock
             return False
-        if waited and answer.sqlstate in ("23505", "23P01") and any(column == "u" for column, _ in statement.keys):
-            return False  # Cairn does not wait for an update that keeps the key
+        if (waited or answer.sqlstate == "40001") and any(column == "u" for column, _ in statement.keys):
+            return False  # Cairn neither waits for an update that keeps the key, nor conflicts with it
         errors = statement.errors | ({"42501"} if session in self.roles else set())
         if self.transaction(session).repeatable:
             if answer.sqlstate != "40001":  # PostgreSQL checks a row before it meets the conflict
+                return False
+            if "23503" in errors:  # Cairn accepts a parent that has replaced the snapshot's
                 return False
             errors |= {"40001"}
         return statement.one_row or (errors <= {answer.sqlstate} and not waited)
@@ -263,9 +267,12 @@ class Author:
         else:
             self.end_all(but=set(WRITERS) - set(self.others_with_locks(session)))
         if session in self.transactions:
-            if self.transactions[session].repeatable and statement.new_storage:
+            # Each server has its own rules for which DDL a deferred check holds up.
+            defers = any("DEFERRED" in table.unique + table.foreign_key for table in self.writes.tables)
+            transaction = self.transactions[session]
+            if (transaction.repeatable and statement.new_storage) or (defers and transaction.has_locks):
                 return
-            self.transactions[session].alone = True
+            transaction.alone = True
         statement.one_row = True
         self.run(session, statement)
 

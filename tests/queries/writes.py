@@ -3,9 +3,9 @@
 All tables have the same columns, and each column has one kind of rule, so a statement knows which errors it can meet:
 
     id   the primary key, by which some tables are partitioned     c    a CHECK or a domain
-    u    a unique key or an exclusion constraint                   n    NOT NULL
+    u    a unique key or an exclusion constraint                   n    NOT NULL, perhaps by a domain
     ref  a foreign key                                             who  policies
-    v    no rule; g is generated from it                           s    no rule; triggers write it
+    v    no rule; g is generated from it                           s    perhaps caseless; triggers write it
 
 No result depends on the order of rows. A statement that changes many keys moves them to a range that it does not
 change, and the triggers compute from their own row, or add to a log or a sum.
@@ -27,7 +27,8 @@ ROUTINES = [
     "CREATE TABLE log (entry text); CREATE TABLE total (name text PRIMARY KEY, n int)",
     "GRANT ALL ON log, total TO PUBLIC",
     "INSERT INTO total VALUES ('a', 0), ('b', 0), ('c', 0), ('d', 0)",
-    "CREATE DOMAIN small AS int CHECK (VALUE < 100)",
+    "CREATE DOMAIN small AS int CHECK (VALUE < 100); CREATE DOMAIN required AS int NOT NULL",
+    "CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
     *(f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
       f"IF current_setting('app.undo', true) = 'on' THEN RETURN NEW; END IF; {body}; RETURN coalesce(NEW, OLD); END $$"
       for name, body in {
@@ -63,7 +64,7 @@ class Statement:
     table: Table | None = None
     errors: set[str] = field(default_factory=set)  # that it can meet
     one_row: bool = False  # it changes or locks no more, so the order of its checks and waits is defined
-    locks_only: int | None = None  # the id of the one row that it locks, if it changes no key
+    locks_only: int | None = None  # the id of the one row that it locks, if that does not hold up a foreign key
     seeks: int | None = None  # the id of the one row that it updates or deletes
     frees_keys: bool = False
     keys: list[tuple[str, int]] = field(default_factory=list)  # that it may add, and that other rows may have had
@@ -116,7 +117,8 @@ class Writes:
             table.foreign_key = (f"FOREIGN KEY (ref) REFERENCES {table.parent.name} ON DELETE {self.pick(*ACTIONS)} "
                                  f"ON UPDATE {self.pick(*ACTIONS)}{self.deferral('foreign keys')}")
         parts = [f"id int{' PRIMARY KEY' * table.has_key}, u int, ref int, v int DEFAULT 0",
-                 f"c {self.pick('small', 'int CHECK (c < 100)')}, n int NOT NULL DEFAULT 0, who text, s text",
+                 f"c {self.pick('small', 'int CHECK (c < 100)')}, n {self.pick('required', 'int NOT NULL')} DEFAULT 0",
+                 f"who text, s text{self.pick('', ' COLLATE caseless')}",
                  "g int GENERATED ALWAYS AS (v * 2) STORED", table.unique, table.foreign_key]
         create = f"CREATE TABLE {name} ({', '.join(filter(None, parts))})"
         bounds = ["DEFAULT", "FOR VALUES FROM (1000) TO (2000)", "FOR VALUES FROM (2000) TO (3000)"]
@@ -179,7 +181,7 @@ class Writes:
 
     def index(self, table: Table) -> Statement:
         name = f"{table.name}_i{self.number(3)}"
-        keys = self.pick("(v)", "(ref)", "(g DESC, id)", "(lower(s)) WHERE v > 5", "(ref) INCLUDE (v, s)", "(who, v)")
+        keys = self.pick("(v)", "(ref)", "(g DESC, id)", "(lower(s)) WHERE v > 5", "(ref) INCLUDE (v, s)", "(s, v)")
         return Statement("DDL", self.weighted({f"CREATE INDEX IF NOT EXISTS {name} ON {table.name} {keys}": 3,
                                                f"DROP INDEX IF EXISTS {name}": 1}), table)
 
@@ -197,6 +199,8 @@ class Writes:
         choices = [f"ALTER TABLE {name} {action}"] * 5
         choices.append(f"ALTER TABLE {name} ADD IF NOT EXISTS x int; "
                        f"ALTER TABLE {name} ALTER x TYPE {self.pick('int', 'bigint')} USING coalesce(x, v)")
+        choices.append("ALTER DOMAIN small DROP CONSTRAINT IF EXISTS lower; "
+                       f"ALTER DOMAIN small ADD CONSTRAINT lower CHECK (VALUE < {self.pick(49, 60, 70)})")
         if table.foreign_key:
             choices.append(f"ALTER TABLE {name} DROP CONSTRAINT {name}_ref_fkey, ADD {table.foreign_key}")
         if table.partitioned and not self.children(table):
@@ -246,7 +250,7 @@ class Writes:
         if column == "s":
             return self.pick("NULL", "'a'", "'B'", "'b'")
         if risky and column in ("c", "n") and self.chance(0.4):
-            return "100" if column == "c" else "NULL"
+            return "100" if column == "c" else self.pick("NULL", "nullif(1, 1)")
         return str(self.number(50 if column == "c" else 30))
 
     def row(self, table: Table, risky: str, probes: bool = False) -> list[str]:
@@ -269,7 +273,7 @@ class Writes:
         low = self.number(30)
         return alias + self.pick(f"id IN ({self.known_id(table)}, {self.known_id(table)})", f"id % 3 = {low % 3}",
                                  f"v BETWEEN {low} AND {low + 12}", f"id >= {self.known_id(table)}",
-                                 f"v % 2 = {low % 2}", "ref IS NOT NULL")
+                                 f"v % 2 = {low % 2}", "ref IS NOT NULL", f"s = {self.value(table, 's', False)}")
 
     def returning(self) -> str:
         return self.pick("", " RETURNING *", " RETURNING id, v")
@@ -386,7 +390,7 @@ class Writes:
         one_row = by_key and table.has_key
         return Statement("SELECT", f"SELECT * FROM {table.name} WHERE "
                          f"{f'id = {chosen}' if by_key else self.condition(table)}{lock}", table, set(), one_row,
-                         chosen if one_row else None)
+                         chosen if one_row and lock != " FOR UPDATE" else None)
 
     def change(self, tables: Sequence[Table], repeatable: bool = False) -> Statement:
         recent = [table for table, _ in self.recent if any(table is other for other in tables)]

@@ -29,7 +29,7 @@ void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const st
     struct txn *t = s->txn;
     /* Also after a visit to the whole table: a statement that reads nothing would hear of the change only at its commit. */
     if (t->announces == 0 && gate_cluster_version(s->data->gate) >= CLUSTER_VERSION_3) t->announces = table;
-    if (count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) || t->announces != table) {
+    if (ranges == NULL || count > GUARDED_RANGES_MAX || visits_whole_table(s->data, table) || t->announces != table) {
         txn_changes_guarded(s, table);
         return;
     }

@@ -19,8 +19,9 @@ bool txn_snapshot_came_with_read(const struct data_session *s, uint32_t table);
  * were named, not of their whole tables. It may still read elsewhere, but that history is kept only from then on. */
 void txn_will_read(struct data_session *s, uint32_t table, struct data_range range);
 
-/* As txn_changes_guarded, but the commit visits only these ranges, of which there may be none. Whoever guards one of the changed
- * keys must read or write in one of them. All other shards are told too, as far as they can be reached: see data_guarded_changed. */
+/* As txn_changes_guarded, but the commit visits only these ranges, of which there may be none; NULL is the whole table. Whoever
+ * guards one of the changed keys must read or write in one of them. All other shards are told too, as far as they can be reached: see
+ * data_guarded_changed. */
 void txn_changes_guarded_ranges(struct data_session *s, uint32_t table, const struct data_range *ranges, size_t count);
 
 /* The snapshot and the mark of a statement, while other statements run inside it. Its history stays pinned. */

@@ -197,8 +197,7 @@ static void declare_guarded_changes(struct sql_txn *txn)
     struct catalog_key *keys = mem_alloc((count + 1) * sizeof *keys);
     struct data_range *ranges = mem_alloc((count + 1) * sizeof *ranges);
     for (size_t i = 0; i < count; i++) ranges[i] = catalog_range(&keys[i], BUF_ITEMS(ids, uint32_t)[i]);
-    if (in_ranges) txn_changes_guarded_ranges(txn->data, txn->database->table, ranges, count);
-    else txn_changes_guarded(txn->data, txn->database->table);
+    txn_changes_guarded_ranges(txn->data, txn->database->table, in_ranges ? ranges : NULL, count);
     mem_free(ranges);
     mem_free(keys);
     buf_deinit(&ids);

@@ -74,10 +74,10 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
     if (!statement_is_query(node) && !utility_needs_data(node)) return run_attempt(session, portal, false, err);
     if (!portals_store_running(session, portal, false, err)) return false;
     for (struct retry retry = {.attempts_max = ATTEMPTS_MAX};;) {
-        uint64_t view_version = session->txn->catalog.version;
         session->txn->run->stale = session->txn->run->conflicted = session->txn->run->read_latest = false;
         session->txn->run->overtaken = false;
         if (!transaction_enter(session, err) || !catalog_begin_statement(session->txn, err)) return false;
+        uint64_t view_version = session->txn->catalog.version;
         *out_mark = transaction_mark(session);
         if (run_attempt(session, portal, retry.failures == 0, err)) return true;
         portal_rewind(portal);

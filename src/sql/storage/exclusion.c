@@ -267,6 +267,16 @@ bool exclusion_check_row(struct sql_txn *txn, const struct relation *table, cons
     return ok;
 }
 
+/* Above READ COMMITTED, an insert must not give way to a row that its snapshot does not have. */
+static bool require_in_snapshot(struct sql_txn *txn, struct bytes row_key, struct sql_error *err)
+{
+    struct data_value row;
+    if (txn->settings->isolation == SQL_READ_COMMITTED) return true;
+    if (!storage_get(txn, &row_key, 1, DATA_NO_LOCK, DATA_LATEST | DATA_KEYS_ONLY, &row, err)) return false;
+    return row.version == DATA_OWN_VERSION || row.version <= txn_snapshot_time(txn->data) ||
+           sql_txn_ok(txn, ST_CONFLICT, err);
+}
+
 bool exclusion_would_conflict(struct sql_txn *txn, const struct relation *table, const struct constraint *exclusion,
                               const struct value *values, bool *out, struct sql_error *err)
 {
@@ -275,6 +285,7 @@ bool exclusion_would_conflict(struct sql_txn *txn, const struct relation *table,
          marked = txn->storage->marked;
     txn->storage->marked = false; /* the check has to see what was passed on */
     ok = ok && find_conflict(&check, (struct table_row){BYTES_LIT(""), (struct value *)values});
+    ok = ok && (!check.found || require_in_snapshot(txn, check.other_key, err));
     txn->storage->marked = marked;
     *out = check.found;
     arena_deinit(&check.arena);
