@@ -343,7 +343,7 @@ struct fetch {
     hlc_t read_ts, above;
     struct buf *results; /* struct buf: takes the answers that the values point into */
 };
-enum status fetch_run(struct data_session *s, const struct fetch *f,
+enum status fetch_run(struct data_session *s, const struct fetch *asked,
                       struct error *err);                   /* of the keys that are not done */
 void results_keep(struct buf *results, struct buf *result); /* takes the buffer, which stays where it is in memory */
 void results_clear(struct buf *results);
