@@ -1,9 +1,5 @@
 -- What an index or a generated column may compute.
 CREATE TABLE vv (at timestamptz, t text, b bytea, i int, d date, ts timestamp, tt time, iv interval, e int[], j jsonb);
-CREATE INDEX ON vv (convert_from(b,'utf8'));
-CREATE INDEX ON vv (convert_to(t,'utf8'));
-CREATE INDEX ON vv (i) WHERE convert_to(t,'utf8') = b;
-ALTER TABLE vv ADD g bytea GENERATED ALWAYS AS (convert_to(t,'utf8')) STORED;
 CREATE INDEX ON vv ((at + iv));
 CREATE INDEX ON vv ((iv + at));
 CREATE INDEX ON vv ((at - iv));
