@@ -48,7 +48,7 @@ static void answer_key(const struct txn *t, const struct fetch *f, struct fetche
 {
     for (struct reader in = reader_of(buf_view(&t->locked_values.all)); reader_left(&in) != 0;) {
         struct locked_value head;
-        memcpy(&head, reader_bytes(&in, sizeof head).p, sizeof head);
+        reader_take(&in, &head, sizeof head);
         struct bytes name = reader_bytes(&in, head.key_bytes), value = reader_bytes(&in, head.value_bytes);
         if (head.table != f->table->id || head.mode < f->lock || !bytes_equal(name, key->key)) continue;
         bool asks_existence = f->lock == LOCK_KEY_SHARE && f->flags & TXN_FLAG_KEYS_ONLY && f->read_ts == 0;

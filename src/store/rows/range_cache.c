@@ -122,10 +122,10 @@ static void packed_replace(struct packed *p, size_t i, size_t removed, struct by
 
 static void packed_append(struct packed *to, const struct packed *from, size_t first, size_t end)
 {
-    if (first == end) return;
+    if (first >= end) return;
     size_t start = packed_start(from, first);
-    uint32_t *starts = (uint32_t *)(void *)buf_extend(&to->starts, (end - first) * sizeof *starts);
-    for (size_t i = first; i < end; i++) *starts++ = (uint32_t)(to->bytes.n + packed_start(from, i) - start);
+    for (size_t i = first; i < end; i++)
+        buf_put(&to->starts, &(uint32_t){(uint32_t)(to->bytes.n + packed_start(from, i) - start)}, sizeof(uint32_t));
     buf_put(&to->bytes, from->bytes.p + start, packed_start(from, end) - start);
 }
 
