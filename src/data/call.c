@@ -154,6 +154,7 @@ void calls_run(struct data *d, struct call *calls, size_t count) { run_calls(d, 
 
 void session_calls_run(struct data_session *s, struct call *calls, size_t count)
 {
+    for (size_t i = 0; s->patient && i < count; i++) calls[i].request.timeout_ns = session_timeout_ns(s);
     run_calls(s->data, s, calls, count);
 }
 

@@ -69,6 +69,8 @@ void data_free(struct data *d)
     map_deinit(&d->watched);
     map_deinit(&d->recovering);
     map_deinit(&d->many_retired);
+    for (size_t i = 0; map_each(&d->unlocked, &i, &table, &ts);) mem_free(ts);
+    map_deinit(&d->unlocked);
     mem_free(d->habits);
     mem_free(d->spill_dir);
     mem_free(d);
@@ -127,6 +129,7 @@ struct data_session *data_session_fork(const struct data_session *s)
     struct data_session *other = data_session_open(s->data, s->principal);
     other->authorized = s->authorized;
     other->frees_space = s->frees_space;
+    other->patient = s->patient;
     return other;
 }
 

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "data/data_node.h"
+#include "data/txn/retake.h"
 #include "data/txn/write_set.h"
 #include "env/fiber_times.h"
 #include "router/gate/gate.h"
@@ -33,6 +34,7 @@ struct data {
     struct map watched;      /* owner → struct txn: those whose locks are watched, until one is reported lost */
     struct map recovering;   /* hashes of the records that data_recover is working on */
     struct map many_retired; /* hashes of retired keys that are too many for transactions (erase.c) */
+    struct map unlocked; /* reserve.c: hashes of garbage records → uint64_t: since when they are known to be unlocked */
     struct {
         struct mset_batch *gathering; /* NULL: none waits for its turn */
         bool committing;
@@ -61,6 +63,7 @@ struct data_session {
     uint64_t deadline_ns, lock_timeout_ns; /* 0: none */
     bool cancelled;
     bool frees_space;
+    bool patient; /* data_set_patient */
     struct link in_sleepers;
     struct fiber *sleeper;
     struct buf results; /* struct buf: what the values of the last data_get point into */
@@ -92,12 +95,23 @@ struct guard {
     hlc_t read_at;
 };
 
-/* An ITEM_RANGE, ITEM_GUARDED or ITEM_LOCKED_RANGE. */
+/* An ITEM_RANGE or ITEM_GUARDED. */
 struct range_check {
     uint32_t table;
     enum txn_item_kind kind;
     struct buf lo, hi;
     hlc_t since;
+    bool is_long; /* it has so many keys that it begins a new piece */
+};
+
+/* The part of a range that one partition has granted. */
+struct range_lock {
+    uint32_t table;
+    struct buf lo, hi;
+    hlc_t since;
+    bool may_retake;
+    bool is_empty; /* of keys with the suffix: txn_found_range_empty */
+    struct buf suffix;
 };
 
 struct txn {
@@ -152,7 +166,7 @@ struct txn {
         struct buf all;
         size_t count;
     } locked_values;
-    struct buf range_locks; /* struct range_check: one for each partition that has granted a range */
+    struct buf range_locks; /* struct range_lock */
     struct buf lenders;     /* struct data_session *: see txn_rely_on_locks */
     struct {
         void (*lost)(void *ctx); /* NULL: nobody watches */
@@ -160,6 +174,14 @@ struct txn {
         uint64_t
             asked_ns; /* when the last request was sent that granted or confirmed its advisory lock; 0: it has none */
     } watch;
+    struct {
+        hlc_t since;        /* when the first lock with DATA_LOCK_RETAKEN was granted; 0: it has none */
+        bool done;          /* its commit has taken them again */
+        retake_check check; /* or NULL */
+        void *ctx;
+        struct buf prompt_keys;         /* retake_promptly: table u32, key lp */
+        size_t next_key_at, next_range; /* that the heartbeat asks for */
+    } retake;
     struct buf sites; /* struct site; the one last locked at is last */
     struct txn_waiter waiter;
     uint64_t waits;
@@ -180,6 +202,8 @@ enum status session_table(struct data_session *s, uint32_t table, enum table_use
 
 /* ST_OK, or why the session must not go on: stopped, cancelled, or past its deadline. */
 enum status session_check(const struct data_session *s, struct error *err);
+/* For the timeout_ns of the session's requests. */
+static inline uint64_t session_timeout_ns(const struct data_session *s) { return s->patient ? 60 * NS_PER_S : 0; }
 /* Sleeps for a random time that grows with `round`. */
 enum status session_back_off(struct data_session *s, unsigned round, struct error *err);
 void data_note_guarded(struct data *d, uint32_t table, hlc_t ts);
@@ -227,7 +251,8 @@ void call_init(struct call *c, const struct txn_address *to, uint16_t opcode, st
 void call_deinit(struct call *c);
 /* Sends the calls in parallel, and waits for all. ST_NOT_FOUND: the table was dropped or repartitioned. */
 void calls_run(struct data *d, struct call *calls, size_t count);
-/* The same, but a cancel or the session's deadline ends the wait for reads that take no lock, and becomes their status. */
+/* The same, with the session's patience. A cancel or its deadline ends the wait for reads that take no lock, and becomes their
+ * status. */
 void session_calls_run(struct data_session *s, struct call *calls, size_t count);
 enum time_kind call_time_kind(struct data *d, const struct call *c); /* of the wait for its answer */
 /* Sends a call without waiting for its answer, and deinits it. Needs no fiber. */
@@ -315,6 +340,15 @@ void heartbeat_pin_range(struct txn *t, uint32_t table, struct data_range range)
 void heartbeat_pin_read(struct txn *t, uint32_t table, struct data_range keys);
 void heartbeat_send(struct txn *t); /* now, to its sites: they learn how it waits */
 void heartbeat_release_sites(struct txn *t);
+
+/* ---- retake.c ---- */
+
+/* The transaction has locked the key exclusively. If it loses that lock, its next heartbeat asks for it again. */
+void retake_promptly(struct txn *t, uint32_t table, struct bytes key);
+void retake_on_heartbeat(struct txn *t);
+/* Between two attempts to commit. ST_CONFLICT: a lock is lost that can't be taken again, or its loss has mattered. */
+enum status retake_locks(struct data_session *s, struct error *err);
+void range_locks_deinit(struct buf *locks);
 
 /* ---- fetch.c: reads and locks keys at their partitions ---- */
 

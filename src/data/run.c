@@ -142,6 +142,7 @@ static enum status run_alone(struct data_session *s, uint32_t table, struct op o
                         .at = places.at,
                         .opcode = op.opcode,
                         .op_flags = op.flags,
+                        .timeout_ns = session_timeout_ns(s),
                         .consistency = {.level = reads ? s->level : (struct level){0}, .after = s->token}};
     buf_put_bytes(&r.body, op.body);
     st = request_run(s->data, &r, out_result, err);

@@ -7,6 +7,7 @@
 #include "document/upkeep.h"
 
 #include "base/diag.h"
+#include "data/bulk/erase.h"
 #include "data/sweeper.h"
 #include "document/collection_internal.h"
 #include "document/lost_collections.h"
@@ -132,7 +133,8 @@ static bool erase_index(void *ctx, const struct data_row *record)
     struct error err;
     uint64_t index_id = get_be64(record->key.p + GARBAGE_PREFIX.n);
     enum status st = record->value.n != 0 ? collection_claim(&task->context, task->table, index_id, &err) : ST_OK;
-    if (st == ST_OK) st = collection_erase(&task->context, task->table, index_id, record->version, &err);
+    hlc_t retired = record->value.n != 0 ? NEVER_PUBLISHED : record->version;
+    if (st == ST_OK) st = collection_erase(&task->context, task->table, index_id, retired, &err);
     return st == ST_OK || st == ST_NOT_READY || st == ST_BUSY;
 }
 

@@ -16,6 +16,9 @@ struct retired_keys {
     hlc_t since;         /* no snapshot from this time on leads to them, and none of them is written later */
 };
 
+/* As `since`, for the keys of a load that has failed. No snapshot has ever led to them, so no retention keeps them. */
+#define NEVER_PUBLISHED ((hlc_t)1)
+
 /* ST_NOT_READY: a reader, a backup, a restore or the table's retention still needs some; call again in a while, which
  * costs no request while a hold needs them. Any number of callers may erase the same keys. */
 enum status data_erase(struct data_session *s, const struct retired_keys *keys, struct error *err);

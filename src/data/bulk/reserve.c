@@ -2,11 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/bulk/reserve.h"
 
+#include "base/mem.h"
 #include "data/bulk/bulk.h"
 #include "data/data_internal.h"
 #include "data/txn/snapshot.h"
 
-#define UNLOCKED_FOR_NS (3 * NS_PER_S) /* ample, from writing a record to locking it */
+#define UNLOCKED_FOR_NS (3 * NS_PER_S) /* ample for a transaction to lock its record, at first or after a failover */
+#define UNLOCKED_MAX    4096u          /* records whose times a shard remembers */
 
 enum status data_reserve(struct data_session *s, struct garbage_record record, const void *value, uint64_t *out_version,
                          struct error *err)
@@ -17,7 +19,9 @@ enum status data_reserve(struct data_session *s, struct garbage_record record, c
     enum status st = data_put(outside, record.table, record.key, bytes_of(value, record.bytes), err);
     data_session_close(outside);
     if (st == ST_OUTCOME_UNKNOWN) st = ST_UNAVAILABLE; /* the transaction's own outcome is known */
-    if (st == ST_OK) st = data_get(s, record.table, &record.key, 1, DATA_EXCLUSIVE, DATA_LATEST, &recorded, err);
+    if (st == ST_OK)
+        st = data_get(s, record.table, &record.key, 1, DATA_EXCLUSIVE, DATA_LATEST | DATA_LOCK_RETAKEN, &recorded, err);
+    if (st == ST_OK) retake_promptly(s->txn, record.table, record.key);
     if (st == ST_OK && (!recorded.found || recorded.value.n != record.bytes))
         st = error_set(err, ST_CONFLICT, "the statement's new storage was taken for garbage");
     *out_version = recorded.version;
@@ -31,9 +35,20 @@ struct claim {
     bool is_new;
 };
 
-static bool is_younger(const struct data_session *s, hlc_t version, uint64_t ns)
+static uint64_t record_hash(struct garbage_record record) { return hash64(record.key, record.table); }
+
+/* The record is unlocked now. That shows its transaction to be over only if it was so a while ago too. */
+static bool has_stayed_unlocked(struct data *d, struct garbage_record record)
 {
-    return env_wall_ms(s->data->env) < hlc_ms(version) + ns / NS_PER_MS;
+    uint64_t now_ns = env_now_ns(d->env), hash;
+    const uint64_t *since_ns = map_get(&d->unlocked, record_hash(record));
+    if (since_ns != NULL) return now_ns - *since_ns >= UNLOCKED_FOR_NS;
+    void *any; /* the times of records that another node has claimed are never removed otherwise */
+    size_t first = 0;
+    if (d->unlocked.count >= UNLOCKED_MAX && map_each(&d->unlocked, &first, &hash, &any))
+        mem_free(map_remove(&d->unlocked, hash));
+    map_set(&d->unlocked, record_hash(record), mem_copy(&now_ns, sizeof now_ns));
+    return false;
 }
 
 /* The longer record keeps a transaction that has lost its lock from committing, and a loader from sending further runs. */
@@ -45,13 +60,14 @@ static enum status lengthen(struct data_session *s, void *ctx, struct error *err
     enum status st = data_get(s, record.table, &record.key, 1, DATA_EXCLUSIVE, DATA_LATEST | DATA_SKIP_LOCKED, &stored,
                               err);
     if (st != ST_OK) return st;
+    claim->is_new = !stored.skipped && stored.found && stored.value.n == record.bytes;
+    if (!claim->is_new) mem_free(map_remove(&s->data->unlocked, record_hash(record)));
     if (stored.skipped || !stored.found || stored.value.n < record.bytes) return ST_BUSY;
     memcpy(claim->value, stored.value.p, record.bytes);
-    claim->is_new = stored.value.n == record.bytes;
-    if (claim->is_load(claim->value) &&
-        is_younger(s, stored.version, claim->is_new ? UNLOCKED_FOR_NS : DATA_BULK_LATE_NS))
-        return ST_NOT_READY;
-    if (!claim->is_new) return ST_OK;
+    bool is_load = claim->is_load(claim->value);
+    bool runs_may_come = env_wall_ms(s->data->env) < hlc_ms(stored.version) + DATA_BULK_LATE_NS / NS_PER_MS;
+    if (!claim->is_new) return is_load && runs_may_come ? ST_NOT_READY : ST_OK;
+    if (is_load && !has_stayed_unlocked(s->data, record)) return ST_NOT_READY;
     /* An earlier release takes short values on a full disk only in a change of the schema. */
     if (data_has_bulk(s->data) && !gate_has_feature(s->data->gate, FEATURE_FULL_DISKS))
         txn_changes_guarded_ranges(s, record.table, NULL, 0);

@@ -41,6 +41,8 @@
 #define TRIES_UNLOCKED         2u    /* after so many attempts, a lock that was waited for is kept */
 #define DEADLINE_MS            4000u /* a COMMIT that is logged later than this after it was sent is refused */
 #define CLOCK_LAG_MS           1000u /* how far the decider's clock may be behind this node's */
+#define RETAKES_MAX            5u    /* times that a commit takes lost locks again */
+#define HELD_NOW               ((hlc_t)INT64_MAX) /* as the time since which a lock must have been held */
 
 /* A partition, as far as the coordinator knows: an answer can show that it is smaller. */
 struct participant {
@@ -76,7 +78,8 @@ struct commit {
     bool large;
     bool deciding;      /* all items have been added */
     bool only_confirms; /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
-    unsigned waits;
+    bool lost_lock;     /* that has ended the attempt; it may be one that can be taken again */
+    unsigned waits, retakes;
     uint64_t began_ns;
     uint64_t void_after_ns; /* the last COMMIT that was sent cannot take effect after this */
     /* The key whose lock ended the attempt, if one did. */
@@ -264,6 +267,9 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     case VERDICT_MOVED: return cut_again(c, i, items, answer->rest, err);
     case VERDICT_LOCKED: return note_locked_key(c, i, items, answer->number, err);
     case VERDICT_ABORTED: c->above = MAX(c->above, answer->number); return ST_BUSY;
+    case VERDICT_LOCK_LOST:
+        c->lost_lock = c->txn->retake.since != 0 && !c->only_confirms && c->retakes < RETAKES_MAX;
+        return c->lost_lock ? ST_BUSY : call_error(call, err);
     case VERDICT_EXISTS:
         buf_clear(&c->session->failed_key);
         buf_put_bytes(&c->session->failed_key, answer->rest);
@@ -360,7 +366,7 @@ static enum status prepare_pieces(struct commit *c, size_t count, struct error *
     enum status st = ST_OK;
     buf_consume(&c->pieces, count * sizeof *pieces);
     for (size_t i = 0; i < count; i++) (c->only_confirms ? build_confirm : build_prepare)(c, &pieces[i], &calls[i]);
-    calls_run(c->txn->data, calls, count);
+    session_calls_run(c->session, calls, count);
     for (size_t i = 0; i < count; i++) {
         c->buffered -= pieces[i].items.n;
         c->prepared_bytes += pieces[i].items.n;
@@ -412,6 +418,10 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     const struct key_write *write = &state->write;
     uint8_t space[TXN_HELD_BYTES_MAX];
     struct bytes held = checks->locked_at != 0 ? txn_held_put(checks->lock, checks->locked_at, space) : BYTES_LIT("");
+    /* Validation takes the time in a key's check for that of its read (txn_sorted.c), so a retaken lock has an item of its own. */
+    if (checks->may_retake && c->txn->retake.done && !c->only_confirms)
+        add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(checks->lock, HELD_NOW, space)});
+    if (checks->may_retake && (c->txn->retake.done || c->only_confirms)) held.n = 0;
     /* The lock rides on the key's check, so that it costs no item. */
     if (held.n != 0 && (c->only_confirms || !(checks->has_version || checks->must_exist)))
         add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, held});
@@ -458,6 +468,7 @@ static enum status add_ranges(struct commit *c, enum txn_item_kind kind, struct 
         const struct range_check *range = &BUF_ITEMS(t->ranges, struct range_check)[i];
         struct table_ref table;
         if (range->kind != kind || (st = txn_table(t, range->table, &table, err)) != ST_OK) continue;
+        if (range->is_long) close_all_pieces(c);
         add_item(c, table, (struct txn_item){kind, buf_view(&range->lo), buf_view(&range->hi), range->since});
         st = prepare_if_due(c, err);
     }
@@ -490,9 +501,10 @@ static enum status add_other_locks(struct commit *c, struct error *err)
 {
     struct txn *t = c->txn;
     enum status st = ST_OK;
-    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_check) && st == ST_OK; i++) {
-        const struct range_check *range = &BUF_ITEMS(t->range_locks, struct range_check)[i];
+    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_lock) && st == ST_OK; i++) {
+        const struct range_lock *range = &BUF_ITEMS(t->range_locks, struct range_lock)[i];
         struct table_ref table;
+        if (range->may_retake && c->only_confirms) continue;
         if ((st = txn_table(t, range->table, &table, err)) != ST_OK) break;
         add_item(c, table,
                  (struct txn_item){ITEM_LOCKED_RANGE, buf_view(&range->lo), buf_view(&range->hi), range->since});
@@ -597,7 +609,7 @@ static enum status decide(struct commit *c, struct error *err)
     enum status st = ST_OK;
     c->buffered -= items.n;
     build_commit(c, buf_view(&items), &call);
-    calls_run(c->txn->data, &call, 1);
+    session_calls_run(c->session, &call, 1);
     if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
         ASSERT(call.answer.number > c->first_prepare); /* data invariant 3 */
         c->commit_ts = call.answer.number;
@@ -727,6 +739,13 @@ static enum status prepare_to_retry(struct commit *c, unsigned attempts, struct 
     bool aborted = resolution_run(&abort);
     clear_attempt(c);
     if (!aborted) return error_set(err, ST_UNAVAILABLE, "a partition of the transaction did not answer in time");
+    if (c->lost_lock) {
+        c->lost_lock = false;
+        c->retakes++;
+        enum status st = retake_locks(c->session, err);
+        c->above = MAX(c->above, c->session->token);
+        return st;
+    }
     if (c->locked_mode == LOCK_NONE) return wait_a_moment(c, err);
     struct buf results = {0};
     struct fetch f = {.table = &c->locked_table,

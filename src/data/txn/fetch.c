@@ -348,6 +348,11 @@ static enum status choose_read_time(struct data_session *s, struct get *g, struc
     return st;
 }
 
+static void note_retakable(struct txn *t, hlc_t granted_at)
+{
+    t->retake.since = t->retake.since != 0 ? MIN(t->retake.since, granted_at) : granted_at;
+}
+
 static enum status take_fetched(struct txn *t, const struct get *g, const struct fetched *key, struct error *err)
 {
     struct data_value *value = &g->values[key->index];
@@ -371,6 +376,8 @@ static enum status take_fetched(struct txn *t, const struct get *g, const struct
     }
     if (g->confirms && relies_on_lock) {
         checks.locked_at = key->read_at;
+        checks.may_retake = (g->flags & DATA_LOCK_RETAKEN) != 0;
+        if (checks.may_retake) note_retakable(t, key->read_at);
         t->holds_locks = true;
         if (!key->was_locked) locked_values_add(t, &g->fetch, key);
     }
@@ -495,22 +502,23 @@ enum status data_lock_advisory(struct data_session *s, uint32_t table, struct by
 
 /* The partition from `at` up to `end` has granted its part of the range. */
 static void note_range_lock(struct txn *t, uint32_t table, struct data_range range, const struct point *at,
-                            const struct point *end, hlc_t since)
+                            const struct point *end, hlc_t since, bool may_retake)
 {
-    struct range_check lock = {.table = table, .kind = ITEM_LOCKED_RANGE, .since = since};
+    struct range_lock lock = {.table = table, .since = since, .may_retake = may_retake};
     if (bytes_compare(range.lo, point_unit(at)) < 0) range.lo = point_unit(at);
     if (end->slot == SLOT_ORDERED && (range.hi.n == 0 || bytes_compare(point_unit(end), range.hi) < 0))
         range.hi = point_unit(end);
     if (range.hi.n != 0 && bytes_compare(range.lo, range.hi) >= 0) return;
-    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_check); i++) {
-        const struct range_check *known = &BUF_ITEMS(t->range_locks, struct range_check)[i];
-        if (known->table == table && bytes_equal(buf_view(&known->lo), range.lo) &&
+    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_lock); i++) {
+        const struct range_lock *known = &BUF_ITEMS(t->range_locks, struct range_lock)[i];
+        if (known->table == table && known->may_retake == may_retake && bytes_equal(buf_view(&known->lo), range.lo) &&
             bytes_equal(buf_view(&known->hi), range.hi))
             return;
     }
     buf_put_bytes(&lock.lo, range.lo);
     buf_put_bytes(&lock.hi, range.hi);
     buf_put(&t->range_locks, &lock, sizeof lock);
+    if (may_retake) note_retakable(t, since);
     t->holds_locks = true;
 }
 
@@ -530,7 +538,7 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
     txn_waiter_put(&t->waiter, &c.request.body);
     buf_put_lp(&c.request.body, range.lo);
     buf_put_lp(&c.request.body, range.hi);
-    calls_run(s->data, &c, 1);
+    session_calls_run(s, &c, 1);
     enum status st = ST_OK;
     if (c.status == ST_OK && c.answer.verdict == VERDICT_LOCKED) {
         st = flags & DATA_NOWAIT ? refuse_locked(err) : still_locked(s, &c, wait, asked_ns, err);
@@ -539,7 +547,9 @@ static enum status lock_range_at(struct data_session *s, const struct table_ref 
     } else if (c.status != ST_OK || c.answer.verdict != VERDICT_OK) {
         st = call_error(&c, err);
     } else if (point_compare(&c.request.seen_hi, at) > 0) {
-        if (confirms) note_range_lock(t, table->id, range, at, &c.request.seen_hi, c.answer.number);
+        if (confirms)
+            note_range_lock(t, table->id, range, at, &c.request.seen_hi, c.answer.number,
+                            (flags & DATA_LOCK_RETAKEN) != 0);
         data_see(s, c.answer.number);
         *at = c.request.seen_hi;
     }

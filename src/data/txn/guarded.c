@@ -59,7 +59,7 @@ static enum status await_range(struct data_session *s, const struct range_check 
         buf_put_varint(&c.request.body, 1);
         buf_put_lp(&c.request.body, buf_view(&range->lo));
         buf_put_lp(&c.request.body, buf_view(&range->hi));
-        calls_run(s->data, &c, 1);
+        session_calls_run(s, &c, 1);
         if (c.status == ST_OK && c.answer.verdict == VERDICT_OK) {
             *above = MAX(*above, c.answer.number);
             at = c.request.seen_hi;

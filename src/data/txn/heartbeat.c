@@ -13,6 +13,7 @@
 #include "replica/txn/pins.h"
 
 #define HEARTBEAT_NS     (400 * NS_PER_MS)
+#define RETAKE_AFTER_NS  NS_PER_S         /* an election takes longer */
 #define PIN_AFTER_NS     (2 * NS_PER_S)   /* a younger snapshot is covered by the table's retention */
 #define PIN_MAX_MS       (3600ull * 1000) /* an older one is not pinned any more, and soon too old */
 #define PINS_MAX         256u             /* ranges in a shard's message */
@@ -228,6 +229,7 @@ static void on_heartbeat(struct env_timer *timer)
         if (now - t->began_ns >= HEARTBEAT_NS / 2) heartbeat_send(t);
         if (now - t->began_ns >= PIN_AFTER_NS && data_snapshots_cover_all_tables(d)) gather_pins(t, &pins);
         else if (now - t->began_ns >= PIN_AFTER_NS) send_pins(t);
+        if (now - t->began_ns >= RETAKE_AFTER_NS) retake_on_heartbeat(t);
         if (t->watch.lost != NULL) probe_locks(t);
     }
     send_gathered_pins(d, &pins);

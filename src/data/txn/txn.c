@@ -402,11 +402,8 @@ void txn_end(struct data_session *s)
         buf_deinit(&BUF_ITEMS(t->ranges, struct range_check)[i].hi);
     }
     restore_read_guards(t);
-    for (size_t i = 0; i < BUF_COUNT(t->range_locks, struct range_check); i++) {
-        buf_deinit(&BUF_ITEMS(t->range_locks, struct range_check)[i].lo);
-        buf_deinit(&BUF_ITEMS(t->range_locks, struct range_check)[i].hi);
-    }
-    buf_deinit(&t->range_locks);
+    range_locks_deinit(&t->range_locks);
+    buf_deinit(&t->retake.prompt_keys);
     buf_deinit(&t->lenders);
     buf_deinit(&t->awaited);
     drop_guards_after(t, 0);

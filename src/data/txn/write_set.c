@@ -131,6 +131,8 @@ static struct key_checks combine_checks(const struct key_checks *older, const st
     }
     both.lock = MAX(older->lock, newer->lock);
     both.locked_at = older->locked_at != 0 ? older->locked_at : newer->locked_at;
+    both.may_retake = both.locked_at != 0 && (older->may_retake || older->locked_at == 0) &&
+                      (newer->may_retake || newer->locked_at == 0);
     both.must_exist = older->must_exist || newer->must_exist;
     both.unchanged_since = older->unchanged_since != 0 ? older->unchanged_since : newer->unchanged_since;
     return both;
@@ -158,7 +160,7 @@ static void fold_node(const struct write_set *w, const struct node *n, uint64_t 
 static void put_record(const struct write_set *w, const struct node *n, struct buf *out)
 {
     buf_put_u8(out, (uint8_t)n->checks.lock);
-    buf_put_u8(out, (uint8_t)(n->checks.has_version | n->checks.must_exist << 1));
+    buf_put_u8(out, (uint8_t)(n->checks.has_version | n->checks.must_exist << 1 | n->checks.may_retake << 2));
     buf_put_varint(out, n->checks.version);
     buf_put_varint(out, n->checks.read_at);
     buf_put_varint(out, n->checks.unchanged_since);
@@ -182,6 +184,7 @@ static void fold_record(const struct write_set *w, struct bytes record, uint64_t
     bool visible = false;
     checks.has_version = bits & 1;
     checks.must_exist = bits & 2;
+    checks.may_retake = bits & 4;
     checks.version = reader_varint(&in);
     checks.read_at = reader_varint(&in);
     checks.unchanged_since = reader_varint(&in);

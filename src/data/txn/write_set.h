@@ -15,6 +15,7 @@
 struct key_checks {
     enum lock_mode lock; /* the strongest that was taken */
     hlc_t locked_at;     /* when the first was granted; 0: the commit need not have it confirmed */
+    bool may_retake;     /* all of them were taken with DATA_LOCK_RETAKEN */
     bool has_version;    /* it must have `version`, as it did at read_at */
     bool must_exist;
     uint64_t version;

@@ -1,6 +1,7 @@
 /* gate_news.c - what news of leaders, a newer catalog and the passing of time do to requests under way.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "router/gate/flight_internal.h"
 
 #define NEAR_NS (200 * NS_PER_MS) /* a near copy that has not answered by then: the leader is asked */
@@ -108,6 +109,11 @@ void gate_on_tick(struct env_timer *timer)
         struct flight *f = CONTAINER_OF(k, struct flight, all);
         next = list_next(&g->all, k);
         /* Nearly all have the same timeout, so the list is nearly in the order of deadlines; WAIT may name its own. */
+        struct request *r = f->request;
+        /* A write's own timeout counts from the last sign of work on it, so that a change of leaders gets all of it. */
+        if (r->kind == REQUEST_WRITE && r->timeout_ns != 0 && is_patient(f, now) &&
+            !MUTATION("queued_run_dies_with_leader"))
+            r->deadline_ns = MAX(r->deadline_ns, now + r->timeout_ns);
         bool late = is_due(g, now, f->request->deadline_ns);
         if (!late && f->request->timeout_ns == 0) break;
         if (!late || is_patient(f, now)) continue;

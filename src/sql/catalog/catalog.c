@@ -21,11 +21,13 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/dropped_databases.h"
+#include "sql/catalog/links.h"
 #include "sql/catalog/old_snapshot.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
@@ -204,10 +206,51 @@ static void declare_guarded_changes(struct sql_txn *txn)
     map_deinit(&seen);
 }
 
+/* Other kinds of objects are rare beside a load, so they all count. */
+static bool may_depend_on(struct sql_txn *txn, const struct relation *other, const struct relation *object)
+{
+    if ((other->kind != OBJECT_TABLE && other->kind != OBJECT_SEQUENCE) || other->sequence.owner_oid == object->oid)
+        return true;
+    if (object->placement.kind != PLACED_IN_DATABASE && other->placement.group_oid == object->placement.group_oid)
+        return true;
+    for (size_t i = 0; i < other->constraint_count; i++)
+        if (other->constraints[i].parent_oid == object->oid) return true;
+    size_t count;
+    const struct relation *const *dependents = schema_dependents(&txn->names, &txn->arena, object, &count);
+    for (size_t i = 0; i < count; i++)
+        if (dependents[i]->oid == other->oid) return true;
+    return false;
+}
+
+/* The lock of an object also keeps others from making something depend on it, which leaves the object's key unchanged. So once
+ * that lock was lost, the commit looks at what others have committed. It validates the version key, so no later DDL can pass it. */
+static enum status check_no_new_dependents(void *ctx, hlc_t since, struct error *err)
+{
+    struct sql_txn *txn = ctx;
+    struct sql_error cause;
+    struct schema_view *before = schema_view_ref(txn->catalog.base);
+    enum status st = catalog_refresh(txn, &cause) ? ST_OK : error_set(err, ST_UNAVAILABLE, "%s", cause.message);
+    const struct catalog_change *changes = BUF_ITEMS(txn->catalog.changes, struct catalog_change);
+    for (const struct relation *other = schema_view_next(txn->catalog.base, 0); st == ST_OK && other != NULL;
+         other = schema_view_next(txn->catalog.base, other->oid)) {
+        size_t count = other->version > since && !MUTATION("retaken_lock_ignores_dependents")
+                           ? BUF_COUNT(txn->catalog.changes, struct catalog_change)
+                           : 0;
+        for (size_t i = 0; st == ST_OK && i < count; i++) {
+            const struct relation *old = schema_view_object(before, changes[i].oid);
+            if (old != NULL && old->oid != other->oid && may_depend_on(txn, other, old))
+                st = error_set(err, ST_CONFLICT, "the schema was changed while a lock was lost");
+        }
+    }
+    schema_view_unref(before);
+    return st;
+}
+
 bool catalog_prepare_commit(struct sql_txn *txn, struct sql_error *err)
 {
     if (txn->catalog.changes.n == 0) return true;
     declare_guarded_changes(txn);
+    txn_check_retaken_locks(txn->data, check_no_new_dependents, txn);
     return schema_log_append(txn, err);
 }
 
@@ -271,10 +314,12 @@ bool catalog_lock(struct sql_txn *txn, const struct relation *object, enum data_
     struct catalog_key key;
     struct bytes object_key = catalog_key(&key, PREFIX_OBJECT, object->oid);
     struct data_value stored;
-    enum status st = data_get(txn->data, table, &object_key, 1, lock, DATA_LATEST, &stored, &txn->data_error);
+    enum status st = data_get(txn->data, table, &object_key, 1, lock, DATA_LATEST | DATA_LOCK_RETAKEN, &stored,
+                              &txn->data_error);
     if (st == ST_OK && stored.version != object->version) return sql_txn_stale(txn, err);
-    return sql_txn_ok(txn, st, err) && (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE ||
-                                        placement_is_down(txn, object) || catalog_lock_rows(txn, object, 0, err));
+    return sql_txn_ok(txn, st, err) &&
+           (lock != DATA_EXCLUSIVE || object->kind != OBJECT_TABLE || placement_is_down(txn, object) ||
+            catalog_lock_rows(txn, object, DATA_LOCK_RETAKEN, err));
 }
 
 struct data_range catalog_rows_range(struct catalog_key *key, const struct relation *table)
@@ -385,7 +430,8 @@ static bool claim_names(struct sql_txn *txn, const struct relation *old, const s
     if (namespace != NULL && !catalog_lock(txn, namespace, DATA_SHARE, err)) return false;
     uint32_t table = txn->database->table;
     struct data_value *stored = ARENA_ARRAY(&txn->arena, struct data_value, count);
-    enum status st = data_get(txn->data, table, keys, count, DATA_EXCLUSIVE, DATA_LATEST, stored, &txn->data_error);
+    enum status st = data_get(txn->data, table, keys, count, DATA_EXCLUSIVE, DATA_LATEST | DATA_LOCK_RETAKEN, stored,
+                              &txn->data_error);
     for (size_t i = 0; st == ST_OK && i < count; i++) {
         if (stored[i].found) return sql_txn_stale(txn, err);
         st = data_put(txn->data, table, keys[i], BYTES_LIT(""), &txn->data_error);
@@ -421,7 +467,7 @@ static bool change_signature(struct sql_txn *txn, const struct relation *old, co
     const struct relation *namespace = schema_object(&txn->names, object->namespace_oid);
     if (namespace != NULL && !catalog_lock(txn, namespace, DATA_SHARE, err)) return false;
     struct data_value stored;
-    st = data_get(txn->data, table, &to, 1, DATA_EXCLUSIVE, DATA_LATEST, &stored, &txn->data_error);
+    st = data_get(txn->data, table, &to, 1, DATA_EXCLUSIVE, DATA_LATEST | DATA_LOCK_RETAKEN, &stored, &txn->data_error);
     if (st == ST_OK && stored.found) return sql_txn_stale(txn, err);
     return sql_txn_ok(txn, st == ST_OK ? data_put(txn->data, table, to, BYTES_LIT(""), &txn->data_error) : st, err);
 }

@@ -205,6 +205,7 @@ enum status placement_collect(struct data_session *data, const struct sql_databa
     if (is_claimed) memcpy(value, garbage->value.p, sizeof value);
     enum status st = is_claimed ? ST_OK : data_claim(data, record, is_load, value, err);
     if (st != ST_OK) return st;
+    if (is_load(value)) retired = NEVER_PUBLISHED;
     uint32_t home_oid = get_be32(value), table;
     if (home_oid == 0)
         return data_erase(

@@ -24,6 +24,7 @@
 #include "base/hash.h"
 #include "base/mutation.h"
 #include "data/txn/regional.h"
+#include "data/txn/retake.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/regional.h"
@@ -84,7 +85,8 @@ bool schema_log_append(struct sql_txn *txn, struct sql_error *err)
     if (gate_cluster_version(data_gate(txn->engine->options.data)) < CLUSTER_VERSION_3)
         return sql_txn_ok(txn, data_put(txn->data, table, version_key, BYTES_LIT(""), &txn->data_error), err);
     struct data_value current;
-    enum status st = data_get(txn->data, table, &version_key, 1, DATA_UPDATE, DATA_LATEST, &current, &txn->data_error);
+    enum status st = data_get(txn->data, table, &version_key, 1, DATA_UPDATE, DATA_LATEST | DATA_LOCK_RETAKEN, &current,
+                              &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     uint64_t first = log_end_of(current.value);
     bool leased = is_leased(current.value);

@@ -1,5 +1,6 @@
 /* index.c - CREATE INDEX, and the indexes of constraints.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/txn/retake.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/exclusion.h"
 #include "sql/ddl/index_method.h"
@@ -209,6 +210,8 @@ bool ddl_abort_step(struct ddl *ddl)
 bool ddl_commit_step(struct ddl *ddl, bool (*step)(struct ddl *ddl, void *ctx), void *ctx)
 {
     struct sql_txn *txn = ddl->txn;
+    data_set_patient(txn->data, true); /* a failure would leave the earlier steps behind */
+    data_set_patient(txn->side, true);
     for (struct retry retry = {.attempts_max = ONLINE_ATTEMPTS_MAX};;) {
         prove_forget(ddl);
         bool ok = catalog_refresh(txn, ddl->err) && step(ddl, ctx) && prove_changes(ddl) &&

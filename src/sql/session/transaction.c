@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mutation.h"
+#include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "sql/ddl/ddl.h"
 #include "sql/session/audit_ddl.h"
@@ -90,6 +91,8 @@ static void end_transaction(struct sql_session *session, bool committed)
     if (!committed) sql_settings_roll_back(&session->settings, 0);
     sql_settings_end_transaction(&session->settings);
     advisory_end_transaction(session);
+    data_set_patient(session->txn->data, false);
+    data_set_patient(session->txn->side, false);
     buf_deinit(&session->transaction.savepoints);
     buf_deinit(&session->transaction.exported_snapshots);
     session->txn->schema_checked = session->txn->historic = false;

@@ -5,6 +5,7 @@
 #include "sql/storage/across.h"
 
 #include "base/mutation.h"
+#include "data/txn/retake.h"
 #include "sql/storage/storage_internal.h"
 
 enum {
@@ -232,7 +233,8 @@ static bool lock_partitions(struct sql_txn *txn, const struct relation *parent, 
     for (size_t i = 0; i < partition_count(parent); i++) {
         const struct relation *partition = partition_at(&txn->names, parent, i);
         if (partition == NULL) return sql_txn_stale(txn, err);
-        if (!catalog_lock(txn, partition, DATA_EXCLUSIVE, err) || !catalog_lock_rows(txn, partition, 0, err))
+        if (!catalog_lock(txn, partition, DATA_EXCLUSIVE, err) ||
+            !catalog_lock_rows(txn, partition, DATA_LOCK_RETAKEN, err))
             return false;
     }
     return true;

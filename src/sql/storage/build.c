@@ -1,5 +1,6 @@
 /* build.c - the passes over a whole table that DDL needs: rewrite it, and build an index.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/txn/retake.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/regional.h"
 #include "sql/storage/online.h"
@@ -20,7 +21,8 @@ bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct 
 {
     bool confirmed = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3;
     /* catalog_lock passes over a placed table that is down. */
-    if (confirmed && table->placement.kind != PLACED_IN_DATABASE && !catalog_lock_rows(txn, table, 0, err))
+    if (confirmed && table->placement.kind != PLACED_IN_DATABASE &&
+        !catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err))
         return false;
     *out = scan_open(txn, &(struct table_scan_options){.relation = table},
                      confirmed ? DATA_LATEST | DATA_BACKGROUND : DATA_LATEST | DATA_VALIDATE);

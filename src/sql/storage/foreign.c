@@ -393,7 +393,8 @@ static bool share_parent_rows(struct batch *batch, const struct relation *parent
     for (size_t i = 0; index != NULL && i < entry_count; i++)
         if (found[i].found)
             rows[count++] = storage_row_key(&batch->arena, parent, entry_value_owner(index, found[i].value));
-    return count == 0 || storage_get(batch->txn, rows, count, DATA_KEY_SHARE, DATA_LATEST | DATA_KEYS_ONLY, found, err);
+    return count == 0 || storage_get(batch->txn, rows, count, DATA_KEY_SHARE,
+                                     progress_constraint_lock_flags(batch->txn) | DATA_KEYS_ONLY, found, err);
 }
 
 struct parent_row {
@@ -473,7 +474,9 @@ static bool lock_in_table(struct batch *batch, struct parent_row *rows, size_t r
     if (lock == DATA_KEY_SHARE && !rows[0].in_primary_key && !share_parent_rows(batch, parent, keys, count, found, err))
         return false;
     if (!storage_get(batch->txn, keys, count, lock,
-                     DATA_LATEST | (lock == DATA_EXCLUSIVE ? DATA_LOCK_WRITTEN : DATA_KEYS_ONLY), found, err) ||
+                     progress_constraint_lock_flags(batch->txn) |
+                         (lock == DATA_EXCLUSIVE ? DATA_LOCK_WRITTEN : DATA_KEYS_ONLY),
+                     found, err) ||
         !require_in_snapshot(batch, parent, keys, count, found, err))
         return false;
     count_look_ups(batch, parent, found, count);
@@ -992,7 +995,6 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
     struct buf checks = {0};
     storage->checks_now |= storage->triggers != NULL;
     bool ok = pending_flush(txn, err);
-    progress_end_statement(txn);
     storage->streaming = storage->routines_read = false;
     storage->streamed_id = 0;
     while (ok && storage->checks.n > 0) {
@@ -1002,7 +1004,9 @@ bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err)
         ok = run_notes(txn, actions, false, err);
     }
     if (!ok) buf_clear(&checks);
-    ok = run_notes(txn, checks, false, err) && ok && triggers_finish_statement(txn, err);
+    ok = run_notes(txn, checks, false, err) && ok;
+    progress_end_statement(txn);
+    ok = ok && triggers_finish_statement(txn, err);
     storage->checks_now = storage->nested = false;
     storage->keys_freed = 0;
     buf_deinit(&storage->routine_writes);

@@ -45,6 +45,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/bulk/bulk.h"
+#include "data/txn/retake.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
@@ -182,7 +183,8 @@ bool load_await(struct sql_txn *txn, const struct relation *table, struct sql_er
     if (!seems_empty(txn, table, &empty, err)) return false;
     table->cache->has_had_rows |= !empty;
     /* A load that has ended meanwhile has given the table other storage. */
-    return !empty || (catalog_lock_weakly(txn, table, DATA_KEY_SHARE, 0, err) && catalog_refresh(txn, err));
+    return !empty ||
+           (catalog_lock_weakly(txn, table, DATA_KEY_SHARE, DATA_LOCK_RETAKEN, err) && catalog_refresh(txn, err));
 }
 
 /* Once a table has had rows it is rarely loaded, so its writers are spared the glance. */
@@ -217,8 +219,22 @@ static bool has_no_rows(struct sql_txn *txn, const struct relation *table, bool 
 /* It does not wait, as two loads that did could deadlock. */
 static bool try_lock(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
 {
-    *out = catalog_lock_rows(txn, table, DATA_NOWAIT, err);
+    *out = catalog_lock_rows(txn, table, DATA_NOWAIT | DATA_LOCK_RETAKEN, err);
     return *out || strcmp(err->sqlstate, "55P03") == 0;
+}
+
+/* However long the load takes, its commit can then tell whether a lost lock has mattered. */
+static bool note_locked_empty(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    struct catalog_key key;
+    uint8_t id[PREFIX_BYTES];
+    uint32_t rows_table;
+    if (table->version == DATA_OWN_VERSION) return true;
+    if (!placement_table(txn, table, &rows_table, err)) return false;
+    put_be32(id, table->storage_id);
+    txn_found_range_empty(txn->data, rows_table, catalog_rows_range(&key, table),
+                          bytes_of(id, placement_rotates_keys(&table->placement) ? sizeof id : 0));
+    return true;
 }
 
 /* Locks the table if it is empty and nobody else is writing it. */
@@ -228,7 +244,8 @@ static bool lock_if_empty(struct sql_txn *txn, const struct relation *table, boo
         if (!seems_empty(txn, table, out, err) || (*out && !try_lock(txn, table, out, err))) return false;
         if (!*out) return true;
     }
-    return has_no_rows(txn, table, out, err) && (!*out || catalog_lock(txn, table, DATA_EXCLUSIVE, err));
+    return has_no_rows(txn, table, out, err) &&
+           (!*out || (catalog_lock(txn, table, DATA_EXCLUSIVE, err) && note_locked_empty(txn, table, err)));
 }
 
 static size_t count_streams(const struct relation *table)
@@ -336,7 +353,7 @@ static bool begin_routed(struct sql_txn *txn, const struct relation *parent, str
     if (!survey_partitions(txn, parent, &suits, &streams, err) || (suits && !try_lock(txn, parent, &suits, err)))
         return false;
     if (suits) open_load(txn, MIN(streams, STREAMS_MAX), true);
-    return true;
+    return !suits || note_locked_empty(txn, parent, err);
 }
 
 bool load_begin(struct sql_txn *txn, struct sql_error *err)

@@ -127,7 +127,9 @@ static bool check_batch(struct sql_txn *txn, struct pending **batch, size_t coun
     bool lock = storage->keys_checked < LOCKED_CHECKS_MAX;
     storage->keys_checked += count;
     for (size_t i = 0; i < count; i++) keys[i] = batch[i]->key;
-    if (!storage_get(txn, keys, count, lock ? DATA_EXCLUSIVE : DATA_NO_LOCK, DATA_LATEST, found, err)) return false;
+    if (!storage_get(txn, keys, count, lock ? DATA_EXCLUSIVE : DATA_NO_LOCK, progress_constraint_lock_flags(txn), found,
+                     err))
+        return false;
     for (size_t i = 0; i < count; i++) {
         if (found[i].found)
             return check_not_looked_for(txn, keys[i], found[i], err) &&

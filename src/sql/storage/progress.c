@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "data/bulk/bulk.h"
+#include "data/txn/retake.h"
 #include "sql/storage/storage_internal.h"
 
 #define PERIOD_NS    NS_PER_S
@@ -85,10 +86,19 @@ void progress_count_rows(struct sql_txn *txn, uint64_t rows)
     storage->progress.rows_read += rows;
     if (was_watched || storage->progress.rows_read < ROWS_WATCHED || !data_has_bulk(data) || data_stopping(data))
         return;
+    data_set_patient(txn->data, true);
+    data_set_patient(txn->side, true);
     storage->reporter = mem_zalloc(sizeof *storage->reporter);
     *storage->reporter = (struct progress_reporter){txn, data, txn->database->table,
                                                     (uint32_t)env_random_u64(txn->engine->env)};
     data_spawn(data, report, storage->reporter);
+}
+
+unsigned progress_constraint_lock_flags(const struct sql_txn *txn)
+{
+    const struct progress_report *progress = &txn->storage->progress;
+    bool is_load = progress->command != PROGRESS_INSERT || progress->rows_read >= ROWS_WATCHED;
+    return is_load && txn->storage->suspended == 0 ? DATA_LATEST | DATA_LOCK_RETAKEN : DATA_LATEST;
 }
 
 void progress_count_bytes(struct sql_txn *txn, uint64_t bytes) { txn->storage->progress.bytes_read += bytes; }

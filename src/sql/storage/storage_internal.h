@@ -92,6 +92,12 @@ void pending_clear(struct storage_session *storage);
 bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
                       struct sql_error *err);
 
+/* ---- progress.c ---- */
+
+/* Flags for the locks of unique and foreign keys. A client may use a single row's lock to guard other rows, but not those of a load,
+ * which therefore outlast a failover. */
+unsigned progress_constraint_lock_flags(const struct sql_txn *txn);
+
 /* ---- load.c ---- */
 
 bool load_begin(struct sql_txn *txn, struct sql_error *err); /* takes up the offer, or drops it */

@@ -1,0 +1,326 @@
+/* load_failover_test.c - loads, rewrites and index builds outlast their leader, and notice what came between a lock's loss and its
+ * return. A load that fails is freed, although its database keeps history for undo.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include <inttypes.h>
+
+#include "base/tier_test_util.h"
+#include "model/catalog/catalog.h"
+#include "scalar/value/value.h"
+#include "sim/scenario/data_test_util.h"
+#include "sql/session/session.h"
+
+enum { ROWS = 1200, ROWS_AT_ONCE = 100, INGESTED_BYTES_MIN = 4096 };
+
+#define SETTINGS "SET cairn.bulk_threshold = 0; SET cairn.statement_memory = '512kB'"
+#define COLUMNS  "(id int PRIMARY KEY, name int UNIQUE, kind int REFERENCES kinds)"
+#define SLOW     "SELECT slow(id) AS id, name, kind FROM filled"
+/* `slow` and COPY each take six seconds for all rows. */
+#define SCHEMA                                                                                                     \
+    "CREATE TABLE kinds (id int PRIMARY KEY); INSERT INTO kinds VALUES (0), (1); CREATE TABLE filled " COLUMNS ";" \
+    "INSERT INTO filled SELECT g, -g, 0 FROM generate_series(1, 1200) g;"                                          \
+    "CREATE FUNCTION slow(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql"                                           \
+    "  AS 'BEGIN IF n % 100 = 0 THEN PERFORM pg_sleep(0.5); END IF; RETURN n; END'"
+#define EMPTY  "CREATE TABLE t " COLUMNS
+#define PLACED EMPTY " WITH (partitions = 2)"
+#define FULL   EMPTY "; INSERT INTO t TABLE filled"
+#define AUDIT                                                                                                         \
+    "SELECT count(*)::text FROM t; SELECT problem FROM cairn.check_table('t'); SELECT 'invalid' FROM pg_index WHERE " \
+    "NOT indisvalid"
+
+/* ---- a SQL client that runs on a node ---- */
+
+struct client {
+    struct actor actor;
+    unsigned node;
+    struct sql_session *session;
+    const char *query;
+    char answer[400]; /* the texts that it gave, or its SQLSTATE */
+    unsigned copied;
+    struct buf lines;
+};
+
+static void ignore_description(void *ctx, const struct sql_result_shape *shape) {}
+static void ignore_tag(void *ctx, const char *tag) {}
+static void ignore_notice(void *ctx, const char *severity, const struct sql_error *notice) {}
+static void begin_copy(void *client, bool from_client, bool binary, size_t columns)
+{
+    ((struct client *)client)->copied = 0;
+}
+
+static bool keep_text(void *ctx, const struct sql_result_shape *shape, const struct value *row, struct sql_error *err)
+{
+    struct client *client = ctx;
+    struct bytes text = value_view(row[0]);
+    size_t length = strlen(client->answer);
+    snprintf(client->answer + length, sizeof client->answer - length, "%.*s;", (int)text.n, text.p);
+    return true;
+}
+
+static bool give_lines(void *ctx, struct bytes *out, struct sql_error *err)
+{
+    struct client *client = ctx;
+    buf_clear(&client->lines);
+    fiber_sleep(500 * NS_PER_MS);
+    for (unsigned i = 0; i < ROWS_AT_ONCE && client->copied < ROWS; i++, client->copied++)
+        buf_printf(&client->lines, "%u\t-%u\t1\n", client->copied + 1, client->copied + 1);
+    *out = buf_view(&client->lines);
+    return true;
+}
+
+static const char *query(struct client *client, const char *text)
+{
+    struct sql_error err;
+    client->answer[0] = 0;
+    if (!sql_session_query(client->session, bytes_str(text), &err)) {
+        sql_session_fail(client->session);
+        snprintf(client->answer, sizeof client->answer, "%s", err.sqlstate);
+        printf("%s: %s\n", text, err.message);
+    }
+    sql_session_ready(client->session);
+    return client->answer;
+}
+
+static void run_query(struct actor *a)
+{
+    static const struct sql_frontend frontend = {.describe = ignore_description,
+                                                 .row = keep_text,
+                                                 .complete = ignore_tag,
+                                                 .notice = ignore_notice,
+                                                 .copy_begin = begin_copy,
+                                                 .copy_read = give_lines};
+    struct client *client = CONTAINER_OF(a, struct client, actor);
+    struct sql_error err;
+    if (client->session == NULL) {
+        client->session = sql_session_new(a->rig->c->servers[client->node].node->shards[0].sql, &frontend, client);
+        ASSERT(sql_session_start(client->session, "cairn", "cairn", &err));
+        query(client, SETTINGS);
+    }
+    query(client, client->query);
+}
+
+static struct rig rig;
+
+static void start(struct client *client, const char *text)
+{
+    client->query = text;
+    actor_start(&rig, client->node, &client->actor, run_query);
+}
+
+static bool answers(struct client *client, const char *wanted)
+{
+    actor_wait(&client->actor);
+    bool good = strcmp(client->answer, wanted) == 0;
+    if (!good) printf("%s\n  gave   %s\n  wanted %s\n", client->query, client->answer, wanted);
+    return good;
+}
+
+static bool gives(struct client *client, const char *text, const char *wanted)
+{
+    start(client, text);
+    return answers(client, wanted);
+}
+
+/* ---- the cluster ---- */
+
+static struct client worker, other; /* on the two nodes that do not lead the database */
+static unsigned leader;
+static uint32_t database;
+
+static void find_database(struct actor *a) { OK(data_internal_table(a->s, "sql.1", &database, &a->err)); }
+
+static void begin(uint64_t seed, const char *schema)
+{
+    struct client founder = {0};
+    struct catalog_partition partition = {0};
+    rig = (struct rig){.w = world_new(seed)};
+    rig.c = sim_cluster_new(rig.w, &(struct sim_cluster_options){.nodes = 3, .shards = 1, .partitions = 1});
+    rig.c->base.limits.put_bytes_per_turn = INGESTED_BYTES_MIN;
+    world_run(rig.w, 5 * NS_PER_S);
+    assert_true(gives(&founder, SCHEMA, "") && gives(&founder, schema, ""));
+    actor_run(&rig, 0, &founder.actor, find_database);
+    world_run(rig.w, 10 * NS_PER_S);
+    assert_true(catalog_each_of(cluster_catalog(rig.c), database, &(struct catalog_at){0}, &partition));
+    leader = leader_of(&rig, partition.id);
+    worker = (struct client){.node = (leader + 1) % 3};
+    other = (struct client){.node = (leader + 2) % 3};
+    assert_true(gives(&worker, "SELECT ''", ";") && gives(&other, "SELECT ''", ";"));
+}
+
+static bool end(bool good)
+{
+    good = good && sim_cluster_finding(rig.c) == NULL;
+    sim_cluster_free(rig.c);
+    world_free(rig.w);
+    return good;
+}
+
+static void kill_leader(void)
+{
+    server_crash(&rig.c->servers[leader], SIM_KILL);
+    server_restart_later(&rig.c->servers[leader], 3 * NS_PER_S);
+}
+
+/* ---- nobody else writes ---- */
+
+static const struct {
+    const char *schema, *statement;
+} works[] = {
+    {EMPTY, "COPY t FROM STDIN"},
+    {PLACED, "COPY t FROM STDIN"},
+    {FULL, "BEGIN; TRUNCATE t; COPY t FROM STDIN; COMMIT"},
+    {EMPTY,
+     "SET cairn.bulk_threshold = -1; BEGIN; COPY t FROM STDIN; SELECT FROM kinds WHERE slow(0) < id - 1; COMMIT"},
+    {EMPTY, "INSERT INTO t " SLOW},
+    {"", "BEGIN; CREATE TABLE t AS " SLOW "; COMMIT"},
+    {"CREATE MATERIALIZED VIEW t AS " SLOW " WITH NO DATA", "BEGIN; REFRESH MATERIALIZED VIEW t; COMMIT"},
+    {FULL, "BEGIN; ALTER TABLE t ALTER name TYPE bigint USING slow(id); COMMIT"},
+    {FULL, "BEGIN; CREATE INDEX ON t (slow(id)); COMMIT"},
+    {FULL, "CREATE UNIQUE INDEX CONCURRENTLY ON t (slow(id))"},
+    {FULL "; CREATE INDEX slowly ON t (slow(id))", "REINDEX INDEX CONCURRENTLY slowly"},
+};
+
+/* The seed chooses the work, and when the leader fails. Each commit of DDL beside it has its node look for garbage. */
+static bool work_survives(uint64_t seed)
+{
+    struct rng rng;
+    rng_init(&rng, seed);
+    begin(seed, works[seed % ARRAY_COUNT(works)].schema);
+    start(&worker, works[seed % ARRAY_COUNT(works)].statement);
+    world_run(rig.w, rng_between(&rng, 1000, seed < ARRAY_COUNT(works) ? 2000 : 7000) * NS_PER_MS);
+    if (rng_chance(&rng, 2)) kill_leader();
+    else world_pause(rig.c->servers[leader].machine, 4 * NS_PER_S);
+    for (int i = 0; i < 60 && !worker.actor.done; i++) {
+        start(&other, "CREATE TABLE beside (); COMMIT; DROP TABLE beside");
+        actor_wait(&other.actor);
+        world_run(rig.w, NS_PER_S);
+    }
+    return end(answers(&worker, "") && gives(&other, AUDIT, "1200;"));
+}
+
+static void work_outlasts_its_leader(void **state)
+{
+    for (uint64_t seed = 0; seed < by_tier(1, 6) * ARRAY_COUNT(works); seed++)
+        if (!work_survives(seed)) fail_msg("seed %" PRIu64, seed);
+}
+
+/* Each step of a concurrent build, and a load, also wait longer than a request does. */
+static void work_outlasts_a_long_election(void **state)
+{
+    for (int copies = 0; copies < 2; copies++) {
+        begin(1, copies ? EMPTY : FULL);
+        start(&worker, copies ? "COPY t FROM STDIN" : "CREATE INDEX CONCURRENTLY ON t (slow(id))");
+        world_run(rig.w, 5800 * NS_PER_MS);
+        world_pause(rig.c->servers[leader].machine, 12 * NS_PER_S);
+        world_pause(rig.c->servers[other.node].machine, 12 * NS_PER_S);
+        assert_true(end(answers(&worker, "") && gives(&worker, AUDIT, "1200;")));
+    }
+}
+
+static void set_compactions_behind(bool behind)
+{
+    for (unsigned i = 0; i < rig.c->count; i++)
+        if (rig.c->servers[i].node != NULL) engine_twin_set_behind(host_of(&rig, i)->engine, behind);
+}
+
+static bool queued_run_survives(uint64_t seed)
+{
+    begin(seed, FULL);
+    set_compactions_behind(true);
+    start(&worker, "CREATE INDEX ON t (name, kind)");
+    world_run(rig.w, 70 * NS_PER_S);
+    assert_false(worker.actor.done);
+    kill_leader();
+    world_run(rig.w, 2500 * NS_PER_MS);
+    set_compactions_behind(false);
+    return end(answers(&worker, "") && gives(&other, AUDIT, "1200;"));
+}
+
+static void a_queued_run_outlasts_its_leader(void **state) { assert_true(queued_run_survives(1)); }
+
+/* ---- another transaction comes between ---- */
+
+static const struct {
+    const char *schema, *statement, *rival, *rows;
+} races[] = {
+    {EMPTY, "COPY t FROM STDIN", "INSERT INTO t VALUES (0)", "1;"},
+    {PLACED, "COPY t FROM STDIN", "INSERT INTO t VALUES (0)", "1;"},
+    {FULL, "CREATE INDEX ON t (kind)", "UPDATE t SET kind = 1 WHERE id = 7", "1200;"},
+    {FULL, "CREATE INDEX ON t (kind)", "DELETE FROM t WHERE id = 700", "1199;"},
+    {FULL, "SET cairn.bulk_threshold = -1; ALTER TABLE t ALTER name TYPE text",
+     "CREATE VIEW v AS SELECT name + 1 FROM t", "1200;"},
+    {EMPTY, "COPY t FROM STDIN", "DELETE FROM kinds WHERE id = 1", "0;"},
+    {EMPTY, "LOCK kinds; COPY t FROM STDIN", "INSERT INTO kinds VALUES (2)", "0;"},
+};
+
+/* The worker's node stands still until its locks have run out. */
+static bool rival_is_noticed(uint64_t seed)
+{
+    const size_t i = seed % ARRAY_COUNT(races);
+    begin(seed, races[i].schema);
+    assert_true(gives(&worker, "BEGIN", "") && gives(&worker, races[i].statement, ""));
+    world_pause(rig.c->servers[worker.node].machine, 8 * NS_PER_S);
+    assert_true(gives(&other, races[i].rival, ""));
+    return end(gives(&worker, "COMMIT", "40001") && gives(&other, AUDIT, races[i].rows));
+}
+
+static void what_comes_between_is_a_conflict(void **state)
+{
+    for (uint64_t seed = 0; seed < ARRAY_COUNT(races); seed++)
+        if (!rival_is_noticed(seed)) fail_msg("seed %" PRIu64, seed);
+}
+
+/* ---- space ---- */
+
+static size_t keys;
+
+static void count_keys(struct actor *a)
+{
+    struct data_range tables = {BYTES_LIT("\0\0\1\0")};
+    struct data_cursor *cursor = data_scan(a->s, database, tables, DATA_LATEST | DATA_KEYS_ONLY, 0);
+    const struct data_row *rows;
+    keys = 0;
+    for (size_t count = 1; count != 0; keys += count) OK(data_next(cursor, &rows, &count, &a->err));
+    data_cursor_close(cursor);
+}
+
+static size_t keys_now(void)
+{
+    actor_run(&rig, other.node, &other.actor, count_keys);
+    return keys;
+}
+
+static void a_failed_load_is_freed(void **state)
+{
+    for (int node_dies = 0; node_dies < 2; node_dies++) {
+        begin(1, EMPTY);
+        size_t before = keys_now();
+        assert_true(gives(&worker, "BEGIN; COPY t FROM STDIN", ""));
+        assert_int_equal(keys_now(), before + 2 * ROWS);
+        if (node_dies) server_crash(&rig.c->servers[worker.node], SIM_KILL);
+        else assert_true(gives(&worker, "ROLLBACK", ""));
+        world_run(rig.w, (node_dies ? 130 : 25) * NS_PER_S);
+        assert_int_equal(keys_now(), before);
+        assert_true(end(true));
+    }
+}
+
+static void planted_bugs_are_caught(void **state)
+{
+#ifdef CAIRN_MUTATIONS
+    assert_true(caught("lost_lock_not_asked_for", work_survives, 0));
+    assert_true(caught("queued_run_dies_with_leader", queued_run_survives, 1));
+    for (uint64_t seed = 0; seed < 4; seed++) assert_true(caught("retaken_range_not_checked", rival_is_noticed, seed));
+    assert_true(caught("retaken_lock_ignores_dependents", rival_is_noticed, 4));
+#else
+    skip();
+#endif
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(work_outlasts_its_leader),         cmocka_unit_test(work_outlasts_a_long_election),
+        cmocka_unit_test(a_queued_run_outlasts_its_leader), cmocka_unit_test(what_comes_between_is_a_conflict),
+        cmocka_unit_test(a_failed_load_is_freed),           cmocka_unit_test(planted_bugs_are_caught)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
