@@ -105,11 +105,12 @@ static bool replan(struct sql_session *session, struct portal *portal, struct sq
 }
 
 /* A partition checks the guards of the tables that it has rows of. If it is the database's only one, then whatever the statement reads
- * first tells whether the plan is out of date for any of its tables. */
+ * first tells whether the plan is out of date for any of its tables. An INSERT may become a load, which changes its table's
+ * definition, so its plan could not be checked afterwards if that read has not done so. */
 static bool leave_check_to_first_read(struct sql_txn *txn, const struct query_description *description)
 {
-    if (txn->names.shadowable || description->kind == QUERY_EXPLAIN || description->calls_routines ||
-        description->dependency_count == 0 || txn->catalog.past != NULL ||
+    if (txn->names.shadowable || description->kind == QUERY_EXPLAIN || description->kind == QUERY_INSERT ||
+        description->calls_routines || description->dependency_count == 0 || txn->catalog.past != NULL ||
         !txn_snapshot_comes_with_read(txn->data, txn->database->table))
         return false;
     for (size_t i = 0; i < description->dependency_count; i++) {
