@@ -23,9 +23,8 @@ enum { ROWS = 1200, ROWS_AT_ONCE = 100, INGESTED_BYTES_MIN = 4096 };
 #define EMPTY  "CREATE TABLE t " COLUMNS
 #define PLACED EMPTY " WITH (partitions = 2)"
 #define FULL   EMPTY "; INSERT INTO t TABLE filled"
-#define AUDIT                                                                                                         \
-    "SELECT count(*)::text FROM t; SELECT problem FROM cairn.check_table('t'); SELECT 'invalid' FROM pg_index WHERE " \
-    "NOT indisvalid"
+#define CHECK  "SELECT problem FROM cairn.check_table('t'); SELECT 'invalid' FROM pg_index WHERE NOT indisvalid"
+#define AUDIT  "SELECT count(*)::text FROM t;" CHECK
 
 /* ---- a SQL client that runs on a node ---- */
 
@@ -269,6 +268,95 @@ static void what_comes_between_is_a_conflict(void **state)
         if (!rival_is_noticed(seed)) fail_msg("seed %" PRIu64, seed);
 }
 
+/* ---- a concurrent index build catches up with the writers ---- */
+
+#define BUILD_HOLDS "SELECT name FROM cairn.holds WHERE name LIKE 'index:%'"
+
+static const struct {
+    const char *schema, *statement;
+} builds[] = {
+    {FULL, "CREATE UNIQUE INDEX CONCURRENTLY ON t (name, (slow(id) * 0)) INCLUDE (kind)"},
+    {PLACED "; INSERT INTO t TABLE filled", "CREATE INDEX CONCURRENTLY ON t (kind, slow(id)) WITH (local)"},
+    {FULL, "CREATE INDEX CONCURRENTLY ON t USING gin ((ARRAY[name, slow(id)])) WHERE kind = 0"},
+    {FULL "; CREATE INDEX slowly ON t (name, slow(id))", "REINDEX INDEX CONCURRENTLY slowly"},
+};
+
+/* No id is a multiple of 100, for which `slow` would sleep. */
+static void write_at_random(struct rng *rng)
+{
+    static char text[200];
+    int id = 100 * (int)rng_below(rng, 12) + 1 + (int)rng_below(rng, 98);
+    switch (rng_below(rng, 5)) {
+    case 0: snprintf(text, sizeof text, "DELETE FROM t WHERE id = %d", id); break;
+    case 1: snprintf(text, sizeof text, "INSERT INTO t VALUES (%d, NULL, 0) ON CONFLICT DO NOTHING", id + 2000); break;
+    case 2: snprintf(text, sizeof text, "UPDATE t SET kind = 1 - kind WHERE id = %d", id); break;
+    case 3: snprintf(text, sizeof text, "UPDATE t SET id = id + 4000 WHERE id = %d", id); break;
+    default: /* two rows swap their unique keys */
+        snprintf(text, sizeof text, "UPDATE t SET name = u.name FROM t u WHERE t.id IN (%d, %d) AND u.id = %d - t.id",
+                 id, id + 1, 2 * id + 1);
+    }
+    start(&other, text);
+    actor_wait(&other.actor);
+    world_run(rig.w, rng_between(rng, 1, 200) * NS_PER_MS);
+}
+
+/* The checker is cairn.check_table, which compares the entries with the rows. The leader dies with every second round of seeds. */
+static bool build_misses_nothing(uint64_t seed)
+{
+    struct rng rng;
+    rng_init(&rng, seed);
+    begin(seed, builds[seed % ARRAY_COUNT(builds)].schema);
+    start(&worker, builds[seed % ARRAY_COUNT(builds)].statement);
+    uint64_t kill_at = seed / ARRAY_COUNT(builds) % 2 != 0 ? rng_below(&rng, 60) : UINT64_MAX;
+    for (uint64_t i = 0; i < 2000 && !worker.actor.done; i++) {
+        if (i == kill_at) kill_leader();
+        write_at_random(&rng);
+    }
+    bool good = answers(&worker, "") && gives(&other, CHECK, "");
+    world_run(rig.w, NS_PER_S);
+    return end(good && gives(&other, BUILD_HOLDS, ""));
+}
+
+/* The build waits for this writer's lock, so only its last round can see the change. */
+static bool build_sees_last_writer(uint64_t seed)
+{
+    begin(seed, FULL);
+    start(&worker, "CREATE INDEX CONCURRENTLY ON t (name, slow(id))");
+    world_run(rig.w, 2 * NS_PER_S);
+    assert_true(gives(&other, "BEGIN; UPDATE t SET name = 5 WHERE id = 5", ""));
+    world_run(rig.w, 10 * NS_PER_S);
+    assert_false(worker.actor.done);
+    return end(gives(&other, "COMMIT", "") && answers(&worker, "") && gives(&other, AUDIT, "1200;"));
+}
+
+/* The writer is not refused, since the index that it keeps up lacks the older row. */
+static bool build_finds_new_duplicate(uint64_t seed)
+{
+    begin(seed, FULL);
+    start(&worker, "CREATE UNIQUE INDEX CONCURRENTLY ON t (abs(name), (slow(id) * 0))");
+    world_run(rig.w, 2 * NS_PER_S);
+    return end(gives(&other, "INSERT INTO t VALUES (-1, 7)", "") && answers(&worker, "23505"));
+}
+
+static void a_concurrent_build_catches_up(void **state)
+{
+    for (uint64_t seed = 0; seed < by_tier(2, 12) * ARRAY_COUNT(builds); seed++)
+        if (!build_misses_nothing(seed)) fail_msg("seed %" PRIu64, seed);
+    assert_true(build_sees_last_writer(1));
+    assert_true(build_finds_new_duplicate(1));
+}
+
+static void the_hold_of_a_dead_build_is_dropped(void **state)
+{
+    begin(1, FULL);
+    start(&worker, "CREATE INDEX CONCURRENTLY ON t (slow(id))");
+    world_run(rig.w, 2 * NS_PER_S);
+    assert_true(gives(&other, "SELECT count(*)::text FROM (" BUILD_HOLDS ") h", "1;"));
+    server_crash(&rig.c->servers[worker.node], SIM_KILL);
+    world_run(rig.w, 130 * NS_PER_S);
+    assert_true(end(gives(&other, BUILD_HOLDS, "")));
+}
+
 /* ---- space ---- */
 
 static size_t keys;
@@ -311,6 +399,10 @@ static void planted_bugs_are_caught(void **state)
     assert_true(caught("queued_run_dies_with_leader", queued_run_survives, 1));
     for (uint64_t seed = 0; seed < 4; seed++) assert_true(caught("retaken_range_not_checked", rival_is_noticed, seed));
     assert_true(caught("retaken_lock_ignores_dependents", rival_is_noticed, 4));
+    for (uint64_t seed = 0; seed < ARRAY_COUNT(builds); seed++)
+        assert_true(caught("catch_up_misses_deletions", build_misses_nothing, seed));
+    assert_true(caught("catch_up_ends_before_the_lock", build_sees_last_writer, 1));
+    assert_true(caught("catch_up_ignores_duplicates", build_finds_new_duplicate, 1));
 #else
     skip();
 #endif
@@ -321,6 +413,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(work_outlasts_its_leader),         cmocka_unit_test(work_outlasts_a_long_election),
         cmocka_unit_test(a_queued_run_outlasts_its_leader), cmocka_unit_test(what_comes_between_is_a_conflict),
+        cmocka_unit_test(a_concurrent_build_catches_up),    cmocka_unit_test(the_hold_of_a_dead_build_is_dropped),
         cmocka_unit_test(a_failed_load_is_freed),           cmocka_unit_test(planted_bugs_are_caught)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

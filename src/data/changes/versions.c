@@ -211,7 +211,7 @@ static enum status fetch(struct version_reader *r, bool all, struct error *err)
     struct buf sources = {0};
     for (size_t i = 0; i < source_count(r); i++)
         if (is_due(source_at(r, i), all)) build_call(r, source_at(r, i), call++);
-    calls_run(r->session->data, calls, (size_t)(call - calls));
+    session_calls_run(r->session, calls, (size_t)(call - calls));
     call = calls;
     for (size_t i = 0; i < source_count(r); i++) {
         if (!is_due(source_at(r, i), all)) {

@@ -9,6 +9,7 @@
 #include "data/clock.h"
 #include "data/sweeper.h"
 #include "router/gate/gate.h"
+#include "sql/catalog/build_holds.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
 #include "sql/catalog/database_template.h"
@@ -218,6 +219,7 @@ static enum status remove_database(struct data_session *s, const char *name, uin
     enum status st = has_holds ? data_catch_up_settings(s, err) : ST_NOT_FOUND;
     if (st == ST_OK) st = data_internal_table_find(data_of(s), database_table_name(&own, oid), &table);
     if (st == ST_OK) st = slots_drop_all(s, table, err);
+    if (st == ST_OK) st = build_holds_drop_all(s, table, err);
     if (st == ST_OK && data_is_held_before(data_of(s), table, UINT64_MAX))
         return dropped_database_add(s, name, oid, err);
     if (st == ST_OK || st == ST_NOT_FOUND) st = database_registry_open(s, &registry, err);
@@ -332,6 +334,7 @@ static void sweep_database(struct data_session *data, uint32_t oid)
     for (bool more = st == ST_OK; more;)
         more = notification_log_sweep(data, database.table, data_wall_ms(data_of(data)));
     if (st == ST_OK) slots_sweep(data, database.table);
+    if (st == ST_OK) build_holds_sweep(data, database.table);
     while (st == ST_OK && pass.freed) st = collect_once(data, &database, &pass);
 }
 

@@ -178,9 +178,8 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill);
 bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node);
 /* Adds the index that `table`, which is being edited, has as its last; stores the table, and fills the index. */
 bool index_finish(struct ddl *ddl, struct relation *table);
-bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index,
-                 bool online);                                       /* its entries */
-struct index *index_append(struct ddl *ddl, struct relation *table); /* NULL: failed */
+bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index); /* its entries */
+struct index *index_append(struct ddl *ddl, struct relation *table);                        /* NULL: failed */
 bool index_add_column_key(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
 void index_choose_included(struct ddl *ddl, struct index *index); /* before its entries are built */
 bool index_add_included(struct ddl *ddl, struct relation *table, struct index *index, const char *column_name);
@@ -189,7 +188,7 @@ const char *index_key_names(struct ddl *ddl, const struct relation *table, const
 /* For a statement that runs alone: runs the step on the newest schema and commits it, again after a conflict. */
 bool ddl_commit_step(struct ddl *ddl, bool (*step)(struct ddl *ddl, void *ctx), void *ctx);
 bool ddl_abort_step(struct ddl *ddl); /* after a step has failed, so that another can follow */
-/* Gives an index that is committed, but not valid, the entries of the rows that are older than it. */
+/* Gives an index that is committed, but not valid, the entries of the rows that are older than it. It may get another storage id. */
 bool index_fill_online(struct ddl *ddl, uint32_t index_oid);
 
 /* ---- reindex.c ---- */

@@ -7,8 +7,9 @@
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/prove.h"
+#include "sql/storage/catch_up.h"
 
-enum { ONLINE_ATTEMPTS_MAX = 30 };
+enum { ONLINE_ATTEMPTS_MAX = 30, TRIES_BESIDE = 3 };
 
 struct index *index_append(struct ddl *ddl, struct relation *table)
 {
@@ -86,22 +87,29 @@ const char *index_key_names(struct ddl *ddl, const struct relation *table, const
 struct index_build {
     const struct relation *table;
     const struct index *index;
-    bool online;
+    enum { BUILD_LOCKED, BUILD_IN_BATCHES, BUILD_BESIDE } way;
+    struct built_index *beside;
 };
 
 static bool build_entries(struct ddl *ddl, const void *ctx)
 {
     const struct index_build *build = ctx;
-    return (build->online ? storage_build_index_online : storage_build_index)(ddl->txn, build->table, build->index,
-                                                                              ddl->err);
+    if (build->way == BUILD_BESIDE)
+        return storage_build_index_beside(ddl->txn, build->table, build->index, build->beside, ddl->err);
+    return (build->way == BUILD_LOCKED ? storage_build_index : storage_build_index_online)(ddl->txn, build->table,
+                                                                                           build->index, ddl->err);
 }
 
-bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index, bool online)
+static bool run_build(struct ddl *ddl, struct index_build build)
 {
-    struct index_build build = {table, index, online};
-    bool computes = index->predicate_sql != NULL;
-    for (size_t i = 0; i < index->key_count; i++) computes |= index->keys[i].column < 0;
-    return computes ? ddl_run_as_owner(ddl, table, build_entries, &build) : build_entries(ddl, &build);
+    bool computes = build.index->predicate_sql != NULL;
+    for (size_t i = 0; i < build.index->key_count; i++) computes |= build.index->keys[i].column < 0;
+    return computes ? ddl_run_as_owner(ddl, build.table, build_entries, &build) : build_entries(ddl, &build);
+}
+
+bool index_build(struct ddl *ddl, const struct relation *table, const struct index *index)
+{
+    return run_build(ddl, (struct index_build){table, index, BUILD_LOCKED});
 }
 
 /* The rows are ordered by the primary key, so a table that gets one is rewritten. */
@@ -111,8 +119,7 @@ bool index_finish(struct ddl *ddl, struct relation *table)
     struct index index = table->indexes[table->index_count - 1];
     bool has_rows = table->oid != ddl->empty_table;
     if (!index.primary)
-        return ddl_store(ddl, table) &&
-               (!has_rows || index_build(ddl, table, &table->indexes[table->index_count - 1], false));
+        return ddl_store(ddl, table) && (!has_rows || index_build(ddl, table, &table->indexes[table->index_count - 1]));
     if (table->index_count > 1 && table->indexes[0].primary)
         return sql_fail(ddl->err, "42P16", "multiple primary keys for table \"%s\" are not allowed", table->name);
     memmove(table->indexes + 1, table->indexes, (table->index_count - 1) * sizeof index);
@@ -232,21 +239,44 @@ static const struct index *find_built(struct ddl *ddl, uint32_t index_oid, const
     return index;
 }
 
-static bool fill(struct ddl *ddl, void *index_oid)
+struct filling {
+    uint32_t index_oid;
+    bool makes_valid;
+    unsigned tries_beside; /* that are left. Batches are slower, but need no hold and keep up with any writers */
+};
+
+static bool fill(struct ddl *ddl, void *ctx)
 {
-    const struct relation *table;
-    const struct index *index = find_built(ddl, *(uint32_t *)index_oid, &table);
-    /* It is valid already if REINDEX has come between. */
-    return index != NULL && (index->valid || index_build(ddl, table, index, true));
+    struct filling *filling = ctx;
+    const struct relation *current;
+    const struct index *index = find_built(ddl, filling->index_oid, &current);
+    bool beside = false;
+    if (index == NULL) return false;
+    if (index->valid) return true; /* REINDEX has come between */
+    if (filling->tries_beside != 0 && !storage_suits_build_beside(ddl->txn, current, index, &beside, ddl->err))
+        return false;
+    struct built_index built = {index->storage_id};
+    bool ok = run_build(ddl, (struct index_build){current, index, beside ? BUILD_BESIDE : BUILD_IN_BATCHES, &built});
+    filling->tries_beside = beside && !built.hopeless ? filling->tries_beside - 1 : 0;
+    if (!ok || !beside) return ok;
+    struct relation *table = ddl_edit(ddl, current->oid);
+    if (table == NULL) return false;
+    table->indexes[index - current->indexes].storage_id = built.storage_id;
+    table->indexes[index - current->indexes].valid = filling->makes_valid;
+    return ddl_store(ddl, table);
 }
 
-bool index_fill_online(struct ddl *ddl, uint32_t index_oid) { return ddl_commit_step(ddl, fill, &index_oid); }
+bool index_fill_online(struct ddl *ddl, uint32_t index_oid)
+{
+    return ddl_commit_step(ddl, fill, &(struct filling){index_oid, false, TRIES_BESIDE});
+}
 
 static bool mark_valid(struct ddl *ddl, void *index_oid)
 {
     const struct relation *current;
     const struct index *index = find_built(ddl, *(uint32_t *)index_oid, &current);
-    struct relation *table = index != NULL ? ddl_edit(ddl, current->oid) : NULL;
+    if (index == NULL || index->valid) return index != NULL;
+    struct relation *table = ddl_edit(ddl, current->oid);
     if (table == NULL) return false;
     table->indexes[index - current->indexes].valid = true;
     return ddl_store(ddl, table);
@@ -259,7 +289,8 @@ static bool create_online(struct ddl *ddl, struct relation *table, struct index 
     uint32_t oid = index->oid;
     index->valid = false;
     return index_prepare_sort_keys(ddl, table, index) && ddl_store(ddl, table) && sql_txn_restart(ddl->txn, ddl->err) &&
-           index_fill_online(ddl, oid) && ddl_commit_step(ddl, mark_valid, &oid);
+           ddl_commit_step(ddl, fill, &(struct filling){oid, true, TRIES_BESIDE}) &&
+           ddl_commit_step(ddl, mark_valid, &oid);
 }
 
 bool create_index(struct ddl *ddl, const PgQuery__IndexStmt *node)

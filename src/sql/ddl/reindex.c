@@ -50,7 +50,7 @@ static bool rebuild_locked(struct ddl *ddl, void *ctx)
     if (!ddl_store(ddl, table)) return false;
     for (size_t i = 0; i < table->index_count; i++)
         if (table->indexes[i].storage_id != current->indexes[i].storage_id &&
-            !index_build(ddl, table, &table->indexes[i], false))
+            !index_build(ddl, table, &table->indexes[i]))
             return false;
     return true;
 }

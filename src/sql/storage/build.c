@@ -16,17 +16,36 @@ struct pass {
     struct entry_scratch scratch;
 };
 
+bool lock_rows_surely(struct sql_txn *txn, const struct relation *table, struct sql_error *err)
+{
+    return table->placement.kind == PLACED_IN_DATABASE || catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err);
+}
+
+const bool *index_columns_read(struct sql_txn *txn, const struct relation *table, const struct index *index)
+{
+    bool *read = ARENA_ARRAY(&txn->arena, bool, table->column_count);
+    for (size_t i = 0; i < index->included_count; i++) read[index->included[i]] = true;
+    for (size_t i = 0; i < index->key_count; i++) {
+        if (index->keys[i].column < 0) return NULL;
+        read[index->keys[i].column] = true;
+    }
+    return index->predicate_sql == NULL ? read : NULL;
+}
+
 /* From cluster version 3 the commit confirms the table's lock, so it need not go through the rows again. */
-bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out, struct sql_error *err)
+static bool scan_locked(struct sql_txn *txn, const struct relation *table, const bool *wanted, struct table_scan **out,
+                        struct sql_error *err)
 {
     bool confirmed = gate_cluster_version(data_gate(data_of(txn->data))) >= CLUSTER_VERSION_3;
-    /* catalog_lock passes over a placed table that is down. */
-    if (confirmed && table->placement.kind != PLACED_IN_DATABASE &&
-        !catalog_lock_rows(txn, table, DATA_LOCK_RETAKEN, err))
-        return false;
-    *out = scan_open(txn, &(struct table_scan_options){.relation = table},
+    if (confirmed && !lock_rows_surely(txn, table, err)) return false;
+    *out = scan_open(txn, &(struct table_scan_options){.relation = table, .wanted = wanted},
                      confirmed ? DATA_LATEST | DATA_BACKGROUND : DATA_LATEST | DATA_VALIDATE);
     return true;
+}
+
+bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out, struct sql_error *err)
+{
+    return scan_locked(txn, table, NULL, out, err);
 }
 
 static bool each_row(struct pass *pass, const struct relation *table,
@@ -34,7 +53,8 @@ static bool each_row(struct pass *pass, const struct relation *table,
 {
     struct sql_txn *txn = pass->txn;
     struct table_scan *scan;
-    if (!scan_open_locked(txn, table, &scan, err)) return false;
+    const bool *wanted = pass->index != NULL ? index_columns_read(txn, table, pass->index) : NULL;
+    if (!scan_locked(txn, table, wanted, &scan, err)) return false;
     txn->storage->streaming = true;
     bool ok = true;
     for (size_t count = 1; ok && count > 0; arena_reset(&pass->scratch.arena)) {
@@ -47,7 +67,7 @@ static bool each_row(struct pass *pass, const struct relation *table,
     return ok && pending_flush(txn, err);
 }
 
-static bool index_not_created(struct sql_error *err)
+bool index_not_created(struct sql_error *err)
 {
     if (strcmp(err->sqlstate, "23505") != 0) return false;
     struct sql_error cause = *err;

@@ -51,6 +51,7 @@
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/storage/catch_up.h"
 #include "sql/storage/routing.h"
 #include "sql/storage/storage_internal.h"
 #include "sql/storage/triggers.h"
@@ -60,18 +61,10 @@
 #define STREAM_MEMORY_MIN (16u << 10)
 #define STREAMS_MAX       256u /* for the partitions of one table; each may need a temporary file */
 
-/* The keys of one storage id. */
-struct stream {
-    uint32_t given_id; /* that the writer's keys begin with */
-    uint32_t storage_id;
-    bool placed;
-    struct data_bulk *bulk;
-};
-
 struct loaded_table {
     const struct relation *table; /* the definition that the rows will belong to */
     struct relation *renewed;     /* the same, if it is yet to be stored */
-    struct stream *streams;
+    struct load_stream *streams;
     size_t stream_count;
 };
 
@@ -90,7 +83,7 @@ static struct loaded_table *loaded_at(const struct load *load, size_t index)
                                                                 : NULL;
 }
 
-static struct stream *stream_of(const struct load *load, uint32_t given_id)
+static struct load_stream *stream_of(const struct load *load, uint32_t given_id)
 {
     void *stream = load != NULL ? map_get(&load->streams, given_id) : NULL;
     return stream != load ? stream : NULL;
@@ -172,6 +165,28 @@ static bool seems_empty(struct sql_txn *txn, const struct relation *table, bool 
         if (!placement_rotates_keys(&table->placement) || placed_key_belongs(rows[i].key, table->storage_id))
             *out = false;
     data_cursor_close(cursor);
+    return sql_txn_ok(txn, st, err);
+}
+
+bool storage_suits_build_beside(struct sql_txn *txn, const struct relation *table, const struct index *index, bool *out,
+                                struct sql_error *err)
+{
+    struct catalog_key key;
+    uint32_t rows_table;
+    *out = false;
+    if (!may_load(txn, &(struct load_offer){table, index, LOAD_INTO_NEW})) return true;
+    if (!placement_table(txn, table, &rows_table, err)) return false;
+    struct data_cursor *cursor = data_scan(txn->side, rows_table, catalog_rows_range(&key, table), DATA_LATEST, 0);
+    int64_t bytes = 0;
+    enum status st = ST_OK;
+    for (size_t count = 1; st == ST_OK && count != 0 && bytes < txn->settings->bulk_threshold_bytes;) {
+        const struct data_row *rows;
+        st = data_next(cursor, &rows, &count, &txn->data_error);
+        for (size_t i = 0; st == ST_OK && i < count; i++)
+            bytes += (int64_t)(sizeof(struct pending) + rows[i].key.n + rows[i].value.n);
+    }
+    data_cursor_close(cursor);
+    *out = bytes >= txn->settings->bulk_threshold_bytes;
     return sql_txn_ok(txn, st, err);
 }
 
@@ -271,7 +286,7 @@ static bool survey_partitions(struct sql_txn *txn, const struct relation *parent
 
 /* ---- beginning ---- */
 
-static size_t take_memory(struct sql_txn *txn)
+size_t load_take_memory(struct sql_txn *txn)
 {
     struct query_budget *budget = sql_txn_budget(txn);
     size_t bytes = MIN(txn->settings->query.memory_bytes_max / 4, MEMORY_MAX);
@@ -282,13 +297,19 @@ static size_t take_memory(struct sql_txn *txn)
     return bytes;
 }
 
-static bool open_stream(struct sql_txn *txn, const struct placement *placement, struct stream *stream,
-                        struct sql_error *err)
+void load_give_memory(struct sql_txn *txn, size_t bytes)
+{
+    struct query_budget *budget = sql_txn_budget(txn);
+    if (budget != NULL) budget->bytes[MEMORY_SPILLABLE] -= bytes;
+}
+
+bool load_stream_open(struct sql_txn *txn, const struct placement *placement, struct load_stream *stream,
+                      size_t memory_bytes, struct sql_error *err)
 {
     uint8_t prefix[PREFIX_BYTES];
     struct catalog_key record, range;
-    struct data_bulk_options options = {.table = txn->database->table,
-                                        .memory_bytes = txn->storage->load->stream_memory_bytes};
+    struct data_bulk_options options = {.table = txn->database->table, .memory_bytes = memory_bytes};
+    txn->storage->has_loaded = true;
     put_be32(prefix, stream->given_id);
     const struct placed_storage *placed = placed_storage_of(txn, bytes_of(prefix, sizeof prefix));
     stream->placed = placed != NULL && placed->rotated;
@@ -304,13 +325,15 @@ static bool open_stream(struct sql_txn *txn, const struct placement *placement, 
                                err))
             return false;
     }
+    stream->table = options.table;
+    stream->witness = options.witness.version;
     stream->bulk = data_bulk_open(txn->data, &options);
     return true;
 }
 
 static void add_stream(struct load *load, struct loaded_table *loaded, uint32_t given_id, uint32_t storage_id)
 {
-    loaded->streams[loaded->stream_count] = (struct stream){.given_id = given_id, .storage_id = storage_id};
+    loaded->streams[loaded->stream_count] = (struct load_stream){.given_id = given_id, .storage_id = storage_id};
     map_set(&load->streams, given_id, &loaded->streams[loaded->stream_count++]);
     load->stream_count++;
 }
@@ -333,7 +356,8 @@ static bool add_table(struct sql_txn *txn, const struct load_offer *offer, struc
         if (!given->indexes[i].primary && (offer->index == NULL || offer->index == &given->indexes[i]))
             add_stream(load, loaded, given->indexes[i].storage_id, loaded->table->indexes[i].storage_id);
     for (size_t i = 0; i < loaded->stream_count; i++)
-        if (!open_stream(txn, &loaded->table->placement, &loaded->streams[i], err)) return false;
+        if (!load_stream_open(txn, &loaded->table->placement, &loaded->streams[i], load->stream_memory_bytes, err))
+            return false;
     return true;
 }
 
@@ -341,7 +365,7 @@ static void open_load(struct sql_txn *txn, size_t streams, bool routed)
 {
     struct load *load = txn->storage->load = mem_zalloc(sizeof *load);
     load->routed = routed;
-    load->memory_bytes = take_memory(txn);
+    load->memory_bytes = load_take_memory(txn);
     load->stream_memory_bytes = MAX(load->memory_bytes / MAX(streams, 1u), STREAM_MEMORY_MIN);
 }
 
@@ -381,10 +405,9 @@ static bool meet_storage(struct sql_txn *txn, struct bytes key, struct sql_error
 
 /* ---- adding ---- */
 
-static bool stream_ok(struct sql_txn *txn, const struct stream *stream, enum status st, struct sql_error *err)
+bool load_stream_report_duplicate(struct sql_txn *txn, const struct load_stream *stream, struct bytes stored,
+                                  struct sql_error *err)
 {
-    if (st != ST_EXISTS) return sql_txn_ok(txn, st, err);
-    struct bytes stored = data_bulk_duplicate(stream->bulk);
     uint8_t *key = arena_alloc(&txn->arena, stored.n + PREFIX_BYTES);
     struct bytes rest = stream->placed ? bytes_of(stored.p, stored.n - PREFIX_BYTES) : key_without_prefix(stored);
     put_be32(key, stream->given_id);
@@ -392,22 +415,37 @@ static bool stream_ok(struct sql_txn *txn, const struct stream *stream, enum sta
     return storage_report_duplicate(txn, bytes_of(key, PREFIX_BYTES + rest.n), err);
 }
 
+bool load_stream_ok(struct sql_txn *txn, const struct load_stream *stream, enum status st, struct sql_error *err)
+{
+    return st == ST_EXISTS ? load_stream_report_duplicate(txn, stream, data_bulk_duplicate(stream->bulk), err)
+                           : sql_txn_ok(txn, st, err);
+}
+
+struct bytes load_stream_key(const struct load_stream *stream, struct bytes key, struct buf *space)
+{
+    if (!stream->placed && stream->storage_id == stream->given_id) return key;
+    buf_clear(space);
+    if (!stream->placed) buf_put_be32(space, stream->storage_id);
+    buf_put_bytes(space, key_without_prefix(key));
+    if (stream->placed) buf_put_be32(space, stream->storage_id);
+    return buf_view(space);
+}
+
+bool load_stream_add(struct sql_txn *txn, const struct load_stream *stream, struct bytes key, struct bytes value,
+                     struct buf *space, struct sql_error *err)
+{
+    enum status st = data_bulk_add(stream->bulk, load_stream_key(stream, key, space), value, &txn->data_error);
+    return st == ST_OK || load_stream_ok(txn, stream, st, err);
+}
+
 bool load_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool *out_taken, struct sql_error *err)
 {
     struct load *load = txn->storage->load;
     if (load->routed && map_get(&load->streams, get_be32(key.p)) == NULL && !meet_storage(txn, key, err)) return false;
-    const struct stream *stream = stream_of(load, get_be32(key.p));
+    const struct load_stream *stream = stream_of(load, get_be32(key.p));
     *out_taken = stream != NULL;
     ASSERT(*out_taken || load->routed);
-    if (!*out_taken) return true;
-    if (stream->placed || stream->storage_id != stream->given_id) {
-        buf_clear(&load->key);
-        if (!stream->placed) buf_put_be32(&load->key, stream->storage_id);
-        buf_put_bytes(&load->key, key_without_prefix(key));
-        if (stream->placed) buf_put_be32(&load->key, stream->storage_id);
-        key = buf_view(&load->key);
-    }
-    return stream_ok(txn, stream, data_bulk_add(stream->bulk, key, value, &txn->data_error), err);
+    return !*out_taken || load_stream_add(txn, stream, key, value, &load->key, err);
 }
 
 static bool checks_foreign_keys(const struct sql_txn *txn, const struct relation *table)
@@ -419,7 +457,7 @@ static bool checks_foreign_keys(const struct sql_txn *txn, const struct relation
 
 bool load_checks_foreign_keys(const struct sql_txn *txn, const struct relation *table)
 {
-    const struct stream *stream = stream_of(txn->storage->load, table->storage_id);
+    const struct load_stream *stream = stream_of(txn->storage->load, table->storage_id);
     return stream != NULL && stream->storage_id != stream->given_id && checks_foreign_keys(txn, table);
 }
 
@@ -450,8 +488,8 @@ static bool check_foreign_keys(struct sql_txn *txn, const struct relation *table
 
 static bool publish(struct sql_txn *txn, const struct loaded_table *loaded, struct sql_error *err)
 {
-    for (const struct stream *stream = loaded->streams; stream < loaded->streams + loaded->stream_count; stream++)
-        if (!stream_ok(txn, stream, data_bulk_finish(stream->bulk, &txn->data_error), err)) return false;
+    for (const struct load_stream *stream = loaded->streams; stream < loaded->streams + loaded->stream_count; stream++)
+        if (!load_stream_ok(txn, stream, data_bulk_finish(stream->bulk, &txn->data_error), err)) return false;
     if (loaded->renewed == NULL) return true;
     if (!catalog_store(txn, loaded->renewed, err)) return false;
     relation_pointer kept = object_ref(loaded->renewed);
@@ -488,7 +526,6 @@ const struct relation *load_successor(struct sql_txn *txn, const struct relation
 void load_discard(struct sql_txn *txn)
 {
     struct load *load = txn->storage->load;
-    struct query_budget *budget = sql_txn_budget(txn);
     const struct loaded_table *loaded;
     txn->storage->offer = (struct load_offer){0};
     txn->storage->load = NULL;
@@ -498,8 +535,7 @@ void load_discard(struct sql_txn *txn)
         object_unref(loaded->renewed);
         mem_free(loaded->streams);
     }
-    if (budget != NULL) budget->bytes[MEMORY_SPILLABLE] -= load->memory_bytes;
-    txn->storage->has_loaded = true;
+    load_give_memory(txn, load->memory_bytes);
     buf_deinit(&load->tables);
     map_deinit(&load->streams);
     buf_deinit(&load->key);

@@ -24,7 +24,7 @@ static void encode(const struct sql_txn *txn, struct buf *out)
 {
     const struct progress_report *r = &txn->storage->progress;
     const uint64_t fields[] = {r->process_id,   r->table_oid, r->index_oid,  r->command,
-                               r->has_read_all, r->rows_read, r->bytes_read, load_keys_stored(txn)};
+                               r->has_read_all, r->rows_read, r->bytes_read, r->keys_stored + load_keys_stored(txn)};
     for (size_t i = 0; i < ARRAY_COUNT(fields); i++) buf_put_varint(out, fields[i]);
 }
 

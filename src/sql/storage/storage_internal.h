@@ -88,6 +88,11 @@ void pending_clear(struct storage_session *storage);
 
 /* ---- build.c ---- */
 
+/* catalog_lock passes over the rows of a placed table that is down. This waits for them. */
+bool lock_rows_surely(struct sql_txn *txn, const struct relation *table, struct sql_error *err);
+bool index_not_created(struct sql_error *err); /* words a duplicate as that of a build; returns false */
+/* For the `wanted` of a scan: the columns that the index's entries are made of. NULL stands for all. */
+const bool *index_columns_read(struct sql_txn *txn, const struct relation *table, const struct index *index);
 /* Scans the newest rows of a table that the transaction has made, or has locked with catalog_lock. */
 bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct table_scan **out,
                       struct sql_error *err);
@@ -99,6 +104,26 @@ bool scan_open_locked(struct sql_txn *txn, const struct relation *table, struct 
 unsigned progress_constraint_lock_flags(const struct sql_txn *txn);
 
 /* ---- load.c ---- */
+
+/* The keys of one storage id, on their way to bulk runs. The caller sets the two ids, and closes `bulk`. */
+struct load_stream {
+    uint32_t given_id; /* that the writer's keys begin with */
+    uint32_t storage_id;
+    uint32_t table;   /* the Cairn table that gets them */
+    bool placed;      /* they are stored with the storage id last */
+    uint64_t witness; /* the version of the id's garbage record */
+    struct data_bulk *bulk;
+};
+size_t load_take_memory(struct sql_txn *txn); /* from the node's budget, for all streams of a statement */
+void load_give_memory(struct sql_txn *txn, size_t bytes);
+bool load_stream_open(struct sql_txn *txn, const struct placement *placement, struct load_stream *stream,
+                      size_t memory_bytes, struct sql_error *err);
+struct bytes load_stream_key(const struct load_stream *stream, struct bytes key, struct buf *space); /* as stored */
+bool load_stream_add(struct sql_txn *txn, const struct load_stream *stream, struct bytes key, struct bytes value,
+                     struct buf *space, struct sql_error *err);
+bool load_stream_ok(struct sql_txn *txn, const struct load_stream *stream, enum status st, struct sql_error *err);
+bool load_stream_report_duplicate(struct sql_txn *txn, const struct load_stream *stream, struct bytes stored,
+                                  struct sql_error *err);
 
 bool load_begin(struct sql_txn *txn, struct sql_error *err); /* takes up the offer, or drops it */
 /* Waits until nobody loads the table, and keeps that so. The session's view may then have a newer definition. */

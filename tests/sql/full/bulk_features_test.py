@@ -131,6 +131,7 @@ class FeatureTest(BulkCase):
             return watcher("SELECT 1 FROM pg_stat_activity WHERE query LIKE 'CREATE INDEX%' "
                            f"AND {session.connection.get_backend_pid()} = ANY (pg_blocking_pids(pid))")
 
+        self.sql("SET cairn.bulk_threshold = -1")  # only a build in batches locks rows
         holder("SELECT pg_advisory_lock(1)")
         with ThreadPoolExecutor() as pool:
             build = pool.submit(self.sql, f"CREATE INDEX CONCURRENTLY ON {table} (held(id))")
