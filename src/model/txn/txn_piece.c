@@ -185,13 +185,13 @@ static enum status validate_items(struct txn_run *run, struct bytes items)
     return st;
 }
 
-/* The items that are left to validate once txn_sorted_probe has found no change. */
-static struct bytes items_not_probed(struct txn_run *run, struct bytes items)
+/* The items of a sorted piece whose heads have to be read. A plain write can only fail on a salted key, and these tables have none. */
+static struct bytes items_to_read(struct txn_run *run, struct bytes items, bool probed_unchanged)
 {
     struct buf *left = kv_temp(&run->kv);
     struct txn_item item;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);)
-        if (item.kind != ITEM_PUT && item.kind != ITEM_DELETE && !txn_sorted_probe_covers(&item))
+        if (item.kind != ITEM_PUT && item.kind != ITEM_DELETE && !(probed_unchanged && txn_sorted_probe_covers(&item)))
             txn_item_put(&item, left);
     return buf_view(left);
 }
@@ -202,7 +202,7 @@ static enum status validate_in_bulk(struct txn_run *run, struct bytes items)
     bool unchanged = false;
     enum status st = run->header.flags & TXN_FLAG_SORTED ? txn_sorted_probe(run, items, &unchanged) : ST_OK;
     if (st != ST_OK) return st;
-    if (unchanged) items = items_not_probed(run, items);
+    if (run->header.flags & TXN_FLAG_SORTED) items = items_to_read(run, items, unchanged);
     heads_view_init(&heads, run->kv.view, false);
     st = load_heads(&heads, items, false);
     run->kv.view = &heads.view;

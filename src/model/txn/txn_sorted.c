@@ -9,7 +9,7 @@
  *
  * - Pieces grow to 12 times their usual number of items as the commit goes on.
  * - PREPARE does not read keys that were read under a lock. It looks for history that is newer than the locks, and
- *   reads them only if there is some.
+ *   reads them only if there is some. Nor does it read keys that are only written, such as most index entries.
  * - RESOLVE packs the old values into blocks of up to 256 keys, each one row (model/view/history_blocks.h). Readers of
  *   the past get them merged with ordinary history. Blocks do not overlap, so one seek finds a key's block. Where an
  *   earlier block is in the way, the piece writes ordinary history.
