@@ -361,14 +361,24 @@ static void the_hold_of_a_dead_build_is_dropped(void **state)
 
 static size_t keys;
 
-static void count_keys(struct actor *a)
+static void count_in(struct actor *a, uint32_t table, struct data_range range)
 {
-    struct data_range tables = {BYTES_LIT("\0\0\1\0")};
-    struct data_cursor *cursor = data_scan(a->s, database, tables, DATA_LATEST | DATA_KEYS_ONLY, 0);
+    struct data_cursor *cursor = data_scan(a->s, table, range, DATA_LATEST | DATA_KEYS_ONLY, 0);
     const struct data_row *rows;
-    keys = 0;
     for (size_t count = 1; count != 0; keys += count) OK(data_next(cursor, &rows, &count, &a->err));
     data_cursor_close(cursor);
+}
+
+/* Of rows and index entries, also in a table with its own partitions. */
+static void count_keys(struct actor *a)
+{
+    const struct catalog *catalog = cluster_catalog(rig.c);
+    uint32_t placed = 0;
+    for (size_t i = 0; i < catalog->table_count; i++)
+        if (strstr(catalog->tables[i].is.name, "sql.1.") != NULL) placed = catalog->tables[i].id;
+    keys = 0;
+    count_in(a, database, (struct data_range){BYTES_LIT("\0\0\1\0")});
+    if (placed != 0) count_in(a, placed, (struct data_range){0});
 }
 
 static size_t keys_now(void)
@@ -379,10 +389,12 @@ static size_t keys_now(void)
 
 static void a_failed_load_is_freed(void **state)
 {
-    for (int node_dies = 0; node_dies < 2; node_dies++) {
-        begin(1, EMPTY);
+    for (int i = 0; i < 3; i++) {
+        bool node_dies = i == 1, makes_table = i == 2;
+        begin(1, makes_table ? "" : EMPTY);
         size_t before = keys_now();
-        assert_true(gives(&worker, "BEGIN; COPY t FROM STDIN", ""));
+        assert_true(
+            gives(&worker, makes_table ? "BEGIN;" PLACED "; COPY t FROM STDIN" : "BEGIN; COPY t FROM STDIN", ""));
         assert_int_equal(keys_now(), before + 2 * ROWS);
         if (node_dies) server_crash(&rig.c->servers[worker.node], SIM_KILL);
         else assert_true(gives(&worker, "ROLLBACK", ""));

@@ -11,6 +11,7 @@
 #include "data/bulk/erase.h"
 #include "data/bulk/reserve.h"
 #include "data/changes/holds.h"
+#include "data/clock.h"
 #include "data/homes.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
@@ -193,6 +194,25 @@ static enum status erase_at_home(struct data_session *data, uint32_t table, uint
     return st == ST_OK ? data_delete(data, table, catalog_key(&key, PREFIX_KEY_CHANGED, storage_id), err) : st;
 }
 
+/* The commit that first lets a statement read a Cairn table writes its marker. Without one, its rows are those of a load or a move
+ * that failed, which no hold needs. The table itself stays for the hold, as an old definition may name it. The
+ * collector comes by often during the hold, so it looks only at first. */
+static enum status empty_if_never_published(struct data_session *data, const struct sql_database *database,
+                                            uint32_t home_oid, hlc_t retired, struct error *err)
+{
+    enum { LOOK_FOR_MS = 180000 };
+    struct table_name name;
+    struct bytes key = MARKER_KEY;
+    struct data_value marker = {0};
+    uint32_t table;
+    enum status st = data_internal_table_find(data_of(data), table_name(&name, database, home_oid), &table);
+    if (st == ST_OK && data_wall_ms(data_of(data)) < hlc_ms(retired) + LOOK_FOR_MS &&
+        !data_table_is_down(data_of(data), table) &&
+        data_get(data, table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &marker, err) == ST_OK && !marker.found)
+        (void)!data_erase(data, &(struct retired_keys){table, .since = NEVER_PUBLISHED}, err);
+    return error_set(err, ST_NOT_READY, "a hold may still need the table");
+}
+
 enum status placement_collect(struct data_session *data, const struct sql_database *database,
                               const struct data_row *garbage, struct error *err)
 {
@@ -214,7 +234,7 @@ enum status placement_collect(struct data_session *data, const struct sql_databa
     struct table_name name;
     if (whole_table) data_free_from_holds(data, database->table, retired);
     if (whole_table && data_is_held_before(data_of(data), database->table, retired))
-        return error_set(err, ST_NOT_READY, "a hold may still need the table");
+        return empty_if_never_published(data, database, home_oid, retired, err);
     if (whole_table) st = data_internal_table_drop(data, table_name(&name, database, home_oid), err);
     if (whole_table && st != ST_DENIED) return st == ST_NOT_FOUND ? ST_OK : st;
     /* A table that others are colocated with stays, empty, until they are gone. */
