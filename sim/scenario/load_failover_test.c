@@ -12,7 +12,7 @@
 enum { ROWS = 1200, ROWS_AT_ONCE = 100, INGESTED_BYTES_MIN = 4096 };
 
 #define SETTINGS "SET cairn.bulk_threshold = 0; SET cairn.statement_memory = '512kB'"
-#define COLUMNS  "(id int PRIMARY KEY, name int UNIQUE, kind int REFERENCES kinds)"
+#define COLUMNS  "(id int PRIMARY KEY, name int UNIQUE, kind int REFERENCES kinds REFERENCES kinds)"
 #define SLOW     "SELECT slow(id) AS id, name, kind FROM filled"
 /* `slow` and COPY each take six seconds for all rows. */
 #define SCHEMA                                                                                                     \

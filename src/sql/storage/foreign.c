@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/txn/retake.h"
 #include "data/txn/snapshot.h"
 #include "data/txn/writers.h"
 #include "router/gate/gate.h"
@@ -945,7 +946,8 @@ static bool lock_first_parents(struct sql_txn *txn, struct bytes notes, struct s
 /* Takes the buffer. */
 static bool run_notes(struct sql_txn *txn, struct buf notes, bool validates, struct sql_error *err)
 {
-    bool ok = notes.n == 0 || lock_first_parents(txn, buf_view(&notes), err);
+    bool is_load = (progress_constraint_lock_flags(txn) & DATA_LOCK_RETAKEN) != 0;
+    bool ok = notes.n == 0 || is_load || lock_first_parents(txn, buf_view(&notes), err);
     while (ok && notes.n > 0) {
         struct buf rest = {0};
         ok = run_first_group(txn, buf_view(&notes), validates, &rest, err);
