@@ -29,6 +29,7 @@
 #define DEADLINE_MS    10000u /* a run that is logged later than this after its witness was read is refused */
 #define ANSWER_NS      (30 * NS_PER_S)
 #define PATIENCE_NS    (30 * NS_PER_S) /* with a partition that refuses a run without executing it */
+#define BACKLOG_NS     (600 * NS_PER_S) /* … if it has a majority: a new leader first applies the runs that were queued */
 #define RETRY_PAUSE_NS (200 * NS_PER_MS)
 #define YIELD_BYTES    (256u << 10)
 
@@ -199,14 +200,16 @@ static enum status offer_run(struct data_bulk *b, struct bulk_writer *rows, stru
 
 static enum status deliver_run(struct data_bulk *b, struct bulk_writer *rows, struct buf *later, struct error *err)
 {
-    uint64_t until_ns = 0; /* from the first refusal on: before it, the run may have waited long for a compaction */
+    uint64_t refused_ns = 0; /* the first time. Before it, the run may have waited long for a compaction */
     for (;;) {
         if (b->status != ST_OK || b->session == NULL) return ST_CANCELLED;
         enum status st = offer_run(b, rows, later, err);
         if (st == ST_OUTCOME_UNKNOWN) return ST_UNAVAILABLE;
         if (st != ST_BUSY && st != ST_UNAVAILABLE && st != ST_OVERLOADED) return st;
-        if (until_ns == 0) until_ns = env_now_ns(b->data->env) + PATIENCE_NS;
-        if (env_now_ns(b->data->env) > until_ns) return st == ST_BUSY ? ST_UNAVAILABLE : st;
+        if (refused_ns == 0) refused_ns = env_now_ns(b->data->env);
+        bool may_have_backlog = st == ST_UNAVAILABLE && !data_table_is_down(b->data, b->table.id);
+        if (env_now_ns(b->data->env) > refused_ns + (may_have_backlog ? BACKLOG_NS : PATIENCE_NS))
+            return st == ST_BUSY ? ST_UNAVAILABLE : st;
         if (st != ST_BUSY) fiber_sleep(RETRY_PAUSE_NS);
     }
 }

@@ -219,6 +219,9 @@ void flight_on_outcome(struct flight *f, enum status st, bool maybe, store_addr_
     if (!maybe && f->sends > 0) f->sends--; /* that one was not executed, nor will be */
     f->unknown = f->unknown || (maybe && f->request->kind == REQUEST_WRITE);
     f->busy = f->busy || st == ST_BUSY;
+    /* A new leader is busy until it has applied the bulk runs that were queued, of which this may be one. */
+    if (st == ST_BUSY && f->unknown && f->request->op_flags & OP_BACKGROUND && f->request->timeout_ns != 0)
+        f->request->deadline_ns = MAX(f->request->deadline_ns, now + f->request->timeout_ns);
     f->locked = st == ST_LOCKED;
     bool settled = f->request->kind != REQUEST_WRITE || (!f->unknown && f->sends == 0);
     if (f->locked && settled && txn_is_op(f->request->opcode)) { /* a coordinator decides for itself how to wait */
