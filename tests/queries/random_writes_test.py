@@ -46,7 +46,8 @@ class Transaction:
     has_locks: bool = False
     frees_keys: bool = False
     reuses_keys: bool = False
-    updated: set = field(default_factory=set)  # the names of tables
+    used: set = field(default_factory=set)  # the names of tables
+    updated: set = field(default_factory=set)  # those in which it has surely locked rows
     deleted: set = field(default_factory=set)  # keys, each after the name of its table
 
 
@@ -136,6 +137,10 @@ class Author:
                 statement.table.name in self.transaction(other).updated for other in blockers)
         if self.transaction(session).repeatable and statement.keys:
             return False
+        children = {child.name for child in self.writes.children(statement.table)} if statement.table else set()
+        if re.search("FOR UPDATE|, u = ", statement.sql) and any(
+                children & self.transaction(other).used for other in blockers):
+            return False  # a second update of a child locks its parent only in PostgreSQL
         deleted = set().union(*(self.transaction(other).deleted for other in blockers))
         if statement.kind == "upsert" and "DO NOTHING" in statement.sql and any(
                 (statement.table.name, *key) not in deleted and self.is_committed(statement.table, *key)
@@ -148,6 +153,7 @@ class Author:
     def note_locks(self, session, statement, answer):
         transaction = self.transaction(session)
         transaction.has_locks = True
+        transaction.used |= {statement.table.name} if statement.table else set()
         transaction.frees_keys |= statement.frees_keys
         transaction.reuses_keys |= transaction.frees_keys and bool(statement.keys)
         if statement.kind == "UPDATE" and answer.sqlstate is None and not answer.tag.endswith(" 0"):
