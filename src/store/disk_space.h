@@ -25,10 +25,11 @@
 struct disk_space {
     uint64_t reserve_bytes;
     uint16_t stores;
-    _Atomic uint64_t free_bytes;    /* as a store last measured it */
-    _Atomic uint64_t owed_bytes;    /* rows that are not flushed, and the logs' next segments */
-    _Atomic uint64_t engine_bytes;  /* of all stores' files */
-    _Atomic uint64_t claimed_bytes; /* by stores whose turn it is to compact */
+    _Atomic uint64_t free_bytes;     /* as a store last measured it */
+    _Atomic uint64_t owed_bytes;     /* rows that are not flushed, and the logs' next segments */
+    _Atomic uint64_t engine_bytes;   /* of all stores' files */
+    _Atomic uint64_t claimed_bytes;  /* by stores whose turn it is to compact */
+    _Atomic uint64_t promised_bytes; /* what the step of reclaiming that is under way may write */
     _Atomic uint32_t full_stores;
     atomic_bool reclaiming; /* one store at a time does, as each may take all the room */
     atomic_bool hurried;    /* a store has urgent work for that, to which a run without deletes gives way */

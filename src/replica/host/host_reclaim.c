@@ -174,7 +174,9 @@ static uint64_t room_for_run(void *ctx)
     struct run *run = ctx;
     const struct host *h = run->host;
     run->gave_way = run->gave_way || (!run->is_for_deletes && h->options.disk->hurried);
-    return h->space.reclaim.stopping || run->gave_way ? 0 : space_for_reclaiming(h);
+    uint64_t room = h->space.reclaim.stopping || run->gave_way ? 0 : space_for_reclaiming(h);
+    h->options.disk->promised_bytes = MIN(room, DISK_HEADROOM_BYTES_MAX);
+    return room;
 }
 
 static void run_work(struct env_job *job)
@@ -209,6 +211,7 @@ static void run_done(struct env_job *job)
     struct run *run = CONTAINER_OF(job, struct run, job);
     struct host *h = run->host;
     struct host_reclaim *reclaim = &h->space.reclaim;
+    h->options.disk->promised_bytes = 0;
     h->options.disk->reclaiming = reclaim->running = false;
     if (!h->closing) {
         bool will_pass = run->status == ST_BUSY || run->status == ST_DISK_FULL;

@@ -144,6 +144,15 @@ static struct reader ops_of(const struct entry *e, uint64_t *out_count)
     return ops;
 }
 
+/* A file that is being rewritten has counted on the room that there was. */
+static bool has_room_to_follow(const struct host *h)
+{
+    const struct disk_space *disk = h->options.disk;
+    uint64_t promised_bytes = disk->promised_bytes;
+    return h->space.room != STORE_EXHAUSTED &&
+           (promised_bytes == 0 || space_available(h) > promised_bytes + disk_last_bytes(disk));
+}
+
 bool space_takes_entries(struct replica *r, const struct raft_message *m)
 {
     struct host *h = r->host;
@@ -153,7 +162,7 @@ bool space_takes_entries(struct replica *r, const struct raft_message *m)
         uint64_t count;
         for (struct reader ops = ops_of(m->entries[i], &count); count > 0 && op_decode(reader_lp(&ops), &op); count--) {
             enum op_effect effect = effect_of(h, &op);
-            if (effect == EFFECT_GROWS ? h->space.room == STORE_EXHAUSTED : must_wait(h, &op, effect)) return false;
+            if (effect == EFFECT_GROWS ? !has_room_to_follow(h) : must_wait(h, &op, effect)) return false;
         }
     }
     return true;

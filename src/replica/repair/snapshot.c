@@ -535,7 +535,7 @@ static bool has_room(struct snapshot_receive *s)
     if (s->ingest == NULL) s->spared_bytes = MIN(room / 2, disk_exhausted_below(h->options.disk));
     /* RocksDB writes the rows as they come, and the twin with the last ones. */
     s->unwritten_bytes = s->current->rows.n + (h->env->simulated ? s->unwritten_bytes : 0);
-    return s->unwritten_bytes + s->spared_bytes <= room;
+    return s->unwritten_bytes + s->spared_bytes + h->options.disk->promised_bytes <= room;
 }
 
 static void receive_run(struct env_job *job)
