@@ -449,7 +449,8 @@ static void give_way(struct data_session *s)
     struct data *d = s->data;
     const struct disk_space *disk = d->options.disk;
     uint64_t now_ns = env_now_ns(d->env), full_ns = full_for_ns(d, now_ns);
-    if (full_ns != 0 && !MUTATION("retention_outlasts_full_disk")) {
+    if (MUTATION("retention_outlasts_full_disk")) return;
+    if (full_ns != 0) {
         shorten_windows(s, HOLD_NEEDS_HISTORY, 0, true);
         if (full_ns > WINDOWS_GO_NS) shorten_windows(s, HOLD_NEEDS_VERSIONS, UNMEASURED_MS, true);
         if (full_ns > READERS_GO_NS && disk->full_stores != 0) lose_costly_readers(s);

@@ -199,11 +199,12 @@ static enum status make_options(const struct engine_options *o, rocksdb_options_
     rocksdb_options_set_block_based_table_factory(p, t);
     rocksdb_block_based_options_destroy(t);
 
-    char *text = NULL, more[256]; /* what the C interface has no function for */
-    snprintf(
-        more, sizeof more,
-        "avoid_flush_during_shutdown=true;memtable_whole_key_filtering=true;strict_bytes_per_sync=true;memtable=%s",
-        rocks_memtable());
+    /* What the C interface has no function for. With fallocate, each new file would at once take the room of the largest. */
+    char *text = NULL, more[256];
+    snprintf(more, sizeof more,
+             "avoid_flush_during_shutdown=true;memtable_whole_key_filtering=true;strict_bytes_per_sync=true;"
+             "allow_fallocate=false;memtable=%s",
+             rocks_memtable());
     rocksdb_options_t *full = rocksdb_options_create();
     rocksdb_get_options_from_string(p, more, full, &text);
     rocksdb_options_destroy(p);

@@ -84,7 +84,7 @@ struct rocks_sifting { /* as struct engine_compaction */
 bool rocks_is_oldest_snapshot(rocksdb_t *db, const rocksdb_snapshot_t *snapshot); /* waits a moment for that */
 bool rocks_live_rows_fit(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, uint64_t bytes_max);
 /* The snapshot has to be flushed, and the oldest. Returns NULL, or the error, to be freed with rocksdb_free. */
-char *rocks_sift(rocksdb_t *db, const rocksdb_snapshot_t *snapshot, const struct rocks_sifting *c);
+char *rocks_sift(rocksdb_t *handle, const rocksdb_snapshot_t *view, const struct rocks_sifting *c);
 
 /* Registers the memtable of engine_rocks_memtable.cc, and returns the value for RocksDB's option "memtable". Any thread. */
 const char *rocks_memtable(void);

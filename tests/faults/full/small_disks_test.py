@@ -196,7 +196,7 @@ def one_disk_of_three():
         admin, write = topic_writer(cluster.nodes[0])
         for _ in range(45):
             wait_until(lambda: succeeds(write), "the two nodes that have room take writes")
-        assert b"is full" in cluster.nodes[2].http("GET", "/health")[1]
+        assert "store.full" in cluster.nodes[2].log.read_text()
         admin.delete_topics(["large"])
         comes_back(cluster, disks, lambda: write("small"), 170)
 
