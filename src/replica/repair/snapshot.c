@@ -376,9 +376,10 @@ struct snapshot_receive {
     store_addr_t from_store;
     struct engine_ingest *ingest;
     uint64_t ticket;
-    uint64_t bytes;                         /* on disk, once it is taken in */
-    uint64_t unwritten_bytes, spared_bytes; /* of rows; of the disk. Written by the job */
-    struct list chunks;                     /* waiting for the worker */
+    uint64_t bytes;                            /* on disk, once it is taken in */
+    uint64_t replaced_bytes;                   /* of the replica, when it began */
+    uint64_t received_bytes, first_room_bytes; /* written by the job */
+    struct list chunks;                        /* waiting for the worker */
     struct chunk *current;
     uint32_t next;  /* sequence expected */
     uint32_t taken; /* chunks added to the ingest file */
@@ -527,15 +528,20 @@ static void warm(struct host *h, const struct row_range *range, uint64_t *bytes)
 }
 
 /* Worker: the chunk's rows into the file; with the last, the file into the engine. */
-/* A snapshot may replace far more than it brings, so it may use a part of the reserve; but never more than half of what is left. */
+/* Only a snapshot that replaces far more than it brings may use what is left on an exhausted disk, and only half of that. Others
+ * would leave no room for the one that comes after a drop. */
 static bool has_room(struct snapshot_receive *s)
 {
     const struct host *h = s->replica->host;
+    const struct disk_space *disk = h->options.disk;
     uint64_t room = space_for_reclaiming(h);
-    if (s->ingest == NULL) s->spared_bytes = MIN(room / 2, disk_exhausted_below(h->options.disk));
+    if (s->ingest == NULL) s->first_room_bytes = room;
+    s->received_bytes += s->current->rows.n;
+    uint64_t spared = disk_exhausted_below(disk);
+    if (s->received_bytes < s->replaced_bytes / 4) spared = MIN(spared, s->first_room_bytes / 2);
     /* RocksDB writes the rows as they come, and the twin with the last ones. */
-    s->unwritten_bytes = s->current->rows.n + (h->env->simulated ? s->unwritten_bytes : 0);
-    return s->unwritten_bytes + s->spared_bytes + h->options.disk->promised_bytes <= room;
+    uint64_t unwritten = h->env->simulated ? s->received_bytes : s->current->rows.n;
+    return unwritten + spared + disk->promised_bytes <= room;
 }
 
 static void receive_run(struct env_job *job)
@@ -746,6 +752,7 @@ static struct snapshot_receive *receive_new(struct replica *r, uint64_t from, st
     row_system(&s->applied_key, r->partition_id, SYSTEM_APPLIED, BYTES_LIT(""));
     r->receive = s;
     r->host->snapshots++;
+    s->replaced_bytes = r->bytes;
     return s;
 }
 
