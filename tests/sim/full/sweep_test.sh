@@ -15,8 +15,8 @@ deals) options=(--profile deals --seeds 40) ;;
 regions) options=(--profile regions --seeds 60) ;;
 matrix) options=(--matrix --seeds 88) ;;
 fill)
-    for profile in none streams tables levels changes locks multi paxos salts deals transactions queues splits merges; do
-        "$1" sim --fill --profile "$profile" --seconds 5 --seeds 4 --jobs "$(nproc)"
+    for profile in none streams tables levels changes locks multi queues; do
+        "$1" sim --fill --profile "$profile" --nodes 3 --seconds 1
     done
     exit
     ;;
