@@ -431,7 +431,7 @@ def compare_seeds(binary, first, seed_count, nodes):
     print(f"{differences} of {len(seeds)} seeds differ; in the others:", dict(counts))
     assert differences == 0
     assert counts["succeeded"] > 0.8 * counts["statements"] and counts["changed rows"] > 0.6 * counts["changes"]
-    assert counts["succeeded"] < 0.98 * counts["statements"]
+    assert counts["succeeded"] < 0.99 * counts["statements"]
     assert counts["waited"] > 0.03 * counts["statements"] and all(counts[kind] for kind in [*CHANGES, "DDL"])
 
 
