@@ -103,11 +103,14 @@ def check_partial_answers_warn(node, other):
 def write_released_workloads(writer, reader, version):
     """What a new node writes into a mixed cluster, an old one reads alike. Returns the answers by their steps."""
     answers = {}
-    for workload in all_workloads():
-        if workload.cluster_version <= version and not workload.needs_regions:
-            for step in workload.steps("setup") + workload.steps("write"):
-                must_run(writer, step)
-            answers |= {step: answer_of(writer, step) for step in workload.steps("check") + workload.steps("volumes")}
+    workloads = [each for each in all_workloads() if each.cluster_version <= version and not each.needs_regions]
+    for workload in workloads:  # some use what another sets up
+        for step in workload.steps("setup"):
+            must_run(writer, step)
+    for workload in workloads:
+        for step in workload.steps("write"):
+            must_run(writer, step)
+        answers |= {step: answer_of(writer, step) for step in workload.steps("check") + workload.steps("volumes")}
     assert not any(isinstance(answer, dict) and "failed" in answer for answer in answers.values()), answers
     check_answers(reader, answers)
     return answers
