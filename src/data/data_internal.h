@@ -176,7 +176,7 @@ struct txn {
     } watch;
     struct {
         hlc_t since;        /* when the first lock with DATA_LOCK_RETAKEN was granted; 0: it has none */
-        bool done;          /* its commit has taken them again */
+        hlc_t done_by;      /* its commit had taken those on keys again by this time; 0: it has not */
         retake_check check; /* or NULL */
         void *ctx;
         struct buf prompt_keys;         /* retake_promptly: table u32, key lp */

@@ -42,7 +42,6 @@
 #define DEADLINE_MS            4000u /* a COMMIT that is logged later than this after it was sent is refused */
 #define CLOCK_LAG_MS           1000u /* how far the decider's clock may be behind this node's */
 #define RETAKES_MAX            5u    /* times that a commit takes lost locks again */
-#define HELD_NOW               ((hlc_t)INT64_MAX) /* as the time since which a lock must have been held */
 
 /* A partition, as far as the coordinator knows: an answer can show that it is smaller. */
 struct participant {
@@ -419,9 +418,10 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     uint8_t space[TXN_HELD_BYTES_MAX];
     struct bytes held = checks->locked_at != 0 ? txn_held_put(checks->lock, checks->locked_at, space) : BYTES_LIT("");
     /* Validation takes the time in a key's check for that of its read (txn_sorted.c), so a retaken lock has an item of its own. */
-    if (checks->may_retake && c->txn->retake.done && !c->only_confirms)
-        add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(checks->lock, HELD_NOW, space)});
-    if (checks->may_retake && (c->txn->retake.done || c->only_confirms)) held.n = 0;
+    if (checks->may_retake && c->txn->retake.done_by != 0 && !c->only_confirms)
+        add_item(c, *table,
+                 (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(checks->lock, c->txn->retake.done_by, space)});
+    if (checks->may_retake && (c->txn->retake.done_by != 0 || c->only_confirms)) held.n = 0;
     /* The lock rides on the key's check, so that it costs no item. */
     if (held.n != 0 && (c->only_confirms || !(checks->has_version || checks->must_exist)))
         add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, held});

@@ -1,7 +1,7 @@
 /* retake.c - see retake.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Why a lock may be taken again. The commit has the leader confirm that the transaction holds it now, so no other holder sees the
+ * Why a lock may be taken again. The commit has the leader confirm that the transaction has held it since then, so no other holder sees the
  * commit happen under its own lock. And the commit validates the key's version, or the range since the first grant, so the
  * transaction has read what it would have read had it taken the lock only now.
  *
@@ -235,8 +235,8 @@ enum status retake_locks(struct data_session *s, struct error *err)
     struct txn *t = s->txn;
     ASSERT(t->attempt == 0 && t->retake.since != 0);
     enum status st = txn_confirm_locks(s, err); /* the others */
-    t->retake.done = true;
     if (st == ST_OK && t->writes != NULL) st = retake_keys(s, err);
+    t->retake.done_by = s->token;
     if (st == ST_OK) st = retake_ranges(s, err);
     return st == ST_OK && t->retake.check != NULL ? t->retake.check(t->retake.ctx, t->retake.since, err) : st;
 }
