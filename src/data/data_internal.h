@@ -142,7 +142,8 @@ struct txn {
 
     struct write_set *writes; /* NULL: empty */
     uint64_t sequence;
-    uint64_t mark; /* `sequence` at txn_mark */
+    uint64_t mark;     /* `sequence` at txn_mark */
+    uint64_t last_put; /* the number of its last write that is no deletion */
     bool wrote;
     bool adds_data;                  /* it has a put that is no note (data_set_frees_space) */
     uint64_t note_bytes, freed_keys; /* of its other puts; its deletes */

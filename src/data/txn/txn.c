@@ -229,6 +229,7 @@ enum status txn_add_write(struct txn *t, const struct table_ref *table, struct b
     if (write->value.n > DATA_VALUE_MAX)
         return error_set(err, ST_TOO_LARGE, "a value is larger than %u MiB", DATA_VALUE_MAX >> 20);
     t->wrote = true;
+    if (write->kind != ITEM_DELETE) t->last_put = t->sequence + 1;
     t->freed_keys += write->kind == ITEM_DELETE;
     return write_set_write(writes_of(t), txn_key(t, table, key), ++t->sequence, write, err);
 }
@@ -347,6 +348,8 @@ enum status txn_wrote_since_mark(struct data_session *s, uint32_t table_id, stru
     *out = own.sequence > s->txn->mark;
     return st;
 }
+
+bool txn_only_deleted_since_mark(const struct data_session *s) { return s->txn->last_put <= s->txn->mark; }
 
 enum status txn_first_write_since_mark(struct data_session *s, uint32_t table_id, struct bytes key, uint64_t *out,
                                        struct error *err)

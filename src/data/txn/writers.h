@@ -23,6 +23,7 @@ enum status data_overwrite(struct data_session *s, uint32_t table, struct bytes 
 /* The number, as txn_savepoint counts, of the transaction's first write of the key since txn_mark; 0 if there is none. */
 enum status txn_first_write_since_mark(struct data_session *s, uint32_t table, struct bytes key, uint64_t *out,
                                        struct error *err);
+bool txn_only_deleted_since_mark(const struct data_session *s); /* does not block */
 /* Whether the transaction's last write of the key has deleted it. */
 enum status txn_has_deleted(struct data_session *s, uint32_t table, struct bytes key, bool *out, struct error *err);
 

@@ -177,7 +177,8 @@ static enum status pass_on(struct sql_txn *txn, const struct pending *pending)
                           : data_put(data, table, key, pending->value, &txn->data_error);
     if (!pending->removes) return ST_OK;
     bool added = false;
-    enum status st = txn->storage->marked && !MUTATION("sql_removal_undoes_addition")
+    enum status st = txn->storage->marked && !txn_only_deleted_since_mark(data) &&
+                             !MUTATION("sql_removal_undoes_addition")
                          ? txn_wrote_since_mark(data, table, key, &added, &txn->data_error)
                          : ST_OK;
     if (st != ST_OK || added) return st;
