@@ -267,6 +267,24 @@ static bool set_conditions(struct ddl *ddl, struct relation *table, struct trigg
     return true;
 }
 
+/* A copy keeps its own state when its parent's trigger changes, but not when that is replaced. */
+static bool enable_copies(struct ddl *ddl, const struct relation *parent, uint32_t trigger_oid)
+{
+    if (!sql_check_stack(ddl->err)) return false;
+    for (size_t i = 0; i < partition_count(parent); i++) {
+        struct relation *table = ddl_edit(ddl, parent->partitioning->partitions[i]);
+        uint32_t copy_oid = 0;
+        if (table == NULL) return false;
+        for (struct trigger *copy = table->triggers; copy < table->triggers + table->trigger_count; copy++) {
+            if (copy->parent_oid != trigger_oid) continue;
+            copy->state = TRIGGER_ON_ORIGIN;
+            copy_oid = copy->oid;
+        }
+        if (!ddl_store(ddl, table) || (copy_oid != 0 && !enable_copies(ddl, table, copy_oid))) return false;
+    }
+    return true;
+}
+
 bool create_trigger(struct ddl *ddl, const PgQuery__CreateTrigStmt *node)
 {
     const struct relation *found;
@@ -289,6 +307,7 @@ bool create_trigger(struct ddl *ddl, const PgQuery__CreateTrigStmt *node)
         made.oid = old->oid;
         made.comment = old->comment;
         *old = made;
+        if (!enable_copies(ddl, table, made.oid)) return false;
     } else {
         if (!catalog_new_oid(ddl->txn, &made.oid, ddl->err)) return false;
         *OBJECT_APPEND(table, table->triggers, table->trigger_count) = made;

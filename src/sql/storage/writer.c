@@ -221,12 +221,13 @@ bool writer_check_published(struct table_writer *writer, const struct row_change
     return sql_hint(err, "Give it a primary key, or use ALTER TABLE ... REPLICA IDENTITY.");
 }
 
-/* Whether an update changes a column that a foreign key could refer to. */
+/* Whether an update changes a column of a unique key, also of a deferrable one. PostgreSQL then locks the row as DELETE does. */
 static bool changes_unique_key(const struct relation *table, const struct value *old_values,
                                const struct value *new_values)
 {
     for (const struct index *index = table->indexes; index < table->indexes + table->index_count; index++) {
-        for (size_t k = 0; index->unique && index->predicate_sql == NULL && k < index->key_count; k++) {
+        bool is_key = index->unique || index_deferrable_key(table, index) != NULL;
+        for (size_t k = 0; is_key && index->predicate_sql == NULL && k < index->key_count; k++) {
             int column = index->keys[k].column;
             if (column >= 0 && value_compare(table->columns[column].type, old_values[column], new_values[column]) != 0)
                 return true;

@@ -45,3 +45,13 @@ DROP FUNCTION adjust CASCADE;
 ALTER TABLE p DROP v CASCADE;
 SELECT count(*) FROM pg_trigger WHERE tgrelid = 'rest'::regclass;
 DROP TABLE p;
+-- A trigger that is replaced is enabled again, in all partitions.
+CREATE TABLE replaced (id int, v int) PARTITION BY LIST (id);
+CREATE TABLE replaced_1 PARTITION OF replaced FOR VALUES IN (1) PARTITION BY LIST (id);
+CREATE TABLE replaced_2 PARTITION OF replaced_1 DEFAULT;
+CREATE FUNCTION set_seven() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.v := 7; RETURN NEW; END $$;
+CREATE TRIGGER seven BEFORE INSERT ON replaced FOR EACH ROW EXECUTE FUNCTION set_seven();
+ALTER TABLE replaced DISABLE TRIGGER USER;
+INSERT INTO replaced VALUES (1, 0) RETURNING v;
+CREATE OR REPLACE TRIGGER seven BEFORE INSERT ON replaced FOR EACH ROW EXECUTE FUNCTION set_seven();
+INSERT INTO replaced VALUES (1, 0) RETURNING v;
