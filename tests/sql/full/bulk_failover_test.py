@@ -5,6 +5,7 @@ import base64
 import io
 import os
 import sys
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -117,6 +118,25 @@ class FailoverTest(BulkCase):
         self.assertEqual(self.sql("SELECT indexrelid FROM pg_index WHERE NOT indisvalid"), [])
         for suffix in "", "_empty", "_copy", "_view", "_other":
             self.expect_rows(table + suffix, range(MANY))
+
+    def test_concurrent_build_waits_for_a_late_leader(self):
+        """The election takes longer than an ordinary statement waits, because a second node is down too."""
+        self.sql("""CREATE FUNCTION late(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql
+                    AS 'BEGIN IF n % 2000 = 0 THEN PERFORM pg_sleep(0.1); END IF; RETURN n; END'""")
+        table, other = self.filled_table(MANY), Session(self.survivor)
+        down = [node for i, node in enumerate(self.cluster.nodes) if i != self.survivor]
+        wait_until(lambda: not other("TABLE cairn.progress"), "the last report is gone")
+        with ThreadPoolExecutor() as pool:
+            done = pool.submit(self.sql, f"CREATE INDEX CONCURRENTLY ON {table} (late(id))")
+            wait_until(lambda: other("TABLE cairn.progress"), "it has begun")
+            for node in down:
+                node.kill()
+            time.sleep(20)
+            for node in down:
+                node.start()
+            done.result()
+        self.assertEqual(self.sql("SELECT indexrelid FROM pg_index WHERE NOT indisvalid"), [])
+        self.expect_rows(table, range(MANY))
 
     def test_space_of_a_failed_load_returns(self):
         """The retention for undo does not keep rows that nobody has ever seen."""
