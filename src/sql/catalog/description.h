@@ -90,6 +90,7 @@ struct column_statistics {
 struct table_statistics {
     double rows;
     const struct column_statistics *columns; /* for each column; NULL if nothing is known */
+    struct bytes piece_keys;                 /* storage/analyze.h; valid until the fiber next waits */
 };
 
 #endif

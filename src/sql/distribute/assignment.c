@@ -2,7 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A share's pieces cover all keys of its table, whatever the partitions are. The map only says where a piece is read
- * cheaply, so a stale one costs remote reads and never rows. Colocated tables have one share. */
+ * cheaply, so a stale one costs remote reads and never rows. Colocated tables have one share.
+ *
+ * A database is one partition up to gigabytes, so a large table is divided further, at keys from its statistics. Each query gives
+ * such a piece to the same shard, which has its column segments. */
+#include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/placement.h"
@@ -70,6 +74,70 @@ static void mark_needed(const struct share *share, const struct scan *scan)
                                     bytes_compare(share->pieces[i + 1].bytes, range.lo) > 0);
 }
 
+/* The piece that has the key. */
+static size_t piece_at(const struct share *share, struct bytes key)
+{
+    size_t i = 0;
+    while (i + 1 < share->piece_count && bytes_compare(share->pieces[i + 1].bytes, key) <= 0) i++;
+    return i;
+}
+
+/* Makes a piece begin at the key, and returns it. */
+static struct piece *divide_at(struct listing *listing, struct bytes key)
+{
+    struct share *share = listing->share;
+    size_t i = piece_at(share, key);
+    if (bytes_equal(share->pieces[i].bytes, key)) return &share->pieces[i];
+    add_piece(listing, (struct piece){0});
+    memmove(&share->pieces[i + 1], &share->pieces[i], (share->piece_count - i - 1) * sizeof *share->pieces);
+    share->pieces[i + 1].bytes = bytes_of(arena_copy(listing->arena, key.p, key.n), key.n);
+    return &share->pieces[i + 1];
+}
+
+/* The nodes for a table that lies in one partition: its leader's first. Others read their rows over the network, which pays only
+ * if they keep them as segments, and the table is large. Returns 0 if it has several partitions, or their leader is not known. */
+static size_t choose_nodes(struct sql_txn *txn, const struct scan *scan, struct data_range range, double rows,
+                           uint64_t out[TABLE_REPLICAS_MAX])
+{
+    enum { NODE_ROWS = 2000000 };
+    struct point lo, hi;
+    place_of((struct partitioner){.kind = ORDERED}, range.lo, &lo);
+    place_of((struct partitioner){.kind = ORDERED}, range.hi, &hi);
+    struct gate *gate = data_gate(data_of(sql_txn_data(txn)));
+    const struct gate_partition *p = gate_partition_of(gate, txn->database->table, &lo);
+    if (p == NULL || p->leader_node == 0 || point_compare(&p->hi, &hi) < 0) return 0;
+    size_t count = 1;
+    out[0] = p->leader_node;
+    bool spreads = scan_is_cached(scan) && !home_is_set(&gate_table(gate, txn->database->table)->is.home);
+    for (size_t i = 0; spreads && i < p->replica_count && count < TABLE_REPLICAS_MAX; i++)
+        if (p->replica_nodes[i] != p->leader_node && rows > (double)count * NODE_ROWS)
+            out[count++] = p->replica_nodes[i];
+    return count;
+}
+
+static void divide_table(struct listing *listing, const struct scan *scan)
+{
+    struct sql_txn *txn = exec_evaluator(listing->gather)->txn;
+    const struct relation *table = scan->relation;
+    if (table->placement.kind != PLACED_IN_DATABASE || (scan->index != NULL && !scan->index->primary)) return;
+    struct table_statistics statistics = txn->engine->callbacks->statistics(txn, table);
+    struct catalog_key key;
+    struct data_range range = catalog_range(&key, table->storage_id);
+    uint64_t nodes[TABLE_REPLICAS_MAX];
+    if (statistics.piece_keys.n == 0) return;
+    size_t node_count = choose_nodes(txn, scan, range, statistics.rows, nodes);
+    divide_at(listing, range.hi);
+    struct reader keys = reader_of(statistics.piece_keys);
+    size_t count = 0;
+    for (struct bytes at = range.lo; !keys.failed; at = reader_lp(&keys), count++) {
+        if (bytes_compare(at, range.lo) < 0 || bytes_compare(at, range.hi) >= 0) break;
+        struct piece *piece = divide_at(listing, at);
+        if (node_count == 0) continue;
+        piece->node_id = nodes[count % node_count];
+        piece->rank = (uint16_t)(1 + count / node_count);
+    }
+}
+
 static bool list_partitions(struct listing *listing, const struct scan *scan)
 {
     struct sql_txn *txn = exec_evaluator(listing->gather)->txn;
@@ -85,7 +153,11 @@ static bool list_partitions(struct listing *listing, const struct scan *scan)
         data_spans(data_of(sql_txn_data(txn)), table, (struct data_range){0}, add_span, listing);
         if (listing->share->piece_count == 0) add_span(listing, (struct data_range){0}, 0);
     }
-    if (id == SHARE_OF_DATABASE) mark_needed(assignment_share(listing->assignment, false, id), scan);
+    if (id != SHARE_OF_DATABASE) return true;
+    listing->share =
+        &listing->assignment->shares[assignment_share(listing->assignment, false, id) - listing->assignment->shares];
+    divide_table(listing, scan);
+    mark_needed(listing->share, scan);
     return true;
 }
 
@@ -146,10 +218,17 @@ size_t assignment_nodes(const struct assignment *assignment, struct query_servic
     return count;
 }
 
-/* Of the workers on the piece's node, or of all if it has none, the one with the fewest pieces of this share. */
+/* Of the workers on the piece's node, or of all if it has none, the one with the fewest pieces of this share; or the one that
+ * its rank names. A node's workers are neighbours. */
 static uint16_t choose_worker(const struct assignment *assignment, const struct piece *piece, const size_t *loads)
 {
-    size_t best = 0;
+    size_t best = 0, first = 0, count = 0;
+    for (size_t w = assignment->worker_count; piece->rank != 0 && w-- > 0;) {
+        if (assignment->workers[w].node_id != piece->node_id) continue;
+        first = w;
+        count++;
+    }
+    if (count != 0) return (uint16_t)(first + (piece->rank - 1u) % count);
     for (size_t w = 1; w < assignment->worker_count; w++) {
         bool near = assignment->workers[w].node_id == piece->node_id;
         bool best_near = assignment->workers[best].node_id == piece->node_id;

@@ -125,6 +125,8 @@ struct piece {
     uint64_t node_id;   /* where it is best read; 0: anywhere */
     bool needed;        /* the plan may read it */
     uint16_t worker;
+    uint16_t
+        rank; /* not 0: it is one of a table's pieces within one partition, and this is its place among those of its node */
 };
 
 struct share {

@@ -50,7 +50,8 @@ bool statistics_decode(struct bytes stored, struct stored_statistics *out)
  *   head, cluster version 3  2^64 - 1 and rows, varints; the sample's timestamp u64; rows reported as changed since,
  *                            varint; inserted less deleted rows, i64
  *   each column              number, different values and NULLs, varints. From version 3 also its distribution, lp
- *                            (scalar/value/distribution.c) */
+ *                            (scalar/value/distribution.c)
+ *   a large table's pieces   as a column whose number no column has, with the keys as its distribution, each lp */
 void statistics_encode(const struct stored_statistics *statistics, struct buf *out)
 {
     if (statistics->has_distributions) buf_put_varint(out, WITH_DISTRIBUTIONS);
@@ -71,6 +72,57 @@ bool statistics_next_column(const struct stored_statistics *statistics, struct r
     out->nulls = reader_varint(columns);
     if (statistics->has_distributions) out->distribution = reader_lp(columns);
     return !columns->failed;
+}
+
+enum { PIECES_NUMBER = INT16_MIN, PIECE_ROWS_MIN = 250000 };
+
+static bool is_divided(const struct relation *table, double rows)
+{
+    return table->placement.kind == PLACED_IN_DATABASE && rows >= 2 * PIECE_ROWS_MIN;
+}
+
+static bool find_pieces(const struct stored_statistics *statistics, struct stored_column *out)
+{
+    for (struct reader in = reader_of(statistics->columns); statistics_next_column(statistics, &in, out);)
+        if (out->number == PIECES_NUMBER) return true;
+    return false;
+}
+
+struct bytes statistics_piece_keys(const struct stored_statistics *statistics)
+{
+    struct stored_column column;
+    return find_pieces(statistics, &column) ? column.distribution : (struct bytes){0};
+}
+
+bool statistics_lack_pieces(const struct stored_statistics *statistics, const struct relation *table)
+{
+    struct stored_column column;
+    return statistics->has_distributions && is_divided(table, (double)statistics->rows) &&
+           !find_pieces(statistics, &column);
+}
+
+/* The counts have many divisors, so that the usual numbers of workers get equal shares. */
+static void put_pieces(const struct sample *sample, struct buf *out)
+{
+    enum { KEY_BYTES_MAX = 64 };
+    static const unsigned counts[] = {2, 4, 6, 12, 24, 48};
+    struct buf keys = {0};
+    unsigned count = 1, made = 1;
+    double before = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(counts) && sample->rows >= (double)counts[i] * PIECE_ROWS_MIN; i++)
+        count = counts[i];
+    for (const struct sample_block *block = sample->blocks; block < sample->blocks + sample->block_count; block++) {
+        if (made < count && before + block->rows / 2 >= sample->rows * made / count) {
+            buf_put_lp(&keys, bytes_of(block->first.p, MIN(block->first.n, KEY_BYTES_MAX)));
+            made++;
+        }
+        before += block->rows;
+    }
+    buf_put_varint(out, (uint16_t)PIECES_NUMBER);
+    buf_put_varint(out, 0);
+    buf_put_varint(out, 0);
+    buf_put_lp(out, buf_view(&keys));
+    buf_deinit(&keys);
 }
 
 bool statistics_are_shared(struct data *data) { return gate_cluster_version(data_gate(data)) >= CLUSTER_VERSION_3; }
@@ -270,7 +322,9 @@ enum status analyze_table(struct data_session *data, const struct sql_database *
                         MIN(rows_max, SAMPLE_BLOCK_KEYS), BLOCK_BYTES_MAX, &rows, err);
         weigh_block(&analysis, block->rows / (double)MAX(rows, 1));
     }
-    if (st == ST_OK) st = summarise(&analysis, sample.rows, statistics_are_shared(data_of(data)), out, err);
+    bool is_shared = statistics_are_shared(data_of(data));
+    if (st == ST_OK) st = summarise(&analysis, sample.rows, is_shared, out, err);
+    if (st == ST_OK && is_shared && is_divided(table, round(sample.rows))) put_pieces(&sample, out);
     analysis_deinit(&analysis);
     return st;
 }

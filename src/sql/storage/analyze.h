@@ -27,6 +27,11 @@ struct stored_column {
 bool statistics_next_column(const struct stored_statistics *statistics, struct reader *columns,
                             struct stored_column *out);
 
+/* Keys, each lp, that divide a large table's rows into equal pieces for the workers of a query. Empty if it is small. */
+struct bytes statistics_piece_keys(const struct stored_statistics *statistics);
+bool statistics_lack_pieces(const struct stored_statistics *statistics,
+                            const struct relation *table); /* an earlier release made them */
+
 /* Whether the cluster may store distributions and reported changes. */
 bool statistics_are_shared(struct data *data);
 

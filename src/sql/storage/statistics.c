@@ -145,7 +145,7 @@ static enum status read_first_rows(struct data_session *data, struct sql_databas
 struct refresh {
     struct sql_database *database;
     const struct relation *table;
-    bool unsampled;           /* the table is not small, and has no shared row */
+    bool unsampled;           /* the table is not small, and has no shared row or an incomplete one */
     struct changes changes;   /* that it reports */
     struct buf stored;        /* the shared row as it last saw it; empty if there is none */
     bool stale;               /* this shard has to sample the table */
@@ -193,7 +193,8 @@ static enum status report_changes(struct data_session *data, void *ctx, struct e
         shared.net_rows += job->changes.net_rows;
     }
     job->stale = shared.changed_rows > shared.rows / SAMPLE_ONE_IN + CHANGES_IGNORED ||
-                 (!shared.has_distributions && statistics_are_shared(data_of(data)));
+                 (!shared.has_distributions && statistics_are_shared(data_of(data))) ||
+                 statistics_lack_pieces(&shared, job->table);
     job->sampled_net_rows = shared.net_rows;
     if (job->stale) shared.changed_rows = 0;
     statistics_encode(&shared, &job->stored);
@@ -293,8 +294,10 @@ static void load(struct sql_txn *txn, const struct relation *table)
     if (placement_find_statistics(txn->side, database, table, &home, &txn->data_error) != ST_OK ||
         data_get(txn->side, home, &stored_key, 1, DATA_NO_LOCK, DATA_LATEST, &stored, &txn->data_error) != ST_OK)
         return;
+    struct stored_statistics shared;
     if (stored.found) remember(database, table->storage_id, stored.value, false);
-    else if (read_first_rows(txn->side, database, table, &small, &txn->data_error) == ST_OK && !small)
+    if (stored.found ? statistics_decode(stored.value, &shared) && statistics_lack_pieces(&shared, table)
+                     : read_first_rows(txn->side, database, table, &small, &txn->data_error) == ST_OK && !small)
         start_refresh(database, table, true);
 }
 
@@ -380,7 +383,10 @@ struct table_statistics table_statistics(struct sql_txn *txn, const struct relat
     const struct estimate *estimate = estimate_of(database, relation->storage_id);
     const struct change_count *own = own_changes(txn, relation->storage_id);
     double rows = MAX(estimate->rows + (own != NULL ? (double)own->net_rows : 0), 1);
-    return (struct table_statistics){rows, column_estimates(relation, buf_view(&estimate->stored), rows, &txn->arena)};
+    struct stored_statistics stored;
+    struct table_statistics result = {rows, column_estimates(relation, buf_view(&estimate->stored), rows, &txn->arena)};
+    if (statistics_decode(buf_view(&estimate->stored), &stored)) result.piece_keys = statistics_piece_keys(&stored);
+    return result;
 }
 
 void statistics_note_changes(struct sql_txn *txn, const struct relation *table, int64_t net_rows, uint64_t changed_rows)
