@@ -12,6 +12,7 @@
  *
  * Output: `inflight` is with libuv, `pending` waits for it. Only one uv_write is under way, so small writes to a slow
  * peer are joined. With TLS both hold encrypted bytes. */
+#include <fcntl.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,6 +21,7 @@
 #include "base/mem.h"
 #include "env/descriptors.h"
 #include "env/real_internal.h"
+#include "env/stream_move.h"
 #include "env/tls_internal.h"
 
 enum { TLS_WRITE_PIECE = 256 * 1024 }; /* encrypted at a time, which bounds the loop's scratch space */
@@ -277,18 +279,53 @@ static struct real_stream *stream_new(struct real_loop *l)
     return r;
 }
 
-void real_stream_accepted(struct real_loop *l, int fd, const struct real_address *peer, env_accept_fn accept, void *ctx)
+struct detached_stream {
+    int fd;
+    struct real_address peer;
+    struct tls_session *tls;
+};
+
+static void stream_open(struct real_loop *l, struct detached_stream from, env_accept_fn accept, void *ctx)
 {
     struct real_stream *r = stream_new(l);
     r->state = STREAM_OPEN;
-    r->peer_address = *peer;
-    if (uv_tcp_open(&r->tcp, fd) != 0) {
-        close(fd);
+    r->peer_address = from.peer;
+    r->tls = from.tls;
+    if (uv_tcp_open(&r->tcp, from.fd) != 0) {
+        close(from.fd);
         real_stream_close(&r->base);
         return;
     }
     accept(ctx, &r->base);
     stream_read(r); /* unless it was closed */
+}
+
+void real_stream_accepted(struct real_loop *l, int fd, const struct real_address *peer, env_accept_fn accept, void *ctx)
+{
+    stream_open(l, (struct detached_stream){fd, *peer}, accept, ctx);
+}
+
+/* libuv can't let go of a descriptor without closing it, so the other loop gets a duplicate. */
+struct detached_stream *stream_detach(struct env_stream *stream)
+{
+    if (stream->loop->env->ops->stream_write != real_stream_write) return NULL;
+    struct real_stream *r = stream_of(stream);
+    uv_os_fd_t fd;
+    bool is_quiet = r->state == STREAM_OPEN && !r->finished && !r->report.queued && !r->writing &&
+                    real_stream_queued(stream) == 0;
+    if (!is_quiet || uv_fileno((const uv_handle_t *)&r->tcp, &fd) != 0) return NULL;
+    struct detached_stream detached = {fcntl(fd, F_DUPFD_CLOEXEC, 0), r->peer_address, r->tls};
+    if (detached.fd < 0) return NULL;
+    r->tls = NULL;
+    r->state = STREAM_FAILED; /* so that closing does not discard what has arrived */
+    real_stream_close(stream);
+    return mem_copy(&detached, sizeof detached);
+}
+
+void stream_attach(struct env_loop *loop, struct detached_stream *detached, env_accept_fn accept, void *ctx)
+{
+    stream_open(real_loop_of(loop), *detached, accept, ctx);
+    mem_free(detached);
 }
 
 static void connect_next(struct real_stream *r);

@@ -133,6 +133,7 @@ struct node {
     struct query_budget query_budget;
     struct node_time time;
     struct disk_space disk;
+    _Atomic uint64_t database_tables[1024];  /* shard_connections.c */
     struct quota results;                    /* of large results between the stores and the doors */
     struct quota building;                   /* of large results of writes, while their ops run */
     struct shard_stats *heard;               /* shard 0's: the latest of each shard */
@@ -178,6 +179,11 @@ struct node {
     size_t left;                         /* … how much of it there is still, by the shards that have said so */
     unsigned shards_left;                /* … those that have not yet */
 };
+
+/* For struct connections. */
+bool shard_move_connection(void *shard, struct bytes database, enum protocol protocol, struct env_stream *stream,
+                           struct bytes input);
+void shard_note_database_table(void *shard, struct bytes database, uint32_t table);
 
 /* Runs fn(shard, arg) on a shard's thread, soon. arg is the function's to free. */
 void node_on_shard(struct node *n, uint16_t shard, void (*fn)(struct shard *s, void *arg), void *arg);

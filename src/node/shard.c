@@ -825,11 +825,16 @@ void shard_open_doors(struct shard *s)
                                          .send = send_mongo_job,
                                          .ctx = s};
     s->mongo = mongo_server_new(&mongo);
-    s->connections = (struct connections){s->data, resp.budget, resp_left, s,
+    s->connections = (struct connections){s->data,
+                                          resp.budget,
+                                          resp_left,
+                                          s,
                                           .front_ends = {[PROTOCOL_POSTGRESQL] = {&pg_connection_type, s->sql},
                                                          [PROTOCOL_MONGODB] = {&mongo_connection_type, s->mongo},
                                                          [PROTOCOL_CQL] = {&cql_connection_type, s->cql},
-                                                         [PROTOCOL_KAFKA] = {&kafka_connection_type, s->kafka}}};
+                                                         [PROTOCOL_KAFKA] = {&kafka_connection_type, s->kafka}},
+                                          .move = shard_move_connection,
+                                          .note_table = shard_note_database_table};
     list_init(&s->connections.list);
 }
 

@@ -194,6 +194,14 @@ void connection_advance(struct connection *c)
     if (!c->is_working) settle(c);
 }
 
+static void forget_stream(struct connection *c)
+{
+    c->stream = NULL;
+    c->all->front_ends[c->protocol].open_count--;
+    c->all->moved_count -= c->was_moved;
+    c->all->left(c->all->ctx);
+}
+
 void connection_close(struct connection *c, enum close_cause cause, const char *why)
 {
     const struct connection_type *type = c->type;
@@ -203,15 +211,34 @@ void connection_close(struct connection *c, enum close_cause cause, const char *
         if (type->closing != NULL) type->closing(c, cause, why);
         write_output(c, c->output.n - c->output_sent);
         env_stream_close(c->stream);
-        c->stream = NULL;
-        c->all->front_ends[c->protocol].open_count--;
-        c->all->left(c->all->ctx);
+        forget_stream(c);
     }
     if (c->is_dropped) budget_hold(c->all->budget, &c->holder, 0);
     env_timer_stop(&c->timer);
     if (c->waiter != NULL) fiber_wake(c->waiter);
     if (type->work != NULL) connection_wake(c);
     else env_timer_start(&c->timer, 0);
+}
+
+bool connection_move(struct connection *c, struct bytes database, struct bytes message)
+{
+    ASSERT(c->is_borrowed && c->request_count == 0);
+    if (c->all->move == NULL || c->was_moved || c->stream == NULL || c->output.n != 0) return false;
+    struct buf input = {0};
+    buf_put_bytes(&input, message);
+    buf_put_bytes(&input, connection_input(c));
+    buf_put_bytes(&input, buf_view(&c->arrived));
+    bool moved = c->all->move(c->all->ctx, database, c->protocol, c->stream, buf_view(&input));
+    buf_deinit(&input);
+    if (!moved) return false;
+    forget_stream(c);
+    connection_close(c, CLOSE_ASKED, NULL);
+    return true;
+}
+
+void connection_note_table(struct connection *c, struct bytes database, uint32_t table)
+{
+    if (c->all->note_table != NULL) c->all->note_table(c->all->ctx, database, table);
 }
 
 /* ---- requests ---- */
@@ -294,14 +321,17 @@ static void on_terminate(struct backend *backend)
     connection_close(CONTAINER_OF(backend, struct connection, backend), CLOSE_ASKED, NULL);
 }
 
-void connections_accept(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes first)
+static void open_connection(struct connections *all, enum protocol protocol, struct env_stream *stream,
+                            struct bytes first, bool was_moved)
 {
     static const struct env_stream_events events = {.data = on_data, .drained = on_drained, .closed = on_closed};
     static const struct backend_type backend_type = {on_terminate};
     struct front_end *front_end = &all->front_ends[protocol];
     struct connection *c = mem_zalloc(front_end->type->size);
     *c = (struct connection){all, .protocol = protocol, .type = front_end->type, .server = front_end->server};
-    c->number = ++front_end->accepted_count;
+    ++*(was_moved ? &front_end->adopted_count : &front_end->accepted_count);
+    c->number = front_end->accepted_count + front_end->adopted_count;
+    c->was_moved = was_moved;
     front_end->open_count++;
     c->stream = stream;
     c->principal = access_principal_of(stream);
@@ -315,6 +345,16 @@ void connections_accept(struct connections *all, enum protocol protocol, struct 
     if (c->type->login_timeout_ns != 0) env_timer_start(&c->timer, c->type->login_timeout_ns);
     env_stream_set_events(stream, &events, c);
     on_data(stream, c, first);
+}
+
+void connections_accept(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes first)
+{
+    open_connection(all, protocol, stream, first, false);
+}
+
+void connections_adopt(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes input)
+{
+    open_connection(all, protocol, stream, input, true);
 }
 
 void connection_logged_in(struct connection *c)

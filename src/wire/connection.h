@@ -51,7 +51,7 @@ struct connection_type {
 struct front_end {
     const struct connection_type *type;
     void *server;
-    uint64_t open_count, accepted_count;
+    uint64_t open_count, accepted_count, adopted_count;
 };
 
 /* Those of one shard. The shard initialises the list, and sets the fields above it. */
@@ -61,7 +61,12 @@ struct connections {
     void (*left)(void *ctx);     /* a connection has closed */
     void *ctx;
     struct front_end front_ends[PROTOCOL_COUNT];
-    struct list list; /* also closed ones, until they are freed */
+    /* For connection_move and connection_note_table. `move` takes the stream if it returns true. NULL: none moves. */
+    bool (*move)(void *ctx, struct bytes database, enum protocol protocol, struct env_stream *stream,
+                 struct bytes input);
+    void (*note_table)(void *ctx, struct bytes database, uint32_t table);
+    _Atomic unsigned moved_count; /* that have come from other shards, or are on their way; these count it up */
+    struct list list;             /* also closed ones, until they are freed */
     enum serving_phase phase;
 };
 
@@ -85,7 +90,7 @@ struct connection {
     struct buf input;
     struct buf arrived; /* takes the stream's data while the input is borrowed */
     size_t input_at, awaited_bytes;
-    bool is_borrowed, is_paused;
+    bool is_borrowed, is_paused, was_moved;
     size_t request_count, request_bytes;
     struct fiber *waiter;
     struct budget_holder holder;
@@ -106,6 +111,8 @@ struct connection_request {
 
 /* Takes over the stream, with the bytes read so far. */
 void connections_accept(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes first);
+/* The same, of one that another shard has accepted and given to `move`. */
+void connections_adopt(struct connections *all, enum protocol protocol, struct env_stream *stream, struct bytes input);
 /* Closes the newest connection, and tells its client why. False if there is none. */
 bool connections_evict(struct connections *all, const char *why);
 /* Begins or continues a phase of stopping. Returns how many connections are still to be waited for. */
@@ -116,6 +123,11 @@ void connections_stop(struct connections *all);
 /* ---- for front ends ---- */
 
 void connection_logged_in(struct connection *connection);
+/* Before a session begins: hands the client to the shard that leads its database, if that is another one of this node and has room.
+ * There it begins again with `message`, which is the borrowed one. True: here it is closed. */
+bool connection_move(struct connection *connection, struct bytes database, struct bytes message);
+/* Once a session has begun, so that later connections can be moved without a look-up. */
+void connection_note_table(struct connection *connection, struct bytes database, uint32_t table);
 /* Fine if it is closed already. */
 void connection_close(struct connection *connection, enum close_cause cause, const char *why);
 

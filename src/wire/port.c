@@ -400,6 +400,8 @@ enum status port_open(const struct port_options *options, struct port **out, str
 
 uint16_t port_number(const struct port *p) { return env_listener_port(p->listener); }
 
+void port_entered(struct port *p, enum port_class c) { p->stats.open[c]++; }
+
 void port_left(struct port *p, enum port_class c)
 {
     if (p == NULL) return;

@@ -42,6 +42,7 @@ enum port_class { PORT_RESP, PORT_HTTP, PORT_MESH, PORT_CLASSES };
 enum status port_open(const struct port_options *options, struct port **out, struct error *err);
 uint16_t port_number(const struct port *p);
 void port_set_clients_max(struct port *p, size_t clients_max); /* those that are open stay */
+void port_entered(struct port *p, enum port_class c);          /* one that another shard's port has admitted */
 void port_left(struct port *p, enum port_class c);             /* p is NULL: the port was closed before */
 bool port_close_silent(struct port *p);                        /* the oldest; false if there is none */
 /* Stops accepting and frees the port; connections handed over stay with their doors. NULL is fine. */

@@ -1,5 +1,6 @@
 /* pg_startup.c - the first message of a connection: a request for encryption, a cancel, or the start of a session.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/txn.h"
 #include "wire/pg/pg_replication.h"
 
 struct startup {
@@ -89,6 +90,8 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
             sql_error_hint(err, "The database \"" SQL_DEFAULT_DATABASE "\" always exists.");
         return false;
     }
+    connection_note_table(&connection->base, bytes_str(database),
+                          sql_session_txn(connection->session)->database->table);
     struct sql_signal key = sql_session_cancel_key(connection->session);
     size_t begun = pg_message_begin(out, 'K');
     buf_put_be32(out, key.process_id);
@@ -98,6 +101,19 @@ static bool start_session(struct pg_connection *connection, uint32_t version, st
     connection_flush(&connection->base);
     connection_logged_in(&connection->base);
     return true;
+}
+
+/* Whatever is wrong with the message is reported by the shard that starts the session. */
+static bool move_to_database(struct pg_connection *connection, struct bytes body, struct reader parameters)
+{
+    const char *user = "", *database = "";
+    for (const char *name; *(name = pg_read_string(&parameters)) != 0;) {
+        const char *value = pg_read_string(&parameters);
+        if (strcmp(name, "user") == 0) user = value;
+        else if (strcmp(name, "database") == 0) database = value;
+    }
+    struct bytes message = bytes_of(body.p - 4, body.n + 4); /* with its length */
+    return connection_move(&connection->base, bytes_str(*database != 0 ? database : user), message);
 }
 
 void pg_handle_startup(struct pg_connection *connection, struct bytes body)
@@ -112,7 +128,7 @@ void pg_handle_startup(struct pg_connection *connection, struct bytes body)
         signal.secret = reader_be32(&in);
         if (reader_done(&in)) sql_engine_broadcast(connection->base.server, &signal);
         pg_close(connection, NULL);
-    } else if (!start_session(connection, code, &in, &err)) {
+    } else if (!move_to_database(connection, body, in) && !start_session(connection, code, &in, &err)) {
         pg_close(connection, &err);
     }
 }
