@@ -9,6 +9,7 @@
 #include "cluster/plan/plan_colocate.h"
 #include "cluster/plan/plan_merge.h"
 #include "cluster/plan/plan_step_internal.h"
+#include "model/catalog/catalog_database.h"
 #include "model/catalog/catalog_replaced.h"
 #include "table/replica_sets.h"
 
@@ -213,7 +214,12 @@ void step_put_replica(struct step *s, struct use_node *n, uint8_t role)
 {
     struct catalog_partition *q = &s->to;
     uint16_t store = q->id == PARTITION_META ? 0 : (uint16_t)(q->id % n->stores);
+    const struct catalog *c = s->p->in->catalog;
     ASSERT(q->count < RAFT_MEMBERS_MAX);
+    if (catalog_is_database(c, catalog_table_of_rows(c, q->table))) {
+        store = use_idlest_store(n, store);
+        n->store_us[store] += use_store_us(s->w, false);
+    }
     q->replicas[q->count++] = (struct catalog_replica){.store = store_addr(n->id, store), .roles = role};
     use_add(n, s->w, 1);
     n->arriving++;

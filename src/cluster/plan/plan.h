@@ -137,7 +137,7 @@ struct plan_step {
 /* `usual`, unless the table is a database. */
 const struct plan_bounds *plan_bounds_of(const struct plan_input *in, const struct catalog_table *t,
                                          const struct plan_bounds *usual);
-size_t plan_splits(const struct plan_input *in, const struct plan_bounds *bounds, struct plan_step *out, size_t max);
+size_t plan_splits(const struct plan_input *in, const struct plan_bounds *usual, struct plan_step *out, size_t max);
 /* Partitions that have keys of an assigned tenant beside others: where they should be split, so that it has its own. */
 size_t plan_tenants(const struct plan_input *in, struct plan_step *out, size_t max);
 

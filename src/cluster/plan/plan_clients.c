@@ -3,7 +3,6 @@
  *
  * Drains, homes and zones come first. The parts of a database that was split for its size or load stay on different nodes, or one
  * application would draw them all back to its own. */
-#include "base/mutation.h"
 #include "cluster/plan/plan_step_internal.h"
 
 #define CLIENTS_USE_MAX 1.5 /* a node gets replicas for its clients until it has so many times its share of the data */
@@ -23,7 +22,7 @@ struct use_node *clients_node_of(const struct planning *p, const struct catalog_
     struct use_node *n = r != NULL && !p->joins ? use_node(&p->use, r->demand.clients_node) : NULL;
     if (n == NULL || !use_may_get(n) || use_is_slow(n) || n->barred) return NULL;
     bool has_home = p->goal.voters != 0 && p->goal.region >= 0;
-    if (has_home && n->named_region != p->goal.region && !MUTATION("clients_before_home")) return NULL;
+    if (has_home && n->named_region != p->goal.region) return NULL;
     return leads_another_part(p->in->catalog, q, n->id) ? NULL : n;
 }
 

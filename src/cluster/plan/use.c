@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "cluster/control/leads.h"
+#include "model/catalog/catalog_database.h"
 
 #define LEAD_GAIN_MIN 0.2 /* leaders' use comes closer by less: not worth that clients wait for another one */
 
@@ -123,6 +124,25 @@ static void count_partition(struct use *u, const struct catalog_partition *q, co
     u->leaders_open = u->leaders_open || (!chosen && !multi && led && alive && others && may_change);
 }
 
+static void count_on_stores(struct use *u, const struct catalog_partition *q, const struct plan_report *r)
+{
+    for (const struct catalog_replica *m = q->replicas; m < q->replicas + q->count; m++) {
+        struct use_node *n = use_node(u, store_addr_node(m->store));
+        if (n != NULL && m->roles != 0 && store_addr_store(m->store) < n->stores)
+            n->store_us[store_addr_store(m->store)] += use_store_us(weight_of(r), plan_leads(q, m));
+    }
+}
+
+uint16_t use_idlest_store(const struct use_node *n, uint16_t first)
+{
+    uint16_t best = first;
+    for (uint16_t i = 1; i < n->stores; i++) {
+        uint16_t store = (uint16_t)((first + i) % n->stores);
+        if (n->store_us[store] < n->store_us[best]) best = store;
+    }
+    return best;
+}
+
 /* What the nodes have together, over the capacity of those that stay, is what a unit of capacity should have. */
 static void set_shares(struct use *u)
 {
@@ -186,7 +206,7 @@ void use_count(struct use *u, const struct plan_input *in)
     struct catalog_partition q;
     struct plan_report report;
     uint32_t table = TABLE_CATALOG;
-    bool multi = false;
+    bool multi = false, database = false;
     *u = (struct use){.nodes = mem_zalloc((c->node_count + 1) * sizeof *u->nodes)};
     for (size_t i = 0; i < c->node_count; i++) {
         const struct catalog_node *n = &c->nodes[i];
@@ -194,6 +214,7 @@ void use_count(struct use *u, const struct plan_input *in)
         u->by_id[n->id] = &u->nodes[u->count];
         u->nodes[u->count++] = (struct use_node){.id = n->id,
                                                  .stores = n->stores,
+                                                 .store_us = mem_zalloc((n->stores + 1u) * sizeof(double)),
                                                  .stays = n->state == NODE_UP,
                                                  .health = in->health(in->ctx, n->id),
                                                  .capacity = n->site.capacity};
@@ -204,10 +225,12 @@ void use_count(struct use *u, const struct plan_input *in)
         if (q.table != table) {
             const struct catalog_table *t = catalog_table_of_rows(c, q.table);
             multi = t != NULL && t->is.by.kind == EVERYWHERE;
+            database = catalog_is_database(c, t);
             base = plan_base(c, q.table);
         }
         table = q.table;
         count_partition(u, &q, r, use_is_led(in, r), base != NULL, multi);
+        if (database) count_on_stores(u, &q, r);
         if (base != NULL) goes_along(u, c, base, &q.lo, weight_of(r));
     }
     set_shares(u);
@@ -218,6 +241,7 @@ void use_deinit(struct use *u)
 {
     uint64_t id;
     void *sum;
+    for (size_t i = 0; i < u->count; i++) mem_free(u->nodes[i].store_us);
     mem_free(u->nodes);
     mem_free(u->zones);
     mem_free(u->regions);

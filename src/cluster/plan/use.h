@@ -33,8 +33,9 @@ struct use_leads {
 struct use_node {
     uint64_t id;
     uint16_t stores;
-    bool stays;  /* neither removed nor drained */
-    bool barred; /* the partition looked at should be elsewhere */
+    double *store_us; /* for each store: what the replicas of databases on it take, a second */
+    bool stays;       /* neither removed nor drained */
+    bool barred;      /* the partition looked at should be elsewhere */
     enum plan_health health;
     uint32_t zone, region; /* numbers of their own */
     int named_region;      /* in struct catalog_regions; -1: none */
@@ -99,6 +100,10 @@ bool use_is_led(const struct plan_input *in, const struct plan_report *r);
 /* A copy is wanted there from now on, or no more. */
 void use_add(struct use_node *n, struct use_weight w, int copies);
 void use_lead(struct use *u, struct use_node *n, struct use_weight w, int leaders);
+
+/* What a database's replica takes of its store's thread. Others are not counted: a hashed table's are spread evenly anyway. */
+static inline double use_store_us(struct use_weight w, bool leads) { return (w.busy + USE_LEAD_US) * (leads ? 2 : 1); }
+uint16_t use_idlest_store(const struct use_node *n, uint16_t first); /* of equals, the next from `first` on */
 
 /* How crowded a copy of the partition would stand in that zone: others in the same zone count more than any number in the same
  * region. `but` (may be NULL) is not counted, nor are copies that will not stay; nodes that are `taken` are. */
