@@ -15,6 +15,8 @@ from conda import conda_environment
 from figures import Sample
 from rounds import Failed, Stopwatch, System, binary
 
+PERIOD_US = 10_000  # of a control group's quota
+
 
 def output(*command: object, text: str = "", may_fail: bool = False, **options: Any) -> str:
     """Runs a command with `text` as its input. If it fails, so does the run."""
@@ -53,6 +55,26 @@ def server(command: Sequence[object], variables: Mapping[str, str] | None = None
             yield process
         finally:
             process.kill()
+
+
+@contextmanager
+def confined(pid: int, percent: int) -> Iterator[None]:
+    """The process gets so much of a core and no more, by a control group. That needs root."""
+    root = Path("/sys/fs/cgroup/cpu") if Path("/sys/fs/cgroup/cpu").is_dir() else Path("/sys/fs/cgroup")
+    group, quota_us = root / f"cairn-bench-{pid}", PERIOD_US * percent // 100
+    group.mkdir()
+    try:
+        if (group / "cpu.cfs_quota_us").exists():
+            (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
+            (group / "cpu.cfs_quota_us").write_text(str(quota_us))
+        else:
+            (group / "cpu.max").write_text(f"{quota_us} {PERIOD_US}")
+        (group / "cgroup.procs").write_text(str(pid))
+        yield
+    finally:
+        for member in (group / "cgroup.procs").read_text().split():
+            (root / "cgroup.procs").write_text(member)
+        group.rmdir()
 
 
 def conda_programs(name: str, *packages: str) -> Path:

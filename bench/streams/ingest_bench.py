@@ -15,39 +15,17 @@ import json
 import os
 import re
 import time
-from contextlib import ExitStack, contextmanager
-from pathlib import Path
-from typing import Iterator
+from contextlib import ExitStack
 
 from cluster import wait_until
 from figures import Pair, Sample, Work
 from processes import own_cpu_seconds
 from rounds import Failed, Run, Stopwatch, System, arguments
-from servers import Cairn, cairn, generator_command, generator_sample, output
+from servers import Cairn, cairn, confined, generator_command, generator_sample, output
 
 DATA_NODES, GATEWAYS = 5, 2
 SETTINGS = ("--shards", "1", "--partitions", "5", "--split-load", "0", "--idle-poll", "0s")  # polling uses up a share
-PERIOD_US = 10_000
 PARTITIONS = {f"{count} partition{'s' * (count > 1)}": count for count in range(1, DATA_NODES + 1)}
-
-
-@contextmanager
-def confined(pid: int, percent: int) -> Iterator[None]:
-    root = Path("/sys/fs/cgroup/cpu") if Path("/sys/fs/cgroup/cpu").is_dir() else Path("/sys/fs/cgroup")
-    group, quota_us = root / f"cairn-ingest-{pid}", PERIOD_US * percent // 100
-    group.mkdir()
-    try:
-        if (group / "cpu.cfs_quota_us").exists():
-            (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
-            (group / "cpu.cfs_quota_us").write_text(str(quota_us))
-        else:
-            (group / "cpu.max").write_text(f"{quota_us} {PERIOD_US}")
-        (group / "cgroup.procs").write_text(str(pid))
-        yield
-    finally:
-        for member in (group / "cgroup.procs").read_text().split():
-            (root / "cgroup.procs").write_text(member)
-        group.rmdir()
 
 
 def await_balance(ours: Cairn) -> None:
