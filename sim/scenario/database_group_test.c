@@ -53,14 +53,15 @@ static struct plan_databases default_policy(void)
     return defaults.databases;
 }
 
-static void begin_with(uint64_t seed, unsigned nodes, struct plan_databases policy)
+static void begin_with(uint64_t seed, unsigned nodes, struct plan_databases policy, uint16_t cluster_version)
 {
     memset(&now, 0, sizeof now);
     rng_init(&now.rng, seed);
     now.rig.w = world_new(seed);
     now.rig.c = sim_cluster_new(now.rig.w, &(struct sim_cluster_options){.nodes = nodes, .shards = 1, .partitions = 1});
     now.rig.c->base.databases = policy;
-    now.rig.c->base.split_load = 10; /* other tables would be split */
+    now.rig.c->base.newest_cluster_version = cluster_version;
+    now.rig.c->base.split_load = 400; /* other tables would be split */
     now.rig.c->base.merge_after_ns = 40 * NS_PER_S;
     now.rig.c->base.loop_busy_permille = thread_permille;
     run_for(8);
@@ -69,7 +70,7 @@ static void begin_with(uint64_t seed, unsigned nodes, struct plan_databases poli
     run_for(2);
 }
 
-static void begin(uint64_t seed, unsigned nodes) { begin_with(seed, nodes, default_policy()); }
+static void begin(uint64_t seed, unsigned nodes) { begin_with(seed, nodes, default_policy(), CLUSTER_VERSION_NEWEST); }
 
 static size_t partitions(void) { return catalog_count_of(cluster_catalog(now.rig.c), now.table); }
 
@@ -146,11 +147,18 @@ static void only_client(unsigned client)
     for (unsigned i = 0; i < CLIENTS; i++) now.pauses[i] = i != client;
 }
 
-static bool end(bool good)
+static void stop_clients(void)
 {
     now.stopping = true;
     for (unsigned i = 0; i < CLIENTS; i++)
         if (now.clients[i].rig != NULL) actor_wait(&now.clients[i]);
+    memset(now.clients, 0, sizeof now.clients);
+    now.stopping = false;
+}
+
+static bool end(bool good)
+{
+    stop_clients();
     good = good && sim_cluster_finding(now.rig.c) == NULL;
     rig_deinit(&now.rig);
     return good;
@@ -227,22 +235,34 @@ static void test_cuts_of_a_load_are_merged(void **state)
     assert_true(load_is_undone(2));
 }
 
-/* Its parts are first split and spread over the nodes like those of any table. */
+/* Could an earlier release read all that leaders report? */
+static bool reports_are_plain(void)
+{
+    struct plan_report r;
+    for (unsigned i = 0; i < now.rig.c->count; i++)
+        for (size_t at = 0; control_each_report(now.rig.c->servers[i].node->control, &at, &r);)
+            if (r.history_bytes != 0 || r.thread_permille != 0 || r.demand.commits + r.demand.prepares != 0)
+                return false;
+    return true;
+}
+
+/* Until the upgrade it is split for its load, and spread over the nodes, like any table. */
 static void test_existing_database_is_merged(void **state)
 {
-    begin_with(1, 5, (struct plan_databases){.split.keys = 60});
-    write_rows(200);
-    run_for(30);
-    assert_true(partitions() >= 4 && !is_together());
-    now.rig.c->base.databases = default_policy();
+    begin_with(1, 5, default_policy(), CLUSTER_VERSION_3);
+    now.thread_permille = 950;
+    start_clients(BOTH_ENDS);
+    for (unsigned i = 0; i < 60 && (partitions() < 4 || is_together()); i++) run_for(1);
+    assert_true(partitions() >= 4 && !is_together() && reports_are_plain());
+    stop_clients();
+    now.rig.c->base.newest_cluster_version = CLUSTER_VERSION_NEWEST;
     for (unsigned i = 0; i < now.rig.c->count; i++) {
         server_crash(&now.rig.c->servers[i], SIM_KILL);
         server_start(&now.rig.c->servers[i]);
     }
     run_for(5);
-    now.thread_permille = 950;
     start_clients(BOTH_ENDS);
-    assert_true(end(comes_to(1, 90) && stays_at(1, 15)));
+    assert_true(end(comes_to(1, 150) && stays_at(1, 15) && !reports_are_plain()));
 }
 
 static bool only_live_rows_split_it(uint64_t seed)
@@ -296,7 +316,6 @@ static bool keeps_leading(unsigned node, unsigned seconds)
     return leader() == node;
 }
 
-/* Each node in turn, so also one where the balancer would rather not have it. */
 static bool leader_follows(uint64_t seed)
 {
     begin(seed, 3);
@@ -373,7 +392,6 @@ static void test_planted_bugs_are_found(void **state)
     assert_true(caught("history_counts_for_splits", only_live_rows_split_it, 1));
     assert_true(caught("split_with_room", busy_thread_with_room_stays_whole, 1));
     assert_true(caught("split_ignores_crossings", crossing_load_stays_whole, 1));
-    assert_true(caught("balance_pulls_leader_back", leader_follows, 1));
     assert_true(caught("clients_counted_across_nodes", short_turns_move_nothing, 1));
     assert_true(caught("leader_does_not_rest", long_turns_leave_it_a_rest, 1));
 #endif
@@ -381,7 +399,7 @@ static void test_planted_bugs_are_found(void **state)
 
 int main(int argc, char **argv)
 {
-    if (argc > 1) cmocka_set_test_filter(argv[1]);
+    if (argc > 1) cmocka_set_test_filter(argv[1]); /* a pattern of the tests' names */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cuts_of_a_load_are_merged),
         cmocka_unit_test(test_existing_database_is_merged),

@@ -291,14 +291,34 @@ static void test_redis_words(void **state)
     }
 }
 
+static void test_given_bounds_apply_to_databases(void **state)
+{
+    struct settings s;
+    struct error err = {0};
+    const struct plan_databases *databases = &s.node.databases;
+    settings_default(&s);
+    assert_true(databases->split.keys == 0 && databases->split.bytes == 0 && databases->split.load == 0);
+    assert_true(databases->split.live_bytes != 0 && databases->split.busy_us != 0 && databases->merge_soon);
+    char *flags[] = {"--split-keys=7", "--split-bytes=1GiB", "--split-load=0", "--merge-after=10m"};
+    assert_int_equal(settings_flags(&s, ARRAY_COUNT(flags), flags, &err), ST_OK);
+    assert_true(databases->split.keys == 7 && databases->split.bytes == 1u << 30 && databases->split.load == 0);
+    assert_true(databases->split.live_bytes == 0 && databases->split.busy_us == 0 && !databases->merge_soon);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_units),       cmocka_unit_test(test_shown_values_are_read_back),
-        cmocka_unit_test(test_table),       cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_file),        cmocka_unit_test(test_file_bounds),
-        cmocka_unit_test(test_environment), cmocka_unit_test(test_flags),
-        cmocka_unit_test(test_redis_words), cmocka_unit_test(test_beyond_loopback),
+        cmocka_unit_test(test_given_bounds_apply_to_databases),
+        cmocka_unit_test(test_units),
+        cmocka_unit_test(test_shown_values_are_read_back),
+        cmocka_unit_test(test_table),
+        cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_file),
+        cmocka_unit_test(test_file_bounds),
+        cmocka_unit_test(test_environment),
+        cmocka_unit_test(test_flags),
+        cmocka_unit_test(test_redis_words),
+        cmocka_unit_test(test_beyond_loopback),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,7 +83,7 @@ static void searched(struct env_job *job)
 
 uint64_t replica_history_bytes(const struct replica *r)
 {
-    return r->cuts != NULL ? MIN(r->cuts->history_bytes, r->bytes) : 0;
+    return r->cuts != NULL && !MUTATION("history_counts_for_splits") ? MIN(r->cuts->history_bytes, r->bytes) : 0;
 }
 
 static bool is_current(const struct half *h, const struct replica *r, uint64_t bytes, uint64_t bound)
