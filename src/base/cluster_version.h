@@ -23,6 +23,7 @@ enum cluster_feature {
     FEATURE_DATABASE_GROUPS = CLUSTER_VERSION_4, /* leaders report what keeps a database in one Raft group */
     FEATURE_FULL_DISKS = CLUSTER_VERSION_4,      /* commits say that they free space; heartbeats, that a disk is full */
     FEATURE_KEY_CHANGES = CLUSTER_VERSION_4,     /* a commit lists the primary keys that it has changed */
+    FEATURE_RESUMED_COPIES = CLUSTER_VERSION_4,  /* a snapshot goes on after chunks were lost */
     FEATURE_EXPORTED_SNAPSHOTS = CLUSTER_VERSION_4, /* nodes tell which snapshots their sessions have exported */
     FEATURE_RESERVED_COUNTERS = CLUSTER_VERSION_4,  /* TXN_OP_DRAW */
     FEATURE_SHORTER_READS = CLUSTER_VERSION_4,      /* TXN_OP_LOCK_FREE, TXN_FLAG_TAKES_SNAPSHOT, TXN_FLAG_FOLLOWS */

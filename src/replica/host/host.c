@@ -719,6 +719,7 @@ void host_free(struct host *h)
     recent_deletes_deinit(&h->deletes);
     map_deinit(&h->watched);
     hot_deinit(&h->hot);
+    buf_deinit(&h->catching_up);
     buf_deinit(&h->scratch);
     buf_deinit(&h->results);
     buf_deinit(&h->message);

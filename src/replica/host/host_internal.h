@@ -446,7 +446,8 @@ struct host {
     uint64_t flushed_needed_bytes; /* what the log held of needed entries after the last flush */
     uint64_t stalled_since_ns;
     bool engine_busy;
-    unsigned snapshots; /* sending or receiving */
+    unsigned snapshots;     /* sending or receiving */
+    struct buf catching_up; /* snapshot.c: members for which logs are kept after their snapshots */
     struct {
         struct background budget;
         struct list held; /* requests, oldest first */

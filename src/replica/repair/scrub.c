@@ -9,14 +9,18 @@
  *             differs, 2 the sender is fenced at index and wants a snapshot, 3 it is fenced and wants none, 4 and 5 are of
  *             merges, with the plan's epoch as index (merge.c)) */
 #include "base/diag.h"
+#include "base/hash.h"
 #include "base/mem.h"
 #include "replica/host/host_internal.h"
 #include "store/rows/history.h"
 #include "table/place.h"
 
 /* What a store scrubs in HOST_SCRUB_NS at most, beside limits.scrub_rows. A shorter scrub_ns takes the place of that time. */
-#define SCRUBS_MAX      2400u           /* four a second: each is an entry, synced by all members */
-#define SCRUB_BYTES_MAX (2400ull << 20) /* of the engine's files: 4 MiB a second */
+#define SCRUBS_MAX            2400u           /* four a second: each is an entry, synced by all members */
+#define SCRUB_BYTES_MAX       (2400ull << 20) /* of the engine's files: 4 MiB a second */
+/* The store has one worker, so a partition is hashed in slices, between which flushes and copies get their turn. */
+#define SLICE_BYTES           (8u << 20)
+#define SIMULATED_SLICE_BYTES 4096u
 
 struct scrub_job {
     struct env_job job;
@@ -24,9 +28,12 @@ struct scrub_job {
     struct engine_snapshot *snapshot;
     struct row_ranges rows;
     struct history_skip skip;
-    uint64_t index, hash, row_count;
-    uint64_t ticket, seen; /* seen: rows, also those skipped */
-    uint64_t leader;       /* replica id; 0: unknown */
+    unsigned range; /* of rows: it is in this one, at `at` */
+    struct buf at;
+    uint64_t range_hash;
+    uint64_t index, hash, row_count; /* hash: of the ranges before, as host_hash_rows has it */
+    uint64_t ticket, seen;           /* seen: rows, also those skipped */
+    uint64_t leader;                 /* replica id; 0: unknown */
     store_addr_t leader_store;
     enum status status;
     struct error err;
@@ -102,19 +109,55 @@ static void add_report(struct replica *r, const struct scrub_report *p)
     if (r->scrub_count == view.config->count) judge(r);
 }
 
-static bool rest_or_skip(void *ctx, struct bytes key, struct bytes value)
+/* Goes on in the present range, until it ends or the bytes are used up. */
+static enum status hash_range(struct scrub_job *s, size_t *bytes_left)
 {
-    struct scrub_job *s = ctx;
-    if (host_has_clients(s->replica->host)) host_rest(s->replica->host, ++s->seen);
-    return history_skip(&s->skip, key, value);
+    struct host *h = s->replica->host;
+    const struct row_range *range = &s->rows.at[s->range];
+    struct engine_iter *it = engine_iter_new(h->engine, s->snapshot, buf_view(&range->lo), buf_view(&range->hi),
+                                             ENGINE_DISK);
+    if (s->at.n == 0) engine_iter_first(it);
+    else engine_iter_seek(it, buf_view(&s->at));
+    for (; *bytes_left != 0 && engine_iter_valid(it); engine_iter_next(it)) {
+        struct bytes key = engine_iter_key(it), value = engine_iter_value(it);
+        *bytes_left -= MIN(*bytes_left, key.n + value.n);
+        if (host_has_clients(h)) host_rest(h, ++s->seen);
+        if (history_skip(&s->skip, key, value)) continue;
+        s->range_hash = engine_checksum_row(s->range_hash, key, value);
+        s->row_count++;
+    }
+    buf_clear(&s->at);
+    if (engine_iter_valid(it)) {
+        buf_put_bytes(&s->at, engine_iter_key(it));
+    } else {
+        s->hash = s->range++ == 0 ? s->range_hash : hash_u64(s->hash ^ s->range_hash);
+        s->range_hash = 0;
+    }
+    enum status st = engine_iter_status(it, &s->err);
+    engine_iter_free(it);
+    return st;
 }
 
 static void run(struct env_job *job)
 {
     struct scrub_job *s = CONTAINER_OF(job, struct scrub_job, job);
-    host_take_time(s->replica->host, s->ticket);
-    s->status = host_hash_rows(s->replica->host->engine, s->snapshot, &s->rows, rest_or_skip, s, &s->hash,
-                               &s->row_count, &s->err);
+    struct host *h = s->replica->host;
+    size_t bytes_left = h->env->simulated ? SIMULATED_SLICE_BYTES : SLICE_BYTES;
+    host_take_time(h, s->ticket);
+    s->status = ST_OK;
+    while (s->status == ST_OK && bytes_left != 0 && s->range < s->rows.n) s->status = hash_range(s, &bytes_left);
+}
+
+static void done(struct env_job *job);
+
+static void submit_slice(struct scrub_job *s)
+{
+    struct host *h = s->replica->host;
+    s->job = (struct env_job){.run = run, .done = done};
+    s->status = ST_STOPPED;
+    /* A new ticket would hurry the flush that came before this slice. */
+    if (h->flushing && s->row_count != 0) env_worker_submit(h->worker, h->loop, &s->job);
+    else host_submit_unhurried(h, &s->job, &s->ticket);
 }
 
 static void done(struct env_job *job)
@@ -122,6 +165,10 @@ static void done(struct env_job *job)
     struct scrub_job *s = CONTAINER_OF(job, struct scrub_job, job);
     struct replica *r = s->replica;
     struct host *h = r->host;
+    if (s->status == ST_OK && s->range < s->rows.n && !h->closing && !r->dropped && !r->stopped) {
+        submit_slice(s);
+        return;
+    }
     r->jobs--;
     engine_snapshot_release(h->engine, s->snapshot);
     struct scrub_report p = {r->replica_id, s->index, s->hash, s->row_count};
@@ -135,8 +182,13 @@ static void done(struct env_job *job)
         scrub_send(h, s->leader_store, r, s->leader, &p, REPORT);
     }
     row_ranges_deinit(&s->rows);
+    buf_deinit(&s->at);
     mem_free(s);
 }
+
+static uint64_t round_ns(struct host *h, uint64_t now);
+
+static uint8_t bits_of(uint64_t round) { return (uint8_t)(64 - __builtin_clzll(round)); }
 
 bool scrub_apply(struct replica *r, const struct entry *e)
 {
@@ -153,14 +205,16 @@ bool scrub_apply(struct replica *r, const struct entry *e)
                             .leader = e->term == view.term ? view.leader : 0,
                             .leader_store = view.leader_store};
     row_ranges_init(&s->rows, r->table, &r->lo, &r->hi);
-    s->job = (struct env_job){.run = run, .done = done};
-    s->status = ST_STOPPED;
     if (s->leader == r->replica_id) {
         r->scrub_index = e->index;
         r->scrub_count = 0;
+    } else if (h->limits.scrub_ns != 0) { /* if it becomes the leader, it goes on with this round */
+        uint64_t now = host_now(h), round = round_ns(h, now);
+        r->scrub_at_ns = now + round;
+        r->scrub_round_bits = bits_of(round) & 63;
     }
     r->jobs++;
-    host_submit_unhurried(h, &s->job, &s->ticket);
+    submit_slice(s);
     return true;
 }
 
@@ -215,7 +269,7 @@ void scrub_tick(struct replica *r)
     /* A new replica draws its time, so that not all scrub at once. So does one whose store has outgrown the time that it had:
      * otherwise all that a load has written would be read within the short round of the empty store. */
     uint64_t round = round_ns(h, now);
-    uint8_t round_bits = (uint8_t)(64 - __builtin_clzll(round));
+    uint8_t round_bits = bits_of(round);
     bool grown = round_bits > r->scrub_round_bits;
     r->scrub_round_bits = round_bits & 63;
     if (grown) {

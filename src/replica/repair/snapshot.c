@@ -8,6 +8,10 @@
  *           two leaves an applied row ahead of the log, which opening repairs (host.c).
  * Loss:     a chunk or an ack that is lost with a connection is found by a probe, which is a chunk without rows, sent after a
  *           second of silence. It comes after all chunks that are on their way, so what is missing then is lost.
+ *           The receiver then asks for the chunks from there on, which the sender keeps until they are acknowledged. Both wait the
+ *           longer for each other the more has been copied. A copy begins anew only if either restarts, or the leader changes.
+ * Log:      the leader keeps the entries after the snapshot, also when its log is full, until the receiver has had time to apply
+ *           them. Otherwise a partition that takes long to copy would be copied for ever.
  * Pace:     how fast chunks are sent, and taken in, is pace.h's affair.
  * Chunk:    partition u64 | from u64 | to u64 (replica ids) | snapshot id u64 | sequence u32 | flags u8 | in the first:
  *           header | rows: lp key, lp value, …
@@ -17,12 +21,15 @@
  * Ack:      partition u64 | from u64 | to u64 | snapshot id u64 | sequence u32 | status u8
  *
  * A chunk's flags are 1 first, 2 last, 4 the header has retention and watermark, and 8 a probe, whose sequence is that
- * of the chunk to come. An ack's status is 0 ok, 1 failed or 2 installed. */
+ * of the chunk to come. An ack's status is 0 ok, 1 failed, 2 installed or, from FEATURE_RESUMED_COPIES, 3 lost,
+ * with the sequence of the first chunk that is missing. */
 #include <stdlib.h>
 
+#include "base/buf_array.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog.h"
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
 #include "replica/txn/node_time.h"
@@ -35,12 +42,40 @@
 #define CHUNK_PROBE   8 /* no rows; the sequence is that of the chunk to come */
 #define CHUNK_FLAGS   15
 
-enum ack_status { ACK_OK, ACK_FAILED, ACK_INSTALLED };
+enum ack_status { ACK_OK, ACK_FAILED, ACK_INSTALLED, ACK_LOST };
 
-#define PROBE_NS NS_PER_S
-#define IDLE_NS  (10 * NS_PER_S)
-#define RATE_NS  (2 * NS_PER_S)   /* what is told as the rate is that of the last one or two of these */
-#define HELD_NS  (600 * NS_PER_S) /* then a copy that rests is given up: files and log entries are kept for it */
+#define PROBE_NS        NS_PER_S
+#define IDLE_NS         (10 * NS_PER_S)
+#define RATE_NS         (2 * NS_PER_S)   /* what is told as the rate is that of the last one or two of these */
+#define HELD_NS         (600 * NS_PER_S) /* then a copy that rests is given up: files and log entries are kept for it */
+
+#define PATIENCE_MAX_NS (120 * NS_PER_S)
+#define CATCH_UP_FACTOR 4 /* times as long as its copy took, the log is kept for a replica */
+
+struct chunk {
+    struct link link;
+    uint32_t sequence;
+    uint8_t flags;
+    struct buf rows; /* at the sender, the whole frame */
+};
+
+static void chunk_free(struct chunk *c)
+{
+    link_remove(&c->link);
+    buf_deinit(&c->rows);
+    mem_free(c);
+}
+
+static struct chunk *first_chunk(const struct list *chunks)
+{
+    return list_empty(chunks) ? NULL : CONTAINER_OF(list_first(chunks), struct chunk, link);
+}
+
+/* The other end may be silent for about as long as it would take to come this far again. */
+static bool is_silent(uint64_t begun_ns, uint64_t active_ns, uint64_t now)
+{
+    return now > active_ns + MIN(MAX(active_ns - begun_ns, IDLE_NS), PATIENCE_MAX_NS);
+}
 
 /* ---- sending ---- */
 
@@ -57,6 +92,7 @@ struct snapshot_send {
     unsigned range; /* of rows: it is in this one, at `position` */
     bool history;
     uint32_t sequence, acked; /* chunks sent, acknowledged */
+    struct list unacked;      /* those between */
     bool job_running, read_all, unsent, failed;
     bool joins; /* it does not vote yet: people may want it to rest */
     uint64_t active_ns, probed_ns, begun_ns;
@@ -69,10 +105,36 @@ struct snapshot_send {
 
 bool snapshot_sends(const struct replica *r) { return r->sends != NULL; }
 
+/* A member that has installed a snapshot. */
+struct catching_up {
+    uint64_t sender, member; /* replica ids */
+    uint64_t index, until_ns;
+};
+
+static void note_catching_up(const struct snapshot_send *s)
+{
+    struct host *h = s->replica->host;
+    struct catching_up *all = BUF_ITEMS(h->catching_up, struct catching_up);
+    uint64_t now = host_now(h);
+    size_t kept = 0;
+    for (size_t i = 0; i < BUF_COUNT(h->catching_up, struct catching_up); i++)
+        if (all[i].until_ns > now) all[kept++] = all[i];
+    h->catching_up.n = kept * sizeof *all;
+    struct catching_up added = {s->replica->replica_id, s->to, s->index, now + CATCH_UP_FACTOR * (now - s->begun_ns)};
+    if (!MUTATION("log_not_kept_after_copy")) buf_put(&h->catching_up, &added, sizeof added);
+}
+
 uint64_t snapshot_retained(const struct replica *r)
 {
     uint64_t index = UINT64_MAX;
     for (const struct snapshot_send *s = r->sends; s != NULL; s = s->next) index = MIN(index, s->index);
+    for (size_t i = 0; i < BUF_COUNT(r->host->catching_up, struct catching_up); i++) {
+        const struct catching_up *c = &BUF_ITEMS(r->host->catching_up, struct catching_up)[i];
+        struct raft_progress progress;
+        if (c->sender == r->replica_id && host_now(r->host) < c->until_ns &&
+            raft_peer_progress(r->raft, c->member, &progress))
+            index = MIN(index, MAX(c->index, progress.match));
+    }
     return index;
 }
 
@@ -121,6 +183,7 @@ static void send_free(struct snapshot_send *s)
     r->host->snapshots--;
     if (!snapshot_sends(r)) r->host->stats.copying--;
     share_rate(r->host);
+    while (!list_empty(&s->unacked)) chunk_free(first_chunk(&s->unacked));
     buf_deinit(&s->header);
     buf_deinit(&s->position);
     row_ranges_deinit(&s->rows);
@@ -144,6 +207,7 @@ static void send_end(struct snapshot_send *s, bool installed)
          installed);
     if (installed) r->host->stats.snapshots_sent++;
     if (installed) rebuild_sent(r, s->to);
+    if (installed) note_catching_up(s);
     send_free(s);
 }
 
@@ -214,15 +278,31 @@ static void count_chunk(struct snapshot_send *s)
     s->marks[1].bytes = s->bytes;
 }
 
+static enum status send_frame(const struct snapshot_send *s, const struct buf *frame)
+{
+    return mesh_send(s->replica->host->mesh, store_addr_node(s->to_store), store_addr_store(s->to_store), MESH_BULK,
+                     MESH_SNAPSHOT_CHUNK, buf_view(frame));
+}
+
+/* What is refused or lost again, the next probe finds. */
+static void send_again(struct snapshot_send *s, uint32_t from_sequence)
+{
+    for (struct link *k = list_first(&s->unacked); k != NULL; k = list_next(&s->unacked, k)) {
+        const struct chunk *c = CONTAINER_OF(k, struct chunk, link);
+        if (c->sequence >= from_sequence && send_frame(s, &c->rows) != ST_OK) return;
+    }
+}
+
 static void send_chunk(struct snapshot_send *s)
 {
     struct host *h = s->replica->host;
-    s->unsent = mesh_send(h->mesh, store_addr_node(s->to_store), store_addr_store(s->to_store), MESH_BULK,
-                          MESH_SNAPSHOT_CHUNK, buf_view(&s->chunk)) == ST_OVERLOADED;
+    s->unsent = send_frame(s, &s->chunk) == ST_OVERLOADED;
     if (s->unsent) return; /* snapshot_tick tries again */
-    s->sequence++;
     s->active_ns = host_now(h);
     count_chunk(s);
+    struct chunk *sent = mem_copy(&(struct chunk){.sequence = s->sequence++, .rows = s->chunk}, sizeof *sent);
+    list_push_back(&s->unacked, &sent->link);
+    s->chunk = (struct buf){0};
     send_next(s);
 }
 
@@ -233,8 +313,7 @@ static void send_probe(struct snapshot_send *s)
     buf_clear(b);
     chunk_head(b, s->replica->partition_id, s->replica->replica_id, s->to, s->id, s->sequence);
     buf_put_u8(b, CHUNK_PROBE);
-    mesh_send(h->mesh, store_addr_node(s->to_store), store_addr_store(s->to_store), MESH_BULK, MESH_SNAPSHOT_CHUNK,
-              buf_view(b));
+    (void)!send_frame(s, b);
     s->probed_ns = host_now(h);
 }
 
@@ -329,6 +408,7 @@ void snapshot_start(struct replica *r, uint64_t to)
                                 .begun_ns = host_now(h),
                                 .active_ns = host_now(h)};
     s->marks[0].ns = s->marks[1].ns = s->begun_ns;
+    list_init(&s->unacked);
     row_ranges_init(&s->rows, r->table, &r->lo, &r->hi);
     put_header(r, &s->header);
     if (!snapshot_sends(r)) h->stats.copying++;
@@ -352,8 +432,9 @@ void snapshot_on_ack(struct host *h, const struct mesh_frame *f)
         s->active_ns = host_now(h);
         if (status == ACK_FAILED) send_end(s, false);
         else if (status == ACK_INSTALLED) send_end(s, true);
+        else if (status == ACK_LOST) send_again(s, sequence);
         else if (sequence + 1 > s->acked && sequence < s->sequence) {
-            s->acked = sequence + 1;
+            for (; s->acked <= sequence; s->acked++) chunk_free(first_chunk(&s->unacked));
             send_next(s);
         }
         return;
@@ -361,13 +442,6 @@ void snapshot_on_ack(struct host *h, const struct mesh_frame *f)
 }
 
 /* ---- receiving ---- */
-
-struct chunk {
-    struct link link;
-    uint32_t sequence;
-    uint8_t flags;
-    struct buf rows;
-};
 
 struct snapshot_receive {
     struct env_job job;
@@ -386,7 +460,7 @@ struct snapshot_receive {
     bool job_running;
     bool given_up; /* while its job ran */
     bool failed;   /* written by the job */
-    uint64_t active_ns;
+    uint64_t begun_ns, active_ns;
     struct error err;
     /* the header */
     uint64_t index, term;
@@ -420,11 +494,7 @@ static void ack(struct snapshot_receive *s, uint32_t sequence, enum ack_status s
 static void receive_free(struct snapshot_receive *s)
 {
     engine_ingest_abort(s->ingest);
-    for (struct link *k; (k = list_pop_front(&s->chunks)) != NULL;) {
-        struct chunk *c = CONTAINER_OF(k, struct chunk, link);
-        buf_deinit(&c->rows);
-        mem_free(c);
-    }
+    while (!list_empty(&s->chunks)) chunk_free(first_chunk(&s->chunks));
     windows_deinit(&s->windows);
     buf_deinit(&s->applied_key);
     buf_deinit(&s->applied_row);
@@ -707,7 +777,7 @@ static void receive_next(struct snapshot_receive *s)
     struct replica *r = s->replica;
     struct host *h = r->host;
     if (s->job_running || list_empty(&s->chunks)) return;
-    struct chunk *c = CONTAINER_OF(list_first(&s->chunks), struct chunk, link);
+    struct chunk *c = first_chunk(&s->chunks);
     if (c->flags & CHUNK_LAST) {
         /* No dirty row of the old state may reach the engine after the new one. */
         struct error err = {0};
@@ -747,6 +817,7 @@ static struct snapshot_receive *receive_new(struct replica *r, uint64_t from, st
 {
     struct snapshot_receive *s = mem_zalloc(sizeof *s);
     *s = (struct snapshot_receive){.replica = r, .from = from, .from_store = from_store, .id = id};
+    s->begun_ns = s->active_ns = host_now(r->host);
     list_init(&s->chunks);
     windows_init(&s->windows, r->host->limits.window_sessions_max);
     row_system(&s->applied_key, r->partition_id, SYSTEM_APPLIED, BYTES_LIT(""));
@@ -812,7 +883,9 @@ void snapshot_on_chunk(struct host *h, const struct mesh_frame *f)
     if (!known || s->given_up) return;
     s->active_ns = host_now(h);
     if (sequence > s->next) {
-        receive_abort(s, "a chunk was lost");
+        bool resumes = h->catalog != NULL && h->catalog->cluster_version >= FEATURE_RESUMED_COPIES;
+        if (!resumes || MUTATION("copy_not_resumed")) receive_abort(s, "a chunk was lost");
+        else if (flags & CHUNK_PROBE) ack(s, s->next, ACK_LOST);
         return;
     }
     if (flags & CHUNK_PROBE) ack(s, s->taken - 1, ACK_OK); /* with none taken it says only that this end is alive */
@@ -837,11 +910,12 @@ void snapshot_tick(struct replica *r, uint64_t now)
         if (s->unsent) send_chunk(s);
         else send_next(s);
         bool rests = s->joins && r->copies_held && now > r->held_ns + HELD_NS;
-        if (now > s->active_ns + IDLE_NS || rests) send_end(s, false);
+        if (is_silent(s->begun_ns, s->active_ns, now) || rests) send_end(s, false);
         else if (!s->unsent && now > MAX(s->active_ns, s->probed_ns) + PROBE_NS) send_probe(s);
     }
     if (r->receive == NULL) return;
-    if (now > r->receive->active_ns + IDLE_NS) receive_abort(r->receive, "the sender fell silent");
+    if (is_silent(r->receive->begun_ns, r->receive->active_ns, now))
+        receive_abort(r->receive, "the sender fell silent");
     else receive_next(r->receive);
 }
 

@@ -182,6 +182,7 @@ bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
          ready = r->ready_epoch == epoch && host_now(r->host) < r->ready_ns + READY_FOR_NS;
     if (!flushed || !ready || r->closing || view.transferring || r->applied_term != view.term) return true;
     if (!txn_leader_drained(r) || !txn_leader_hand_over(r)) return true;
+    ASSERT(r->plan_epoch == epoch && left_id != r->partition_id);
     buf_put_u64(&data, epoch);
     buf_put_u64(&data, left_id);
     r->closing = split_propose(r, ENTRY_CLOSE, &data);
@@ -295,6 +296,9 @@ static void unite(struct replica *r, const struct entry *e, struct replica *righ
 static void take_over(struct replica *r, const struct entry *e, const struct merge_entry *m, struct replica *right)
 {
     struct host *h = r->host;
+    ASSERT(point_equal(&r->hi, &m->lo) && m->epoch >= r->plan_epoch);
+    ASSERT(right == NULL || (right->table == r->table && right->into == r->partition_id));
+    ASSERT(right == NULL || point_equal(&right->lo, &m->lo));
     if (right != NULL) unite(r, e, right);
     else host_delete_rows(r, &m->lo, &m->hi);
     r->hi = m->hi;

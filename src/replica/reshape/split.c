@@ -506,6 +506,8 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     else windows_copy(&begins.windows, &r->windows);
     struct replica *child = host_add_child(h, &spec, &begins, &err);
     if (child == NULL) return err.status;
+    ASSERT(point_equal(&child->lo, &r->hi) && point_equal(&child->hi, hi));
+    ASSERT(child->applied_ts >= e->ts); /* it stamps above all that its parent served */
     txn_leader_split(r, child);
     if (replica_leads(r)) {
         child->born_ns = host_now(h);
@@ -524,6 +526,8 @@ enum status split_apply(struct replica *r, const struct entry *e)
     r->marked_term = 0;
     /* Another plan was applied since, or another leader has marked anew: the leader begins again, if it is still wanted. */
     if (s.epoch != r->plan_epoch || s.mark_index != r->mark_index || !point_equal(&s.at, &mark)) return ST_OK;
+    ASSERT(point_compare(&r->lo, &s.at) < 0 && point_compare(&s.at, &r->hi) < 0);
+    ASSERT(r->into == 0 && s.child_id != r->partition_id);
     struct point hi = r->hi;
     char text[POINT_TEXT_MAX];
     struct op_counters counters = divide_counters(r, &s);

@@ -183,6 +183,11 @@ enum status engine_verify(struct engine *e, struct error *err)
     return engine_checksum(e, NULL, (struct bytes){0}, (struct bytes){0}, NULL, NULL, &hash, &rows, err);
 }
 
+uint64_t engine_checksum_row(uint64_t hash, struct bytes key, struct bytes value)
+{
+    return hash64(value, hash64(key, hash) + key.n);
+}
+
 enum status engine_checksum(struct engine *e, const struct engine_snapshot *s, struct bytes lo, struct bytes hi,
                             bool (*skip)(void *ctx, struct bytes key, struct bytes value), void *ctx,
                             uint64_t *out_hash, uint64_t *out_rows, struct error *err)
@@ -193,7 +198,7 @@ enum status engine_checksum(struct engine *e, const struct engine_snapshot *s, s
     for (engine_iter_first(it); engine_iter_valid(it); engine_iter_next(it)) {
         struct bytes key = engine_iter_key(it), value = engine_iter_value(it);
         if (skip != NULL && skip(ctx, key, value)) continue;
-        hash = hash64(value, hash64(key, hash) + key.n);
+        hash = engine_checksum_row(hash, key, value);
         rows++;
     }
     enum status st = engine_iter_status(it, err);

@@ -136,6 +136,7 @@ enum status engine_verify(struct engine *e, struct error *err);
 enum status engine_checksum(struct engine *e, const struct engine_snapshot *s, struct bytes lo, struct bytes hi,
                             bool (*skip)(void *ctx, struct bytes key, struct bytes value), void *ctx,
                             uint64_t *out_hash, uint64_t *out_rows, struct error *err);
+uint64_t engine_checksum_row(uint64_t hash, struct bytes key, struct bytes value); /* one step of that, from 0 */
 
 /* About how many bytes the rows of [lo, hi) take on disk; what is in memory only need not count. */
 uint64_t engine_range_bytes(struct engine *e, struct bytes lo, struct bytes hi);
