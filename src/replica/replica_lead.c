@@ -71,7 +71,7 @@ struct demand_summary replica_demand(struct replica *r)
 
 static void begin_count(struct replica *r, const struct op *op, uint64_t now)
 {
-    if (r->demand != NULL) demand_count(r->demand, now, op->opcode);
+    if (r->demand != NULL) demand_count(r->demand, now, op);
     load_pass(&r->load, now);
     if (!link_linked(&r->loaded)) list_push_back(&r->host->loaded, &r->loaded);
 }

@@ -121,6 +121,12 @@ bool plan_may_merge(const struct plan_input *in, const struct catalog_partition 
 
 static bool below_half(uint64_t has, uint64_t bound) { return bound == 0 || 2 * has < bound; }
 
+bool plan_commits_cross(const struct plan_report *r)
+{
+    enum { READS_FOR_A_COMMIT_MAX = 100 };
+    return r->demand.prepares > r->demand.commits && (uint64_t)r->demand.prepares * READS_FOR_A_COMMIT_MAX >= r->load;
+}
+
 static uint64_t live_bytes(const struct plan_report *r) { return r->bytes - MIN(r->history_bytes, r->bytes); }
 
 /* A split's child has no size until its store has flushed, and counts as large as its neighbour meanwhile. */
@@ -131,12 +137,11 @@ static bool fit_in_one(const struct plan_report *a, const struct plan_report *b,
     return bound == 0 || a->keys + b->keys == 0 || bytes < bound / 4 * 3;
 }
 
-/* Do at least half of the commits seem to have both partitions as participants? */
+/* Reports do not say with whom a partition shares its commits. But one that shares most is not split for its load, so a merge that
+ * this allows in error is not undone. */
 static bool mostly_cross(const struct plan_report *a, const struct plan_report *b)
 {
-    uint64_t crossing = MIN(a->demand.prepares, b->demand.prepares);
-    uint64_t all = (uint64_t)a->demand.commits + b->demand.commits + MAX(a->demand.prepares, b->demand.prepares);
-    return crossing != 0 && 2 * crossing >= all;
+    return plan_commits_cross(a) && plan_commits_cross(b);
 }
 
 /* Does the boundary divide a load for which one thread would have little room? The bounds lie well below those of a split. */

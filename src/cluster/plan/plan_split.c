@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "cluster/control/leads.h"
 #include "cluster/plan/plan_colocate.h"
+#include "cluster/plan/plan_merge.h"
 #include "model/catalog/catalog_database.h"
 
 enum plan_split plan_split_state(const struct plan_input *in, const struct catalog_partition *p)
@@ -41,7 +42,7 @@ static struct point middle_of(const struct catalog_partition *p, const struct pl
 static bool should_split(const struct catalog_partition *p, const struct plan_report *r, const struct plan_bounds *b,
                          struct plan_step *out)
 {
-    bool saturated = r->thread_permille >= PLAN_SATURATED_PERMILLE;
+    bool saturated = r->thread_permille >= PLAN_SATURATED_PERMILLE && !plan_commits_cross(r);
     const struct {
         uint64_t has, bound;
         struct point at;

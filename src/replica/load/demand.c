@@ -47,12 +47,16 @@ static void pass_time(struct demand *d, uint64_t now_ns)
     if (now_ns >= d->second_ns + NS_PER_S) d->second_ns = now_ns;
 }
 
-void demand_count(struct demand *d, uint64_t now_ns, uint16_t opcode)
+void demand_count(struct demand *d, uint64_t now_ns, const struct op *op)
 {
     pass_time(d, now_ns);
     d->requests++;
-    d->commits += opcode == TXN_OP_COMMIT;
-    d->prepares += opcode == TXN_OP_PREPARE;
+    if (op->opcode != TXN_OP_COMMIT && op->opcode != TXN_OP_PREPARE) return;
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    bool has_others = false; /* the decider of such a transaction gets no PREPARE, but its COMMIT makes a record */
+    if (txn_header_get(&body, &header)) txn_items_of(op->opcode, body, &has_others);
+    ++*(has_others ? &d->prepares : &d->commits);
 }
 
 void demand_note_sender(struct demand *d, uint64_t node)

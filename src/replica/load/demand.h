@@ -44,7 +44,8 @@ struct demand {
 };
 
 void demand_init(struct demand *d, uint64_t self_node, uint64_t now_ns);
-void demand_count(struct demand *d, uint64_t now_ns, uint16_t opcode);
+struct op;
+void demand_count(struct demand *d, uint64_t now_ns, const struct op *op);
 void demand_note_sender(struct demand *d,
                         uint64_t node); /* of the request that was just counted, unless it is this node */
 struct demand_summary demand_summarize(struct demand *d, uint64_t now_ns);
