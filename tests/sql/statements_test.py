@@ -3,7 +3,8 @@
 
 A statement ends with a semicolon at the end of a line, outside $$. Outside transactions each goes to the next node, so
 every script also shows that no node works with an old schema; a script that begins with `-- one session` stays on one.
-After the line `-- refused`, Cairn must answer each statement with 0A000. Further arguments choose scripts by name.
+After the line `-- accepted`, each statement must succeed on Cairn, whatever PostgreSQL does. After the line
+`-- refused`, which comes last, Cairn must answer each statement with 0A000. Further arguments choose scripts by name.
 """
 # SPDX-License-Identifier: Apache-2.0
 import re
@@ -44,6 +45,7 @@ def statements(text):
 
 def differences(script, ports, postgres_port):
     text, _, refused = script.read_text().partition("-- refused\n")
+    text, _, accepted = text.partition("-- accepted\n")
     sessions = [connect(port) for port in ports[:1 if text.startswith("-- one session") else None]]
     oracle = connect(postgres_port)
     turn = 0
@@ -56,6 +58,10 @@ def differences(script, ports, postgres_port):
         if statement == f"CREATE SCHEMA {script.stem}":
             for connection in [*sessions, oracle]:
                 connection.cursor().execute(f"SET search_path = {script.stem}")
+    for statement in statements(accepted):
+        got, message = outcome(sessions[0], statement)
+        if got[0] == "error":
+            yield f"{script.name}: {statement}\n  was not accepted: {got} {message}"
     for statement in statements(refused):
         got, message = outcome(sessions[0], statement)
         if got[:2] != ("error", "0A000"):

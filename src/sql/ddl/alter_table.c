@@ -375,19 +375,20 @@ struct action {
 struct alteration {
     uint32_t oid;
     bool recurses;
+    bool is_only; /* the statement has one action */
     struct action *actions;
     size_t count;
     const PgQuery__AlterTableCmd **retypes;
     size_t retype_count;
 };
 
-static bool plan_actions(struct ddl *ddl, const PgQuery__AlterTableStmt *node, struct alteration *it)
+static bool plan_actions(struct ddl *ddl, PgQuery__Node *const *commands, struct alteration *it)
 {
     typedef const PgQuery__AlterTableCmd *command_pointer;
     it->actions = ARENA_ARRAY(ddl->arena, struct action, it->count);
     it->retypes = ARENA_ARRAY(ddl->arena, command_pointer, it->count);
     for (size_t i = 0; i < it->count; i++) {
-        command_pointer command = node->cmds[i]->alter_table_cmd;
+        command_pointer command = commands[i]->alter_table_cmd;
         it->actions[i] = (struct action){command, phase_of(command)};
         if (command->subtype == COMMAND(AlterColumnType)) it->retypes[it->retype_count++] = command;
     }
@@ -431,8 +432,51 @@ static bool run_phase(struct ddl *ddl, const struct alteration *it, enum phase p
     for (struct action *action = it->actions; action < it->actions + it->count; action++) {
         if (action->phase != phase) continue;
         size_t columns = ddl_object(ddl, it->oid)->column_count;
-        if (!partitions_alter(ddl, it->oid, action->command, it->recurses, it->count == 1)) return false;
+        if (!partitions_alter(ddl, it->oid, action->command, it->recurses, it->is_only)) return false;
         action->added_column = phase == PHASE_ADD_COLUMN && ddl_object(ddl, it->oid)->column_count > columns;
+    }
+    return true;
+}
+
+static bool run_phases(struct ddl *ddl, const struct alteration *it)
+{
+    for (enum phase phase = PHASE_DROP; phase <= PHASE_REST; phase++)
+        if (!run_phase(ddl, it, phase)) return false;
+    return true;
+}
+
+/* Whether an action of an early phase needs the new column or constraint of `adder`. */
+static bool needs_addition(struct ddl *ddl, const struct relation *table, const struct action *action,
+                           const PgQuery__AlterTableCmd *adder, bool *out)
+{
+    const PgQuery__AlterTableCmd *command = action->command;
+    *out = false;
+    if (action->phase >= PHASE_ADD_COLUMN || command->missing_ok) return true;
+    if (command->subtype == COMMAND(DropConstraint)) {
+        *out = adder->subtype == COMMAND(AddConstraint) && strcmp(adder->def->constraint->conname, command->name) == 0;
+        for (size_t i = 0; *out && i < table->constraint_count; i++)
+            *out = strcmp(table->constraints[i].name, command->name) != 0;
+        return true;
+    }
+    if (adder->subtype != COMMAND(AddColumn)) return true;
+    const char *name = adder->def->column_def->colname;
+    bool is_needed = strcmp(command->name, name) == 0;
+    if (!is_needed && action->phase == PHASE_RETYPE &&
+        !syntax_names_column(ddl, command->def->column_def->raw_default, name, &is_needed))
+        return false;
+    *out = is_needed && relation_find_column(table, name) < 0;
+    return true;
+}
+
+/* `ADD c int DEFAULT 0, ALTER c DROP DEFAULT` can't run in phases, so PostgreSQL refuses it. Programs written for Cairn have such
+ * statements. Their actions run one by one, as written. */
+static bool needs_written_order(struct ddl *ddl, const struct relation *table, const struct alteration *it, bool *out)
+{
+    *out = false;
+    for (size_t i = 1; i < it->count && !*out; i++) {
+        for (size_t k = 0; k < i && !*out; k++)
+            if (!needs_addition(ddl, table, &it->actions[i], it->actions[k].command, out)) return false;
+        if (!sql_txn_poll(ddl->txn, ddl->err)) return false;
     }
     return true;
 }
@@ -447,15 +491,19 @@ bool alter_table(struct ddl *ddl, const PgQuery__AlterTableStmt *node)
     if (node->objtype == OBJECT_TYPE(INDEX)) return alter_index(ddl, node);
     if (!ddl_find(ddl, node->relation, 0, node->missing_ok, &table)) return false;
     if (table == NULL) return true;
-    struct alteration it = {table->oid, node->relation->inh, .count = node->n_cmds};
-    if (!plan_actions(ddl, node, &it)) return false;
-    bool reaches_partitions = false;
+    struct alteration it = {table->oid, node->relation->inh, node->n_cmds == 1, .count = node->n_cmds};
+    bool is_in_written_order, reaches_partitions = false;
+    if (!plan_actions(ddl, node->cmds, &it) || !needs_written_order(ddl, table, &it, &is_in_written_order))
+        return false;
     for (size_t i = 0; i < it.count; i++)
         reaches_partitions |= it.recurses && (it.actions[i].phase != PHASE_REST ||
                                               it.actions[i].command->subtype == COMMAND(ValidateConstraint));
     if (!(reaches_partitions ? partitions_check_nothing_pending : ddl_check_nothing_pending)(ddl, table, "ALTER TABLE"))
         return false;
-    for (enum phase phase = PHASE_DROP; phase <= PHASE_REST; phase++)
-        if (!run_phase(ddl, &it, phase)) return false;
+    if (!is_in_written_order) return run_phases(ddl, &it);
+    for (size_t i = 0; i < it.count; i++) {
+        struct alteration one = {it.oid, it.recurses, .count = 1};
+        if (!plan_actions(ddl, node->cmds + i, &one) || !run_phases(ddl, &one)) return false;
+    }
     return true;
 }

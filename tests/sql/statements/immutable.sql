@@ -23,3 +23,9 @@ CREATE INDEX ON vv (((at, at) overlaps (at, iv)));
 CREATE INDEX ON vv (concat(variadic e));
 CREATE INDEX ON vv (extract(year FROM at));
 CREATE INDEX ON vv ((ROW(i)::text));
+-- accepted
+-- With UTF-8 as the only encoding, these depend on no setting.
+CREATE INDEX ON vv (convert_from(b,'utf8'));
+CREATE INDEX ON vv (convert_to(t,'utf8'));
+CREATE INDEX ON vv (i) WHERE convert_to(t,'utf8') = b;
+ALTER TABLE vv ADD g bytea GENERATED ALWAYS AS (convert_to(t,'utf8')) STORED;

@@ -9,8 +9,8 @@ ALTER TABLE phases ADD CONSTRAINT u UNIQUE (a), DROP CONSTRAINT IF EXISTS u;
 SELECT * FROM shown ORDER BY 1;
 ALTER TABLE phases ADD d int DEFAULT 4, DROP COLUMN IF EXISTS d;
 ALTER TABLE phases ADD d text DEFAULT 'new', DROP d;
-ALTER TABLE phases ADD e int, DROP e;
-ALTER TABLE phases ADD e int, ALTER e TYPE bigint;
+ALTER TABLE phases DROP e, ADD e int;
+ALTER TABLE phases ALTER e TYPE bigint, ADD e int;
 ALTER TABLE phases ALTER b SET DEFAULT 7, ALTER b DROP DEFAULT;
 ALTER TABLE phases ALTER b SET NOT NULL, ALTER b DROP NOT NULL;
 INSERT INTO phases (a) VALUES (2) RETURNING *;
@@ -120,3 +120,15 @@ ALTER TABLE moments ADD EXCLUDE ((at || '!') WITH =);
 ALTER TABLE moments ADD g text GENERATED ALWAYS AS (at || '!') STORED;
 CREATE TABLE by_moment (at timestamptz) PARTITION BY LIST ((at || '!'));
 ALTER TABLE moments ADD CHECK (at || '!' <> '');
+-- accepted
+-- Actions that need what an earlier one adds run as written.
+CREATE TABLE written (a int) PARTITION BY LIST (a);
+CREATE TABLE written_all PARTITION OF written DEFAULT;
+INSERT INTO written VALUES (1);
+ALTER TABLE written ADD b int DEFAULT 2, ALTER b DROP DEFAULT;
+ALTER TABLE written ADD c int DEFAULT 3, ALTER c TYPE text USING c || '!', ALTER c SET DEFAULT 'new';
+ALTER TABLE written ADD d int DEFAULT 4, ALTER b TYPE bigint USING b * d;
+ALTER TABLE written ADD e int, DROP e, DROP d;
+ALTER TABLE written ADD CONSTRAINT small CHECK (a < 2), DROP CONSTRAINT small;
+INSERT INTO written (a) VALUES (2);
+DO $$ BEGIN ASSERT (SELECT string_agg(w::text, ' ' ORDER BY a) FROM written w) = '(1,8,3!) (2,,new)'; END $$;
