@@ -115,6 +115,10 @@ def check_a_truncation(sql):
     run(sql, "DELETE FROM log; CALL cairn.undo('log'); INSERT INTO log (line) VALUES ('c')")
     rows = run(sql, "SELECT * FROM log ORDER BY n")
     assert rows[:3] == [(1, "a"), (2, "b"), (3, "b")] and rows[3][0] > 3, rows
+    [(last,)] = run(sql, "INSERT INTO log (line) VALUES ('d') RETURNING n")
+    run(sql, "TRUNCATE log RESTART IDENTITY")
+    run(sql, "CALL cairn.undo('log')")
+    assert run(sql, "INSERT INTO log (line) VALUES ('e') RETURNING n") == [(last + 1,)]
 
 
 def check_partitions(sql):

@@ -227,6 +227,7 @@ bool restart_sequence(struct ddl *ddl, uint32_t oid)
 {
     struct relation *object = ddl_edit(ddl, oid);
     if (object == NULL) return false;
+    sequence_settle(ddl->txn, object); /* undo goes on from the stored number */
     object->sequence.origin = object->sequence.start;
     return store_with_new_counter(ddl, object);
 }
