@@ -32,6 +32,7 @@ struct query_cursor {
     /* A statement that changes rows, or EXPLAIN, runs to its end first; then these rows are given. */
     struct row_table *results;
     size_t position;
+    uint64_t rows_left; /* of those that the caller will read */
     struct arena scratch;
 };
 
@@ -226,6 +227,7 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
     ASSERT(query->plan.root != NULL);
     struct query_cursor *cursor = mem_zalloc(sizeof *cursor);
     cursor->query = query_ref(query);
+    cursor->rows_left = UINT64_MAX;
     execution_init(&cursor->execution, txn, &query->plan, query->column_count, &cursor->arena);
     struct value *copies = ARENA_ARRAY(&cursor->arena, struct value, query->description.parameter_count);
     for (size_t i = 0; i < query->description.parameter_count; i++)
@@ -235,6 +237,8 @@ struct query_cursor *query_open(struct sql_txn *txn, struct query *query, const 
     cursor->columns = ARENA_ARRAY(&cursor->arena, const struct value *, query->description.column_count);
     return cursor;
 }
+
+void query_limit(struct query_cursor *cursor, uint64_t rows_max) { cursor->rows_left = rows_max; }
 
 /* Keeps the rows in `results` unless that is NULL. */
 static bool run_to_end(struct query_cursor *cursor, struct row_table *results)
@@ -309,8 +313,9 @@ bool query_next(struct query_cursor *cursor, struct query_batch *out, struct sql
         if (cursor->position < cursor->results->count)
             row_table_give(cursor->results, description->column_count, &cursor->position, BATCH_ROWS, &cursor->scratch,
                            &batch);
-    } else {
-        if (!exec_pull(execution, query->plan.root, BATCH_ROWS, &batch)) return false;
+    } else if (cursor->rows_left != 0) {
+        if (!exec_pull(execution, query->plan.root, MIN(cursor->rows_left, BATCH_ROWS), &batch)) return false;
+        cursor->rows_left -= batch.count;
         for (size_t c = 0; c < description->column_count; c++)
             cursor->columns[c] = batch.columns[query->plan.result_slots[c]];
     }

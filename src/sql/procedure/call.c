@@ -266,6 +266,7 @@ static bool run_sql_body(struct routine_frame *frame)
         struct portal *portal = NULL;
         bool gives_result = i + 1 == compiled->statement_count && frame->result_type.type != TYPE_VOID;
         struct nested_options options = {.stored = !gives_result || compiled->routine->returns_set};
+        options.first_row_only = !options.stored;
         bool ok = frame_run(frame, compiled->statements[i], options, &portal) &&
                   (!gives_result || take_results(frame, portal));
         nested_close(frame->txn, portal);

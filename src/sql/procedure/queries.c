@@ -292,6 +292,7 @@ bool run_sql_step(struct routine_frame *frame, const struct step *step)
 {
     struct portal *portal = NULL;
     struct nested_options options = {.stored = step->into == NULL || step->strict}; /* else one row is enough */
+    options.first_row_only = !options.stored && !step->query.dynamic; /* PostgreSQL runs EXECUTE to its end */
     bool ok = run_query(frame, &step->query, options, &portal) && take_outcome(frame, step, portal);
     nested_close(frame->txn, portal);
     return ok;

@@ -169,6 +169,7 @@ bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_
     txn->context.error = err;
     if (ok) {
         portal->variables = options.variables;
+        portal->first_row_only = options.first_row_only;
         portal->scroll = options.cursor != NULL;
         portal->in_use = true;
         bool freed = sql_txn_set_frees_space(txn, statement_frees_space(statement->node));

@@ -31,9 +31,10 @@ const struct expr *nested_built_in_expression(struct sql_txn *txn, const struct 
 
 struct nested_options {
     struct variable_source *variables;
-    bool read_only;     /* it must change nothing, and reads at the snapshot of the statement around it */
-    bool stored;        /* all rows are computed now, so that other statements may run while they are read */
-    const char *cursor; /* the name of a cursor that it is to be, or NULL */
+    bool read_only;      /* it must change nothing, and reads at the snapshot of the statement around it */
+    bool stored;         /* all rows are computed now, so that other statements may run while they are read */
+    bool first_row_only; /* a SELECT computes and locks no other */
+    const char *cursor;  /* the name of a cursor that it is to be, or NULL */
 };
 
 bool nested_run(struct sql_txn *txn, struct statement *statement, struct nested_options options, struct portal **out,

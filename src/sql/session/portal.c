@@ -368,6 +368,7 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
     portal->cursor = query_open(session->txn, query, portal->parameters);
     query_unref(query);
+    if (portal->first_row_only) query_limit(portal->cursor, 1);
     portal->state = PORTAL_RUNNING;
     if (!next_batch(portal, err)) return false;
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;

@@ -92,6 +92,7 @@ struct portal {
     struct sql_result_shape shape;
 
     enum portal_state state;
+    bool first_row_only;         /* its caller reads no other */
     struct query_cursor *cursor; /* PORTAL_RUNNING */
     struct query_batch batch;
     size_t batch_at;
