@@ -20,6 +20,7 @@
 #include "model/catalog/catalog_loss.h"
 #include "node/settings.h"
 #include "wire/http/http.h"
+#include "wire/port.h"
 
 #define ANSWER_MAX       (64u << 20)
 #define ASK_NS           (3 * NS_PER_S)
@@ -59,8 +60,9 @@ static void on_status(void *ctx, int status, struct bytes body, const char *why_
 {
     struct asked *a = ctx;
     a->status = cli_page(body);
+    bool is_full = status == 503 && bytes_equal(body, BYTES_LIT(PORT_HTTP_FULL_TEXT "\n"));
     if (status != 200) {
-        const char *why = why_not != NULL ? why_not : text(a->status, "error");
+        const char *why = why_not != NULL ? why_not : is_full ? PORT_HTTP_FULL_TEXT : text(a->status, "error");
         if (why[0] != 0) snprintf(a->why_not, sizeof a->why_not, "%s", why);
         else snprintf(a->why_not, sizeof a->why_not, "HTTP status %d", status);
     }
@@ -70,7 +72,8 @@ static void on_status(void *ctx, int status, struct bytes body, const char *why_
     }
     /* If the cluster itself has lost the member, the process that refuses at its address is a stranger. */
     const json_t *member = find(json_object_get(a->cluster->seen, "nodes"), "id", a->id);
-    a->refused = (a->refused || status / 100 == 4) && !a->removed && strcmp(text(member, "state"), "down") != 0;
+    bool turned_away = a->refused || is_full || status / 100 == 4;
+    a->refused = turned_away && !a->removed && strcmp(text(member, "state"), "down") != 0;
     if (a->removed) a->why_not[0] = 0;
     if (--a->cluster->missing == 0) env_real_loop_stop(a->cluster->loop);
 }

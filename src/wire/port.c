@@ -146,7 +146,7 @@ static void refuse_full(struct env_stream *s, enum port_class class)
     struct buf b = {0};
     switch (class) {
     case PORT_RESP: refuse(s, BYTES_LIT("-ERR " FULL_TEXT "\r\n")); break;
-    case PORT_HTTP: refuse(s, HTTP_REFUSAL("503 Service Unavailable", "max number of HTTP connections reached")); break;
+    case PORT_HTTP: refuse(s, HTTP_REFUSAL("503 Service Unavailable", PORT_HTTP_FULL_TEXT)); break;
     case PORT_MESH:
         mesh_refuse_put(&b, MESH_REFUSED_FAULT, "max number of peer connections reached");
         refuse(s, buf_view(&b));

@@ -37,6 +37,9 @@ struct port_options {
     bool (*admits_peer)(void *ctx, struct bytes key);
     void *ctx;
 };
+
+#define PORT_HTTP_FULL_TEXT "max number of HTTP connections reached" /* the body of that 503, before its line feed */
+
 enum port_class { PORT_RESP, PORT_HTTP, PORT_MESH, PORT_CLASSES };
 
 enum status port_open(const struct port_options *options, struct port **out, struct error *err);

@@ -119,6 +119,26 @@ class OperatorTest(unittest.TestCase):
             self.assertIn("the limit on open files is 64", node.log.read_text())
             self.assertEqual(node.wait_for_end(), 1)
 
+    def test_many_shards_serve_clients_under_the_usual_limit_on_open_files(self) -> None:
+        with Cluster(CAIRN, nodes=0) as cluster:
+            node = self.start_with_descriptors(cluster, 1024, "--shards", "112", "--partitions", "1")
+            node.wait_ready()
+            self.assertEqual(ask(node, "SET", "a", "1"), b"+OK")
+
+    def test_a_node_that_is_full_of_http_clients_is_not_down(self) -> None:
+        with Cluster(CAIRN) as cluster, contextlib.ExitStack() as stack:
+            first = cluster.nodes[0]
+            node = self.start_with_descriptors(cluster, 200, "--shards", "1", "--join", first.address)
+            node.wait_ready()
+            cluster.wait_healthy()
+            for _ in range(30):
+                connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), PATIENCE_SECONDS))
+                connection.sendall(b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
+                connection.recv(1000)
+            printed = cairn(first, "status")
+            self.assertIn("node 2 is running, but can't be asked: max number of HTTP connections reached", printed)
+            self.assertNotRegex(printed, "not answer|no answer|electing|no majority")
+
     def test_idle_clients_give_their_descriptors_to_the_stores(self) -> None:
         def connect(request: bytes = b"PING\r\n") -> tuple[socket.socket, bytes]:
             connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), PATIENCE_SECONDS))
