@@ -137,15 +137,22 @@ def serializable_scans_conflict(first, second):
     assert [ask(pair.cairn, "COMMIT").sqlstate for pair in (first, second)] == [None, "40001"]
 
 
+def cached_bytes(pair):
+    return int(pair.own("SELECT sum(bytes) FROM cairn.column_cache")[0][0])
+
+
 def main():
     for budget in [64 << 20, 64 << 10]:
         options = ["--column-cache", str(budget)]
         with Postgres(["fsync=off"]) as postgres, Cluster(sys.argv[1], 1, options) as cluster:
             reader, old, writer = (Pair(postgres, cluster.port) for _ in range(3))
+            assert cluster.nodes[0].metric("cairn_column_cache_bytes") == 0
             for pair in (reader, old):
                 pair.own("SET cairn.cache_tables = always")
             changing_tables(reader, old, writer)
-            assert int(reader.own("SELECT sum(bytes) FROM cairn.column_cache")[0][0]) <= budget
+            assert 0 < cached_bytes(reader) <= budget
+            wait_until(lambda: cached_bytes(reader) <= cluster.nodes[0].metric("cairn_column_cache_bytes") <= budget,
+                       "the metric counts what is cached")
             if budget > 1 << 20:
                 serializable_scans_conflict(reader, old)
                 no_setting_is_needed(reader)
