@@ -61,6 +61,9 @@ most=$(memory VmHWM)
 wait_whole 60 0 1 2
 load_end
 elections=$(($(elections) - before))
+# A busy machine can cause elections by itself, so the check is of their cause: the processor time of one loop iteration.
+stall=$(sed -nE 's/.* loop\.stall .* user_ms=([0-9]+).*/\1/p' "$work"/node-*.log | sort -n | tail -1)
+((${stall:-0} < 100)) || fail "an event loop computed for $stall ms without a break"
 ((writes >= 30)) || fail "only $writes small writes meanwhile ($failed failed, $unknown unknown)"
 ((most - base_memory <= 8 * mib)) || fail "$((most - base_memory)) MiB of memory for a value of $mib MiB"
 given_back() { (($(memory VmRSS) - base_memory <= 3 * mib)); }

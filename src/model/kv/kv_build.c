@@ -324,10 +324,12 @@ void kv_build_multi(struct buf *body, const struct kv_watch *watches, size_t wat
 
 void kv_build_multi_op(struct buf *body, uint16_t opcode, uint8_t flags, struct bytes op_body)
 {
-    struct buf op = {0};
-    op_encode(&(struct op){.semantics = OP_SEMANTICS, .opcode = opcode, .flags = flags, .body = op_body}, &op);
-    buf_put_lp(body, buf_view(&op));
-    buf_deinit(&op);
+    struct buf header = {0}; /* alone, so that a large body is copied only once */
+    op_encode(&(struct op){.semantics = OP_SEMANTICS, .opcode = opcode, .flags = flags}, &header);
+    buf_put_varint(body, header.n + op_body.n);
+    buf_put_bytes(body, buf_view(&header));
+    buf_put_bytes(body, op_body);
+    buf_deinit(&header);
 }
 
 void kv_build_merge(struct buf *body, struct bytes key, uint64_t fence, struct bytes value)

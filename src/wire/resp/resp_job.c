@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "base/large.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data.h"
@@ -287,7 +288,7 @@ static void fanout_result(struct resp_job *j, size_t number, struct bytes encode
     struct reader r = reader_of(encoded);
     bool good = result_next(&r, &head);
     if (j->across) {
-        buf_put_bytes(&f->results, encoded);
+        large_put(&f->results, encoded, j->result_whole);
     } else if (f->command->merge == MERGE_SUM && good && head.tag == 'i') {
         f->sum += head.number;
     } else if (f->command->merge == MERGE_BY_KEY && good && head.tag == 'a') {
@@ -297,7 +298,7 @@ static void fanout_result(struct resp_job *j, size_t number, struct bytes encode
             f->places[(uint32_t)f->order[i]] = base + (size_t)(r.p - encoded.p);
             good = result_skip(&r);
         }
-        buf_put_bytes(&f->results, encoded);
+        large_put(&f->results, encoded, j->result_whole);
     } else {
         good = f->command->merge == MERGE_OK && good && head.tag == 'o';
     }
