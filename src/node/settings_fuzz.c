@@ -21,6 +21,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         bool unset = text[0] == 0 || (row->type >= SETTING_NUMBER && setting_number(row, &s) < row->min);
         if (!unset) ASSERT(settings_set(&again, row->name, text, row->name, &err) == ST_OK);
     }
+    /* These also depend on whether a setting was given, which its text does not show. */
+    memcpy(&again.node.databases, &s.node.databases, sizeof s.node.databases);
     /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison,cert-*): both were zero to the last byte of padding */
     ASSERT(memcmp(&s, &again, sizeof s) == 0);
     if (settings_check(&s, &err) != ST_OK) ASSERT(err.text[0] != 0);

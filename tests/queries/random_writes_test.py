@@ -141,6 +141,13 @@ class Author:
         if re.search("FOR UPDATE|, u = ", statement.sql) and any(
                 children & self.transaction(other).used for other in blockers):
             return False  # a second update of a child locks its parent only in PostgreSQL
+        parents = {table.name for table in self.writes.tables if statement.table in self.writes.children(table)}
+        if statement.kind in ("UPDATE", "MERGE", "upsert") and statement.table.name in self.transaction(session).used \
+                and any(parents & self.transaction(other).used for other in blockers):
+            return False  # the same, if the parent is locked first
+        if statement.kind != "upsert" and not any(self.transaction(other).frees_keys for other in blockers) and any(
+                key[0] == "u" and self.is_committed(statement.table, *key) for key in statement.keys):
+            return False  # Cairn reports a duplicate without waiting for an update that keeps the key
         deleted = set().union(*(self.transaction(other).deleted for other in blockers))
         if statement.kind == "upsert" and "DO NOTHING" in statement.sql and any(
                 (statement.table.name, *key) not in deleted and self.is_committed(statement.table, *key)

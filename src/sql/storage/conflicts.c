@@ -76,7 +76,7 @@ static bool find_or_lock(struct table_writer *writer, const struct index *index,
     }
 }
 
-/* An UPDATE of an INCLUDE column locks the row, and later writes its entry. Taking the two in that order avoids a deadlock. */
+/* An UPDATE of the primary key or of an INCLUDE column locks the row, and later writes its entry. Taking the two in that order avoids a deadlock. */
 static bool lock_row_of_entry(struct table_writer *writer, const struct index *index, struct bytes key,
                               struct sql_error *err)
 {
@@ -98,7 +98,7 @@ static bool find_row_of_entry(struct search *search, struct table_writer *writer
     bool own;
     if (!search->for_update && !find_or_lock(writer, index, key, &search->found, err)) return false;
     if (search->found) return true;
-    if (search->for_update && index_holds_values(index) && !lock_row_of_entry(writer, index, key, err)) return false;
+    if (search->for_update && !index->primary && !lock_row_of_entry(writer, index, key, err)) return false;
     if (!locked_value(txn, key, &stored, &own, err)) return false;
     search->found = stored.p != NULL;
     if (!search->found || !search->for_update) return true;
