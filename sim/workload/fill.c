@@ -69,12 +69,14 @@ static const char *insert_until_full(bool only_one)
     uint64_t failed_writes = world_counters(w)->disk_fulls;
     uint64_t tries_max = (only_one ? 2 : 4 * (uint64_t)fill.cluster->count) * fill.room_bytes / INSERT_BYTES;
     unsigned refusals = 0;
+    const char *reply = "";
     for (uint64_t tries = 0; refusals < REFUSALS && tries < tries_max; tries++) {
-        refusals = strstr(console_ask(&fill.sql, INSERT, 1), "disk is full") != NULL ? refusals + 1 : 0;
+        reply = console_ask(&fill.sql, INSERT, 1);
+        refusals = strstr(reply, "disk is full") != NULL ? refusals + 1 : 0;
         world_run(w, (refusals != 0 ? 500 : 20) * NS_PER_MS);
     }
     if (world_counters(w)->disk_fulls != failed_writes) return "a disk has run out of space";
-    return only_one || refusals == REFUSALS ? NULL : "full disks refuse no write";
+    return only_one || refusals == REFUSALS ? NULL : finding("full disks refuse no write", reply);
 }
 
 static const char *fill_and_drop(bool only_one)

@@ -5,7 +5,11 @@
 #include "base/mem.h"
 #include "data/bulk/transfer.h"
 #include "data/clock.h"
+#include "data/data_internal.h"
 #include "router/gate/gate.h"
+#include "store/disk_space.h"
+
+#define PRESSED_PERIOD_NS (2 * NS_PER_S)
 
 enum { BATCHES_PER_PASS = 50 }; /* of one range; then the others have their turn */
 
@@ -55,6 +59,19 @@ bool sweep_range(struct sweep *sweep, struct bytes first_key, bool (*batch)(void
     return true;
 }
 
+static enum status await_pass(const struct sweep *sweep, const struct sweep_source *source, struct error *err)
+{
+    struct data *d = data_of(sweep->session);
+    uint64_t left_ns = sweep->is_behind ? NS_PER_MS : source->period_ns;
+    enum status st;
+    do {
+        uint64_t step_ns = source->erases ? MIN(left_ns, PRESSED_PERIOD_NS) : left_ns;
+        st = data_sleep(sweep->session, step_ns, err);
+        left_ns -= step_ns;
+    } while (st == ST_OK && left_ns != 0 && !disk_is_pressed(d->options.disk, env_now_ns(d->env)));
+    return st;
+}
+
 static void run(void *ctx)
 {
     struct sweeper *sweeper = ctx;
@@ -63,7 +80,7 @@ static void run(void *ctx)
     struct sweep sweep = {.session = data_session_open(d, PRINCIPAL_NODE)};
     struct error err;
     data_set_frees_space(sweep.session, true);
-    while (data_sleep(sweep.session, sweep.is_behind ? NS_PER_MS : source->period_ns, &err) == ST_OK) {
+    while (await_pass(&sweep, source, &err) == ST_OK) {
         sweep.is_behind = false;
         if (sweeper_may_run(d) && source->find_table(d, &sweep.table) &&
             find_leadership(d, sweep.table, BYTES_LIT("")).leads_any)

@@ -25,6 +25,7 @@ struct sweep_source {
     bool (*find_table)(struct data *d, uint32_t *out_table); /* false while there is none; must not block */
     void (*pass)(struct sweep *sweep, void *ctx); /* calls sweep_range for each range; the next pass retries errors */
     void *ctx;
+    bool erases; /* what was dropped: while a disk is full, it does not wait for its period */
 };
 
 bool sweeper_may_run(struct data *d); /* by the invariants above; also for what expires data without a source */

@@ -240,7 +240,7 @@ static void sweep_old_indexes(struct sweep *sweep, void *ctx)
 void document_upkeep_start(struct data *data)
 {
     sweeper_start(data, (struct sweep_source){DOCUMENTS_PERIOD_NS, find_table, sweep_documents});
-    sweeper_start(data, (struct sweep_source){DOCUMENTS_PERIOD_NS, find_table, sweep_garbage});
+    sweeper_start(data, (struct sweep_source){DOCUMENTS_PERIOD_NS, find_table, sweep_garbage, .erases = true});
     sweeper_start(data, (struct sweep_source){REKEY_PERIOD_NS, find_table, sweep_old_indexes});
     sweeper_start(data, (struct sweep_source){RECORDS_PERIOD_NS, find_table, sweep_records});
 }

@@ -30,6 +30,7 @@
 #define HISTORY_REST             20   /* times as long as a round's looks took */
 #define HISTORY_REST_MAX_NS      (10 * NS_PER_S)
 #define PIN_AGAIN_NS             (3 * NS_PER_S)
+#define PRESSED_RETENTION_MS     5000u /* the least snapshot-history: readers have pinned their snapshots by then */
 
 struct sweep {
     struct replica_request request;
@@ -150,6 +151,18 @@ static bool look(struct replica *r, uint16_t opcode)
 
 /* ---- history ---- */
 
+static bool is_pressed(const struct replica *r) { return disk_is_pressed(r->host->options.disk, host_now(r->host)); }
+
+/* Users have chosen the history of their own tables. That of an internal table gives way to a full disk. */
+static uint64_t kept_ms(const struct replica *r)
+{
+    const struct catalog *catalog = r->host->catalog;
+    const struct catalog_table *table = catalog != NULL && is_pressed(r) ? catalog_table_of_rows(catalog, r->table)
+                                                                         : NULL;
+    bool gives_way = table != NULL && definition_is_internal(&table->is);
+    return gives_way ? MIN(r->counters.retention_ms, PRESSED_RETENTION_MS) : r->counters.retention_ms;
+}
+
 /* The watermark rises in steps, so that an idle partition does not write an entry a second. */
 static uint64_t step_ms(uint64_t retention_ms) { return MAX(1000, retention_ms / 16); }
 
@@ -175,7 +188,7 @@ static uint64_t watermark_allowed_ms(struct replica *r, uint64_t target_ms)
     const struct op_counters *c = &r->counters;
     uint64_t now_ns = host_now(r->host);
     uint64_t allowed_ms = MIN(target_ms, hlc_ms(txn_leader_pinned(r)));
-    if (allowed_ms > hlc_ms(c->watermark) + 2 * step_ms(c->retention_ms)) {
+    if (allowed_ms > hlc_ms(c->watermark) + 2 * step_ms(kept_ms(r))) {
         if (r->sweep_at->watermark_leaps_ns == 0) r->sweep_at->watermark_leaps_ns = now_ns + PIN_AGAIN_NS;
         if (now_ns < r->sweep_at->watermark_leaps_ns) return 0;
     }
@@ -217,7 +230,7 @@ static bool raise_watermark(struct replica *r)
     const struct op_counters *c = &r->counters;
     struct buf body = {0};
     uint64_t now_ms = clock_guard_wall_ms(r->host->options.clock);
-    uint64_t target_ms = now_ms > c->retention_ms ? now_ms - c->retention_ms : 0;
+    uint64_t target_ms = now_ms - MIN(now_ms, kept_ms(r));
     struct held held;
     if (!find_held(r, &held)) return false;
     if (held.need != hold_need_met(c)) {
@@ -227,7 +240,7 @@ static bool raise_watermark(struct replica *r)
     if (!MUTATION("hold_ignored_by_sweep")) target_ms = MIN(target_ms, hlc_ms(held.position));
     target_ms = watermark_allowed_ms(r, target_ms);
     bool changed = retention_wanted_ms(r) != c->retention_ms;
-    bool due = c->retention_ms != 0 && hlc_from_ms(target_ms) >= c->watermark + hlc_from_ms(step_ms(c->retention_ms));
+    bool due = c->retention_ms != 0 && hlc_from_ms(target_ms) >= c->watermark + hlc_from_ms(step_ms(kept_ms(r)));
     if (changed || due) {
         kv_build_retention(&body, retention_wanted_ms(r), due ? hlc_from_ms(target_ms) : 0);
         propose(r, KV_RETENTION, buf_view(&body));
@@ -264,7 +277,7 @@ static uint64_t rest_after_batch_ns(struct replica *r)
     struct queues *qs = queues(r);
     bool has_writers = r->load.counts.write_bytes >= qs->history_write_bytes + WRITERS_BYTES_MIN;
     qs->history_write_bytes = r->load.counts.write_bytes;
-    if (has_writers || !r->host->background.budget.has_clients) return 0;
+    if (has_writers || is_pressed(r) || !r->host->background.budget.has_clients) return 0;
     return MIN(ENV_REST * (host_now(r->host) - qs->history_asked_ns), r->host->limits.sweep_ns / 4);
 }
 
@@ -350,7 +363,7 @@ static bool sweep_history(struct replica *r)
     struct buf body = {0};
     qs->history_asked_ns = host_now(r->host);
     if (qs->history_at.n == 0) {
-        if (qs->history_asked_ns < qs->history_rest_until_ns) return false;
+        if (qs->history_asked_ns < qs->history_rest_until_ns && !is_pressed(r)) return false;
         qs->history_seen = qs->history_spent_ns = 0;
         qs->history_round_applied = r->applied;
     }

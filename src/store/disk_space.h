@@ -19,17 +19,20 @@
 #include <stdatomic.h>
 
 #include "base/bytes.h"
+#include "base/status.h"
 
 #define DISK_HEADROOM_BYTES_MAX (UINT64_C(64) << 20)
+#define DISK_RECOVERY_NS        (60 * NS_PER_S) /* a disk takes writes again long before all that was freed is back */
 
 struct disk_space {
     uint64_t reserve_bytes;
     uint16_t stores;
-    _Atomic uint64_t free_bytes;     /* as a store last measured it */
-    _Atomic uint64_t owed_bytes;     /* rows that are not flushed, and the logs' next segments */
-    _Atomic uint64_t engine_bytes;   /* of all stores' files */
-    _Atomic uint64_t claimed_bytes;  /* by stores whose turn it is to compact */
-    _Atomic uint64_t promised_bytes; /* what the step of reclaiming that is under way may write */
+    _Atomic uint64_t free_bytes;       /* as a store last measured it */
+    _Atomic uint64_t owed_bytes;       /* rows that are not flushed, and the logs' next segments */
+    _Atomic uint64_t engine_bytes;     /* of all stores' files */
+    _Atomic uint64_t claimed_bytes;    /* by stores whose turn it is to compact */
+    _Atomic uint64_t promised_bytes;   /* what the step of reclaiming that is under way may write */
+    _Atomic uint64_t pressed_until_ns; /* see disk_is_pressed */
     _Atomic uint32_t full_stores;
     atomic_bool reclaiming; /* one store at a time does, as each may take all the room */
     atomic_bool hurried;    /* a store has urgent work for that, to which a run without deletes gives way */
@@ -64,6 +67,13 @@ static inline bool disk_is_short(const struct disk_space *disk)
 static inline bool disk_is_filling(const struct disk_space *disk)
 {
     return disk->free_bytes / 4 < disk->reserve_bytes || disk->full_stores != 0;
+}
+
+/* Whether a disk of the cluster is full, or has been in the last minute. Then work that frees space does not rest. It may be another
+ * node's, as that work falls to leaders, and a full node hands its leaderships over. */
+static inline bool disk_is_pressed(const struct disk_space *disk, uint64_t now_ns)
+{
+    return now_ns < disk->pressed_until_ns;
 }
 
 #endif

@@ -47,7 +47,6 @@
 #define HALVE_EVERY_NS  (10 * NS_PER_S)
 #define WINDOWS_GO_NS   (10 * NS_PER_S)
 #define READERS_GO_NS   (20 * NS_PER_S)
-#define STAYS_FULL_NS   (60 * NS_PER_S)   /* a disk that takes writes again may still hold what was dropped */
 #define COSTLY_SHARE    64u               /* of the reserve: a reader's hold that keeps less is not lost for its size */
 #define FULL_SETTING    "disk-full-until" /* until this time of the wall clock, readers give way to drops */
 #define DEFAULT_HOLD    "retention"
@@ -440,7 +439,7 @@ static uint64_t full_for_ns(struct data *d, uint64_t now_ns)
     bool is_full = disk->full_stores != 0 && disk->engine_bytes > disk->reserve_bytes / COSTLY_SHARE;
     if (is_full && d->giving_way.full_since_ns == 0) d->giving_way.full_since_ns = now_ns;
     if (is_full) d->giving_way.full_ns = now_ns;
-    if (now_ns > d->giving_way.full_ns + STAYS_FULL_NS) d->giving_way.full_since_ns = 0;
+    if (now_ns > d->giving_way.full_ns + DISK_RECOVERY_NS) d->giving_way.full_since_ns = 0;
     return d->giving_way.full_since_ns != 0 ? now_ns - d->giving_way.full_since_ns + 1 : 0;
 }
 

@@ -18,11 +18,11 @@
 
 /* Deletes come in bursts, and one run is for many of them: it waits until they pause, but not for ever. */
 #define QUIET_NS             (1500 * NS_PER_MS)
-#define GATHER_NS            (10 * NS_PER_S)
+#define GATHER_NS            (5 * NS_PER_S)
 #define RETRY_NS             (2 * NS_PER_S)
 #define URGENT_NS            (40 * NS_PER_S) /* the elements of erased keys go later, once no snapshot can need them */
 #define REST_NS_MAX          (30 * NS_PER_S)
-#define REST                 10 /* times as long as the last run took, while the disk is not full */
+#define REST                 10 /* times as long as the last run took, unless the disk is or just was full */
 
 /* ---- the engine's own compactions ---- */
 
@@ -100,7 +100,12 @@ bool reclaim_starts_held(const struct host *h)
 
 /* ---- what there is to reclaim ---- */
 
-bool reclaim_is_wanted(const struct host *h) { return h->space.reclaim.starved || space_is_full(h); }
+static bool is_recovering(const struct host *h)
+{
+    return space_is_full(h) || h->ticked_ns < h->space.recovers_until_ns;
+}
+
+bool reclaim_is_wanted(const struct host *h) { return h->space.reclaim.starved || is_recovering(h); }
 
 static bool has_deletes(const struct host_reclaim *reclaim)
 {
@@ -274,7 +279,7 @@ static bool is_due(struct host *h, uint64_t now_ns)
     const struct host_reclaim *reclaim = &h->space.reclaim;
     bool is_full = space_is_full(h);
     if (reclaim->failed && now_ns < reclaim->ended_ns + RETRY_NS) return false;
-    bool has_rested = now_ns >= reclaim->ended_ns + MIN(reclaim->took_ns * (is_full ? 1 : REST), REST_NS_MAX);
+    bool has_rested = now_ns >= reclaim->ended_ns + MIN(reclaim->took_ns * (is_recovering(h) ? 1 : REST), REST_NS_MAX);
     if (has_deletes(reclaim) && now_ns >= reclaim->due_ns && (has_rested || reclaim->urgent)) return true;
     if (has_deletes(reclaim) || !has_rested) return false;
     if (is_full && (reclaim->visits_all || id_queue_count(&reclaim->unvisited) != 0)) return true;

@@ -50,6 +50,7 @@ static void measure(struct host *h, const struct log_stats *log, uint64_t now_ns
     space->log_rate = MAX(faded, (log->synced_bytes - space->logged_bytes) * 1000 / elapsed_ms);
     space->logged_bytes = log->synced_bytes;
     space->measured_ns = now_ns;
+    space->has_ingested = false;
     engine_stats(h->engine, &space->engine);
     publish(&h->options.disk->engine_bytes, &space->engine_bytes, space->engine.disk_bytes);
     /* An idle log does not look, and compactions change the free space without it. */
@@ -117,13 +118,16 @@ void space_tick(struct host *h, uint64_t now_ns)
     struct log_stats log;
     log_stats(h->log, &log);
     h->options.disk->free_bytes = log_free_bytes(h->log);
-    bool is_due = space->measured_ns == 0 ||
+    bool is_due = space->measured_ns == 0 || space->has_ingested ||
                   now_ns >= space->measured_ns + (disk_is_short(h->options.disk) ? MEASURE_NS : MEASURE_RARELY_NS) ||
                   log.synced_bytes - space->logged_bytes > space->log_rate + SCALE_USUAL_MIN;
     if (is_due) measure(h, &log, now_ns);
     resize(h);
     publish(&h->options.disk->owed_bytes, &space->owed_bytes, owed_bytes(h, &log));
     set_room(h, judge(h));
+    if (space_is_full(h)) space->recovers_until_ns = now_ns + DISK_RECOVERY_NS;
+    if (space_is_full(h) || now_ns < space->full_peer_until_ns)
+        h->options.disk->pressed_until_ns = now_ns + DISK_RECOVERY_NS;
     if (!h->failed) reclaim_tick(h, now_ns);
 }
 

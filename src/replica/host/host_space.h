@@ -44,10 +44,11 @@ struct host_space {
     uint64_t owed_bytes, engine_bytes; /* its parts of the node's sums */
     struct engine_stats engine;        /* as of measured_ns */
     uint64_t measured_ns;
+    bool has_ingested;                /* a snapshot since then, so a compaction may no longer fit */
     uint64_t logged_bytes, log_rate;  /* until then; the recent peak, in bytes a second */
     uint64_t flush_bytes, keep_bytes; /* host_limits.flush_bytes and keep_entries_bytes, or less */
     uint64_t unflushed_log_bytes;     /* of entries since the last flush, at which the next is due */
-    uint64_t full_since_ns;
+    uint64_t full_since_ns, recovers_until_ns;
     uint64_t notes_bytes;        /* taken from the allowance since the disk became full */
     uint64_t full_peer_until_ns; /* some other store has lately said that it is full */
     uint64_t flush_ns;           /* a flush has found no space: the next is not tried before */

@@ -764,6 +764,7 @@ static void receive_done(struct env_job *job)
         return;
     }
     installed(s);
+    r->host->space.has_ingested = true;
     reclaim_note_deletes(r, true);
     diag(DIAG_INFO, "snapshot.installed partition=%llu index=%llu chunks=%u", (unsigned long long)r->partition_id,
          (unsigned long long)s->index, s->next);

@@ -359,5 +359,5 @@ static void sweep_garbage(struct sweep *sweep, void *ctx) { sweep_range(sweep, B
 
 void database_sweep_garbage(struct data *data)
 {
-    sweeper_start(data, (struct sweep_source){SWEEP_PERIOD_NS, database_find_default, sweep_garbage});
+    sweeper_start(data, (struct sweep_source){SWEEP_PERIOD_NS, database_find_default, sweep_garbage, .erases = true});
 }

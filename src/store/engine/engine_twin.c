@@ -308,7 +308,9 @@ static enum status append(struct twin *t, struct bytes ops, struct error *err)
         if (err != NULL) *err = own;
         return st;
     }
-    if (st == ST_OK && !t->held &&
+    /* A compaction takes time, in which the store may hold it. So one does not come in the same instant as many new rows. */
+    bool is_large = ops.n > REWRITE_BYTES + t->file.bytes / 4;
+    if (st == ST_OK && !t->held && !is_large &&
         (wants_rewrite(t) ||
          (t->troubled && rng_chance(&t->rng, REWRITE_ONE_IN + t->file.image_bytes / REWRITE_SHARE)))) {
         /* The image is of the flush before; what was just appended comes after it again. */

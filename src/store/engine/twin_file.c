@@ -181,13 +181,20 @@ enum status twin_file_append(struct twin_file *f, struct bytes ops, struct error
     return st;
 }
 
+/* A simulated disk keeps a file's space for as long as a crash could bring the file back. */
+static enum status free_file(struct twin_file *f, uint64_t number, struct error *err)
+{
+    enum status st = remove_file(f, number, err);
+    return st == ST_OK ? env_dir_sync(f->env, f->dir, err) : st;
+}
+
 enum status twin_file_rewrite(struct twin_file *f, struct bytes ops, struct error *err)
 {
     uint64_t old = f->number;
     enum status st = create(f, old + 1, ops, err);
-    if (st == ST_DISK_FULL && remove_file(f, old + 1, err) == ST_IO) return ST_IO;
+    if (st == ST_DISK_FULL && free_file(f, old + 1, err) == ST_IO) return ST_IO;
     if (st != ST_OK) return st;
-    return remove_file(f, old, err);
+    return free_file(f, old, err);
 }
 
 enum status twin_file_export(struct env *env, const char *dir, struct bytes ops, struct error *err)

@@ -15,8 +15,10 @@ deals) options=(--profile deals --seeds 40) ;;
 regions) options=(--profile regions --seeds 60) ;;
 matrix) options=(--matrix --seeds 88) ;;
 fill)
-    for profile in none streams tables levels changes locks multi queues; do
-        "$1" sim --fill --profile "$profile" --nodes 3 --seconds 1
+    profiles=$("$1" sim --profile help 2>&1 | sed -n 's/.*there are: //p') || true
+    [[ -n $profiles ]]
+    for profile in $profiles; do
+        "$1" sim --fill --profile "$profile" --nodes 3 --seconds 1 --seeds 2 --jobs "$(nproc)"
     done
     exit
     ;;
