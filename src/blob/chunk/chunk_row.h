@@ -66,6 +66,9 @@ struct ticket {
     uint64_t expires_ms;
 };
 
+/* On a full disk, a deleted blob goes when its ticket has not been written for so long. */
+#define TICKET_PRESSED_NS  (20 * NS_PER_S)
+
 #define TICKET_KEY_BYTES   17u
 #define TICKET_VALUE_BYTES 9u
 void ticket_key(struct blob_id id, uint8_t out[TICKET_KEY_BYTES]);

@@ -126,7 +126,7 @@ static enum status await_window(struct content_reader *r, struct window *w)
 static void pin_if_due(struct content_reader *r)
 {
     struct blob_service *s = r->client->service;
-    if (service_now_ns(s) - r->pinned_ns < s->options.limits.free_after_ns / 4) return;
+    if (service_now_ns(s) - r->pinned_ns < MIN(s->options.limits.free_after_ns, TICKET_PRESSED_NS) / 4) return;
     r->pinned_ns = service_now_ns(s);
     bool freed = data_set_frees_space(r->client->session,
                                       true); /* it replaces tickets, and reads go on on a full disk */

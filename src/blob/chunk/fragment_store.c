@@ -17,6 +17,7 @@
 #include "blob/digest.h"
 #include "blob/turns.h"
 #include "env/file_cipher.h"
+#include "store/disk_space.h"
 
 enum { PATH_BYTES = 512, READ_THREADS = 4 };
 
@@ -54,6 +55,7 @@ struct fragment_store {
     struct env_file *head_file;
     struct list appends;
     uint64_t damaged;
+    uint64_t free_bytes, full_until_ns; /* as of the last call of fragment_store_compact */
 };
 
 static void volume_path(const struct fragment_store *s, struct volume_name name, char out[PATH_BYTES])
@@ -465,13 +467,39 @@ static void unlink_volume(void *arg)
     if (u->job.status == ST_NOT_FOUND) u->job.status = ST_OK;
 }
 
+struct measure_job {
+    struct job job;
+    uint64_t free_bytes;
+};
+
+static void measure_disk(void *arg)
+{
+    struct measure_job *m = arg;
+    m->job.status = env_disk_free(m->job.store->env, m->job.store->node_dir, &m->free_bytes, &m->job.err);
+}
+
+static enum status measure(struct fragment_store *s, struct error *err)
+{
+    struct measure_job m = {{.store = s}};
+    enum status st = run_job(s->readers, measure_disk, &m.job, err);
+    if (st != ST_OK) return st;
+    s->free_bytes = m.free_bytes;
+    if (m.free_bytes < s->limits.reserve_bytes + volume_record_bytes(s->limits.chunk_bytes))
+        s->full_until_ns = env_now_ns(s->env) + DISK_RECOVERY_NS;
+    return ST_OK;
+}
+
+bool fragment_store_is_pressed(const struct fragment_store *s) { return env_now_ns(s->env) < s->full_until_ns; }
+
+/* What is moved has to leave room for the log and the engine. */
 static struct volume *choose_wasteful(struct fragment_store *s)
 {
     struct volume *best = NULL;
     turns_take(&s->writing);
     for (size_t i = 0; i < s->volume_count; i++) {
         struct volume *v = s->volumes[i];
-        bool wasteful = v->used_bytes <= v->bytes / 2 && !v->unscanned;
+        uint64_t used_max = fragment_store_is_pressed(s) ? v->bytes - v->bytes / 8 : v->bytes / 2;
+        bool wasteful = v->used_bytes <= MIN(used_max, s->free_bytes / 2) && !v->unscanned;
         if (wasteful && (best == NULL || v->used_bytes < best->used_bytes)) best = v;
     }
     if (best != NULL && best == s->head) seal_head(s);
@@ -499,10 +527,11 @@ static enum status move_some(struct fragment_store *s, struct volume *v, uint64_
 enum status fragment_store_compact(struct fragment_store *s, uint64_t *out_copied_bytes, struct error *err)
 {
     ASSERT(s->loaded);
-    struct volume *v = choose_wasteful(s);
     *out_copied_bytes = 0;
+    enum status st = measure(s, err);
+    if (st != ST_OK) return st;
+    struct volume *v = choose_wasteful(s);
     if (v == NULL) return error_set(err, ST_NOT_FOUND, "no volume needs compaction");
-    enum status st = ST_OK;
     while (st == ST_OK && !list_empty(&v->entries)) st = move_some(s, v, out_copied_bytes, err);
     struct unlink_job u = {{.store = s}, v->name};
     if (st == ST_OK) st = run_job(s->readers, unlink_volume, &u.job, err);

@@ -35,7 +35,10 @@ void fragment_store_drop(struct fragment_store *s, uint64_t fragment);
 bool fragment_store_next_volume(const struct fragment_store *s, uint64_t *number, struct volume_record **out,
                                 size_t *out_count);
 
-/* Removes one volume that is at least half unused, after moving the rest of it. ST_NOT_FOUND: there is none. */
+/* Whether fragment_store_compact has found the disk too full for a fragment in the last minute. */
+bool fragment_store_is_pressed(const struct fragment_store *s);
+/* Removes one volume that is at least half unused, or an eighth if the store is pressed, after moving the rest of it.
+ * ST_NOT_FOUND: there is none. */
 enum status fragment_store_compact(struct fragment_store *s, uint64_t *out_copied_bytes, struct error *err);
 
 struct fragment_store_stats {

@@ -5,6 +5,7 @@
  * file: the commit that adopts a blob and the collector both change its ticket, and only one of them succeeds. */
 #include "base/mutation.h"
 #include "blob/chunk/calls.h"
+#include "blob/chunk/fragment_store.h"
 #include "blob/keeper/keeper_internal.h"
 #include "data/bulk/transfer.h"
 #include "data/changes/holds.h"
@@ -19,17 +20,22 @@ struct collection {
     struct buf holders; /* of the chunks that it deleted */
 };
 
-static bool has_expired(struct blob_client *c, struct bytes value)
+static bool is_pressed(struct blob_client *c) { return fragment_store_is_pressed(service_store(c->service)); }
+
+static bool has_expired(struct blob_client *c, struct bytes value, hlc_t version)
 {
     struct ticket ticket;
-    return ticket_decode(value, &ticket) && (ticket.state == TICKET_FREEING || ticket.expires_ms <= blob_wall_ms(c));
+    if (!ticket_decode(value, &ticket)) return false;
+    if (ticket.state == TICKET_DELETED && is_pressed(c))
+        ticket.expires_ms = MIN(ticket.expires_ms, hlc_ms(version) + TICKET_PRESSED_NS / NS_PER_MS);
+    return ticket.state == TICKET_FREEING || ticket.expires_ms <= blob_wall_ms(c);
 }
 
 /* Until the archive has passed the ticket's version, it may need the blob for a second at which that belonged to a file. */
 static bool is_due(struct blob_client *c, struct bytes value, hlc_t version)
 {
     if (data_is_unarchived(data_of(c->session), version) && !MUTATION("archive_lets_chunks_go")) return false;
-    return has_expired(c, value);
+    return has_expired(c, value, version);
 }
 
 static enum status delete_chunk(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
@@ -106,7 +112,7 @@ static enum status collect_page(struct blob_client *c, const struct page *page)
     struct blob_id blob;
     enum status st = ST_OK;
     for (const struct data_row *row = page->rows; row < page->rows + page->count; row++) {
-        if (!ticket_key_decode(row->key, &blob) || !has_expired(c, row->value)) continue;
+        if (!ticket_key_decode(row->key, &blob) || !has_expired(c, row->value, row->version)) continue;
         data_free_from_holds(c->session, c->table, row->version);
         if (is_due(c, row->value, row->version)) collection.keys[collection.count++] = row->key;
     }
@@ -128,7 +134,9 @@ enum status keeper_collect(struct task *task)
 {
     struct page page;
     enum status st;
-    page_begin(&page, ROW_TICKET, keeper_share(task->keeper->service));
+    /* The other nodes do not know that this one has no room for files, so it sees to their shares too. */
+    page_begin(&page, ROW_TICKET,
+               is_pressed(&task->client) ? (struct share){0, SHARES} : keeper_share(task->keeper->service));
     do {
         st = page_next(&task->client, &page);
         if (st == ST_OK) st = collect_page(&task->client, &page);
