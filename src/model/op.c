@@ -55,9 +55,8 @@ bool op_decode(struct bytes in, struct op *out)
     if (op.flags & OP_PLACED) op.slot = reader_u16(&r);
     if (op.flags & OP_LIMITED) op.answer_mib = reader_u16(&r);
     op.body = reader_bytes(&r, reader_left(&r));
-    if (r.failed || op.semantics == 0 || op.slot >= SLOTS ||
-        (op.flags & ~(OP_HAS_ID | OP_READ | OP_EVALUATE | OP_SINCE | OP_PLACED | OP_LIMITED | OP_BACKGROUND)) != 0)
-        return false;
+    if (r.failed || op.semantics == 0 || op.slot >= SLOTS) return false;
+    if ((op.flags & OP_FREES_SPACE) && !(op.flags & OP_PLACED)) return false;
     if ((op.flags & OP_LIMITED) && op.answer_mib == 0) return false;
     if ((op.flags & OP_SINCE) && !(op.flags & OP_HAS_ID)) return false;
     if ((op.flags & OP_READ) && (op.flags & OP_EVALUATE)) return false;

@@ -11,6 +11,7 @@ import unittest
 
 import boto3
 import botocore.config
+import cassandra.auth
 import cassandra.cluster
 import kafka
 import psycopg2
@@ -21,6 +22,7 @@ from kafka.admin import ConfigResource, NewTopic
 
 CAIRN = sys.argv.pop(1)
 LARGE = os.urandom(200000)  # not kept in a file's row
+PASSWORD = "correct horse"
 cluster = Cluster(CAIRN, aged=False)
 
 
@@ -120,21 +122,29 @@ def prepare_others():
     s3.upload_part(Bucket="files", Key="parts", UploadId=upload, PartNumber=1, Body=LARGE)
 
 
-class FullDiskTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        if shutil.disk_usage(cluster.directory).free > 2**39:
-            shutil.rmtree(cluster.directory)
-            raise unittest.SkipTest("the largest --disk-reserve does not make this disk count as full")
-        cls.enterClassContext(cluster)
-        prepare_tables()
-        prepare_others()
-        node = cluster.nodes[0]
+def make_full(nodes):
+    for node in nodes:
         node.stop()
         node.options += ["--disk-reserve", "1TiB"]
         node.start()
+    for node in nodes:
         wait_until(lambda: node.status().get("partitions") and b"is full" in node.http("GET", "/health")[1],
                    "the disk counts as full")
+
+
+def setUpModule():
+    if shutil.disk_usage(cluster.directory).free > 2**39:
+        shutil.rmtree(cluster.directory)
+        raise unittest.SkipTest("the largest --disk-reserve does not make this disk count as full")
+
+
+class FullDiskTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.enterClassContext(cluster)
+        prepare_tables()
+        prepare_others()
+        make_full(cluster.nodes)
 
     def refused(self):
         return self.assertRaisesRegex(Exception, "disk is full")
@@ -249,6 +259,53 @@ class FullDiskTest(unittest.TestCase):
         self.assertEqual([file["Key"] for file in s3.list_objects_v2(Bucket="files")["Contents"]], ["c", "e"])
         subprocess.run([CAIRN, "bucket", "drop", "files", "--force", "--address", node.address], check=True)
         self.assertEqual(s3.list_buckets()["Buckets"], [])
+
+
+class ThreeFullDisksTest(unittest.TestCase):
+    def test_multi_master_deletes_and_logins(self):
+        with Cluster(CAIRN, 3, aged=False) as three:
+            node = three.nodes[0]
+            merged, agreed = (redis.Redis(port=node.port, db=db) for db in (1, 2))
+            for db, conflicts in (("1", "siblings"), ("2", "paxos")):
+                subprocess.run([CAIRN, "table", "create", conflicts, "--replication", "multi", "--conflicts", conflicts,
+                                "--partitions", "1", "--db", db, "--address", node.address], check=True)
+            three.wait_healthy()
+            for keys, level in ((merged, ["AT", "all"]), (agreed, [])):
+                keys.execute_command(*level, "SET", "value", LARGE)
+                keys.execute_command(*level, "SADD", "set", "a", "b")
+            make_full(three.nodes)
+            wait_until(lambda: not any(each.status()["health"]["leaderless"] for each in three.nodes), "all are led")
+            with self.assertRaisesRegex(redis.ResponseError, "disk is full"):
+                merged.sadd("set", "c")
+            for keys, level in ((merged, ["AT", "all"]), (agreed, [])):
+                self.assertEqual(keys.get("value"), LARGE)
+                self.assertEqual(keys.execute_command(*level, "DEL", "value"), 1)
+                self.assertEqual(keys.execute_command(*level, "SREM", "set", "a"), 1)
+                self.assertEqual((keys.get("value"), keys.smembers("set")), (None, {b"b"}))
+            self.check_logins(node)
+
+    def check_logins(self, node):
+        subprocess.run([CAIRN, "user", "create", "alice", "--role", "admin", "--password-stdin", "--address",
+                        node.address], input=PASSWORD, text=True, check=True)
+        with self.assertRaises(redis.AuthenticationError):
+            redis.Redis(port=node.port).get("key")
+        self.assertIsNone(redis.Redis(port=node.port, username="alice", password=PASSWORD).get("key"))
+        connection = psycopg2.connect(host=node.host, port=node.port, user="alice", password=PASSWORD, dbname="cairn")
+        cursor = connection.cursor()
+        cursor.execute("SELECT current_user")
+        self.assertEqual(cursor.fetchall(), [("alice",)])
+        connection.close()
+        with pymongo.MongoClient(node.host, node.port, username="alice", password=PASSWORD) as client:
+            self.assertIsNone(client.shop.a.find_one())
+        login = cassandra.auth.PlainTextAuthProvider("alice", PASSWORD)
+        with cassandra.cluster.Cluster([node.host], port=node.port, auth_provider=login) as driver:
+            self.assertTrue(driver.connect().execute("SELECT key FROM system.local").one())
+        admin = kafka.KafkaAdminClient(bootstrap_servers=node.address, security_protocol="SASL_PLAINTEXT",
+                                       sasl_mechanism="SCRAM-SHA-256", sasl_plain_username="alice",
+                                       sasl_plain_password=PASSWORD)
+        self.assertEqual(admin.list_topics(), [])
+        subprocess.run([CAIRN, "table", "drop", "siblings", "--yes", "--force", "--user", "alice", "--address",
+                        node.address], env=os.environ | {"CAIRN_PASSWORD": PASSWORD}, check=True)
 
 
 class ChurnTest(unittest.TestCase):

@@ -55,6 +55,7 @@ static enum op_effect effect_of_piece(const struct host *h, const struct op *op)
 static enum op_effect effect_of(const struct host *h, const struct op *op)
 {
     if (op_has(op->opcode, OP_HAS_ITEMS | OP_APPLIES_PIECE)) return effect_of_piece(h, op);
+    if (op->flags & OP_FREES_SPACE) return EFFECT_NOTES; /* it may leave a tombstone, or a promise */
     enum op_effect effect = (enum op_effect)op_row(op->opcode)->effect;
     if (effect == EFFECT_BY_BODY) effect = kv_effect(op);
     /* A read that is logged takes room in the log, and frees none. */

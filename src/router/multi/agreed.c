@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "consensus/paxos/paxos_client.h"
 #include "model/catalog/catalog.h"
+#include "model/kv/kv.h"
 #include "model/kv/kv_build.h"
 #include "model/kv/multi/kv_bundle.h"
 #include "model/op_table.h"
@@ -246,6 +247,13 @@ static bool forgets(const struct seat *s, unsigned member)
     return p == NULL || p->joins;
 }
 
+/* A read may have to finish another proposer's round, and reads go on on a full disk. */
+static bool adds_data(const struct request *r)
+{
+    const struct op op = bundle_op_of(r);
+    return !renews(r) && kv_effect(&op) == EFFECT_GROWS;
+}
+
 static void send(struct seat *s, unsigned member, const struct paxos_message *m)
 {
     struct agreed *a = s->all;
@@ -256,6 +264,7 @@ static void send(struct seat *s, unsigned member, const struct paxos_message *m)
     *p = (struct part){.seat = s, .member = member};
     *r = multi_set_request(&s->set, member, reads ? REQUEST_READ : REQUEST_WRITE,
                            reads ? KV_REGISTER_READ : KV_REGISTER, on_part);
+    if (!adds_data(first_of(s))) multi_set_frees_space(a->gate, r);
     p->forgets = forgets(s, member);
     paxos_message_encode(m, &encoded);
     kv_build_key_rest(&r->body, buf_view(&s->key), buf_view(&encoded));

@@ -65,7 +65,9 @@ struct flight {
     uint64_t began_ns;
     /* A write: */
     struct buf write, result;
-    bool majority;            /* is needed besides the quorum */
+    bool majority; /* is needed besides the quorum */
+    bool only_removes;
+    char overload[100];       /* why a replica would not make it */
     uint64_t actor;           /* who has to make it; 0: anybody */
     unsigned home;            /* where it was made */
     uint32_t late, rereading; /* places to which the value was too old; those it is being read again for */
@@ -146,6 +148,8 @@ static void ask(struct flight *f, unsigned place, uint16_t opcode, struct bytes 
     p->round = f->rereads;
     *r = multi_set_request(&f->set, place, opcode == KV_GET ? REQUEST_READ : REQUEST_WRITE, opcode, on_done);
     if (opcode == KV_MERGE_WRITE) r->consistency.after = f->after;
+    if (f->only_removes || (opcode == KV_MERGE && crdt_is_deleted(buf_view(&f->value))))
+        multi_set_frees_space(f->m->gate, r);
     buf_put_bytes(&r->body, body);
     f->running++;
     f->m->running++;
@@ -286,7 +290,8 @@ static void end(struct flight *f)
                  has, f->members.count);
         answer(f, ST_OUTCOME_UNKNOWN, text, false);
     }
-    if (sent || is_enough(f, f->told)) answer(f, ST_UNAVAILABLE, "no replica that answered could make it", false);
+    snprintf(text, sizeof text, "no replica that answered could make it%s", f->overload);
+    if (sent || is_enough(f, f->told)) answer(f, ST_UNAVAILABLE, text, false);
     if (f->step == SPREADING)
         answer(f, ST_UNAVAILABLE, "what was read could not be stored on a majority of the replicas", false);
     snprintf(text, sizeof text, "%u of %u replicas answered, %s", told, f->members.count, quorum_shortfall(&f->quorum));
@@ -376,6 +381,7 @@ static void on_written(struct flight *f, unsigned place, const struct request *r
     } else if (f->m->stopped) {
         answer(f, r->status, r->err.text, false);
     } else {
+        if (r->status == ST_OVERLOADED) snprintf(f->overload, sizeof f->overload, ": %.96s", r->err.text);
         silent(f, place);
         make(f);
     }
@@ -585,6 +591,8 @@ void multi_read(struct multi *m, uint32_t table, struct bytes key, const struct 
 static void start_write(struct flight *f, const struct kv_merge_write *w, hlc_t after)
 {
     f->after = after;
+    f->only_removes = w->count != 0;
+    for (size_t i = 0; i < w->count; i++) f->only_removes = f->only_removes && w->changes[i].removes;
     kv_build_merge_changes(&f->write, w);
     f->m->stats.writes++;
     start(f);

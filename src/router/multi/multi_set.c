@@ -83,6 +83,11 @@ struct request multi_set_request(const struct multi_set *s, unsigned replica, en
                             .done = done};
 }
 
+void multi_set_frees_space(struct gate *g, struct request *r)
+{
+    if (r->kind == REQUEST_WRITE && gate_has_feature(g, FEATURE_FULL_DISKS)) r->op_flags |= OP_FREES_SPACE;
+}
+
 bool multi_set_handed_over(const struct request *r) { return r->status == ST_MOVED; }
 
 bool multi_next_here(struct gate *g, bool (*wanted)(const struct table_definition *d), struct multi_cursor *at)

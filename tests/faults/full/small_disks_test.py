@@ -9,12 +9,16 @@ import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
-CASES = ["topic", "retention", "table", "one_of_two_tables", "restart", "one_disk_of_three", "holds"]
+CASES = ["topic", "retention", "table", "one_of_two_tables", "restart", "one_disk_of_three", "holds",
+         "archive", "files"]
 if sys.argv[1] == "--cases":
     print("\n".join(CASES))
     sys.exit(0)
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "backup"))
+import backup_client  # noqa: E402
 import confluent_kafka  # noqa: E402
 import kafka  # noqa: E402
 import psycopg2  # noqa: E402
@@ -23,6 +27,7 @@ from cluster import Cluster, wait_until  # noqa: E402
 from kafka.admin import ConfigResource, NewTopic  # noqa: E402
 
 DISK_MIB = 700
+FREE_DELETED_AFTER_SECONDS = 120
 REFUSALS = 5  # a second apart: then the disks are full, and not only behind with their flushes
 
 
@@ -230,6 +235,53 @@ def holds():
             assert error.code == 286, error  # ChangeStreamHistoryLost
         else:
             raise AssertionError("a change stream has resumed behind a gap")
+
+
+def archive():
+    """Nobody archives while the disks fill."""
+    with small_cluster((300,) * 3) as (cluster, disks):
+        node, place = cluster.nodes[0], cluster.directory / "backups"
+        write_small, write = table_writer(node, "small"), table_writer(node, "large")
+        with backup_client.Archiver(node, place) as archiver:
+            archiver.wait_for(time.time())
+        write()
+        lost = backup_client.time_text(backup_client.next_second())
+        fill(cluster, disks, write)
+        sql(node, "DROP TABLE large")
+        comes_back(cluster, disks, write_small, 200)
+
+        events = sorted(line for each in cluster.nodes for line in each.log.read_text().splitlines())
+        alerted, given_up = (next(i for i, line in enumerate(events) if text in line)
+                             for text in ("alert.firing name=HoldGrowing", "hold.lost name="))
+        assert alerted < given_up
+        assert sql(node, "SELECT state FROM cairn.holds WHERE name <> 'retention'") == [("lost",)]
+        with backup_client.Archiver(node, place) as archiver:
+            archiver.wait_for(time.time())
+        backup_client.refused("does not reach", node, "backup", "restore", "--from", place, "--at", lost)
+
+
+def files():
+    """A third of each volume file is deleted, and does not wait for free-deleted-after."""
+    with small_cluster() as (cluster, disks):
+        node, content = cluster.nodes[0], os.urandom(2000000)
+        backup_client.cairn(node, "bucket", "create", "files")
+
+        def write(name):
+            return node.http("PUT", f"/webhdfs/v1/files/{name}?op=CREATE&data=true", content)[0] == 201
+
+        count = 0
+        while write(count):
+            count += 1
+        free_mib = min(disks.free_mib())
+        assert count > 30 and free_mib < 600, count
+        began = time.monotonic()
+        for name in range(0, count, 3):
+            assert node.http("DELETE", f"/webhdfs/v1/files/{name}?op=DELETE")[0] == 200
+        wait_until(lambda: min(disks.free_mib()) > free_mib + 15, "the deleted files' space is back")
+        print(f"back after {time.monotonic() - began:.0f} s", flush=True)
+        assert time.monotonic() - began < FREE_DELETED_AFTER_SECONDS
+        wait_until(lambda: write("another"), "files are taken")
+        assert node.http("GET", "/webhdfs/v1/files/1?op=OPEN&data=true") == (200, content)
 
 
 globals()[sys.argv[2]]()
