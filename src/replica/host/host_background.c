@@ -36,10 +36,17 @@ bool host_background_takes(const struct replica_request *q)
     return (q->kind == REPLICA_READ || q->kind == REPLICA_WRITE) && op_is_background(q->op) && q->done != on_done;
 }
 
+static bool frees_space_in_need(struct host *h, const struct replica_request *q)
+{
+    uint16_t opcode = get_u16(q->op.p + 1);
+    return (opcode == TXN_OP_ERASE || opcode == TXN_OP_ERASE_HISTORY) && disk_is_pressed(h->options.disk, host_now(h));
+}
+
 enum status host_background_submit(struct replica *r, struct replica_request *q)
 {
     struct host *h = r->host;
     if (get_u16(q->op.p + 1) == TXN_OP_RUN) replica_note_run(r);
+    if (frees_space_in_need(h, q)) return begin(r, q);
     if (list_empty(&h->background.held) && background_may_begin(&h->background.budget, host_now(h))) return begin(r, q);
     if (h->background.held_bytes + q->op.n > h->limits.pending_bytes_max) return ST_OVERLOADED;
     h->background.held_bytes += q->op.n;

@@ -19,10 +19,12 @@
 /* Deletes come in bursts, and one run is for many of them: it waits until they pause, but not for ever. */
 #define QUIET_NS             (1500 * NS_PER_MS)
 #define GATHER_NS            (5 * NS_PER_S)
-#define RETRY_NS             (2 * NS_PER_S)
-#define URGENT_NS            (40 * NS_PER_S) /* the elements of erased keys go later, once no snapshot can need them */
-#define REST_NS_MAX          (30 * NS_PER_S)
-#define REST                 10 /* times as long as the last run took, unless the disk is or just was full */
+#define GATHER_RANGES_NS \
+    (30 * NS_PER_S) /* a drop is erased a range at a time, and a run amid that copies what is about to go */
+#define RETRY_NS    (2 * NS_PER_S)
+#define URGENT_NS   (40 * NS_PER_S) /* the elements of erased keys go later, once no snapshot can need them */
+#define REST_NS_MAX (30 * NS_PER_S)
+#define REST        10 /* times as long as the last run took, unless the disk is or just was full */
 
 /* ---- the engine's own compactions ---- */
 
@@ -117,7 +119,12 @@ static void expect_deletes(struct host *h, bool whole_range)
     struct host_reclaim *reclaim = &h->space.reclaim;
     uint64_t now_ns = host_now(h);
     if (!has_deletes(reclaim)) reclaim->first_delete_ns = now_ns;
-    reclaim->due_ns = MIN(now_ns + QUIET_NS, reclaim->first_delete_ns + GATHER_NS);
+    if (whole_range && reclaim->gathers_until_ns == 0) reclaim->gathers_until_ns = now_ns + GATHER_RANGES_NS;
+    if (whole_range && now_ns < reclaim->gathers_until_ns) reclaim->outdated = true;
+    uint64_t latest_ns = reclaim->first_delete_ns + GATHER_NS;
+    if (whole_range) latest_ns = MAX(latest_ns, reclaim->gathers_until_ns);
+    else if (reclaim->outdated) latest_ns = MAX(latest_ns, reclaim->due_ns);
+    reclaim->due_ns = MIN(now_ns + QUIET_NS, latest_ns);
     if (whole_range) reclaim->urgent_until_ns = now_ns + URGENT_NS;
     reclaim->urgent = reclaim->urgent || now_ns < reclaim->urgent_until_ns;
 }
@@ -178,7 +185,7 @@ static uint64_t room_for_run(void *ctx)
 {
     struct run *run = ctx;
     const struct host *h = run->host;
-    run->gave_way = run->gave_way || (!run->is_for_deletes && h->options.disk->hurried);
+    run->gave_way = run->gave_way || h->space.reclaim.outdated || (!run->is_for_deletes && h->options.disk->hurried);
     uint64_t room = h->space.reclaim.stopping || run->gave_way ? 0 : space_for_reclaiming(h);
     h->options.disk->promised_bytes = MIN(room, DISK_HEADROOM_BYTES_MAX);
     return room;
@@ -224,6 +231,7 @@ static void run_done(struct env_job *job)
         if (failed && !reclaim->failed)
             diag(DIAG_WARN, "store.not_compacted store=%u why=\"%s\"", h->options.store, run->err.text);
         reclaim->failed = failed;
+        if (!reclaim->outdated) reclaim->gathers_until_ns = 0;
         reclaim->ended_ns = host_now(h);
         reclaim->took_ns = reclaim->ended_ns - run->began_ns;
         reclaim->available_bytes = disk_available(h->options.disk, run->free_bytes);
@@ -294,7 +302,7 @@ void reclaim_tick(struct host *h, uint64_t now_ns)
     steer_compactions(h);
     reclaim->level0_files = MIN(reclaim->level0_files, h->space.engine.level0_files);
     if (!is_due(h, now_ns) || atomic_exchange(&h->options.disk->reclaiming, true)) return;
-    h->options.disk->hurried = false;
+    h->options.disk->hurried = reclaim->outdated = false;
     host_write_rows(h);
     struct run *run = mem_alloc(sizeof *run);
     *run = (struct run){{.run = run_work, .done = run_done}, h, .began_ns = now_ns, .status = ST_STOPPED};

@@ -24,6 +24,8 @@ struct host_reclaim {
     struct buf dropped;        /* struct row_ranges: of replicas that went meanwhile, and of a run that failed */
     struct id_queue unvisited; /* partitions that may have had some earlier, or overwrites; they come last */
     uint64_t first_delete_ns, due_ns, urgent_until_ns;
+    uint64_t
+        gathers_until_ns; /* until then, a range that goes puts a run off or ends it; 0: none has since the last whole run */
     uint64_t ended_ns, took_ns; /* the last run */
     uint64_t level0_files;      /* after it */
     uint64_t available_bytes;   /* after it, or when the disk became full */
@@ -31,11 +33,12 @@ struct host_reclaim {
     uint64_t claimed_bytes;     /* its part of disk_space.claimed_bytes */
     struct env_worker *worker;  /* NULL until it is needed */
     bool running, failed;
-    bool visits_all; /* all partitions are to go into `unvisited` */
-    bool urgent;     /* somebody waits for it, or a whole range has gone */
-    bool held;       /* the engine starts no compaction */
-    bool holding;    /* a worker is changing that */
-    bool starved;    /* no compaction would fit, even if no other store had one */
+    bool visits_all;      /* all partitions are to go into `unvisited` */
+    bool urgent;          /* somebody waits for it, or a whole range has gone */
+    bool held;            /* the engine starts no compaction */
+    bool holding;         /* a worker is changing that */
+    bool starved;         /* no compaction would fit, even if no other store had one */
+    atomic_bool outdated; /* such a range has gone since the last run began */
     atomic_bool stopping;
 };
 
