@@ -187,6 +187,7 @@ static uint64_t room_for_run(void *ctx)
     const struct host *h = run->host;
     run->gave_way = run->gave_way || h->space.reclaim.outdated || (!run->is_for_deletes && h->options.disk->hurried);
     uint64_t room = h->space.reclaim.stopping || run->gave_way ? 0 : space_for_reclaiming(h);
+    if (h->options.disk->full_stores == 0) room /= 2; /* writes go on meanwhile */
     h->options.disk->promised_bytes = MIN(room, DISK_HEADROOM_BYTES_MAX);
     return room;
 }
@@ -286,6 +287,7 @@ static bool is_due(struct host *h, uint64_t now_ns)
 {
     const struct host_reclaim *reclaim = &h->space.reclaim;
     bool is_full = space_is_full(h);
+    if (!is_full && !reclaim->starved && h->space.engine.compactions_running != 0) return false;
     if (reclaim->failed && now_ns < reclaim->ended_ns + RETRY_NS) return false;
     bool has_rested = now_ns >= reclaim->ended_ns + MIN(reclaim->took_ns * (is_recovering(h) ? 1 : REST), REST_NS_MAX);
     if (has_deletes(reclaim) && now_ns >= reclaim->due_ns && (has_rested || reclaim->urgent)) return true;
@@ -303,6 +305,7 @@ void reclaim_tick(struct host *h, uint64_t now_ns)
     reclaim->level0_files = MIN(reclaim->level0_files, h->space.engine.level0_files);
     if (!is_due(h, now_ns) || atomic_exchange(&h->options.disk->reclaiming, true)) return;
     h->options.disk->hurried = reclaim->outdated = false;
+    set_held(h, true); /* the run and a compaction would count on the same room */
     host_write_rows(h);
     struct run *run = mem_alloc(sizeof *run);
     *run = (struct run){{.run = run_work, .done = run_done}, h, .began_ns = now_ns, .status = ST_STOPPED};
