@@ -267,7 +267,11 @@ class Author:
                 waiter.contested = True
             self.run(session, writes.change(writes.tables, self.transaction(session).repeatable))
         else:
-            self.end(writes.pick(*(session for session in free if session in self.transactions)))
+            session = writes.pick(*(session for session in free if session in self.transactions))
+            blockers = set(free) & set().union(*(waiter.blockers for waiter in self.waiters.values()))
+            if session not in blockers and any("DEFERRED" in table.foreign_key for table in writes.tables):
+                session = min(blockers, default=session)  # in Cairn its checks' shared locks would wait behind a waiter
+            self.end(session)
 
     def define(self, session):
         """In Cairn DDL waits for any row lock, and older snapshots can't read a table that it has rewritten."""
