@@ -120,6 +120,8 @@ class Author:
             return False
         if not waited and self.others_with_locks(session):  # PostgreSQL checks a row before it waits for its lock
             return False
+        if answer.sqlstate == "23503" and self.others_with_locks(session):  # Cairn waits for one that adds the parent
+            return False
         if (waited or answer.sqlstate == "40001") and any(column == "u" for column, _ in statement.keys):
             return False  # Cairn neither waits for an update that keeps the key, nor conflicts with it
         errors = statement.errors | ({"42501"} if session in self.roles else set())
@@ -165,6 +167,8 @@ class Author:
         transaction.reuses_keys |= transaction.frees_keys and bool(statement.keys)
         if statement.kind == "UPDATE" and answer.sqlstate is None and not answer.tag.endswith(" 0"):
             transaction.updated.add(statement.table.name)
+        if "CONFLICT DO NOTHING" in statement.sql and "EXCLUDE" in statement.table.unique:
+            transaction.alone = True  # Cairn has locked the primary key of a row that it then left out
         if answer.sqlstate is None and statement.seeks is not None:
             if answer.tag.endswith(" 0"):
                 transaction.alone = True  # Cairn has locked the absent key
