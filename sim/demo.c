@@ -132,7 +132,11 @@ static void tell_after(struct demo *d)
     settle(d);
     world_run(d->w, 10 * NS_PER_S);
     ask(d, 3, CP, "GET balance", "70");
-    ask(d, 3, STALE, "GET balance", "70");
+    printf("A write whose outcome was unknown may have arrived since, so this is 70 or 50:\n");
+    ask(d, 3, STALE, "GET balance", "");
+    const char *balance = d->clients[2][STALE].replies[0];
+    d->surprises += strstr(balance, "70") == NULL && strstr(balance, "50") == NULL;
+    printf("Both sides have all that either has added:\n");
     ask(d, 1, AP, "SMEMBERS cart", "apples pears plums");
     ask(d, 3, AP, "SMEMBERS cart", "apples pears plums");
     printf("Of two values for one thing the later one counts, and the other is on record:\n");
