@@ -255,6 +255,7 @@ static void test_existing_database_is_merged(void **state)
     for (unsigned i = 0; i < 60 && (partitions() < 4 || is_together()); i++) run_for(1);
     assert_true(partitions() >= 4 && !is_together() && reports_are_plain());
     stop_clients();
+    now.thread_permille = 200; /* saturated threads rightly keep a boundary that most commits do not cross */
     now.rig.c->base.newest_cluster_version = CLUSTER_VERSION_NEWEST;
     for (unsigned i = 0; i < now.rig.c->count; i++) {
         server_crash(&now.rig.c->servers[i], SIM_KILL);
