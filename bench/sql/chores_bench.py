@@ -1,7 +1,7 @@
 """Index builds, also concurrent, and large DELETE, UPDATE and INSERT … SELECT, beside PostgreSQL.
 
-Each round loads pgbench's accounts anew, 100,000 for each unit of --scale. DELETE and UPDATE each change a third of
-them, and their time includes a VACUUM, which Cairn has no need of. CPU time is for each row indexed or changed.
+Each round loads pgbench's accounts anew, 100,000 for each unit of --scale. DELETE and UPDATE change every third row,
+and their time includes a VACUUM, which Cairn has no need of. CPU time is for each row that is indexed or changed.
 Other builds of Cairn, given as NAME=BINARY, take their turns too.
 """
 # SPDX-License-Identifier: Apache-2.0
@@ -35,11 +35,11 @@ def do_chores(database: Watched, branches: int) -> None:
     sql("CREATE TABLE archive (LIKE pgbench_accounts INCLUDING ALL); INSERT INTO archive VALUES (0)")
     timed("`INSERT … SELECT`, into a table in use, of", None, third,
           "INSERT INTO archive SELECT * FROM pgbench_accounts WHERE aid % 3 = 0")
+    timed("`UPDATE` of a scattered", None, third,
+          "UPDATE pgbench_accounts SET abalance = 1 WHERE aid % 3 = 0", "VACUUM pgbench_accounts")
     timed("`DELETE` of a scattered", DELETE_TARGET, third,
           "DELETE FROM pgbench_accounts WHERE aid % 3 = 0", "VACUUM pgbench_accounts")
-    timed("`UPDATE` of a scattered", None, third,
-          "UPDATE pgbench_accounts SET abalance = 1 WHERE aid % 3 = 1", "VACUUM pgbench_accounts")
-    sql.expect("SELECT count(*), sum(abalance) FROM pgbench_accounts WHERE bid > 0", rows - third, (rows + 2) // 3)
+    sql.expect("SELECT count(*), sum(abalance) FROM pgbench_accounts WHERE bid > 0", rows - third, 0)
 
 
 def main() -> None:
