@@ -216,7 +216,7 @@ static void planted_bugs_are_caught(void **state)
 {
 #ifdef CAIRN_MUTATIONS
     static const char *const bugs[] = {"deleted_run_spans_live_rows", "history_blocks_overlap",
-                                       "history_block_split_apart"};
+                                       "history_block_split_apart", "history_stack_read_in_part"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         uint64_t seed = 1;
         while (seed <= 10 * SEEDS && !caught(bugs[i], run_seed, seed)) seed++;

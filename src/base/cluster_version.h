@@ -27,6 +27,9 @@ enum cluster_feature {
     FEATURE_EXPORTED_SNAPSHOTS = CLUSTER_VERSION_4, /* nodes tell which snapshots their sessions have exported */
     FEATURE_RESERVED_COUNTERS = CLUSTER_VERSION_4,  /* TXN_OP_DRAW */
     FEATURE_SHORTER_READS = CLUSTER_VERSION_4,      /* TXN_OP_LOCK_FREE, TXN_FLAG_TAKES_SNAPSHOT, TXN_FLAG_FOLLOWS */
+    FEATURE_LARGE_CHANGES = CLUSTER_VERSION_4,      /* TXN_FLAG_STACKS, TXN_FLAG_SCANNED */
+    FEATURE_REHEARSED_MERGES = CLUSTER_VERSION_4,   /* MERGE_FLUSHED */
+    FEATURE_TABLE_GROUPS = CLUSTER_VERSION_4,       /* SQL tables that share their partitions */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */

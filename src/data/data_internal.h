@@ -376,6 +376,7 @@ struct fetch {
     bool takes_snapshot;             /* see snapshot_comes_with_read; read_ts is 0 */
     const struct txn_follow *follow; /* or NULL */
     hlc_t read_ts, above;
+    hlc_t scanned_at;    /* not 0: see TXN_FLAG_SCANNED */
     struct buf *results; /* struct buf: takes the answers that the values point into */
 };
 enum status fetch_run(struct data_session *s, const struct fetch *asked,
@@ -384,6 +385,15 @@ void results_keep(struct buf *results, struct buf *result); /* takes the buffer,
 void results_clear(struct buf *results);
 /* A partition has answered VERDICT_GUARD_CHANGED: reads the guards of the table again. ST_STALE if one has changed. */
 enum status guards_refresh(struct data_session *s, const struct table_ref *table, hlc_t changed_at, struct error *err);
+
+/* ---- scanned_locks.c ---- */
+
+/* As fetch_run. Keys that a cursor has just returned are locked without being read again. */
+enum status fetch_unless_scanned(struct data_session *s, struct fetch *f, struct error *err);
+/* scan.c's: the rows that a cursor has returned last, in ascending order, if they begin at or before the key and end at or after it.
+ * Returns the time at which they were read, or 0. */
+hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, const struct data_row **out_rows,
+                        size_t *out_count);
 
 /* ---- free_locks.c ---- */
 

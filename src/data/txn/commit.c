@@ -331,6 +331,8 @@ static void build_prepare(struct commit *c, const struct piece *piece, struct ca
     else if (decider.table != to.table) header.flags |= TXN_FLAG_CROSS_TABLE;
     if (lists_intents(c)) header.flags |= TXN_FLAG_EXACT;
     if (has_sorted_pieces(c, p)) header.flags |= TXN_FLAG_SORTED;
+    if (has_sorted_pieces(c, p) && gate_has_feature(c->txn->data->gate, FEATURE_LARGE_CHANGES))
+        header.flags |= TXN_FLAG_STACKS;
     if (c->large && piece->items.n != 0) header.flags |= TXN_FLAG_BULK;
     if (c->txn->data->options.few_intents && commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_FEW_INTENTS;
     p->sent = true;

@@ -132,6 +132,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
     header.above = f->takes_snapshot ? s->token : f->above;
     header.flags |= (f->takes_snapshot ? TXN_FLAG_TAKES_SNAPSHOT : 0) | (f->follow != NULL ? TXN_FLAG_FOLLOWS : 0);
     if (f->unguarded) header.guard = 0;
+    if (f->scanned_at != 0) header.flags |= TXN_FLAG_SCANNED;
     if (f->uncertain) header.flags |= TXN_FLAG_UNCERTAIN;
     if (f->lock != LOCK_NONE && commit_confirms_locks(s->data)) header.flags |= TXN_FLAG_CONFIRMS;
     call_init(c, &to, f->lock != LOCK_NONE ? TXN_OP_LOCK : TXN_OP_READ, header);
@@ -146,7 +147,7 @@ static void build_call(struct data_session *s, const struct fetch *f, struct bat
         txn_waiter_put(&t->waiter, body);
         buf_put_varint(body, f->lock);
     }
-    buf_put_varint(body, f->read_ts);
+    buf_put_varint(body, f->scanned_at != 0 ? f->scanned_at : f->read_ts);
     buf_put_lp(body, f->keys[batch->first].key);
     batch->end = batch->first + 1;
     if (batch->end == f->count) return;
@@ -430,7 +431,7 @@ static enum status get_keys(struct data_session *s, struct get *g, const struct 
     if (st == ST_OK && g->flags & GET_AHEAD) st = lock_ahead(s, &g->fetch, err);
     if (st == ST_OK && g->fetch.read_ts != 0) followed_answer(s->txn, &g->fetch);
     if (st == ST_OK && g->confirms) locked_values_answer(s->txn, &g->fetch);
-    if (st == ST_OK) st = fetch_run(s, &g->fetch, err);
+    if (st == ST_OK) st = fetch_unless_scanned(s, &g->fetch, err);
     for (size_t i = 0; i < g->fetch.count && st == ST_OK; i++) st = take_fetched(s->txn, g, &g->fetch.keys[i], err);
     return st;
 }

@@ -589,6 +589,22 @@ enum status data_next(struct data_cursor *c, const struct data_row **out_rows, s
     return ST_OK;
 }
 
+hlc_t cursors_last_rows(const struct txn *t, uint32_t table, struct bytes key, const struct data_row **out_rows,
+                        size_t *out_count)
+{
+    for (struct link *k = list_first(&t->cursors); k != NULL; k = list_next(&t->cursors, k)) {
+        const struct data_cursor *c = CONTAINER_OF(k, struct data_cursor, in_txn);
+        const struct data_row *rows = BUF_ITEMS(c->rows, struct data_row);
+        size_t count = BUF_COUNT(c->rows, struct data_row);
+        if (c->table_id != table || count == 0 || c->flags & ~(unsigned)DATA_BEFORE_MARK) continue;
+        if (bytes_compare(key, rows[0].key) < 0 || bytes_compare(key, rows[count - 1].key) > 0) continue;
+        *out_rows = rows;
+        *out_count = count;
+        return c->snapshot;
+    }
+    return 0;
+}
+
 enum status txn_share_range(struct data_session *s, uint32_t table, struct data_range range, bool *out_shared,
                             struct error *err)
 {

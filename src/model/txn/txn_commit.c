@@ -105,7 +105,7 @@ static enum status prepare(struct txn_run *run, const struct txn_directory *d)
     record.intents = buf_view(intents);
     if (piece.guarded) record.flags |= TXN_FLAG_GUARDED;
     if (run->header.flags & TXN_FLAG_SORTED) {
-        record.flags |= run->header.flags & (TXN_FLAG_SORTED | TXN_FLAG_FEW_INTENTS);
+        record.flags |= run->header.flags & (TXN_FLAG_SORTED | TXN_FLAG_STACKS | TXN_FLAG_FEW_INTENTS);
         items = writes_among(run, items);
     }
     if (piece.writes || listed) /* a list goes with its piece */

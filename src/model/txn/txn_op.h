@@ -103,7 +103,10 @@ enum txn_flags {
     /* READ, SCAN, with FEATURE_SHORTER_READS: it names no time, and the number of its answer is a snapshot of the whole table. A
      * partition that can't vouch for that answers VERDICT_MOVED. */
     TXN_FLAG_TAKES_SNAPSHOT = 1 << 17,
-    TXN_FLAG_FOLLOWS = 1 << 18,     /* READ, SCAN: see txn_follow.h */
+    TXN_FLAG_FOLLOWS = 1 << 18, /* READ, SCAN: see txn_follow.h */
+    /* LOCK, with FEATURE_LARGE_CHANGES: read_ts is when a scan has found all the keys. If the history shows that none has changed since,
+     * each is answered as found, with the version 0 and no value. Otherwise it is a LOCK without a read_ts. */
+    TXN_FLAG_SCANNED = 1 << 19,
     TXN_FLAG_FREES_SPACE = 1 << 30, /* PREPARE, COMMIT, with FEATURE_FULL_DISKS: see data_set_frees_space */
 };
 

@@ -267,6 +267,26 @@ static enum status read_many_keys(struct txn_run *run, size_t count, hlc_t read_
     return st;
 }
 
+/* Answers nothing if a key may have changed. */
+static enum status confirm_scanned_keys(struct txn_run *run, size_t count, hlc_t scanned_at)
+{
+    struct reader keys = run->kv.body;
+    struct bytes first = reader_lp(&keys), last = first;
+    bool unchanged;
+    for (size_t i = 1; i < count; i++) {
+        struct bytes key = reader_lp(&keys);
+        if (bytes_compare(key, last) < 0) return txn_malformed(run);
+        last = key;
+    }
+    enum status st = txn_probe_keys(run, first, last, count, scanned_at, &unchanged);
+    for (size_t i = 0; (unchanged || MUTATION("scanned_rows_not_probed")) && i < count; i++) {
+        buf_put_u8(&run->rest, true);
+        buf_put_varint(&run->rest, 0);
+        buf_put_lp(&run->rest, BYTES_LIT(""));
+    }
+    return st;
+}
+
 enum status txn_op_read(struct txn_run *run)
 {
     struct reader *body = &run->kv.body;
@@ -300,6 +320,11 @@ enum status txn_op_read(struct txn_run *run)
     if (many && locking && !on_worker) return ST_TOO_LARGE;
     run->number = ts;
     run->kv.now_ms = hlc_ms(ts);
+    if (locking && run->header.flags & TXN_FLAG_SCANNED) {
+        st = confirm_scanned_keys(run, count, read_ts);
+        if (!txn_going(run, st) || run->rest.n != 0) return st;
+        read_ts = 0;
+    }
     return (many && on_worker ? read_many_keys : read_keys)(run, count, read_ts, locking);
 }
 

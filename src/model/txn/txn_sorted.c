@@ -11,8 +11,8 @@
  * - PREPARE does not read keys that were read under a lock. It looks for history that is newer than the locks, and
  *   reads them only if there is some. Nor does it read keys that are only written, such as most index entries.
  * - RESOLVE packs the old values into blocks of up to 256 keys, each one row (model/view/history_blocks.h). Readers of
- *   the past get them merged with ordinary history. Blocks do not overlap, so one seek finds a key's block. Where an
- *   earlier block is in the way, the piece writes ordinary history.
+ *   the past get them merged with ordinary history. A block among the keys of an earlier one is stacked on that, so
+ *   one seek finds all blocks of a key. Where the stack is full, the piece writes ordinary history.
  * - RESOLVE deletes 1,024 or more neighbouring keys with one range tombstone, so later scans do not step over them.
  * - The client of a commit that mostly deletes waits for the last piece, so that its next read does not. */
 #include "model/txn/txn_sorted.h"
@@ -29,6 +29,7 @@
 #define OLD_BYTES_MAX (4u << 20) /* of values that one op replaces */
 #define FIRST_LOG_ROW (1u << 31) /* the items that take the ordinary way number theirs from 0 */
 #define RUN_MIN       1024u /* fewer deleted neighbours are not worth a range tombstone, which every read pays for */
+#define KEYS_A_STACK  16u   /* a piece with fewer would read more of the earlier blocks than it saves */
 #define RUN_MIN_FEW   2u    /* with TXN_FLAG_FEW_INTENTS */
 
 /* ---- validating ---- */
@@ -54,30 +55,39 @@ static bool probe_row(void *ctx, struct bytes row, struct bytes value)
     return p->unchanged;
 }
 
-enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_unchanged)
+enum status txn_probe_keys(struct txn_run *run, struct bytes first, struct bytes last, size_t count, hlc_t since,
+                           bool *out_unchanged)
 {
     struct op_view *view = run->kv.view;
-    struct probe p = {.since = UINT64_MAX, .unchanged = true};
+    struct probe p = {since, count, .unchanged = true};
+    *out_unchanged = false;
+    if (count == 0 || view->by.kind != ORDERED || !txn_has_history(view, since)) return ST_OK;
+    struct buf *first_row = kv_temp(&run->kv), *last_row = kv_temp(&run->kv);
+    struct buf *lo = kv_temp(&run->kv), *hi = kv_temp(&run->kv);
+    row_head(first_row, view->table, view->by, first);
+    row_head(last_row, view->table, view->by, last);
+    history_rows_between(buf_view(first_row), buf_view(last_row), lo, hi); /* which goes to the end of the last unit */
+    enum status st = history_scan(view, buf_view(lo), buf_view(hi), since, probe_row, &p);
+    *out_unchanged = st == ST_OK && p.unchanged;
+    return st;
+}
+
+enum status txn_sorted_probe(struct txn_run *run, struct bytes items, bool *out_unchanged)
+{
+    hlc_t since = UINT64_MAX;
+    size_t count = 0;
     struct bytes first = {0}, last = {0};
     struct txn_item item;
     struct txn_held held;
     *out_unchanged = false;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
         if (!read_under_lock(&item, &held)) continue;
-        if (p.rows_left++ == 0) first = item.key;
+        if (count++ == 0) first = item.key;
         else if (bytes_compare(item.key, last) < 0) return ST_OK;
         last = item.key;
-        p.since = MIN(p.since, held.since);
+        since = MIN(since, held.since);
     }
-    if (p.rows_left == 0 || view->by.kind != ORDERED || !txn_has_history(view, p.since)) return ST_OK;
-    struct buf *first_row = kv_temp(&run->kv), *last_row = kv_temp(&run->kv);
-    struct buf *lo = kv_temp(&run->kv), *hi = kv_temp(&run->kv);
-    row_head(first_row, view->table, view->by, first);
-    row_head(last_row, view->table, view->by, last);
-    history_rows_between(buf_view(first_row), buf_view(last_row), lo, hi); /* which goes to the end of the last unit */
-    enum status st = history_scan(view, buf_view(lo), buf_view(hi), p.since, probe_row, &p);
-    *out_unchanged = st == ST_OK && p.unchanged;
-    return st;
+    return txn_probe_keys(run, first, last, count, since, out_unchanged);
 }
 
 /* ---- writing ---- */
@@ -147,12 +157,13 @@ static enum status write_item(struct writing *w, const struct txn_item *item, si
     return ST_OK;
 }
 
-static enum status write_items(struct writing *w, struct bytes *items, size_t count)
+static enum status write_items(struct writing *w, struct bytes *items, size_t count, uint32_t flags)
 {
     struct reader in = reader_of(*items);
     struct txn_item item;
+    size_t stacks_max = flags & TXN_FLAG_STACKS ? 4 + count / KEYS_A_STACK : 0;
     enum status st = block_writer_begin(&w->history, w->view, heads_view_row(&w->heads, 0),
-                                        heads_view_row(&w->heads, count - 1), w->commit_ts);
+                                        heads_view_row(&w->heads, count - 1), w->commit_ts, stacks_max);
     if (st == ST_OK) st = heads_view_load(&w->heads);
     for (size_t i = 0; st == ST_OK && w->old_bytes < OLD_BYTES_MAX && txn_item_get(&in, &item);)
         if (txn_item_writes(item.kind)) st = write_item(w, &item, i++);
@@ -187,7 +198,7 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
     if (count != 0 && ascends && view->keep_history && view->by.kind == ORDERED) {
         if (view->mark != NULL) row_prefix(w.mark, view->table, view->mark, SPACE_HEAD);
         if (version_log_is_on(view)) w.log = (struct version_writer){view, commit_ts, FIRST_LOG_ROW};
-        st = write_items(&w, items, count);
+        st = write_items(&w, items, count, flags);
     } else {
         buf_put_bytes(w.others, *items);
         *items = BYTES_LIT("");

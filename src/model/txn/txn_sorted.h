@@ -10,7 +10,11 @@
 
 /* One of enum txn_flags. PREPARE and records: the table is ordered, has only strings (model/view/history_blocks.h), and the writes
  * are left out of the change feed. ERASE_HISTORY, with nothing after the header: unpacks the block at the mark of a split. */
-enum { TXN_FLAG_SORTED = 1 << 27 };
+enum {
+    TXN_FLAG_SORTED = 1 << 27,
+    TXN_FLAG_STACKS =
+        1 << 26, /* beside that, with FEATURE_LARGE_CHANGES: its blocks of history may join earlier ones */
+};
 
 struct txn_run;
 /* Whether the history shows that all keys that a piece has read under a lock are unchanged. False says nothing. */

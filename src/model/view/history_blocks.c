@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/view/history_blocks.h"
 
+#include "base/buf_array.h"
 #include "base/mutation.h"
 #include "store/rows/history.h"
 
@@ -56,54 +57,117 @@ static enum status scan_blocks_from(struct op_view *view, struct bytes row,
     return st;
 }
 
+/* The key of a block's row, without its incarnation and time. All blocks of a stack have the same. */
+static struct bytes stack_key_of(struct bytes row) { return bytes_of(row.p, row.n - 8 - STAMP); }
+
 /* ---- writing ---- */
 
-static bool check_room(void *ctx, struct bytes row, struct bytes value)
+struct stack {
+    struct buf first, end; /* history rows without a time: the lowest key of its blocks, and the key of their rows */
+    unsigned depth;
+    bool is_closed; /* this commit adds no block to it, or no further one */
+};
+
+struct survey {
+    struct block_writer *writer;
+    size_t stacks_max;
+    struct buf last, first, end; /* the writer's last key; those of the row at hand */
+};
+
+static struct stack *stack_at(const struct block_writer *w, size_t i)
 {
-    struct block_writer *w = ctx;
-    struct bytes first = is_block(row) ? first_row_of(value) : bytes_of(row.p, row_unit_end(row));
-    set_row(&w->key, first.n >= HISTORY_KEY_MIN ? first : bytes_of(row.p, HISTORY_KEY_MIN), SPACE_HISTORY);
-    w->packs = bytes_compare(buf_view(&w->last), buf_view(&w->key)) < 0 || MUTATION("history_blocks_overlap");
-    return false;
+    return i < BUF_COUNT(w->stacks, struct stack) ? &BUF_ITEMS(w->stacks, struct stack)[i] : NULL;
+}
+
+/* Goes on to the end of the first stack that ends at or after the writer's last key. */
+static bool note_stack(void *ctx, struct bytes row, struct bytes value)
+{
+    struct survey *s = ctx;
+    struct block_writer *w = s->writer;
+    size_t count = BUF_COUNT(w->stacks, struct stack);
+    struct stack *stack = count != 0 ? stack_at(w, count - 1) : NULL;
+    struct bytes end = bytes_of(row.p, row_unit_end(row)), first = is_block(row) ? first_row_of(value) : end;
+    set_row(&s->first, first.n >= HISTORY_KEY_MIN ? first : bytes_of(row.p, HISTORY_KEY_MIN), SPACE_HISTORY);
+    set_row(&s->end, end.n >= HISTORY_KEY_MIN ? end : row, SPACE_HISTORY);
+    bool is_another = stack == NULL || !bytes_equal(buf_view(&stack->end), buf_view(&s->end));
+    if (is_another && stack != NULL && bytes_compare(buf_view(&stack->end), buf_view(&s->last)) >= 0) return false;
+    if (is_another) {
+        buf_put(&w->stacks, &(struct stack){0}, sizeof *stack);
+        stack = stack_at(w, count++);
+        set_row(&stack->end, buf_view(&s->end), SPACE_HISTORY);
+    }
+    if (is_another || bytes_compare(buf_view(&s->first), buf_view(&stack->first)) < 0)
+        set_row(&stack->first, buf_view(&s->first), SPACE_HISTORY);
+    /* Another piece of the same commit may have added a block, whose row a second one would replace. */
+    stack->is_closed = ++stack->depth >= HISTORY_STACK_MAX || stack->is_closed || !is_block(row) ||
+                       stamp_of(row) == w->superseded;
+    bool is_in_the_way = bytes_compare(buf_view(&stack->first), buf_view(&s->last)) <= 0;
+    w->packs = !is_in_the_way || (count <= s->stacks_max && is_block(row));
+    return w->packs && is_block(row);
 }
 
 enum status block_writer_begin(struct block_writer *w, struct op_view *view, struct bytes first, struct bytes last,
-                               hlc_t superseded)
+                               hlc_t superseded, size_t stacks_max)
 {
     ASSERT(is_ordered(first, SPACE_HEAD) && bytes_compare(first, last) <= 0);
+    struct survey survey = {w, stacks_max};
     *w = (struct block_writer){.view = view, .superseded = superseded, .packs = true};
-    if (view->mark != NULL) row_prefix(&w->mark, view->table, view->mark, SPACE_HEAD);
-    set_row(&w->last, last, SPACE_HISTORY);
-    enum status st = scan_blocks_from(view, first, check_room, w); /* invariant 1 */
-    buf_clear(&w->last);
+    if (view->mark != NULL) row_prefix(&w->mark, view->table, view->mark, SPACE_HISTORY);
+    set_row(&survey.last, last, SPACE_HISTORY);
+    enum status st = ST_OK;
+    if (!MUTATION("history_blocks_overlap")) st = scan_blocks_from(view, first, note_stack, &survey); /* invariant 1 */
+    buf_deinit(&survey.last);
+    buf_deinit(&survey.first);
+    buf_deinit(&survey.end);
     return st;
 }
 
 static void close_block(struct block_writer *w)
 {
+    struct stack *stack = w->in_stack ? stack_at(w, w->next_stack) : NULL;
+    struct buf row = {0};
     if (w->count == 0) return;
-    set_row(&w->key, buf_view(&w->last), SPACE_ELEMENT_HISTORY);
-    buf_put_be64(&w->key, 0);
-    buf_put_be64(&w->key, w->superseded);
-    w->view->put(w->view->ctx, buf_view(&w->key), buf_view(&w->value));
+    set_row(&row, buf_view(stack != NULL ? &stack->end : &w->last), SPACE_ELEMENT_HISTORY);
+    buf_put_be64(&row, 0);
+    buf_put_be64(&row, w->superseded);
+    w->view->put(w->view->ctx, buf_view(&row), buf_view(&w->value));
+    if (stack != NULL) stack->is_closed = true;
+    buf_deinit(&row);
     buf_clear(&w->last);
     buf_clear(&w->value);
     w->count = 0;
+    w->in_stack = false;
+}
+
+/* Closes the open block if it can't take the key. Returns false if no block can. */
+static bool make_room(struct block_writer *w, struct bytes key, size_t value_bytes)
+{
+    struct stack *stack;
+    if (w->mark.n != 0 && bytes_compare(key, buf_view(&w->mark)) >= 0) { /* invariant 2 */
+        close_block(w);
+        buf_clear(&w->mark);
+    }
+    for (; (stack = stack_at(w, w->next_stack)) != NULL && bytes_compare(key, buf_view(&stack->end)) > 0;
+         w->next_stack++)
+        close_block(w);
+    /* A stack gets one block of each commit, so that block may be larger than others. */
+    unsigned times = w->in_stack ? 2 : 1;
+    if (w->count == times * BLOCK_ROWS || w->value.n + value_bytes > (size_t)times * BLOCK_BYTES) close_block(w);
+    if (stack == NULL || bytes_compare(key, buf_view(&stack->first)) < 0) return true;
+    bool crosses_mark = w->mark.n != 0 && bytes_compare(buf_view(&stack->end), buf_view(&w->mark)) >= 0;
+    if (stack->is_closed || crosses_mark) close_block(w);
+    else w->in_stack = true;
+    return w->in_stack;
 }
 
 void block_writer_add(struct block_writer *w, struct bytes head_row, struct bytes old_value)
 {
-    if (w->mark.n != 0 && bytes_compare(head_row, buf_view(&w->mark)) >= 0) { /* invariant 2 */
-        close_block(w);
-        buf_clear(&w->mark);
-    }
-    if (w->count == BLOCK_ROWS || w->value.n + old_value.n > BLOCK_BYTES) close_block(w);
     set_row(&w->key, head_row, SPACE_HISTORY);
-    if (!w->packs) {
+    if (!w->packs || !make_room(w, buf_view(&w->key), old_value.n)) {
         buf_put_be64(&w->key, w->superseded);
-        buf_clear(&w->value);
         history_value(&w->value, true, old_value);
         w->view->put(w->view->ctx, buf_view(&w->key), buf_view(&w->value));
+        buf_clear(&w->value);
         return;
     }
     size_t shared = 0;
@@ -121,6 +185,11 @@ void block_writer_add(struct block_writer *w, struct bytes head_row, struct byte
 void block_writer_end(struct block_writer *w)
 {
     close_block(w);
+    for (size_t i = 0; stack_at(w, i) != NULL; i++) {
+        buf_deinit(&stack_at(w, i)->first);
+        buf_deinit(&stack_at(w, i)->end);
+    }
+    buf_deinit(&w->stacks);
     buf_deinit(&w->mark);
     buf_deinit(&w->last);
     buf_deinit(&w->key);
@@ -171,7 +240,11 @@ static void block_reader_deinit(struct block_reader *b)
 }
 
 struct merge {
-    struct block_reader block;
+    struct block_reader blocks[HISTORY_STACK_MAX]; /* those of one stack that may have wanted rows */
+    size_t count;
+    struct buf end;  /* the key of the last stack that was met, as a history row */
+    struct buf key;  /* likewise, of the row at hand */
+    bool is_passing; /* that stack has been read already */
     struct bytes hi;
     hlc_t after;
     bool (*each)(void *ctx, struct bytes row, struct bytes value);
@@ -179,19 +252,37 @@ struct merge {
     bool stopped;
 };
 
-static bool open_next_block(void *ctx, struct bytes row, struct bytes value)
+static bool open_next_stack(void *ctx, struct bytes row, struct bytes value)
 {
     struct merge *m = ctx;
-    if (!is_block(row) || bytes_compare(first_row_of(value), m->hi) >= 0) return false;
-    if (stamp_of(row) <= m->after || bytes_compare(row, buf_view(&m->block.block_row)) <= 0) return true;
-    block_open(&m->block, row, value);
-    return false;
+    if (!is_block(row)) return false;
+    set_row(&m->key, stack_key_of(row), SPACE_HISTORY);
+    int order = bytes_compare(buf_view(&m->key), buf_view(&m->end));
+    if (order < 0 || (order == 0 && m->is_passing)) return true;
+    if (order > 0) {
+        /* By invariant 1, the blocks of this stack begin after the end of the one before. */
+        if (m->count != 0 || (m->end.n != 0 && bytes_compare(buf_view(&m->end), m->hi) >= 0)) return false;
+        set_row(&m->end, buf_view(&m->key), SPACE_HISTORY);
+        m->is_passing = false;
+    }
+    bool is_wanted = stamp_of(row) > m->after && bytes_compare(first_row_of(value), m->hi) < 0;
+    if (is_wanted && m->count != 0 && MUTATION("history_stack_read_in_part")) return false;
+    if (is_wanted) block_open(&m->blocks[m->count++], row, value);
+    return m->count < HISTORY_STACK_MAX;
+}
+
+static struct block_reader *lowest_below(struct merge *m, struct bytes end)
+{
+    struct block_reader *lowest = NULL;
+    for (struct block_reader *b = m->blocks; b < m->blocks + m->count; b++)
+        if (b->row.n != 0 && bytes_compare(buf_view(&b->row), lowest != NULL ? buf_view(&lowest->row) : end) < 0)
+            lowest = b;
+    return lowest;
 }
 
 static void give_packed_below(struct merge *m, struct bytes end)
 {
-    struct block_reader *b = &m->block;
-    for (; !m->stopped && b->row.n != 0 && bytes_compare(buf_view(&b->row), end) < 0; block_next(b))
+    for (struct block_reader *b; !m->stopped && (b = lowest_below(m, end)) != NULL; block_next(b))
         m->stopped = !m->each(m->ctx, buf_view(&b->row), b->value);
 }
 
@@ -203,39 +294,45 @@ static bool give_merged(void *ctx, struct bytes row, struct bytes value)
     return !m->stopped;
 }
 
-/* A scan's callback must not call the view, so this takes turns: one block, then the ordinary rows up to that block's end. */
+/* Gives the rows from `at` up to the end of the stack that is open, or up to hi if none is, and moves `at` there. */
+static enum status give_through_stack(struct op_view *view, struct merge *m, struct buf *at)
+{
+    enum status st = ST_OK;
+    for (struct block_reader *b = m->blocks; b < m->blocks + m->count; b++)
+        while (b->row.n != 0 && bytes_compare(buf_view(&b->row), buf_view(at)) < 0) block_next(b);
+    buf_clear(&m->key);
+    buf_put_bytes(&m->key, buf_view(&m->end));
+    buf_put_be64(&m->key, UINT64_MAX);
+    struct bytes to = m->count != 0 && bytes_compare(buf_view(&m->key), m->hi) < 0 ? buf_view(&m->key) : m->hi;
+    if (bytes_compare(to, buf_view(at)) > 0) {
+        st = view->scan(view->ctx, buf_view(at), to, false, give_merged, m);
+        if (st == ST_OK) give_packed_below(m, to);
+        buf_clear(at);
+        buf_put_bytes(at, to);
+    }
+    for (; m->count != 0; buf_clear(&m->blocks[m->count].row))
+        if (m->blocks[--m->count].in.failed && st == ST_OK) st = ST_CORRUPT;
+    m->is_passing = true;
+    return st;
+}
+
+/* A scan's callback must not call the view, so this takes turns: one stack, then the ordinary rows up to that stack's end. */
 enum status history_scan(struct op_view *view, struct bytes lo, struct bytes hi, hlc_t after,
                          bool (*each)(void *ctx, struct bytes row, struct bytes value), void *ctx)
 {
     if (!is_ordered(lo, SPACE_HISTORY)) return view->scan(view->ctx, lo, hi, false, each, ctx);
     struct merge m = {.hi = hi, .after = after, .each = each, .ctx = ctx};
-    struct block_reader *b = &m.block;
-    struct buf at = {0}, end = {0};
+    struct buf at = {0};
     enum status st = ST_OK;
     buf_put_bytes(&at, lo);
     while (st == ST_OK && !m.stopped && bytes_compare(buf_view(&at), hi) < 0) {
-        st = scan_blocks_from(view, buf_view(&at), open_next_block, &m);
-        if (st != ST_OK) break;
-        while (b->row.n != 0 && bytes_compare(buf_view(&b->row), buf_view(&at)) < 0) block_next(b);
-        bool has_block = b->block.n != 0;
-        if (has_block) {
-            set_row(&end, bytes_of(b->block_row.p, b->block_row.n - 8 - STAMP), SPACE_HISTORY);
-            buf_put_be64(&end, UINT64_MAX);
-        }
-        struct bytes to = has_block && bytes_compare(buf_view(&end), hi) < 0 ? buf_view(&end) : hi;
-        if (bytes_compare(to, buf_view(&at)) > 0) {
-            st = view->scan(view->ctx, buf_view(&at), to, false, give_merged, &m);
-            if (st == ST_OK) give_packed_below(&m, to);
-            buf_clear(&at);
-            buf_put_bytes(&at, to);
-        }
-        if (st == ST_OK && b->in.failed) st = ST_CORRUPT;
-        buf_clear(&b->block);
-        buf_clear(&b->row);
+        st = scan_blocks_from(view, buf_view(&at), open_next_stack, &m);
+        if (st == ST_OK) st = give_through_stack(view, &m, &at);
     }
-    block_reader_deinit(b);
+    for (size_t i = 0; i < ARRAY_COUNT(m.blocks); i++) block_reader_deinit(&m.blocks[i]);
+    buf_deinit(&m.end);
+    buf_deinit(&m.key);
     buf_deinit(&at);
-    buf_deinit(&end);
     return st;
 }
 
@@ -272,13 +369,14 @@ bool history_block_spans(struct bytes row, struct bytes value, const struct poin
 struct unpacking {
     const struct point *mark;
     struct block_reader block;
+    unsigned passed;
 };
 
 static bool open_if_spans(void *ctx, struct bytes row, struct bytes value)
 {
     struct unpacking *u = ctx;
     if (history_block_spans(row, value, u->mark)) block_open(&u->block, row, value);
-    return false;
+    return u->block.block.n == 0 && ++u->passed < HISTORY_STACK_MAX;
 }
 
 enum status history_blocks_unpack_at_mark(struct op_view *view)

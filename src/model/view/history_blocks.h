@@ -7,8 +7,10 @@
  *             or checks history does the same with blocks.
  * Value:      1 u8, then for each history row, ascending and without its time: how many bytes it shares with the one before
  *             (varint), its other bytes (lp), its value (lp).
- * Invariants: 1. No other row of that space lies between a block's first key and its last, so one seek finds the only block that
- *                can have a key. The writer checks that. Later it holds because blocks are written only in tables whose values
+ * Stacks:     with FEATURE_LARGE_CHANGES, a block whose keys lie among those of an earlier one takes that one's key in place of
+ *             its own last key. The blocks of one key are a *stack*: neighbouring rows, which readers merge.
+ * Invariants: 1. No other row of that space lies between a block's first key and the key of its row, so one seek finds the only
+ *                stack that can have a key. The writer checks that. Later it holds because blocks are written only in tables whose values
  *                are all strings that are replaced whole, which leave no history of elements.
  *             2. A block lies in one partition: none is written across a split's mark, and the leader has one that was there
  *                before unpacked (replica/reshape/split.c).
@@ -18,17 +20,23 @@
 
 #include "model/op.h"
 
+#define HISTORY_STACK_MAX 8u /* blocks */
+
 struct block_writer {
     struct op_view *view;
     hlc_t superseded;
-    bool packs;      /* otherwise it writes ordinary history rows */
-    unsigned count;  /* of rows in `value` */
-    struct buf mark; /* the head row at which a split begins, until the writer has passed it */
+    bool packs;        /* otherwise it writes ordinary history rows */
+    struct buf stacks; /* the earlier ones among its keys, ascending */
+    size_t next_stack; /* the first that does not end before the last key */
+    bool in_stack;     /* the open block has a key in that one */
+    unsigned count;    /* of rows in `value` */
+    struct buf mark;   /* the head row at which a split begins, until the writer has passed it */
     struct buf last, key, value;
 };
-/* For head rows from `first` to `last` of an ordered table. Call block_writer_end whatever it returns. */
+/* For head rows from `first` to `last` of an ordered table. If more than `stacks_max` stacks lie there, it writes ordinary history.
+ * Call block_writer_end whatever it returns. */
 enum status block_writer_begin(struct block_writer *w, struct op_view *view, struct bytes first, struct bytes last,
-                               hlc_t superseded);
+                               hlc_t superseded, size_t stacks_max);
 /* The rows must ascend, and their keys must be shorter than POINT_UNIT_MAX. */
 void block_writer_add(struct block_writer *w, struct bytes head_row, struct bytes old_value);
 void block_writer_end(struct block_writer *w);
@@ -39,9 +47,9 @@ enum status history_scan(struct op_view *view, struct bytes lo, struct bytes hi,
 /* Raises `start`, a head row below `hi`, so that at most two blocks have keys between the two. */
 enum status history_blocks_narrow(struct op_view *view, struct buf *start, struct bytes hi);
 
-/* Replaces the block that has keys on both sides of view->mark, if there is one, by ordinary history rows. */
+/* Replaces a block that reaches across view->mark, if there is one, by ordinary history rows. */
 enum status history_blocks_unpack_at_mark(struct op_view *view);
-/* Given the first row of SPACE_ELEMENT_HISTORY at or above a point: whether it is a block that begins below the point. */
+/* Given one of the first HISTORY_STACK_MAX rows of SPACE_ELEMENT_HISTORY at or above a point: whether it is a block that begins below the point. */
 bool history_block_spans(struct bytes row, struct bytes value, const struct point *at);
 
 #endif

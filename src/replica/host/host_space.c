@@ -46,8 +46,11 @@ static void measure(struct host *h, const struct log_stats *log, uint64_t now_ns
     struct host_space *space = &h->space;
     uint64_t elapsed_ms = MAX(now_ns - space->measured_ns, MEASURE_NS) / NS_PER_MS,
              fades_ms = RATE_FADES_NS / NS_PER_MS;
-    uint64_t faded = space->log_rate - space->log_rate * MIN(elapsed_ms, fades_ms) / fades_ms;
-    space->log_rate = MAX(faded, (log->synced_bytes - space->logged_bytes) * 1000 / elapsed_ms);
+    uint64_t faded = space->write_rate - space->write_rate * MIN(elapsed_ms, fades_ms) / fades_ms;
+    /* The entries that resolve a large commit are tiny, and write many rows. */
+    uint64_t written_bytes = MAX(log->synced_bytes - space->logged_bytes, space->flushed_bytes);
+    space->write_rate = MAX(faded, written_bytes * 1000 / elapsed_ms);
+    space->flushed_bytes = 0;
     space->logged_bytes = log->synced_bytes;
     space->measured_ns = now_ns;
     space->has_ingested = false;
@@ -64,7 +67,7 @@ static void resize(struct host *h)
     struct host_space *space = &h->space;
     uint64_t share = log_free_bytes(h->log) / h->options.disk->stores;
     uint64_t by_use = power_of_two_below(
-        2 * MAX(MAX(space->engine_bytes / SCALES_OF_DATA, space->log_rate), SCALE_USUAL_MIN) - 1);
+        2 * MAX(MAX(space->engine_bytes / SCALES_OF_DATA, space->write_rate), SCALE_USUAL_MIN) - 1);
     uint64_t scale = MIN(by_use, power_of_two_below(MAX(share / SCALES_OF_A_DISK, SCALE_MIN)));
     space->flush_bytes = MIN(h->limits.flush_bytes, scale);
     space->keep_bytes = MIN(MIN(h->limits.keep_entries_bytes, h->limits.log.bytes_max / 4), MAX(share / 2, SCALE_MIN));
@@ -120,7 +123,7 @@ void space_tick(struct host *h, uint64_t now_ns)
     h->options.disk->free_bytes = log_free_bytes(h->log);
     bool is_due = space->measured_ns == 0 || space->has_ingested ||
                   now_ns >= space->measured_ns + (disk_is_short(h->options.disk) ? MEASURE_NS : MEASURE_RARELY_NS) ||
-                  log.synced_bytes - space->logged_bytes > space->log_rate + SCALE_USUAL_MIN;
+                  log.synced_bytes - space->logged_bytes > space->write_rate + SCALE_USUAL_MIN;
     if (is_due) measure(h, &log, now_ns);
     resize(h);
     publish(&h->options.disk->owed_bytes, &space->owed_bytes, owed_bytes(h, &log));

@@ -48,7 +48,9 @@ struct host_space {
     struct engine_stats engine;        /* as of measured_ns */
     uint64_t measured_ns;
     bool has_ingested;                /* a snapshot since then, so a compaction may no longer fit */
-    uint64_t logged_bytes, log_rate;  /* until then; the recent peak, in bytes a second */
+    uint64_t logged_bytes;            /* until then */
+    uint64_t flushed_bytes;           /* since then */
+    uint64_t write_rate;              /* the recent peak of either, in bytes a second */
     uint64_t flush_bytes, keep_bytes; /* host_limits.flush_bytes and keep_entries_bytes, or less */
     uint64_t unflushed_log_bytes;     /* of entries since the last flush, at which the next is due */
     uint64_t full_since_ns, recovers_until_ns;

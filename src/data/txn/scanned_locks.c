@@ -1,0 +1,61 @@
+/* scanned_locks.c - locks many keys that a scan has just returned, without reading them a second time.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A large UPDATE or DELETE scans a snapshot, and then locks the rows that it wants, which gives their newest values. Mostly those are
+ * the scanned ones. The leader can tell so from the history of the range, once it has granted the locks and waited for prepared commits:
+ * whatever has replaced or deleted a key since the scan has left a history row (model/txn/txn_sorted.c). */
+#include <stdlib.h>
+
+#include "data/data_internal.h"
+
+struct scanned {
+    const struct data_row *rows;
+    size_t count;
+};
+
+static int compare_with_row(const void *key, const void *row)
+{
+    return bytes_compare(*(const struct bytes *)key, ((const struct data_row *)row)->key);
+}
+
+static const struct data_row *find_row(struct scanned scanned, struct bytes key)
+{
+    const struct data_row *row = bsearch(&key, scanned.rows, scanned.count, sizeof *row, compare_with_row);
+    return row != NULL && row->version != DATA_OWN_VERSION ? row : NULL;
+}
+
+/* A few keys are found sooner than the history is probed. */
+static bool is_worth_a_probe(const struct data_session *s, const struct fetch *f)
+{
+    size_t keys_min = s->data->options.piece_items / 32; /* the simulator has small pieces */
+    return f->lock != LOCK_NONE && f->count > keys_min && f->flags == 0 && f->read_ts == 0 && !f->skip_locked &&
+           f->table->internal && !f->table->global && s->txn->options.isolation == TXN_READ_COMMITTED &&
+           s->level.kind == LEVEL_STRONG && gate_has_feature(s->data->gate, FEATURE_LARGE_CHANGES);
+}
+
+static bool is_as_scanned(const struct fetched *key) { return key->value.found && key->value.version == 0; }
+
+static void take_scanned_values(const struct fetch *f, struct scanned scanned)
+{
+    struct buf values = {0};
+    for (struct fetched *key = f->keys; key < f->keys + f->count; key++)
+        if (is_as_scanned(key)) buf_put_bytes(&values, (key->value.value = find_row(scanned, key->key)->value));
+    struct reader copies = reader_of(buf_view(&values)); /* they must outlast the cursor */
+    for (struct fetched *key = f->keys; key < f->keys + f->count; key++)
+        if (is_as_scanned(key))
+            key->value = (struct txn_value){true, find_row(scanned, key->key)->version,
+                                            reader_bytes(&copies, key->value.value.n)};
+    results_keep(f->results, &values);
+}
+
+enum status fetch_unless_scanned(struct data_session *s, struct fetch *f, struct error *err)
+{
+    struct scanned scanned = {0};
+    if (is_worth_a_probe(s, f))
+        f->scanned_at = cursors_last_rows(s->txn, f->table->id, f->keys[0].key, &scanned.rows, &scanned.count);
+    for (size_t i = 0; f->scanned_at != 0 && i < f->count; i++)
+        if (find_row(scanned, f->keys[i].key) == NULL) f->scanned_at = 0;
+    enum status st = fetch_run(s, f, err);
+    if (st == ST_OK && f->scanned_at != 0) take_scanned_values(f, scanned);
+    return st;
+}
