@@ -534,7 +534,7 @@ void replica_info(const struct replica *r, struct replica_info *out)
                                  .plan_epoch = r->plan_epoch,
                                  .gained = r->gained,
                                  .closed_for = r->into,
-                                 .plan_durable = r->split_index == 0,
+                                 .plan_durable = r->split_index == 0 || r->only_marked,
                                  .stopped = r->stopped,
                                  .stopped_text = r->stop != NULL ? r->stop->text : NULL,
                                  .fenced = r->fenced,

@@ -29,6 +29,7 @@
 #define WRITERS_BYTES_MIN        4096 /* written since the last batch of history: then the next one follows at once */
 #define HISTORY_REST             20   /* times as long as a round's looks took */
 #define HISTORY_REST_MAX_NS      (10 * NS_PER_S)
+#define HISTORY_A_REST           256 /* times as long as the rest after a batch that has found nothing */
 #define PIN_AGAIN_NS             (3 * NS_PER_S)
 #define PRESSED_RETENTION_MS     5000u /* the least snapshot-history: readers have pinned their snapshots by then */
 
@@ -257,7 +258,9 @@ static bool raise_watermark(struct replica *r)
  * millions, so a worker reads the batches, and the sweep rests after a round in proportion to the time that it took.
  *
  * When heavy writes end, a whole retention of history is still to be dropped, and what the sweep fell behind by. That work has no
- * writers to keep up with, so it rests between batches while the store has clients. */
+ * writers to keep up with, so it rests between batches while the store has clients.
+ *
+ * A batch that finds nothing is followed by a rest that grows with the length of the history, which can then be a little longer. */
 
 static void sweep_again_after(struct replica *r, uint64_t pause_ns)
 {
@@ -334,6 +337,12 @@ static void drop_history(struct replica *r, struct bytes result)
         /* The sweeps may end here, and the wait for pins has to be a recent one. */
         if (r->sweep_at != NULL && !erase_waits(r)) r->sweep_at->watermark_leaps_ns = 0;
     }
+    if (list.count == 0 && qs->history_seen != 0) {
+        uint64_t now_ms = clock_guard_wall_ms(r->host->options.clock);
+        uint64_t length_ms = now_ms - MIN(now_ms, hlc_ms(r->counters.watermark));
+        qs->history_rest_until_ns = host_now(r->host) +
+                                    MIN(length_ms / HISTORY_A_REST, HISTORY_REST_MAX_NS / NS_PER_MS) * NS_PER_MS;
+    }
     if (list.count == 0 || (list.count == (uint64_t)seen.number && erase_history(r, list.count, in))) return;
     struct buf rows = {0};
     buf_put_varint(&rows, list.count);
@@ -351,7 +360,8 @@ static void history_found_on_disk(struct replica_request *q, enum status st, boo
     if (st == ST_OK) drop_history(r, result);
     qs->history_spent_ns += now - qs->history_asked_ns;
     if (st == ST_OK && qs->history_at.n == 0)
-        qs->history_rest_until_ns = now + MIN(HISTORY_REST * qs->history_spent_ns, HISTORY_REST_MAX_NS);
+        qs->history_rest_until_ns = MAX(qs->history_rest_until_ns,
+                                        now + MIN(HISTORY_REST * qs->history_spent_ns, HISTORY_REST_MAX_NS));
     r->jobs--;
     proposed(q, st, maybe, result);
 }
@@ -362,8 +372,8 @@ static bool sweep_history(struct replica *r)
     struct queues *qs = queues(r);
     struct buf body = {0};
     qs->history_asked_ns = host_now(r->host);
+    if (qs->history_asked_ns < qs->history_rest_until_ns && !is_pressed(r)) return false;
     if (qs->history_at.n == 0) {
-        if (qs->history_asked_ns < qs->history_rest_until_ns && !is_pressed(r)) return false;
         qs->history_seen = qs->history_spent_ns = 0;
         qs->history_round_applied = r->applied;
     }

@@ -156,6 +156,7 @@ static void flush_done(struct env_job *job)
         if (replica_is_of_database(r)) replica_cuts(r)->history_bytes = f->replicas[i].history_bytes;
         if (r->split_index != 0 && r->split_index <= r->durable_applied) {
             r->split_index = 0;
+            if (r->only_marked) merge_say_flushed(r);
             merge_tick(r, h->flushed_ns);          /* clients wait for it */
             h->options.changed(h->options.ctx, r); /* the catalog may hear of it */
         }
@@ -229,6 +230,7 @@ static void start_flush(struct host *h)
     if (h->flushing || h->failed || host_now(h) < h->space.flush_ns) return;
     host_write_rows(h);
     review_kept_logs(h);
+    h->space.flushed_bytes += engine_unflushed_bytes(h->engine);
     struct flush_job *f = mem_zalloc(sizeof *f);
     h->erased_ns = 0;
     f->host = h;

@@ -99,6 +99,9 @@ struct merge_wanted {
     struct replica_merge is; /* owns is.right */
     struct map closed_by;    /* members beside whom the right one is closed */
     uint64_t said_ns;        /* when the right one's leader was last told that this one is ready */
+    /* Of the right one's leader, which has only is.epoch of the above: */
+    uint64_t marked_ns;
+    struct map flushed_by; /* members that have made its MARK durable */
 };
 
 /* Of a replica that was stopped or fenced. */
@@ -224,14 +227,15 @@ struct replica {
     uint16_t behind;                  /* bits, by the order in `followers`: voters that keep answers waiting (acks.c) */
     uint8_t admit_state, admit_class; /* the enums of these names */
     uint16_t scrub_count, watched_count;
-    uint32_t due_at;        /* its place in host.due */
-    uint8_t wanted_hold;    /* enum hold_need, as the catalog said last */
-    bool by_snapshot : 1;   /* it has nothing, and the log from its beginning is not for it (split.c) */
-    bool installing : 1;    /* a snapshot is being put in place of the state: nothing is applied */
-    bool applied_dirty : 1; /* the applied row has to be put before the next engine batch */
-    bool fetching : 1;      /* apply waits for a row, or an entry is run by a worker */
-    bool running_off : 1;   /* … the latter: outcome windows are the worker's; or long_run is set */
-    bool reading : 1;       /* apply reads entries that raft no longer has in memory */
+    uint32_t due_at;         /* its place in host.due */
+    uint8_t wanted_hold : 7; /* enum hold_need, as the catalog said last */
+    bool only_marked : 1;    /* while split_index is set: all of those that are not durable are lone MARKs */
+    bool by_snapshot : 1;    /* it has nothing, and the log from its beginning is not for it (split.c) */
+    bool installing : 1;     /* a snapshot is being put in place of the state: nothing is applied */
+    bool applied_dirty : 1;  /* the applied row has to be put before the next engine batch */
+    bool fetching : 1;       /* apply waits for a row, or an entry is run by a worker */
+    bool running_off : 1;    /* … the latter: outcome windows are the worker's; or long_run is set */
+    bool reading : 1;        /* apply reads entries that raft no longer has in memory */
     bool stopped : 1;
     bool
         fenced : 1; /* stopped because its rows are wrong; its log is not: it votes and acknowledges, and asks for other rows */
@@ -708,8 +712,9 @@ bool split_propose(struct replica *r, uint8_t kind, const struct buf *data);
 void split_early_vote(struct host *h, uint64_t partition_id, const struct raft_message *m);
 void split_free_early(struct host *h);
 /* merge.c */
-enum { MERGE_READY = 4, MERGE_CLOSED = 5 }; /* verdicts of scrub_send */
+enum { MERGE_READY = 4, MERGE_CLOSED = 5, MERGE_FLUSHED = 6 }; /* verdicts of scrub_send */
 void merge_heard(struct replica *r, uint64_t from, uint8_t what, uint64_t epoch);
+void merge_say_flushed(struct replica *r); /* a lone MARK has become durable */
 void merge_free(struct replica *r);
 void merge_tick(struct replica *r, uint64_t now);
 uint64_t merge_due(const struct replica *r);                      /* when merge_tick has something to do */

@@ -230,7 +230,7 @@ void scrub_on_frame(struct host *h, const struct mesh_frame *f)
     uint8_t verdict = reader_u8(&in);
     struct replica *r = host_replica(h, partition);
     if (!reader_done(&in) || r == NULL || r->replica_id != to || r->stopped) return;
-    if (verdict == MERGE_READY || verdict == MERGE_CLOSED) {
+    if (verdict == MERGE_READY || verdict == MERGE_CLOSED || verdict == MERGE_FLUSHED) {
         merge_heard(r, p.replica_id, verdict, p.index);
     } else if (verdict == REPORT) {
         add_report(r, &p);

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Both leaders' steps, each looked at again until done:
- *   right: MARK (split.c) is logged: each copy flushes its engine, so that little is left to do when clients wait.
+ *   right: MARK (split.c) is logged: each copy flushes its engine, so that little is left to do when clients wait, and says
+ *          so. If one is slow at that, it would be slow after CLOSE too: the partition stays open until the merge is withdrawn.
  *   left:  he can reach all members, and says so to the right one's leader, again and again: he is ready.
  *   right: CLOSE is logged: from then on this leader serves nothing (closing). Applied, it closes the partition; each copy tells
  *          the left one's leader once that is on its disk.
@@ -19,18 +20,23 @@
  * than the merge asks for the right replica again, which stays shut while its left neighbour has the points.
  *
  * A merge that has not happened within five seconds is withdrawn by an entry in the left log. Only then does the right
- * partition reopen. CLOSE is stamped above all that the right partition served. If either side had forgotten a session,
+ * partition reopen. That waits for no flush, as a slow flush is the usual reason to withdraw: a committed entry keeps its place
+ * before any MERGE of that plan, also when the log is replayed. CLOSE is stamped above all that the right partition served. If either side had forgotten a session,
  * the merged partition counts as having forgotten everything before MERGE. Each partition records the epoch at which it
  * last gained points, so routers can tell which of two claims is newer. */
+#include "base/cluster_version.h"
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "model/catalog/catalog.h"
 #include "replica/host/host_internal.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
 #define SAY_NS       (50 * NS_PER_MS)  /* between words to the other leader */
 #define READY_FOR_NS (300 * NS_PER_MS) /* so long such a word counts */
+#define REHEARSAL_NS \
+    (2 * NS_PER_S) /* from MARK to CLOSE, at most: well within the time after which a merge is withdrawn */
 
 /* A word from a copy here to the leader of its partition, or of the neighbour's. `r` is the copy that knows him. */
 static void say(struct replica *r, uint8_t what, uint64_t epoch)
@@ -86,6 +92,7 @@ void merge_free(struct replica *r)
     if (r->merge == NULL) return;
     mem_free(r->merge->is.right);
     map_deinit(&r->merge->closed_by);
+    map_deinit(&r->merge->flushed_by);
     mem_free(r->merge);
     r->merge = NULL;
 }
@@ -161,6 +168,10 @@ void merge_heard(struct replica *r, uint64_t from, uint8_t what, uint64_t epoch)
 {
     if (what == MERGE_CLOSED) {
         heard_closed(r, from, epoch);
+    } else if (what == MERGE_FLUSHED) {
+        if (r->merge == NULL || r->merge->is.epoch != epoch || r->merge->flushed_by.count == RAFT_MEMBERS_MAX) return;
+        map_set(&r->merge->flushed_by, from, r);
+        r->host->options.changed(r->host->options.ctx, r);
     } else if (replica_leads(r)) {
         r->ready_epoch = epoch;
         r->ready_ns = host_now(r->host);
@@ -170,6 +181,35 @@ void merge_heard(struct replica *r, uint64_t from, uint8_t what, uint64_t epoch)
 
 /* ---- the right one ---- */
 
+static bool rehearses(const struct replica *r)
+{
+    return r->host->catalog != NULL && r->host->catalog->cluster_version >= FEATURE_REHEARSED_MERGES;
+}
+
+void merge_say_flushed(struct replica *r)
+{
+    if (rehearses(r)) say(r, MERGE_FLUSHED, r->plan_epoch);
+}
+
+static bool begin_rehearsal(struct replica *r, uint64_t epoch)
+{
+    if (r->merge == NULL || r->merge->is.epoch != epoch) {
+        merge_free(r);
+        r->merge = mem_zalloc(sizeof *r->merge);
+        *r->merge = (struct merge_wanted){.is.epoch = epoch, .marked_ns = host_now(r->host)};
+    }
+    return replica_want_split(r, &(struct replica_split){.epoch = epoch});
+}
+
+/* A lost word, or a new leader, costs only this attempt. */
+static bool all_have_flushed(const struct replica *r, const struct raft_view *view, uint64_t epoch)
+{
+    const struct merge_wanted *m = r->merge;
+    if (!rehearses(r) || MUTATION("merge_not_rehearsed")) return r->split_index == 0;
+    return m != NULL && m->is.epoch == epoch && m->flushed_by.count >= view->config->count &&
+           host_now(r->host) < m->marked_ns + REHEARSAL_NS;
+}
+
 bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
 {
     struct raft_view view;
@@ -177,8 +217,8 @@ bool replica_want_closed(struct replica *r, uint64_t epoch, uint64_t left_id)
     raft_view(r->raft, &view);
     if (view.role != RAFT_LEADER || r->stopped || r->into != 0 || epoch < r->plan_epoch) return false;
     if (r->counters.handover.state != HANDOVER_NONE) return true; /* one that was given up is being cleared away */
-    if (r->plan_epoch < epoch) return replica_want_split(r, &(struct replica_split){.epoch = epoch});
-    bool flushed = r->split_index == 0,
+    if (r->plan_epoch < epoch) return begin_rehearsal(r, epoch);
+    bool flushed = all_have_flushed(r, &view, epoch),
          ready = r->ready_epoch == epoch && host_now(r->host) < r->ready_ns + READY_FOR_NS;
     if (!flushed || !ready || r->closing || view.transferring || r->applied_term != view.term) return true;
     if (!txn_leader_drained(r) || !txn_leader_hand_over(r)) return true;
@@ -200,6 +240,7 @@ bool merge_apply_close(struct replica *r, const struct entry *e)
     r->plan_epoch = epoch;
     r->into = left_id;
     r->split_index = MUTATION("merge_before_durable") ? 0 : e->index;
+    r->only_marked = false;
     r->closed_said_ns = 0;
     diag(DIAG_INFO, "partition.closed partition=%llu replica=%llu index=%llu for=%llu",
          (unsigned long long)r->partition_id, (unsigned long long)r->replica_id, (unsigned long long)e->index,
@@ -306,6 +347,7 @@ static void take_over(struct replica *r, const struct entry *e, const struct mer
     r->plan_epoch = r->gained = m->epoch;
     r->mark_index = 0;
     r->split_index = e->index;
+    r->only_marked = false;
     r->history_none_applied = 0;
     buf_clear(&queues(r)->history_at);
     host_takes_slots(r);

@@ -214,8 +214,10 @@ static void count_range(struct split_count *c, unsigned *left)
                                              ENGINE_DISK);
     if (c->at.n == 0) engine_iter_first(it);
     else engine_iter_seek(it, buf_view(&c->at));
-    if (r->space == SPACE_ELEMENT_HISTORY && engine_iter_valid(it))
-        c->block_spans_mark = history_block_spans(engine_iter_key(it), engine_iter_value(it), &c->mark);
+    for (unsigned i = 0; r->space == SPACE_ELEMENT_HISTORY && i < HISTORY_STACK_MAX && engine_iter_valid(it); i++) {
+        c->block_spans_mark |= history_block_spans(engine_iter_key(it), engine_iter_value(it), &c->mark);
+        engine_iter_next(it);
+    }
     for (; more && *left != 0 && engine_iter_valid(it); --*left) more = count_row(c, it);
     more = more && engine_iter_valid(it);
     if (c->status == ST_OK) c->status = engine_iter_status(it, &c->err);
@@ -417,6 +419,7 @@ bool split_apply_mark(struct replica *r, const struct entry *e, enum status *out
     r->into = 0;
     r->closing = false;
     if (at.slot == 0) { /* a merge waits until it is durable */
+        r->only_marked = r->only_marked || r->split_index == 0;
         r->split_index = e->index;
         host_flush_soon(r->host);
     }
@@ -537,6 +540,7 @@ enum status split_apply(struct replica *r, const struct entry *e)
     host_takes_slots(r);
     r->mark_index = 0;
     r->split_index = e->index;
+    r->only_marked = false;
     buf_clear(&queues(r)->history_at);
     raft_compacted(r->raft, 1); /* who has nothing gets a snapshot from now on: host_open_replica, by_snapshot */
     r->host->stats.splits++;
