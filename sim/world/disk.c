@@ -140,7 +140,13 @@ void sim_file_free(struct sim_file *f)
     mem_free(f);
 }
 
-void sim_file_close(struct env_file *f) { sim_file_free(file_of(f)); }
+/* A temporary file gives its space back now. Its name operations would keep it until a sync of its directory, which never comes. */
+void sim_file_close(struct env_file *file)
+{
+    struct sim_file *f = file_of(file);
+    if (f->mode == ENV_CREATE && f->inode->unlinked && f->inode->stable_size == 0) inode_discard(f->inode);
+    sim_file_free(f);
+}
 
 enum status sim_file_read(struct env_file *file, uint64_t offset, void *out, size_t n, struct error *err)
 {
@@ -391,6 +397,7 @@ enum status sim_unlink(struct env *env, const char *path, struct error *err)
     if (i == NULL) return error_set(err, ST_NOT_FOUND, "unlink '%s': no such file", path);
     if (i->dir) return error_set(err, ST_IO, "unlink '%s': is a directory", path);
     name_op_new(d, dir, name, NULL, NULL, i);
+    i->unlinked = true;
     entry_set_now(dir, name, NULL);
     return ST_OK;
 }

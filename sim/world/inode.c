@@ -76,13 +76,19 @@ struct inode *inode_new(struct disk *d, bool dir)
 void inode_ref(struct inode *i) { i->refs++; }
 static void page_drop_layers(struct page *p);
 
-static void inode_free(struct inode *i)
+static void drop_pages(struct inode *i)
 {
     for (size_t k = 0; k < i->page_count; k++) {
         page_drop_layers(&i->pages[k]);
         mem_free(i->pages[k].data.p);
     }
     i->disk->used_pages -= i->page_count;
+    i->page_count = 0;
+}
+
+static void inode_free(struct inode *i)
+{
+    drop_pages(i);
     for (size_t k = 0; k < i->entry_count; k++) {
         struct entry *e = &i->entries[k];
         if (e->now != NULL) inode_unref(e->now);
@@ -289,6 +295,14 @@ void inode_truncate(struct inode *i, uint64_t size)
     pages_write(i, size, NULL, i->size - size); /* its old content may come back */
     i->size = size;
     inode_dirty(i);
+}
+
+void inode_discard(struct inode *i)
+{
+    ASSERT(i->stable_size == 0);
+    drop_pages(i);
+    i->size = i->dirty_count = 0;
+    inode_clean_if(i);
 }
 
 /* ---- power loss ---- */

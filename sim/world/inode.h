@@ -52,6 +52,7 @@ struct inode {
     uint32_t id;
     uint32_t refs; /* names, name operations, open files */
     bool dir;
+    bool unlinked; /* it matters only to the handle that created the file */
     /* file */
     struct page *pages;
     size_t page_count, page_cap;
@@ -126,6 +127,7 @@ void inode_sync_failed(struct inode *i, uint64_t epoch);
 void content_read(const struct content *c, size_t at, uint8_t *out, size_t n);
 /* A sector, to be changed in place. */
 uint8_t *content_sector(struct disk *d, struct content *c, unsigned sector);
+void inode_discard(struct inode *i); /* frees the pages of a file of which nothing is stable */
 void inode_truncate(struct inode *i, uint64_t size);
 /* What a name in a directory stands for; NULL: nothing. */
 struct inode *entry_now(const struct inode *dir, const char *name);

@@ -44,8 +44,10 @@ static enum status check_room(struct spill_place place, size_t bytes, struct err
 {
     uint64_t free_bytes;
     const struct disk_space *disk = place.data != NULL ? place.data->options.disk : NULL;
-    if (disk == NULL || !disk_is_short(disk) || env_disk_free(place.env, place.dir, &free_bytes, NULL) != ST_OK ||
-        disk_available(disk, free_bytes) >= disk_notes_above(disk) + bytes)
+    if (disk == NULL || !disk_is_short(disk) || env_disk_free(place.env, place.dir, &free_bytes, NULL) != ST_OK)
+        return ST_OK;
+    bool frees_space = place.adds_data != NULL && !*place.adds_data;
+    if (disk_available(disk, free_bytes) >= (frees_space ? disk_last_bytes(disk) : disk_notes_above(disk)) + bytes)
         return ST_OK;
     return error_set(err, ST_DISK_FULL, "the disk is full");
 }

@@ -22,7 +22,9 @@ struct spill_place {
     struct env *env;
     struct env_worker *worker; /* with one thread */
     const char *dir;
-    struct data *data; /* closes files in the background; may be NULL */
+    struct data *data; /* keeps its files out of the disk's reserve, and closes them in the background; may be NULL */
+    const bool
+        *adds_data; /* not NULL: while this is false the file serves to free space, and may use more of the reserve */
 };
 struct spill_place data_spill_place(struct data *d);
 

@@ -8,7 +8,8 @@
  *               reserve + headroom   writes that add data: the disk is *full*
  *               3/4 of the reserve   temporary files; the notes of writes that free space, but for a small allowance
  *               1/2 of the reserve   followers' copies of writes that add data: the disk is *exhausted*
- *               1/8 of the reserve   reclaiming, snapshots that are received; the rest is for the log and for flushes
+ *               1/8 of the reserve   reclaiming, snapshots that are received, the temporary files of deletes; the rest is for the
+ *                                    log and for flushes
  *
  *             The headroom is what reclaiming needs beyond that, to rewrite one file of the engine.
  * Ownership:  the node's. All zero but for the first two fields.

@@ -183,7 +183,7 @@ static struct write_set *writes_of(struct txn *t)
     struct data *d = t->data;
     if (t->writes == NULL)
         t->writes = write_set_new(
-            &(struct write_set_options){d->env, d->files, d->spill_dir, d->options.txn_memory_bytes});
+            &(struct write_set_options){d->env, d->files, d->spill_dir, d->options.txn_memory_bytes, d, &t->adds_data});
     return t->writes;
 }
 

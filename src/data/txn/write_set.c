@@ -56,7 +56,8 @@ struct write_set *write_set_new(const struct write_set_options *options)
 {
     struct write_set *w = mem_zalloc(sizeof *w);
     w->memory_max = options->memory_max;
-    w->spill = (struct spill){.place = {options->env, options->worker, options->dir}};
+    w->spill = (struct spill){
+        .place = {options->env, options->worker, options->dir, options->data, options->adds_data}};
     w->finder.spill = &w->spill;
     return w;
 }

@@ -38,11 +38,14 @@ struct key_state {
     uint64_t sequence;      /* of that write */
 };
 
+struct data;
 struct write_set_options {
     struct env *env;
     struct env_worker *worker; /* does the file's I/O */
     const char *dir;           /* borrowed */
     size_t memory_max;
+    struct data *data; /* these two as in struct spill_place */
+    const bool *adds_data;
 };
 struct write_set;
 struct write_set *write_set_new(const struct write_set_options *options);

@@ -18,11 +18,7 @@ fill)
     profiles=$("$1" sim --profile help 2>&1 | sed -n 's/.*there are: //p') || true
     [[ -n $profiles ]]
     for profile in $profiles; do
-        [[ $profile != transactions ]] || continue # docs/internals/space.md says how it fails
-        seed=1
-        # That seed fails before any disk fills: a leader that was paused for six seconds shows an expired value.
-        [[ $profile != splits ]] || seed=2
-        "$1" sim --fill --profile "$profile" --nodes 3 --seconds 1 --seed $seed
+        "$1" sim --fill --profile "$profile" --nodes 3 --seconds 1 --seeds 2 --jobs "$(nproc)"
     done
     exit
     ;;
