@@ -269,7 +269,6 @@ static void report_database(struct shard *s, struct replica *r, struct plan_repo
 {
     const struct plan_bounds *split = &s->options.databases.split;
     report->history_bytes = replica_history_bytes(r);
-    report->demand = replica_demand(r);
     report->thread_permille = report->load != 0 ? s->busy_permille : 0;
     if (split->busy_us != 0 && report->thread_permille >= PLAN_SATURATED_PERMILLE)
         report->cut = replica_uncrossed_cut(r);
@@ -297,6 +296,7 @@ static void tell_led(struct shard *s, struct replica *r, const struct replica_in
         struct replica_load load;
         replica_load(r, &load);
         news.report.load = load_total(&load.rates);
+        news.report.demand = replica_demand(r);
         if (load.cut.kind == LOAD_CUT_AT) news.report.cut = load.cut.at;
         if (s->catalog != NULL && catalog_is_database(s->catalog, catalog_table_of_rows(s->catalog, info->table))) {
             report_database(s, r, &news.report);

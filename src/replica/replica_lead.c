@@ -46,7 +46,9 @@ bool replica_is_of_database(const struct replica *r)
 
 static struct demand *demand_of(struct replica *r, uint64_t now)
 {
-    if (r->demand == NULL && replica_leads(r) && replica_is_of_database(r)) {
+    const struct catalog *c = r->host->catalog;
+    if (r->demand == NULL && replica_leads(r) && r->by.kind == ORDERED && c != NULL &&
+        catalog_has_sql_rows(c, catalog_table_of_rows(c, r->table))) {
         r->demand = mem_alloc(sizeof *r->demand);
         demand_init(r->demand, store_addr_node(r->host->self), now);
     }

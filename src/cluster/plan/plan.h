@@ -34,9 +34,10 @@ struct plan_report {
     uint64_t promised; /* the last entry that its leader acknowledged ahead of a majority, some moments ago */
     uint64_t began;    /* the last entry before its leader's term */
     /* Of a database's partition, else 0: */
-    uint64_t history_bytes;       /* the part of `bytes` that is superseded rows */
-    uint32_t thread_permille;     /* how busy its leader's thread has been for some seconds, with all its work */
-    struct demand_summary demand; /* on the metadata leader, clients_node is where the leader should be (follow.h) */
+    uint64_t history_bytes;   /* the part of `bytes` that is superseded rows */
+    uint32_t thread_permille; /* how busy its leader's thread has been for some seconds, with all its work */
+    /* Of any partition with SQL rows. On the metadata leader, clients_node is where the leader should be (follow.h). */
+    struct demand_summary demand;
     /* In force there, committed. Last, as it is large (raft.h). */
     struct raft_config config;
 };

@@ -51,6 +51,8 @@ struct planning {
     bool
         joins; /* … it is part of a database, and will be merged with a neighbour: the balancer leaves it beside that */
     struct use_node *clients; /* … the node of its clients, if its leader may be there; else NULL */
+    uint32_t clients_table;   /* the table for which use_node.named has been counted; 0: none */
+    unsigned clients_named;   /* their sum */
 };
 
 struct step {
@@ -83,8 +85,7 @@ double step_burden(const struct step *s, const struct catalog_replica *m, unsign
 /* ---- plan_clients.c ---- */
 
 /* For planning.clients; p->goal and p->joins are q's. r may be NULL. */
-struct use_node *clients_node_of(const struct planning *p, const struct catalog_partition *q,
-                                 const struct plan_report *r);
+struct use_node *clients_node_of(struct planning *p, const struct catalog_partition *q, const struct plan_report *r);
 /* The replica that should give way to one on the clients' node; NULL: none is needed there, or none may go. */
 struct catalog_replica *clients_replica_to_move(struct step *s);
 

@@ -44,6 +44,7 @@ struct use_node {
     double per_size, per_busy; /* what one byte, one us, of it adds to the node's use */
     struct use_leads leads;
     unsigned copies, leaders;
+    unsigned named;    /* partitions of one table that have their clients here (plan_clients.c) */
     unsigned arriving; /* copies that are being made there */
     double arriving_size;
     double expected_size; /* its part of the replicas that have to leave other nodes and have no place yet */

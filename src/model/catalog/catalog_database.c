@@ -4,10 +4,15 @@
 
 #include "model/catalog/catalog.h"
 
+#define SQL_PREFIX "_sql."
+
+bool catalog_has_sql_rows(const struct catalog *c, const struct catalog_table *table)
+{
+    if (c == NULL || table == NULL || c->cluster_version < FEATURE_DATABASE_GROUPS) return false;
+    return definition_is_internal(&table->is) && strncmp(table->is.name, SQL_PREFIX, strlen(SQL_PREFIX)) == 0;
+}
+
 bool catalog_is_database(const struct catalog *c, const struct catalog_table *table)
 {
-    static const char prefix[] = "_sql.";
-    if (c == NULL || table == NULL || c->cluster_version < FEATURE_DATABASE_GROUPS) return false;
-    return definition_is_internal(&table->is) && strncmp(table->is.name, prefix, strlen(prefix)) == 0 &&
-           strchr(table->is.name + strlen(prefix), '.') == NULL;
+    return catalog_has_sql_rows(c, table) && strchr(table->is.name + strlen(SQL_PREFIX), '.') == NULL;
 }

@@ -15,5 +15,7 @@ struct catalog_table;
 /* Is it "_sql.OID", the table of a database's ordinary rows? Tables with partitions of their own are not. False below
  * FEATURE_DATABASE_GROUPS, and if either argument is NULL. */
 bool catalog_is_database(const struct catalog *c, const struct catalog_table *table);
+/* Likewise, but tables with partitions of their own count too. */
+bool catalog_has_sql_rows(const struct catalog *c, const struct catalog_table *table);
 
 #endif

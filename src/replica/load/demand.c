@@ -24,7 +24,7 @@ static uint64_t find_majority(const struct demand *d, uint32_t *out_requests)
     return local > d->requests / 2 ? d->self_node : 0;
 }
 
-static void end_second(struct demand *d)
+static void count_second(struct demand *d)
 {
     uint32_t its = 0;
     uint64_t node = find_majority(d, &its);
@@ -33,6 +33,12 @@ static void end_second(struct demand *d)
     d->recent[d->majority_seconds % DEMAND_SECONDS].its = its;
     d->recent[d->majority_seconds % DEMAND_SECONDS].all = d->requests;
     d->majority_seconds++;
+}
+
+static void end_second(struct demand *d)
+{
+    d->quiet_seconds = d->requests < DEMAND_REQUESTS_MIN ? MIN(d->quiet_seconds, DEMAND_SECONDS) + 1 : 0;
+    if (d->quiet_seconds == 0 || d->quiet_seconds > DEMAND_SECONDS) count_second(d);
     d->requests = 0;
     memset(d->remote, 0, sizeof d->remote);
     d->commits /= 2;

@@ -1,10 +1,11 @@
-/* demand.h - what the leader of a database's partition learns from its requests: which node sends most of them, how many commits
+/* demand.h - what the leader of a partition with SQL rows learns from its requests: which node sends most of them, how many commits
  * cross into other partitions, and whether a bulk load is under way.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    the planner keeps a database in one Raft group, and its leader near its clients (docs/internals/partitions.md).
  * Clients:    a node is named once it has sent more than half of the requests in each of DEMAND_SECONDS seconds in a row, and two
- *             thirds of all in that time. Clients that take turns more quickly therefore name no node.
+ *             thirds of all in that time. Clients that take turns more quickly therefore name no node. A pause of
+ *             up to DEMAND_SECONDS seconds neither counts nor interrupts.
  * Ownership:  a value; demand_init makes it.
  * Threading:  the store's shard; pure. */
 #ifndef CAIRN_REPLICA_DEMAND_H
@@ -36,6 +37,7 @@ struct demand {
     } remote[DEMAND_NODES + 1]; /* the last has those of all further nodes */
     uint64_t majority_node;     /* of the latest seconds */
     uint64_t majority_seconds;
+    uint32_t quiet_seconds; /* in a row, with too few requests to count */
     struct {
         uint32_t its, all;
     } recent[DEMAND_SECONDS]; /* the requests of these seconds, by their number */
@@ -51,7 +53,7 @@ void demand_note_sender(struct demand *d,
 struct demand_summary demand_summarize(struct demand *d, uint64_t now_ns);
 
 struct replica;
-/* All zero, unless the replica leads a partition of a database. Counting begins with the first call. */
+/* All zero, unless the replica leads a partition with SQL rows. Counting begins with the first call. */
 struct demand_summary replica_demand(struct replica *r);
 
 #endif
