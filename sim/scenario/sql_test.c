@@ -36,23 +36,26 @@ static const char audit[] =
     "    NOT (SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('by_tag')))";
 
 /* Each statement is a transaction, as making a partitioned table takes a while. */
-static const char partitioned_schema[] =
+static const char partitioned_schema[] = /* a format: hash or group */
     "CREATE TABLE IF NOT EXISTS parent (id int PRIMARY KEY, name int UNIQUE) WITH (partitions = 2); COMMIT;"
     "CREATE TABLE IF NOT EXISTS child (id int PRIMARY KEY, parent int NOT NULL REFERENCES parent) WITH (replicas = 'all');"
     "COMMIT;"
-    "CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int NOT NULL, tag int NOT NULL) WITH (partitions = 3);"
+    "CREATE TABLE IF NOT EXISTS account (id int PRIMARY KEY, balance int NOT NULL, tag int NOT NULL) "
+    "  WITH (partitioning = '%s', partitions = 3);"
     "COMMIT;"
     "CREATE TABLE IF NOT EXISTS entry (account int, id int, note text, PRIMARY KEY (account, id)) "
     "  WITH (key = 'account', colocate_with = 'account'); COMMIT;"
     "CREATE INDEX IF NOT EXISTS by_balance ON account (balance);"
     "INSERT INTO account SELECT generate_series(0, 11), 100, 0 ON CONFLICT DO NOTHING;"
-    "INSERT INTO entry SELECT g % 12, g, rpad(g::text, 900, 'x') FROM generate_series(1, 120) g ON CONFLICT DO NOTHING";
+    "INSERT INTO entry SELECT mod(g, 12), g, rpad(g::text, 900, 'x') FROM generate_series(1, 120) g ON CONFLICT DO NOTHING";
 
 /* Each account has ten entries. */
 static const char *const distributed_audits[] = {
     "SELECT 'the total is wrong' FROM account HAVING sum(balance) <> 1200 OR count(*) <> 12",
     "SELECT 'the join is wrong' FROM account a JOIN entry e ON e.account = a.id "
     "  HAVING count(*) <> 120 OR sum(balance) <> 12000",
+    "SELECT 'the join of one account is wrong' FROM account a, entry e WHERE a.id = 3 AND e.account = 3 "
+    "  HAVING count(*) <> 10",
     "SELECT 'the join on notes is wrong' FROM entry a FULL JOIN entry b USING (note) HAVING count(*) <> 120 "
     "  OR sum(a.id + b.id) IS DISTINCT FROM 14520",
     "SELECT 'the groups are wrong' FROM (SELECT id % 7, count(*) FROM entry GROUP BY 1) g "
@@ -79,7 +82,7 @@ static const char *const moves[] = {
     "ALTER TABLE account SET (partitions = 2)",
     "CREATE INDEX IF NOT EXISTS by_tag ON account (tag) WITH (local)",
     "CREATE OR REPLACE VIEW one AS SELECT 1 n; CREATE OR REPLACE VIEW other AS SELECT 1 n",
-    "ALTER TABLE account SET (partitions = 3)",
+    "ALTER TABLE account SET (partitioning = 'group', partitions = 3)",
     "DROP INDEX IF EXISTS by_tag",
     "ALTER TABLE account RESET (partitioning)",
     "CREATE OR REPLACE VIEW one AS SELECT 2 n; CREATE OR REPLACE VIEW other AS SELECT 2 n",
@@ -140,6 +143,7 @@ struct client {
 };
 
 struct workload {
+    bool grouped; /* the colocated tables of a distributed workload are a table group */
     struct sim_cluster *cluster;
     struct rng rng;
     struct client clients[CLIENTS];
@@ -266,8 +270,9 @@ static void choose(struct pg_client *pg)
                                                              : moves_schema,
              client->role == ROLE_SCHEMA ? change
              : workload->schema_made     ? audit
-             : workload->distributed     ? partitioned_schema
                                          : schema);
+    if (client->role != ROLE_SCHEMA && workload->distributed && !workload->schema_made)
+        snprintf(pg->request, sizeof pg->request, partitioned_schema, workload->grouped ? "group" : "hash");
     if (client->role == ROLE_AUDITOR && workload->distributed && workload->schema_made)
         choose_distributed_audit(client);
     if (workload->regions) choose_in_regions(client);
@@ -327,6 +332,7 @@ static void run_seed(uint64_t seed, enum workload_kind kind, struct workload *wo
     options.far_regions = kind == WORKLOAD_REGIONS;
     *workload = (struct workload){
         .cluster = sim_cluster_new(world, &options), .distributed = distributed, .moves = kind == WORKLOAD_MOVES};
+    workload->grouped = seed % 2 != 0;
     workload->large = options.large_transactions;
     workload->regions = options.far_regions;
     workload->shuffles = kind == WORKLOAD_SHUFFLES;

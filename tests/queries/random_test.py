@@ -18,14 +18,15 @@ STATEMENTS_PER_SEED = 150
 METHODS = ["enable_hashjoin", "enable_nestloop", "enable_seqscan", "enable_indexscan"]
 
 
-def placement(generator, sql, hashed):
+def placement(generator, sql, hashed, partitioning):
     """The WITH clause for a CREATE TABLE. `hashed` lists the earlier tables that others can be colocated with."""
     keys = ["id", "a"] if "KEY (a, id)" in sql else ["id"] if "KEY (id)" in sql else ["id", "a", "b", "s"]
     key = f"key = '{generator.pick(*keys)}'"
     kind = generator.pick("hash", "hash", "hash", "range", "all", "plain")
     if kind == "hash":
         hashed.append(sql.split()[2])
-        return f" WITH ({key}, colocate_with = '{hashed[0]}')" if hashed[1:] else f" WITH ({key}, partitions = 3)"
+        beside = f"colocate_with = '{hashed[0]}'" if hashed[1:] else f"partitioning = '{partitioning}', partitions = 3"
+        return f" WITH ({key}, {beside})"
     split = ", split_at = '3,9'" if "PRIMARY" in sql else ""
     return {"range": f" WITH (partitioning = 'range'{split})", "all": " WITH (replicas = 'all')", "plain": ""}[kind]
 
@@ -63,7 +64,8 @@ def compare_seed(seed, postgres, cairn, distributed, after_loading):
     hashed = []
     ask(cairn, "RESET ALL")
     for sql in setup:
-        options = placement(generator, sql, hashed) if distributed and sql.startswith("CREATE TABLE") else ""
+        is_placed = distributed and sql.startswith("CREATE TABLE")
+        options = placement(generator, sql, hashed, ("hash", "group")[seed % 2]) if is_placed else ""
         for connection, suffix in ((postgres, ""), (cairn, options)):
             answer = ask(connection, sql + suffix)
             assert answer.sqlstate is None, f"{sql[:200]}: {answer}"

@@ -13,6 +13,7 @@ ROWS = 1500
 MOVES = [("SET (partitions = 3)", "{partitioning=hash,partitions=3,key=id}"),
          ("SET (partitioning = 'range', split_at = '700')", "{partitioning=range,partitions=2,split_at=700}"),
          ("SET (colocate_with = 'base')", "{partitioning=hash,partitions=2,key=id,colocate_with=public.base}"),
+         ("SET (partitioning = 'group', partitions = 3)", "{partitioning=group,partitions=3,key=id}"),
          ("RESET (partitioning)", None)]
 conflicts: list[Answer] = []
 

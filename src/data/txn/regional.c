@@ -116,6 +116,14 @@ struct inquiry {
     uint64_t give_up_ns;
 };
 
+static void add_gap(struct buf *gaps, const struct stretch_of_table *gap)
+{
+    size_t count = BUF_COUNT(*gaps, struct stretch_of_table);
+    struct stretch_of_table *last = count != 0 ? &BUF_ITEMS(*gaps, struct stretch_of_table)[count - 1] : NULL;
+    if (last != NULL && last->table == gap->table && point_equal(&last->hi, &gap->lo)) last->hi = gap->hi;
+    else buf_put(gaps, gap, sizeof *gap);
+}
+
 static enum status list_questions(struct inquiry *inquiry, struct error *err)
 {
     struct txn *t = inquiry->session->txn;
@@ -135,7 +143,7 @@ static enum status list_questions(struct inquiry *inquiry, struct error *err)
         for (const struct gate_partition *p = map.partitions; p < map.partitions + map.partition_count; p++) {
             struct question question = {{id, p->lo, p->hi}};
             if (is_expected(t, id, p)) buf_put(&inquiry->open, &question, sizeof question);
-            else buf_put(&inquiry->out->gaps, &question.of, sizeof question.of);
+            else add_gap(&inquiry->out->gaps, &question.of);
         }
     }
     return ST_OK;

@@ -9,7 +9,8 @@
  *    in a gap fails with ST_CONFLICT rather than pass over a newer version, which may have been acknowledged in time.
  * 3. Every partition of the tables is asked, and must answer. That serves below cluster version 3, for users' tables, which keep
  *    no history, and at READ COMMITTED for a table of one partition, where it is cheapest.
- * 4. Only the partitions are asked that a READ COMMITTED statement expects to read, if they have homes (regional.c).
+ * 4. Only the partitions are asked that a READ COMMITTED statement expects to read, if they have homes or are buckets of
+ *    a table group (regional.c).
  *
  * The commit of a transaction in several partitions has its decider's timestamp, and the others learn that only after the
  * client has. So a partition that answers is still a gap if it has a prepared record whose decider did not answer.

@@ -33,6 +33,7 @@
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/schema_log.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 
 enum { OID_BLOCK = 32 };
@@ -348,12 +349,14 @@ bool catalog_lock_definition(struct sql_txn *txn, const struct relation *table, 
     return table_lock_taken(txn, table, flags, st, err);
 }
 
-/* The bare prefix of the table's keys is no row's key, but it lies in the range that catalog_lock_rows takes. */
+/* The bare prefix of the table's keys is no row's key, but it lies in a range that catalog_lock_rows takes. */
 bool catalog_lock_weakly(struct sql_txn *txn, const struct relation *table, enum data_lock lock, unsigned flags,
                          struct sql_error *err)
 {
     struct catalog_key key;
-    struct bytes prefix = catalog_range(&key, table->storage_id).lo;
+    struct rows_range_keys space;
+    struct bytes prefix =
+        (table_is_in_group(table) ? rows_range(&space, table, 0) : catalog_range(&key, table->storage_id)).lo;
     struct data_value unused;
     uint32_t rows_table;
     if (!placement_table(txn, table, &rows_table, err)) return false;
@@ -363,10 +366,12 @@ bool catalog_lock_weakly(struct sql_txn *txn, const struct relation *table, enum
 
 bool catalog_lock_rows(struct sql_txn *txn, const struct relation *table, unsigned flags, struct sql_error *err)
 {
-    struct catalog_key key;
+    struct rows_range_keys space;
     uint32_t rows_table;
+    enum status st = ST_OK;
     if (!placement_table(txn, table, &rows_table, err)) return false;
-    enum status st = data_lock_range(txn->data, rows_table, catalog_rows_range(&key, table), flags, &txn->data_error);
+    for (uint32_t i = 0; st == ST_OK && i < rows_range_count(table); i++)
+        st = data_lock_range(txn->data, rows_table, rows_range(&space, table, i), flags, &txn->data_error);
     return table_lock_taken(txn, table, flags, st, err);
 }
 
@@ -484,18 +489,25 @@ static enum status retire_storage(struct sql_txn *txn, const struct relation *ol
 {
     enum status st = ST_OK;
     for (size_t part = 0; st == ST_OK && part < part_count(old); part++) {
-        uint32_t storage_id = storage_of_part(old, part), home_oid = old->placement.home_oid;
+        uint32_t storage_id = storage_of_part(old, part);
         if (storage_id == 0 || has_storage(object, storage_id)) continue;
         struct catalog_key key;
         uint8_t garbage[PLACEMENT_GARBAGE_BYTES];
         bool placed = old->placement.kind != PLACED_IN_DATABASE &&
                       (part == 0 || table_has_home(old) || old->indexes[part - 1].local_id != 0);
-        bool left = (part == 0 || table_has_home(old)) && (object == NULL || object->placement.home_oid != home_oid);
+        bool left = (part == 0 || table_has_home(old)) &&
+                    (object == NULL || !placement_is_same(&object->placement, &old->placement));
+        if (left && table_is_in_group(old))
+            st = data_put(txn->data, txn->database->table, catalog_key(&key, PREFIX_GARBAGE, old->placement.member_id),
+                          placement_left_group(garbage, &old->placement), &txn->data_error);
+        if (st != ST_OK) break;
         /* Only an empty table is loaded. Its old keys, which are none, would be sought among all the new ones. */
         if (!left && object != NULL && object->loads > old->loads && placement_rotates_keys(&old->placement))
             placed = false;
         st = data_put(txn->data, txn->database->table, catalog_key(&key, PREFIX_GARBAGE, storage_id),
-                      placed ? placement_garbage(garbage, &old->placement, left) : BYTES_LIT(""), &txn->data_error);
+                      placed ? placement_garbage(garbage, &old->placement, left && !table_is_in_group(old))
+                             : BYTES_LIT(""),
+                      &txn->data_error);
     }
     return st == ST_OK && old != NULL && old->move.storage_id != 0 ? retire_storage(txn, object_moved(old), object)
                                                                    : st;
@@ -546,7 +558,7 @@ static bool change(struct sql_txn *txn, uint32_t oid, const struct relation *obj
         ok = placement_mark(txn, object, buf_view(&stored), err);
     /* Those who have the old definition guard the marker of the Cairn table that it had. */
     if (ok && old != NULL && old->placement.kind != PLACED_IN_DATABASE &&
-        (object == NULL || object->placement.home_oid != old->placement.home_oid))
+        (object == NULL || !placement_is_same(&object->placement, &old->placement)))
         ok = placement_mark(txn, old, buf_view(&stored), err);
     if (!ok) {
         buf_deinit(&stored);

@@ -22,6 +22,7 @@
 #include "sql/catalog/publication.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
+#include "sql/catalog/table_group.h"
 
 /* The first two formats have the same fields. The second says that the object's SQL is resolved. The third adds the fields
  * of transfer_extension, and is written only for an object that needs them. Optional sections may follow those. */
@@ -596,6 +597,17 @@ static void transfer_recipes(struct transfer *transfer, struct relation *object)
     for (size_t i = 0; i < object->index_count; i++) NUMBER(object->indexes[i].uses_recipes);
 }
 
+static bool is_in_table_group(const struct relation *object)
+{
+    return object->placement.member_id != 0 || object->move.placement.member_id != 0;
+}
+
+static void transfer_table_group(struct transfer *transfer, struct relation *object)
+{
+    NUMBER(object->placement.member_id);
+    NUMBER(object->move.placement.member_id);
+}
+
 /* A section is its tag, one byte, and its fields. An object has only those that it needs. */
 static const struct section {
     uint8_t tag;
@@ -624,6 +636,7 @@ static const struct section {
     {'K', has_view_outputs, transfer_view_outputs},
     {'Q', has_spread_rows, transfer_spread_rows},
     {'L', has_recipes, transfer_recipes},
+    {'M', is_in_table_group, transfer_table_group},
 };
 
 static void transfer_sections(struct transfer *transfer, struct relation *object)
@@ -701,7 +714,9 @@ void object_finish_move(struct relation *table)
 {
     ASSERT(table->move.storage_id != 0);
     table->storage_id = table->move.storage_id;
+    group_reset_indexes(table);
     table->placement = table->move.placement;
+    group_localize_indexes(table);
     for (size_t i = 0; i < table->index_count; i++) table->indexes[i].storage_id = table->indexes[i].move_storage_id;
     object_forget_move(table);
 }

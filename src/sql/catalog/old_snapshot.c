@@ -5,6 +5,7 @@
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 
 /* How one committed definition looks from one snapshot. */
@@ -49,7 +50,7 @@ bool snapshot_predates_table(struct sql_txn *txn, const struct relation *table)
 /* Apart from the storage ids: whether the same tables hold the rows, and the planner assumes nothing new of them. */
 static bool is_alike(const struct relation *then, const struct relation *now)
 {
-    bool alike = then->placement.kind == now->placement.kind && then->placement.home_oid == now->placement.home_oid &&
+    bool alike = then->placement.kind == now->placement.kind && placement_is_same(&then->placement, &now->placement) &&
                  then->cache_id == now->cache_id && partition_count(then) == partition_count(now);
     for (size_t i = 0; alike && i < partition_count(now); i++)
         alike = then->partitioning->partitions[i] == now->partitioning->partitions[i];
@@ -74,21 +75,20 @@ static bool has_newer_trigger(struct sql_txn *txn, const struct relation *table,
 static enum status has_rows(struct sql_txn *txn, struct data_session *past, uint32_t rows_table,
                             const struct relation *then, bool *out)
 {
-    struct catalog_key key;
     uint8_t id[sizeof then->storage_id];
     put_be32(id, then->storage_id);
-    struct data_cursor *cursor = data_scan(past, rows_table, catalog_rows_range(&key, then), DATA_KEYS_ONLY, 1);
+    struct rows_cursor cursor = {past, rows_table, then, DATA_KEYS_ONLY, .expected_rows = 1};
     enum status st = ST_OK;
     *out = false;
     for (size_t count = 1; st == ST_OK && count > 0 && !*out;) {
         const struct data_row *rows;
-        st = data_next(cursor, &rows, &count, &txn->data_error);
+        st = rows_cursor_next(&cursor, &rows, &count, &txn->data_error);
         for (size_t i = 0; st == ST_OK && i < count; i++)
             *out |= !placement_rotates_keys(&then->placement) ||
                     (rows[i].key.n > sizeof id &&
                      memcmp(rows[i].key.p + rows[i].key.n - sizeof id, id, sizeof id) == 0);
     }
-    data_cursor_close(cursor);
+    rows_cursor_close(&cursor);
     return st;
 }
 

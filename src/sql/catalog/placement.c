@@ -19,7 +19,20 @@
 #include "sql/catalog/txn.h"
 
 /* A row's key begins or ends with its storage id, which is never 0. */
-#define MARKER_KEY BYTES_LIT("\0\0\0\0")
+#define MARKER_KEY    BYTES_LIT("\0\0\0\0")
+#define GROUP_MARKERS ((struct data_range){BYTES_LIT("\0\0\0"), BYTES_LIT("\0\0\1")})
+
+struct marker_key {
+    uint8_t bytes[3 + 2 * sizeof(uint32_t)]; /* of a group's member: three zeros, its id, and the storage id 0 */
+};
+
+static struct bytes marker_key(struct marker_key *space, uint32_t member_id)
+{
+    if (member_id == 0) return MARKER_KEY;
+    *space = (struct marker_key){0};
+    put_be32(space->bytes + 3, member_id);
+    return bytes_of(space->bytes, sizeof space->bytes);
+}
 
 struct table_name {
     char text[32];
@@ -32,7 +45,7 @@ static const char *table_name(struct table_name *name, const struct sql_database
 }
 
 /* The last byte of a garbage record, before it is claimed. */
-enum garbage_kind { GARBAGE_ROWS, GARBAGE_TABLE, GARBAGE_LOAD };
+enum garbage_kind { GARBAGE_ROWS, GARBAGE_TABLE, GARBAGE_LOAD, GARBAGE_MEMBER };
 enum { GARBAGE_AT_HOME = 0x10 }; /* beside the kind: the keys begin with the storage id */
 
 static struct bytes garbage_value(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struct placement *placement,
@@ -47,6 +60,11 @@ struct bytes placement_garbage(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struc
                                bool whole_table)
 {
     return garbage_value(out, placement, whole_table ? GARBAGE_TABLE : GARBAGE_ROWS);
+}
+
+struct bytes placement_left_group(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struct placement *placement)
+{
+    return garbage_value(out, placement, GARBAGE_MEMBER);
 }
 
 static enum status reserve(struct sql_txn *txn, uint32_t storage_id, const struct placement *placement,
@@ -122,7 +140,8 @@ static struct bytes marker_value(uint8_t out[8], struct bytes stored)
 
 static bool read_marker(struct sql_txn *txn, const struct relation *relation, uint32_t table, struct sql_error *err)
 {
-    struct bytes key = MARKER_KEY;
+    struct marker_key space;
+    struct bytes key = marker_key(&space, relation->placement.member_id);
     struct data_value marker;
     data_see(txn->side, relation->version);
     enum status st = data_get(txn->side, table, &key, 1, DATA_NO_LOCK, DATA_LATEST, &marker, &txn->data_error);
@@ -149,7 +168,9 @@ bool placement_guard(struct sql_txn *txn, const struct relation *relation, struc
     bool known = cache->marker_version != 0 &&
                  (!table_has_home(relation) || cache->marker_view == txn->catalog.version);
     if (!known && !read_marker(txn, relation, table, err)) return false;
-    data_guard(txn->data, table, MARKER_KEY, cache->marker_version, cache->marker_read_at);
+    struct marker_key key;
+    data_guard(txn->data, table, marker_key(&key, relation->placement.member_id), cache->marker_version,
+               cache->marker_read_at);
     return true;
 }
 
@@ -170,14 +191,32 @@ bool placement_mark_again(struct sql_txn *txn, const struct relation *relation, 
                       err);
 }
 
+static bool put_marker(struct sql_txn *txn, uint32_t table, const struct relation *relation, struct bytes stored,
+                       struct sql_error *err)
+{
+    struct marker_key key;
+    uint8_t value[8];
+    enum status st = data_put(txn->data, table, marker_key(&key, relation->placement.member_id),
+                              marker_value(value, stored), &txn->data_error);
+    return sql_txn_ok(txn, st, err);
+}
+
 bool placement_mark(struct sql_txn *txn, const struct relation *relation, struct bytes stored, struct sql_error *err)
 {
     uint32_t table;
-    uint8_t value[8];
     if (stored.n == 0 && placement_is_down(txn, relation)) return true;
     if (!placement_table(txn, relation, &table, err)) return false;
     txn_changes_guarded(txn->data, table);
-    return sql_txn_ok(txn, data_put(txn->data, table, MARKER_KEY, marker_value(value, stored), &txn->data_error), err);
+    return put_marker(txn, table, relation, stored, err);
+}
+
+/* The marker matches no definition yet. */
+bool placement_join(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    uint32_t table;
+    ASSERT(relation->placement.member_id != 0);
+    enum status st = placement_find(txn->side, txn->database, &relation->placement, &table, &txn->data_error);
+    return sql_txn_ok(txn, st, err) && put_marker(txn, table, relation, BYTES_LIT(""), err);
 }
 
 /* ---- garbage ---- */
@@ -213,6 +252,28 @@ static enum status empty_if_never_published(struct data_session *data, const str
     return error_set(err, ST_NOT_READY, "a hold may still need the table");
 }
 
+/* Each collector deletes its marker before it looks for others, so the last one finds none. */
+static enum status collect_member(struct data_session *data, const struct sql_database *database, uint32_t home_oid,
+                                  const struct data_row *garbage, struct error *err)
+{
+    struct table_name name;
+    struct marker_key key;
+    const struct data_row *markers;
+    size_t count = 0;
+    uint32_t table;
+    data_free_from_holds(data, database->table, garbage->version);
+    if (data_is_held_before(data_of(data), database->table, garbage->version))
+        return error_set(err, ST_NOT_READY, "a hold may still need the table group");
+    enum status st = data_internal_table_open(data, table_name(&name, database, home_oid), &table, err);
+    if (st == ST_OK) st = data_delete(data, table, marker_key(&key, get_be32(garbage->key.p + 4)), err);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
+    struct data_cursor *cursor = data_scan(data, table, GROUP_MARKERS, DATA_LATEST | DATA_KEYS_ONLY, 1);
+    st = data_next(cursor, &markers, &count, err);
+    data_cursor_close(cursor);
+    if (st == ST_OK && count == 0) st = data_internal_table_drop(data, name.text, err);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
 enum status placement_collect(struct data_session *data, const struct sql_database *database,
                               const struct data_row *garbage, struct error *err)
 {
@@ -230,6 +291,7 @@ enum status placement_collect(struct data_session *data, const struct sql_databa
     if (home_oid == 0)
         return data_erase(
             data, &(struct retired_keys){database->table, catalog_range(&key, storage_id), .since = retired}, err);
+    if (value[4] == GARBAGE_MEMBER) return collect_member(data, database, home_oid, garbage, err);
     bool whole_table = (value[4] & ~GARBAGE_AT_HOME) == GARBAGE_TABLE;
     struct table_name name;
     if (whole_table) data_free_from_holds(data, database->table, retired);

@@ -3,7 +3,8 @@
  *
  * Purpose:   creates, finds and collects those Cairn tables. Indexes stay in the database's table, unless they are local
  *            or their table has a home (regional.h).
- * Guards:    each has a marker key, which every change of the definition rewrites. Statements guard the marker instead
+ *            The tables of a group share one (table_group.h).
+ * Guards:    each table has a marker key there, which every change of the definition rewrites. Statements guard the marker instead
  *            of the definition, so a write commits without visiting the database's table.
  * Threading: calls block the session's fiber. */
 #ifndef CAIRN_SQL_CATALOG_PLACEMENT_H
@@ -14,9 +15,17 @@
 
 struct sql_database;
 
+/* Whether the rows are in the same Cairn table, and under the same member of a group. */
+static inline bool placement_is_same(const struct placement *a, const struct placement *b)
+{
+    return a->home_oid == b->home_oid && a->member_id == b->member_id;
+}
+
 /* For a table that the transaction creates. If that does not commit, the Cairn table is collected. */
 bool placement_create(struct sql_txn *txn, const struct relation *relation, struct bytes borders,
                       struct sql_error *err);
+/* Makes the table a member of the group whose Cairn table its placement names. */
+bool placement_join(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 /* The Cairn table that holds the rows of any SQL table. */
 bool placement_table(struct sql_txn *txn, const struct relation *relation, uint32_t *out, struct sql_error *err);
 enum status placement_find(struct data_session *data, const struct sql_database *database,
@@ -39,6 +48,8 @@ bool placement_mark(struct sql_txn *txn, const struct relation *relation, struct
 enum { PLACEMENT_GARBAGE_BYTES = 5 };
 struct bytes placement_garbage(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struct placement *placement,
                                bool whole_table);
+/* The value of the row, under its member_id, for a table that has left its group. */
+struct bytes placement_left_group(uint8_t out[PLACEMENT_GARBAGE_BYTES], const struct placement *placement);
 /* Makes a storage id garbage unless the transaction commits, so that it can be loaded in bulk. `placement` is that of the
  * table whose Cairn table gets the keys, or NULL. The collector gives the record another version before it deletes any. */
 bool placement_reserve(struct sql_txn *txn, uint32_t storage_id, const struct placement *placement,

@@ -183,6 +183,8 @@ struct placement {
     const char *split_at;
     uint32_t home_oid; /* names its Cairn table: the table's oid, or a new one if it has moved */
     struct home home;  /* of PLACED_AT_HOME (regional.h) */
+    uint32_t
+        member_id; /* not 0: it is hashed, and shares its Cairn table with the others of a table group (table_group.h) */
 };
 
 /* Whether its rows are stored with their storage id last (storage/placed.c). */
@@ -199,6 +201,12 @@ struct table_move {
 
 /* Of the value_hash of a row's partition key. It is the first two bytes of the stored key. */
 static inline uint16_t placement_hash_of(uint64_t hash) { return (uint16_t)(hash >> 48); }
+
+/* Which of the partitions that a hashed table is made with has the hash. */
+static inline uint32_t placement_bucket_of(uint32_t partitions, uint16_t hash)
+{
+    return ((hash + 1u) * partitions - 1) / PLACEMENT_HASHES;
+}
 
 /* Where the changes of a continuous view are written. */
 struct view_sinks {

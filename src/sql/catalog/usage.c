@@ -65,6 +65,8 @@ void usage_add_to_database(struct sql_txn *txn, enum usage_count which)
     if (txn->database != NULL) database_of(txn)->counts[which]++;
 }
 
+struct write_sample *usage_write_sample(struct sql_txn *txn) { return &database_of(txn)->sample; }
+
 void usage_forget_object(struct usage *usage, uint32_t database_oid, uint32_t oid)
 {
     struct database_usage *database = map_get(&usage->databases, database_oid);
@@ -79,6 +81,7 @@ static void database_usage_free(struct database_usage *database)
     void *object;
     for (size_t at = 0; map_each(&database->objects, &at, &oid, &object);) mem_free(object);
     map_deinit(&database->objects);
+    write_sample_deinit(&database->sample);
     mem_free(database);
 }
 

@@ -10,6 +10,7 @@
 #define CAIRN_SQL_CATALOG_USAGE_H
 
 #include "sql/catalog/txn.h"
+#include "sql/catalog/write_sample.h"
 
 /* The order is that of the counts in an answer to another node. */
 enum usage_count {
@@ -36,6 +37,7 @@ struct database_usage {
     uint32_t table;                /* the database's own */
     uint64_t counts[USAGE_COUNTS]; /* with all that its objects have counted, dropped ones too */
     struct map objects;            /* struct object_usage, by oid */
+    struct write_sample sample;
 };
 
 struct usage {
@@ -56,6 +58,8 @@ struct usage_reading {
 };
 void usage_add_reading(struct sql_txn *txn, const struct relation *table, const struct index *index,
                        struct usage_reading reading);
+
+struct write_sample *usage_write_sample(struct sql_txn *txn); /* of its database */
 
 void usage_forget_object(struct usage *usage, uint32_t database_oid, uint32_t oid);
 void usage_forget_database(struct usage *usage, uint32_t database_oid); /* with its objects */

@@ -58,13 +58,14 @@ bool exclusion_add(struct ddl *ddl, struct relation *table, struct constraint *c
     if (table->continuous.state_id != 0)
         return sql_unsupported(ddl->err, "an exclusion constraint on a continuous view");
     struct index *index = ddl_require_version_3(ddl, "an exclusion constraint") ? index_append(ddl, table) : NULL;
-    if (index == NULL || !define(ddl, table, constraint, index, node)) return false;
+    if (index == NULL) return false;
+    constraint->kind = CONSTRAINT_EXCLUSION;
+    constraint->index_oid = index->oid;
+    if (!define(ddl, table, constraint, index, node)) return false;
     if (constraint->name == NULL)
         constraint->name = object_text(
             table, ddl_choose_name(ddl, table->namespace_oid, table->name, index_key_names(ddl, table, index), "excl"));
     index->name = constraint->name;
-    constraint->kind = CONSTRAINT_EXCLUSION;
-    constraint->index_oid = index->oid;
     constraint->deferrable = node->deferrable;
     constraint->initially_deferred = node->initdeferred;
     const struct index_key *written = arena_copy(ddl->arena, index->keys, index->key_count * sizeof *written);

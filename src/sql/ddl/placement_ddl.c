@@ -2,9 +2,11 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdlib.h>
 
+#include "router/gate/gate.h"
 #include "scalar/value/array.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
+#include "sql/catalog/table_group.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/index_method.h"
@@ -135,6 +137,7 @@ bool placement_check(struct ddl *ddl, const struct relation *table)
 static bool join_group(struct ddl *ddl, struct placement *placement, const struct relation *base)
 {
     placement->group_oid = base->placement.group_oid;
+    if (table_is_in_group(base)) placement->home_oid = base->placement.home_oid;
     placement->partitions = base->placement.partitions;
     placement->replicas = base->placement.replicas;
     return catalog_lock(ddl->txn, base, DATA_KEY_SHARE, ddl->err);
@@ -153,6 +156,9 @@ static bool colocate(struct ddl *ddl, struct relation *table, const char **texts
     const struct placement *theirs = &base->placement;
     if (placement->kind != PLACED_BY_HASH || theirs->kind != PLACED_BY_HASH)
         return sql_fail(ddl->err, "0A000", "only tables that are partitioned by hash can be colocated");
+    if (texts[PARTITIONING] != NULL && (strcmp(texts[PARTITIONING], "group") == 0) != table_is_in_group(base))
+        return sql_fail(ddl->err, "22023", "a colocated table has the partitioning of \"%s\"", base->name);
+    placement->member_id = theirs->member_id; /* until it gets its own */
     if (placement->key_count != theirs->key_count)
         return sql_fail(ddl->err, "42P16", "the partition key must have %zu columns, as that of \"%s\" has",
                         theirs->key_count, base->name);
@@ -203,17 +209,24 @@ static bool read_options(struct ddl *ddl, struct relation *table, const char **t
     struct placement *placement = &table->placement, had = *placement;
     const char *kind = texts[PARTITIONING];
     if (kind == NULL && had.kind != PLACED_IN_DATABASE && texts[SPLIT_AT] == NULL && texts[COLOCATE_WITH] == NULL)
-        kind = had.kind == PLACED_BY_HASH ? "hash" : "range";
+        kind = had.member_id != 0 ? "group" : had.kind == PLACED_BY_HASH ? "hash" : "range";
     if (kind == NULL)
         kind = texts[SPLIT_AT] == NULL && (texts[PARTITIONS] || texts[KEY] || texts[COLOCATE_WITH]) ? "hash" : "range";
-    bool hash = strcmp(kind, "hash") == 0;
-    if (!hash && strcmp(kind, "range") != 0) return sql_fail(ddl->err, "22023", "partitioning must be hash or range");
+    bool group = strcmp(kind, "group") == 0, hash = group || strcmp(kind, "hash") == 0;
+    if (!hash && strcmp(kind, "range") != 0)
+        return sql_fail(ddl->err, "22023", "partitioning must be hash, group or range");
+    if (group && !sql_txn_ok(ddl->txn,
+                             gate_require_version(data_gate(data_of(ddl->txn->data)), FEATURE_TABLE_GROUPS,
+                                                  "a table group", &ddl->txn->data_error),
+                             ddl->err))
+        return false;
     if (hash && texts[SPLIT_AT] != NULL) return sql_fail(ddl->err, "22023", "split_at is for range partitioning");
     if (had.kind != (hash ? PLACED_BY_HASH : PLACED_BY_RANGE))
         *placement = (struct placement){.kind = hash ? PLACED_BY_HASH : PLACED_BY_RANGE,
                                         .partitions = DEFAULT_HASH_PARTITIONS,
                                         .replicas = had.replicas};
     placement->home_oid = placement->group_oid = home_oid;
+    placement->member_id = group ? home_oid : 0; /* until it gets its own */
     if (texts[SPLIT_AT] == NULL) texts[SPLIT_AT] = placement->split_at;
     if (texts[REPLICAS] != NULL && strcmp(texts[REPLICAS], "all") == 0) placement->replicas = PLACEMENT_ALL_NODES;
     else if (texts[REPLICAS] != NULL && !read_count(ddl, texts, REPLICAS, TABLE_REPLICAS_MAX, &placement->replicas))
@@ -223,16 +236,20 @@ static bool read_options(struct ddl *ddl, struct relation *table, const char **t
            read_key(ddl, table, texts[KEY]) && (texts[COLOCATE_WITH] == NULL || colocate(ddl, table, texts));
 }
 
-static bool create_home(struct ddl *ddl, struct relation *table, const char **texts)
+/* Makes the Cairn table that `home_oid` was to name, unless the table has joined a group instead. */
+static bool create_home(struct ddl *ddl, struct relation *table, const char **texts, uint32_t home_oid)
 {
     struct buf borders = {0};
-    const struct placement *placement = &table->placement;
+    struct placement *placement = &table->placement;
+    bool is_member = table_is_in_group(table);
+    if (is_member && !catalog_new_oid(ddl->txn, &placement->member_id, ddl->err)) return false;
+    if (placement->home_oid != home_oid) return placement_join(ddl->txn, table, ddl->err);
     if (placement->kind == PLACED_BY_HASH && placement->group_oid == placement->home_oid)
         hash_borders(placement->partitions, &borders);
     bool ok = (placement->kind != PLACED_BY_RANGE || range_borders(ddl, table, texts, &borders)) &&
               placement_create(ddl->txn, table, buf_view(&borders), ddl->err);
     buf_deinit(&borders);
-    return ok;
+    return ok && (!is_member || placement_join(ddl->txn, table, ddl->err));
 }
 
 static bool place_at_home(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
@@ -247,7 +264,7 @@ static bool place_at_home(struct ddl *ddl, struct relation *table, PgQuery__Node
     if (table->placement.kind == PLACED_IN_DATABASE) return true;
     table->placement.home_oid = table->placement.group_oid = home_oid;
     texts[SPLIT_AT] = table->placement.split_at;
-    return create_home(ddl, table, texts);
+    return create_home(ddl, table, texts, home_oid);
 }
 
 static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count,
@@ -267,7 +284,9 @@ static bool place(struct ddl *ddl, struct relation *table, PgQuery__Node *const 
         texts[option] = option_text(given, ddl->arena);
         if (texts[option] == NULL) return sql_fail(ddl->err, "22023", "parameter \"%s\" needs a value", given->defname);
     }
-    return read_options(ddl, table, texts, home_oid) && create_home(ddl, table, texts);
+    if (!read_options(ddl, table, texts, home_oid) || !create_home(ddl, table, texts, home_oid)) return false;
+    group_localize_indexes(table);
+    return true;
 }
 
 bool placement_renew(struct ddl *ddl, struct relation *table, const struct relation *beside)
@@ -275,9 +294,10 @@ bool placement_renew(struct ddl *ddl, struct relation *table, const struct relat
     struct placement *placement = &table->placement;
     const char *texts[OPTION_COUNT] = {[SPLIT_AT] = placement->split_at};
     if (placement->kind == PLACED_IN_DATABASE) return true;
-    if (!catalog_new_oid(ddl->txn, &placement->home_oid, ddl->err)) return false;
-    placement->group_oid = placement->home_oid;
-    return (beside == NULL || join_group(ddl, placement, beside)) && create_home(ddl, table, texts);
+    uint32_t home_oid;
+    if (!catalog_new_oid(ddl->txn, &home_oid, ddl->err)) return false;
+    placement->group_oid = placement->home_oid = home_oid;
+    return (beside == NULL || join_group(ddl, placement, beside)) && create_home(ddl, table, texts, home_oid);
 }
 
 bool placement_apply(struct ddl *ddl, struct relation *table, PgQuery__Node *const *options, size_t count)
@@ -318,13 +338,16 @@ static bool read_index_option(struct ddl *ddl, struct relation *table, struct in
 bool index_apply_options(struct ddl *ddl, struct relation *table, struct index *index, PgQuery__Node *const *options,
                          size_t count)
 {
+    bool is_placed = false;
     for (size_t i = 0; i < count; i++) {
+        const char *name = options[i]->def_elem->defname;
+        is_placed = is_placed || strcmp(name, "local") == 0;
         for (size_t k = 0; k < i; k++)
-            if (strcmp(options[k]->def_elem->defname, options[i]->def_elem->defname) == 0)
-                return sql_fail(ddl->err, "22023", "parameter \"%s\" specified more than once",
-                                options[i]->def_elem->defname);
+            if (strcmp(options[k]->def_elem->defname, name) == 0)
+                return sql_fail(ddl->err, "22023", "parameter \"%s\" specified more than once", name);
         if (!read_index_option(ddl, table, index, options + i)) return false;
     }
+    if (!is_placed) group_localize_index(table, index);
     if (index->buckets == 0 && index->local_id == 0) return true;
     if (index->buckets != 0 && index->local_id != 0)
         return sql_fail(ddl->err, "22023", "an index can have buckets or be local, but not both");

@@ -11,6 +11,7 @@
  * ends the move and retires the copy (catalog_store). That also cleans up after a move whose node has failed. */
 #include "data/txn/deadlock.h"
 #include "sql/catalog/cql_names.h"
+#include "sql/catalog/table_group.h"
 #include "sql/ddl/ddl_internal.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/regional_ddl.h"
@@ -55,6 +56,7 @@ bool repartition_check_movable(struct ddl *ddl, const struct relation *table)
 static bool place(struct ddl *ddl, struct relation *table, const struct repartition *change)
 {
     if (!repartition_check_movable(ddl, table)) return false;
+    group_reset_indexes(table);
     if (change->resets) table->placement = (struct placement){0};
     return (change->resets ? placement_check(ddl, table)
                            : placement_change(ddl, table, change->options->items, change->options->n_items)) &&

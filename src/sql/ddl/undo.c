@@ -12,6 +12,7 @@
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/row_security.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/user_types.h"
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/partition_ddl.h"
@@ -304,7 +305,8 @@ static const struct relation *colocated_table(struct undo *undo, const struct re
          other = schema_view_next(view, other->oid)) {
         const struct relation *now = ddl_object(undo->ddl, other->oid);
         if (other->placement.group_oid == then->placement.group_oid && now != NULL &&
-            now->placement.kind == PLACED_BY_HASH && now->placement.key_count == then->placement.key_count)
+            now->placement.kind == PLACED_BY_HASH && table_is_in_group(now) == table_is_in_group(then) &&
+            now->placement.key_count == then->placement.key_count)
             return now;
     }
     return NULL;

@@ -10,6 +10,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/catalog.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/distribute_internal.h"
 
@@ -36,6 +37,7 @@ struct listing {
     struct assignment *assignment;
     struct share *share;
     bool hashed;
+    const struct placement *group; /* if the share is of a table group */
 };
 
 static void add_share(struct listing *listing, bool of_source, uint32_t id)
@@ -60,6 +62,10 @@ static void add_span(void *context, struct data_range span, uint64_t leader_node
     size_t length = listing->share->piece_count == 0 ? 0 : listing->hashed ? 2 : span.lo.n;
     uint8_t *first = arena_zalloc(listing->arena, length);
     if (length != 0) memcpy(first, span.lo.p, MIN(length, span.lo.n));
+    /* A group's keys have their bucket and not their hash, while a shuffle goes by the hash. */
+    if (length != 0 && listing->group != NULL)
+        put_be16(first, placement_first_hash(listing->group->partitions,
+                                             placement_bucket_of(listing->group->partitions, get_be16(first))));
     add_piece(listing, (struct piece){bytes_of(first, length), leader_node, listing->share->id != SHARE_OF_DATABASE});
 }
 
@@ -150,6 +156,7 @@ static bool list_partitions(struct listing *listing, const struct scan *scan)
             return false;
         add_share(listing, false, id);
         listing->hashed = id != SHARE_OF_DATABASE && scan->relation->placement.kind == PLACED_BY_HASH;
+        listing->group = listing->hashed && table_is_in_group(scan->relation) ? &scan->relation->placement : NULL;
         data_spans(data_of(sql_txn_data(txn)), table, (struct data_range){0}, add_span, listing);
         if (listing->share->piece_count == 0) add_span(listing, (struct data_range){0}, 0);
     }

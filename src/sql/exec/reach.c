@@ -6,9 +6,11 @@
 
 #include "data/txn/regional.h"
 #include "scalar/value/array.h"
+#include "scalar/value/scalar.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/routine.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/operator.h"
 #include "sql/storage/across.h"
@@ -30,7 +32,8 @@ enum likelihood {
 struct table_use {
     const struct relation *table; /* one that has rows of its own */
     enum likelihood likelihood;
-    bool locks; /* or writes */
+    bool locks;                 /* or writes */
+    const struct scan *by_scan; /* or NULL */
 };
 
 struct walk {
@@ -131,7 +134,7 @@ static void walk_below(struct walk *walk, const struct plan *plan)
         return;
     }
     if (plan->kind == PLAN_SCAN && table_is_by_region(plan->scan->relation)) add_scan_by_region(walk, plan->scan);
-    else if (plan->kind == PLAN_SCAN) add_use(walk, (struct table_use){plan->scan->relation});
+    else if (plan->kind == PLAN_SCAN) add_use(walk, (struct table_use){plan->scan->relation, .by_scan = plan->scan});
     for (size_t i = 0; i < plan->input_count; i++) walk_below(walk, plan->inputs[i]);
     if (plan->target_count != 0) buf_put(&walk->changes, &plan, sizeof(plan_pointer));
 }
@@ -179,6 +182,59 @@ static bool expect_table(struct sql_txn *txn, const struct relation *table, bool
     return true;
 }
 
+static bool any_is_in_group(const struct query_description *description)
+{
+    for (size_t i = 0; i < description->dependency_count; i++)
+        if (table_is_in_group(description->dependencies[i].relation)) return true;
+    return false;
+}
+
+/* The one bucket that a scan of a group's table reads. False if its keys do not fix the partition key before the statement runs. */
+static bool find_bucket(struct walk *walk, const struct table_use *use, uint32_t *out)
+{
+    const struct scan *scan = use->by_scan;
+    const struct relation *table = use->table;
+    struct value values[INDEX_KEYS_MAX];
+    if (scan == NULL || !table_is_in_group(table) || scan->term_count != 0) return false;
+    if (scan->index != NULL && !scan->index->primary && scan->index->local_id == 0) return false;
+    for (size_t i = 0; i < table->placement.key_count; i++) {
+        size_t at = scan->index != NULL ? placement_key_position(table, scan->index, i) : i;
+        if (at >= scan->key_count || scan->keys[at].kind != SCAN_KEY_EQUAL) return false;
+        const struct expr *key = scan->keys[at].value;
+        uint32_t type = table->columns[relation_column_by_number(table, table->placement.key_numbers[i])].type;
+        if (key->type != type && !(type_is_integer(key->type) && type_is_integer(type))) return false;
+        if (!compute_early(walk, key, &values[i])) return false;
+    }
+    *out = placement_bucket_of(table->placement.partitions, placed_hash(table, NULL, values));
+    return true;
+}
+
+/* A statement that reads single buckets of table groups asks only their partitions, so its cost does not grow with the cluster. */
+static bool expect_buckets(struct sql_txn *txn, struct planned_run run, bool *out_expected, struct sql_error *err)
+{
+    struct walk walk = {txn, run};
+    walk_plan(&walk);
+    const struct table_use *uses = BUF_ITEMS(walk.uses, struct table_use);
+    size_t count = BUF_COUNT(walk.uses, struct table_use);
+    uint32_t *buckets = ARENA_ARRAY(&walk.arena, uint32_t, count + 1);
+    bool ok = true;
+    *out_expected = !walk.reads_others && count != 0;
+    for (size_t i = 0; *out_expected && i < count; i++) *out_expected = find_bucket(&walk, &uses[i], &buckets[i]);
+    for (size_t i = 0; *out_expected && ok && i < count; i++) {
+        uint8_t lo[GROUP_HEAD_BYTES], hi[GROUP_HEAD_BYTES];
+        uint32_t rows_table;
+        /* With the other tables and the local indexes, should the bucket have been split. */
+        group_put_head(&uses[i].table->placement, buckets[i], 0, lo);
+        group_put_head(&uses[i].table->placement, buckets[i], UINT32_MAX, hi);
+        ok = placement_table(txn, uses[i].table, &rows_table, err);
+        if (ok)
+            txn_expect_read(txn->data, rows_table,
+                            (struct data_range){bytes_of(lo, sizeof lo), bytes_of(hi, sizeof hi)});
+    }
+    walk_deinit(&walk);
+    return ok && (!*out_expected || sql_txn_ok(txn, txn_snapshot(txn->data, NULL, 0, &txn->data_error), err));
+}
+
 /* A read outside the snapshot's tables may be a conflict, which a client at READ COMMITTED must not see. */
 static bool may_be_repeated(struct sql_txn *txn, struct planned_run run)
 {
@@ -200,6 +256,8 @@ bool reach_prepare_snapshot(struct sql_txn *txn, struct planned_run run, bool *o
     }
     bool repeatable = may_be_repeated(txn, run), ok = true, at_once = false;
     bool shares = txn->run->shares_snapshot || run.description->calls_routines;
+    if (!shares && any_is_in_group(run.description) && !expect_buckets(txn, run, out_regional, err)) return false;
+    if (*out_regional) return true;
     if ((shares && !repeatable) || !any_has_home(txn, run.description)) return true;
     struct walk walk = {txn, run};
     walk_plan(&walk);

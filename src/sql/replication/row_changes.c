@@ -19,6 +19,7 @@
 #include "data/changes/versions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/schema_log.h"
+#include "sql/catalog/table_group.h"
 
 enum { VERSIONS_PER_STEP = 1024, STORAGE_ID_BYTES = 4 };
 #define UNAVAILABLE_PAUSE_NS (200 * NS_PER_MS)
@@ -87,8 +88,10 @@ static bool add_table(struct row_changes *c, const struct relation *table, struc
     map_set(&c->tables, table->storage_id, (void *)table);
     if (table->placement.kind == PLACED_IN_DATABASE) return true;
     if (!placement_table(c->txn, table, &home, err)) return false;
-    buf_put(homes, &home, sizeof home);
     if (placement_rotates_keys(&table->placement)) map_set(&c->rotated, home, c);
+    for (size_t i = 0; table_is_in_group(table) && i < BUF_COUNT(*homes, uint32_t); i++)
+        if (BUF_ITEMS(*homes, uint32_t)[i] == home) return true; /* for another table of the group */
+    buf_put(homes, &home, sizeof home);
     return true;
 }
 
@@ -136,21 +139,20 @@ static uint32_t storage_id_of(struct bytes key, bool rotated)
 static bool give_all_rows(struct row_changes *c, const struct relation *table, struct sql_error *err)
 {
     struct sql_txn *txn = c->txn;
-    struct catalog_key key;
     uint32_t home;
     if (!placement_table(txn, table, &home, err)) return false;
     txn_begin(c->past, (struct txn_options){.as_of = c->open_ts});
-    struct data_cursor *cursor = data_scan(c->past, home, catalog_rows_range(&key, table), 0, 0);
+    struct rows_cursor cursor = {c->past, home, table};
     bool ok = true;
     for (size_t count = 1; ok && count != 0;) {
         const struct data_row *rows;
-        ok = sql_txn_ok(txn, data_next(cursor, &rows, &count, &txn->data_error), err);
+        ok = sql_txn_ok(txn, rows_cursor_next(&cursor, &rows, &count, &txn->data_error), err);
         for (size_t i = 0; ok && i < count; i++)
             if (storage_id_of(rows[i].key, placement_rotates_keys(&table->placement)) == table->storage_id)
                 ok = c->sink.row(c->sink.ctx, c->open_ts, table, (struct bytes){0}, rows[i].value, err) &&
                      sql_txn_poll(txn, err);
     }
-    data_cursor_close(cursor);
+    rows_cursor_close(&cursor);
     txn_abort(c->past);
     return ok;
 }

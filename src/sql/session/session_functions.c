@@ -10,6 +10,7 @@
 #include "sql/session/activity.h"
 #include "sql/session/blocking.h"
 #include "sql/session/listen.h"
+#include "sql/session/placement_advice.h"
 #include "sql/session/replication.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
@@ -297,6 +298,8 @@ const struct function session_functions[] = {
     SQL_FUNCTION("pg_stat_reset", usage_reset, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_stat_reset_single_table_counters", usage_reset, TYPE_VOID, (TYPE_OID), .flags = VOLATILE),
     SQL_FUNCTION("pg_stat_clear_snapshot", usage_clear_snapshot, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
+    SQL_SET("cairn.advise_placement", placement_advice_next, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
+            .columns = placement_advice_columns),
     SQL_SET("pg_prepared_statement", activity_prepared, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
             .columns = activity_prepared_columns),
     SQL_SET("pg_cursor", activity_cursors, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,

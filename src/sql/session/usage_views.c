@@ -8,7 +8,7 @@
  *   6       4     the oid of a table or an index, for RESET_OBJECT
  *
  * An answer is rows of varints: an oid, and then USAGE_COUNTS counts of a database or USAGE_OBJECT_COUNTS of an object. The oid 0
- * says that the answer was cut short. */
+ * says that the answer was cut short. That to LIST_WRITES is a sample of transactions (catalog/group_advice.h). */
 #include "sql/session/usage_views.h"
 
 #include "base/cluster_version.h"
@@ -20,7 +20,7 @@
 
 #define SWEEP_PAUSE_NS (60 * NS_PER_S) /* between the sweeps that questions start */
 
-enum usage_request { LIST_OBJECTS, LIST_DATABASES, RESET_DATABASE, RESET_OBJECT };
+enum usage_request { LIST_OBJECTS, LIST_DATABASES, RESET_DATABASE, RESET_OBJECT, LIST_WRITES };
 enum { QUESTION_BYTES = 10, POLL_ROWS = 1024 };
 
 /* Each of the two is indexed by LIST_OBJECTS or LIST_DATABASES. */
@@ -63,6 +63,7 @@ void usage_respond(struct sql_engine *engine, struct bytes question, struct buf 
     const struct database_usage *database = map_get(&usage->databases, database_oid);
     if (request == LIST_OBJECTS && database != NULL) put_rows(&database->objects, LIST_OBJECTS, answer);
     if (request == LIST_DATABASES) put_rows(&usage->databases, LIST_DATABASES, answer);
+    if (request == LIST_WRITES && database != NULL) write_sample_put(&database->sample, answer);
     if (request == RESET_DATABASE) usage_forget_database(usage, database_oid);
     if (request == RESET_OBJECT) usage_forget_object(usage, database_oid, oid);
     if (usage->swept_ns == 0 || env_now_ns(engine->env) - usage->swept_ns > SWEEP_PAUSE_NS) usage_sweep(engine);
@@ -83,6 +84,11 @@ static bool ask(struct sql_txn *txn, enum usage_request request, uint32_t oid, s
     question[5] = (uint8_t)request;
     put_u32(question + 6, oid);
     return survey_ask(txn, bytes_of(question, sizeof question), out, err);
+}
+
+bool usage_gather_writes(struct sql_txn *txn, struct buf *out, struct sql_error *err)
+{
+    return ask(txn, LIST_WRITES, 0, out, err);
 }
 
 static bool add_up(struct sql_txn *txn, struct gathered_usage *gathered, enum usage_request request, struct bytes rows,

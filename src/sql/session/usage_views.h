@@ -23,4 +23,7 @@ void usage_forget_gathered(struct sql_session *session); /* between statements *
 void usage_respond(struct sql_engine *engine, struct bytes question, struct buf *answer); /* to ASK_USAGE */
 void usage_sweep(struct sql_engine *engine); /* usage_sweep.c; see sql_callbacks.sweep_usage */
 
+/* Appends every shard's sample of the transactions in the session's database. */
+bool usage_gather_writes(struct sql_txn *txn, struct buf *out, struct sql_error *err);
+
 #endif

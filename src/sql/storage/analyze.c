@@ -19,6 +19,7 @@
 #include "rowset/sample.h"
 #include "scalar/value/distribution.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/table_group.h"
 #include "sql/storage/storage_internal.h"
 
 #define WITH_DISTRIBUTIONS  UINT64_MAX   /* where the older format has the number of rows */
@@ -296,11 +297,14 @@ static void add_span(void *ctx, struct data_range span, uint64_t leader_node)
 
 static enum status choose_blocks(struct analysis *analysis, struct sample *out, struct error *err)
 {
-    struct catalog_key key;
-    struct data_range all = catalog_rows_range(&key, analysis->table);
     struct span_list spans = {&analysis->arena};
-    data_spans(data_of(analysis->data), analysis->rows_table, all, add_span, &spans);
-    if (spans.count == 0) add_span(&spans, all, 0); /* this node has not heard of the table yet */
+    for (uint32_t i = 0; i < rows_range_count(analysis->table); i++) {
+        struct rows_range_keys space;
+        struct data_range range = rows_range(&space, analysis->table, i);
+        size_t before = spans.count;
+        data_spans(data_of(analysis->data), analysis->rows_table, range, add_span, &spans);
+        if (spans.count == before) add_span(&spans, range, 0); /* this node has not heard of the table yet */
+    }
     struct rng rng;
     rng_init(&rng, analysis->table->storage_id); /* the same rows give the same plans */
     return sample_range(spans.items, spans.count, peek_keys, analysis, &rng, &analysis->arena, out, err);
@@ -333,10 +337,14 @@ enum status analyze_first_rows(struct data_session *data, const struct sql_datab
                                const struct relation *table, size_t rows_max, struct buf *out, struct error *err)
 {
     struct analysis analysis;
-    struct catalog_key key;
+    struct rows_range_keys space;
     size_t rows = 0;
     enum status st = analysis_init(&analysis, data, database, table, err);
-    if (st == ST_OK) st = read_block(&analysis, catalog_rows_range(&key, table), 0, rows_max, SIZE_MAX, &rows, err);
+    for (uint32_t i = 0; st == ST_OK && i < rows_range_count(table) && rows < rows_max; i++) {
+        size_t more = 0;
+        st = read_block(&analysis, rows_range(&space, table, i), 0, rows_max - rows, SIZE_MAX, &more, err);
+        rows += more;
+    }
     weigh_block(&analysis, 1);
     if (st == ST_OK) st = summarise(&analysis, (double)rows, rows < rows_max, out, err);
     analysis_deinit(&analysis);

@@ -8,7 +8,7 @@
  *
  *   size  the head of a local index, which has a bucket for each partition that its table was made with
  *   2     the first hash of that partition
- *   1     0xff, with which no row's key continues
+ *   1     0xff, with which a row's key continues only in a table group (catalog/table_group.h)
  *   4     the index's local_id, big-endian
  *
  * A local index lies in its table's Cairn table, and so is stored with its storage id last (placed.c). The entries of its
@@ -19,23 +19,16 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "sql/catalog/placement.h"
+#include "sql/catalog/table_group.h"
 #include "sql/storage/storage_internal.h"
 
-enum { LOCAL_HEAD_BYTES = 7, HELD_ENTRIES_MAX = 16384, PAGE_ENTRIES_MIN = 16 };
+enum { HELD_ENTRIES_MAX = 16384, PAGE_ENTRIES_MIN = 16 };
 
 /* ---- keys ---- */
 
 size_t bucket_head_bytes(const struct index *index)
 {
-    return index->local_id != 0 ? LOCAL_HEAD_BYTES : index->buckets != 0 ? 1 : 0;
-}
-
-static void set_local_bucket(const struct relation *table, uint16_t hash, uint8_t *head)
-{
-    uint32_t partitions = table->placement.partitions;
-    uint32_t partition = ((hash + 1u) * partitions - 1) / PLACEMENT_HASHES;
-    ASSERT(placement_first_hash(partitions, partition) <= hash);
-    put_be16(head, placement_first_hash(partitions, partition));
+    return index->local_id != 0 ? GROUP_HEAD_BYTES : index->buckets != 0 ? 1 : 0;
 }
 
 void bucket_put_keys(const struct relation *table, const struct index *index, const struct value *keys, size_t count,
@@ -45,11 +38,11 @@ void bucket_put_keys(const struct relation *table, const struct index *index, co
     bool decided = placement_buckets_read(table, index, count) == 1;
     if (index->local_id != 0) {
         ASSERT(table->placement.kind == PLACED_BY_HASH);
-        if (decided && table->placement.partitions > 1) placed_put_hash(table, index, keys, out);
-        else buf_put_be16(out, 0);
-        set_local_bucket(table, get_be16(out->p + head), out->p + head);
-        buf_put_u8(out, 0xff);
-        buf_put_be32(out, index->local_id);
+        uint16_t hash = decided && table->placement.partitions > 1 ? placed_hash(table, index, keys) : 0;
+        uint8_t local[GROUP_HEAD_BYTES];
+        group_put_head(&table->placement, placement_bucket_of(table->placement.partitions, hash), index->local_id,
+                       local);
+        buf_put(out, local, sizeof local);
     } else {
         buf_put_u8(out, 0);
     }
@@ -61,7 +54,8 @@ void bucket_put_keys(const struct relation *table, const struct index *index, co
 void bucket_follow_row(const struct relation *table, struct bytes row_key, struct buf *entry)
 {
     ASSERT(row_key.n >= PREFIX_BYTES + 2);
-    set_local_bucket(table, get_be16(row_key.p + PREFIX_BYTES), entry->p + PREFIX_BYTES);
+    uint32_t bucket = placement_bucket_of(table->placement.partitions, get_be16(row_key.p + PREFIX_BYTES));
+    put_be16(entry->p + PREFIX_BYTES, placement_first_hash(table->placement.partitions, bucket));
 }
 
 /* The first stored key of a partition's entries, or the first after them: a local_id is an oid, and so below 2^31. */

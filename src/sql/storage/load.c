@@ -51,6 +51,7 @@
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/schema_lease.h"
+#include "sql/catalog/table_group.h"
 #include "sql/storage/catch_up.h"
 #include "sql/storage/routing.h"
 #include "sql/storage/storage_internal.h"
@@ -152,40 +153,37 @@ void storage_offer_load(struct sql_txn *txn, const struct relation *table, const
 static bool seems_empty(struct sql_txn *txn, const struct relation *table, bool *out, struct sql_error *err)
 {
     enum { GLANCE_ROWS = 16 };
-    struct catalog_key key;
     uint32_t rows_table;
     if (!placement_table(txn, table, &rows_table, err)) return false;
-    struct data_cursor *cursor = data_scan(txn->side, rows_table, catalog_rows_range(&key, table),
-                                           DATA_LATEST | DATA_KEYS_ONLY, GLANCE_ROWS);
+    struct rows_cursor cursor = {txn->side, rows_table, table, DATA_LATEST | DATA_KEYS_ONLY, GLANCE_ROWS};
     const struct data_row *rows;
     size_t count = 0;
-    enum status st = data_next(cursor, &rows, &count, &txn->data_error);
+    enum status st = rows_cursor_next(&cursor, &rows, &count, &txn->data_error);
     *out = true;
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (!placement_rotates_keys(&table->placement) || placed_key_belongs(rows[i].key, table->storage_id))
             *out = false;
-    data_cursor_close(cursor);
+    rows_cursor_close(&cursor);
     return sql_txn_ok(txn, st, err);
 }
 
 bool storage_suits_build_beside(struct sql_txn *txn, const struct relation *table, const struct index *index, bool *out,
                                 struct sql_error *err)
 {
-    struct catalog_key key;
     uint32_t rows_table;
     *out = false;
     if (!may_load(txn, &(struct load_offer){table, index, LOAD_INTO_NEW})) return true;
     if (!placement_table(txn, table, &rows_table, err)) return false;
-    struct data_cursor *cursor = data_scan(txn->side, rows_table, catalog_rows_range(&key, table), DATA_LATEST, 0);
+    struct rows_cursor cursor = {txn->side, rows_table, table, DATA_LATEST, 0};
     int64_t bytes = 0;
     enum status st = ST_OK;
     for (size_t count = 1; st == ST_OK && count != 0 && bytes < txn->settings->bulk_threshold_bytes;) {
         const struct data_row *rows;
-        st = data_next(cursor, &rows, &count, &txn->data_error);
+        st = rows_cursor_next(&cursor, &rows, &count, &txn->data_error);
         for (size_t i = 0; st == ST_OK && i < count; i++)
             bytes += (int64_t)(sizeof(struct pending) + rows[i].key.n + rows[i].value.n);
     }
-    data_cursor_close(cursor);
+    rows_cursor_close(&cursor);
     *out = bytes >= txn->settings->bulk_threshold_bytes;
     return sql_txn_ok(txn, st, err);
 }

@@ -31,7 +31,7 @@ static bool key_in_copy(struct sql_txn *txn, const struct relation *copy, const 
             values[i] = row->values[relation_column_by_number(copy, copy->placement.key_numbers[i])];
         buf_clear(key);
         buf_put_be32(key, copy->storage_id);
-        if (copy->placement.kind == PLACED_BY_HASH) placed_put_hash(copy, NULL, values, key);
+        if (copy->placement.kind == PLACED_BY_HASH) placed_put_head(copy, NULL, values, key);
         ASSERT(row->key.n >= PREFIX_BYTES + HIDDEN_KEY_BYTES);
         buf_put(key, row->key.p + row->key.n - HIDDEN_KEY_BYTES, HIDDEN_KEY_BYTES);
     }

@@ -8,6 +8,7 @@
  * are small. */
 #include "sql/storage/online.h"
 
+#include "sql/catalog/table_group.h"
 #include "sql/storage/locking.h"
 #include "sql/storage/storage_internal.h"
 
@@ -27,15 +28,13 @@ static bool list_keys(struct pass *pass, struct table_row *rows, size_t *out_cou
 {
     struct sql_txn *txn = pass->txn;
     struct arena *arena = &pass->scratch.arena;
-    struct catalog_key key;
-    struct data_range range = catalog_rows_range(&key, pass->table);
     uint32_t table;
-    if (pass->from.n != 0) range.lo = buf_view(&pass->from);
     if (!table_attach(txn, pass->table, &table, err)) return false;
-    struct data_cursor *cursor = data_scan(txn->data, table, range, DATA_LATEST | DATA_KEYS_ONLY, pass->batch_rows);
+    struct rows_cursor cursor = {
+        txn->data, table, pass->table, DATA_LATEST | DATA_KEYS_ONLY, pass->batch_rows, buf_view(&pass->from)};
     const struct data_row *page;
     size_t count = 0;
-    bool ok = sql_txn_ok(txn, data_next(cursor, &page, &count, &txn->data_error), err);
+    bool ok = sql_txn_ok(txn, rows_cursor_next(&cursor, &page, &count, &txn->data_error), err);
     count = ok ? MIN(count, pass->batch_rows) : 0;
     *out_count = 0;
     for (size_t i = 0; i < count; i++) {
@@ -49,7 +48,7 @@ static bool list_keys(struct pass *pass, struct table_row *rows, size_t *out_cou
         buf_put_bytes(&pass->next, page[count - 1].key);
         buf_put_u8(&pass->next, 0);
     }
-    data_cursor_close(cursor);
+    rows_cursor_close(&cursor);
     return ok;
 }
 

@@ -343,6 +343,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
 {
     past_scans_close(txn->storage);
     storage_discard_statement(txn);
+    write_sampling_end(txn, &txn->storage->sampling, committed);
     buf_deinit(&txn->storage->deferred);
     buf_deinit(&txn->storage->deferred_triggers);
     buf_deinit(&txn->storage->timings);
@@ -366,6 +367,7 @@ void storage_session_free(struct storage_session *storage)
     arena_deinit(&storage->arena);
     bytes_map_deinit(&storage->pending_by_key);
     buf_deinit(&storage->pending);
+    buf_deinit(&storage->sampling.writes);
     buf_deinit(&storage->checks);
     buf_deinit(&storage->deferred);
     buf_deinit(&storage->deferred_triggers);

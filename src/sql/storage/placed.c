@@ -1,12 +1,13 @@
 /* placed.c - the keys of rows that lie in a Cairn table of their own.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The rest of storage knows a row's key as its storage id, then a hash if the table has one, then the primary key. As it
+ * The rest of storage knows a row's key as its storage id, then a head if the table is hashed, then the primary key. As it
  * is stored, the storage id comes last, so that partition boundaries outlast a TRUNCATE and agree between tables. A table
  * with a home keeps its keys as the database's table would. */
 #include "data/txn/snapshot.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
+#include "sql/catalog/table_group.h"
 #include "sql/storage/storage_internal.h"
 
 static void note_placed(struct sql_txn *txn, uint32_t storage_id, uint32_t table, bool rotated)
@@ -106,15 +107,14 @@ struct bytes placed_key_from_stored(struct arena *arena, struct bytes stored)
     return rotate(arena, stored, stored.n - PREFIX_BYTES);
 }
 
-void placed_put_hash(const struct relation *table, const struct index *primary, const struct value *values,
+void placed_put_head(const struct relation *table, const struct index *primary, const struct value *values,
                      struct buf *out)
 {
-    uint64_t hash = 0;
-    for (size_t i = 0; i < table->placement.key_count; i++) {
-        int column = relation_column_by_number(table, table->placement.key_numbers[i]);
-        size_t at = primary != NULL ? 0 : i;
-        while (primary != NULL && primary->keys[at].column != column) at++;
-        hash = value_hash(table->columns[column].type, values[at], hash);
-    }
-    buf_put_be16(out, placement_hash_of(hash));
+    const struct placement *placement = &table->placement;
+    uint16_t hash = placed_hash(table, primary, values);
+    uint8_t head[GROUP_HEAD_BYTES];
+    if (table_is_in_group(table))
+        group_put_head(placement, placement_bucket_of(placement->partitions, hash), placement->member_id, head);
+    else put_be16(head, hash);
+    buf_put(out, head, row_head_bytes(table));
 }

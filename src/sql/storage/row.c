@@ -11,6 +11,7 @@
 #include "sql/catalog/covering.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
+#include "sql/catalog/table_group.h"
 #include "sql/storage/buckets.h"
 #include "sql/storage/storage_internal.h"
 
@@ -149,7 +150,7 @@ void index_put_keys(const struct relation *table, const struct index *index, con
         return;
     }
     if (count != 0 && index->primary && table->placement.kind == PLACED_BY_HASH)
-        placed_put_hash(table, index, keys, out);
+        placed_put_head(table, index, keys, out);
     for (size_t i = 0; i < count; i++) index_put_key(&index->keys[i], keys[i], out);
 }
 
@@ -321,7 +322,7 @@ static void describe_duplicate(struct sql_txn *txn, const struct relation *table
 {
     struct sql_context context = sql_txn_local_context(txn, &txn->arena, err);
     struct reader in = reader_of(key_without_prefix(key));
-    if (index->primary && table->placement.kind == PLACED_BY_HASH) reader_bytes(&in, 2);
+    if (index->primary) reader_bytes(&in, row_head_bytes(table));
     reader_bytes(&in, bucket_head_bytes(index));
     struct buf names = {0}, values = {0};
     bool ok = true;

@@ -198,6 +198,9 @@ static bool run_steps(struct table_writer *writer, struct table_writer *holder, 
     if (!write_row(holder, change, moves_out, &kept, err)) return false;
     if (!kept) return true;
     change->outcome = ROW_WRITTEN;
+    if (!holder->rewriting)
+        write_sampling_note_row(holder->txn, &holder->txn->storage->sampling, holder->table,
+                                change->values != NULL ? change->values : old_values(change));
     return queue_events(holder, change, moves_out, err) && require(change->check_option, change, err) &&
            pending_make_room(holder->txn, err);
 }

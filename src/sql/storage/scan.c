@@ -11,6 +11,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/system_keys.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/buckets.h"
 #include "sql/storage/inverted.h"
@@ -163,7 +164,7 @@ static struct span span_of(struct table_scan *scan, const struct index *index, c
 {
     buf_clear(key);
     index_put_keys(scan->relation, index, range->equal, index != NULL ? range->equal_count : 0, key);
-    if (index == NULL && range->equal_count != 0) placed_put_hash(scan->relation, NULL, range->equal, key);
+    if (index == NULL && range->equal_count != 0) placed_put_head(scan->relation, NULL, range->equal, key);
     if (index != NULL && index_keys_are_unique(index, range->equal, range->equal_count))
         return (struct span){.range.lo = arena_bytes(&scan->arena, buf_view(key)), .single = true};
     if (index == NULL || (range->low == NULL && range->high == NULL && !range->not_null))
@@ -229,18 +230,22 @@ static void prepare_buckets(struct table_scan *scan, const struct table_scan_opt
                                      sizeof(struct table_share));
 }
 
-/* Adds the spans of all rows of a table that has local indexes, which lie between them. False if it has none. */
-static bool add_spans_around_entries(struct table_scan *scan, const struct table_share *share)
+/* Adds the spans of all rows of a table whose buckets also hold local indexes or other tables. False if they hold neither. */
+static bool add_span_of_each_bucket(struct table_scan *scan, const struct table_share *share)
 {
     const struct relation *table = scan->relation;
-    size_t at = 0;
-    while (at < table->index_count && table->indexes[at].local_id == 0) at++;
-    for (size_t i = 0; at < table->index_count && i <= table->placement.partitions; i++) {
-        struct span span = {bucket_gap(&scan->arena, table, i)};
+    uint32_t count = 0;
+    for (size_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].local_id != 0) count = table->placement.partitions + 1;
+    if (table_is_in_group(table)) count = rows_range_count(table);
+    for (uint32_t i = 0; i < count; i++) {
+        struct span span = {table_is_in_group(table)
+                                ? rows_range(ARENA_NEW(&scan->arena, struct rows_range_keys), table, i)
+                                : bucket_gap(&scan->arena, table, i)};
         if (share != NULL) add_share_of_span(scan, span, share);
         else add_span(scan, span);
     }
-    return at < table->index_count;
+    return count != 0;
 }
 
 static struct system_lookup lookup_of(struct arena *arena, const struct table_scan_options *options)
@@ -288,7 +293,7 @@ struct table_scan *scan_open(struct sql_txn *txn, const struct table_scan_option
     if (index_has_buckets(options->index)) prepare_buckets(scan, options);
     if (options->limit_count != 0 && options->index != NULL && !scan->placed && scan->buckets.index == NULL)
         scan->skipping = skipping_of(options, &scan->arena);
-    if (scan->placed && count == 0 && add_spans_around_entries(scan, options->share)) return scan;
+    if (scan->placed && count == 0 && add_span_of_each_bucket(scan, options->share)) return scan;
     if (count > 1) reserve_spans(scan, count);
     for (size_t i = 0; i < MAX(count, (size_t)1); i++) {
         if (i % 1024 == 1023) fiber_yield(); /* an IN list can have millions of keys */
@@ -628,10 +633,9 @@ static bool decode_entry(struct table_scan *scan, const struct data_row *entry, 
     out->key = storage_row_key(&scan->batch_arena, table, owner);
     out->values = arena_alloc(&scan->batch_arena, table->column_count * sizeof *out->values);
     for (size_t c = 0; c < table->column_count; c++) out->values[c] = value_null();
-    size_t hash_bytes = table->placement.kind == PLACED_BY_HASH ? 2 : 0;
     return (decode_keys(scan, scan->through, entry->key, PREFIX_BYTES + bucket_head_bytes(scan->through),
                         out->values) &&
-            decode_keys(scan, relation_primary(table), owner, hash_bytes, out->values) &&
+            decode_keys(scan, relation_primary(table), owner, row_head_bytes(table), out->values) &&
             entry_value_decode(table, scan->through, entry->value, &scan->batch_arena, out->values)) ||
            sql_fail(err, "XX002", "an entry of index \"%s\" is corrupt", scan->through->name);
 }

@@ -8,6 +8,7 @@
 #include "base/bytes_map.h"
 #include "data/data.h"
 #include "scalar/value/value.h"
+#include "sql/catalog/write_sample.h"
 #include "sql/storage/progress.h"
 #include "sql/storage/table.h"
 
@@ -56,11 +57,12 @@ struct storage_session {
 
     /* Foreign keys to check (foreign.c): at the end of the statement, and at the end of the transaction. */
     struct buf checks, deferred;
-    struct buf timings;            /* each SET CONSTRAINTS, so that a savepoint can take it back */
-    struct buf counts;             /* rows changed in each table, for the statistics */
-    struct buf placed;             /* of struct placed_storage: the placed tables that the transaction has used */
-    struct buf crossings;          /* across.c's */
-    struct buf left_out;           /* of oids: the placed tables that its snapshot does not cover */
+    struct buf timings;   /* each SET CONSTRAINTS, so that a savepoint can take it back */
+    struct buf counts;    /* rows changed in each table, for the statistics */
+    struct buf placed;    /* of struct placed_storage: the placed tables that the transaction has used */
+    struct buf crossings; /* across.c's */
+    struct buf left_out;  /* of oids: the placed tables that its snapshot does not cover */
+    struct write_sampling sampling;
     struct kept_scans *kept_scans; /* see past.c; NULL: there were none */
 };
 

@@ -22,8 +22,8 @@ static inline bool placed_key_belongs(struct bytes stored, uint32_t storage_id)
 {
     return stored.n > PREFIX_BYTES && get_be32(stored.p + stored.n - PREFIX_BYTES) == storage_id;
 }
-/* `values` are the leading keys of `primary`, or of a local index; if that is NULL, the partition key. */
-void placed_put_hash(const struct relation *table, const struct index *primary, const struct value *values,
+/* What precedes the primary key in a row's key of a hashed table. The arguments are as for placed_hash. */
+void placed_put_head(const struct relation *table, const struct index *primary, const struct value *values,
                      struct buf *out);
 
 /* ---- upkeep.c ---- */

@@ -177,7 +177,7 @@ static bool make_row_key(struct table_writer *writer, const struct table_row *ol
         struct value key[INDEX_KEYS_MAX];
         for (size_t i = 0; i < table->placement.key_count; i++)
             key[i] = values[relation_column_by_number(table, table->placement.key_numbers[i])];
-        placed_put_hash(table, NULL, key, &writer->row_key);
+        placed_put_head(table, NULL, key, &writer->row_key);
     }
     if (old == NULL) put_hidden_key(writer->txn->engine, &writer->row_key);
     else buf_put(&writer->row_key, old->key.p + writer->row_key.n, old->key.n - writer->row_key.n);

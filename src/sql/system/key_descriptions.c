@@ -14,6 +14,7 @@
 #include "blob/chunk/chunk_row.h"
 #include "data/access/access.h"
 #include "document/collection.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 #include "sql/storage/buckets.h"
 #include "sql/storage/row.h"
@@ -21,7 +22,7 @@
 #include "topic/topic.h"
 
 #define ELLIPSIS "…"
-enum { KEY_BYTES_MAX = 1024, UUID_BYTES = 16, OBJECT_ID_BYTES = 12, LOCAL_INDEX_MARK = 0xff };
+enum { KEY_BYTES_MAX = 1024, UUID_BYTES = 16, OBJECT_ID_BYTES = 12 };
 /* About 2,700 years on either side of 2000. */
 #define DAYS_MAX INT64_C(1000000)
 #define DAY_US   INT64_C(86400000000)
@@ -147,6 +148,16 @@ static void describe_in_database(struct description *d)
     describe_columns(d, table, index);
 }
 
+/* Whether a key that begins with a bucket is of the rows or of a local index of this member of a group. */
+static bool is_of_member(const struct relation *table, struct reader key)
+{
+    struct bytes head = reader_bytes(&key, GROUP_HEAD_BYTES);
+    if (key.failed || head.p[2] != GROUP_RANGE_MARK) return true; /* a boundary, which is every member's */
+    for (size_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].local_id == get_be32(head.p + 3)) return true;
+    return table->placement.member_id == get_be32(head.p + 3);
+}
+
 /* The keys are those of storage/placed.c and storage/buckets.c. A boundary of a hashed table may be a hash alone. */
 static void describe_placed(struct description *d, uint32_t home_oid)
 {
@@ -154,15 +165,17 @@ static void describe_placed(struct description *d, uint32_t home_oid)
     const struct relation *table;
     uint32_t after = 0;
     while ((table = schema_next_linked(names, link_of_id(LINK_PLACED, 0), &after)) != NULL)
-        if (table->placement.kind != PLACED_IN_DATABASE && table->placement.home_oid == home_oid) break;
+        if (table->placement.kind != PLACED_IN_DATABASE && table->placement.home_oid == home_oid &&
+            (!table_is_in_group(table) || is_of_member(table, d->in)))
+            break;
     if (table == NULL) return;
     const struct index *index = table->index_count != 0 && table->indexes[0].primary ? table->indexes : NULL;
     if (table->placement.kind == PLACED_BY_HASH && reader_left(&d->in) >= 2) {
         uint16_t hash = get_be16(reader_bytes(&d->in, 2).p);
         if (reader_left(&d->in) == 0) buf_printf(&d->key, "hash %u", hash);
-        if (reader_left(&d->in) > PREFIX_BYTES && *d->in.p == LOCAL_INDEX_MARK) {
+        if (reader_left(&d->in) > PREFIX_BYTES && *d->in.p == GROUP_RANGE_MARK) {
             uint32_t local_id = get_be32(reader_bytes(&d->in, 1 + PREFIX_BYTES).p + 1);
-            index = NULL;
+            if (local_id != table->placement.member_id) index = NULL;
             for (size_t i = 0; i < table->index_count && local_id != 0; i++)
                 if (table->indexes[i].local_id == local_id) index = &table->indexes[i];
         }

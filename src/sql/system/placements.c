@@ -2,11 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/placement.h"
 #include "sql/catalog/regional.h"
+#include "sql/catalog/table_group.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/system_internal.h"
 
 static const char *kind_name(const struct placement *placement)
 {
+    if (placement->member_id != 0) return "group";
     return placement->kind == PLACED_BY_HASH ? "hash" : placement->kind == PLACED_AT_HOME ? "home" : "range";
 }
 
@@ -52,17 +54,20 @@ static const char *replicas_text(struct system_scan *scan, const struct placemen
     return placement->replicas != 0 ? arena_printf(scan->context.arena, "%u", placement->replicas) : NULL;
 }
 
+static uint32_t rank_in_group(const struct relation *table)
+{
+    if (table_is_in_group(table)) return table->placement.member_id;
+    return table->placement.home_oid == table->placement.group_oid ? 0 : table->oid;
+}
+
 /* The table that its group began with, or else the oldest of the group; NULL if it is that itself. */
 static const char *base_name(struct system_scan *scan, const struct relation *table)
 {
     const struct relation *base = table;
     uint32_t group_oid = table->placement.group_oid;
-    for (size_t o = 0; o < scan->object_count && base->placement.home_oid != group_oid; o++) {
-        const struct relation *other = scan->objects[o];
-        if (other->placement.group_oid == group_oid &&
-            (other->placement.home_oid == group_oid || other->oid < base->oid))
-            base = other;
-    }
+    for (size_t o = 0; o < scan->object_count; o++)
+        if (scan->objects[o]->placement.group_oid == group_oid && rank_in_group(scan->objects[o]) < rank_in_group(base))
+            base = scan->objects[o];
     if (base == table) return NULL;
     return arena_printf(scan->context.arena, "%s.%s", schema_namespace_name(&scan->txn->names, base->namespace_oid),
                         base->name);
