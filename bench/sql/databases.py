@@ -76,14 +76,14 @@ def pgbench_totals(report: str) -> tuple[float, int]:
 
 
 def pgbench(system: System, ports: Sequence[int], clients: int, *words: object, script: str = "",
-            to_end: bool = False) -> Sample:
+            to_end: bool = False, rests: bool = True) -> Sample:
     """A pgbench with prepared statements for each port. `script` is for `-f -`.
 
     Their rates add up if they run equally long. With `to_end` they need not, and the slowest one's time counts."""
     def run(share: tuple[int, int]) -> tuple[float, int]:
         return pgbench_totals(tool("pgbench", share[0], "-M", "prepared", "-c", share[1], *words, text=script))
 
-    with Stopwatch(system) as watch, ThreadPoolExecutor(len(ports)) as pool:
+    with Stopwatch(system, rests) as watch, ThreadPoolExecutor(len(ports)) as pool:
         totals = list(pool.map(run, shares(ports, clients)))
     total = sum(count for _, count in totals)
     if to_end:

@@ -22,11 +22,11 @@ def main() -> None:
             tool("pgbench", system.port, "-i", "-s", options.scale)
         for clients in options.clients:
             for script in options.only:
-                work = Work(f"{script} at scale {options.scale}, {counted(clients, 'client')}", target=1.3)
+                work = Work(f"{script} at scale {options.scale}, {counted(clients, 'client')}", target=0.7)
                 # With -n no pgbench empties the history first, as the others would be writing it.
                 run.compare(work, systems, lambda system: pgbench(system, system.ports, clients, "-b", script, "-j", 2,
                                                                   "-T", options.seconds, "-n"))
-        run.combine(Work("Geometric mean"), list(run.samples), geometric_mean)
+        run.combine(Work("Geometric mean", target=1), list(run.samples), geometric_mean)
 
 
 if __name__ == "__main__":

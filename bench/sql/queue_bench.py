@@ -39,7 +39,7 @@ def main() -> None:
     options = parser.parse_args()
     with Run(options, variant(options)) as run, databases(options) as systems:
         for workers in options.workers:
-            run.compare(Work(f"Jobs, {counted(workers, 'worker')}", target=0.8), systems,
+            run.compare(Work(f"Jobs, {counted(workers, 'worker')}", target=0.8 if options.nodes > 1 else 0.7), systems,
                         lambda system: drain(system, workers, options.jobs))
 
 

@@ -1,6 +1,6 @@
 """A PL/pgSQL loop, calls of functions, and inserts with an audit trigger, beside PostgreSQL.
 
-Cairn's clients all use its first node. --seconds is the length of a turn of single inserts.
+The clients of single inserts are spread over Cairn's nodes, and --seconds is the length of their turn.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15
@@ -48,8 +48,9 @@ def main() -> None:
     with Run(options, variant(options)) as run, databases(options) as systems:
         for system in systems:
             tool("psql", system.port, "-Xc", SCHEMA)
-        run.compare(Work(f"Inserts with an audit trigger, {options.clients} clients", target=0.7), systems,
-                    lambda system: pgbench(system, [system.port], options.clients, "-n", "-f", "-", "-j", 2,
+        target = 0.8 if options.nodes > 1 else 0.7
+        run.compare(Work(f"Inserts with an audit trigger, {options.clients} clients", target=target), systems,
+                    lambda system: pgbench(system, system.ports, options.clients, "-n", "-f", "-", "-j", 2,
                                            "-T", options.seconds, script=INSERT))
         for work, (count, statement) in statements.items():
             run.compare(work, systems, lambda system: rate(system, count, statement))

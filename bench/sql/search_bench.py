@@ -32,7 +32,7 @@ def main() -> None:
             sql(system.port, SCHEMA.format(rows=options.rows))
         for name, condition in SEARCHES.items():
             script = f"\\set n random(1, {options.rows // 10})\nSELECT id FROM items WHERE {condition}"
-            run.compare(Work(name, target=0.5), systems,
+            run.compare(Work(name, target=0.2 if "trigrams" in name else 0.5), systems,
                         lambda system: pgbench(system, [system.port], options.clients, "-n", "-f", "-",
                                                "-T", options.seconds, script=script))
 

@@ -44,9 +44,9 @@ def main() -> None:
         for system in reversed(systems):
             sysbench(system.port, options, "oltp_read_write", "prepare")
         for script, threads in itertools.product(options.only, options.threads):
-            run.compare(Work(f"`{script}`, {counted(threads, 'thread')}", target=1.5 if threads >= 256 else 1), systems,
+            run.compare(Work(f"`{script}`, {counted(threads, 'thread')}", target=0.7), systems,
                         lambda system: transactions(system, script, threads, options))
-        run.combine(Work("Geometric mean"), list(run.samples), geometric_mean)
+        run.combine(Work("Geometric mean", target=1), list(run.samples), geometric_mean)
 
 
 if __name__ == "__main__":

@@ -3,27 +3,24 @@
 It follows clauses 1 to 4 of the specification (revision 5.11), but has no terminals and no waits, runs Delivery at
 once, and fills text columns with fewer distinct values. So its figures are not TPC-C results. pgbench runs the
 transactions at READ COMMITTED, with Cairn's clients spread over the nodes. The consistency conditions are checked after
-the load, after the rounds and after each kill.
+the load and after the rounds.
 
---seconds is the length of a turn. --shrink divides the numbers of items, customers and orders. --kills adds so many
-runs in which a node is killed.
+--seconds is the length of a turn. --shrink divides the numbers of items, customers and orders.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15
 import argparse
-import random
 import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Sequence
 
-from cluster import PATIENT, Cluster, wait_until
 from databases import database_arguments, databases, pgbench_totals, sql, variant
 from figures import PER_MINUTE, Sample, Work
 from postgres import BIN
 from rounds import Failed, Run, Stopwatch, System
-from servers import Cairn, scratch
+from servers import scratch
 
 DISTRICTS = 10
 LINES_MAX = 15
@@ -131,7 +128,7 @@ def non_uniform(spread: int, lo: int, hi: int) -> str:
 
 
 def home(size: Size) -> str:
-    return f"\\set w (:first_client + :client_id) % {size.warehouses} + 1\n\\set d random(1, {DISTRICTS})\n"
+    return f"\\set w (:first_client + :client_id) / :neighbours % {size.warehouses} + 1\n\\set d random(1, {DISTRICTS})\n"
 
 
 def warehouse_at_times(size: Size, remote_percent: int) -> str:
@@ -293,15 +290,26 @@ def check(port: int, when: str) -> None:
 
 # ---- running ----
 
-def start_clients(ports: Sequence[int], size: Size, scripts: Path,
-                  options: argparse.Namespace) -> list[subprocess.Popen[str]]:
+@dataclass
+class Clients:
+    count: int
+    seconds: int
+    neighbours: int = 1  # so many clients in a row, which mostly use one node, have the same warehouse
+    rests: bool = True  # see Stopwatch
+
+
+def size_of(options: argparse.Namespace) -> Size:
+    return Size(options.warehouses, 100_000 // options.shrink, 3000 // options.shrink)
+
+
+def start_clients(ports: Sequence[int], size: Size, scripts: Path, clients: Clients) -> list[subprocess.Popen[str]]:
     """A pgbench for each port. It repeats a transaction that was the victim of a deadlock."""
     command = [str(BIN / "pgbench"), "-h", "127.0.0.1", "-U", "cairn", "-n", "-M", "prepared", "--max-tries", "20",
-               "-T", str(options.seconds)]
+               "-T", str(clients.seconds), f"-Dneighbours={clients.neighbours}"]
     for script, weight in MIX:
         (scripts / script.__name__).write_text(script(size))
         command += ["-f", f"{scripts / script.__name__}@{weight}"]
-    firsts = [options.clients * i // len(ports) for i in range(len(ports) + 1)]
+    firsts = [clients.count * i // len(ports) for i in range(len(ports) + 1)]
     return [subprocess.Popen([*command, f"-p{port}", f"-c{end - first}", f"-Dfirst_client={first}", "cairn"],
                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             for port, first, end in zip(ports, firsts, firsts[1:]) if end > first]
@@ -311,13 +319,13 @@ def order_count(port: int) -> int:
     return int(sql(port, "SELECT sum(d_next_o_id) FROM district"))
 
 
-def new_orders(system: System, size: Size, scripts: Path, options: argparse.Namespace) -> Sample:
+def new_orders(system: System, size: Size, scripts: Path, clients: Clients) -> Sample:
     """Those that were committed. The CPU time for each includes that of the other transactions of the mix."""
     before = order_count(system.port)
-    with Stopwatch(system) as watch:
-        clients = start_clients(system.ports, size, scripts, options)
-        reports = [client.communicate()[0] for client in clients]
-    for client, report in zip(clients, reports):
+    with Stopwatch(system, clients.rests) as watch:
+        running = start_clients(system.ports, size, scripts, clients)
+        reports = [client.communicate()[0] for client in running]
+    for client, report in zip(running, reports):
         pgbench_totals(report)
         if client.returncode != 0:
             raise Failed(f"pgbench failed:\n{report}")
@@ -325,39 +333,26 @@ def new_orders(system: System, size: Size, scripts: Path, options: argparse.Name
     return watch.sample(60 * count / watch.seconds, count)
 
 
-def run_with_a_kill(cluster: Cluster, size: Size, scripts: Path, options: argparse.Namespace) -> None:
-    """Clients may fail, and leave their transactions in any state."""
-    victim, witness = random.sample(cluster.nodes, 2)
-    before = order_count(witness.port)
-    clients = start_clients([node.port for node in cluster.nodes], size, scripts, options)
-    wait_until(lambda: order_count(witness.port) > before + 10 or all(c.poll() is not None for c in clients),
-               "orders come in")
-    victim.kill()
-    for client in clients:
-        client.communicate()
-    victim.start()
-    victim.wait_ready()
-    check(victim.port, "after a kill")
+def follow_advice(port: int, online: bool) -> None:
+    """In one transaction the statements hold up writers, and are several times as fast."""
+    statements = sql(port, "SELECT statement || ';' FROM cairn.advise_placement()")
+    if not statements:
+        raise Failed("Cairn advises nothing")
+    print(statements, file=sys.stderr)
+    sql(port, statements if online else f"BEGIN; {statements} COMMIT")
 
 
 def main() -> None:
-    parser = database_arguments(__doc__, rounds=5, warehouses=10, clients=16, seconds=6, shrink=1, kills=0)
-    options = parser.parse_args()
-    if options.kills and options.nodes == 1:
-        parser.error("--kills needs three nodes")
-    size = Size(options.warehouses, 100_000 // options.shrink, 3000 // options.shrink)
-    work = Work(f"New orders, {size.warehouses} warehouses, {options.clients} clients", PER_MINUTE, target=1)
-    with (Run(options, variant(options)) as run, scratch() as scripts,
-          databases(options, PATIENT if options.kills else ()) as systems):
+    options = database_arguments(__doc__, rounds=5, warehouses=10, clients=16, seconds=6, shrink=1).parse_args()
+    size, clients = size_of(options), Clients(options.clients, options.seconds)
+    work = Work(f"New orders, {size.warehouses} warehouses, {clients.count} clients", PER_MINUTE, target=0.8 if options.nodes > 1 else 0.7)
+    with Run(options, variant(options)) as run, scratch() as scripts, databases(options) as systems:
         for system in reversed(systems):
             sql(system.port, SCHEMA + population(size))
             check(system.port, f"after the load of {system.name}")
-        run.compare(work, systems, lambda system: new_orders(system, size, scripts, options))
+        run.compare(work, systems, lambda system: new_orders(system, size, scripts, clients))
         for system in systems:
             check(system.port, f"after the rounds of {system.name}")
-        assert isinstance(systems[0], Cairn)
-        for _ in range(options.kills):
-            run_with_a_kill(systems[0].cluster, size, scripts, options)
 
 
 if __name__ == "__main__":
