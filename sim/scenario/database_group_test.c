@@ -376,7 +376,7 @@ static void test_replica_goes_to_clients_until_a_drain(void **state)
     begin(1, 5);
     while (replica_on(&now.rig.c->servers[node], first_partition()->id) != NULL) node++;
     start_client(0, node);
-    assert_false(leads_within(node, 55));
+    assert_false(leads_within(node, 13));
     assert_true(leads_within(node, 30) && keeps_leading(node, 70));
     assert_true(admin_drain_node(now.rig.c, now.rig.c->servers[node].node_id, false));
     now.rig.c->left_alone = true;

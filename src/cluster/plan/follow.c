@@ -7,7 +7,7 @@
 
 struct choice {
     uint64_t node;
-    uint64_t confirmed_ns;
+    uint64_t ends_ns;   /* UINT64_MAX while the latest report names the node */
     uint64_t rested_ns; /* no other node is chosen before */
 };
 
@@ -27,11 +27,12 @@ void follow_hear(struct follow *f, struct plan_report *report, uint64_t now_ns)
     if (choice == NULL) map_set(&f->choices, report->partition_id, choice = mem_zalloc(sizeof *choice));
     if (named != 0 && (now_ns >= choice->rested_ns || MUTATION("leader_does_not_rest"))) choice->node = named;
     if (named != choice->node) {
+        choice->ends_ns = MIN(choice->ends_ns, now_ns + FOLLOW_REST_NS);
         report->demand.clients_node = choice->node;
         report->demand.clients_seconds = 0;
         return;
     }
-    choice->confirmed_ns = now_ns;
+    choice->ends_ns = UINT64_MAX;
     /* The rest begins with the last report of the leader that has to go, however long the transfer waits. */
     if (named != store_addr_node(report->leader)) choice->rested_ns = now_ns + FOLLOW_REST_NS;
 }
@@ -42,7 +43,7 @@ bool follow_tick(struct follow *f, struct leads *reports, uint64_t now_ns)
     uint64_t id;
     void *value;
     for (size_t i = 0; map_each(&f->choices, &i, &id, &value);)
-        if (now_ns >= ((struct choice *)value)->confirmed_ns + FOLLOW_REST_NS) buf_put_u64(&ended, id);
+        if (now_ns >= ((struct choice *)value)->ends_ns) buf_put_u64(&ended, id);
     for (size_t at = 0; at < ended.n; at += 8) {
         struct plan_report report;
         id = get_u64(ended.p + at);

@@ -4,7 +4,7 @@
  * Purpose:    a leader reports the node that has lately sent most of its requests (replica/load/demand.h), and a new leader knows
  *             nothing at first. So the metadata leader remembers the choice, and puts it in the place of the reported one.
  * Invariants: 1. After a leader was sent to a node, it is sent to no other for FOLLOW_REST_NS.
- *             2. A choice lasts for FOLLOW_REST_NS after its last confirmation. Until then the balancer leaves the leader alone.
+ *             2. A choice lasts for FOLLOW_REST_NS after the first report that does not name it. Until then the balancer leaves the leader alone.
  *             A new metadata leader begins without choices, which can cost one early transfer.
  * Bounds:     one entry for each partition with a choice. All zero is empty.
  * Threading:  one owner; pure. */

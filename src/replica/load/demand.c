@@ -14,7 +14,6 @@ void demand_init(struct demand *d, uint64_t self_node, uint64_t now_ns)
 static uint64_t find_majority(const struct demand *d, uint32_t *out_requests)
 {
     uint32_t local = d->requests;
-    if (d->requests < DEMAND_REQUESTS_MIN) return 0;
     for (size_t i = 0; i < ARRAY_COUNT(d->remote); i++) {
         *out_requests = d->remote[i].requests;
         if (*out_requests > d->requests / 2) return d->remote[i].node;
@@ -37,8 +36,7 @@ static void count_second(struct demand *d)
 
 static void end_second(struct demand *d)
 {
-    d->quiet_seconds = d->requests < DEMAND_REQUESTS_MIN ? MIN(d->quiet_seconds, DEMAND_SECONDS) + 1 : 0;
-    if (d->quiet_seconds == 0 || d->quiet_seconds > DEMAND_SECONDS) count_second(d);
+    if (d->requests >= DEMAND_REQUESTS_MIN) count_second(d);
     d->requests = 0;
     memset(d->remote, 0, sizeof d->remote);
     d->commits /= 2;

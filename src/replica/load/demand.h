@@ -4,8 +4,8 @@
  *
  * Purpose:    the planner keeps a database in one Raft group, and its leader near its clients (docs/internals/partitions.md).
  * Clients:    a node is named once it has sent more than half of the requests in each of DEMAND_SECONDS seconds in a row, and two
- *             thirds of all in that time. Clients that take turns more quickly therefore name no node. A pause of
- *             up to DEMAND_SECONDS seconds neither counts nor interrupts.
+ *             thirds of all in that time. Clients that take turns more quickly therefore name no node. A second
+ *             with few requests neither counts nor interrupts, so an application that works in bursts keeps its leader.
  * Ownership:  a value; demand_init makes it.
  * Threading:  the store's shard; pure. */
 #ifndef CAIRN_REPLICA_DEMAND_H
@@ -37,7 +37,6 @@ struct demand {
     } remote[DEMAND_NODES + 1]; /* the last has those of all further nodes */
     uint64_t majority_node;     /* of the latest seconds */
     uint64_t majority_seconds;
-    uint32_t quiet_seconds; /* in a row, with too few requests to count */
     struct {
         uint32_t its, all;
     } recent[DEMAND_SECONDS]; /* the requests of these seconds, by their number */
