@@ -48,14 +48,22 @@ static void take_scanned_values(const struct fetch *f, struct scanned scanned)
     results_keep(f->results, &values);
 }
 
-enum status fetch_unless_scanned(struct data_session *s, struct fetch *f, struct error *err)
+/* The first keys may come from the cursor's page before. They are locked first, which keeps the order of locks. */
+enum status fetch_unless_scanned(struct data_session *s, const struct fetch *f, struct error *err)
 {
+    struct fetch earlier = *f, later = *f;
     struct scanned scanned = {0};
-    if (is_worth_a_probe(s, f))
-        f->scanned_at = cursors_last_rows(s->txn, f->table->id, f->keys[0].key, &scanned.rows, &scanned.count);
-    for (size_t i = 0; f->scanned_at != 0 && i < f->count; i++)
-        if (find_row(scanned, f->keys[i].key) == NULL) f->scanned_at = 0;
-    enum status st = fetch_run(s, f, err);
-    if (st == ST_OK && f->scanned_at != 0) take_scanned_values(f, scanned);
+    if (!is_worth_a_probe(s, f)) return fetch_run(s, f, err);
+    for (size_t i = 1; i < f->count; i++)
+        if (bytes_compare(f->keys[i - 1].key, f->keys[i].key) >= 0) return fetch_run(s, f, err);
+    later.scanned_at = cursors_last_rows(s->txn, f->table->id, f->keys[f->count - 1].key, &scanned.rows,
+                                         &scanned.count);
+    while (later.scanned_at != 0 && earlier.count != 0 && find_row(scanned, f->keys[earlier.count - 1].key) != NULL)
+        earlier.count--;
+    later.keys += earlier.count;
+    later.count -= earlier.count;
+    enum status st = fetch_run(s, &earlier, err);
+    if (st == ST_OK) st = fetch_run(s, &later, err);
+    if (st == ST_OK) take_scanned_values(&later, scanned);
     return st;
 }
