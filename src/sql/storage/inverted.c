@@ -9,8 +9,8 @@
  * to its end, and did not have it; a writer that makes the row match adds an entry there.
  *
  * The first pages of all terms share one round trip, and show which terms are rare. Where all lists are needed, a
- * commoner one is asked only for the rows that the rarer ones have, and lets up to 16 of them through unchecked before
- * it reads another page. A search stops reading a list that has cost 16 times as much as the cheapest one that is
+ * commoner one is asked only for the rows that the rarer ones have, and lets them through unchecked as long as they cost less
+ * than its next page would. A search stops reading a list that has cost 16 times as much as the cheapest one that is
  * needed with it.
  *
  * A prefix is read whole and sorted. One with more than 4 MiB of row keys finds all rows, and so do the terms beyond a
@@ -372,11 +372,13 @@ static bool costs_too_much(const struct row_list *list, const struct row_list *c
 }
 
 /* Whether a term's list should take a row for granted, which the children before it have, in place of reading another page. That
- * pays if few such rows are left: the first child has few in all, or two have agreed. */
+ * pays if few such rows are left: the first child has few in all, or two have agreed. The child's list is about as long as the
+ * first one or longer, so to read it as far as that has been read would cost at least as many entries. */
 static bool may_leave_unchecked(const struct row_list *list, size_t position, struct bytes row)
 {
     const struct row_list *child = list->children[position], *first = list->children[0];
-    if (position == 0 || child->children != NULL || child->is_last_page || child->unchecked == UNCHECKED_ROWS_MAX ||
+    if (position == 0 || child->children != NULL || child->is_last_page ||
+        child->unchecked >= UNCHECKED_ROWS_MAX + first->cost / ENTRIES_PER_ROW ||
         bytes_compare(child->page[child->page_count - 1], row) >= 0)
         return false;
     return position > 1 || (first->is_last_page && first->cost <= UNCHECKED_ROWS_MAX);
