@@ -215,6 +215,23 @@ static const char *const reads[] = {
     "SELECT name FROM accounts WHERE id BETWEEN 10 AND 20",
 };
 
+static void test_a_key_from_a_sequence_is_checked_by_the_commit(void **state)
+{
+    const char *insert = "INSERT INTO posts (body) VALUES ('text')";
+    assert_int_equal(cost_of(insert, (leader() + 1) % NODES).lock_requests, 0);
+    for (int inner = 0; inner < 2; inner++) {
+        run(inner ? "SELECT setval('posts_id_seq', 5000), setval('audit_id_seq', 1)"
+                  : "SELECT setval('posts_id_seq', 1)",
+            1, 1);
+        now.expected_sqlstate = "23505";
+        run(insert, 1, 1);
+        now.expected_sqlstate = NULL;
+        run("DO $$ BEGIN INSERT INTO posts (body) VALUES ('text'); EXCEPTION WHEN unique_violation THEN END $$", 1, 1);
+    }
+    run("SELECT id FROM posts WHERE id > 5000 UNION ALL SELECT post FROM audit WHERE post > 5000", 1, 1);
+    assert_int_equal(now.rows, 0);
+}
+
 static void test_a_read_is_one_request(void **state)
 {
     for (size_t i = 0; i < ARRAY_COUNT(reads); i++) assert_each(cost_of(reads[i], (leader() + 1) % NODES).reads, 1);
@@ -279,6 +296,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_transaction_waits_for_one_log_entry),
+        cmocka_unit_test(test_a_key_from_a_sequence_is_checked_by_the_commit),
         cmocka_unit_test(test_a_read_is_one_request),
         cmocka_unit_test(test_a_read_at_the_leader_stays_there),
         cmocka_unit_test(test_a_row_is_locked_once),

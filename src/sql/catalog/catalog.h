@@ -201,6 +201,7 @@ bool sequence_position(struct sql_txn *txn, const struct relation *sequence, str
 /* For a sequence that is about to be dropped: undo will read its counter's key as of now. */
 void sequence_settle(struct sql_txn *txn, const struct relation *sequence);
 /* What sequence_next last gave this session: for one sequence, or for any if it is NULL. */
+bool sequence_has_just_given(struct sql_txn *txn, int64_t value); /* it is the session's lastval() */
 bool sequence_current(struct sql_txn *txn, const struct relation *sequence, int64_t *out, struct sql_error *err);
 void sequence_end_statement(struct sql_txn *txn);    /* may block: gives back values that were not used */
 void sequence_repeat_statement(struct sql_txn *txn); /* its attempt was undone: the next may reuse values */

@@ -260,6 +260,12 @@ void sequence_settle(struct sql_txn *txn, const struct relation *sequence)
     data_counter_settle(txn->side, txn->database->table, catalog_key(&key, PREFIX_SEQUENCE, sequence->storage_id));
 }
 
+bool sequence_has_just_given(struct sql_txn *txn, int64_t value)
+{
+    const struct sequence_use *use = find_use(txn, txn->last_sequence);
+    return use != NULL && use->has_current && use->current == value;
+}
+
 bool sequence_current(struct sql_txn *txn, const struct relation *sequence, int64_t *out, struct sql_error *err)
 {
     const struct sequence_use *use = find_use(txn, sequence != NULL ? sequence->oid : txn->last_sequence);

@@ -51,7 +51,9 @@ static bool run_attempt(void *ctx)
 {
     struct attempt *attempt = ctx;
     attempt->frame->open_handlers++;
+    attempt->frame->txn->open_handlers++;
     attempt->flow = run_steps(attempt->frame, attempt->body);
+    attempt->frame->txn->open_handlers--;
     attempt->frame->open_handlers--;
     return attempt->flow != FLOW_ERROR;
 }

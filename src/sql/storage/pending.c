@@ -142,17 +142,22 @@ static bool check_batch(struct sql_txn *txn, struct pending **batch, size_t coun
 }
 
 /* A statement that commits when it ends leaves this to the commit, which saves a round trip. At SERIALIZABLE it
- * does not, as the commit could not tell a duplicate from a conflict. */
+ * does not, as the commit could not tell a duplicate from a conflict.
+ *
+ * Nor does it if a routine may see the row, unless a sequence has just given the key and no handler would catch the error. Such a key is
+ * a duplicate only if the sequence is behind its table. The routine then runs in vain, and the statement fails all the same. */
 static bool check_uniqueness(struct sql_txn *txn, const struct placed_storage *placed, struct sql_error *err)
 {
     struct pending *batch[CHECK_BATCH_KEYS];
     size_t count = 0;
-    bool left_to_commit = txn->run->alone && !txn->storage->checks_now && txn->settings->isolation != SQL_SERIALIZABLE;
+    bool commit_can_tell = txn->settings->isolation != SQL_SERIALIZABLE;
+    bool left_to_commit = commit_can_tell && txn->run->alone && !txn->storage->checks_now;
+    bool drawn_are_left = commit_can_tell && txn->bottom.alone && txn->open_handlers == 0;
     for (size_t i = 0; i < BUF_COUNT(txn->storage->pending, pending_pointer); i++) {
         struct pending *pending = BUF_ITEMS(txn->storage->pending, pending_pointer)[i];
         if (!must_be_absent(pending) || placed_storage_of(txn, pending->key) != placed) continue;
         if (pending->seen.p != NULL) return storage_report_duplicate(txn, pending->key, err);
-        if (pending->locked || left_to_commit) continue;
+        if (pending->locked || left_to_commit || (pending->is_drawn && drawn_are_left)) continue;
         batch[count++] = pending;
         if (count < CHECK_BATCH_KEYS) continue;
         if (!check_batch(txn, batch, count, err)) return false;

@@ -63,6 +63,7 @@ struct pending {
     bool crosses; /* … in any region (across.h) */
     bool locked;  /* by this statement, which found `seen`; p == NULL if it was absent */
     struct bytes seen;
+    bool is_drawn;  /* the key is a value that a sequence has just given */
     bool is_entry;  /* of an index, for a row that the transaction has locked or inserted */
     bool was_own;   /* the transaction itself has freed the unique key */
     bool exclusive; /* the lock is DATA_EXCLUSIVE */

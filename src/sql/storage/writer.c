@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
 #include "data/changes/changes.h"
+#include "scalar/value/scalar.h"
 #include "sql/catalog/exclusions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
@@ -279,6 +280,15 @@ static bool replaces_row(struct table_writer *writer, bool *out, struct sql_erro
     return pending_is_deleted(txn, buf_view(&writer->row_key), out, err);
 }
 
+static bool has_drawn_key(struct table_writer *writer, const struct value *values)
+{
+    const struct index *primary = relation_primary(writer->table);
+    if (primary == NULL || primary->key_count != 1) return false;
+    const struct column *column = &writer->table->columns[primary->keys[0].column];
+    return column->default_sql != NULL && type_is_integer(column->type) &&
+           sequence_has_just_given(writer->txn, values[primary->keys[0].column].i);
+}
+
 static bool add_new_row(struct table_writer *writer, const struct row_change *change, struct sql_error *err)
 {
     bool has_primary = relation_primary(writer->table) != NULL, replaces = false;
@@ -287,8 +297,15 @@ static bool add_new_row(struct table_writer *writer, const struct row_change *ch
     if (writer->row.n > ROW_BYTES_MAX)
         return sql_fail(err, "54000", "row is too big: size %zu, maximum size %d", writer->row.n, ROW_BYTES_MAX);
     if (change->old == NULL && has_primary && !replaces_row(writer, &replaces, err)) return false;
-    return (!replaces || note_key_change(writer, BYTES_LIT(""), buf_view(&writer->row_key), err)) &&
-           pending_add(writer->txn, buf_view(&writer->row_key), buf_view(&writer->row), has_primary, err);
+    struct bytes key = buf_view(&writer->row_key);
+    if ((replaces && !note_key_change(writer, BYTES_LIT(""), key, err)) ||
+        !pending_add(writer->txn, key, buf_view(&writer->row), has_primary, err))
+        return false;
+    struct pending *pending = change->old == NULL && has_drawn_key(writer, change->values)
+                                  ? pending_find(writer->txn, key)
+                                  : NULL;
+    if (pending != NULL) pending->is_drawn = true;
+    return true;
 }
 
 bool writer_store(struct table_writer *writer, const struct row_change *change, bool moves_out, struct sql_error *err)
