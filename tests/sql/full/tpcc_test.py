@@ -24,9 +24,8 @@ rng = random.Random(1)
 
 
 def partitions(node):
-    """Those of the table with the most rows, in their order."""
-    table = sql(node.port, "SELECT coalesce((SELECT min(table_name) FROM cairn.placements), '_sql.1')")
-    return sql(node.port, f"SELECT id FROM cairn.partitions WHERE table_name = '{table}' AND keys > 1000").split()
+    """Those that have a warehouse's rows, in their order."""
+    return [str(each["id"]) for each in node.status()["partitions"] if each["keys"] > 3000]
 
 
 def reshape(node, verb, partition):
