@@ -1,6 +1,7 @@
 """sysbench's read-only, read-write and insert scripts, unchanged, beside PostgreSQL.
 
-The threads are spread over Cairn's nodes, with one sysbench for each. --seconds is the length of a turn.
+The threads are spread over Cairn's nodes, with one sysbench for each. --seconds is the length of a turn. The first row
+begins after --warm-up seconds of its work, as a leader comes to its only client after ten.
 """
 # SPDX-License-Identifier: Apache-2.0
 # bench-packages: postgresql-15 sysbench
@@ -25,10 +26,10 @@ def sysbench(port: int, options: argparse.Namespace, *words: str) -> str:
                   f"--table-size={options.rows}", *words)
 
 
-def transactions(system: System, script: str, threads: int, options: argparse.Namespace) -> Sample:
+def transactions(system: System, script: str, threads: int, options: argparse.Namespace, seconds: int) -> Sample:
     """sysbench ends at any error but a conflict, after which it repeats the transaction."""
     with Stopwatch(system) as watch, ThreadPoolExecutor(len(system.ports)) as pool:
-        running = [pool.submit(sysbench, port, options, f"--threads={share}", f"--time={options.seconds}",
+        running = [pool.submit(sysbench, port, options, f"--threads={share}", f"--time={seconds}",
                                f"--rand-seed={next(seeds)}", script, "run")
                    for port, share in shares(system.ports, threads)]
     totals = [re.findall(r"transactions: +(\d+) +\(([\d.]+) per sec", each.result())[0] for each in running]
@@ -36,16 +37,18 @@ def transactions(system: System, script: str, threads: int, options: argparse.Na
 
 
 def main() -> None:
-    parser = database_arguments(__doc__, rounds=5, tables=4, rows=100_000, seconds=6)
+    parser = database_arguments(__doc__, rounds=5, tables=4, rows=100_000, seconds=6, warm_up=12)
     parser.add_argument("--threads", type=int, nargs="+", default=[1, 16, 256])
     parser.add_argument("--only", nargs="+", choices=SCRIPTS, default=SCRIPTS)
     options = parser.parse_args()
     with Run(options, variant(options)) as run, databases(options) as systems:
         for system in reversed(systems):
             sysbench(system.port, options, "oltp_read_write", "prepare")
+        for system in systems if options.warm_up else ():
+            transactions(system, options.only[0], options.threads[0], options, options.warm_up)
         for script, threads in itertools.product(options.only, options.threads):
             run.compare(Work(f"`{script}`, {counted(threads, 'thread')}", target=0.7), systems,
-                        lambda system: transactions(system, script, threads, options))
+                        lambda system: transactions(system, script, threads, options, options.seconds))
         run.combine(Work("Geometric mean", target=1), list(run.samples), geometric_mean)
 
 
