@@ -429,7 +429,8 @@ static void test_shuffles_under_faults(void **state)
 #ifdef CAIRN_MUTATIONS
 static void test_planted_bugs_of_large_transactions_are_found(void **state)
 {
-    static const char *const bugs[] = {"sql_removal_undoes_addition", "txn_exact_list_misses_last_key"};
+    static const char *const bugs[] = {"sql_removal_undoes_addition", "txn_exact_list_misses_last_key",
+                                       "scanned_rows_not_probed"};
     static struct workload workload;
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         printf("planted: %s\n", bugs[i]);

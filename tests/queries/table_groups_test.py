@@ -82,6 +82,14 @@ def check_rules(cairn):
                 "  WITH (key = 'shop', colocate_with = 'shop'); INSERT INTO stay VALUES (1)")
     assert ask(cairn, "INSERT INTO stay VALUES (1)").sqlstate == "23P01"
     rows(cairn, "DROP TABLE stay")
+    rows(cairn, """CREATE SCHEMA "a.b"; CREATE TABLE "a.b"."c.d" (shop int) WITH (key = 'shop', colocate_with = 'shop');
+        CREATE TABLE late (shop int NOT NULL) WITH (key = 'shop', colocate_with = 'a.b.c.d');
+        INSERT INTO late VALUES (1), (2); CREATE UNIQUE INDEX late_key ON late (shop)""")
+    rows(cairn, "ALTER TABLE late ADD PRIMARY KEY USING INDEX late_key")
+    assert ask(cairn, "INSERT INTO late VALUES (2)").sqlstate == "23505"
+    assert rows(cairn, "SELECT * FROM late WHERE shop = 2") == [("2",)]
+    assert rows(cairn, "SELECT * FROM cairn.check_table('late')") == []
+    rows(cairn, 'DROP TABLE late; DROP SCHEMA "a.b" CASCADE')
 
 
 def check_tables_stay_apart(cairn, other):

@@ -156,7 +156,7 @@ static void flush_done(struct env_job *job)
         if (replica_is_of_database(r)) replica_cuts(r)->history_bytes = f->replicas[i].history_bytes;
         if (r->split_index != 0 && r->split_index <= r->durable_applied) {
             r->split_index = 0;
-            if (r->only_marked) merge_say_flushed(r);
+            if (r->into == 0) merge_say_flushed(r);
             merge_tick(r, h->flushed_ns);          /* clients wait for it */
             h->options.changed(h->options.ctx, r); /* the catalog may hear of it */
         }

@@ -205,7 +205,7 @@ static bool begin_rehearsal(struct replica *r, uint64_t epoch)
 static bool all_have_flushed(const struct replica *r, const struct raft_view *view, uint64_t epoch)
 {
     const struct merge_wanted *m = r->merge;
-    if (!rehearses(r) || MUTATION("merge_not_rehearsed")) return r->split_index == 0;
+    if (!rehearses(r)) return r->split_index == 0;
     return m != NULL && m->is.epoch == epoch && m->flushed_by.count >= view->config->count &&
            host_now(r->host) < m->marked_ns + REHEARSAL_NS;
 }

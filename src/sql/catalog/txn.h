@@ -24,6 +24,7 @@ struct sql_run {
     unsigned depth;
     struct portal *portal; /* session/'s own: that of a utility statement while it runs; else NULL */
     bool alone;            /* it is all of its transaction, and commits when it ends */
+    bool is_query;         /* not a utility statement, such as DO */
     bool fresh;            /* the view was refreshed since it arrived */
     bool stale;            /* it failed because the view was out of date */
     bool conflicted;       /* it failed for a conflict that another attempt may not meet */

@@ -1,5 +1,6 @@
 /* constraint.c - adds primary keys, unique and check constraints, and foreign keys.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/catalog/table_group.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/exclusion.h"
 #include "sql/ddl/owners.h"
@@ -80,6 +81,8 @@ static bool adopt_index(struct ddl *ddl, struct relation *table, struct constrai
     for (size_t i = 0; i < table->constraint_count; i++)
         if (table->constraints[i].index_oid == index.oid && table->constraints[i].kind != CONSTRAINT_FOREIGN)
             return sql_fail(ddl->err, "55000", "index \"%s\" is already associated with a constraint", index_name);
+    /* In a group an index may be local without being asked to. A primary key is written anew, with the rows. */
+    if (constraint->kind == CONSTRAINT_PRIMARY && table_is_in_group(table)) index.local_id = 0;
     if (constraint->kind == CONSTRAINT_PRIMARY && (index.buckets != 0 || index.local_id != 0))
         return sql_unsupported(ddl->err, "making a hashed or local index the primary key");
     if (constraint->name == NULL) constraint->name = index.name;

@@ -146,9 +146,9 @@ static bool join_group(struct ddl *ddl, struct placement *placement, const struc
 static bool colocate(struct ddl *ddl, struct relation *table, const char **texts)
 {
     struct placement *placement = &table->placement;
-    const char *name = texts[COLOCATE_WITH], *dot = strchr(name, '.');
+    const char *name = texts[COLOCATE_WITH];
     const struct relation *base = schema_find_relation(&ddl->txn->names, NULL, name);
-    if (base == NULL && dot != NULL)
+    for (const char *dot = strchr(name, '.'); base == NULL && dot != NULL; dot = strchr(dot + 1, '.'))
         base = schema_find_relation(&ddl->txn->names, arena_string(ddl->arena, bytes_of(name, (size_t)(dot - name))),
                                     dot + 1);
     if (base == NULL) return sql_fail(ddl->err, "42P01", "relation \"%s\" does not exist", name);

@@ -40,6 +40,7 @@ static bool run_attempt(struct sql_session *session, struct portal *portal, bool
     bool ok, is_left_to_read;
     if (!portal_plan_to_run(session, portal, &is_left_to_read, err)) return false;
     bool freed = sql_txn_set_frees_space(session->txn, statement_frees_space(portal->statement->node));
+    session->txn->run->is_query = is_query(portal);
     if (is_query(portal)) {
         session->txn->run->repeatable = first;
         ok = portal_start(session, portal, err) && confirm_view(session, portal, is_left_to_read, err);
@@ -80,6 +81,7 @@ static bool start(struct sql_session *session, struct portal *portal, struct sav
         uint64_t view_version = session->txn->catalog.version;
         *out_mark = transaction_mark(session);
         if (run_attempt(session, portal, retry.failures == 0, err)) return true;
+        storage_blame_drawn_key(session->txn, err);
         portal_rewind(portal);
         portal->state = PORTAL_FAILED;
         transaction_roll_back(session, out_mark);

@@ -141,23 +141,62 @@ static bool check_batch(struct sql_txn *txn, struct pending **batch, size_t coun
     return true;
 }
 
+enum { DRAWN_KEYS_BYTES_MAX = 4 << 20, BLAME_BATCH_KEYS = 128 };
+
+static bool remember_drawn_key(struct sql_txn *txn, struct bytes key, struct sql_error *err)
+{
+    uint32_t table;
+    bool freed;
+    struct bytes stored = stored_key(txn, key, &table);
+    if (!sql_txn_ok(txn, txn_has_deleted(txn->data, table, stored, &freed, &txn->data_error), err)) return false;
+    if (!freed) buf_put_lp(&txn->storage->drawn_keys, key);
+    return true;
+}
+
+void storage_blame_drawn_key(struct sql_txn *txn, struct sql_error *err)
+{
+    struct reader in = reader_of(buf_view(&txn->storage->drawn_keys));
+    struct bytes keys[BLAME_BATCH_KEYS];
+    struct data_value found[BLAME_BATCH_KEYS];
+    struct sql_error ignored;
+    bool goes_on = sql_error_class(err) == ERROR_OF_STATEMENT;
+    while (goes_on && reader_left(&in) != 0) {
+        size_t count = 1;
+        keys[0] = reader_lp(&in);
+        for (struct reader next = in; count < BLAME_BATCH_KEYS && reader_left(&in) != 0; in = next) {
+            keys[count] = reader_lp(&next);
+            if (placed_storage_of(txn, keys[count]) != placed_storage_of(txn, keys[0])) break;
+            count++;
+        }
+        goes_on = storage_get_through(txn, txn->side, keys, count, DATA_NO_LOCK, DATA_KEYS_ONLY, found, &ignored);
+        for (size_t i = 0; goes_on && i < count; i++)
+            if (found[i].found) goes_on = storage_report_duplicate(txn, keys[i], err);
+    }
+    buf_deinit(&txn->storage->drawn_keys);
+}
+
 /* A statement that commits when it ends leaves this to the commit, which saves a round trip. At SERIALIZABLE it
  * does not, as the commit could not tell a duplicate from a conflict.
  *
  * Nor does it if a routine may see the row, unless a sequence has just given the key and no handler would catch the error. Such a key is
- * a duplicate only if the sequence is behind its table. The routine then runs in vain, and the statement fails all the same. */
+ * a duplicate only if the sequence is behind its table. The routine then runs in vain, and the statement fails all the same: at the commit,
+ * or by storage_blame_drawn_key. DO and CALL check at once, as they are scripts whose later steps must not run. */
 static bool check_uniqueness(struct sql_txn *txn, const struct placed_storage *placed, struct sql_error *err)
 {
     struct pending *batch[CHECK_BATCH_KEYS];
     size_t count = 0;
     bool commit_can_tell = txn->settings->isolation != SQL_SERIALIZABLE;
     bool left_to_commit = commit_can_tell && txn->run->alone && !txn->storage->checks_now;
-    bool drawn_are_left = commit_can_tell && txn->bottom.alone && txn->open_handlers == 0;
+    bool drawn_are_left = commit_can_tell && txn->bottom.alone && txn->bottom.is_query && txn->open_handlers == 0;
     for (size_t i = 0; i < BUF_COUNT(txn->storage->pending, pending_pointer); i++) {
         struct pending *pending = BUF_ITEMS(txn->storage->pending, pending_pointer)[i];
         if (!must_be_absent(pending) || placed_storage_of(txn, pending->key) != placed) continue;
         if (pending->seen.p != NULL) return storage_report_duplicate(txn, pending->key, err);
-        if (pending->locked || left_to_commit || (pending->is_drawn && drawn_are_left)) continue;
+        if (pending->locked || left_to_commit) continue;
+        if (pending->is_drawn && drawn_are_left && txn->storage->drawn_keys.n < DRAWN_KEYS_BYTES_MAX) {
+            if (!remember_drawn_key(txn, pending->key, err)) return false;
+            continue;
+        }
         batch[count++] = pending;
         if (count < CHECK_BATCH_KEYS) continue;
         if (!check_batch(txn, batch, count, err)) return false;
@@ -353,6 +392,7 @@ void storage_end_transaction(struct sql_txn *txn, bool committed)
     buf_deinit(&txn->storage->deferred_triggers);
     buf_deinit(&txn->storage->timings);
     buf_deinit(&txn->storage->key_changes);
+    buf_deinit(&txn->storage->drawn_keys);
     buf_deinit(&txn->storage->placed);
     buf_deinit(&txn->storage->crossings);
     buf_deinit(&txn->storage->left_out);
@@ -378,6 +418,7 @@ void storage_session_free(struct storage_session *storage)
     buf_deinit(&storage->deferred_triggers);
     buf_deinit(&storage->timings);
     buf_deinit(&storage->key_changes);
+    buf_deinit(&storage->drawn_keys);
     buf_deinit(&storage->counts);
     buf_deinit(&storage->routine_writes);
     load_forget_renewed(storage);

@@ -47,6 +47,7 @@ struct storage_session {
     bool outer_checks;         /* a statement that waits for this one has written rows that are not checked yet */
     struct buf routine_writes; /* see locking.c */
     struct buf key_changes;    /* of the transaction; see following.c */
+    struct buf drawn_keys;     /* unique keys from sequences, which routines saw before they were checked (pending.c) */
     hlc_t ctids_read_at;       /* by the last statement of the transaction that has read any; 0: it is not known */
     uint64_t rows_removed, rows_deleted; /* by the transaction. An update removes its old row too */
     struct statement_triggers *triggers; /* see triggers.c; NULL: it has met none */
@@ -88,6 +89,8 @@ bool storage_await_loads_in_block(struct sql_txn *txn, const struct relation *ta
 /* Passes the statement's writes to the transaction, then checks foreign keys and runs their actions. */
 bool storage_finish_statement(struct sql_txn *txn, struct sql_error *err);
 void storage_discard_statement(struct sql_txn *txn);
+/* The client's statement has failed. If a key whose check was left to the commit is a duplicate, that came first, and replaces *err. */
+void storage_blame_drawn_key(struct sql_txn *txn, struct sql_error *err);
 bool storage_check_deferred(struct sql_txn *txn, struct sql_error *err); /* before the commit */
 /* SET CONSTRAINTS. Oid 0 is all of them. */
 bool storage_set_timing(struct sql_txn *txn, uint32_t constraint_oid, bool deferred, struct sql_error *err);
