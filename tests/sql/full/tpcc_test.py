@@ -24,8 +24,9 @@ rng = random.Random(1)
 
 
 def partitions(node):
-    """Those that have a warehouse's rows, in their order."""
-    return [str(each["id"]) for each in node.status()["partitions"] if each["keys"] > 3000]
+    """Those of the group, or else of the database, in their order."""
+    return sql(node.port, """SELECT id FROM cairn.partitions WHERE table_name = coalesce(
+        (SELECT min(table_name) FROM cairn.placements), (SELECT name FROM cairn.tables WHERE name LIKE '%sql.1'))""").split()
 
 
 def reshape(node, verb, partition):
