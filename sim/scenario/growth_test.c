@@ -39,7 +39,8 @@ static void choose(struct pg_client *pg)
 
 static void on_row(struct pg_client *pg, struct bytes value)
 {
-    if (now.statement != NULL) fail_msg("%.*s", (int)value.n, (const char *)value.p);
+    bool is_of_sale = strncmp(pg->request, "BEGIN", 5) == 0; /* one may still be under way */
+    if (!is_of_sale) fail_msg("%.*s", (int)value.n, (const char *)value.p);
 }
 
 static void on_succeeded(struct pg_client *pg) { now.succeeded++; }

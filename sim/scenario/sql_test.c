@@ -172,7 +172,7 @@ static void choose_write(struct client *client)
         snprintf(text, size, "UPDATE account SET crdb_region = gateway_region() WHERE id = %d", from);
         return;
     }
-    switch (rng_below(rng, client->workload->large ? 10 : 9)) {
+    switch (rng_below(rng, client->workload->large ? 11 : 9)) {
     case 0: snprintf(text, size, "INSERT INTO parent VALUES (%d, %d)", parent, other); break;
     case 1: snprintf(text, size, "UPDATE parent SET name = %d WHERE id = %d", other, parent); break;
     case 2: snprintf(text, size, "DELETE FROM parent WHERE id = %d", parent); break;
@@ -186,6 +186,9 @@ static void choose_write(struct client *client)
         break;
     case 5: snprintf(text, size, "DELETE FROM child WHERE parent = %d", parent); break;
     case 9: snprintf(text, size, "UPDATE account SET id = (id + 1) %% %d", ACCOUNTS); break;
+    case 10: /* if it writes back what it has scanned, one side of a transfer is lost */
+        snprintf(text, size, "UPDATE account SET tag = %d WHERE id %% 2 = 0", amount);
+        break;
     default:
         snprintf(text, size,
                  "BEGIN ISOLATION LEVEL %s; UPDATE account SET balance = balance - %d, tag = %d WHERE id = %d;"
