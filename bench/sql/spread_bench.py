@@ -70,7 +70,8 @@ def many_databases(system: System, options: argparse.Namespace) -> Iterator[Load
 
     def load(seconds: int) -> Sample:
         with Stopwatch(system, rests=False) as watch:
-            totals = list(map(pgbench_totals, pgbench_each("-n", "-M", "prepared", "-c", options.clients, "-T", seconds)))
+            outputs = pgbench_each("-n", "-M", "prepared", "-c", options.clients, "-T", seconds)
+            totals = list(map(pgbench_totals, outputs))
         return watch.sample(sum(rate for rate, _ in totals), sum(count for _, count in totals))
 
     for number in range(options.databases):

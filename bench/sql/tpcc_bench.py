@@ -128,7 +128,8 @@ def non_uniform(spread: int, lo: int, hi: int) -> str:
 
 
 def home(size: Size) -> str:
-    return f"\\set w (:first_client + :client_id) / :neighbours % {size.warehouses} + 1\n\\set d random(1, {DISTRICTS})\n"
+    return (f"\\set w (:first_client + :client_id) / :neighbours % {size.warehouses} + 1\n"
+            f"\\set d random(1, {DISTRICTS})\n")
 
 
 def warehouse_at_times(size: Size, remote_percent: int) -> str:
@@ -345,7 +346,8 @@ def follow_advice(port: int, online: bool) -> None:
 def main() -> None:
     options = database_arguments(__doc__, rounds=5, warehouses=10, clients=16, seconds=6, shrink=1).parse_args()
     size, clients = size_of(options), Clients(options.clients, options.seconds)
-    work = Work(f"New orders, {size.warehouses} warehouses, {clients.count} clients", PER_MINUTE, target=0.8 if options.nodes > 1 else 0.7)
+    work = Work(f"New orders, {size.warehouses} warehouses, {clients.count} clients", PER_MINUTE,
+                target=0.8 if options.nodes > 1 else 0.7)
     with Run(options, variant(options)) as run, scratch() as scripts, databases(options) as systems:
         for system in reversed(systems):
             sql(system.port, SCHEMA + population(size))

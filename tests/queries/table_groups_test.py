@@ -1,4 +1,4 @@
-"""Table groups: Cairn advises them, their tables stay apart for locks and DDL, and their partitions go with the last one."""
+"""Table groups: Cairn advises them, their tables stay apart for locks and DDL, and they go with their last table."""
 # SPDX-License-Identifier: Apache-2.0
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -30,7 +30,8 @@ def sell(connections, numbers):
         shop = n % 20 + 1
         rows(connections[n % 3], f"""BEGIN; UPDATE shop SET sold = sold + 1 WHERE id = {shop};
             INSERT INTO "Sale" VALUES ({shop}, {n}, 'n{n}'); INSERT INTO visit VALUES ({1000 + n}, {shop}); COMMIT""")
-        seen = rows(connections[(n + 1) % 3], f"""SELECT sold, (SELECT count(*) FROM visit WHERE shop = {shop}), count(*)
+        seen = rows(connections[(n + 1) % 3], f"""
+            SELECT sold, (SELECT count(*) FROM visit WHERE shop = {shop}), count(*)
             FROM shop s, "Sale" WHERE s.id = {shop} AND "shop, id" = {shop} GROUP BY sold""")
         assert seen == [(str(n // 20 + 1),) * 3], (n, seen)
 

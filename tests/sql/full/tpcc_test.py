@@ -26,7 +26,8 @@ rng = random.Random(1)
 def partitions(node):
     """Those of the group, or else of the database, in their order."""
     return sql(node.port, """SELECT id FROM cairn.partitions WHERE table_name = coalesce(
-        (SELECT min(table_name) FROM cairn.placements), (SELECT name FROM cairn.tables WHERE name LIKE '%sql.1'))""").split()
+        (SELECT min(table_name) FROM cairn.placements),
+        (SELECT name FROM cairn.tables WHERE name LIKE '%sql.1'))""").split()
 
 
 def reshape(node, verb, partition):
