@@ -61,6 +61,9 @@ with Cluster(sys.argv[1], 5, ["--replace-after", "10s"]) as cluster:
     pgbench.run("pgbench", first, "-i", "-s", "2")
     load(first)
     wait_until(lambda: len(partitions(first)) == 1, "the database is one partition")
+    # If the load's node had no replica, one is on its way there.
+    while len(holders(first)) != 3:
+        pgbench.run("pgbench", first, "-n", "-T", "5")
     # A node that has a replica, so that only the leader has to come.
     client = min(holders(first))
     first = cluster.nodes[client - 1]
