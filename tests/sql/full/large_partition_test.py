@@ -43,6 +43,8 @@ def events(cluster, name):
 def copy_under_load(cluster, leader, take_away):
     """take_away is given the id of a follower's node. Ids are given in the order of joining."""
     node = cluster.nodes[leader - 1]
+    while len(holders(node)) != 3:  # a move that Cairn has begun by itself is not to be counted
+        pgbench.run("pgbench", node, "-n", "-T", "5")
     follower = max(holders(node) - {leader})
     elections = [line for line in events(cluster, "raft.role") if "why=elected" in line]
     sent = len(events(cluster, "snapshot.sent"))
@@ -61,9 +63,6 @@ with Cluster(sys.argv[1], 5, ["--replace-after", "10s"]) as cluster:
     pgbench.run("pgbench", first, "-i", "-s", "2")
     load(first)
     wait_until(lambda: len(partitions(first)) == 1, "the database is one partition")
-    # If the load's node had no replica, one is on its way there.
-    while len(holders(first)) != 3:
-        pgbench.run("pgbench", first, "-n", "-T", "5")
     # A node that has a replica, so that only the leader has to come.
     client = min(holders(first))
     first = cluster.nodes[client - 1]
