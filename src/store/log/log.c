@@ -160,7 +160,7 @@ static struct log_batch *batch_open(struct log *l, uint32_t need)
     uint64_t total = log_round((uint64_t)header_bytes + need, LOG_PAGE);
     struct log_segment *s = log_segment_last(l);
     uint64_t room = s->bytes > l->gather_offset ? s->bytes - l->gather_offset : 0;
-    bool ends_early = l->next != NULL && log_last_is_oversized(l);
+    bool ends_early = l->next != NULL && log_head_is_oversized(l);
     if ((total > room || ends_early) && l->gather_offset > LOG_PAGE && !l->booting) {
         uint64_t grown = 2 * l->limits.segment_bytes;
         room = grown > l->gather_offset ? grown - l->gather_offset : 0;
@@ -454,7 +454,7 @@ void log_set_size(struct log *l, uint64_t bytes)
 {
     if (l->failed) return;
     bool is_idle = l->open == NULL && list_empty(&l->closed_batches);
-    if (is_idle && l->next != NULL && log_last_is_oversized(l)) log_batch_needed(l); /* which ends that segment */
+    if (is_idle && l->next != NULL && log_head_is_oversized(l)) log_batch_needed(l); /* which ends that segment */
     if (MIN(bytes, l->limits.bytes_max) == l->size_bytes) return;
     take_size(l, bytes);
     if (l->pool != NULL && l->pool->bytes != l->segment_bytes) {

@@ -224,7 +224,8 @@ enum status log_segment_create(struct log *l, uint64_t number, uint64_t bytes, s
 void log_segment_retire_first(struct log *l); /* the oldest leaves the log */
 void log_files_work(struct log *l);           /* starts what has to be done with files, if anything */
 uint64_t log_total_bytes(const struct log *l);
-bool log_last_is_oversized(const struct log *l); /* it is from before log_set_size made the log much smaller */
+bool log_head_is_oversized(
+    const struct log *l); /* the last or the next segment is from before log_set_size made the log much smaller */
 void log_space_check(struct log *l, uint64_t free_bytes);
 
 /* log_scan.c: reads a segment through a window. */

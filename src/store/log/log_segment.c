@@ -32,9 +32,11 @@ struct log_segment *log_segment_last(const struct log *l)
     return l->segments[l->segment_count - 1];
 }
 
-bool log_last_is_oversized(const struct log *l)
+/* The segment that is made ahead can only be given up by passing through it, so it counts as well. */
+bool log_head_is_oversized(const struct log *l)
 {
-    return l->segment_bytes < l->limits.segment_bytes && log_segment_last(l)->bytes > 2 * l->segment_bytes;
+    uint64_t largest = MAX(log_segment_last(l)->bytes, l->next != NULL ? l->next->bytes : 0);
+    return l->segment_bytes < l->limits.segment_bytes && largest > 2 * l->segment_bytes;
 }
 
 void log_segment_path(const char *dir, uint64_t number, bool temporary, char out[LOG_PATH_MAX])
@@ -295,7 +297,7 @@ static uint64_t wanted(const struct log *l)
     const struct log_segment *last = log_segment_last(l);
     /* On a disk that is full already, the engine needs what is left to flush deletions, so the next segment is made late. */
     uint64_t quarters = l->full_space ? 3 : 1;
-    if (l->next != NULL || (l->gather_offset < last->bytes / 4 * quarters && !log_last_is_oversized(l))) return 0;
+    if (l->next != NULL || (l->gather_offset < last->bytes / 4 * quarters && !log_head_is_oversized(l))) return 0;
     return last->number + 1;
 }
 
