@@ -184,8 +184,9 @@ static enum status budget_descriptors(const struct settings *s, struct error *er
 {
     enum {
         PROCESS_OPEN = 8,
-        SHARD_OPEN = 8,    /* its event loop and its listener */
-        STORE_OPEN = 6,    /* an empty engine, and a log of one segment */
+        SHARD_OPEN = 7,    /* its event loop and its listener */
+        STORE_OPEN = 7,    /* an empty engine, and a log of two segments */
+        STORE_OPENING = 4, /* more, for a moment, while all stores start side by side */
         STORE_GROWTH = 20, /* a full log, and the engine's first files */
         STORE_RESERVE = 8, /* for what a store opens before clients have been closed */
         WORK_RESERVE = 32,
@@ -199,7 +200,7 @@ static enum status budget_descriptors(const struct settings *s, struct error *er
     size_t at_start = PROCESS_OPEN + SHARD_OPEN * (size_t)s->shards + STORE_OPEN * stores;
     size_t to_work = at_start + (STORE_GROWTH + STORE_RESERVE) * stores + WORK_RESERVE;
     /* With the usual limit, a machine with very many cores starts if it can at all, and has smaller reserves. */
-    if (allowed < MAX(at_start, MIN(to_work, (size_t)USUAL_LIMIT)))
+    if (allowed < MAX(at_start + STORE_OPENING * stores, MIN(to_work, (size_t)USUAL_LIMIT)))
         return error_set(err, ST_INVALID,
                          "the limit on open files is %zu, and %u shards with %zu stores need at least %zu: raise "
                          "'ulimit -n' (LimitNOFILE of systemd), or lower --shards",

@@ -3,6 +3,7 @@
 #include "env/real.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
 #include <string.h>
@@ -136,6 +137,7 @@ struct env *env_real_new(void)
     struct real_env *e = mem_zalloc(sizeof *e);
     e->base.ops = &real_ops;
     pthread_mutex_init(&e->ports_mutex, NULL);
+    e->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     signal(SIGPIPE, SIG_IGN); /* writing to a closed connection is an error of that connection */
     return &e->base;
 }
@@ -145,6 +147,7 @@ void env_real_free(struct env *env)
     if (env == NULL) return;
     struct real_env *e = real_env_of(env);
     for (unsigned i = 0; i < REAL_PORTS_MAX; i++) ASSERT(e->ports[i].listeners == 0);
+    if (e->reserve_fd >= 0) close(e->reserve_fd);
     pthread_mutex_destroy(&e->ports_mutex);
     mem_free(e);
 }

@@ -48,6 +48,7 @@ struct real_env {
     struct env base;
     pthread_mutex_t ports_mutex;
     struct real_port ports[REAL_PORTS_MAX]; /* under ports_mutex; listeners = 0: free */
+    int reserve_fd; /* under ports_mutex; given up for a moment to turn away a connection when there are no descriptors */
 };
 
 struct timer_entry {
@@ -99,7 +100,6 @@ struct real_loop {
     atomic_bool runs; /* some thread is in env_real_loop_run */
     struct list streams;
     struct list listeners;
-    int reserve_fd; /* given up for a moment to turn away a connection when there are no descriptors */
     uint8_t *read_buffer;
     struct buf tls_plain, tls_wire; /* scratch space of encrypted streams */
 };

@@ -180,17 +180,20 @@ static void listener_rest(struct real_listener *r)
  * false if not even that works. */
 static bool listener_turn_away(struct real_listener *r)
 {
-    struct real_loop *l = loop_of(r);
-    if (l->reserve_fd >= 0) {
-        close(l->reserve_fd);
+    struct real_env *e = real_env_of(loop_of(r)->base.env);
+    pthread_mutex_lock(&e->ports_mutex);
+    if (e->reserve_fd >= 0) {
+        close(e->reserve_fd);
         int fd = accept4(r->fd, NULL, NULL, SOCK_CLOEXEC);
         if (fd >= 0) {
             close(fd);
             r->refused++;
         }
     }
-    l->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC); /* another thread may have been quicker */
-    return l->reserve_fd >= 0;
+    e->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC); /* another thread may have been quicker */
+    bool has_reserve = e->reserve_fd >= 0;
+    pthread_mutex_unlock(&e->ports_mutex);
+    return has_reserve;
 }
 
 static void on_acceptable(uv_poll_t *handle, int status, int events)

@@ -11,7 +11,6 @@
  *
  * The wake-up is an eventfd of our own. With uv_async (before libuv 1.45) the woken loop spins until the sender has returned from its
  * write; where cores are short it has just taken the sender's. */
-#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <sched.h>
@@ -250,7 +249,6 @@ struct env_loop *env_real_loop_new(struct env *env)
     l->prepare.data = l->idle.data = l->wake.data = l;
     uv_prepare_start(&l->prepare, on_prepare);
     real_timers_init(l);
-    l->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     return &l->base;
 }
 
@@ -297,7 +295,6 @@ void env_real_loop_free(struct env_loop *loop)
     ASSERT(list_empty(&l->streams) && list_empty(&l->listeners));
     real_timers_deinit(l);
     close(l->wake_fd);
-    if (l->reserve_fd >= 0) close(l->reserve_fd);
     mem_free(l->read_buffer);
     buf_deinit(&l->tls_plain);
     buf_deinit(&l->tls_wire);
