@@ -3,7 +3,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # test-tier: ci
 import random
-import re
 import secrets
 import shutil
 import sys
@@ -122,10 +121,13 @@ with Cluster(sys.argv[1], 3) as source, Cluster(sys.argv[1], 1) as target:
             archiver.wait_for(time.time())
             cairn(old, "backup", "end-archive")
             assert archiver.process.wait() == 1
-    assert sql(old, "SELECT name FROM cairn.holds") == [("retention",)]
-    assert len(re.findall("archived from", cairn(old, "backup", "list", "--from", place, "--key-file", key))) == 1
+    assert (holds := sql(old, "SELECT name FROM cairn.holds")) == [("retention",)], holds
+    listed = cairn(old, "backup", "list", "--from", place, "--key-file", key)
+    assert listed.count("archived from") == 1, listed
     assert "the archive is whole" in cairn(old, "backup", "verify", "--from", place, "--key-file", key)
-    assert all(path.read_bytes().startswith(b"CAIRNENC") for path in place.glob("*/[0-9a-f]*"))
+    for path in place.glob("*/[0-9a-f]*"):
+        is_unwritten = path.suffix == ".new" and not any(path.read_bytes())  # the first archiver was killed there
+        assert is_unwritten or path.read_bytes().startswith(b"CAIRNENC"), path
 
     check_bad_input(new, place, key, late_second)
     cairn(new, *restore, time_text(late_second))

@@ -34,6 +34,7 @@ LOWEST_PRIORITY = ["nice", "-n", "19"]
 EXIT_SKIPPED = 77
 HANG_SECONDS = 3600  # only ends a test that hangs: far above what any test needs on a busy machine
 GRACE_SECONDS = 15  # for a script to unmount and clean up after SIGTERM
+REPEATED_FAILURES, REPEATED_LINES = 3, 12
 TELLTALE = re.compile(r"error:|FAILED|Assert|ERROR:|WARNING: ThreadSanitizer|SUMMARY:|not ok|RESULT fail")
 
 
@@ -243,7 +244,11 @@ class Runner:
                 raise
 
     def summary(self) -> str:
+        """Repeats how each failure ended, for a reader who has only the end of a long output."""
         names = f"\nfailed: {' '.join(self.failed)}\n" if self.failed else ""
+        for name in self.failed[:REPEATED_FAILURES]:
+            lines = log_of(name).read_text(errors="replace").splitlines()[-REPEATED_LINES:]
+            names = "\n        ".join([f"\nthe end of {name}:", *(line[:200] for line in lines)]) + names
         skipped = f", {self.skipped} skipped" if self.skipped else ""
         return f"{names}{self.passed} passed, {len(self.failed)} failed{skipped}"
 
