@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# Each folder of src/ is a layer and becomes one static library; a layer sees its own headers and those of the layers
-# below it, so an include that points up does not compile. Files are found by name: x.c belongs to its folder's
-# library, x_test.c becomes a test, x_fuzz.c a fuzz target.
+# Each folder of src/ is a layer and becomes one static library, which links the layers below it. All layers share one
+# include path, so an include that points up does compile; tests/check_layers.sh rejects it. Files are found by name:
+# x.c belongs to its folder's library, x_test.c becomes a test, x_fuzz.c a fuzz target.
 cmake_minimum_required(VERSION 3.25)
 project(cairn LANGUAGES C CXX)
 
