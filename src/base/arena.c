@@ -13,8 +13,9 @@ enum { BLOCK_BYTES_MIN = 2048, BLOCK_BYTES_KEPT = 32 << 10, BLOCK_BYTES_MAX = 1 
 
 struct arena_block {
     struct arena_block *older;
-    size_t size;                 /* of data */
-    struct arena_budget *budget; /* that was charged for it, or NULL */
+    size_t size;                  /* of data */
+    struct arena_budget *budget;  /* that was charged for it, or NULL */
+    void (*release)(void *thing); /* if not NULL, data holds only the pointer that it gets */
     _Alignas(16) uint8_t data[];
 };
 
@@ -22,14 +23,15 @@ static void push_block(struct arena *arena, struct arena_block *block)
 {
     block->older = arena->blocks;
     block->budget = block->size >= BLOCK_BYTES_MAX ? arena->budget : NULL;
-    if (block->budget != NULL) atomic_fetch_add_explicit(&block->budget->bytes, block->size, memory_order_relaxed);
+    arena_budget_add(block->budget, block->size);
     arena->blocks = block;
     arena->bytes += block->size;
 }
 
 static void free_block(struct arena_block *block)
 {
-    if (block->budget != NULL) atomic_fetch_sub_explicit(&block->budget->bytes, block->size, memory_order_relaxed);
+    if (block->release != NULL) block->release(*(void **)block->data);
+    arena_budget_add(block->budget, -block->size);
     ASAN_UNPOISON_MEMORY_REGION(block->data, block->size); /* base/mem.c may keep the memory for reuse */
     mem_free(block);
 }
@@ -41,7 +43,7 @@ void arena_deinit(struct arena *arena) { arena_release(arena, (struct arena_mark
 void arena_reset(struct arena *arena)
 {
     struct arena_block *kept = arena->blocks;
-    while (kept != NULL && kept->size > BLOCK_BYTES_KEPT) kept = kept->older;
+    while (kept != NULL && (kept->size > BLOCK_BYTES_KEPT || kept->release != NULL)) kept = kept->older;
     if (kept == NULL) {
         arena_deinit(arena);
         return;
@@ -73,6 +75,17 @@ void arena_release(struct arena *arena, struct arena_mark mark)
     ASAN_POISON_MEMORY_REGION(arena->next, arena->left);
 }
 
+void arena_on_release(struct arena *arena, void (*release)(void *thing), void *thing)
+{
+    struct arena_block *block = mem_alloc(sizeof *block + sizeof thing);
+    block->size = sizeof thing;
+    block->release = release;
+    memcpy(block->data, &thing, sizeof thing);
+    push_block(arena, block);
+    arena->next = NULL; /* the newest block counts as full */
+    arena->left = 0;
+}
+
 void arena_adopt(struct arena *arena, struct arena *from)
 {
     ASSERT(from->budget == NULL);
@@ -93,6 +106,7 @@ void *arena_alloc_block(struct arena *arena, size_t size)
     if (capacity < size) capacity = size;
     struct arena_block *block = mem_alloc(sizeof *block + capacity);
     block->size = capacity;
+    block->release = NULL;
     push_block(arena, block);
     arena->next = block->data + size;
     arena->left = capacity - size;
@@ -150,6 +164,17 @@ enum arena_room arena_room(const struct arena *arena, size_t more)
     if (more > arena->bytes_max || arena->bytes > arena->bytes_max - more) return ARENA_OVER_LIMIT;
     const struct arena_budget *budget = arena->budget;
     if (budget == NULL || arena->bytes + more < (size_t)2 * BLOCK_BYTES_MAX) return ARENA_HAS_ROOM;
-    size_t taken = atomic_load_explicit(&budget->bytes, memory_order_relaxed);
-    return taken + more <= budget->bytes_max ? ARENA_HAS_ROOM : ARENA_OVER_BUDGET;
+    return arena_budget_exceeded(budget, more) == NULL ? ARENA_HAS_ROOM : ARENA_OVER_BUDGET;
+}
+
+void arena_budget_add(struct arena_budget *budget, size_t bytes)
+{
+    for (; budget != NULL; budget = budget->parent)
+        atomic_fetch_add_explicit(&budget->bytes, bytes, memory_order_relaxed);
+}
+
+const struct arena_budget *arena_budget_exceeded(const struct arena_budget *budget, size_t more)
+{
+    while (budget != NULL && budget->bytes + more <= budget->bytes_max) budget = budget->parent;
+    return budget;
 }

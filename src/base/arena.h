@@ -29,9 +29,12 @@ struct arena_block;
 /* The memory that many arenas may hold together, on any threads. Only blocks of a megabyte or more are counted, so a
  * small statement never touches the counter and is never refused. */
 struct arena_budget {
-    size_t bytes_max;
-    _Atomic size_t bytes;
+    _Atomic size_t bytes_max, bytes;
+    struct arena_budget *parent; /* counts the same bytes too; may be NULL */
 };
+void arena_budget_add(struct arena_budget *budget, size_t bytes); /* a negated size gives memory back. NULL is fine */
+/* This budget or its parent, if it has no room for so many more bytes; otherwise NULL. */
+const struct arena_budget *arena_budget_exceeded(const struct arena_budget *budget, size_t more);
 
 struct arena {
     struct arena_block *blocks; /* newest first */
@@ -54,6 +57,9 @@ void arena_deinit(struct arena *arena); /* the arena is empty and usable afterwa
 void arena_reset(struct arena *arena);  /* frees everything, but keeps one small block for reuse */
 struct arena_mark arena_mark(const struct arena *arena);
 void arena_release(struct arena *arena, struct arena_mark mark); /* frees what was allocated after the mark */
+
+/* Calls `release` when the arena frees what is allocated now. It is for things outside the arena, and must not read the arena. */
+void arena_on_release(struct arena *arena, void (*release)(void *thing), void *thing);
 
 void arena_adopt(struct arena *arena, struct arena *from); /* takes over all that `from` holds, and leaves it empty */
 

@@ -34,6 +34,16 @@ def pattern(chance, depth):
                     for _ in range(chance.choice([1, 1, 1, 2])))
 
 
+def flat_pattern(chance):
+    """Groups and repeated literals side by side, as in ^https?://(?:www[.])?([^/]+), where PCRE2's groups may do."""
+    def run():
+        atoms = ["a", "b", ".", "[ab]", "(?:ab)", "(?:ba)", "(?:a*b)", "(?:a?)"]
+        return "".join(chance.choice(atoms) + chance.choice(["", "", "", "?", "*", "+", "{2}"])
+                       for _ in range(chance.randint(1, 3)))
+    return "".join(chance.choice(["{}", "({})", "({})", "(?:({}){})"]).format(run(), run())
+                   for _ in range(chance.randint(2, 3)))
+
+
 def answers(cursor, expression, texts):
     try:
         cursor.execute(QUERY, (expression, texts))
@@ -48,13 +58,14 @@ def connect(port):
     return connection.cursor()
 
 
-def main(binary, count="1500", seed="1"):
+def main(binary, count="2100", seed="1"):
     chance, differences, refused = random.Random(seed), 0, 0
     with Postgres() as postgres, Cluster(binary) as cluster:
         oracle, cairn = connect(postgres.port), connect(cluster.port)
-        for _ in range(int(count)):
-            expression = pattern(chance, 2)
-            texts = ["".join(chance.choices("aaabbé", k=chance.randint(0, 7))) for _ in range(8)]
+        for number in range(int(count)):
+            expression = flat_pattern(chance) if number % 3 == 2 else pattern(chance, 2)
+            rows = 200 if number % 5 == 0 else 8  # so many get machine code, and some of them are equal
+            texts = ["".join(chance.choices("aaabbé", k=chance.randint(0, 7))) for _ in range(rows)]
             found = answers(cairn, expression, texts)
             refused += found == "2201B"  # it needs too much backtracking
             if found in ("2201B", answers(oracle, expression, texts)):
@@ -72,6 +83,16 @@ def main(binary, count="1500", seed="1"):
         assert answers(cairn, r"(a|ab)(c|bc)(x)\3", ["abcxx"]) == "0A000"
         assert answers(cairn, r"((a)|b)*\1", ["abb"]) == "0A000"
         assert answers(cairn, r"^(.*?,)*(x|y)(.*)$", ["ab," * 30000 + "xz"]) == [(["ab,", "x", "z"],)]
+        for expression in "(?i)[[:upper:]]+", "(?i)[^[:lower:]]", "[[:upper:]]":
+            assert answers(cairn, expression, ["aB1", "é日"]) == answers(oracle, expression, ["aB1", "é日"]), expression
+        # Machine code has a small stack, and leaves the last text to the interpreter.
+        texts = [f"{number}x" for number in range(100)] + ["ab" * 20000 + "x"]
+        assert answers(cairn, "^(?:[^x]|y)*(x)$", texts) == [(["x"],)] * len(texts)
+        assert answers(cairn, "^(a+)+$", [*map(str, range(100)), "a" * 60 + "b"]) == "2201B"
+        # Rows that share their text, but not their other arguments, do not share a result.
+        cairn.execute("SELECT regexp_instr('abab', p, 1 + i % 3) FROM generate_series(0, 59) i, "
+                      "LATERAL (SELECT CASE i % 2 WHEN 0 THEN 'a' ELSE 'b' END AS p) s ORDER BY i")
+        assert [row[0] for row in cairn.fetchall()] == [1, 2, 3, 2, 3, 4] * 10
     assert differences == 0, f"{differences} of {count} patterns differ"
     assert refused <= int(count) / 500, f"{refused} of {count} patterns were refused"
 

@@ -283,6 +283,39 @@ static bool may_move(const struct expr *expr)
     }
 }
 
+/* The rows of a batch that a costly function has been computed for. Of rows with one hash, the latest is kept. */
+struct seen_rows {
+    uint32_t *slots; /* by the hash of the first argument: a row's number plus one, or 0 */
+    size_t count;
+};
+
+static struct seen_rows seen_rows_for(struct evaluator *evaluator, const struct computation *c)
+{
+    if (c->expr->kind != EXPR_CALL || (c->expr->function->flags & FUNCTION_COSTLY) == 0 || c->count < SELECTED_ROWS_MIN)
+        return (struct seen_rows){0};
+    return (struct seen_rows){ARENA_ARRAY(evaluator->context.arena, uint32_t, 2 * c->count), 2 * c->count};
+}
+
+/* Texts are compared by their bytes, since trailing spaces count here. Other arguments of such functions are integers. */
+static bool same_argument(uint32_t type, struct value a, struct value b)
+{
+    if (a.null || b.null) return a.null == b.null;
+    return type_representation(type) == REPR_INTEGER ? a.i == b.i : bytes_equal(value_view(a), value_view(b));
+}
+
+/* Gives row c->next the result of an earlier row with the same arguments, if it finds one. */
+static bool reuse_result(struct seen_rows seen, struct computation *c)
+{
+    if (seen.slots == NULL || c->args[0][c->next].null) return false;
+    uint32_t *slot = &seen.slots[value_hash(TYPE_TEXT, c->args[0][c->next], 0) % seen.count], earlier = *slot;
+    *slot = (uint32_t)c->next + 1;
+    if (earlier-- == 0) return false;
+    for (size_t a = 0; a < c->expr->arg_count; a++)
+        if (!same_argument(c->expr->argument_types[a], c->args[a][earlier], c->args[a][c->next])) return false;
+    c->out[c->next] = c->out[earlier];
+    return true;
+}
+
 /* With `may_stop`, it stops at the first row that is too heavy for the event loop, and leaves c->next there. */
 static bool compute_rows(struct evaluator *evaluator, struct computation *c, bool may_stop)
 {
@@ -302,6 +335,7 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
         c->next = c->count;
     }
     struct value *row = new_column(evaluator, expr->arg_count);
+    struct seen_rows seen = seen_rows_for(evaluator, c);
     bool is_call = expr->kind == EXPR_CALL;
     evaluator->context.too_heavy = may_stop ? &too_heavy : NULL;
     const struct outer_rows *enclosing = evaluator->outer_rows;
@@ -320,7 +354,7 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
             bytes += row[a].n;
         }
         if (may_stop && bytes > HEAVY_INPUT_BYTES) break;
-        ok = is_call ? function_call(&call, row, &c->out[c->next])
+        ok = is_call ? reuse_result(seen, c) || function_call(&call, row, &c->out[c->next])
                      : compute_row(evaluator, expr, &call, row, &c->out[c->next]);
         if (too_heavy) break;
         if (ok && (bytes += c->out[c->next].n) >= 256) ok = evaluator_work(evaluator, bytes / BYTES_PER_WORK);

@@ -34,6 +34,9 @@ enum function_flag {
     FUNCTION_HIDDEN = 1 << 12, /* the binder puts it in the place of another; no name finds it */
     /* Immutable here, but stable in PostgreSQL. A new index can't use it; those of earlier releases may. */
     FUNCTION_DECLARED_STABLE = 1 << 13,
+    /* It costs far more than a hash of its first argument, and equal arguments give the same result. So a batch computes it once
+     * for each distinct row. */
+    FUNCTION_COSTLY = 1 << 14,
 };
 
 /* Set on an operator that means no more than value_compare_as on its arguments, which share a representation. Such an

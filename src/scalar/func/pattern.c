@@ -416,7 +416,7 @@ static bool split_to_table(struct call *call, const struct value *args, struct s
     return true;
 }
 
-#define FORM(how) .variant = (how), .flags = ((how)&BY_UNICODE) != 0 ? FUNCTION_HIDDEN : 0
+#define FORM(how) .variant = (how), .flags = FUNCTION_COSTLY | (((how)&BY_UNICODE) != 0 ? FUNCTION_HIDDEN : 0)
 #define MATCHING(name, implementation, how)                                                 \
     SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_TEXT, TYPE_TEXT), FORM(how)),       \
         SQL_OPERATOR(name, implementation, TYPE_BOOL, (TYPE_BPCHAR, TYPE_TEXT), FORM(how)), \

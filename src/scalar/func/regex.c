@@ -1,6 +1,7 @@
 /* regex.c - PostgreSQL's regular expressions, translated for PCRE2 and run under limits.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hex.h"
+#include "env/fiber.h"
 #include "scalar/func/regex_internal.h"
 #include "scalar/value/scalar.h"
 
@@ -12,7 +13,11 @@ enum {
     STEPS_PER_BYTE = 100,
     /* An item that fails may have passed over much text, which no callout shows. So a step counts for much work. */
     WORK_PER_STEP = 512,
-    AMBIGUOUS = -1000, /* beside the errors of PCRE2 */
+    /* Making machine code costs about as much as this many searches. It can't be interrupted, so the pattern must be short. */
+    JIT_AFTER_SEARCHES = 64,
+    JIT_PATTERN_BYTES_MAX = 1024,
+    JIT_STACK_BYTES = 96 << 10, /* machine code takes 32 KiB of the caller's stack, and its callouts need some more */
+    AMBIGUOUS = -1000,          /* beside the errors of PCRE2 */
 };
 
 bool regex_parse_flags(struct sql_context *context, struct bytes letters, unsigned *out)
@@ -95,6 +100,12 @@ static size_t put_digits(struct bytes rest, bool in_brackets, struct buf *out)
     return named ? 9 : 2;
 }
 
+/* Where case is ignored, PostgreSQL's classes of upper and lower case have all letters. */
+static bool begins_class_of_one_case(struct bytes rest)
+{
+    return rest.n >= 9 && (memcmp(rest.p, "[:upper:]", 9) == 0 || memcmp(rest.p, "[:lower:]", 9) == 0);
+}
+
 /* *at is on the letter of \x, which takes all the digits that follow, or of \U, which takes eight. It moves to the last. */
 static bool put_code_point(struct bytes pattern, size_t *at, struct buf *out)
 {
@@ -113,7 +124,7 @@ static bool put_code_point(struct bytes pattern, size_t *at, struct buf *out)
  * Parentheses inside a look-ahead or look-behind do not capture. */
 static bool translate(struct sql_context *context, struct bytes pattern, unsigned flags, struct buf *out)
 {
-    size_t brackets_end = 0, looking_depth = 0;
+    size_t brackets_start = 0, brackets_end = 0, looking_depth = 0;
     bool guarded = false;
     for (size_t i = 0; i < pattern.n; i++) {
         if (i >= brackets_end && i + 2 < pattern.n && memcmp(pattern.p + i, "(?#", 3) == 0) {
@@ -126,6 +137,7 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             continue;
         }
         if (pattern.p[i] == '[' && i >= brackets_end) {
+            brackets_start = i;
             brackets_end = regex_skip_brackets(pattern, i);
             guarded = (flags & REGEX_DOT_STOPS) != 0 && brackets_end <= pattern.n && pattern.p[i + 1] == '^';
             if (guarded) buf_put_text(out, "(?:(?!\\n)");
@@ -137,6 +149,12 @@ static bool translate(struct sql_context *context, struct bytes pattern, unsigne
             continue;
         }
         looking_depth -= pattern.p[i] == ')' && i >= brackets_end && looking_depth > 0;
+        if ((flags & REGEX_IGNORE_CASE) != 0 && i > brackets_start && i < brackets_end &&
+            begins_class_of_one_case(text_from(pattern, i))) {
+            buf_put_text(out, "[:alpha:]");
+            i += strlen("[:alpha:]") - 1;
+            continue;
+        }
         size_t digits = (flags & REGEX_UNICODE) != 0 ? put_digits(text_from(pattern, i), i < brackets_end, out) : 0;
         i += digits != 0 ? digits - 1 : 0;
         if (digits != 0) continue;
@@ -274,6 +292,8 @@ static bool build(struct sql_context *context, struct arena *arena, struct regex
     regex->options = compile_options(flags);
     /* PCRE2 10.42 takes the b of (?=b)a?b for the first character, wants another b after it, and so misses matches. */
     if (pattern.n >= 3 && memmem(pattern.p, pattern.n, "(?=", 3) != NULL) regex->options |= PCRE2_NO_START_OPTIMIZE;
+    if (translated.n <= JIT_PATTERN_BYTES_MAX)
+        regex->translated = bytes_of(arena_copy(arena, value_view(translated).p, translated.n), translated.n);
     regex->code = pcre2_compile(value_view(translated).p, translated.n, regex->options, &problem, &offset, settings);
     if (regex->code == NULL) {
         PCRE2_UCHAR message[160];
@@ -340,14 +360,44 @@ static int choose_groups(struct regex *regex, struct bytes text)
     return result == PCRE2_ERROR_NOMATCH ? 0 : result;
 }
 
+static void free_machine_code(void *code) { pcre2_code_free(code); }
+
+/* The code has memory of its own, so the arena may free it in any order. Where the system refuses executable memory, the
+ * interpreter goes on. */
+static void make_machine_code(struct regex *regex)
+{
+    int problem;
+    size_t offset;
+    pcre2_code *code = pcre2_compile(regex->translated.p, regex->translated.n, regex->options, &problem, &offset, NULL);
+    if (code == NULL || pcre2_jit_compile(code, PCRE2_JIT_COMPLETE) != 0) {
+        pcre2_code_free(code);
+        return;
+    }
+    arena_on_release(regex->arena, free_machine_code, code);
+    regex->machine_code = code;
+}
+
+/* Both matchers make the same callouts, so the limits of a search are the same. */
+static int match_first(struct regex *regex, struct bytes text, size_t start)
+{
+    if (++regex->searches == JIT_AFTER_SEARCHES && regex->translated.p != NULL) make_machine_code(regex);
+    pcre2_set_callout(regex->limits, regex_count_step, regex);
+    if (regex->machine_code != NULL && fiber_stack_left() > JIT_STACK_BYTES) {
+        int result = pcre2_jit_match(regex->machine_code, text.p, text.n, start, 0, regex->match, regex->limits);
+        if (result != PCRE2_ERROR_JIT_STACKLIMIT) return result;
+        regex->steps = 0;
+        regex->last_position = start;
+    }
+    return pcre2_match(regex->code, text.p, text.n, start, PCRE2_NO_UTF_CHECK, regex->match, regex->limits);
+}
+
 bool regex_search(struct sql_context *context, struct regex *regex, struct bytes text, size_t start, bool *out_found)
 {
     regex->context = context;
     regex->steps = 0;
     regex->steps_max = STEPS_BASE + STEPS_PER_BYTE * text.n;
     regex->last_position = start;
-    pcre2_set_callout(regex->limits, regex_count_step, regex);
-    int result = pcre2_match(regex->code, text.p, text.n, start, PCRE2_NO_UTF_CHECK, regex->match, regex->limits);
+    int result = match_first(regex, text, start);
     if (result >= 0 && regex->exhaustive != NULL) result = match_preferred(regex, text);
     if (result >= 0) result = choose_groups(regex, text);
     *out_found = result >= 0;

@@ -13,7 +13,8 @@
  * So the pattern is read into a tree of parts, and PCRE2 is asked only where a part that starts at some place can end.
  *
  * Most patterns need none of this. Without alternatives and repeated groups, and with quantifiers of one kind, the latest
- * boundaries of any two ways to divide a match are a third way, and so are the earliest. Both rules then choose the same. */
+ * boundaries of any two ways to divide a match are a third way, and so are the earliest. Both rules then choose the same.
+ * They also do if each part makes one choice at most, a count of repetitions: more repetitions then never end earlier. */
 #include "base/status.h"
 #include "scalar/func/regex_internal.h"
 #include "scalar/value/scalar.h"
@@ -54,9 +55,11 @@ struct reading {
     struct bytes pattern;
     bool expanded;
     size_t at, group_count, choices;
-    bool preferred[3]; /* by enum preference: whether some quantifier has it */
+    size_t free_choices; /* those that the text does not force */
+    bool preferred[3];   /* by enum preference: whether some quantifier has it */
     bool has_alternatives, repeats_groups, nests_groups, stale_groups, refers_back, has_long_runs;
-    bool foreign; /* it has syntax that only PCRE2 knows */
+    bool has_compound_parts; /* groups in parentheses that do not capture, or a repeated atom with groups or choices */
+    bool foreign;            /* it has syntax that only PCRE2 knows */
 };
 
 static bool takes(struct reading *r, const char *text)
@@ -199,23 +202,39 @@ static struct regex_part *repeated(struct reading *r, struct regex_part *atom, s
     return part;
 }
 
+/* Whether the atom is a letter or digit, and another character must follow, as in "s?:". It then repeats as often as it can. */
+static bool count_is_forced(const struct reading *r, size_t atom_start)
+{
+    const uint8_t *pattern = r->pattern.p;
+    if (r->expanded || r->at >= r->pattern.n) return false;
+    uint8_t repeated = pattern[atom_start], next = pattern[r->at];
+    bool next_is_quantified = r->at + 1 < r->pattern.n && strchr("?*+{", pattern[r->at + 1]) != NULL;
+    bool next_is_literal = ascii_is_letter(next) || ascii_is_digit(next) || sees_one_of(r, ":/@=,;_-");
+    return (ascii_is_letter(repeated) || ascii_is_digit(repeated)) && next_is_literal && !next_is_quantified &&
+           (repeated | 0x20) != (next | 0x20);
+}
+
 static struct regex_part *read_sequence(struct reading *r)
 {
     size_t start = r->at, run_choices = 0;
     struct regex_part *sequence = part_new(r, PART_SEQUENCE, (struct traits){0}, (struct bytes){0});
     struct regex_part **link = &sequence->first, *run = NULL; /* of plain atoms, which the next one may join */
     for (skip_blanks(r); r->at < r->pattern.n && !sees_one_of(r, "|)"); skip_blanks(r)) {
-        size_t atom_start = r->at, choices = r->choices;
+        size_t atom_start = r->at, choices = r->free_choices;
         struct regex_part *atom = read_atom(r), *part;
         struct quantifier q = read_quantifier(r);
+        bool repeats = q.least != 1 || q.most != 1, captures = atom != NULL && atom->traits.captures;
+        r->has_compound_parts |= (repeats && (captures || r->free_choices != choices)) ||
+                                 (captures && atom->kind != PART_GROUP);
+        r->free_choices += q.preference != PREFER_NONE && !count_is_forced(r, atom_start);
         struct traits traits = combined((struct traits){q.preference},
                                         atom != NULL ? atom->traits : (struct traits){0});
         if (q.most == 0) traits = (struct traits){0};
-        r->repeats_groups |= atom != NULL && (q.least != 1 || q.most != 1);
+        r->repeats_groups |= atom != NULL && repeats;
         sequence->traits = combined(sequence->traits, traits);
         struct traits joined = run != NULL ? combined(run->traits, traits) : traits;
         bool is_plain = !joined.mixed && !joined.captures;
-        run_choices = is_plain ? run_choices + r->choices - choices : 0;
+        run_choices = is_plain ? run_choices + r->free_choices - choices : 0;
         r->has_long_runs |= run_choices > 1;
         if (is_plain && run != NULL) {
             run->traits = joined;
@@ -258,10 +277,11 @@ struct regex_outline regex_outline_of(struct arena *arena, struct bytes pattern,
 {
     struct reading r = {arena, pattern, expanded};
     struct regex_part *whole = read_choice(&r);
-    bool is_simple = !r.has_alternatives && !r.repeats_groups &&
-                     !(r.preferred[PREFER_LONGEST] && r.preferred[PREFER_SHORTEST]);
-    /* A back reference ties the boundaries together. Then the two rules agree if each part makes one choice at most. */
-    if (r.refers_back) is_simple &= !r.nests_groups && !r.has_long_runs;
+    bool is_uniform = !r.has_alternatives && !(r.preferred[PREFER_LONGEST] && r.preferred[PREFER_SHORTEST]);
+    bool parts_choose_once = !r.nests_groups && !r.has_long_runs;
+    /* A back reference ties the boundaries together, so then it takes both conditions. */
+    bool is_simple = is_uniform && (r.refers_back ? !r.repeats_groups && parts_choose_once
+                                                  : !r.repeats_groups || (parts_choose_once && !r.has_compound_parts));
     enum grouping grouping = !whole->traits.captures || r.foreign || is_simple ? GROUPS_AS_FOUND
                              : r.refers_back                                   ? GROUPS_IF_UNIQUE
                                                                                : GROUPS_DIVIDED;

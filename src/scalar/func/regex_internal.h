@@ -39,7 +39,10 @@ struct regex {
     unsigned flags;
     struct arena *arena;
     pcre2_code *code;
-    uint32_t options; /* that it was compiled with */
+    struct bytes translated;
+    size_t searches;
+    pcre2_code *machine_code; /* of the same pattern, once it has been used often; or NULL */
+    uint32_t options;         /* that it was compiled with */
     pcre2_compile_context *settings;
     pcre2_match_data *match;
     pcre2_match_context *limits;

@@ -77,16 +77,24 @@ static bool is_valid_character(const uint8_t *p, size_t left)
     return code_point >= smallest[width] && code_point <= 0x10ffff && (code_point < 0xd800 || code_point > 0xdfff);
 }
 
+/* Checks eight bytes at once, if they have only characters of one and two bytes. Returns 8; or 7 if the last byte begins a
+ * character; or 0 if they must be checked one by one. Each mask has the top bit of the bytes that it stands for. */
+static size_t valid_bytes_of_word(uint64_t word)
+{
+    const uint64_t ones = 0x0101010101010101u, tops = 0x80 * ones;
+    if (((word | (word - ones)) & tops) == 0) return 8;
+    uint64_t leading = word & word << 1 & tops, following = word & ~(word << 1) & tops;
+    uint64_t of_longer = leading & word << 2, overlong = leading & ~((word & 0x1e * ones) + 0x7f * ones);
+    uint64_t zeros = (word - ones) & ~word & tops;
+    return (of_longer | overlong | zeros | (following ^ leading << 8)) != 0 ? 0 : 8 - (size_t)(leading >> 63);
+}
+
 bool sql_check_utf8(struct bytes text, struct sql_error *error)
 {
     for (size_t at = 0; at < text.n;) {
-        if (text.n - at >= 8) { /* eight bytes from 1 to 127 at once */
-            uint64_t word = get_u64(text.p + at);
-            if (((word | (word - 0x0101010101010101u)) & 0x8080808080808080u) == 0) {
-                at += 8;
-                continue;
-            }
-        }
+        size_t valid = text.n - at >= 8 ? valid_bytes_of_word(get_u64(text.p + at)) : 0;
+        at += valid;
+        if (valid != 0) continue;
         if ((text.p[at] == 0 || text.p[at] >= 0x80) && !is_valid_character(text.p + at, text.n - at))
             return sql_fail(error, "22021", "invalid byte sequence for encoding \"UTF8\": 0x%02x", text.p[at]);
         at += utf8_width(text.p[at]);

@@ -242,6 +242,23 @@ static void nesting_and_memory_are_limited(void **state)
     arena_deinit(&small);
 }
 
+/* Words of eight bytes are checked at once. A text that is shorter is checked byte by byte, and is the model. */
+static void utf8_is_checked_alike_at_any_position(void **state)
+{
+    static const uint8_t samples[] = {0,    1,    'a',  0x7f, 0x80, 0xa0, 0xbf, 0xc0,
+                                      0xc1, 0xc2, 0xdf, 0xe0, 0xed, 0xf0, 0xff};
+    const size_t n = sizeof samples;
+    for (size_t i = 0; i < n * n * n; i++) {
+        const uint8_t middle[] = {samples[i % n], samples[i / n % n], samples[i / n / n]};
+        bool is_valid = sql_check_utf8(bytes_of(middle, sizeof middle), &error);
+        for (size_t at = 2; at <= 12; at++) {
+            uint8_t text[] = "\xc3\xa9-------------\xc3\xa9------";
+            memcpy(text + at, middle, sizeof middle);
+            assert_int_equal(sql_check_utf8(bytes_of(text, sizeof text - 1), &error), is_valid);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +268,7 @@ int main(void)
         cmocka_unit_test(numeric_arithmetic_is_consistent),
         cmocka_unit_test(calendar_counts_every_day),
         cmocka_unit_test(every_zone_is_found_and_converts_both_ways),
+        cmocka_unit_test(utf8_is_checked_alike_at_any_position),
         cmocka_unit_test(nesting_and_memory_are_limited),
     };
     int failures = cmocka_run_group_tests(tests, NULL, NULL);
