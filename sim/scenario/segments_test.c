@@ -1,6 +1,5 @@
 /* segments_test.c - a scan through column segments equals a scan of rows at the same snapshot, under writes and faults.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "base/tier_test_util.h"
 #include "sim/scenario/pg_client_test_util.h"
 
 enum { CLIENTS = 7, READERS = 3, KEYS = 150, SEEDS = 2, HUNT_SEEDS = 20 };
@@ -107,7 +106,7 @@ static void clients_main(void *ctx, struct env *env, struct env_loop **loops, un
     }
 }
 
-/* With even seeds a table takes several segments, and the cache does not hold them all. */
+/* With even seeds a table takes several segments, which get files, and the cache does not hold them all. */
 static void run_seed(uint64_t seed)
 {
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_CUT_BOTH | 1u << FAULT_ISOLATE |
@@ -157,8 +156,9 @@ static void test_segments_equal_rows(void **state)
 #ifdef CAIRN_MUTATIONS
 static void test_the_planted_bugs_are_found(void **state)
 {
-    static const char *const bugs[] = {"changed_key_not_masked", "segment_newer_than_snapshot",
-                                       "written_keys_not_awaited"};
+    static const char *const bugs[] = {"changed_key_not_masked",   "segment_newer_than_snapshot",
+                                       "written_keys_not_awaited", "stale_file_believed",
+                                       "deleted_row_not_compared", "proof_forgets_changes"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i]);
         workload.finding[0] = 0;
@@ -172,7 +172,7 @@ static void test_the_planted_bugs_are_found(void **state)
 /* The optional argument is the number of seeds. */
 int main(int argc, char **argv)
 {
-    seed_count = by_tier(1, SEEDS);
+    seed_count = SEEDS;
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_segments_equal_rows),

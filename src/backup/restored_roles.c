@@ -44,6 +44,8 @@ void restored_roles_plan(const struct policy *from, const struct policy *existin
         if (role->bypasses_row_security)
             add_change(changes, (struct policy_change){POLICY_BYPASS_ROW_SECURITY, role->name});
         if (role->inherits_nothing) add_change(changes, (struct policy_change){POLICY_INHERIT_NOTHING, role->name});
+        if (role->share.weight != 0)
+            add_change(changes, (struct policy_change){POLICY_SET_SHARE, role->name, .share = role->share});
         add_rights(from, role, &rights);
     }
     buf_put_bytes(changes, buf_view(&rights));

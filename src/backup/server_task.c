@@ -25,6 +25,7 @@
 #include "base/mem.h"
 #include "env/path.h"
 #include "env/tls.h"
+#include "env/yielding.h"
 #include "model/catalog/catalog.h"
 
 #define PATIENCE_NS (3 * NS_PER_S) /* with the cluster; then the client repeats the task */
@@ -113,7 +114,7 @@ static enum status take_place(struct served *r, struct backup_place *out, struct
     if (st != ST_OK) return st;
     *check = (struct place_check){env_loop_env(loop), service->options.places, out};
     if (service->worker == NULL && check->allowed[0] != 0) {
-        service->worker = env_worker_new(check->env, "backup", THREADS);
+        service->worker = env_worker_new_yielding(check->env, "backup", THREADS);
         service->fibers = fiber_pool_new(loop);
     }
     if (service->worker != NULL) fiber_offload(service->worker, check_place, check);

@@ -15,7 +15,7 @@ const char *status_name(enum status st)
         "corrupt",    "io",          "disk_full",       "no_memory", "overloaded",  "busy",
         "not_leader", "unavailable", "outcome_unknown", "stale",     "timeout",     "closed",
         "too_large",  "version",     "denied",          "stopped",   "moved",       "session_lost",
-        "conflict",   "deadlock",    "locked",          "cancelled", "too_old",
+        "conflict",   "deadlock",    "locked",          "cancelled", "too_old",     "quota",
     };
     return (unsigned)st < ST_COUNT ? names[st] : "?";
 }

@@ -42,6 +42,7 @@ enum status {
     ST_LOCKED,          /* another transaction holds a lock, and the caller does not wait (any longer) */
     ST_CANCELLED,       /* the client asked to stop */
     ST_TOO_OLD,         /* the history that a snapshot needs is gone */
+    ST_QUOTA,           /* not executed: the user stores as much as its share allows. Never sent between nodes */
     ST_COUNT
 };
 

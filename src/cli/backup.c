@@ -17,6 +17,7 @@
 #include "cli/cli.h"
 #include "cli/restore_table.h"
 #include "env/real.h"
+#include "env/yielding.h"
 
 #define PATIENCE_NS (120 * NS_PER_S)
 #define RETRY_NS    (300 * NS_PER_S) /* after a scheduled backup has failed */
@@ -447,16 +448,17 @@ static void run_in_loop(struct command *c)
     umask(077); /* a backup has all data, and the secrets of access keys */
     struct env *env = env_real_new();
     struct env_loop *loop = env_real_loop_new(env);
-    c->run.options = (struct backup_options){.loop = loop,
-                                             .fibers = fiber_pool_new(loop),
-                                             .worker = env_worker_new(env, "backup", (unsigned)options.parallel),
-                                             .address = options.address,
-                                             .parallel = (unsigned)options.parallel,
-                                             .bytes_per_s = options.rate,
-                                             .patience_ns = PATIENCE_NS,
-                                             .limits = BACKUP_LIMITS,
-                                             .via = chosen_via(),
-                                             .note = print_note};
+    c->run.options = (struct backup_options){
+        .loop = loop,
+        .fibers = fiber_pool_new(loop),
+        .worker = env_worker_new_yielding(env, "backup", (unsigned)options.parallel),
+        .address = options.address,
+        .parallel = (unsigned)options.parallel,
+        .bytes_per_s = options.rate,
+        .patience_ns = PATIENCE_NS,
+        .limits = BACKUP_LIMITS,
+        .via = chosen_via(),
+        .note = print_note};
     env_timer_init(loop, &c->progress_timer, show_progress);
     fiber_start(c->run.options.fibers, run_command, c);
     env_real_loop_run(loop);

@@ -1,4 +1,4 @@
-/* top.c - cairn top: what the sessions of all nodes are doing, and which statements have taken the most time.
+/* top.c - cairn top: what the sessions of all nodes are doing, which statements have taken the most time, and who uses what.
  * SPDX-License-Identifier: Apache-2.0 */
 #include <stdio.h>
 #include <unistd.h>
@@ -6,7 +6,7 @@
 #include "cli/cli.h"
 #include "cli/sql_client.h"
 
-enum { COLUMNS_MAX = 7, WATCH_PAUSE_S = 2 };
+enum { COLUMNS_MAX = 8, WATCH_PAUSE_S = 2, SHARES_LISTING = 2 };
 
 static struct {
     const char *address, *database;
@@ -46,6 +46,20 @@ static const struct listing listings[] = {
      "ORDER BY total_exec_time DESC LIMIT 10",
      "No statement has run.",
      {{"SECONDS", 10}, {"CALLS", 12}, {"MEAN MS", 10}, {"ROWS", 12}, {"PROTOCOL", -10}, {"STATEMENT", 0}}},
+    {"SELECT left(role, 16), weight, round(running_ms / 1000.0, 1), round(queued_ms / 1000.0, 1), refusals, "
+     "concat_ws(' of ', long_statements, long_statements_limit), "
+     "concat_ws(' of ', pg_size_pretty(memory_bytes), pg_size_pretty(memory_limit)), "
+     "coalesce(pg_size_pretty(stored_bytes), '?') || ' of ' || pg_size_pretty(stored_limit) "
+     "FROM cairn.shares() ORDER BY running_ms DESC LIMIT 20",
+     "No user has run a request.",
+     {{"SHARE", -16},
+      {"WEIGHT", 6},
+      {"RUNNING S", 10},
+      {"QUEUED S", 10},
+      {"REFUSED", 8},
+      {"LONG", 8},
+      {"MEMORY", 20},
+      {"STORED", 0}}},
 };
 
 void top_help(void) { cli_options_help(option_table, ARRAY_COUNT(option_table)); }
@@ -89,6 +103,10 @@ static enum status print_listings(struct sql_client *client, struct error *err)
         if (i != 0) printf("\n");
         st = sql_client_query(client, listings[i].sql, &(struct sql_client_handler){.row = print_row, .ctx = &progress},
                               err);
+        if (st != ST_OK && i == SHARES_LISTING && strcmp(sql_client_sqlstate(client), "42883") == 0) {
+            st = ST_OK; /* the node has an earlier release, without that function */
+            continue;
+        }
         if (st == ST_OK && progress.rows == 0) printf("%s\n", listings[i].when_empty);
     }
     return st == ST_OK && fflush(stdout) != 0 ? error_set(err, ST_IO, "the output can't be written") : st;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "data/access/access.h"
 #include "data/data_internal.h"
+#include "data/shares.h"
 #include "data/txn/waits.h"
 
 #define WALL_TOLERANCE_US 20000 /* while the clocks agree this well, a time is shown the same each time */
@@ -128,6 +129,7 @@ void backend_request_describe(struct backend_request *request, enum protocol pro
                               struct bytes text)
 {
     if (request->all == NULL) return;
+    share_enter(request->all->data, principal);
     uint64_t key = hash64(text, principal.role_id * PROTOCOL_COUNT + protocol);
     struct counted_kind *kind = backends_use_kind(request->all, key);
     if (kind == NULL) kind = backends_add_kind(request->all, key, protocol, principal, text);

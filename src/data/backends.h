@@ -85,7 +85,7 @@ void backend_request_begin(struct backend_request *request, struct backend *back
 /* The same for a part of a request that is counted elsewhere. Neither reads a clock. */
 void backend_request_join(struct backend_request *request, struct backend *backend);
 void backend_request_visit(struct backend_request *request, struct data *data, uint32_t process_id);
-/* The text must hold no value or secret of the client's. */
+/* The text must hold no value or secret of the client's. The current fiber works for the principal's share from here on. */
 void backend_request_describe(struct backend_request *request, enum protocol protocol, struct principal principal,
                               struct bytes text);
 /* Names the sessions that it uses from now on; either may be NULL. An earlier cancel applies to them again. */

@@ -3,9 +3,12 @@
 #include "base/mem.h"
 #include "data/backends.h"
 #include "data/data_internal.h"
+#include "data/shares.h"
 #include "data/txn/rounds.h"
 #include "env/fiber_away.h"
+#include "env/yielding.h"
 #include "replica/txn/node_time.h"
+#include "store/disk_space.h"
 
 #define COMPUTE_THREADS  2u
 #define TXN_MEMORY_BYTES (16u << 20)
@@ -30,7 +33,7 @@ struct data *data_new(const struct data_options *options)
     d->loop = gate_loop(d->gate);
     d->env = env_loop_env(d->loop);
     d->fibers = fiber_pool_new(d->loop);
-    d->compute = env_worker_new(d->env, "compute", COMPUTE_THREADS);
+    d->compute = env_worker_new_yielding(d->env, "compute", COMPUTE_THREADS);
     d->files = env_worker_new(d->env, "spill", 1);
     d->spill_dir = mem_strdup(options->spill_dir);
     rng_init(&d->rng, env_random_u64(d->env));
@@ -65,6 +68,7 @@ void data_free(struct data *d)
     for (size_t i = 0; map_each(&d->guarded, &i, &table, &ts);) mem_free(ts);
     rounds_free(d->rounds);
     backends_free(d->backends);
+    shares_deinit(d);
     map_deinit(&d->guarded);
     map_deinit(&d->watched);
     map_deinit(&d->recovering);
@@ -81,6 +85,8 @@ struct gate *data_gate(struct data *d) { return d->gate; }
 void data_spawn(struct data *d, void (*run)(void *ctx), void *ctx) { fiber_start(d->fibers, run, ctx); }
 bool data_stopping(const struct data *d) { return d->stopping; }
 void data_stats(const struct data *d, struct data_stats *out) { *out = d->stats; }
+
+bool data_disk_is_short(const struct data *d) { return d->options.disk != NULL && disk_is_short(d->options.disk); }
 
 uint64_t data_oldest_transaction_ns(const struct data *d)
 {
@@ -185,6 +191,7 @@ enum status data_yield(struct data_session *s, struct error *err)
     struct env_worker *worker = fiber_return_to_loop();
     fiber_yield();
     enum status st = session_check(s, err);
+    if (st == ST_OK && !s->is_committing) st = share_check_running(s->data, s->frees_space, err);
     if (st == ST_OK) fiber_leave_loop(worker);
     return st;
 }

@@ -30,6 +30,8 @@ struct data {
     struct env_timer heartbeat, stop_timer;
     struct rounds *rounds;
     struct backends *backends;
+    struct map shares, users_shares; /* shares.c: by the id of the role that has it; by the ids of its users */
+    uint64_t client_requests;
     struct map guarded;      /* table → hlc_t: data_guarded_changed */
     struct map watched;      /* owner → struct txn: those whose locks are watched, until one is reported lost */
     struct map recovering;   /* hashes of the records that data_recover is working on */
@@ -63,6 +65,7 @@ struct data_session {
     uint64_t deadline_ns, lock_timeout_ns; /* 0: none */
     bool cancelled;
     bool frees_space;
+    bool is_committing;
     bool patient; /* data_set_patient */
     struct link in_sleepers;
     struct fiber *sleeper;
@@ -146,6 +149,7 @@ struct txn {
     uint64_t last_put; /* the number of its last write that is no deletion */
     bool wrote;
     bool adds_data;                  /* it has a put that is no note (data_set_frees_space) */
+    uint64_t added_bytes;            /* by those */
     uint64_t note_bytes, freed_keys; /* of its other puts; its deletes */
     bool feeds_changes;              /* also in internal tables */
     bool validates_reads;            /* its reads have to be validated even if it writes nothing */

@@ -10,6 +10,7 @@
 struct disk_space;
 struct mesh_frame;
 struct multi;
+struct share_use;
 struct txn_record;
 
 struct data_options {
@@ -17,11 +18,12 @@ struct data_options {
     struct mesh *mesh;
     struct node_time *time;
     uint16_t shard, shard_count;
-    const char *spill_dir;   /* for the write sets of large transactions; copied, and created when first needed */
-    struct disk_space *disk; /* the node's */
-    size_t txn_memory_bytes; /* of a write set, beyond which it is spilled; 0: the default */
-    unsigned piece_items;    /* of one PREPARE or COMMIT; 0: the default. The simulator makes both small */
-    bool few_intents;        /* for the simulator: records widen their intents from TXN_INTENTS_FEW on */
+    const char *spill_dir;        /* for the write sets of large transactions; copied, and created when first needed */
+    struct disk_space *disk;      /* the node's */
+    struct share_use *share_uses; /* the node's; may be NULL where there are no users */
+    size_t txn_memory_bytes;      /* of a write set, beyond which it is spilled; 0: the default */
+    unsigned piece_items;         /* of one PREPARE or COMMIT; 0: the default. The simulator makes both small */
+    bool few_intents;             /* for the simulator: records widen their intents from TXN_INTENTS_FEW on */
     uint64_t split_keys, split_bytes; /* at which partitions split, for bulk loads to do so in advance; 0: never */
     uint64_t database_split_keys, database_split_bytes; /* … those of SQL databases */
     bool databases_merge_soon;                          /* so a load has to keep up its boundaries */
@@ -62,6 +64,7 @@ struct data_stats {
     uint64_t recovered, spilled_bytes, bulk_rows;
     uint64_t time_messages, pin_messages;
 };
+bool data_disk_is_short(const struct data *d);             /* of space: see store/disk_space.h */
 uint64_t data_oldest_transaction_ns(const struct data *d); /* the age of the oldest that holds locks or a snapshot */
 void data_stats(const struct data *d, struct data_stats *out);
 

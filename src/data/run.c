@@ -3,8 +3,10 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/shares.h"
 #include "data/submitted_internal.h"
 #include "model/catalog/catalog.h"
+#include "model/kv/kv.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
 
@@ -131,6 +133,7 @@ static enum status run_alone(struct data_session *s, uint32_t table, struct op o
     const struct catalog_table *t = gate_table(s->data->gate, table);
     enum status st = session_check(s, err);
     if (st == ST_OK) st = session_permit(s, table, use_of(&op), err);
+    if (st == ST_OK && !s->frees_space && kv_effect(&op) == EFFECT_GROWS) st = share_check_own_storage(s->data, 0, err);
     if (st != ST_OK) return st;
     struct key_places places = {.by = t != NULL ? definition_keys_by(&t->is) : (struct partitioner){0}};
     op_keys(&op, place_key, &places);

@@ -9,6 +9,7 @@
 
 #include "base/map.h"
 #include "document/language.h"
+#include "rowset/estimate.h"
 #include "rowset/findings.h"
 
 #define DOCUMENT_TABLE "documents"
@@ -116,13 +117,10 @@ bool collection_expire(struct collection *collection, size_t limit);
 /* Compares the indexes with the documents, at the snapshot. The findings need another arena than the context's. */
 void collection_check(struct collection *collection, struct findings *out);
 
-struct collection_size {
-    uint64_t count, key_bytes, value_bytes;
-};
 /* Reads the entries of an index; those of the first are the documents. It stops once they exceed bytes_max. */
-struct collection_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max);
-/* The same for all entries: from a sample, unless they are few (collection_estimate.c). */
-struct collection_size collection_estimate(struct collection *collection, size_t position);
+struct range_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max);
+/* The same for all entries: from a sample, unless they are few. */
+struct range_size collection_estimate(struct collection *collection, size_t position);
 
 /* ---- collection_plan.c ---- */
 

@@ -180,7 +180,7 @@ void collection_check(struct collection *collection, struct findings *out)
 }
 
 struct measuring {
-    struct collection_size size;
+    struct range_size size;
     uint64_t bytes_max;
 };
 
@@ -193,7 +193,7 @@ static bool measure_entry(void *ctx, const struct data_row *row)
     return measuring->size.key_bytes + measuring->size.value_bytes <= measuring->bytes_max;
 }
 
-struct collection_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max)
+struct range_size collection_measure(struct collection *collection, size_t position, uint64_t bytes_max)
 {
     struct doc_context *context = collection->context;
     struct measuring measuring = {.bytes_max = bytes_max};
@@ -201,4 +201,17 @@ struct collection_size collection_measure(struct collection *collection, size_t 
     if (collection->exists)
         stored_each(context, collection->table, stored_range(context, prefix), 0, measure_entry, &measuring);
     return measuring.size;
+}
+
+struct range_size collection_estimate(struct collection *collection, size_t position)
+{
+    struct doc_context *context = collection->context;
+    const struct collection_index *index = &collection->indexes[position];
+    struct data_range all = stored_range(context, stored_key(context, index, INDEX_ENTRIES, BYTES_LIT("")));
+    struct range_size size = {0};
+    struct error err;
+    if (collection->exists && doc_ok(context))
+        doc_check_status(context, range_estimate(context->session, collection->table, all, index->id, &size, &err),
+                         &err);
+    return size;
 }

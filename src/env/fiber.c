@@ -5,40 +5,13 @@
 #include "env/fiber.h"
 
 #include "base/mem.h"
-#include "env/coroutine.h"
 #include "env/fiber_away.h"
-#include "env/fiber_times.h"
-#include "env/real_internal.h"
+#include "env/fiber_internal.h"
 #include "env/stall.h"
 
 #define IDLE_MAX    256u             /* fibers kept for reuse */
-#define SLICE_NS    (1 * NS_PER_MS)  /* of computing, after which fiber_yield yields */
 #define AWAY_NS     (10 * NS_PER_MS) /* after which a fiber that is away is due back */
 #define LONG_RUN_NS (5 * NS_PER_MS)  /* a shorter run is never blamed for a stall */
-
-struct fiber_pool {
-    struct env_loop *loop;
-    struct list idle;
-    size_t idle_count, running;
-};
-
-struct fiber {
-    struct coroutine coroutine;
-    struct fiber_pool *pool;
-    struct link link; /* in pool.idle */
-    struct env_task resume;
-    struct env_timer timer;
-    void (*run)(void *ctx); /* NULL: it is idle */
-    void *ctx;
-    const char *label;
-    uint64_t resumed_ns, suspended_ns;
-    struct fiber_times times; /* until resumed_ns */
-    uint64_t slice_began_ns;  /* 0: fiber_yield has not been called since the fiber last yielded */
-    bool mapped;              /* its stack has a guard page; otherwise it comes from the heap */
-    struct env_worker *away;  /* it runs there, or waits to. The loop clears this */
-    const void *loop_thread;  /* tells it from others */
-    struct env_job job;
-};
 
 static __thread struct fiber *current;
 
@@ -81,6 +54,7 @@ static uint64_t resume_and_count(struct fiber *f)
 static void run_timed(struct fiber *f)
 {
     uint64_t took_ns = resume_and_count(f);
+    shares_charge_loop(f, took_ns);
     if (took_ns <= MAX(longest_run_ns, LONG_RUN_NS)) return;
     longest_run_ns = took_ns;
     longest_run_label = f->label;
@@ -104,21 +78,20 @@ static void fiber_free(struct fiber *f)
     mem_free(f);
 }
 
-static void on_resume(struct env_task *task)
+void fiber_run_on_loop(struct fiber *f)
 {
-    struct fiber *f = CONTAINER_OF(task, struct fiber, resume);
     struct fiber_pool *pool = f->pool;
     ASSERT(current == NULL);
-    if (f->away != NULL) return;
+    ASSERT(f->away == NULL);
     current = f;
     run_timed(f);
     current = NULL;
     if (f->away != NULL) { /* only now, as its stack was in use until here */
-        f->loop_thread = &current;
-        env_worker_submit(f->away, pool->loop, &f->job);
+        shares_send_away(f);
         return;
     }
     if (f->run != NULL) return;
+    shares_end(f);
     pool->running--;
     if (pool->idle_count == IDLE_MAX) {
         fiber_free(f);
@@ -127,6 +100,8 @@ static void on_resume(struct env_task *task)
     list_push_front(&pool->idle, &f->link);
     pool->idle_count++;
 }
+
+static void on_resume(struct env_task *task) { fiber_run_on_loop(CONTAINER_OF(task, struct fiber, resume)); }
 
 static void on_timer(struct env_timer *timer) { fiber_wake(CONTAINER_OF(timer, struct fiber, timer)); }
 
@@ -149,6 +124,7 @@ struct fiber_pool *fiber_pool_new(struct env_loop *loop)
     struct fiber_pool *pool = mem_zalloc(sizeof *pool);
     pool->loop = loop;
     list_init(&pool->idle);
+    shares_init(pool);
     return pool;
 }
 
@@ -171,13 +147,13 @@ void fiber_start(struct fiber_pool *pool, void (*run)(void *ctx), void *ctx)
     f->run = run;
     f->ctx = ctx;
     f->label = "background";
-    f->slice_began_ns = 0;
+    shares_begin(f);
     env_defer(pool->loop, &f->resume);
 }
 
 void fiber_wake(struct fiber *f)
 {
-    if (f != fiber_current() && f->run != NULL) env_defer(f->pool->loop, &f->resume);
+    if (f != fiber_current() && f->run != NULL) shares_wake(f);
 }
 
 void fiber_suspend(void)
@@ -202,34 +178,6 @@ void fiber_sleep(uint64_t ns)
     ASSERT(f != NULL && f->away == NULL);
     env_timer_start(&f->timer, ns);
     while (f->timer.due_ns != 0) fiber_suspend();
-}
-
-struct turn {
-    struct env_task task;
-    struct fiber *fiber;
-    bool over;
-};
-
-static void on_turn_over(struct env_task *task)
-{
-    struct turn *t = CONTAINER_OF(task, struct turn, task);
-    t->over = true;
-    fiber_wake(t->fiber);
-}
-
-/* The slice does not restart when the fiber suspends: it may be resumed within the same loop iteration. */
-void fiber_yield(void)
-{
-    struct fiber *f = fiber_current();
-    ASSERT(f != NULL);
-    if (f->away != NULL) return;
-    uint64_t now = env_now_ns(env_loop_env(f->pool->loop));
-    if (f->slice_began_ns == 0) f->slice_began_ns = f->resumed_ns;
-    if (now - f->slice_began_ns < SLICE_NS) return;
-    struct turn t = {.task.run = on_turn_over, .fiber = f};
-    env_post(f->pool->loop, &t.task); /* unlike a deferred task, it runs after the loop has polled */
-    while (!t.over) fiber_suspend();
-    f->slice_began_ns = 0;
 }
 
 struct offload {
@@ -332,10 +280,8 @@ size_t fiber_stack_left(void)
 static void run_away(struct env_job *job)
 {
     struct fiber *f = CONTAINER_OF(job, struct fiber, job);
-    /* If no thread can be started, a job runs on the loop. */
-    if (!env_loop_env(f->pool->loop)->simulated && f->loop_thread != &current) real_thread_give_way();
     current = f;
-    resume_and_count(f);
+    f->away_ns = resume_and_count(f);
     current = NULL;
     ASSERT(f->run != NULL); /* a fiber ends on its loop */
 }
@@ -345,8 +291,14 @@ static void on_return(struct env_job *job)
 {
     struct fiber *f = CONTAINER_OF(job, struct fiber, job);
     f->away = NULL;
-    f->slice_began_ns = 0;
+    shares_take_back(f);
     fiber_wake(f);
+}
+
+void fiber_run_on_worker(struct fiber *f)
+{
+    f->away_ns = 0;
+    env_worker_submit(f->away, f->pool->loop, &f->job);
 }
 
 void fiber_leave_loop(struct env_worker *worker)

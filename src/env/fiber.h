@@ -30,10 +30,10 @@ struct fiber *fiber_current(void);
 void fiber_suspend(void);
 /* As fiber_suspend, but returns after timeout_ns at the latest. */
 void fiber_suspend_for(uint64_t timeout_ns);
-/* Resumes a suspended fiber later in this loop iteration. Call it on the fiber's loop, from a callback or another fiber. */
+/* Resumes a suspended fiber: later in this loop iteration, unless it is long (fiber_share.h). Call it on the fiber's loop, from a callback or another fiber. */
 void fiber_wake(struct fiber *f);
 void fiber_sleep(uint64_t ns);
-/* If the current fiber has computed for a millisecond or more, lets the loop handle its I/O and timers first. */
+/* Lets the loop and other fibers run, if the current fiber has had its time (fiber_share.h). Call it often during long work. */
 void fiber_yield(void);
 /* Runs a function on a worker thread and waits for it. Returns false if the worker was freed before the function ran. */
 bool fiber_offload(struct env_worker *worker, void (*run)(void *ctx), void *ctx);

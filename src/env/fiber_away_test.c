@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "env/fiber_away.h"
+#include "env/fiber_share.h"
 #include "env/real.h"
 
 enum { FIBERS = 4, TRIPS = 50 };
@@ -69,8 +70,54 @@ static void fibers_leave_and_return(void **state)
     env_real_free(env);
 }
 
+enum { RIVALS = 6, RIVAL_TURNS = 600 };
+
+static struct {
+    struct env *env;
+    struct env_loop *loop;
+    struct env_worker *worker;
+    struct fiber_share shares[2];
+    uint64_t away_ns[2];
+    unsigned turns, ended;
+} rivals;
+
+static void compete(void *ctx)
+{
+    struct fiber_share *share = ctx;
+    fiber_join_share(share);
+    for (; rivals.turns < RIVAL_TURNS; rivals.turns++) {
+        fiber_leave_loop(rivals.worker);
+        uint64_t began_ns = env_now_ns(rivals.env);
+        usleep(1000);
+        uint64_t took_ns = env_now_ns(rivals.env) - began_ns;
+        fiber_return_to_loop();
+        rivals.away_ns[share - rivals.shares] += took_ns;
+    }
+    if (++rivals.ended == 2 * RIVALS) env_real_loop_stop(rivals.loop);
+}
+
+/* The bound is loose, as a busy machine can stretch single turns. Without weights the two would be alike. */
+static void the_threads_are_shared_by_weight(void **state)
+{
+    rivals.env = env_real_new();
+    rivals.loop = env_real_loop_new(rivals.env);
+    rivals.worker = env_worker_new(rivals.env, "away", FIBER_AWAY_THREADS);
+    struct fiber_pool *pool = fiber_pool_new(rivals.loop);
+    for (size_t s = 0; s < 2; s++) fiber_share_init(&rivals.shares[s]);
+    rivals.shares[1].weight = 10;
+    for (size_t i = 0; i < 2 * RIVALS; i++) fiber_start(pool, compete, &rivals.shares[i % 2]);
+    env_real_loop_run(rivals.loop);
+    assert_true(rivals.shares[0].waited_ns > rivals.shares[1].waited_ns);
+    assert_true(rivals.away_ns[0] != 0 && rivals.away_ns[1] > rivals.away_ns[0] / 2 * 3);
+    env_worker_free(rivals.worker);
+    fiber_pool_free(pool);
+    env_real_loop_free(rivals.loop);
+    env_real_free(rivals.env);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(fibers_leave_and_return)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(fibers_leave_and_return),
+                                       cmocka_unit_test(the_threads_are_shared_by_weight)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -188,12 +188,7 @@ static void set_turns(uint32_t policy, int nicer_by, uint64_t runtime_ns)
 void real_thread_prompt(void) { set_turns(SCHED_OTHER, 0, REAL_TURN_US * NS_PER_US); }
 
 /* A thread that wakes up preempts one with longer turns. sched_yield would not do: each call forfeits a whole turn. */
-void real_thread_give_way(void)
-{
-    static _Thread_local bool gives_way;
-    if (!gives_way) set_turns(SCHED_BATCH, NICER_BY, LONG_TURN_NS);
-    gives_way = true;
-}
+void real_thread_give_way(void) { set_turns(SCHED_BATCH, NICER_BY, LONG_TURN_NS); }
 
 static void *thread_main(void *arg)
 {

@@ -98,6 +98,7 @@ struct real_loop {
     } use;
     atomic_bool stop;
     atomic_bool runs; /* some thread is in env_real_loop_run */
+    struct list last; /* tasks of real_run_last */
     struct list streams;
     struct list listeners;
     uint8_t *read_buffer;
@@ -137,6 +138,8 @@ struct env_thread *real_thread_try(const char *name, void (*fn)(void *arg), void
 /* real_loop.c */
 void real_defer(struct env_loop *loop, struct env_task *task);
 void real_post(struct env_loop *loop, struct env_task *task);
+/* Runs the task once the loop has polled and has run its other tasks, so at most once in an iteration. */
+void real_run_last(struct env_loop *loop, struct env_task *task);
 void real_undefer(struct env_task *task); /* takes it back if it is deferred */
 
 /* real_timer.c */

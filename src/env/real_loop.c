@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A turn of the loop is: libuv polls the sockets and calls back for all that are ready; then, right before it would
- * poll again, loop_end_turn fires due timers, runs what was posted and last what was deferred. Then the loop blocks,
+ * poll again, loop_end_turn fires due timers, runs what was posted, what was deferred, and last a slice of long work. Then the loop blocks,
  * unless tasks are left. A busy loop polls for a moment first (docs/internals/requests.md).
  *
  * Sleeping and waking: a poster pushes to the inbox and then looks at `asleep`; the loop sets `asleep` and then looks
@@ -51,6 +51,14 @@ void real_defer(struct env_loop *loop, struct env_task *task)
     if (task->queued) return;
     task->queued = true;
     list_push_back(&l->deferred, &task->link);
+}
+
+void real_run_last(struct env_loop *loop, struct env_task *task)
+{
+    struct real_loop *l = real_loop_of(loop);
+    ASSERT(loop_is_ours(l) && !task->queued);
+    task->queued = true;
+    list_push_back(&l->last, &task->link);
 }
 
 void real_undefer(struct env_task *task)
@@ -122,9 +130,11 @@ static void loop_end_turn(struct real_loop *l)
         if (atomic_load_explicit(&l->inbox, memory_order_relaxed) != NULL) inbox_take(l);
         tasks_run(&l->posted);
         tasks_run(&l->deferred);
-        /* A fiber that yields is posted, so each further round would give it another slice before the next poll. */
         if (loop_has_tasks(l) && real_now_ns(l->base.env) - l->woke_ns > ROUNDS_NS) break;
     }
+    if (list_empty(&l->last)) return;
+    tasks_run(&l->last);
+    tasks_run(&l->deferred); /* so that what they have written is sent now */
 }
 
 /* How far a clock of the thread's CPU time has advanced since the last call, but at most bound_ns. */
@@ -207,7 +217,8 @@ static void on_prepare(uv_prepare_t *handle)
     if (stop) uv_stop(&l->uv);
     uint64_t now = real_now_ns(l->base.env);
     count_turn(l, now);
-    bool stay = loop_has_tasks(l) || stop || (l->busy && l->poll_ns != 0 && loop_poll(l, now + l->poll_ns));
+    bool stay = loop_has_tasks(l) || !list_empty(&l->last) || stop ||
+                (l->busy && l->poll_ns != 0 && loop_poll(l, now + l->poll_ns));
     if (!stay) {
         atomic_store(&l->asleep, true);
         stay = atomic_load(&l->inbox) != NULL || atomic_load(&l->stop);
@@ -233,6 +244,7 @@ struct env_loop *env_real_loop_new(struct env *env)
     l->base.env = env;
     list_init(&l->deferred);
     list_init(&l->posted);
+    list_init(&l->last);
     list_init(&l->streams);
     list_init(&l->listeners);
     l->read_buffer = mem_alloc(REAL_READ_BUFFER);

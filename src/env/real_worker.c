@@ -9,6 +9,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "env/real_internal.h"
+#include "env/yielding.h"
 
 struct real_worker {
     struct env_worker base;
@@ -16,6 +17,7 @@ struct real_worker {
     pthread_cond_t more;
     char name[16];
     unsigned threads_max;
+    bool yields;
     _Atomic size_t jobs; /* queued or running */
     struct list queue;   /* under mutex, as all below */
     unsigned idle;       /* threads that wait */
@@ -34,6 +36,7 @@ static void job_back(struct env_task *task)
 static void worker_main(void *arg)
 {
     struct real_worker *w = arg;
+    if (w->yields) real_thread_give_way();
     pthread_mutex_lock(&w->mutex);
     for (;;) {
         struct link *k = list_pop_front(&w->queue);
@@ -66,6 +69,13 @@ struct env_worker *real_worker_new(struct env *env, const char *name, unsigned t
     snprintf(w->name, sizeof w->name, "%s", name);
     w->threads_max = threads;
     return &w->base;
+}
+
+struct env_worker *env_worker_new_yielding(struct env *env, const char *name, unsigned threads)
+{
+    struct env_worker *worker = env_worker_new(env, name, threads);
+    if (env->ops->worker_new == real_worker_new) ((struct real_worker *)worker)->yields = true;
+    return worker;
 }
 
 static void add_thread(struct real_worker *w)

@@ -7,6 +7,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "cql/value/cql_sql.h"
+#include "data/shares.h"
 #include "node/alert/alert.h"
 #include "node/anti_entropy.h"
 #include "node/console/console.h"
@@ -39,6 +40,7 @@ void node_options_default(struct node_options *o)
         .compare_ns = 10 * NS_PER_S,
         .ordered_pipelines = true,
         .clients_max = 10000,
+        .column_files_bytes = UINT64_C(32) << 30,
         .client_bytes_max = 512 << 20,
         .value_bytes_max = 16 << 20,
         .request_timeout_ns = 5 * NS_PER_S,
@@ -369,7 +371,9 @@ static void size_caches(struct node *n)
     n->disk.free_bytes = UINT64_MAX;
     if (o->cache_bytes == 0) o->cache_bytes = node_default_cache_bytes(n->env);
     n->query_budget.bytes_max = o->query_memory_bytes != 0 ? o->query_memory_bytes : MAX(o->cache_bytes / 2, 64u << 20);
-    n->query_budget.values.bytes_max = MAX(n->query_budget.bytes_max, 384u << 20); /* the largest value must fit */
+    n->query_budget.values.bytes_max = MAX((size_t)n->query_budget.bytes_max,
+                                           384u << 20); /* the largest value must fit */
+    n->share_uses = share_uses_new(&n->query_budget);
     if (o->column_cache_bytes == 0) o->column_cache_bytes = o->cache_bytes;
     uint64_t half_share = MAX(o->cache_bytes / n->identity.stores / 2 >> 20, 4) << 20;
     if (o->limits.engine_cache_bytes == 0) o->limits.engine_cache_bytes = half_share;
@@ -572,6 +576,7 @@ void node_free(struct node *n)
     peers_free(n->peers);
     budget_free(n->budget);
     env_file_close(n->lock);
+    mem_free(n->share_uses);
     mem_free(n->shards);
     mem_free(n);
 }

@@ -68,6 +68,7 @@ struct node_options {
     bool alerts;                 /* are watched for; off in the simulator, whose runs they would disturb */
     bool always_locked;          /* access_options.always_locked */
     uint64_t column_cache_bytes; /* 0: as cache_bytes */
+    uint64_t column_files_bytes;
     struct host_limits limits;
     struct blob_limits files;
     char mongo_replica_set[64];            /* "": to MongoDB drivers the node is a router */

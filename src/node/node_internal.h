@@ -34,7 +34,7 @@ struct shard_stats {
     struct sql_stats sql;
     struct latencies latencies;
     uint64_t failed_logins, oldest_transaction_ns;
-    uint64_t column_cache_bytes;
+    uint64_t column_cache_bytes, column_files_bytes;
     bool has_stopped_replica;
     uint64_t laggard;             /* a node whose voter has long taken none of the entries that it lacks; 0: none */
     uint64_t alert_visits;        /* replicas and partitions that alerts have looked at */
@@ -131,6 +131,7 @@ struct node {
     uint16_t shard_count;
     struct budget *budget; /* of the memory that clients hold, on all shards */
     struct query_budget query_budget;
+    struct share_use *share_uses;
     struct node_time time;
     struct disk_space disk;
     _Atomic uint64_t database_tables[1024];  /* shard_connections.c */

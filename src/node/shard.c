@@ -20,6 +20,7 @@
 #include "job/sql_job.h"
 #include "job/sql_views.h"
 #include "job/standing/standing.h"
+#include "job/storage_meter.h"
 #include "job/topology/topology.h"
 #include "model/catalog/catalog_database.h"
 #include "model/catalog/catalog_loss.h"
@@ -791,6 +792,8 @@ void shard_open_doors(struct shard *s)
                                      .left = http_left,
                                      .ctx = s};
     s->http = http_door_new(&http);
+    char column_dir[512];
+    snprintf(column_dir, sizeof column_dir, "%s/columns/%u", n->dir, s->index);
     struct sql_engine_options sql = {.loop = s->loop,
                                      .mesh = s->mesh,
                                      .budget = &n->query_budget,
@@ -799,6 +802,8 @@ void shard_open_doors(struct shard *s)
                                      .outside = s->outside,
                                      .list_jobs = job_list_rows,
                                      .column_cache_bytes = n->options.column_cache_bytes / n->shard_count,
+                                     .column_dir = column_dir,
+                                     .column_files_bytes = n->options.column_files_bytes / n->shard_count,
                                      .shard = s->index,
                                      .shard_count = n->shard_count,
                                      .start_view = standing_start_view,
@@ -811,6 +816,7 @@ void shard_open_doors(struct shard *s)
                                      .ctx = s};
     s->sql = sql_engine_new(&sql);
     if (s->index == 0) database_sweep_garbage(s->data);
+    if (s->index == 0) storage_meter_start(s->sql, s->blobs);
     if (s->index == 0 && s->options.job_programs) topology_offer_programs(s->sql, n->dir);
     s->cql = cql_engine_new(
         &(struct cql_engine_options){s->data, s->sql, s->index == 0, cql_send_event, &s->connections});
@@ -853,6 +859,7 @@ static void open_data(struct shard *s)
         .shard = s->index,
         .spill_dir = dir,
         .disk = &n->disk,
+        .share_uses = n->share_uses,
         .txn_memory_bytes = n->options.txn_memory_bytes,
         .piece_items = n->options.txn_piece_items,
         .few_intents = n->options.txn_few_intents,

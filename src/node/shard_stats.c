@@ -10,6 +10,7 @@
 #include "sql/catalog/engine.h"
 #include "sql/files/column_cache.h"
 #include "sql/session/session.h"
+#include "sql/storage/segment_store.h"
 
 static void add_host_stats(struct shard_stats *t, struct host *h)
 {
@@ -151,6 +152,7 @@ void shard_tell_stats(struct shard *s)
     data_stats(s->data, &news.stats.data);
     if (s->sql != NULL) sql_engine_stats(s->sql, &news.stats.sql);
     if (s->sql != NULL) news.stats.column_cache_bytes = column_cache_bytes(s->sql->column_cache);
+    if (s->sql != NULL) news.stats.column_files_bytes = segment_store_bytes(s->sql->segment_store);
     news.stats.latencies = *latencies_of_thread();
     news.stats.failed_logins = access_failed_logins(s->access);
     news.stats.oldest_transaction_ns = data_oldest_transaction_ns(s->data);

@@ -6,19 +6,10 @@
 #ifndef CAIRN_ROWSET_MEMORY_H
 #define CAIRN_ROWSET_MEMORY_H
 
-#include "base/arena.h"
-
-enum memory_kind { MEMORY_PINNED, MEMORY_SPILLABLE, MEMORY_KINDS };
-
-/* The memory for the operators of all statements on one node. All its shards use it. */
-struct query_budget {
-    size_t bytes_max;
-    _Atomic size_t bytes[MEMORY_KINDS];
-    struct arena_budget values; /* beside the operators' memory: for plans, constants and the values being computed */
-};
+#include "data/query_budget.h"
 
 struct exec_memory {
-    struct query_budget *budget; /* the node's; may be NULL */
+    struct query_budget *budget; /* the share's or the node's; may be NULL */
     size_t bytes_max;
     size_t bytes[MEMORY_KINDS], reported[MEMORY_KINDS]; /* and how much of them the budget knows of */
 };
@@ -26,6 +17,5 @@ struct exec_memory {
 /* Counts the change of one operator's memory, from *counted to `bytes`. */
 void exec_memory_set(struct exec_memory *memory, enum memory_kind kind, size_t *counted, size_t bytes);
 bool exec_memory_is_short(const struct exec_memory *memory, size_t own_bytes);
-size_t exec_memory_of_node(const struct exec_memory *memory, enum memory_kind kind); /* it must have a budget */
 
 #endif

@@ -4,7 +4,8 @@
 Each page gets one shell and a new cluster of three nodes, whose ports replace 7000 to 7002. A line that begins with
 `$ ` is a command; a trailing backslash or a here-document continues it. In the output, `…` matches any text within a
 line, and on a line of its own any number of lines. `$PID` is the process of the second node.
-With `--one-cluster`, the quick start and the guides share a cluster, in the order of the manual's index.
+With `--one-cluster`, the quick start and the guides share a cluster, in the order of the manual's index. The guide
+for teams begins with a cluster without users, and is left out.
 With `--secure` as well, that cluster has TLS and a user, and every client logs in.
 """
 # test-cases: yes
@@ -102,7 +103,8 @@ def check(page, cluster):
 
 def check_in_turn(pages, binary):
     index = Path("docs/README.md").read_text()
-    guides = sorted(pages.keys() - {"README", "quick-start", "security"}, key=lambda name: index.index(f"/{name}.md"))
+    guides = sorted(pages.keys() - {"README", "quick-start", "security", "teams"},
+                    key=lambda name: index.index(f"/{name}.md"))
     with new_cluster(binary) as cluster:
         if SECURE:
             create_user(cluster)

@@ -36,7 +36,8 @@ ROUTES = {
     **dict.fromkeys([f"POST /api/{name}" for name in """
         init nodes/decommission nodes/drain nodes/undrain moves/pause moves/resume moves/cancel moves/rate recover/meta
         recover settings partitions/split partitions/unsplit partitions/merge partitions/unmerge checkpoints
-        users/create users/drop users/grant users/revoke users/password users/key users/drop-key
+        users/create users/drop users/grant users/revoke users/password users/key users/drop-key users/share
+        users/drop-share
         alerts/silence alerts/settings""".split()], ADMIN),
     **dict.fromkeys(["GET /api/users", "GET /api/users/cluster-key"], ADMIN),
 }
@@ -47,6 +48,7 @@ BODIES = {  # well-formed, and without effect
     "DELETE /api/tenants": {"name": "absent", "tenants": ["x"]},
     "POST /api/salted": {"name": "absent", "key": "x", "parts": 2, "as": "counter"},
     "DELETE /api/salted": {"name": "absent", "key": "x"}, "POST /api/users/key": {"name": "absent"},
+    "POST /api/users/share": {"name": "absent"}, "POST /api/users/drop-share": {"name": "absent"},
     "POST /api/users/password": {"name": "absent", "password": "x"},
     "POST /api/users/drop-key": {"name": "absent", "key": "x"},
 }

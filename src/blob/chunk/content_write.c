@@ -6,6 +6,7 @@
 #include "blob/chunk/content.h"
 #include "blob/rows.h"
 #include "blob/service_internal.h"
+#include "data/shares.h"
 
 enum {
     IN_FLIGHT_MAX = 2,
@@ -284,8 +285,9 @@ static enum status launch(struct content_writer *w)
 
 enum status content_write(struct content_writer *w, struct bytes data)
 {
-    enum status st = ST_OK;
     w->size += data.n;
+    enum status st = share_check_own_storage(data_of(w->client->session), w->size, &w->client->err);
+    if (st != ST_OK) w->client->fault = BLOB_NO_DETAIL;
     while (st == ST_OK && data.n > 0) {
         size_t n = MIN(data.n, w->limits->chunk_bytes - w->filling.n);
         if (w->size > w->limits->inline_bytes)

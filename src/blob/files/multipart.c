@@ -222,3 +222,45 @@ enum status multipart_abort(struct blob_client *c, struct multipart upload)
     struct ending e = {.upload = upload};
     return blob_transact(c, BLOB_LATEST, end_body, &e);
 }
+
+/* ---- the size of a bucket ---- */
+
+struct bucket_sum {
+    const char *name;
+    uint64_t bytes;
+};
+
+static enum status add_size(struct blob_client *c, void *sum, const struct data_row *row, bool *stop)
+{
+    struct file file;
+    if (!manifest_decode_front(row->value, &file)) return blob_corrupt(c, row->key);
+    ((struct bucket_sum *)sum)->bytes += file.size;
+    return ST_OK;
+}
+
+static enum status add_parts(struct blob_client *c, void *sum, const struct data_row *upload, bool *stop)
+{
+    if (upload->key.n <= MULTIPART_ID_BYTES) return blob_corrupt(c, upload->key);
+    return scan_parts(c, (const char *)upload->key.p + upload->key.n - MULTIPART_ID_BYTES, 0,
+                      &(struct blob_scan){.each = add_size, .ctx = sum});
+}
+
+static enum status sum_bucket(struct blob_client *c, void *ctx)
+{
+    struct bucket_sum *sum = ctx;
+    struct file_name root = {sum->name, ""};
+    struct blob_scan files = {.each = add_size, .ctx = sum}, versions = files;
+    struct blob_scan uploads = {.keys_only = true, .each = add_parts, .ctx = sum};
+    sum->bytes = 0;
+    enum status st = scan_prefix(c, ROW_LISTING, root, "", &files);
+    if (st == ST_OK) st = scan_prefix(c, ROW_HISTORY_LISTING, root, "", &versions);
+    return st == ST_OK ? scan_prefix(c, ROW_MULTIPART, root, "", &uploads) : st;
+}
+
+enum status bucket_stored_bytes(struct blob_client *c, const char *name, uint64_t *out)
+{
+    struct bucket_sum sum = {name};
+    enum status st = blob_transact(c, BLOB_SNAPSHOT, sum_bucket, &sum);
+    if (st == ST_OK) *out = sum.bytes;
+    return st;
+}

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "data/access/access_internal.h"
 #include "data/data_internal.h"
+#include "data/shares.h"
 #include "env/tls.h"
 #include "model/catalog/catalog_access.h"
 
@@ -39,6 +40,7 @@ bool access_set_catalog(struct access *access, const struct catalog *catalog)
     access->known = policy_decode(catalog_access(catalog), &access->policy);
     access->locked = !access->known || access->options.always_locked || policy_has_users(&access->policy);
     if (access->locked) env_random(access->env, access->secret, sizeof access->secret);
+    shares_follow_policy(access->data);
     if (!access->known) diag(DIAG_ERROR, "access.unreadable epoch=%llu", (unsigned long long)access->epoch);
     return true;
 }

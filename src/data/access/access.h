@@ -20,6 +20,7 @@ enum { PASSWORD_BYTES_MAX = 160 };
 struct access;
 struct catalog;
 struct data;
+struct json;
 
 struct access_options {
     bool always_locked; /* also while there are no users: the port is reachable from other machines */
@@ -72,6 +73,7 @@ uint64_t access_failed_logins(const struct access *access);
 /* Blocks. */
 enum status access_hash_password(struct access *access, struct bytes password, struct scram_verifier *out,
                                  struct error *err);
+void role_share_put_json(const struct role_share *share, struct json *j); /* its fields, into an open object */
 struct access_key access_make_key(struct access *access);
 /* Blocks. Applies all changes or none. An administrator may make any; a user may change its own password and keys. Errors
  * are those of policy_apply and of a write. */

@@ -103,8 +103,16 @@ static enum status encode_changed(struct access *access, const struct policy_cha
     return error_set(err, ST_TOO_LARGE, "users and grants may take at most %u MiB", CATALOG_ACCESS_BYTES_MAX >> 20);
 }
 
-static const char *const verbs[] = {"create", "drop",     "login",     "password",    "grant",     "revoke",
-                                    "key",    "drop-key", "bypassrls", "nobypassrls", "noinherit", "inherit"};
+static const char *const verbs[] = {"create",   "drop",      "login",       "password",  "grant",   "revoke", "key",
+                                    "drop-key", "bypassrls", "nobypassrls", "noinherit", "inherit", "share"};
+
+void role_share_put_json(const struct role_share *share, struct json *j)
+{
+    json_put_u64(j, "weight", share->weight);
+    json_put_u64(j, "long_statements", share->long_statements);
+    json_put_u64(j, "memory_bytes", share->memory_bytes);
+    json_put_u64(j, "stored_bytes", share->stored_bytes);
+}
 
 static void audit_change(const char *by, enum status outcome, const struct policy_change *change)
 {
@@ -115,6 +123,7 @@ static void audit_change(const char *by, enum status outcome, const struct polic
     json_put_text(j, "role", change->role);
     if (change->verb == POLICY_SET_LOGIN) json_put_bool(j, "login", change->can_log_in);
     if (change->verb == POLICY_ADD_KEY || change->verb == POLICY_DROP_KEY) json_put_text(j, "key", change->key.id);
+    if (change->verb == POLICY_SET_SHARE) role_share_put_json(&change->share, j);
     if (change->verb == POLICY_GRANT || change->verb == POLICY_REVOKE) {
         struct buf privileges = {0};
         privileges_describe(change->privileges, &privileges);
@@ -152,6 +161,9 @@ enum status access_change(struct access *access, struct principal principal, con
     for (size_t i = 0; st == ST_OK && i < count; i++)
         if (changes[i].verb == POLICY_GRANT && changes[i].object.type >= ON_TOPIC)
             st = gate_require_version(data_gate(access->data), CLUSTER_VERSION_3, "grants on topics and groups", err);
+    for (size_t i = 0; st == ST_OK && i < count; i++)
+        if (changes[i].verb == POLICY_SET_SHARE)
+            st = gate_require_version(data_gate(access->data), FEATURE_SHARES, "shares", err);
     if (st == ST_OK) st = propose(access, BYTES_LIT(""), &applied, err);
     for (int attempt = 0; st == ST_OK && !applied; attempt++) {
         st = attempt < ATTEMPTS_MAX ? authorize(access, principal, changes, count, err)

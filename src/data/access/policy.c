@@ -179,6 +179,23 @@ unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct
     return privileges & (MAY_WRITE | MAY_ADMINISTER) ? privileges | MAY_CONNECT : privileges;
 }
 
+bool policy_administers(const struct policy *policy, uint64_t role_id)
+{
+    return (policy_privileges(policy, role_id, (struct access_object){ON_CLUSTER}) & MAY_ADMINISTER) != 0;
+}
+
+const struct role *policy_share_holder(const struct policy *policy, uint64_t user_id)
+{
+    uint64_t roles[ROLE_REACH_MAX + 1];
+    size_t count = reach(policy, user_id, false, roles);
+    for (size_t i = 0; i < count; i++) {
+        const struct role *role = policy_role(policy, roles[i]);
+        if (role != NULL && role->share.weight != 0)
+            return i == 0 || !policy_administers(policy, user_id) ? role : NULL;
+    }
+    return NULL;
+}
+
 /* ---- changes ---- */
 
 /* Names appear in logs, in Redis's client lists and before the colon of HTTP's basic login. */
@@ -304,6 +321,28 @@ static enum status drop_key(struct policy *policy, const struct role *role, cons
     return ST_OK;
 }
 
+static enum status set_share(struct policy *policy, struct role *role, struct role_share share, struct error *err)
+{
+    bool is_taken[SHARES_MAX] = {false},
+         has_limits = share.long_statements != 0 || share.memory_bytes != 0 || share.stored_bytes != 0;
+    if (share.weight > SHARE_WEIGHT_MAX || (share.weight == 0 && has_limits))
+        return error_set(err, ST_INVALID, "the weight of a share is from 1 to %d", SHARE_WEIGHT_MAX);
+    if (share.memory_bytes != 0 && share.memory_bytes < SHARE_MEMORY_MIN)
+        return error_set(err, ST_INVALID, "the memory of a share is at least %d MiB", SHARE_MEMORY_MIN >> 20);
+    if (has_limits && policy_administers(policy, role->id))
+        return error_set(err, ST_INVALID, "role \"%s\" administers the cluster, so it can have a weight but no limits",
+                         role->name);
+    for (size_t i = 0; i < policy->role_count; i++)
+        if (policy->roles[i].share.weight != 0 && &policy->roles[i] != role)
+            is_taken[policy->roles[i].share.slot] = true;
+    share.slot = role->share.slot;
+    while (share.slot < SHARES_MAX && is_taken[share.slot]) share.slot++;
+    if (share.slot == SHARES_MAX && share.weight != 0)
+        return error_set(err, ST_TOO_LARGE, "at most %d roles can have a share", SHARES_MAX);
+    role->share = share.weight != 0 ? share : (struct role_share){0};
+    return ST_OK;
+}
+
 static enum status apply_one(struct policy *policy, const struct policy_change *change, struct error *err)
 {
     if (!is_role_name(change->role))
@@ -321,6 +360,7 @@ static enum status apply_one(struct policy *policy, const struct policy_change *
     case POLICY_OBEY_ROW_SECURITY: role->bypasses_row_security = false; return ST_OK;
     case POLICY_INHERIT_NOTHING: role->inherits_nothing = true; return ST_OK;
     case POLICY_INHERIT: role->inherits_nothing = false; return ST_OK;
+    case POLICY_SET_SHARE: return set_share(policy, role, change->share, err);
     case POLICY_SET_PASSWORD: role->password = change->password; return ST_OK;
     case POLICY_ADD_KEY: return add_key(policy, role, change->key, err);
     case POLICY_DROP_KEY: return drop_key(policy, role, change->key.id, err);

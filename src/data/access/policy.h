@@ -17,6 +17,9 @@ enum {
     GRANTS_MAX = 32768,
     ACCESS_KEYS_MAX = 4096,
     ROLE_REACH_MAX = 64, /* a role, and all that it is a member of, directly or not */
+    SHARES_MAX = 1024,
+    SHARE_WEIGHT_MAX = 100,
+    SHARE_MEMORY_MIN = 16 << 20,
     ACCESS_KEY_ID_LENGTH = 20,
     ACCESS_KEY_SECRET_LENGTH = 40,
     CLUSTER_KEY_LENGTH = 32,
@@ -55,6 +58,15 @@ struct access_object {
     uint64_t id;      /* of a relation: its database's oid, then its own. Grants follow it through a rename */
 };
 
+/* What a role and its members get of each node together (data/shares.h). A limit of 0 is none. */
+struct role_share {
+    uint32_t weight; /* 0: the role has no share */
+    uint32_t long_statements;
+    uint64_t memory_bytes;
+    uint64_t stored_bytes; /* in the whole cluster */
+    uint32_t slot;         /* below SHARES_MAX, and unlike that of any other share; the policy chooses it */
+};
+
 struct role {
     uint64_t id;
     char name[ROLE_NAME_MAX + 1];
@@ -62,6 +74,7 @@ struct role {
     bool bypasses_row_security; /* its members do not inherit that */
     bool inherits_nothing;      /* NOINHERIT: it has the privileges of its roles only after SET ROLE */
     struct scram_verifier password;
+    struct role_share share;
 };
 
 struct grant {
@@ -99,6 +112,10 @@ const struct grant *policy_grants_of(const struct policy *policy, uint64_t role_
 /* Whether a role is the other, or belongs to it. With `inheriting`, it must also have its privileges without SET ROLE. */
 bool policy_is_member(const struct policy *policy, uint64_t member_id, uint64_t role_id, bool inheriting);
 unsigned policy_privileges(const struct policy *policy, uint64_t role_id, struct access_object object);
+bool policy_administers(const struct policy *policy, uint64_t role_id); /* the cluster */
+/* The role whose share a user works under: itself, or the nearest of its roles that has one. An administrator has only its own. NULL
+ * if there is none. */
+const struct role *policy_share_holder(const struct policy *policy, uint64_t user_id);
 
 enum policy_verb {
     POLICY_CREATE_ROLE,
@@ -113,6 +130,7 @@ enum policy_verb {
     POLICY_OBEY_ROW_SECURITY,
     POLICY_INHERIT_NOTHING,
     POLICY_INHERIT,
+    POLICY_SET_SHARE,
 };
 
 struct policy_change {
@@ -125,6 +143,7 @@ struct policy_change {
     const char *label;              /* GRANT on a relation */
     unsigned privileges;            /* GRANT, REVOKE */
     struct access_key key;          /* ADD_KEY; its id alone for DROP_KEY */
+    struct role_share share;        /* SET_SHARE */
 };
 
 /* ST_EXISTS and ST_NOT_FOUND are about roles and keys. ST_CONFLICT: no administrator would be left. */

@@ -2,25 +2,35 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  *   format u8 (1) | last role id u64 | lp cluster key | role count u32 | grant count u32 | key count u32
- *   each role:  id u64 | lp name | can log in u8 | iterations u32 | if not 0: lp salt | stored key 32 | server key 32
+ *   each role:  id u64 | lp name | flags u8 | with a share: its five fields, as varints
+ *               | iterations u32 | if not 0: lp salt | stored key 32 | server key 32
  *   each grant: role id u64 | type u8 | object id varint | privileges u8 | lp name | lp label
  *   each key:   role id u64 | lp id | lp secret
  *
- * Bit 1 of the byte that says whether a role logs in is `BYPASSRLS`. `CREATEDB` and `CREATEROLE` are grants on the
+ * `CREATEDB` and `CREATEROLE` are grants on the
  * cluster with the names `createdb` and `createrole`. */
 #include "base/mem.h"
 #include "data/access/policy.h"
 
 enum { POLICY_FORMAT = 1 };
-enum { ROLE_LOGS_IN = 1, /* from CLUSTER_VERSION_3: */ ROLE_BYPASSES_ROW_SECURITY = 2, ROLE_INHERITS_NOTHING = 4 };
+enum {
+    ROLE_LOGS_IN = 1,
+    /* from CLUSTER_VERSION_3: */ ROLE_BYPASSES_ROW_SECURITY = 2,
+    ROLE_INHERITS_NOTHING = 4,
+    /* with FEATURE_SHARES: */ ROLE_HAS_SHARE = 8
+};
 
 static void put_role(const struct role *role, struct buf *out)
 {
     buf_put_u64(out, role->id);
     buf_put_lp(out, bytes_str(role->name));
-    buf_put_u8(out, (role->can_log_in ? ROLE_LOGS_IN : 0) |
-                        (role->bypasses_row_security ? ROLE_BYPASSES_ROW_SECURITY : 0) |
-                        (role->inherits_nothing ? ROLE_INHERITS_NOTHING : 0));
+    buf_put_u8(
+        out, (role->can_log_in ? ROLE_LOGS_IN : 0) | (role->bypasses_row_security ? ROLE_BYPASSES_ROW_SECURITY : 0) |
+                 (role->inherits_nothing ? ROLE_INHERITS_NOTHING : 0) | (role->share.weight != 0 ? ROLE_HAS_SHARE : 0));
+    const struct role_share *share = &role->share;
+    const uint64_t fields[] = {share->weight, share->long_statements, share->memory_bytes, share->stored_bytes,
+                               share->slot};
+    for (size_t i = 0; share->weight != 0 && i < ARRAY_COUNT(fields); i++) buf_put_varint(out, fields[i]);
     buf_put_u32(out, role->password.iterations);
     if (role->password.iterations == 0) return;
     buf_put_lp(out, bytes_of(role->password.salt, role->password.salt_size));
@@ -62,6 +72,14 @@ static bool get_text(struct reader *in, char *out, size_t max)
     return strlen(out) == text.n;
 }
 
+static bool get_share(struct reader *in, struct role_share *out)
+{
+    uint64_t weight = reader_varint(in), long_statements = reader_varint(in), memory_bytes = reader_varint(in);
+    uint64_t stored_bytes = reader_varint(in), slot = reader_varint(in);
+    *out = (struct role_share){(uint32_t)weight, (uint32_t)long_statements, memory_bytes, stored_bytes, (uint32_t)slot};
+    return weight != 0 && weight <= SHARE_WEIGHT_MAX && long_statements <= UINT32_MAX && slot < SHARES_MAX;
+}
+
 static bool get_role(struct reader *in, uint64_t previous_id, struct role *out)
 {
     out->id = reader_u64(in);
@@ -70,6 +88,7 @@ static bool get_role(struct reader *in, uint64_t previous_id, struct role *out)
     out->can_log_in = (flags & ROLE_LOGS_IN) != 0;
     out->bypasses_row_security = (flags & ROLE_BYPASSES_ROW_SECURITY) != 0;
     out->inherits_nothing = (flags & ROLE_INHERITS_NOTHING) != 0;
+    if ((flags & ROLE_HAS_SHARE) != 0 && !get_share(in, &out->share)) return false;
     out->password.iterations = reader_u32(in);
     if (out->password.iterations == 0) return true;
     struct bytes salt = reader_lp(in);

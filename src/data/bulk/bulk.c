@@ -20,6 +20,7 @@
 #include "data/bulk/batch_sort.h"
 #include "data/bulk/split_internal.h"
 #include "data/data_internal.h"
+#include "data/shares.h"
 #include "model/txn/txn_bulk.h"
 
 #define RUN_BYTES_MAX  (4u << 20) /* as it is logged */
@@ -349,7 +350,8 @@ enum status data_bulk_add(struct data_bulk *b, struct bytes key, struct bytes va
     count_added(b, key.n + value.n);
     if (b->added_bytes - b->yielded_bytes >= YIELD_BYTES) {
         b->yielded_bytes = b->added_bytes;
-        st = data_yield(b->session, err);
+        st = share_check_own_storage(b->session->data, b->added_bytes, err);
+        if (st == ST_OK) st = data_yield(b->session, err);
     }
     if (st == ST_OK && b->sorter == NULL && b->has_last && bytes_compare(key, buf_view(&b->last)) <= 0)
         st = begin_sorting(b, err);

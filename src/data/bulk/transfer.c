@@ -277,3 +277,10 @@ enum status data_import(struct data_session *s, uint32_t table, struct partition
     buf_deinit(&others);
     return st;
 }
+
+bool data_leads_first_partition(struct data *d, uint32_t table)
+{
+    struct gate_map map;
+    gate_map(d->gate, table, &map);
+    return map.partition_count != 0 && map.partitions[0].leader_node == gate_self(d->gate);
+}

@@ -26,6 +26,9 @@ uint64_t data_wanted_retention_ms(const struct catalog *catalog, const struct ca
 /* Then jobs and expiry must wait, because rows, index entries and users are not all there yet. Does not block. */
 bool data_is_being_restored(struct data *d);
 
+/* Picks a node for a task of the whole cluster; for a moment there may be two, or none. Does not block. */
+bool data_leads_first_partition(struct data *d, uint32_t table);
+
 /* Afterwards this node's catalog has every change of a table that was made before the call. */
 enum status data_catch_up(struct data_session *s, struct error *err);
 /* Likewise for every change, of settings and users too. It costs a write. */

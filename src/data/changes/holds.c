@@ -501,13 +501,6 @@ static enum status keep_default_retention(struct data_session *s, struct error *
     return found.window_ms != hold.window_ms ? data_hold_set_window(s, DEFAULT_HOLD, hold.window_ms, err) : ST_OK;
 }
 
-static bool leads_first_partition(struct data *d, uint32_t table)
-{
-    struct gate_map map;
-    gate_map(d->gate, table, &map);
-    return map.partition_count != 0 && map.partitions[0].leader_node == gate_self(d->gate);
-}
-
 static bool has_holds_to_keep(const struct data *d, const struct catalog *catalog)
 {
     return wants_default_retention(d, catalog) || catalog_next_hold(catalog, &(size_t){0}, &(struct catalog_hold){0});
@@ -523,11 +516,11 @@ static void keep_holds(void *ctx)
     for (bool any = true; any && data_sleep(s, LOOK_EVERY_NS, &err) == ST_OK;) {
         const struct clock_guard *clock = gate_clock(d->gate);
         if (clock->starting || clock->fenced) continue;
-        if (leads_first_partition(d, TABLE_DEFAULT)) (void)!keep_default_retention(s, &err);
+        if (data_leads_first_partition(d, TABLE_DEFAULT)) (void)!keep_default_retention(s, &err);
         for (size_t at = 0; !clock->fenced && catalog_next_hold(data_holds(d), &at, &hold);) {
             uint32_t table = hold_names_table(&hold) ? hold.table : TABLE_DEFAULT;
             if (gate_table_gone(d->gate, table)) (void)!replace(s, &hold, NULL, &err);
-            else if (leads_first_partition(d, table)) (void)!look_after(s, &hold, &err);
+            else if (data_leads_first_partition(d, table)) (void)!look_after(s, &hold, &err);
         }
         if (!clock->fenced) give_way(s);
         any = has_holds_to_keep(d, data_holds(d));

@@ -27,6 +27,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "data/shares.h"
 #include "model/txn/txn_sorted.h"
 #include "table/global.h"
 
@@ -822,6 +823,8 @@ enum status commit_logged(struct data_session *s, struct error *err)
     struct commit c = {
         .session = s, .txn = t, .decider = NONE, .above = s->token, .began_ns = env_now_ns(s->data->env)};
     enum status st = session_check(s, err);
+    if (st == ST_OK && (t->adds_data || (t->note_bytes != 0 && !frees_space(t))))
+        st = share_check_own_storage(s->data, t->added_bytes, err);
     for (unsigned attempts = 1; st == ST_OK; attempts++) {
         t->attempt = rng_next(&s->data->rng) | 1;
         st = make_attempt(&c, err);

@@ -8,6 +8,7 @@
 #include "data/txn/retry.h"
 #include "data/txn/rounds.h"
 #include "data/txn/writers.h"
+#include "env/fiber_share.h"
 
 #define RANGES_MAX      1000000u
 #define RETRY_FOR_NS    (30 * NS_PER_S)
@@ -218,7 +219,8 @@ enum status txn_check_earlier_reads(struct txn *t, const struct table_ref *table
 void txn_count_put(const struct data_session *s, size_t bytes)
 {
     if (s->frees_space) s->txn->note_bytes += bytes;
-    else s->txn->adds_data = true;
+    else s->txn->added_bytes += bytes;
+    s->txn->adds_data |= !s->frees_space;
 }
 
 enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
@@ -530,7 +532,11 @@ enum status txn_commit(struct data_session *s, struct error *err)
     ASSERT(s->txn != NULL);
     s->committed_at = 0;
     if (s->txn->wrote) snapshot_share_time(s);
+    uint64_t computed_ns = fiber_hurry_begin(); /* its intents hold up even readers */
+    s->is_committing = true;
     enum status st = commit(s, err);
+    s->is_committing = false;
+    fiber_hurry_end(computed_ns);
     if (st == ST_OK && s->txn->wrote) snapshot_share_time(s);
     if (st == ST_OK && s->txn->awaited.n != 0) st = all_replicas_await(s, err);
     uint32_t announced = st == ST_OK ? s->txn->announces : 0;

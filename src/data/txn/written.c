@@ -6,6 +6,8 @@
 #include "data/data_internal.h"
 #include "model/txn/txn_written.h"
 
+#define WATCH_TIMEOUT_NS (200 * NS_PER_MS)
+
 struct asking {
     struct data_session *session;
     struct table_ref table;
@@ -21,7 +23,9 @@ bool data_lists_written(const struct data *d) { return gate_cluster_version(d->g
 static enum status take_list(struct asking *a, struct bytes list, struct error *err)
 {
     struct reader in = reader_of(list);
-    if (list.n == 0 || reader_varint(&in) > a->needed_ts) {
+    hlc_t floor = list.n != 0 ? reader_varint(&in) : 0;
+    data_see(a->session, floor);
+    if (list.n == 0 || floor > a->needed_ts) {
         a->outcome = WRITTEN_UNKNOWN;
         return ST_OK;
     }
@@ -92,4 +96,18 @@ enum status data_written(struct data_session *s, const struct data_written *requ
     if (st == ST_OK && shared) st = ask_partitions(&a, request, err);
     *out = a.outcome;
     return txn_end_call(s, false, st, err);
+}
+
+void data_watch_writes(struct data_session *s, uint32_t table, struct data_range watched)
+{
+    struct data_session *own = data_session_fork(s);
+    struct buf no_keys = {0};
+    enum written_outcome outcome;
+    struct error ignored;
+    data_set_deadline(own, WATCH_TIMEOUT_NS);
+    txn_begin(own, (struct txn_options){TXN_READ_COMMITTED});
+    if (data_written(own, &(struct data_written){table, watched, watched}, &no_keys, &outcome, &ignored) == ST_OK)
+        data_see(s, data_token(own));
+    buf_deinit(&no_keys);
+    data_session_close(own);
 }

@@ -31,5 +31,8 @@ bool data_lists_written(const struct data *d); /* from cluster version 3. Does n
  * Unless the outcome is WRITTEN_PRIVATE, a SERIALIZABLE transaction counts as having read the range. */
 enum status data_written(struct data_session *s, const struct data_written *request, struct buf *out_keys,
                          enum written_outcome *out, struct error *err);
+/* Has the leaders list the keys of the range from now on, so that the lists reach back to the session's next snapshot. It may fail
+ * without a word. */
+void data_watch_writes(struct data_session *s, uint32_t table, struct data_range watched);
 
 #endif

@@ -55,6 +55,10 @@ static void put_role(struct json *j, const struct policy *policy, const struct r
     for (size_t i = 0; i < policy->key_count; i++)
         if (policy->keys[i].role_id == role->id) json_put_text(j, NULL, policy->keys[i].id);
     json_end_array(j);
+    if (role->share.weight == 0) return;
+    json_begin_object(j, "share");
+    role_share_put_json(&role->share, j);
+    json_end_object(j);
 }
 
 void accounts_list(struct shard *s, struct http_exchange *x, const struct http_request *r)
@@ -199,6 +203,30 @@ static enum status read_grant(struct account_request *request, enum policy_verb 
     return ST_OK;
 }
 
+/* A field that is left out keeps its value. */
+static enum status read_share(struct account_request *request)
+{
+    const char *name = json_string_value(json_object_get(request->body, "name"));
+    const struct role *role = name != NULL ? policy_role_named(access_policy(request->access), bytes_str(name)) : NULL;
+    struct role_share share = role != NULL ? role->share : (struct role_share){0};
+    json_int_t weight = MAX(share.weight, 1u), long_statements = share.long_statements;
+    json_int_t memory_bytes = (json_int_t)share.memory_bytes, stored_bytes = (json_int_t)share.stored_bytes;
+    json_error_t error;
+    enum status st = unpacked(request,
+                              json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?I, s?I, s?I, s?I}", "name",
+                                             &request->name, "weight", &weight, "long_statements", &long_statements,
+                                             "memory_bytes", &memory_bytes, "stored_bytes", &stored_bytes),
+                              &error);
+    if (st != ST_OK) return st;
+    if (weight < 1 || weight > SHARE_WEIGHT_MAX)
+        return error_set(&request->err, ST_INVALID, "the weight of a share is from 1 to %d", SHARE_WEIGHT_MAX);
+    if (long_statements < 0 || long_statements > INT32_MAX || memory_bytes < 0 || stored_bytes < 0)
+        return error_set(&request->err, ST_INVALID, "a limit is a positive number, or 0 for none");
+    add_change(request, POLICY_SET_SHARE)->share = (struct role_share){(uint32_t)weight, (uint32_t)long_statements,
+                                                                       (uint64_t)memory_bytes, (uint64_t)stored_bytes};
+    return ST_OK;
+}
+
 static enum status read_changes(struct account_request *request, struct bytes verb)
 {
     const char *text = NULL;
@@ -207,6 +235,7 @@ static enum status read_changes(struct account_request *request, struct bytes ve
     if (bytes_equal(verb, BYTES_LIT("create"))) return read_create(request);
     if (bytes_equal(verb, BYTES_LIT("grant"))) return read_grant(request, POLICY_GRANT);
     if (bytes_equal(verb, BYTES_LIT("revoke"))) return read_grant(request, POLICY_REVOKE);
+    if (bytes_equal(verb, BYTES_LIT("share"))) return read_share(request);
     int result;
     if (bytes_equal(verb, BYTES_LIT("drop"))) {
         result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s?b}", "name", &request->name, "unlock",
@@ -216,6 +245,9 @@ static enum status read_changes(struct account_request *request, struct bytes ve
         result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s, s:s}", "name", &request->name, "password",
                                 &text);
         if (result == 0) return add_password(request, text);
+    } else if (bytes_equal(verb, BYTES_LIT("drop-share"))) {
+        result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s}", "name", &request->name);
+        add_change(request, POLICY_SET_SHARE);
     } else if (bytes_equal(verb, BYTES_LIT("key"))) {
         result = json_unpack_ex(request->body, &error, JSON_STRICT, "{s:s}", "name", &request->name);
         add_change(request, POLICY_ADD_KEY)->key = access_make_key(request->access);

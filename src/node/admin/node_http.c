@@ -555,6 +555,8 @@ static const struct route {
     {"/api/users/grant", "POST", accounts_post, NEEDS_ADMIN, true},
     {"/api/users/revoke", "POST", accounts_post, NEEDS_ADMIN, true},
     {"/api/users/password", "POST", accounts_post, NEEDS_LOGIN, true},
+    {"/api/users/share", "POST", accounts_post, NEEDS_LOGIN, true},
+    {"/api/users/drop-share", "POST", accounts_post, NEEDS_LOGIN, true},
     {"/api/users/key", "POST", accounts_post, NEEDS_LOGIN, true},
     {"/api/users/drop-key", "POST", accounts_post, NEEDS_LOGIN, true},
 };

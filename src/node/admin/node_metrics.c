@@ -140,6 +140,7 @@ static const struct sum sums[] = {
     {"cairn_sql_plans_total", COUNTER, AT(sql.plans), "queries that were planned because no cached plan could be used"},
     {"cairn_sql_rows_returned_total", COUNTER, AT(sql.rows_returned), "rows of results sent to clients"},
     {"cairn_column_cache_bytes", GAUGE, AT(column_cache_bytes), "memory of the column cache"},
+    {"cairn_column_files_bytes", GAUGE, AT(column_files_bytes), "disk space of the column cache's files"},
     {"cairn_alert_visits_total", COUNTER, AT(alert_visits), "replicas and partitions that the alerts have looked at"},
     {"cairn_file_chunks", GAUGE, AT(files.chunks), "chunks of files, in the whole cluster"},
     {"cairn_file_chunks_degraded", GAUGE, AT(files.degraded),

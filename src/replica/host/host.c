@@ -8,6 +8,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/yielding.h"
 #include "model/catalog/catalog.h"
 #include "replica/eviction.h"
 #include "replica/host/host_internal.h"
@@ -636,6 +637,7 @@ enum status host_open(const struct host_options *options, struct host **out, str
     if (h->options.catalog_row != NULL) rows_watch(h->rows, TABLE_CATALOG, h->options.catalog_row, h->options.ctx);
     h->worker = env_worker_new(h->env, "store", 1);
     h->readers = env_worker_new(h->env, "read", READERS);
+    h->scanners = env_worker_new_yielding(h->env, "scan", READERS);
     struct liveness_options live = {.self = h->self,
                                     .boot_count = log_boot_count(h->log),
                                     .start_ns = host_now(h),
@@ -675,7 +677,8 @@ void host_stop(struct host *h)
     reclaim_stop(h);
     env_worker_free(h->worker);
     env_worker_free(h->readers);
-    h->worker = h->readers = NULL;
+    env_worker_free(h->scanners);
+    h->worker = h->readers = h->scanners = NULL;
     if (!h->failed && rows_flush(h->rows, &err) == ST_OK) engine_flush(h->engine, &err);
     log_close(h->log);
     rows_free(h->rows);

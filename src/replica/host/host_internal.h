@@ -459,6 +459,7 @@ struct host {
         uint64_t held_count;     /* since the store was opened */
         atomic_bool has_clients; /* the budget's, for other threads */
     } background;
+    struct env_worker *scanners; /* for the large pages of scans, so that other reads do not wait behind those */
     struct {
         struct buf partitions; /* uint64_t: those that were relaxed since the timer last fired */
         struct env_timer timer;

@@ -17,6 +17,7 @@
 #include "base/mutation.h"
 #include "model/kv/kv_build.h"
 #include "model/result.h"
+#include "model/txn/txn_op.h"
 #include "model/view/history_view.h"
 #include "replica/host/host_internal.h"
 #include "replica/serve/disk_view.h"
@@ -89,6 +90,16 @@ static void on_worker(struct env_job *job)
 
 static void on_done(struct env_job *job);
 
+static bool is_part_of_long_scan(struct bytes encoded)
+{
+    struct op op;
+    struct txn_header header;
+    if (!op_decode(encoded, &op)) return false;
+    struct reader body = reader_of(op.body);
+    return op.opcode == TXN_OP_EXPORT ||
+           (op.opcode == TXN_OP_SCAN && txn_header_get(&body, &header) && header.flags & TXN_FLAG_BULK);
+}
+
 /* NULL: the engine takes no rows now. */
 static struct disk_read *begin(struct replica *r, struct bytes op, hlc_t read_ts, hlc_t ts, hlc_t intents_up_to)
 {
@@ -124,7 +135,7 @@ static struct disk_read *begin(struct replica *r, struct bytes op, hlc_t read_ts
     buf_put_bytes(&d->op, op);
     d->job = (struct env_job){.run = on_worker, .done = on_done};
     r->jobs++;
-    env_worker_submit(h->readers, h->loop, &d->job);
+    env_worker_submit(is_part_of_long_scan(op) ? h->scanners : h->readers, h->loop, &d->job);
     return d;
 }
 

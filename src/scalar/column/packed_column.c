@@ -12,7 +12,6 @@
 #include "base/status.h"
 
 enum {
-    DICTIONARY_MAX = 4096,
     DICTIONARY_PROBES_MAX = 64, /* so that values that were made to collide cost little */
 };
 
@@ -61,8 +60,7 @@ static size_t pack_numbers(const int64_t *all, size_t count, struct packed_numbe
         low = MIN(low, all[i]);
         high = MAX(high, all[i]);
     }
-    uint64_t range = (uint64_t)high - (uint64_t)low;
-    uint8_t width = range == 0 ? 0 : range <= UINT8_MAX ? 1 : range <= UINT16_MAX ? 2 : range <= UINT32_MAX ? 4 : 8;
+    uint8_t width = packed_width_for((uint64_t)high - (uint64_t)low);
     *out = (struct packed_numbers){low, high, width, width != 0 ? mem_alloc(count * width) : NULL};
     for (size_t i = 0; i < count && width != 0; i++) {
         uint64_t offset = (uint64_t)all[i] - (uint64_t)low;
@@ -125,7 +123,7 @@ static int compare_codes(const void *a, const void *b, void *distinct)
 /* Orders the dictionary by .i. That is the order of integers, and of numerics with one scale. No result depends on it. */
 static void sort_dictionary(struct value *distinct, size_t count, int64_t *codes, size_t rows)
 {
-    uint16_t order[DICTIONARY_MAX], ranks[DICTIONARY_MAX];
+    uint16_t order[PACKED_DICTIONARY_MAX], ranks[PACKED_DICTIONARY_MAX];
     struct value *unsorted = memcpy(mem_alloc(count * sizeof *distinct), distinct, count * sizeof *distinct);
     for (size_t i = 0; i < count; i++) order[i] = (uint16_t)i;
     qsort_r(order, count, sizeof *order, compare_codes, unsorted);
@@ -139,7 +137,7 @@ static void sort_dictionary(struct value *distinct, size_t count, int64_t *codes
 
 static bool pack_dictionary(struct packed_column *column, const struct column_draft *draft, int64_t *codes, size_t rows)
 {
-    size_t count_max = MIN(rows / 2, (size_t)DICTIONARY_MAX), text_bytes = 1;
+    size_t count_max = MIN(rows / 2, (size_t)PACKED_DICTIONARY_MAX), text_bytes = 1;
     struct value *distinct = mem_alloc((count_max + 1) * sizeof *distinct);
     size_t count = find_codes(draft, count_max, codes, distinct);
     if (count == 0) {
@@ -150,7 +148,8 @@ static bool pack_dictionary(struct packed_column *column, const struct column_dr
     column->dictionary = mem_realloc(distinct, count * sizeof *distinct);
     column->dictionary_count = count;
     for (size_t i = 0; i < count; i++) text_bytes += column->dictionary[i].n;
-    uint8_t *next = column->text = mem_alloc(text_bytes);
+    uint8_t *next = column->text = mem_zalloc(text_bytes);
+    column->text_bytes = text_bytes;
     for (struct value *value = column->dictionary; value < column->dictionary + count; value++) {
         if (value->n != 0) memcpy(next, draft->text.p + value->i, value->n);
         if (value->n != 0 || (draft->by_reference && !value->null)) value->p = next;
@@ -176,6 +175,7 @@ static void pack_fields(struct packed_column *column, struct column_draft *draft
     column->bytes += pack_numbers(numbers, rows, &column->scales) + draft->text.n;
     buf_put_u8(&draft->text, 0);
     column->text = mem_realloc(draft->text.p, draft->text.n);
+    column->text_bytes = draft->text.n;
     draft->text = (struct buf){0};
 }
 

@@ -12,7 +12,8 @@
 #include "scalar/value/loops.h"
 
 /* Row numbers from here on stand for values outside the column: number PACKED_ROWS_MAX + i is others[i]. */
-#define PACKED_ROWS_MAX 65536u
+#define PACKED_ROWS_MAX       65536u
+#define PACKED_DICTIONARY_MAX 4096u
 
 struct packed_numbers {
     int64_t low, high;
@@ -26,6 +27,7 @@ struct packed_column {
     struct value *dictionary; /* or NULL */
     size_t dictionary_count;
     uint8_t *text;
+    size_t text_bytes;          /* only packed_column_init sets it */
     bool by_reference;          /* also an empty value points at bytes */
     size_t bytes;               /* of memory */
     const struct value *values; /* if it is not NULL, the column is not packed at all: these are its rows */
@@ -58,6 +60,11 @@ void packed_column_read(const struct packed_column *column, const struct value *
                         size_t count, struct value *out);
 
 /* ---- for loops over a column ---- */
+
+static inline uint8_t packed_width_for(uint64_t range)
+{
+    return range == 0 ? 0 : range <= UINT8_MAX ? 1 : range <= UINT16_MAX ? 2 : range <= UINT32_MAX ? 4 : 8;
+}
 
 ALWAYS_INLINE uint64_t packed_offset_at(const struct packed_numbers *numbers, unsigned width, size_t row)
 {

@@ -14,28 +14,30 @@ enum { SHORT_VALUE_BYTES = 64, SLACK_BYTES = 4096 }; /* a column that nobody nee
 void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size_t column_count, const bool *has,
                         const bool *needed)
 {
-    size_t count = column_count + 1;
+    size_t count = column_count + SEGMENT_OWN_COLUMNS;
     *draft = (struct segment_draft){
         {0, column_count, mem_zalloc(count * sizeof(struct packed_column)), mem_alloc(count)},
         mem_zalloc(count * sizeof(struct column_draft)),
         mem_alloc(count)};
     for (size_t c = 0; c < count; c++) {
-        bool is_key = c == column_count;
-        draft->segment.has[c] = is_key || has == NULL || has[c];
-        draft->needed[c] = is_key || needed[c];
-        draft->columns[c].by_reference = is_key || column_is_by_reference(types[c]);
+        bool is_own = c >= column_count;
+        draft->segment.has[c] = is_own || has == NULL || has[c];
+        draft->needed[c] = is_own || needed[c];
+        draft->columns[c].by_reference = is_own ? c == column_count : column_is_by_reference(types[c]);
     }
 }
 
-void segment_draft_add(struct segment_draft *draft, struct bytes key, const struct value *values)
+void segment_draft_add(struct segment_draft *draft, struct bytes key, uint64_t version, const struct value *values)
 {
     struct column_segment *segment = &draft->segment;
     ASSERT(segment->row_count < PACKED_ROWS_MAX && draft->packed == 0);
     size_t text_max = ++segment->row_count * SHORT_VALUE_BYTES + SLACK_BYTES;
-    for (size_t c = 0; c <= segment->column_count; c++) {
+    for (size_t c = 0; c < segment->column_count + SEGMENT_OWN_COLUMNS; c++) {
         if (!segment->has[c]) continue;
         struct column_draft *column = &draft->columns[c];
-        struct value value = c < segment->column_count ? values[c] : value_bytes(key);
+        struct value value = c < segment->column_count    ? values[c]
+                             : c == segment->column_count ? value_bytes(key)
+                                                          : value_int((int64_t)version);
         if (!draft->needed[c] && column->text.n + value.n > text_max) {
             draft->bytes -= column_draft_bytes(column);
             column_draft_deinit(column);
@@ -53,7 +55,7 @@ bool segment_draft_pack(struct segment_draft *draft, struct column_segment *out)
     size_t c = draft->packed++;
     if (segment->has[c]) packed_column_init(&segment->columns[c], &draft->columns[c]);
     segment->bytes += sizeof(struct packed_column) + segment->columns[c].bytes;
-    if (c < segment->column_count) return true;
+    if (draft->packed < segment->column_count + SEGMENT_OWN_COLUMNS) return true;
     *out = *segment;
     *segment = (struct column_segment){0};
     return false;
@@ -61,7 +63,7 @@ bool segment_draft_pack(struct segment_draft *draft, struct column_segment *out)
 
 void segment_draft_deinit(struct segment_draft *draft)
 {
-    for (size_t c = 0; draft->segment.columns != NULL && c <= draft->segment.column_count; c++)
+    for (size_t c = 0; draft->segment.columns != NULL && c < draft->segment.column_count + SEGMENT_OWN_COLUMNS; c++)
         column_draft_deinit(&draft->columns[c]);
     column_segment_deinit(&draft->segment);
     mem_free(draft->columns);
@@ -71,7 +73,7 @@ void segment_draft_deinit(struct segment_draft *draft)
 
 void column_segment_deinit(struct column_segment *segment)
 {
-    for (size_t c = 0; segment->columns != NULL && c <= segment->column_count; c++)
+    for (size_t c = 0; segment->columns != NULL && c < segment->column_count + SEGMENT_OWN_COLUMNS; c++)
         packed_column_deinit(&segment->columns[c]);
     mem_free(segment->columns);
     mem_free(segment->has);
@@ -80,39 +82,33 @@ void column_segment_deinit(struct column_segment *segment)
 
 /* ---- changes ---- */
 
-static struct bytes key_at(const struct column_segment *segment, uint32_t row)
-{
-    struct value key;
-    packed_column_read(&segment->columns[segment->column_count], NULL, &row, 1, &key);
-    return value_view(key);
-}
-
 static uint32_t position_of(const struct column_segment *segment, struct bytes key)
 {
     uint32_t low = 0, high = (uint32_t)segment->row_count;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
-        if (bytes_compare(key_at(segment, middle), key) < 0) low = middle + 1;
+        if (bytes_compare(segment_key_at(segment, middle), key) < 0) low = middle + 1;
         else high = middle;
     }
     return low;
 }
 
 change_pointer segment_change_new(struct arena *arena, const struct column_segment *segment, struct bytes key,
-                                  const struct value *values)
+                                  uint64_t version, const struct value *values)
 {
     struct segment_change *change = ARENA_NEW(arena, struct segment_change);
     change->key = value_view(value_copy(arena, value_bytes(key)));
     change->position = position_of(segment, key);
-    change->masks = change->position < segment->row_count && bytes_equal(key_at(segment, change->position), key) &&
-                    !MUTATION("changed_key_not_masked");
+    change->masks = change->position < segment->row_count &&
+                    bytes_equal(segment_key_at(segment, change->position), key) && !MUTATION("changed_key_not_masked");
     if (values == NULL) return change;
-    struct value *copies = arena_alloc(arena, (segment->column_count + 1) * sizeof *copies);
+    struct value *copies = arena_alloc(arena, (segment->column_count + SEGMENT_OWN_COLUMNS) * sizeof *copies);
     for (size_t c = 0; c < segment->column_count; c++) {
         copies[c] = segment->has[c] ? value_copy(arena, values[c]) : value_null();
         if (copies[c].n == 0 && !copies[c].null && segment->columns[c].by_reference) copies[c].p = change->key.p;
     }
     copies[segment->column_count] = value_bytes(change->key);
+    copies[segment->column_count + 1] = value_int((int64_t)version);
     change->values = copies;
     return change;
 }

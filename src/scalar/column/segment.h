@@ -10,12 +10,23 @@
 
 #include "scalar/column/packed_column.h"
 
+enum { SEGMENT_OWN_COLUMNS = 2 }; /* behind the table's: the keys of the rows, and their versions */
+
 struct column_segment {
     size_t row_count, column_count;
-    struct packed_column *columns; /* and after them the keys, as a further column */
+    struct packed_column *columns; /* column_count + SEGMENT_OWN_COLUMNS */
     bool *has;                     /* for each column */
     size_t bytes;
 };
+
+static inline struct bytes segment_key_at(const struct column_segment *segment, size_t row)
+{
+    return value_view(packed_value_at(&segment->columns[segment->column_count], row));
+}
+static inline uint64_t segment_version_at(const struct column_segment *segment, size_t row)
+{
+    return (uint64_t)packed_value_at(&segment->columns[segment->column_count + 1], row).i;
+}
 
 /* ---- making one ---- */
 
@@ -30,7 +41,8 @@ struct segment_draft {
 /* `has` may be NULL, for all columns. */
 void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size_t column_count, const bool *has,
                         const bool *needed);
-void segment_draft_add(struct segment_draft *draft, struct bytes key, const struct value *values); /* keys rise */
+void segment_draft_add(struct segment_draft *draft, struct bytes key, uint64_t version,
+                       const struct value *values); /* keys rise */
 /* Packs one more column. After the last it moves the segment to *out, and returns false. */
 bool segment_draft_pack(struct segment_draft *draft, struct column_segment *out);
 void segment_draft_deinit(struct segment_draft *draft);
@@ -49,7 +61,7 @@ typedef const struct segment_change *change_pointer;
 
 /* Copies the key, and the values that the segment has columns for. `values` may be NULL. */
 change_pointer segment_change_new(struct arena *arena, const struct column_segment *segment, struct bytes key,
-                                  const struct value *values);
+                                  uint64_t version, const struct value *values);
 
 struct change_list {
     const change_pointer *items; /* by key, each key once */

@@ -13,8 +13,10 @@
 #include <stdatomic.h>
 
 #include "base/mem_thread.h"
+#include "data/query_budget.h"
 #include "env/fiber_away.h"
 #include "env/fiber_times.h"
+#include "env/yielding.h"
 #include "scalar/value/scalar.h"
 
 #define THREADS_MAX    8u /* of one pool; further computations wait */
@@ -79,7 +81,7 @@ void heavy_pool_free(struct heavy_pool *pool)
 
 void heavy_charge(const struct sql_context *context, struct arena *arena)
 {
-    if (context->heavy != NULL && arena->bytes_max != 0) arena->budget = context->heavy->budget;
+    if (context->heavy != NULL && arena->bytes_max != 0) arena->budget = share_values_budget(context->heavy->budget);
 }
 
 /* ---- on the worker ---- */
@@ -104,16 +106,17 @@ static void take_bytes(size_t bytes)
     stop_if_cancelled(NULL);
     if (bytes > OWN_BYTES_MAX) stop(OVER_BUDGET);
     current->bytes += bytes;
-    size_t all = atomic_fetch_add_explicit(&budget->bytes, bytes, memory_order_relaxed) + bytes;
+    arena_budget_add(budget, bytes);
     /* As in arena_check, a small computation is not refused for what others hold. */
-    if (current->bytes > OWN_BYTES_MAX || (all > budget->bytes_max && current->bytes > 8 * HEAVY_INPUT_BYTES))
+    if (current->bytes > OWN_BYTES_MAX ||
+        (current->bytes > 8 * HEAVY_INPUT_BYTES && arena_budget_exceeded(budget, 0) != NULL))
         stop(OVER_BUDGET);
 }
 
 static void give_bytes(struct heavy_job *job, size_t bytes)
 {
     job->bytes -= bytes;
-    atomic_fetch_sub_explicit(&job->budget->bytes, bytes, memory_order_relaxed);
+    arena_budget_add(job->budget, -bytes);
 }
 
 /* Searches from the end, as the newest blocks are those that grow and are freed. */
@@ -232,7 +235,7 @@ static void attempt(struct sql_context *context, struct heavy_job *job)
     job->outcome = CANCELLED;
     for (; pool->running == THREADS_MAX; fiber_sleep(POLL_NS))
         if (!sql_keep_going(context)) return;
-    if (pool->worker == NULL) pool->worker = env_worker_new(env_loop_env(pool->loop), "values", THREADS_MAX);
+    if (pool->worker == NULL) pool->worker = env_worker_new_yielding(env_loop_env(pool->loop), "values", THREADS_MAX);
     job->base = (struct env_job){.run = run_job, .done = on_job_done};
     job->done = false;
     job->context = *context;
@@ -276,7 +279,7 @@ static bool run_on_worker(struct sql_context *context, bool charged,
     fiber_return_to_loop();
     struct arena_budget own = {.bytes_max = OWN_BYTES_MAX};
     struct heavy_job job = {.fiber = fiber_current(), .run = run, .ctx = ctx};
-    job.budget = charged && context->heavy->budget != NULL ? context->heavy->budget : &own;
+    job.budget = charged && context->heavy->budget != NULL ? share_values_budget(context->heavy->budget) : &own;
     if (charged) heavy_charge(context, context->arena);
     for (attempt(context, &job); job.outcome == NEEDS_ENUM; attempt(context, &job)) learn_enum(context, &job);
     switch (job.outcome) {

@@ -55,9 +55,11 @@ enum error_class sql_error_class(const struct sql_error *error)
 bool arena_budget_fail(const struct arena_budget *budget, struct sql_error *error)
 {
     sql_error_set(error, "53200", "out of memory");
-    sql_error_detail(error, "The values and plans of this node's statements need more than %zu MiB.",
-                     budget->bytes_max >> 20);
-    return sql_hint(error, "The limit follows --query-memory.");
+    bool is_of_share = budget->parent != NULL && budget->bytes_max < budget->parent->bytes_max &&
+                       arena_budget_exceeded(budget->parent, 0) == NULL;
+    sql_error_detail(error, "The values and plans of this %s's statements need more than %zu MiB.",
+                     is_of_share ? "role" : "node", budget->bytes_max >> 20);
+    return sql_hint(error, "The limit follows %s.", is_of_share ? "the memory of the role's share" : "--query-memory");
 }
 
 bool arena_check(const struct arena *arena, size_t more, struct sql_error *error)

@@ -45,7 +45,7 @@ static bool syntax_error(struct bytes text, const PgQueryError *error, struct sq
 
 static void unreserve(struct arena *arena, size_t bytes)
 {
-    if (bytes != 0) atomic_fetch_sub_explicit(&arena->budget->bytes, bytes, memory_order_relaxed);
+    if (bytes != 0) arena_budget_add(arena->budget, -bytes);
 }
 
 /* The library calls malloc itself, so its memory is taken from the arena's budget in advance. */
@@ -54,8 +54,8 @@ static bool reserve(struct arena *arena, size_t bytes, size_t *out_reserved, str
     struct arena_budget *budget = arena->budget;
     *out_reserved = budget != NULL && bytes > HEAP_BYTES_UNCOUNTED ? bytes : 0;
     if (*out_reserved == 0) return true;
-    if (atomic_fetch_add_explicit(&budget->bytes, bytes, memory_order_relaxed) + bytes <= budget->bytes_max)
-        return true;
+    arena_budget_add(budget, bytes);
+    if (arena_budget_exceeded(budget, 0) == NULL) return true;
     unreserve(arena, bytes);
     return arena_budget_fail(budget, err);
 }

@@ -44,6 +44,8 @@ struct sql_engine_options {
     struct outside_client *outside;
     job_lister *list_jobs;
     size_t column_cache_bytes;
+    const char *column_dir; /* for the files of column segments; only read by sql_engine_new. NULL: none */
+    uint64_t column_files_bytes;
     struct mesh *mesh;
     struct query_budget *budget; /* may be NULL */
     uint16_t shard, shard_count;
@@ -109,6 +111,7 @@ struct sql_engine {
     struct map databases;              /* by oid */
     struct heavy_pool *heavy;
     struct column_cache *column_cache;
+    struct segment_store *segment_store;
     uint64_t last_row_id;
     uint32_t row_id_suffix; /* random: sets this shard's hidden row keys apart from those of others */
     struct sql_stats stats;

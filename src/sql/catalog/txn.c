@@ -165,6 +165,7 @@ static const char *sqlstate_of(enum status st)
     case ST_BUSY: return "53000";
     case ST_DISK_FULL: return "53100";
     case ST_NO_MEMORY: return "53200";
+    case ST_QUOTA: return "53400";
     case ST_TOO_LARGE: return "54000";
     case ST_UNSUPPORTED: return "0A000";
     case ST_DENIED: return "42501";

@@ -10,6 +10,7 @@
 
 #include "base/buf_array.h"
 #include "data/access/access.h"
+#include "data/query_budget.h"
 #include "data/txn/retry.h"
 #include "scalar/value/error_class.h"
 #include "sql/catalog/catalog.h"
@@ -119,7 +120,7 @@ static inline const struct query_settings *sql_txn_query_settings(const struct s
 }
 static inline struct query_budget *sql_txn_budget(struct sql_txn *txn)
 {
-    return txn->engine->options.budget;
+    return share_budget(txn->engine->options.budget);
 } /* or NULL */
 static inline struct data_session *sql_txn_data(struct sql_txn *txn) { return txn->data; }
 static inline const char *sql_txn_user(const struct sql_txn *txn) { return txn->names.user; }

@@ -6,6 +6,8 @@
  *
  * A database is one partition up to gigabytes, so a large table is divided further, at keys from its statistics. Each query gives
  * such a piece to the same shard, which has its column segments. */
+#include <stdlib.h>
+
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "sql/catalog/catalog.h"
@@ -100,25 +102,33 @@ static struct piece *divide_at(struct listing *listing, struct bytes key)
     return &share->pieces[i + 1];
 }
 
-/* The nodes for a table that lies in one partition: its leader's first. Others read their rows over the network, which pays only
- * if they keep them as segments, and the table is large. Returns 0 if it has several partitions, or their leader is not known. */
-static size_t choose_nodes(struct sql_txn *txn, const struct scan *scan, struct data_range range, double rows,
-                           uint64_t out[TABLE_REPLICAS_MAX])
+static int by_node_id(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+/* Gives the piece with this number a node, and a rank among that node's pieces. Rows are read at the leader. Segments are spread over
+ * the replicas' nodes, one for each two million rows, and by a rule that ignores the leader: so they are found again after an
+ * election, a split or a restart. */
+static void place_piece(struct sql_txn *txn, const struct scan *scan, double rows, size_t number, struct piece *piece)
 {
     enum { NODE_ROWS = 2000000 };
-    struct point lo, hi;
-    place_of((struct partitioner){.kind = ORDERED}, range.lo, &lo);
-    place_of((struct partitioner){.kind = ORDERED}, range.hi, &hi);
+    struct point at;
+    place_of((struct partitioner){.kind = ORDERED}, piece->bytes, &at);
     struct gate *gate = data_gate(data_of(sql_txn_data(txn)));
-    const struct gate_partition *p = gate_partition_of(gate, txn->database->table, &lo);
-    if (p == NULL || p->leader_node == 0 || point_compare(&p->hi, &hi) < 0) return 0;
+    const struct gate_partition *p = gate_partition_of(gate, txn->database->table, &at);
+    if (p == NULL) return;
     size_t count = 1;
-    out[0] = p->leader_node;
-    bool spreads = scan_is_cached(scan) && !home_is_set(&gate_table(gate, txn->database->table)->is.home);
-    for (size_t i = 0; spreads && i < p->replica_count && count < TABLE_REPLICAS_MAX; i++)
-        if (p->replica_nodes[i] != p->leader_node && rows > (double)count * NODE_ROWS)
-            out[count++] = p->replica_nodes[i];
-    return count;
+    piece->node_id = p->leader_node;
+    if (scan_is_cached(scan) && p->replica_count != 0 &&
+        !home_is_set(&gate_table(gate, txn->database->table)->is.home)) {
+        uint64_t nodes[ARRAY_COUNT(p->replica_nodes)];
+        memcpy(nodes, p->replica_nodes, p->replica_count * sizeof *nodes);
+        qsort(nodes, p->replica_count, sizeof *nodes, by_node_id);
+        count = MIN((size_t)(rows / NODE_ROWS) + 1, p->replica_count);
+        piece->node_id = nodes[(txn->database->table + number % count) % p->replica_count];
+    }
+    piece->rank = piece->node_id != 0 ? (uint16_t)(1 + number / count) : 0;
 }
 
 static void divide_table(struct listing *listing, const struct scan *scan)
@@ -129,18 +139,13 @@ static void divide_table(struct listing *listing, const struct scan *scan)
     struct table_statistics statistics = txn->engine->callbacks->statistics(txn, table);
     struct catalog_key key;
     struct data_range range = catalog_range(&key, table->storage_id);
-    uint64_t nodes[TABLE_REPLICAS_MAX];
     if (statistics.piece_keys.n == 0) return;
-    size_t node_count = choose_nodes(txn, scan, range, statistics.rows, nodes);
     divide_at(listing, range.hi);
     struct reader keys = reader_of(statistics.piece_keys);
     size_t count = 0;
     for (struct bytes at = range.lo; !keys.failed; at = reader_lp(&keys), count++) {
         if (bytes_compare(at, range.lo) < 0 || bytes_compare(at, range.hi) >= 0) break;
-        struct piece *piece = divide_at(listing, at);
-        if (node_count == 0) continue;
-        piece->node_id = nodes[count % node_count];
-        piece->rank = (uint16_t)(1 + count / node_count);
+        place_piece(txn, scan, statistics.rows, count, divide_at(listing, at));
     }
 }
 

@@ -6,6 +6,7 @@
 #include "env/fiber_times.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/distribute_internal.h"
+#include "sql/storage/segment_scan.h"
 
 #define REPEAT_NS (200 * NS_PER_MS)
 
@@ -186,6 +187,7 @@ static void put_setup(const struct session_setup *setup, struct buf *out)
     buf_put_u8(out, setup->style.date_order);
     buf_put_u8(out, setup->style.intervals);
     buf_put_u8(out, setup->style.escapes_bytea);
+    buf_put_u64(out, setup->user_id);
 }
 
 static bool start_workers(struct gather *gather, const struct session_setup *setup)
@@ -212,6 +214,9 @@ static bool start_workers(struct gather *gather, const struct session_setup *set
 static bool add_tables(struct gather *gather, const struct plan *plan, struct buf *tables)
 {
     if (plan->kind == PLAN_SCAN) buf_put(tables, &plan->scan->relation, sizeof(relation_pointer));
+    if (plan->kind == PLAN_SCAN && scan_is_cached(plan->scan) &&
+        !segment_scan_watch(exec_evaluator(gather->op)->txn, plan->scan->relation, exec_error(gather->op)))
+        return false;
     for (size_t i = 0; i < plan->input_count; i++)
         if (!sql_check_stack(exec_error(gather->op)) || !add_tables(gather, plan->inputs[i], tables)) return false;
     return true;

@@ -6,17 +6,17 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "env/fiber_away.h"
+#include "env/yielding.h"
 #include "mesh/mesh.h"
 #include "router/gate/gate.h"
 #include "sql/distribute/distribute_internal.h"
-
-enum { STAGE_THREADS = 2 }; /* of one shard, so that a producer and its consumer can overlap */
 
 struct query_service *query_service_new(struct sql_engine *engine, struct data *data, struct mesh *mesh,
                                         uint16_t shard_count)
 {
     struct query_service service = {engine, data, mesh, shard_count, plan_bytes_version()};
-    service.worker = env_worker_new(env_loop_env(data_loop(data)), "stages", STAGE_THREADS);
+    service.worker = env_worker_new_yielding(env_loop_env(data_loop(data)), "stages", FIBER_AWAY_THREADS);
     return mem_copy(&service, sizeof service);
 }
 

@@ -37,6 +37,7 @@ struct session_setup {
     uint64_t memory_bytes_max;
     struct bytes time_zone;
     struct text_style style;
+    uint64_t user_id; /* whose share pays for the work */
 };
 
 struct query_service *sql_txn_service(struct sql_txn *txn);

@@ -1,6 +1,7 @@
 /* worker.c - the transactions in which other nodes run parts of a statement, and what they share with the client's.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/mem.h"
+#include "data/shares.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/txn.h"
 #include "sql/distribute/service.h"
@@ -44,7 +45,8 @@ bool sql_txn_share(struct sql_txn *txn, const struct relation *const *tables, si
                                   txn->context.extra_float_digits,
                                   txn->settings->query.memory_bytes_max,
                                   bytes_str(sql_settings_get(txn->settings, "TimeZone", NULL)),
-                                  txn->context.style};
+                                  txn->context.style,
+                                  share_current_role()};
     return true;
 }
 
@@ -86,6 +88,8 @@ struct sql_txn *worker_txn_new(struct sql_engine *engine, const struct session_s
     struct worker_state *state = mem_alloc(sizeof *state);
     *state = (struct worker_state){
         .database = {.engine = engine, .oid = setup->database_oid, .table = setup->database_table}, .notices = notices};
+    share_enter_uncounted(engine->options.data,
+                          (struct principal){setup->user_id, .is_node = setup->user_id == SHARE_OF_NODE});
     sql_settings_init(&state->settings);
     struct sql_txn *txn = sql_txn_new(engine, &state->settings, &hooks);
     sql_txn_set_principal(txn, PRINCIPAL_NODE); /* the client's node has checked the statement's privileges */

@@ -13,7 +13,8 @@ void exec_memory_init(struct execution *execution)
     struct sql_txn *txn = execution->evaluator.txn;
     struct query_budget *budget = sql_txn_budget(txn);
     size_t bytes_max = sql_txn_query_settings(txn)->memory_bytes_max;
-    execution->memory = (struct exec_memory){budget, budget != NULL ? MIN(bytes_max, budget->bytes_max) : bytes_max};
+    execution->memory = (struct exec_memory){budget,
+                                             budget != NULL ? MIN(bytes_max, (size_t)budget->bytes_max) : bytes_max};
 }
 
 bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_t own_bytes)
@@ -22,13 +23,14 @@ bool exec_memory_check(struct execution *execution, enum memory_kind kind, size_
     struct sql_error *error = execution->evaluator.context.error;
     bool over_limit = kind == MEMORY_SPILLABLE ? own_bytes > memory->bytes_max + OVERDRAFT
                                                : memory->bytes[kind] > memory->bytes_max;
-    bool over_budget = kind == MEMORY_PINNED && memory->reported[kind] != 0 &&
-                       exec_memory_of_node(memory, kind) > memory->budget->bytes_max;
-    if (!over_limit && !over_budget) return true;
+    const struct query_budget *full = kind == MEMORY_PINNED && memory->reported[kind] != 0 ? memory->budget : NULL;
+    while (full != NULL && full->bytes[kind] <= full->bytes_max) full = full->parent;
+    if (!over_limit && full == NULL) return true;
     sql_error_set(error, "53200", "out of memory");
     sql_error_detail(error, "Rows that can't be moved to disk need more than %zu kB.",
-                     (over_limit ? memory->bytes_max : memory->budget->bytes_max) >> 10);
-    return sql_hint(error, "The limits are cairn.statement_memory, and --query-memory for all statements of a node.");
+                     (over_limit ? memory->bytes_max : full->bytes_max) >> 10);
+    return sql_hint(error, "The limits are cairn.statement_memory, %sand --query-memory for all statements of a node.",
+                    memory->budget != NULL && memory->budget->parent != NULL ? "the memory of the role's share, " : "");
 }
 
 bool exec_memory_count_rows(struct execution *execution, enum memory_kind kind, size_t row_count, size_t *counted,

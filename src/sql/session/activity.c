@@ -13,6 +13,7 @@
 #include "sql/session/blocking.h"
 #include "sql/session/connection_limits.h"
 #include "sql/session/session_internal.h"
+#include "sql/session/share_view.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
 #include "sql/session/usage_views.h"
@@ -193,6 +194,7 @@ void activity_respond(struct sql_engine *engine, struct bytes question, struct b
     if (kind == ASK_TO_RELOAD) stored_settings_respond(engine, question);
     if (kind == ASK_EXPORTER) snapshots_respond(engine, question, answer);
     if (kind == ASK_USAGE) usage_respond(engine, question, answer);
+    if (kind == ASK_SHARES) share_view_put(engine, answer);
     if (kind == ASK_STATEMENTS) statement_stats_put(engine, answer);
     if (kind == ASK_TO_RESET_STATEMENTS) statement_stats_clear(engine);
     void (*put)(const struct sql_session *, struct buf *) = kind == ASK_SESSIONS       ? put_session

@@ -24,6 +24,7 @@ enum question {
     ASK_USAGE,     /* with a question and an answer of its own form: see usage_views.c */
     ASK_TO_RELOAD, /* with a question of its own form: see stored_settings.c */
     ASK_EXPORTER,  /* with a question and an answer of its own form: see snapshots.c */
+    ASK_SHARES,    /* with an answer of its own form: see share_view.c */
 };
 enum { ANSWER_BYTES_MAX = 8 << 20 }; /* of one shard; further rows are left out */
 

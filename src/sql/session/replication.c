@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/session/replication.h"
 
+#include "data/shares.h"
 #include "sql/catalog/slots.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
@@ -17,6 +18,7 @@ bool replication_begin_command(struct sql_session *session, bool streams, struct
     if (streams && session->transaction.block != BLOCK_NONE)
         return sql_fail(err, "25001", "START_REPLICATION cannot run inside a transaction block");
     if (streams && !txn->abandoned) {
+        share_enter_uncounted(data_of(txn->data), data_principal(txn->data));
         data_set_deadline(txn->data, 0);
         data_set_deadline(txn->side, 0);
     }

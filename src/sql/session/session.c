@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "data/backends.h"
+#include "data/shares.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/routine.h"
 #include "sql/catalog/setting_rights.h"
@@ -20,6 +21,7 @@
 #include "sql/session/listen.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/stored_settings.h"
+#include "sql/storage/segment_store.h"
 
 #define CLEAN_UP_TIMEOUT_NS (10 * NS_PER_S)
 
@@ -35,6 +37,8 @@ struct sql_engine *sql_engine_new(const struct sql_engine_options *options)
     request_kinds_init(&engine->registry->statement_stats.kinds);
     engine->usage = mem_zalloc(sizeof *engine->usage);
     engine->column_cache = column_cache_new(options->column_cache_bytes);
+    engine->segment_store = segment_store_new(&(struct segment_store_options){
+        options->data, options->column_dir, options->column_files_bytes, options->column_cache_bytes});
     engine->heavy = heavy_pool_new(options->loop, options->budget != NULL ? &options->budget->values : NULL);
     engine->service = query_service_new(engine, options->data, options->mesh, options->shard_count);
     survey_set_responder(engine->service, activity_respond);
@@ -62,6 +66,7 @@ void sql_engine_free(struct sql_engine *engine)
     usage_free(engine->usage);
     heavy_pool_free(engine->heavy);
     column_cache_free(engine->column_cache);
+    segment_store_free(engine->segment_store);
     map_deinit(&engine->registry->sessions);
     map_deinit(&engine->registry->followers);
     statement_stats_deinit(&engine->registry->statement_stats);
@@ -225,6 +230,7 @@ void session_begin_message(struct sql_session *session, struct sql_error *err)
     ASSERT(session->txn->run == &session->txn->bottom);
     session->txn->bottom = (struct sql_run){0};
     session->active = true;
+    share_enter(data_of(session->txn->data), data_principal(session->txn->data));
     session->txn->context.error = err;
     session->txn->context.statement_time_us = sql_txn_clock_us(session->txn);
     if (!session->transaction.timed)

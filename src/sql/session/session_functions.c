@@ -13,6 +13,7 @@
 #include "sql/session/placement_advice.h"
 #include "sql/session/replication.h"
 #include "sql/session/session_internal.h"
+#include "sql/session/share_view.h"
 #include "sql/session/snapshots.h"
 #include "sql/session/stored_settings.h"
 #include "sql/session/usage_views.h"
@@ -298,6 +299,8 @@ const struct function session_functions[] = {
     SQL_FUNCTION("pg_stat_reset", usage_reset, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
     SQL_FUNCTION("pg_stat_reset_single_table_counters", usage_reset, TYPE_VOID, (TYPE_OID), .flags = VOLATILE),
     SQL_FUNCTION("pg_stat_clear_snapshot", usage_clear_snapshot, TYPE_VOID, (TYPE_NONE), .flags = VOLATILE),
+    SQL_SET("cairn.shares", share_view_rows, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
+            .columns = share_view_columns),
     SQL_SET("cairn.advise_placement", placement_advice_next, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,
             .columns = placement_advice_columns),
     SQL_SET("pg_prepared_statement", activity_prepared, TYPE_RECORD, (TYPE_NONE), .flags = VOLATILE,

@@ -47,7 +47,7 @@ bool statement_check_names(const struct sql_session *session, const struct state
 static bool parse(struct sql_session *session, struct source *source, struct sql_error *err)
 {
     struct parse_job job = {.source = source, .database = sql_txn_database(session->txn), .err = err};
-    struct query_budget *budget = session->txn->engine->options.budget;
+    struct query_budget *budget = sql_txn_budget(session->txn);
     source->arena.budget = budget != NULL ? &budget->values : NULL;
     enum status st = ST_OK;
     if (source->text.n <= LOOP_PARSE_BYTES_MAX) run_parser(&job);

@@ -7,9 +7,8 @@
 #include "sql/session/usage_views.h"
 
 #include "router/gate/gate.h"
+#include "sql/session/background_reader.h"
 #include "sql/session/session_internal.h"
-
-static void ignore_notice(struct sql_txn *txn, const char *severity, const struct sql_error *notice) {}
 
 static bool has_table_or_index(struct schema_view *view, uint32_t oid)
 {
@@ -33,25 +32,18 @@ static void sweep_objects(struct sql_engine *engine, uint32_t database_oid, cons
     void *object;
     for (size_t at = 0; map_each(&database->objects, &at, &oid, &object);)
         if (!may_be_uncommitted(engine, (uint32_t)oid, object)) buf_put(&oids, &oid, sizeof oid);
-    struct sql_settings settings;
+    struct background_reader reader;
     struct sql_error ignored;
-    sql_settings_init(&settings);
-    struct sql_txn *txn = sql_txn_new(engine, &settings, &session_hooks);
-    txn->notice = ignore_notice;
-    txn->storage = storage_session_new();
+    background_reader_init(&reader, engine, &ignored);
+    struct sql_txn *txn = reader.txn;
     txn->database = database_at(engine, database_oid, database->table);
-    txn->context.error = &ignored;
-    sql_txn_set_principal(txn, PRINCIPAL_NODE);
     bool ok = catalog_refresh(txn, &ignored);
     for (size_t i = 0; ok && i < BUF_COUNT(oids, uint64_t); i++) {
         uint32_t listed = (uint32_t)BUF_ITEMS(oids, uint64_t)[i];
         if (!has_table_or_index(txn->names.view, listed)) usage_forget_object(engine->usage, database_oid, listed);
         ok = data_yield(txn->side, &txn->data_error) == ST_OK;
     }
-    catalog_end_statement(txn);
-    storage_session_free(txn->storage);
-    sql_txn_free(txn);
-    sql_settings_deinit(&settings);
+    background_reader_deinit(&reader);
     buf_deinit(&oids);
 }
 

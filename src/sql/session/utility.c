@@ -566,8 +566,14 @@ static bool only_drops(const PgQuery__AlterTableStmt *alter)
     for (size_t i = 0; i < alter->n_cmds; i++) {
         if (alter->cmds[i]->node_case != PG_QUERY__NODE__NODE_ALTER_TABLE_CMD) return false;
         switch (alter->cmds[i]->alter_table_cmd->subtype) {
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_ColumnDefault:
+            if (alter->cmds[i]->alter_table_cmd->def != NULL) return false;
+            break;
         case PG_QUERY__ALTER_TABLE_TYPE__AT_DropColumn:
         case PG_QUERY__ALTER_TABLE_TYPE__AT_DropConstraint:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DropNotNull:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DropIdentity:
+        case PG_QUERY__ALTER_TABLE_TYPE__AT_DropExpression:
         case PG_QUERY__ALTER_TABLE_TYPE__AT_DetachPartition:
         case PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrig: /* which may be in the way of a DELETE */
         case PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrigUser:

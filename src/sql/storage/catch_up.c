@@ -242,14 +242,14 @@ bool storage_build_index_beside(struct sql_txn *txn, const struct relation *tabl
     if (!table_attach(txn, table, &b.rows_table, err) || !catalog_new_oid(txn, &b.stream.storage_id, err)) return false;
     progress_begin(txn, PROGRESS_INDEX, table, index);
     b.writer = b.outside = data_session_fork(txn->data);
-    size_t memory_bytes = load_take_memory(txn);
-    bool ok = load_stream_open(txn, &table->placement, &b.stream, memory_bytes, err) &&
+    struct load_memory memory = load_take_memory(txn);
+    bool ok = load_stream_open(txn, &table->placement, &b.stream, memory.bytes, err) &&
               hold_ok(&b, build_hold_create(txn, b.rows_table, b.stream.storage_id)) && build_under_hold(&b);
     build_hold_drop_soon(txn, b.stream.storage_id);
     versions_close(b.versions);
     data_session_close(b.outside);
     data_bulk_close(b.stream.bulk);
-    load_give_memory(txn, memory_bytes);
+    load_give_memory(memory);
     entry_scratch_deinit(&b.scratch);
     buf_deinit(&b.key);
     buf_deinit(&b.unique_entries);

@@ -74,7 +74,7 @@ struct load {
     struct map streams; /* by given_id. The load itself stands for an id that it does not take */
     bool routed;        /* partitions join as their rows come */
     size_t stream_count, stream_memory_bytes;
-    size_t memory_bytes; /* taken from the node's budget */
+    struct load_memory memory;
     struct buf key;
 };
 
@@ -284,22 +284,18 @@ static bool survey_partitions(struct sql_txn *txn, const struct relation *parent
 
 /* ---- beginning ---- */
 
-size_t load_take_memory(struct sql_txn *txn)
+struct load_memory load_take_memory(struct sql_txn *txn)
 {
-    struct query_budget *budget = sql_txn_budget(txn);
-    size_t bytes = MIN(txn->settings->query.memory_bytes_max / 4, MEMORY_MAX);
-    if (budget == NULL) return bytes;
-    size_t used = budget->bytes[MEMORY_PINNED] + budget->bytes[MEMORY_SPILLABLE];
-    bytes = MIN(bytes, MAX((budget->bytes_max - MIN(used, budget->bytes_max)) / 2, MEMORY_MIN));
-    budget->bytes[MEMORY_SPILLABLE] += bytes;
-    return bytes;
+    struct load_memory taken = {sql_txn_budget(txn), MIN(txn->settings->query.memory_bytes_max / 4, MEMORY_MAX)};
+    for (const struct query_budget *budget = taken.budget; budget != NULL; budget = budget->parent) {
+        size_t limit = budget->bytes_max, used = query_budget_used(budget);
+        taken.bytes = MIN(taken.bytes, MAX((limit - MIN(used, limit)) / 2, MEMORY_MIN));
+    }
+    query_budget_add(taken.budget, MEMORY_SPILLABLE, taken.bytes);
+    return taken;
 }
 
-void load_give_memory(struct sql_txn *txn, size_t bytes)
-{
-    struct query_budget *budget = sql_txn_budget(txn);
-    if (budget != NULL) budget->bytes[MEMORY_SPILLABLE] -= bytes;
-}
+void load_give_memory(struct load_memory taken) { query_budget_add(taken.budget, MEMORY_SPILLABLE, -taken.bytes); }
 
 bool load_stream_open(struct sql_txn *txn, const struct placement *placement, struct load_stream *stream,
                       size_t memory_bytes, struct sql_error *err)
@@ -363,8 +359,8 @@ static void open_load(struct sql_txn *txn, size_t streams, bool routed)
 {
     struct load *load = txn->storage->load = mem_zalloc(sizeof *load);
     load->routed = routed;
-    load->memory_bytes = load_take_memory(txn);
-    load->stream_memory_bytes = MAX(load->memory_bytes / MAX(streams, 1u), STREAM_MEMORY_MIN);
+    load->memory = load_take_memory(txn);
+    load->stream_memory_bytes = MAX(load->memory.bytes / MAX(streams, 1u), STREAM_MEMORY_MIN);
 }
 
 /* The parent's lock makes a COPY through it wait at its start, when it holds no partition that this load may come to need. */
@@ -533,7 +529,7 @@ void load_discard(struct sql_txn *txn)
         object_unref(loaded->renewed);
         mem_free(loaded->streams);
     }
-    load_give_memory(txn, load->memory_bytes);
+    load_give_memory(load->memory);
     buf_deinit(&load->tables);
     map_deinit(&load->streams);
     buf_deinit(&load->key);

@@ -821,6 +821,7 @@ bool table_scan_next(struct table_scan *scan, const struct table_row **out_rows,
     struct table_row *rows = arena_alloc(&scan->batch_arena, entries.count * sizeof *rows);
     for (size_t i = 0; i < entries.count; i++) {
         rows[i].key = entries.items[i].key;
+        rows[i].version = entries.items[i].version;
         if (!(scan->covering != NULL ? decode_entry(scan, &entries.items[i], &rows[i], err)
                                      : row_decode(scan->relation, entries.items[i].value, scan->wanted,
                                                   &scan->batch_arena, &rows[i].values, err)))

@@ -4,6 +4,8 @@
 
 #include "base/buf_array.h"
 #include "base/mem.h"
+#include "base/mutation.h"
+#include "sql/catalog/catalog.h"
 
 typedef struct cached_segment *segment_pointer;
 
@@ -23,8 +25,9 @@ static const struct cache_item_class table_class = {.free = free_table};
 /* All that decides how stored rows become values. */
 static void put_table_key(uint32_t rows_table, const struct relation *relation, struct buf *out)
 {
+    struct catalog_key key;
     buf_put_u8(out, 't');
-    buf_put_u32(out, rows_table);
+    table_key_front_put(&(struct table_key_front){rows_table, relation->oid, catalog_rows_range(&key, relation)}, out);
     buf_put_u32(out, relation->storage_id);
     for (const struct column *column = relation->columns; column < relation->columns + relation->column_count;
          column++) {
@@ -91,7 +94,7 @@ static void describe_segment(const struct cache_item *item, cached_column_fn *ea
     const struct cached_segment *segment = CONTAINER_OF(item, struct cached_segment, item);
     const struct column_segment *columns = &segment->columns;
     for (size_t c = 0; c < columns->column_count; c++)
-        if (columns->has[c])
+        if (columns->has[c] && (segment->is_unread == NULL || !segment->is_unread[c]))
             each(ctx, &(struct cached_column_info){segment->table->name, c, columns->row_count,
                                                    columns->columns[c].bytes, segment->hits});
 }
@@ -106,9 +109,24 @@ static void remove_segment(struct cache_item *item)
     for (; at < segment_count(table); at++) segments_of(table)[at] = segments_of(table)[at + 1];
 }
 
+/* So that a segment which is read from its file again need not be compared with its table. */
+static void leave_proof(const struct cached_segment *segment)
+{
+    struct buf keys = {0};
+    buf_put_bytes(&keys, buf_view(&segment->stale_keys));
+    for (size_t i = 0; i < BUF_COUNT(segment->changes, change_pointer) && !MUTATION("proof_forgets_changes"); i++)
+        buf_put_lp(&keys, BUF_ITEMS(segment->changes, change_pointer)[i]->key);
+    stored_segment_note_proof(segment->stored, segment->as_of, buf_view(&keys));
+    buf_deinit(&keys);
+}
+
 static void free_segment(struct cache_item *item)
 {
     struct cached_segment *segment = CONTAINER_OF(item, struct cached_segment, item);
+    if (segment->stored != NULL) leave_proof(segment);
+    stored_segment_release(segment->stored);
+    mem_free(segment->is_unread);
+    buf_deinit(&segment->stale_keys);
     cache_item_release(&segment->table->item);
     column_segment_deinit(&segment->columns);
     buf_deinit(&segment->lo);
@@ -129,10 +147,58 @@ struct cached_segment *cached_segment_new(struct segment_table *table, struct by
     return segment;
 }
 
+struct cached_segment *cached_segment_of_file(struct segment_table *table, struct stored_segment *stored)
+{
+    const struct segment_header *header = &stored->header;
+    struct cached_segment *segment = cached_segment_new(table, buf_view(&header->lo));
+    size_t count = header->column_count + SEGMENT_OWN_COLUMNS;
+    stored_segment_hold(stored);
+    segment->stored = stored;
+    segment->as_of = stored->as_of;
+    segment->hits = 1; /* it has been worth making */
+    buf_put_bytes(&segment->hi, buf_view(&header->hi));
+    buf_put_bytes(&segment->stale_keys, buf_view(&stored->changed_keys));
+    segment->columns = (struct column_segment){header->row_count, header->column_count,
+                                               mem_zalloc(count * sizeof(struct packed_column)), mem_alloc(count),
+                                               count * sizeof(struct packed_column)};
+    segment->is_unread = mem_alloc(count);
+    for (size_t c = 0; c < count; c++) segment->is_unread[c] = segment->columns.has[c] = header->places[c].size != 0;
+    for (size_t c = 0; c < header->column_count; c++)
+        segment->columns.columns[c].by_reference = column_is_by_reference(table->types[c]);
+    return segment;
+}
+
+/* Other scans may be using the columns that it has, also on worker threads, and may read the same ones meanwhile. So a column is
+ * put in place on the loop, and only once. */
+bool cached_segment_read(struct cached_segment *segment, const bool *wanted, bool with_versions)
+{
+    struct column_segment *columns = &segment->columns;
+    size_t count = columns->column_count + SEGMENT_OWN_COLUMNS;
+    if (segment->is_unread == NULL) return true;
+    bool *missing = mem_alloc(count);
+    for (size_t c = 0; c < count; c++)
+        missing[c] = segment->is_unread[c] && (c < columns->column_count ? wanted == NULL || wanted[c]
+                                                                         : c == columns->column_count || with_versions);
+    struct packed_column *read = memchr(missing, true, count) != NULL ? mem_zalloc(count * sizeof *read) : NULL;
+    bool ok = read == NULL || stored_segment_read(segment->stored, missing, read);
+    for (size_t c = 0; ok && read != NULL && c < count; c++) {
+        if (!missing[c] || !segment->is_unread[c]) {
+            packed_column_deinit(&read[c]);
+            continue;
+        }
+        columns->columns[c] = read[c];
+        columns->bytes += read[c].bytes;
+        segment->is_unread[c] = false;
+    }
+    mem_free(read);
+    mem_free(missing);
+    return ok;
+}
+
 bool cached_segment_recount(struct cached_segment *segment, uint64_t used_before)
 {
     size_t bytes = sizeof *segment + segment->lo.cap + segment->hi.cap + segment->columns.bytes + segment->changes.cap +
-                   segment->arena.bytes;
+                   segment->stale_keys.cap + segment->arena.bytes;
     if (cache_item_resize(&segment->item, bytes, used_before)) return true;
     cache_item_unlist(&segment->item);
     return false;

@@ -3,7 +3,7 @@
  *
  * Ownership:  tables and segments are items of the column cache. A segment holds its table. What these functions return is held
  *             for the caller, who ends that with cache_item_release.
- * Threading:  the shard. Nothing here blocks, but any listed segment may be replaced or dropped while the caller waits.
+ * Threading:  the shard. Any listed segment may be replaced or dropped while the caller waits.
  * Invariants: the listed segments of a table do not overlap. */
 #ifndef CAIRN_SQL_STORAGE_SEGMENT_CACHE_H
 #define CAIRN_SQL_STORAGE_SEGMENT_CACHE_H
@@ -12,6 +12,7 @@
 #include "scalar/column/segment.h"
 #include "sql/catalog/schema.h"
 #include "sql/files/column_cache.h"
+#include "sql/storage/segment_store.h"
 
 /* One storage id, with one list of columns. */
 struct segment_table {
@@ -23,6 +24,7 @@ struct segment_table {
     uint64_t scans;       /* so far */
     uint64_t builds_from; /* the first of them that may make segments */
     uint64_t scanned_at;  /* by column_cache_clock: when the last one began; 0: never */
+    uint64_t watched_ns;  /* when a query last made sure that the leaders list its writes */
     struct buf segments;  /* struct cached_segment *, by key */
 };
 
@@ -31,20 +33,33 @@ struct cached_segment {
     struct segment_table *table;
     struct buf lo, hi; /* of stored keys; an empty hi is the end */
     struct column_segment columns;
-    /* With these changes it has the range as of this time. Both are replaced together. */
-    struct buf changes; /* change_pointer */
-    hlc_t as_of;
-    struct arena arena;  /* has every change that it ever had, as views may still use them */
-    size_t change_total; /* in the arena */
+    struct stored_segment *stored; /* its file, which it holds; or NULL */
+    bool *is_unread;               /* by column: it is only in the file so far. NULL: none is */
+    /* With these changes it has the range as of this time, but for the stale keys. All three are replaced together. */
+    struct buf changes;    /* change_pointer */
+    struct buf stale_keys; /* each lp */
+    hlc_t as_of;           /* 0: nothing is known of it */
+    struct arena arena;    /* has every change that it ever had, as views may still use them */
+    size_t change_total;   /* in the arena */
     uint64_t hits;
+    bool is_being_compared; /* with its table, by some scan */
 };
 
 struct segment_table *segment_table_of(struct column_cache *cache, uint32_t rows_table,
                                        const struct relation *relation);
+static inline struct bytes segment_table_key(const struct segment_table *table) /* for segment_store.h */
+{
+    return bytes_of(table->item.key.p + 1, table->item.key.n - 1);
+}
 /* The first segment that ends above the key, or NULL. It is not held. */
 struct cached_segment *segment_table_find(const struct segment_table *table, struct bytes key);
 
 struct cached_segment *cached_segment_new(struct segment_table *table, struct bytes lo);
+/* Without any of its columns. */
+struct cached_segment *cached_segment_of_file(struct segment_table *table, struct stored_segment *stored);
+/* Blocks. Reads those of the wanted columns that are only in its file; NULL: all. It reads the keys in any case. After false, the
+ * segment is of no use. */
+bool cached_segment_read(struct cached_segment *segment, const bool *wanted, bool with_versions);
 static inline struct data_range cached_segment_range(const struct cached_segment *segment)
 {
     return (struct data_range){buf_view(&segment->lo), buf_view(&segment->hi)};

@@ -8,12 +8,14 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/mutation.h"
 #include "data/txn/written.h"
 #include "scalar/expr/builder.h"
 #include "sql/catalog/regional.h"
 #include "sql/catalog/usage.h"
 #include "sql/storage/pruning.h"
 #include "sql/storage/segment_cache.h"
+#include "sql/storage/segment_compare.h"
 #include "sql/storage/storage_internal.h"
 
 enum {
@@ -23,6 +25,8 @@ enum {
     FOLDS_PER_SCAN = 2, /* that could wait: segments that fill up together should not all delay one query */
     SCANS_AFTER_WASTE = 4,
 };
+
+#define WATCH_AGAIN_NS NS_PER_S
 
 typedef const struct relation *relation_pointer;
 
@@ -196,6 +200,24 @@ static bool begin_table(struct segment_scan *scan, struct sql_error *err)
     return true;
 }
 
+/* A list that begins after a scan's snapshot is of no use to the next scan: writes in between are missing from it. */
+bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, struct sql_error *err)
+{
+    uint32_t rows_table;
+    struct catalog_key key;
+    if (txn_snapshot_time(txn->data) != 0 || txn->historic || relation_is_partitioned(relation) ||
+        table_is_global(relation))
+        return true;
+    if (!table_attach(txn, relation, &rows_table, err)) return false;
+    struct segment_table *table = segment_table_of(txn->engine->column_cache, rows_table, relation);
+    uint64_t now_ns = sql_txn_clock_ns(txn);
+    bool is_due = table->watched_ns == 0 || now_ns > table->watched_ns + WATCH_AGAIN_NS;
+    if (is_due) table->watched_ns = now_ns;
+    cache_item_release(&table->item);
+    if (is_due) data_watch_writes(txn->data, rows_table, catalog_rows_range(&key, relation));
+    return true;
+}
+
 static void begin_range(struct segment_scan *scan)
 {
     struct data_range own = scan->share.ranges[scan->next_range++];
@@ -236,11 +258,15 @@ static void end_build(struct build *build)
     segment_draft_deinit(&build->draft);
 }
 
-/* The draft counts against the cache with its largest size. False if there is no room for that. */
+/* The draft counts against the cache with its largest size. False if there is no room for that. A segment that will have a file is
+ * worth making even if it has to push out one that has just been used. */
 static bool begin_build(struct segment_scan *scan, struct bytes lo, const bool *has, struct build *build)
 {
     build->segment = cached_segment_new(scan->table, lo);
-    if (!cache_item_resize(&build->segment->item, draft_bytes_max(scan), scan->used_before)) {
+    bool will_be_stored = segment_store_has_room(scan->txn->engine->segment_store, segment_table_key(scan->table),
+                                                 draft_bytes_max(scan));
+    if (!cache_item_resize(&build->segment->item, draft_bytes_max(scan),
+                           will_be_stored ? UINT64_MAX : scan->used_before)) {
         end_build(build);
         return false;
     }
@@ -269,6 +295,9 @@ static bool finish_build(struct segment_scan *scan, struct build *build, struct 
                                      &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
     if (cached_segment_recount(segment, scan->used_before) && shared) cached_segment_list(segment);
+    if (shared)
+        segment->stored = segment_store_add(txn->engine->segment_store, segment_table_key(scan->table),
+                                            cached_segment_range(segment), &segment->columns);
     return true;
 }
 
@@ -295,7 +324,7 @@ static bool fill_from_rows(struct segment_scan *scan, struct build *build, struc
             set_key(&scan->rows_lo, key);
             return finish_build(scan, build, key, err);
         }
-        segment_draft_add(&build->draft, key, scan->page->values);
+        segment_draft_add(&build->draft, key, scan->page->version, scan->page->values);
     }
 }
 
@@ -373,9 +402,9 @@ static bool fold_rows(struct segment_scan *scan, const struct value *cells, size
                       struct sql_error *err)
 {
     const struct column_segment *old = &scan->segment->columns;
-    struct value *row = ARENA_ARRAY(&scan->scratch, struct value, old->column_count + 1);
+    struct value *row = ARENA_ARRAY(&scan->scratch, struct value, old->column_count + SEGMENT_OWN_COLUMNS);
     for (size_t r = 0; r < count && build->segment != NULL; r++) {
-        for (size_t c = 0; c <= old->column_count; c++)
+        for (size_t c = 0; c < old->column_count + SEGMENT_OWN_COLUMNS; c++)
             if (old->has[c]) row[c] = cells[c * count + r];
         struct bytes key = value_view(row[old->column_count]);
         if (build_is_full(scan, build)) {
@@ -383,7 +412,7 @@ static bool fold_rows(struct segment_scan *scan, const struct value *cells, size
             end_build(build);
             if (!begin_build(scan, key, old->has, build)) break;
         }
-        segment_draft_add(&build->draft, key, row);
+        segment_draft_add(&build->draft, key, (uint64_t)row[old->column_count + 1].i, row);
     }
     return sql_txn_poll(scan->txn, err);
 }
@@ -393,7 +422,8 @@ static bool fold(struct segment_scan *scan, struct sql_error *err)
 {
     const struct column_segment *old = &scan->segment->columns;
     struct segment_view view = {old, list_of(&scan->changes), .end_row = old->row_count};
-    size_t width = old->column_count + 1;
+    size_t width = old->column_count + SEGMENT_OWN_COLUMNS;
+    if (!cached_segment_read(scan->segment, NULL, true)) return true;
     arena_reset(&scan->scratch);
     uint32_t *rows = ARENA_ARRAY(&scan->scratch, uint32_t, segment_view_rows_max(&view) + 1);
     size_t count = segment_view_list(&view, rows), pieces = count / (PACKED_ROWS_MAX + 1) + 1;
@@ -419,7 +449,8 @@ static bool is_due_for_folding(struct segment_scan *scan)
 {
     const struct cached_segment *segment = scan->segment;
     size_t rows = segment->columns.row_count;
-    if (!cache_item_is_listed(&segment->item) || segment->as_of != snapshot_of(scan)) return false;
+    bool is_kept = cache_item_is_listed(&segment->item) || (segment->stored != NULL && segment->stored->table != NULL);
+    if (!is_kept || segment->as_of != snapshot_of(scan)) return false;
     if (segment->change_total > rows / 4 + 8 || segment->arena.bytes > draft_bytes_max(scan)) return true;
     return segment->change_total > rows / 16 + 4 && scan->folds++ < FOLDS_PER_SCAN;
 }
@@ -460,7 +491,7 @@ static bool fetch_changes(struct segment_scan *scan, const struct bytes *keys, s
         ASSERT(found[i].version != DATA_OWN_VERSION);
         if (found[i].found && !row_decode(scan->relation, found[i].value, columns->has, &scan->scratch, &values, err))
             return false;
-        change_pointer change = segment_change_new(&scan->change_arena, columns, keys[i], values);
+        change_pointer change = segment_change_new(&scan->change_arena, columns, keys[i], found[i].version, values);
         buf_put(out, (const void *)&change, sizeof(change_pointer));
     }
     return sql_txn_poll(txn, err);
@@ -472,21 +503,68 @@ static void leave_changes(struct segment_scan *scan, size_t new_count)
     struct cached_segment *segment = scan->segment;
     if (snapshot_of(scan) <= segment->as_of) return;
     set_key(&segment->changes, buf_view(&scan->changes));
+    buf_clear(&segment->stale_keys);
     segment->as_of = snapshot_of(scan);
     segment->change_total += new_count;
     arena_adopt(&segment->arena, &scan->change_arena);
     cached_segment_recount(segment, scan->used_before);
 }
 
-/* Sets scan->changes. */
+static size_t changes_max(const struct cached_segment *segment)
+{
+    return segment->columns.row_count / 2 + FETCHED_KEYS; /* beyond that, a scan costs less */
+}
+
+/* Lists the keys at which the segment, without its changes, differs from the snapshot. */
+static bool compare_versions(struct segment_scan *scan, struct buf *out_keys, enum written_outcome *out,
+                             struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment;
+    struct segment_comparison comparison = {scan->relation, scan->rows_table, cached_segment_range(segment),
+                                            &segment->columns, changes_max(segment)};
+    size_t count = 0;
+    buf_clear(out_keys);
+    *out = WRITTEN_UNKNOWN;
+    if (!cached_segment_read(segment, scan->wanted, true)) return true;
+    bool is_believed = MUTATION("stale_file_believed") && segment->as_of == 0;
+    if (!is_believed && !segment_compare(scan->txn, &comparison, out_keys, &count, err)) return false;
+    if (count <= comparison.count_max) *out = WRITTEN_LISTED;
+    return true;
+}
+
+/* Appends the segment's changes to `older`, and to `written` the keys that may differ from those at the snapshot. WRITTEN_UNKNOWN: the
+ * leaders can't tell. A comparison reads every key, so while another scan makes one, this waits for its result. */
+static bool list_written(struct segment_scan *scan, struct buf *older, struct buf *written, enum written_outcome *out,
+                         struct sql_error *err)
+{
+    struct cached_segment *segment = scan->segment;
+    for (;;) {
+        hlc_t as_of = segment->as_of;
+        set_key(older, buf_view(&segment->changes));
+        set_key(written, buf_view(&segment->stale_keys));
+        if (!ask_written(scan, cached_segment_range(segment), as_of, written, out, err)) return false;
+        if (*out != WRITTEN_PRIVATE && as_of == 0) *out = WRITTEN_UNKNOWN;
+        if (*out == WRITTEN_UNKNOWN && as_of == snapshot_of(scan)) *out = WRITTEN_LISTED;
+        if (*out != WRITTEN_UNKNOWN || (!segment->is_being_compared && segment->as_of == as_of)) return true;
+        while (segment->is_being_compared)
+            if (!sql_txn_ok(scan->txn, data_sleep(scan->txn->data, NS_PER_MS, &scan->txn->data_error), err))
+                return false;
+    }
+}
+
+/* Sets scan->changes. WRITTEN_UNKNOWN: the segment is not worth bringing up to date. */
 static bool catch_up(struct segment_scan *scan, enum written_outcome *out, struct sql_error *err)
 {
     struct cached_segment *segment = scan->segment;
     struct buf older = {0}, written = {0}, keys = {0}, newer = {0};
-    buf_put_bytes(&older, buf_view(&segment->changes));
-    bool ok = ask_written(scan, cached_segment_range(segment), segment->as_of, &written, out, err);
+    bool ok = list_written(scan, &older, &written, out, err), compares = ok && *out == WRITTEN_UNKNOWN;
+    if (compares) {
+        buf_clear(&older);
+        segment->is_being_compared = true;
+        ok = compare_versions(scan, &written, out, err);
+    }
     size_t count = ok && *out == WRITTEN_LISTED ? sort_row_keys(scan, buf_view(&written), &keys) : 0;
-    if (count > segment->columns.row_count / 2 + FETCHED_KEYS) *out = WRITTEN_UNKNOWN; /* a scan costs less */
+    if (count > changes_max(segment)) *out = WRITTEN_UNKNOWN;
     for (size_t i = 0; ok && *out == WRITTEN_LISTED && i < count; i += FETCHED_KEYS) {
         if (scan->change_arena.bytes > draft_bytes_max(scan)) *out = WRITTEN_UNKNOWN;
         else
@@ -497,6 +575,7 @@ static bool catch_up(struct segment_scan *scan, enum written_outcome *out, struc
         segment_changes_merge(list_of(&older), list_of(&newer), &scan->changes);
         leave_changes(scan, count);
     }
+    if (compares) segment->is_being_compared = false;
     buf_deinit(&older);
     buf_deinit(&written);
     buf_deinit(&keys);
@@ -511,19 +590,30 @@ static bool has_wanted_columns(const struct segment_scan *scan, const struct cac
     return true;
 }
 
-/* The segment has the key scan->at. Gives no view if it has dropped the segment, or has opened the rows in its place. */
+static void drop_segment(struct cached_segment *segment)
+{
+    stored_segment_unlist(segment->stored);
+    cache_item_unlist(&segment->item);
+}
+
+/* Takes over the caller's hold of the segment, which has the key scan->at. Gives no view if it has dropped the segment, or has opened the rows in its place. */
 static bool read_segment(struct segment_scan *scan, struct cached_segment *segment, struct segment_view *out,
                          struct sql_error *err)
 {
     enum written_outcome outcome;
-    cache_item_hold(&segment->item);
+    size_t bytes_before = segment->columns.bytes;
     scan->segment = segment;
+    if (!cached_segment_read(segment, scan->wanted, segment->as_of == 0)) {
+        drop_segment(segment);
+        return true;
+    }
     if (!catch_up(scan, &outcome, err)) return false;
+    if (segment->columns.bytes != bytes_before) cached_segment_recount(segment, scan->used_before);
     struct bytes hi = lower_end(buf_view(&segment->hi), buf_view(&scan->end));
     if (outcome == WRITTEN_UNKNOWN && snapshot_of(scan) >= segment->as_of) {
         /* A table that changes too much between its scans is not worth packing each time. */
         if (segment->hits == 0) scan->table->builds_from = scan->table->scans + SCANS_AFTER_WASTE;
-        cache_item_unlist(&segment->item);
+        drop_segment(segment);
         return true;
     }
     if (outcome != WRITTEN_LISTED) return open_rows(scan, hi, false, err);
@@ -540,12 +630,21 @@ static bool begin_stretch(struct segment_scan *scan, struct segment_view *out, s
 {
     struct bytes at = buf_view(&scan->at), end = buf_view(&scan->end);
     if (scan->table == NULL) return open_rows(scan, end, false, err);
+    struct stored_segment *stored = segment_store_find(scan->txn->engine->segment_store, segment_table_key(scan->table),
+                                                       at);
     struct cached_segment *segment = segment_table_find(scan->table, at);
-    if (segment == NULL) return open_gap(scan, end, err);
-    if (bytes_compare(buf_view(&segment->lo), at) > 0)
-        return open_gap(scan, lower_end(buf_view(&segment->lo), end), err);
+    if (segment != NULL && bytes_compare(buf_view(&segment->lo), at) <= 0) {
+        cache_item_hold(&segment->item);
+    } else if (stored != NULL && bytes_compare(buf_view(&stored->header.lo), at) <= 0) {
+        segment = cached_segment_of_file(scan->table, stored);
+        cached_segment_list(segment);
+    } else {
+        if (segment != NULL) end = lower_end(buf_view(&segment->lo), end);
+        return open_gap(scan, stored != NULL ? lower_end(buf_view(&stored->header.lo), end) : end, err);
+    }
     if (has_wanted_columns(scan, segment)) return read_segment(scan, segment, out, err);
-    cache_item_unlist(&segment->item);
+    drop_segment(segment);
+    cache_item_release(&segment->item);
     return true;
 }
 

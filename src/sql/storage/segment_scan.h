@@ -25,6 +25,8 @@ struct scan_stretch {
  * are made only from a table's second scan on. */
 bool segment_scan_open(struct sql_txn *txn, const struct table_scan_options *options, bool at_once,
                        struct segment_scan **out, struct sql_error *err);
+/* Call it for a table that will be scanned so, before the statement takes its snapshot. It only saves later scans work. */
+bool segment_scan_watch(struct sql_txn *txn, const struct relation *relation, struct sql_error *err);
 bool segment_scan_next(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err);
 void segment_scan_close(struct segment_scan *scan); /* NULL is fine */
 

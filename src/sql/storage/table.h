@@ -13,7 +13,7 @@
 struct table_row {
     struct bytes key;
     struct value *values;
-    uint64_t version; /* as in struct data_value. Only table_lock_rows sets it */
+    uint64_t version; /* as in struct data_value. A scan that reads only an index gives that of the entry */
 };
 
 /* ---- reading ---- */

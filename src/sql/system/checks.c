@@ -213,10 +213,10 @@ static enum status estimate_collection(struct data_session *data, void *ctx, str
     doc_clear_error(&call->context);
     struct collection *collection = collection_open(&call->context, call->table, call->database, call->name, false);
     if (doc_ok(&call->context) && !collection->exists) return ST_NOT_FOUND;
-    struct collection_size documents = {0};
+    struct range_size documents = {0};
     uint64_t index_bytes = 0;
     for (size_t i = 0; i < collection->index_count && !collection->is_view; i++) {
-        struct collection_size size = collection_estimate(collection, i);
+        struct range_size size = collection_estimate(collection, i);
         if (i == 0) documents = size;
         index_bytes += size.key_bytes + (i != 0 ? size.value_bytes : 0);
     }

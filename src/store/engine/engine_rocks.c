@@ -48,7 +48,7 @@ enum {
     SCAN_AHEAD_BYTES = 64 << 10,
     SKIPPED_MAX =
         50000, /* tombstones and old versions in one move of an event loop's iterator; more are for a worker */
-    BATCH_KEEP_BYTES = 4 << 20, /* the write batch's buffer is given back above this */
+    BATCH_KEEP_BYTES = 8 << 20, /* the write batch's buffer is given back above this */
     WASTED_MIN = 64,            /* dead rows in one move that are worth remembering */
     PIECE_BYTES = 32 << 10,     /* of a flush or a compaction, between two chances to rest */
 };

@@ -169,10 +169,11 @@ static enum error_code code_of(const char *sqlstate, enum cql_write write)
         {"F0000", ERROR_CONFIGURATION}, {"42P04", ERROR_EXISTS},
         {"40003", ERROR_WRITE_TIMEOUT}, {CQL_UNPREPARED, ERROR_UNPREPARED},
         {"57014", ERROR_READ_TIMEOUT},  {"57", ERROR_UNAVAILABLE},
-        {"53200", ERROR_INVALID},       {"53", ERROR_OVERLOADED},
-        {"40", ERROR_OVERLOADED},       {"55P03", ERROR_OVERLOADED},
-        {"72000", ERROR_READ_TIMEOUT},  {"58", ERROR_SERVER},
-        {"XX", ERROR_SERVER},           {"38000", ERROR_FUNCTION},
+        {"53200", ERROR_INVALID},       {"53400", ERROR_INVALID},
+        {"53", ERROR_OVERLOADED},       {"40", ERROR_OVERLOADED},
+        {"55P03", ERROR_OVERLOADED},    {"72000", ERROR_READ_TIMEOUT},
+        {"58", ERROR_SERVER},           {"XX", ERROR_SERVER},
+        {"38000", ERROR_FUNCTION},
     };
     for (size_t i = 0; i < ARRAY_COUNT(codes); i++)
         if (strncmp(sqlstate, codes[i].prefix, strlen(codes[i].prefix)) == 0)

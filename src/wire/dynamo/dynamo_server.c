@@ -59,6 +59,7 @@ static const struct exception {
     {"23", 400, "ValidationException"}, /* a constraint that was added through SQL */
     {"54", 400, "ValidationException"},
     {"53200", 400, "ValidationException"},
+    {"53400", 400, "LimitExceededException"},
     {"53000", 400, "ThrottlingException"},
     {"40003", 500, "InternalServerError"}, /* the outcome is unknown */
     {"40", 503, "ServiceUnavailable"},

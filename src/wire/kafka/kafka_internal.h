@@ -17,6 +17,10 @@ struct kafka_server {
     struct env *env;
     struct bytes_map appenders; /* by topic and partition: those that have batches to append */
     struct list fetches;        /* the requests that wait for records */
+    /* For appenders that take turns (kafka_produce.c). */
+    unsigned large_commits;                /* under way */
+    uint64_t own_requests, other_requests; /* its part of share_request_count, and the rest when it last looked */
+    uint64_t others_stay_until_ns;
 };
 
 enum login_step { LOGIN_NONE, LOGIN_PLAIN, LOGIN_SCRAM_FIRST, LOGIN_SCRAM_FINAL };

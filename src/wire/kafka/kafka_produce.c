@@ -2,12 +2,21 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * A request checks its batches and queues each with the appender of its partition. An appender is a fiber that commits all that
- * has gathered during its last commit, from any connection of the shard. So load makes commits larger, not more frequent. */
+ * has gathered during its last commit, from any connection of the shard. So load makes commits larger, not more frequent.
+ *
+ * The event loop copies a commit's bytes several times, and large commits that are under way together are applied in one iteration.
+ * So while the shard has clients of other protocols, large commits are kept small and take turns. */
 #include "base/mem.h"
+#include "data/shares.h"
 #include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
 
 enum { COMMIT_BATCHES_MAX = 512, COMMIT_BYTES_MAX = 2 << 20, ALL_ACKS = -1 };
+
+#define LARGE_BYTES        (256u << 10)
+#define OTHERS_STAY_NS     (100 * NS_PER_MS) /* so long after their last request, other clients count as present */
+#define TURN_WAIT_NS_MAX   (100 * NS_PER_MS) /* a partition without a leader must not hold up the others */
+#define TURN_WAIT_PAUSE_NS NS_PER_MS
 
 /* It lives in its request's arena, and holds that request. */
 struct queued_batch {
@@ -51,8 +60,26 @@ static void answer(const struct queued_batch *queued, enum status st, const stru
     kafka_release(queued->request);
 }
 
+static bool has_other_clients(struct kafka_server *server)
+{
+    uint64_t now = env_now_ns(server->env), others = share_request_count(server->data) - server->own_requests;
+    if (others != server->other_requests) server->others_stay_until_ns = now + OTHERS_STAY_NS;
+    server->other_requests = others;
+    return now < server->others_stay_until_ns;
+}
+
+/* The first pause lets an appender that is waiting go before the one that has just had its turn. */
+static void wait_for_turn(struct kafka_server *server)
+{
+    uint64_t deadline_ns = env_now_ns(server->env) + TURN_WAIT_NS_MAX;
+    do fiber_sleep(TURN_WAIT_PAUSE_NS);
+    while (server->large_commits != 0 && env_now_ns(server->env) < deadline_ns);
+}
+
 static void commit_some(struct appender *appender, struct data_session *session)
 {
+    struct kafka_server *server = appender->server;
+    bool takes_turns = has_other_clients(server);
     struct topic_append *appends[COMMIT_BATCHES_MAX];
     struct topic_log log = {session, NULL, (uint32_t)appender->key[1]};
     struct error err;
@@ -62,9 +89,14 @@ static void commit_some(struct appender *appender, struct data_session *session)
         appends[count++] = &queued->append;
         bytes += queued->append.batch.records.n;
         log.topic = queued->topic;
-    } while (!list_empty(&appender->queue) && count < COMMIT_BATCHES_MAX && bytes < COMMIT_BYTES_MAX);
+    } while (!list_empty(&appender->queue) && count < COMMIT_BATCHES_MAX &&
+             bytes < (takes_turns ? LARGE_BYTES : COMMIT_BYTES_MAX));
+    bool is_large = bytes >= LARGE_BYTES;
+    if (is_large && takes_turns) wait_for_turn(server);
+    server->large_commits += is_large;
     enum status st = topic_log_append(&log, appends, count, &err);
-    if (st == ST_OK) kafka_wake_fetches(appender->server, log.topic->name);
+    server->large_commits -= is_large;
+    if (st == ST_OK) kafka_wake_fetches(server, log.topic->name);
     for (size_t i = 0; i < count; i++) answer(CONTAINER_OF(appends[i], struct queued_batch, append), st, &err);
 }
 
@@ -154,6 +186,8 @@ static struct queued_batch *prepare(struct kafka_request *request, const struct 
     } else if (message->acks == ALL_ACKS && topic_setting_number(&topic->settings, TOPIC_MIN_INSYNC_REPLICAS) > 1 &&
                topic_replica_count(request->server->data, topic->table) == 1) {
         refuse(request, partition, KAFKA_NOT_ENOUGH_REPLICAS, "there are fewer replicas than min.insync.replicas");
+    } else if (share_check_storage(request->server->data, request->connection->principal, 0, &request->err) != ST_OK) {
+        refuse(request, partition, kafka_topic_error(request->err.status, KAFKA_NOT_LEADER), request->err.text);
     } else {
         struct queued_batch *queued = ARENA_NEW(&request->arena, struct queued_batch);
         *queued = (struct queued_batch){.request = request, .topic = topic, .partition = partition};

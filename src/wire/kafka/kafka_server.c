@@ -9,6 +9,7 @@
  * upon which clients ask for the new leaders and send the others again. */
 #include "base/diag.h"
 #include "base/mem.h"
+#include "data/shares.h"
 #include "env/stall.h"
 #include "topic/topic_upkeep.h"
 #include "wire/kafka/kafka_internal.h"
@@ -155,7 +156,9 @@ static void serve(struct job *job)
         drop(job->base.connection, "the client has not logged in");
     }
     if (!kafka_go_on(request)) return;
+    uint64_t requests_before = share_request_count(request->server->data);
     describe(job);
+    request->server->own_requests += share_request_count(request->server->data) - requests_before;
     data_set_frees_space(request->session, handlers[message->call].frees_space);
     handlers[message->call].run(request);
 }

@@ -5,6 +5,7 @@
 #include "data/audited.h"
 #include "data/changes/versions.h"
 #include "data/clock.h"
+#include "data/query_budget.h"
 #include "wire/mongo/mongo_watch.h"
 
 /* ---- commands that touch no data ---- */
@@ -256,7 +257,7 @@ void mongo_command_run(struct mongo_command *command)
     struct doc_context *context = &command->context;
     command->name = bson_first(command->message.body).name;
     command->reply = doc_begin(context, BSON_DOCUMENT);
-    context->budget = command->server->options.query_budget;
+    context->budget = share_budget(command->server->options.query_budget);
     context->now_ms = data_wall_ms(command->server->options.data);
     const struct command_kind *kind = find_kind(command->name);
     if (kind == NULL) {

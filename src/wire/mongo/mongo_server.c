@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 
 #include "base/mem.h"
+#include "data/shares.h"
 #include "document/upkeep.h"
 #include "env/stall.h"
 #include "wire/mongo/mongo_internal.h"
@@ -64,6 +65,7 @@ static void run_guest(void *ctx)
     struct backend_request listed = {0};
     if (job->ask == NULL) backend_request_visit(&listed, options->data, job->process_id);
     job->command.listed = &listed;
+    if (job->ask == NULL) share_enter(options->data, job->command.principal);
     job_run(job);
     job->command.listed = NULL;
     backend_request_end(&listed, false);

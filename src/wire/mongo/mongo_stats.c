@@ -5,7 +5,7 @@
 #include "wire/mongo/mongo_internal.h"
 
 struct sizes {
-    struct collection_size documents;
+    struct range_size documents;
     uint64_t index_bytes;
     struct bson by_index;
 };
@@ -15,7 +15,7 @@ static struct sizes measure(struct collection *collection, int64_t scale)
     struct doc_builder by_index = doc_begin(collection->context, BSON_DOCUMENT);
     struct sizes sizes = {0};
     for (size_t i = 0; i < collection->index_count && !collection->is_view; i++) {
-        struct collection_size size = collection_measure(collection, i, UINT64_MAX);
+        struct range_size size = collection_measure(collection, i, UINT64_MAX);
         uint64_t bytes = size.key_bytes + (i != 0 ? size.value_bytes : 0);
         if (i == 0) sizes.documents = size;
         sizes.index_bytes += bytes;
@@ -132,8 +132,7 @@ bool mongo_database_bytes(struct mongo_command *command, const char *database, u
     struct doc_list all = collection_list(context, command->table, database);
     uint64_t bytes = 0;
     for (size_t i = 0; i < all.count && bytes <= bytes_max && doc_poll(context); i++) {
-        struct collection_size size = collection_measure(open_listed(command, all.entries[i].value), 0,
-                                                         bytes_max - bytes);
+        struct range_size size = collection_measure(open_listed(command, all.entries[i].value), 0, bytes_max - bytes);
         bytes += size.key_bytes + size.value_bytes;
     }
     arena_release(&context->arena, mark);

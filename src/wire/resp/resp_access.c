@@ -6,8 +6,10 @@
 
 #include "base/mem.h"
 #include "data/data.h"
+#include "data/shares.h"
 #include "wire/resp/cmd/cmd_door.h"
 #include "wire/resp/resp_block.h"
+#include "wire/resp/resp_reply.h"
 #include "wire/resp/resp_txn.h"
 
 static struct access *access_of(const struct resp_door *d) { return data_access(d->config.data); }
@@ -100,6 +102,16 @@ static bool is_allowed(struct resp_conn *c, const struct command *command, const
     if (resp_access_allows(c->door, c->identity.principal, object, privileges, &refusal)) return true;
     buf_put_bytes(resp_conn_out(c), buf_view(&refusal));
     buf_deinit(&refusal);
+    return false;
+}
+
+static bool may_store(struct resp_conn *c, const struct command *command)
+{
+    struct error err;
+    if (!(command->flags & COMMAND_GROWS) ||
+        share_check_storage(c->door->config.data, c->identity.principal, 0, &err) == ST_OK)
+        return true;
+    resp_put_status(resp_conn_out(c), true, err.status, err.text);
     return false;
 }
 
@@ -206,7 +218,7 @@ enum resp_admission resp_access_admit(struct resp_conn *c, const struct command 
     if (!c->identity.current || c->identity.table != c->table) refresh(c);
     enum resp_admission admission = RESP_ANSWERED;
     if (find_credentials(command, argv, argc, &user, &password)) admission = log_in(c, user, password);
-    else if (is_allowed(c, command, argv, argc)) admission = RESP_ADMITTED;
+    else if (is_allowed(c, command, argv, argc) && may_store(c, command)) admission = RESP_ADMITTED;
     if (admission != RESP_ANSWERED) return admission;
     c->door->stats.errors++;
     if (c->txn != NULL) resp_txn_spoil(c);

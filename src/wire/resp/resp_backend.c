@@ -5,6 +5,7 @@
 #include <ctype.h>
 
 #include "data/access/access.h"
+#include "data/shares.h"
 #include "wire/resp/resp_block.h"
 #include "wire/timed_request.h"
 
@@ -67,6 +68,7 @@ void resp_backend_count(struct resp_conn *c, const struct command *command, stru
 {
     struct backends *all = c->backend.all;
     if (all == NULL || (reply.n != 0 && reply.p[0] == '-')) return;
+    share_count_request(c->door->config.data);
     uint64_t key = (uintptr_t)command + c->identity.principal.role_id * UINT64_C(0x9e3779b97f4a7c15);
     struct counted_kind *kind = backends_use_kind(all, key);
     if (kind == NULL) {

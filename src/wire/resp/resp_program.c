@@ -3,6 +3,7 @@
 #include "wire/resp/resp_program.h"
 
 #include "base/mem.h"
+#include "data/shares.h"
 #include "env/stall.h"
 #include "wire/resp/command_build.h"
 #include "wire/resp/resp_notify.h"
@@ -208,6 +209,7 @@ static void run_spawned(void *ctx)
     stall_label("redis");
     struct spawned *s = ctx;
     struct error err = {0};
+    share_enter(data_of(s->program.session), s->program.principal);
     enum status st = txn_run(s->program.session, TXN_READ_COMMITTED, attempt, s, &err);
     if (st != ST_OK) resp_program_fail(s->cmd, st, &err);
     resp_program_end(&s->program, s->cmd, st);

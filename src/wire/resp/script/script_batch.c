@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/guess.h"
+#include "data/shares.h"
 #include "env/stall.h"
 #include "wire/resp/script/script_internal.h"
 
@@ -152,6 +153,7 @@ static void run_batch(void *ctx)
     while (b->first < b->count) {
         struct batched_script *first = &b->scripts[b->first];
         wait_for_reader(b);
+        share_enter(data_of(b->program.session), b->program.principal);
         b->end = b->each_alone ? b->first + 1 : b->count;
         if (first->stopped) answer_up_to(b, b->first + 1);
         else run_transaction(b);

@@ -1,0 +1,246 @@
+/* shares.c - a shard's record of each user's share.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The stored bytes of a share are the catalog's setting "stored-SLOT": the role's id, a space, and the bytes. With the id, a role
+ * that gets the slot of a dropped one does not inherit its figure. */
+#include "data/shares.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "base/units.h"
+#include "data/access/access.h"
+#include "data/bulk/transfer.h"
+#include "data/data_internal.h"
+#include "env/fiber_share.h"
+
+#define LONG_STATEMENT_NS (100 * NS_PER_MS)
+#define NOTED_PART        64 /* of the limit: a smaller change of the stored bytes is not worth a write of the catalog */
+
+struct share {
+    struct fiber_share fibers;
+    uint64_t role_id;
+    struct role_share limits;
+    _Atomic(struct share_use *) use; /* NULL: it has no limits. Fibers that are away read this */
+    uint64_t refusals;
+};
+
+struct share_use *share_uses_new(struct query_budget *of_node)
+{
+    struct share_use *uses = mem_zalloc(SHARES_MAX * sizeof *uses);
+    for (size_t i = 0; i < SHARES_MAX; i++) {
+        uses[i].memory.parent = of_node;
+        uses[i].memory.values.parent = &of_node->values;
+    }
+    return uses;
+}
+
+/* ---- finding a share ---- */
+
+static const struct role *role_of(const struct data *d, uint64_t role_id)
+{
+    return d->access != NULL ? policy_role(access_policy(d->access), role_id) : NULL;
+}
+
+static void take_limits(struct data *d, struct share *share)
+{
+    const struct role *role = role_of(d, share->role_id);
+    bool has_share = role != NULL && role->share.weight != 0;
+    share->limits = has_share ? role->share : (struct role_share){.weight = 1};
+    share->fibers.weight = share->limits.weight;
+    if (has_share && role->can_log_in && policy_administers(access_policy(d->access), role->id))
+        share->limits = (struct role_share){.weight = role->share.weight}; /* it was made one after it got its limits */
+    struct share_use *use = has_share ? &d->options.share_uses[role->share.slot] : NULL;
+    if (use != NULL) {
+        const struct query_budget *of_node = use->memory.parent;
+        size_t limit = share->limits.memory_bytes != 0 ? share->limits.memory_bytes : SIZE_MAX;
+        use->memory.bytes_max = MIN(limit, (size_t)of_node->bytes_max);
+        use->memory.values.bytes_max = MIN(limit, (size_t)of_node->values.bytes_max);
+    }
+    share->use = use;
+}
+
+static struct share *share_of_role(struct data *d, uint64_t role_id)
+{
+    struct share *share = map_get(&d->shares, role_id);
+    if (share != NULL) return share;
+    share = mem_zalloc(sizeof *share);
+    fiber_share_init(&share->fibers);
+    share->role_id = role_id;
+    take_limits(d, share);
+    map_set(&d->shares, role_id, share);
+    return share;
+}
+
+static struct share *share_of_user(struct data *d, uint64_t user_id)
+{
+    struct share *share = map_get(&d->users_shares, user_id);
+    if (share != NULL) return share;
+    const struct role *holder = d->access != NULL ? policy_share_holder(access_policy(d->access), user_id) : NULL;
+    share = share_of_role(d, holder != NULL ? holder->id : user_id);
+    map_set(&d->users_shares, user_id, share);
+    return share;
+}
+
+static struct share *current_share(void)
+{
+    struct fiber_share *fibers = fiber_current_share();
+    return fibers != NULL ? CONTAINER_OF(fibers, struct share, fibers) : NULL;
+}
+
+void shares_follow_policy(struct data *d)
+{
+    struct map before = d->shares;
+    uint64_t role_id;
+    void *each;
+    d->shares = (struct map){0};
+    map_deinit(&d->users_shares);
+    for (size_t at = 0; map_each(&before, &at, &role_id, &each);) {
+        struct share *share = each;
+        if (role_id != 0 && role_of(d, role_id) == NULL && share->fibers.fibers == 0) {
+            mem_free(share);
+            continue;
+        }
+        take_limits(d, share);
+        map_set(&d->shares, role_id, share);
+    }
+    map_deinit(&before);
+}
+
+void shares_deinit(struct data *d)
+{
+    uint64_t role_id;
+    void *share;
+    for (size_t at = 0; map_each(&d->shares, &at, &role_id, &share);) mem_free(share);
+    map_deinit(&d->shares);
+    map_deinit(&d->users_shares);
+}
+
+/* ---- requests ---- */
+
+void share_enter(struct data *d, struct principal principal)
+{
+    if (d == NULL || principal.is_node || fiber_current() == NULL) return;
+    share_count_request(d);
+    fiber_join_share(&share_of_user(d, principal.role_id)->fibers);
+}
+
+void share_count_request(struct data *d) { d->client_requests++; }
+uint64_t share_request_count(const struct data *d) { return d->client_requests; }
+
+void share_enter_uncounted(struct data *d, struct principal principal)
+{
+    share_enter(d, principal);
+    fiber_skip_counting();
+}
+
+uint64_t share_current_role(void) { return current_share() != NULL ? current_share()->role_id : SHARE_OF_NODE; }
+
+struct query_budget *share_budget(struct query_budget *of_node)
+{
+    const struct share *share = of_node != NULL ? current_share() : NULL;
+    struct share_use *use = share != NULL ? share->use : NULL;
+    return use != NULL ? &use->memory : of_node;
+}
+
+struct arena_budget *share_values_budget(struct arena_budget *of_node)
+{
+    return of_node != NULL ? &share_budget(CONTAINER_OF(of_node, struct query_budget, values))->values : NULL;
+}
+
+enum status share_check_running(struct data *d, bool frees_space, struct error *err)
+{
+    struct share *share = current_share();
+    struct share_use *use = share != NULL ? share->use : NULL;
+    if (use == NULL || fiber_request_ns() < LONG_STATEMENT_NS) return ST_OK;
+    if (frees_space) fiber_skip_counting();
+    unsigned limit = share->limits.long_statements;
+    if (fiber_count_in(&use->long_statements, limit != 0 ? limit : UINT32_MAX)) return ST_OK;
+    share->refusals++;
+    return error_set(err, ST_OVERLOADED, "role \"%s\" is at its limit of %u long statement%s at a time on this node",
+                     role_of(d, share->role_id)->name, limit, limit == 1 ? "" : "s");
+}
+
+/* ---- stored bytes ---- */
+
+struct setting_name {
+    char text[24];
+};
+
+static struct setting_name setting_of(const struct role *role)
+{
+    struct setting_name name;
+    snprintf(name.text, sizeof name.text, "stored-%u", role->share.slot);
+    return name;
+}
+
+bool share_stored_bytes(struct data *d, const struct role *role, uint64_t *out)
+{
+    char *rest;
+    if (role->share.stored_bytes == 0 || strtoull(data_setting(d, setting_of(role).text), &rest, 10) != role->id)
+        return false;
+    *out = strtoull(rest, NULL, 10);
+    return true;
+}
+
+enum status share_note_stored(struct data_session *s, const struct role *role, uint64_t bytes, struct error *err)
+{
+    uint64_t known, limit = role->share.stored_bytes;
+    char value[48];
+    if (share_stored_bytes(s->data, role, &known) && (known >= limit) == (bytes >= limit) &&
+        MAX(known, bytes) - MIN(known, bytes) <= MIN(limit / NOTED_PART, MAX(known, bytes) / 8))
+        return ST_OK;
+    snprintf(value, sizeof value, "%" PRIu64 " %" PRIu64, role->id, bytes);
+    return data_set_setting(s, setting_of(role).text, value, err);
+}
+
+/* What a statement writes may replace what is stored, so the two are not added up. */
+static enum status check_storage(struct data *d, struct share *share, uint64_t bytes, struct error *err)
+{
+    uint64_t stored = 0, limit = share != NULL ? share->limits.stored_bytes : 0;
+    char shown[32];
+    if (limit == 0) return ST_OK;
+    const struct role *role = role_of(d, share->role_id);
+    share_stored_bytes(d, role, &stored);
+    if (stored < limit && bytes <= limit) return ST_OK;
+    share->refusals++;
+    if (limit % 1024 == 0) format_size(limit, shown, sizeof shown);
+    else snprintf(shown, sizeof shown, "%" PRIu64 " bytes", limit);
+    return error_set(err, ST_QUOTA,
+                     stored < limit ? "role \"%s\" may store %s, and this write alone is larger"
+                                    : "role \"%s\" has reached its limit of %s of stored data: only deletes and drops "
+                                      "are accepted until it stores less",
+                     role->name, shown);
+}
+
+enum status share_check_storage(struct data *d, struct principal principal, uint64_t bytes, struct error *err)
+{
+    return principal.is_node ? ST_OK : check_storage(d, share_of_user(d, principal.role_id), bytes, err);
+}
+
+enum status share_check_own_storage(struct data *d, uint64_t bytes, struct error *err)
+{
+    return check_storage(d, current_share(), bytes, err);
+}
+
+/* ---- showing ---- */
+
+void shares_each(struct data *d, void (*each)(void *ctx, const struct share_counts *counts), void *ctx)
+{
+    const struct policy *policy = d->access != NULL ? access_policy(d->access) : NULL;
+    const struct fiber_share *own = fiber_pool_own_share(d->fibers);
+    uint64_t role_id;
+    void *found;
+    each(ctx, &(struct share_counts){SHARE_OF_NODE, own->used_ns, own->waited_ns});
+    for (size_t i = 0; policy != NULL && i < policy->role_count; i++)
+        if (policy->roles[i].share.weight != 0) share_of_role(d, policy->roles[i].id);
+    for (size_t at = 0; map_each(&d->shares, &at, &role_id, &found);) {
+        const struct share *share = found;
+        const struct share_use *use = d->options.shard == 0 ? share->use : NULL;
+        each(ctx, &(struct share_counts){role_id, share->fibers.used_ns, share->fibers.waited_ns, share->refusals,
+                                         use != NULL ? use->long_statements : 0,
+                                         use != NULL ? query_budget_used(&use->memory) + use->memory.values.bytes : 0});
+    }
+}

@@ -1,0 +1,59 @@
+/* shares.h - charges requests to their users' shares, and enforces the limits of those.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    a role may have a share (access/policy.h): a weight and limits that all its members have together. Any other user is
+ *             a share of its own, with the weight 1 and no limits. The administrators of the cluster are never limited.
+ *             docs/internals/shares.md explains the design.
+ * Threading:  a shard's loop. Only share_note_stored blocks.
+ * Errors:     ST_OVERLOADED: too many long statements. ST_QUOTA: too many stored bytes. */
+#ifndef CAIRN_DATA_SHARES_H
+#define CAIRN_DATA_SHARES_H
+
+#include "data/data.h"
+#include "data/query_budget.h"
+
+#define SHARE_OF_NODE UINT64_MAX /* in place of a role's id: the node's own work */
+
+/* What one share uses on a node. The node has SHARES_MAX of these, which all its shards use; role_share.slot picks one. */
+struct share_use {
+    struct query_budget memory;
+    _Atomic unsigned long_statements;
+};
+struct share_use *share_uses_new(struct query_budget *of_node); /* free it with mem_free */
+
+/* ---- requests ---- */
+
+/* The current fiber begins a request of this user. Does nothing outside a fiber, or for the node itself. */
+void share_enter(struct data *d, struct principal principal);
+/* The same for work that does not count as a statement here: a part of one that runs on another node, or a stream of changes. */
+void share_enter_uncounted(struct data *d, struct principal principal);
+void share_count_request(struct data *d);           /* for one that needs no fiber */
+uint64_t share_request_count(const struct data *d); /* of clients, on this shard, so far */
+uint64_t share_current_role(void);                  /* that has the current fiber's share; or SHARE_OF_NODE */
+
+/* Whether the user may add so many bytes with one statement; 0 if that is not known. */
+enum status share_check_storage(struct data *d, struct principal principal, uint64_t bytes, struct error *err);
+enum status share_check_own_storage(struct data *d, uint64_t bytes,
+                                    struct error *err); /* of the current fiber's user */
+
+/* ---- measuring and showing ---- */
+
+bool share_stored_bytes(struct data *d, const struct role *role, uint64_t *out); /* false: it has not been measured */
+/* Tells all nodes, unless what they know is close enough. */
+enum status share_note_stored(struct data_session *s, const struct role *role, uint64_t bytes, struct error *err);
+
+struct share_counts {
+    uint64_t role_id; /* 0: the clients of a cluster without users */
+    uint64_t used_ns, waited_ns, refusals;
+    uint64_t long_statements, memory_bytes; /* of the whole node, so only its first shard gives them */
+};
+void shares_each(struct data *d, void (*each)(void *ctx, const struct share_counts *counts), void *ctx);
+
+/* ---- for the rest of data/ ---- */
+
+/* Of the current fiber's request. One that becomes long while it frees space is not counted. */
+enum status share_check_running(struct data *d, bool frees_space, struct error *err);
+void shares_follow_policy(struct data *d);
+void shares_deinit(struct data *d);
+
+#endif

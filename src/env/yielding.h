@@ -1,0 +1,14 @@
+/* yielding.h - threads for long computations, which let other threads have the core first.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:   an event loop that wakes up preempts such a thread at once, where it would wait for a tick of the kernel. The thread
+ *            still gets a good part of a busy core, as it may hold a lock that a loop needs. The simulator has no cores to share.
+ * Threading: as for env_worker_new. */
+#ifndef CAIRN_ENV_YIELDING_H
+#define CAIRN_ENV_YIELDING_H
+
+#include "env/env.h"
+
+struct env_worker *env_worker_new_yielding(struct env *env, const char *name, unsigned threads);
+
+#endif
