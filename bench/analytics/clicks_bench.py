@@ -17,7 +17,7 @@ from loaded import loaded_cairn, making
 from passes import Queries, beside_duckdb, cache, duckdb, duckdb_tables, on_files, suite_arguments, upload
 from rounds import Run
 
-TARGET = 0.4
+TARGET = 0.5
 
 
 def clicks_definition(options: argparse.Namespace) -> str:

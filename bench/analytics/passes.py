@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, Callable, Iterator, Sequence
 
 from engines import Answer, CairnEngine, Engine, Peer, peer
-from figures import SECONDS, Pair, Sample, Work
+from figures import SECONDS, Pair, Sample, Unit, Work
 from loaded import OPTIONS, making
 from processes import peak_mib
 from rounds import Failed, Run, Stopwatch, arguments, geometric_mean, rotated
@@ -22,7 +22,7 @@ Meanwhile = Callable[[Engine, dict[str, float]], contextlib.AbstractContextManag
 
 
 def suite_arguments(description: str | None, **sizes: int) -> argparse.ArgumentParser:
-    parser = arguments(description, rounds=3, warm_passes=2, **sizes)
+    parser = arguments(description, rounds=5, warm_passes=2, **sizes)
     parser.add_argument("kit", type=lambda text: Path(text).absolute())
     parser.add_argument("--parquet", action="store_true", help="on Parquet files instead of tables")
     parser.add_argument("--duckdb", type=Path, metavar="PYTHON", help="has it; by default it comes from conda-forge")
@@ -39,28 +39,39 @@ def cache(options: argparse.Namespace) -> Iterator[None]:
         yield
 
 
+def one_pass(engine: Engine, queries: Queries, meanwhile: Meanwhile) -> tuple[Sample, list[Answer]]:
+    details: dict[str, float] = {}
+    with Stopwatch(engine) as watch, meanwhile(engine, details):
+        answers = [engine.run(query) for query in queries.values()]
+    sample = watch.sample(sum(seconds for seconds, _ in answers), len(queries))
+    sample.medians = details
+    if engine.name == "Cairn":
+        sample.maxima["a node's peak MiB"] = peak_mib(engine.pids())
+    return sample, answers
+
+
 def compare_passes(run: Run, name: str, engines: Sequence[Engine], queries: Queries, options: argparse.Namespace,
                    targets: dict[str, float], meanwhile: Meanwhile = lambda *_: contextlib.nullcontext(),
                    ) -> dict[str, list[Answer]]:
     """The rounds follow some passes that warm up, of which the first is shown. Returns the last answers."""
     total = Work(name, SECONDS, pairs=tuple(Pair("Cairn", other, target) for other, target in targets.items()))
     each = [Work(f"Query {number}", SECONDS, table="queries") for number in queries]
-    answers = {}
+    answers: dict[str, list[Answer]] = {}
+    cpu_times = []
     for number in range(options.warm_passes + options.rounds):
         for engine in rotated(engines, number):
-            details: dict[str, float] = {}
-            with Stopwatch(engine) as watch, meanwhile(engine, details):
-                answers[engine.name] = [engine.run(query) for query in queries.values()]
-            sample = watch.sample(sum(seconds for seconds, _ in answers[engine.name]), len(queries))
-            sample.medians = details
-            if engine.name == "Cairn":
-                sample.maxima["a node's peak MiB"] = peak_mib(engine.pids())
+            sample, answers[engine.name] = one_pass(engine, queries, meanwhile)
             if number >= options.warm_passes:
                 run.record(total, engine.name, sample)
                 for work, (seconds, _) in zip(each, answers[engine.name]):
                     run.record(work, engine.name, Sample(seconds))
+                if engine.name == "Cairn" and sample.cpu_us is not None:
+                    cpu_times.append(sample.cpu_us)
             elif number == 0:
-                run.record(Work("The first pass after a start", SECONDS), engine.name, sample)
+                run.record(Work("The first pass after the load", SECONDS), engine.name, sample)
+    if len(cpu_times) > 1:
+        run.record(Work("The slowest pass, by CPU time", Unit(" times the fastest", False), limit=2), "Cairn",
+                   Sample(max(cpu_times) / min(cpu_times)))
     run.combine(Work("Geometric mean of the queries", SECONDS), each, geometric_mean)
     return answers
 

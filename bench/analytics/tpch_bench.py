@@ -14,6 +14,7 @@ import argparse
 import contextlib
 import itertools
 import random
+import signal
 import subprocess
 import threading
 import time
@@ -21,12 +22,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Iterator
 
+from cluster import Cluster
 from engines import Answer, Engine, tpch_columns, tpch_definitions, tpch_query
-from figures import MILLISECONDS, Sample, Work
+from figures import MILLISECONDS, SECONDS, Sample, Work
 from loaded import loaded_cairn, loaded_postgres, making
 from oracle import ask, connect
-from passes import Queries, cache, compare_passes, duckdb, duckdb_tables, on_files, suite_arguments
-from postgres import BIN
+from passes import Queries, cache, compare_passes, duckdb, duckdb_tables, on_files, one_pass, suite_arguments
+from postgres import BIN, Postgres
 from rounds import Failed, Run, System
 from servers import cairn_of, output, scratch
 
@@ -152,6 +154,21 @@ def pgbench_beside(run: Run, ours: Server, queries: Queries) -> None:
                 [System("Cairn"), System("alone")], p99)
 
 
+def restart_cairn(cluster: Cluster) -> None:
+    for node in cluster.nodes:
+        node.stop()
+    for node in cluster.nodes:
+        node.start()
+    cluster.wait_healthy()
+
+
+def restart_postgres(postgres: Postgres) -> None:
+    assert postgres.process is not None
+    postgres.process.send_signal(signal.SIGINT)  # a fast shutdown, with a checkpoint
+    postgres.process.wait()
+    postgres.serve()
+
+
 def on_tables(run: Run, queries: Queries, options: argparse.Namespace) -> None:
     def meanwhile(engine: Engine, details: dict[str, float]) -> contextlib.AbstractContextManager[None]:
         return engine.changes.going_on(details) if isinstance(engine, Server) else contextlib.nullcontext()
@@ -165,7 +182,13 @@ def on_tables(run: Run, queries: Queries, options: argparse.Namespace) -> None:
         postgres = System("PostgreSQL", [oracle.port], lambda: [oracle.process.pid] if oracle.process else [])
         ours, theirs = servers = [Server(system, kit) for system in (cairn_of(cluster), postgres)]
         compare_passes(run, "TPC-H on tables", [ours, theirs, unchanging], queries, options,
-                       {"PostgreSQL": 3, "DuckDB": 0.4}, meanwhile)
+                       {"PostgreSQL": 3, "DuckDB": 0.65}, meanwhile)
+        for server, restart in (ours, lambda: restart_cairn(cluster)), (theirs, lambda: restart_postgres(oracle)):
+            server.connection.close()
+            restart()
+            server.connection = connect(server.port)
+            run.record(Work("The first pass after a restart", SECONDS, 3), server.name,
+                       one_pass(server, queries, meanwhile)[0])
         for server in servers:
             while server.changes.count < max(other.changes.count for other in servers):
                 server.changes.apply_next(server.connection)
