@@ -135,11 +135,12 @@ static struct cost measure(unsigned nodes)
     return most;
 }
 
+/* With few nodes, the busiest one's cost depends much on where the shops happen to lie. Twenty leave a clear margin. */
 static void test_the_busiest_node_does_less_for_a_transaction(void **state)
 {
-    struct cost few = measure(3), many = measure(12);
-    assert_true(many.messages < few.messages * 0.7);
-    assert_true(many.syncs < few.syncs * 0.7);
+    struct cost few = measure(3), many = measure(20);
+    assert_true(many.messages < few.messages * 0.55);
+    assert_true(many.syncs < few.syncs * 0.55);
 }
 
 int main(int argc, char **argv)
