@@ -138,13 +138,14 @@ class Protocols:
             producer.close()
 
     def append_file(self):
-        status, body = Client(self.node, self.user).http("PUT", "/webhdfs/v1/files/h?op=CREATE&overwrite=true&data=true",
-                                                         b"x")
+        path = "/webhdfs/v1/files/h?op=CREATE&overwrite=true&data=true"
+        status, body = Client(self.node, self.user).http("PUT", path, b"x")
         assert status == 201, json.loads(body)
 
     def writes(self):
         """Each with the error that its protocol has for a limit."""
-        return [("53400", lambda: self.sql("INSERT INTO notes VALUES (0, '') ON CONFLICT (id) DO UPDATE SET body = ''")),
+        upsert = "INSERT INTO notes VALUES (0, '') ON CONFLICT (id) DO UPDATE SET body = ''"
+        return [("53400", lambda: self.sql(upsert)),
                 ("OOM", lambda: self.keys.set("small", 1)),
                 ("OOM", lambda: self.keys.eval("return redis.call('SET', KEYS[1], 1)", 1, "small")),
                 ("QuotaExceeded", lambda: self.documents.insert_one({})),
@@ -199,7 +200,8 @@ def stored_bytes(root, nodes):
     ann.sql("DROP TABLE spread; DELETE FROM notes WHERE id > 500")
     wait_until(lambda: team(node, "stored_bytes") < 5 * MIB, "the deletes are counted")
     assert [failure(write) for _, write in ann.writes()] == [""] * len(ann.writes())
-    assert "dropped the share" in root.cairn("user", "drop-share", "team") and "share:" not in root.cairn("user", "list")
+    assert "dropped the share" in root.cairn("user", "drop-share", "team")
+    assert "share:" not in root.cairn("user", "list")
     for each in ann, eve:
         each.cql.cluster.shutdown()
 
