@@ -37,10 +37,14 @@ static void enqueue(struct fiber *f, enum fiber_queue which, uint64_t now)
 }
 
 /* The young and the old take turns. So a request that has only just become long does not wait for every report of its user. */
+static bool young_go_next(const struct share_queue *queue)
+{
+    return list_empty(&queue->old) || (!queue->was_young && !list_empty(&queue->young));
+}
+
 static struct fiber *next_of(struct share_queue *queue)
 {
-    bool takes_young = list_empty(&queue->old) || (!queue->was_young && !list_empty(&queue->young));
-    return CONTAINER_OF(list_first(takes_young ? &queue->young : &queue->old), struct fiber, link);
+    return CONTAINER_OF(list_first(young_go_next(queue) ? &queue->young : &queue->old), struct fiber, link);
 }
 
 /* NULL if none waits. The node's own work gets the highest weight among those who wait, so that no user can crowd it out. */
@@ -58,7 +62,7 @@ static struct fiber *dequeue(struct fiber_pool *pool, enum fiber_queue which, ui
     if (next == NULL) return NULL;
     pool->own_share.weight = highest_weight;
     struct fiber *f = next_of(next);
-    next->was_young = &f->link == list_first(&next->young);
+    next->was_young = young_go_next(next);
     link_remove(&f->link);
     if (list_empty(&next->young) && list_empty(&next->old)) link_remove(&next->link);
     all->virtual_ns = next->virtual_ns;

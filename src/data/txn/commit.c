@@ -388,6 +388,7 @@ static enum status prepare_pieces(struct commit *c, size_t count, struct error *
 static enum status open_at_decider(struct commit *c, struct error *err)
 {
     enum status st = ST_OK;
+    ASSERT(c->pieces.p != NULL);
     c->large = true;
     c->decider = BUF_ITEMS(c->pieces, struct piece)[0].participant;
     while (st == ST_OK && !participant(c, c->decider)->prepared) {
