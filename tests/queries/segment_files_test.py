@@ -131,7 +131,8 @@ def main():
             settle(node, "plain")
             change(node, "plain", step)
             check(node, "plain")
-        assert node.metric("cairn_column_cache_bytes") <= 512 << 10 < node.metric("cairn_column_files_bytes")
+        wait_until(lambda: node.metric("cairn_column_cache_bytes") <= 1 << 19 < node.metric("cairn_column_files_bytes"),
+                   "the metrics, which lag, show the table in files and not in memory")
         node.options += ["--disk-reserve", "1TiB"]
         node.kill()
         node.start()
