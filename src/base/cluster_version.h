@@ -31,6 +31,10 @@ enum cluster_feature {
     FEATURE_REHEARSED_MERGES = CLUSTER_VERSION_4,   /* MERGE_FLUSHED */
     FEATURE_SHARES = CLUSTER_VERSION_4,             /* roles have weights and limits */
     FEATURE_TABLE_GROUPS = CLUSTER_VERSION_4,       /* SQL tables that share their partitions */
+    FEATURE_ORDERED_EVENTS = CLUSTER_VERSION_4,     /* a commit keeps each of its writes, in order, for streams */
+    FEATURE_ONE_COMMIT = CLUSTER_VERSION_4,         /* SQL writes topics, keys, documents and files */
+    FEATURE_TOPIC_SEGMENTS = CLUSTER_VERSION_4,     /* compaction spares the newest records; more settings of topics */
+    FEATURE_WIDER_VIEWS = CLUSTER_VERSION_4,        /* continuous views with routines, LATERAL and reordered joins */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
