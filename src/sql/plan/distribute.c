@@ -10,6 +10,7 @@
 #define WORK_WORTH_SPREADING 20000.0 /* in rows read: starting the workers costs about as much */
 
 #define ROWS_WORTH_A_SAMPLE  200000.0
+#define ROWS_READ_FOR_A_FEW  10.0 /* a plan that reads so many rows for each that it gives finds few */
 
 enum { HASH_KEYS_MAX = 4 };
 
@@ -341,6 +342,37 @@ static struct subtree spread_first_rows(struct builder *builder, const struct pl
     return (struct subtree){with_inputs(builder, plan, gather, NULL)};
 }
 
+/* ---- rows that are locked ---- */
+
+static bool order_depends_on_timing(const struct plan *plan)
+{
+    if (plan->kind == PLAN_EXCHANGE) return plan->keys.count == 0;
+    if (plan->kind == PLAN_SORT || (plan->kind == PLAN_AGGREGATE && plan->keys.count == 0)) return false;
+    for (size_t i = 0; i < plan->input_count; i++)
+        if (order_depends_on_timing(plan->inputs[i])) return true;
+    return false;
+}
+
+/* A gather gives rows as they arrive. If they were locked in that order, two runs of one statement could deadlock with each other.
+ * So the few rows that workers find for an UPDATE or DELETE are sorted by their keys. Many rows cost less to read in the session,
+ * and FOR UPDATE must give its first row without having found its last. */
+static struct plan *input_in_lock_order(struct planner *planner, const struct plan *plan, struct plan *gathered)
+{
+    struct builder *builder = planner->builder;
+    struct plan *local = plan->inputs[0];
+    if (!order_depends_on_timing(gathered)) return gathered;
+    bool finds_few = local->rows * ROWS_READ_FOR_A_FEW < local->cost ||
+                     planner->settings->distribute == DISTRIBUTE_ALWAYS;
+    const struct plan_target *target = plan->targets;
+    if (plan->kind == PLAN_LOCK || target->relation->kind != OBJECT_TABLE || !finds_few) return local;
+    struct sort_key key = {expr_column(builder, target->columns.ids[target->columns.count - 1])};
+    struct plan sort = {.kind = PLAN_SORT,
+                        .keys = {arena_copy(builder->arena, &key, sizeof key), 1},
+                        .rows = gathered->rows,
+                        .cost = gathered->cost + gathered->rows * COST_KEPT_ROW * 2};
+    return plan_make(builder, &sort, gathered, NULL);
+}
+
 /* ---- the pass ---- */
 
 /* A projection that renames a column keeps the partitioning under both names. */
@@ -451,6 +483,8 @@ static struct subtree distribute(struct planner *planner, struct plan *plan, boo
         return result;
     struct plan *local = plan_copy(builder, plan);
     for (size_t i = 0; i < plan->input_count - looks_up; i++) local->inputs[i] = collect(planner, inputs[i]);
+    if (plan->kind == PLAN_LOCK || plan->kind == PLAN_UPDATE || plan->kind == PLAN_DELETE)
+        local->inputs[0] = input_in_lock_order(planner, plan, local->inputs[0]);
     return (struct subtree){local};
 }
 
