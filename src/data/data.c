@@ -70,6 +70,7 @@ void data_free(struct data *d)
     backends_free(d->backends);
     shares_deinit(d);
     map_deinit(&d->guarded);
+    map_deinit(&d->followed.scopes);
     map_deinit(&d->watched);
     map_deinit(&d->recovering);
     map_deinit(&d->many_retired);

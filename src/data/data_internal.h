@@ -51,6 +51,10 @@ struct data {
         uint64_t shorten_ns;             /* when holds may be halved again */
         uint64_t count;                  /* of holds that it has shortened */
     } giving_way;
+    struct {
+        uint64_t epoch;    /* of the catalog in which … */
+        struct map scopes; /* … streams follow these (changes/journal.h) */
+    } followed;
     bool stopping;
     struct data_stats stats;
 };
@@ -117,6 +121,21 @@ struct range_lock {
     struct buf suffix;
 };
 
+/* See changes/journal.h. */
+struct journal_scope {
+    uint32_t table;
+    bool is_kept;
+};
+struct journal {
+    struct buf scopes;         /* struct journal_scope */
+    struct write_set *entries; /* NULL: none */
+    struct buf text;           /* scratch */
+    uint64_t count;            /* including those that were rolled back */
+    bool is_needless;          /* its only entry is plain */
+    bool has_readers;          /* journal_seal sets these two */
+    uint64_t unfollowed_at;
+};
+
 struct txn {
     struct data *data;
     struct txn_options options;
@@ -144,6 +163,7 @@ struct txn {
     bool outwaits_leases; /* txn_outwait_leases */
 
     struct write_set *writes; /* NULL: empty */
+    struct journal journal;
     uint64_t sequence;
     uint64_t mark;     /* `sequence` at txn_mark */
     uint64_t last_put; /* the number of its last write that is no deletion */
@@ -289,6 +309,7 @@ struct bytes txn_key(struct txn *t, const struct table_ref *table, struct bytes 
 #define TXN_KEY_PREFIX 6u
 enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct bytes key,
                            const struct key_checks *checks, struct error *err);
+enum status txn_begin_writing(struct txn *t, struct error *err); /* its commit will be logged */
 enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
                           struct error *err);
 void txn_count_put(const struct data_session *s, size_t bytes); /* as data, or as a note */

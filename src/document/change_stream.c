@@ -1,7 +1,7 @@
 /* change_stream.c - the changes of collections as MongoDB's change events.
  * SPDX-License-Identifier: Apache-2.0
  *
- * A resume token is a commit timestamp, the number of its versions that have been read, and enum ending, in hexadecimal. All streams
+ * A resume token is a commit timestamp, the number of its versions and journal entries that have been read, and enum ending, in hexadecimal. All streams
  * read all versions of the table, so a token means the same to each. A document's key names only the id of its index, so descriptors
  * are read as of the version's time. */
 #include "document/change_stream.h"
@@ -46,6 +46,7 @@ struct change_stream {
     struct version_reader *reader;
     const struct data_version *waiting; /* its latest, while the replacements of that commit are being read */
     struct replacements replacements;
+    bool follows_remark; /* the entry at hand, which therefore is a replacement */
     struct place place, start;
     struct map owners; /* struct owner, by the id of an index */
 };
@@ -299,8 +300,9 @@ static struct bson document_event(struct doc_context *context, struct change_str
     const struct owner *owner = owner_of(context, stream, get_be64(v->key.p + 1), v->ts);
     const char *dot = strchr(owner->name, '.');
     if (dot == NULL) return BSON_NONE;
-    bool updates = v->existed && v->exists && !replacements_have(&stream->replacements, v->key) &&
-                   differs_by_fields(before, after);
+    bool replaces = v->origin == ORIGIN_NET_EFFECT ? replacements_have(&stream->replacements, v->key)
+                                                   : stream->follows_remark;
+    bool updates = v->existed && v->exists && !replaces && differs_by_fields(before, after);
     const char *type = !v->existed ? "insert" : !v->exists ? "delete" : updates ? "update" : "replace";
     struct doc_builder event = begin_event(context, stream, type);
     put_uuid(&event, "collectionUUID", stream, get_be64(v->key.p + 1));
@@ -463,8 +465,11 @@ static struct bson event_of(struct doc_context *context, struct change_stream *s
     stream->place.read++;
     if (v->ts == stream->start.ts && stream->place.read <= stream->start.read) return BSON_NONE;
     stream->start.ts = 0;
+    /* Documents come from the journal if there is one, and all else from the net effect. */
+    if (v->origin == ORIGIN_CHANGE || v->origin == ORIGIN_WRITE)
+        return document_event(context, stream, v, before, after);
     switch (v->key.n != 0 ? v->key.p[0] : 0) {
-    case INDEX: return document_event(context, stream, v, before, after);
+    case INDEX: return v->origin == ORIGIN_NET_EFFECT ? document_event(context, stream, v, before, after) : BSON_NONE;
     case DESCRIPTOR: return collection_event(context, stream, v->ts, before, after);
     case DROPPED_DATABASE: return database_event(context, stream, v->key);
     default: return BSON_NONE;
@@ -488,7 +493,7 @@ static enum status next_version(struct doc_context *context, struct change_strea
     enum status st = stream->waiting == NULL ? versions_next(stream->reader, &stream->waiting, err) : ST_OK;
     const struct data_version *v = stream->waiting;
     if (v == NULL) *out_pause_ns = versions_pause_ns(stream->reader);
-    else if (v->existed && v->exists && is_index_entry(v->key) &&
+    else if (v->origin == ORIGIN_NET_EFFECT && v->existed && v->exists && is_index_entry(v->key) &&
              *owner_of(context, stream, get_be64(v->key.p + 1), v->ts)->name != 0)
         st = replacements_read(&stream->replacements, stream->session, stream->table, v->ts, out_pause_ns, err);
     *out = st == ST_OK && *out_pause_ns == 0 ? v : NULL;
@@ -517,6 +522,7 @@ struct bson change_stream_next(struct doc_context *context, struct change_stream
         enum status st = next_version(context, stream, &v, out_pause_ns, &err);
         if (v != NULL) {
             event = event_of(context, stream, v);
+            stream->follows_remark = v->origin == ORIGIN_REMARK;
             continue;
         }
         if (st == ST_TOO_OLD) doc_fail(context, DOC_HISTORY_LOST, "the changes since that time are no longer kept");
@@ -594,6 +600,7 @@ struct change_stream *change_stream_open(struct doc_context *context, uint32_t t
                                      .start = start};
     stream->reader = versions_open(stream->session, &table, 1, (struct data_range){0},
                                    start.read == ALL_READ ? start.ts : start.ts - 1);
+    versions_for_stream(stream->reader);
     return stream;
 }
 

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "data/bulk/bulk.h"
 #include "data/changes/changes.h"
+#include "data/changes/journal.h"
 #include "document/collection_internal.h"
 
 enum { ENTRIES_PER_DOCUMENT_MAX = 100000, INDEX_KEY_BYTES_MAX = 16 << 10, LOCK_BATCH = 256, BULK_DOCUMENTS_MIN = 5000 };
@@ -217,6 +218,15 @@ static void perform(struct collection *collection, struct key_writes writes, boo
     }
 }
 
+static void tell_streams(struct collection *collection, struct bytes key, struct bson before, struct bson after)
+{
+    struct doc_context *context = collection->context;
+    struct journal_entry entry = {collection->table, key, before.data, after.data, .is_plain = true};
+    struct error err;
+    if (doc_ok(context) && journal_is_kept(context->session, collection->table))
+        doc_check_status(context, journal_add(context->session, collection->table, &entry, &err), &err);
+}
+
 void collection_write(struct collection *collection, struct bson before, struct bson after, bool deferred)
 {
     struct doc_context *context = collection->context;
@@ -228,9 +238,10 @@ void collection_write(struct collection *collection, struct bson before, struct 
     struct key_writes writes = {0};
     if (id_key.n > INDEX_KEY_BYTES_MAX)
         doc_fail(context, DOC_TOO_LARGE, "_id is larger than %d bytes", INDEX_KEY_BYTES_MAX);
+    struct bytes key = stored_key(context, collection->indexes, INDEX_ENTRIES, id_key);
     add_write(context, &writes,
-              (struct key_write){stored_key(context, collection->indexes, INDEX_ENTRIES, id_key), after.data,
-                                 before.type == BSON_MISSING ? collection->indexes : NULL, doc_of(context, "_id", id)});
+              (struct key_write){key, after.data, before.type == BSON_MISSING ? collection->indexes : NULL,
+                                 doc_of(context, "_id", id)});
     for (size_t i = 1; i < collection->index_count; i++) {
         if (index_is_outdated(&collection->indexes[i]))
             doc_fail(context, DOC_OPERATION_FAILED, "the index %s was built with another version of ICU; run reIndex",
@@ -240,6 +251,7 @@ void collection_write(struct collection *collection, struct bson before, struct 
     collection_confirm_failure(collection);
     /* An eviction could delete a duplicate before the commit finds it. */
     perform(collection, writes, deferred && !collection->is_capped);
+    tell_streams(collection, key, before, after);
     if (doc_ok(context) && collection->is_capped) capped_note_write(collection, before, after, id_key);
     if (doc_ok(context) && after.type != BSON_MISSING) rekey_note_write(collection, after);
 }

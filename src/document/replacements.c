@@ -2,9 +2,13 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/replacements.h"
 
+#include "base/cluster_version.h"
 #include "base/hash.h"
+#include "data/changes/journal.h"
+#include "data/data_node.h"
 #include "document/change_stream.h"
 #include "document/collection_internal.h"
+#include "router/gate/gate.h"
 
 /* Among the records of sessions, none of which goes on with a zero byte. */
 #define MARKS     BYTES_LIT("r\0")
@@ -17,9 +21,14 @@ void replacement_mark(struct collection *collection, struct bson document)
     struct doc_context *context = collection->context;
     struct error err;
     uint8_t hash[8];
-    if (!doc_ok(context) || !change_streams_are_on(context)) return;
+    if (!doc_ok(context)) return;
     struct bytes id_key = index_key(context, collection->indexes, bson_get(document, "_id"));
-    put_be64(hash, hash64(stored_key(context, collection->indexes, INDEX_ENTRIES, id_key), 0));
+    struct bytes key = stored_key(context, collection->indexes, INDEX_ENTRIES, id_key);
+    doc_check_status(context, journal_remark(context->session, collection->table, key, &err), &err);
+    if (gate_has_feature(data_gate(data_of(context->session)), FEATURE_ORDERED_EVENTS) ||
+        !change_streams_are_on(context))
+        return;
+    put_be64(hash, hash64(key, 0));
     struct bytes mark = stored_key_join(context, MARKS, bytes_of(hash, sizeof hash));
     doc_check_status(context, data_put(context->session, collection->table, mark, BYTES_LIT(""), &err), &err);
 }

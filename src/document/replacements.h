@@ -1,7 +1,8 @@
 /* replacements.h - tells a change stream which documents were replaced as a whole, as their versions do not show that.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   a replacement writes a mark in its transaction. A stream follows the marks with a reader of their own, because a mark
+ * Purpose:   a replacement puts a remark into its transaction's journal. Until the cluster has FEATURE_ORDERED_EVENTS it writes a
+ *            mark instead. A stream follows the marks with a reader of their own, because a mark
  *            may come after its document among the versions of a commit. Marks expire with the records of sessions (record.h).
  * Ownership: a zeroed struct replacements is ready. Its reader borrows the session. */
 #ifndef CAIRN_DOCUMENT_REPLACEMENTS_H
@@ -10,7 +11,7 @@
 #include "data/changes/versions.h"
 #include "document/collection.h"
 
-/* After collection_write has replaced the document. Does nothing before the cluster's first stream. */
+/* After collection_write has replaced the document. */
 void replacement_mark(struct collection *collection, struct bson document);
 
 struct replacements {

@@ -295,10 +295,9 @@ static bool answer_record(struct page *page, const struct relation *table, struc
     return true;
 }
 
-static bool add_record(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
-                       struct sql_error *err)
+static bool add_record(struct page *page, hlc_t ts, const struct relation *table, struct bytes before,
+                       struct bytes after)
 {
-    struct page *page = ctx;
     page->full = page->left == 0 || page->request->body.n >= RECORDS_BYTES;
     if (page->full) return false;
     page->place = (struct place){ts, ts == page->place.ts ? page->place.read + 1 : 1};
@@ -310,13 +309,21 @@ static bool add_record(void *ctx, hlc_t ts, const struct relation *table, struct
     return ok;
 }
 
+/* SQL can give an item another key, which takes two records. */
+static bool add_change(void *ctx, hlc_t ts, const struct changed_row *row, struct sql_error *err)
+{
+    const struct bytes none = {0};
+    if (row->flags & ROW_HAS_MADE_WAY) return add_record(ctx, ts, row->table, none, row->after);
+    if (!(row->flags & ROW_GETS_OTHER_KEY)) return add_record(ctx, ts, row->table, row->before, row->after);
+    return add_record(ctx, ts, row->table, row->before, none) && add_record(ctx, ts, row->table, none, row->after);
+}
+
 /* A stream has no record for that, so the reader gets what came before, and then an error. */
-static bool note_truncated(void *ctx, hlc_t ts, const struct relation *const *tables, size_t count,
-                           struct sql_error *err)
+static bool note_truncated(void *ctx, hlc_t ts, struct truncation truncation, struct sql_error *err)
 {
     struct page *page = ctx;
-    for (size_t i = 0; i < count; i++) {
-        if (!wants(page, tables[i])) continue;
+    for (size_t i = 0; i < truncation.count; i++) {
+        if (!wants(page, truncation.tables[i])) continue;
         page->full = page->place.ts != 0 && page->place.ts != page->start.ts;
         return sql_fail(err, DYNAMO_TRIMMED, "The table was truncated through SQL");
     }
@@ -330,7 +337,7 @@ static void note_schema(void *ctx) {}
 static bool fill_page(struct page *page)
 {
     struct dynamo_request *request = page->request;
-    struct row_change_sink sink = {page, wants, add_record, note_truncated, note_commit, note_schema};
+    struct row_change_sink sink = {page, wants, add_change, note_truncated, note_commit, note_schema};
     struct row_changes *changes = NULL;
     uint64_t pause_ns = 0;
     hlc_t after = read_after(page->start);

@@ -2,56 +2,16 @@
 """Logical replication out of three nodes: to a real PostgreSQL, to pg_recvlogical, and message by message."""
 # SPDX-License-Identifier: Apache-2.0
 import json
-import select
-import struct
 import subprocess
 import sys
 import time
 from pathlib import Path
 
-import psycopg2
-import psycopg2.extras
-
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Cluster, wait_until  # noqa: E402
+from pgoutput import follow, messages, replication  # noqa: E402
 from postgres import BIN, Postgres  # noqa: E402
 from statements import connect, fails, run  # noqa: E402
-
-
-def replication(port, database="cairn"):
-    return psycopg2.connect(host="127.0.0.1", port=port, user="cairn", dbname=database,
-                            connection_factory=psycopg2.extras.LogicalReplicationConnection).cursor()
-
-
-def follow(port, slot, publication, database="cairn"):
-    cursor = replication(port, database)
-    cursor.start_replication(slot, options={"proto_version": "1", "publication_names": publication})
-    return cursor
-
-
-def messages(cursor, commits):
-    """The next transactions, without what differs between servers: positions, times and oids."""
-    names, found, deadline = {}, [], time.monotonic() + 120
-    while commits:
-        assert time.monotonic() < deadline, found
-        message = cursor.read_message()
-        if message is None:
-            select.select([cursor], [], [], 1)
-            continue
-        kind, body = message.payload[:1], message.payload[1:]
-        if kind == b"R":
-            names[body[:4]] = body[4:]
-        elif kind in b"IUD":
-            found.append((kind, names[body[:4]], body[4:]))
-        elif kind == b"T":
-            count, = struct.unpack_from("!I", body)
-            found.append((kind, sorted(names[body[5 + 4 * i:9 + 4 * i]] for i in range(count))))
-        elif kind == b"C":
-            found.append(kind)
-            cursor.send_feedback(flush_lsn=message.data_start, force=True)
-            commits -= 1
-    return found
-
 
 SETUP = """
 CREATE TABLE a (id int PRIMARY KEY, t varchar(9), n numeric(6, 2), twice int GENERATED ALWAYS AS (id * 2) STORED);
@@ -120,8 +80,7 @@ def check_messages(cluster, postgres):
         assert mine == wanted, (mine, wanted)
     assert len(ours) == len(theirs)
     sql = connect(cluster.port)
-    for statement in ["CREATE PUBLICATION q FOR TABLE a WHERE (id > 1)", "CREATE PUBLICATION q FOR TABLE a (id)",
-                      "SELECT pg_create_logical_replication_slot('x', 'test_decoding')",
+    for statement in ["SELECT pg_create_logical_replication_slot('x', 'test_decoding')",
                       "ALTER TABLE s.inside ALTER id TYPE int; DELETE FROM s.inside"]:
         assert fails(sql, statement) == "0A000", statement
     dump = subprocess.run([BIN / "pg_dump", "-s", "-h", "127.0.0.1", "-p", str(cluster.port), "-U", "cairn"],
@@ -237,25 +196,32 @@ FIRST_TWO = "UPDATE seats SET {0} = NULL WHERE id < 3; UPDATE seats SET {0} = {1
 MOVES = [  # and the messages that they give
     ("UPDATE seats SET place = place + 1000, name = name || 'x' WHERE id < 4", "UUU"),
     ("UPDATE seats SET rank = 0 WHERE id = 5", "U"),
-    (FIRST_TWO.format("place", "1003 - id") + "; UPDATE seats SET place = 0 WHERE id = 3", "DDUII"),
-    (FIRST_TWO.format("name", "'N' || 3 - id || 'X'"), "DDII"),
-    (FIRST_TWO.format("rank", "3 - id"), "DDII"),
-    (FIRST_TWO.format("span", "int4range(3 - id, 4 - id)"), "DDII"),
-    ("UPDATE seats SET chosen = false WHERE id = 9; UPDATE seats SET chosen = true WHERE id = 1", "DUI"),
+    (FIRST_TWO.format("place", "1003 - id") + "; UPDATE seats SET place = 0 WHERE id = 3", "UUUUU"),
+    (FIRST_TWO.format("name", "'N' || 3 - id || 'X'"), "UUUU"),
+    ("UPDATE seats SET name = 'n' || id || 'x' WHERE id < 3", "DUI"),
+    ("UPDATE seats SET rank = 3 - id WHERE id < 3", "DUI"),
+    ("UPDATE seats SET span = int4range(3 - id, 4 - id) WHERE id < 3", "DUI"),
+    ("UPDATE seats SET id = 3 - id WHERE id < 3", "DUI"),
+    ("UPDATE seats SET chosen = NOT chosen WHERE id IN (1, 9)", "DUI"),
+    ("UPDATE seats SET chosen = false WHERE id = 1; UPDATE seats SET chosen = true WHERE id = 2", "UU"),
     ("UPDATE seats SET place = -1 WHERE id = 7; INSERT INTO seats (id, place) VALUES (0, 7)", "UI"),
-    ("UPDATE seats SET place = NULL WHERE id > 10; UPDATE seats SET place = 311 - id WHERE id > 10",
-     "D" * 290 + "I" * 290)]
+    ("UPDATE seats SET place = 311 - id WHERE id > 10", "DU" * 145 + "I" * 145),
+    ("UPDATE seats SET id = id + 1 WHERE id > 10", "DU" + "DI" * 288 + "I")]
 
 
 def check_unique_values_move(cluster, postgres):
-    """A subscriber gets a transaction's net effect, which lacks the steps by which rows have swapped values."""
+    """A subscriber checks each change, while Cairn lets the rows of one statement swap their values."""
     for port in cluster.port, postgres.port:
         run(connect(port), "CREATE DATABASE hall")
         run(connect(port, "hall"), SEATS)
     source, target = connect(cluster.port, "hall"), connect(postgres.port, "hall")
     run(source, "CREATE PUBLICATION p FOR ALL TABLES")
+    for each in source, target:
+        run(each, "INSERT INTO seats (id, place) VALUES (-1, -1), (-2, -2)")
+    run(source, "BEGIN" + 3 * "; UPDATE seats SET place = -3 - place")  # before there is a slot
     run(target, f"CREATE SUBSCRIPTION hall CONNECTION 'host=127.0.0.1 port={cluster.port} user=cairn dbname=hall' "
                 "PUBLICATION p WITH (copy_data = false)")
+    run(source, "COMMIT; DELETE FROM seats")
     run(source, "INSERT INTO seats SELECT g, g, 'n' || g, g = 9, g, int4range(g, g + 1), repeat('x', 4000) "
                 "FROM generate_series(1, 300) g")  # more than is held in memory
     run(source, "SELECT pg_create_logical_replication_slot('moves', 'pgoutput')")
@@ -279,7 +245,8 @@ def check_a_reader_that_never_reads(cluster):
         return json.dumps(json.loads(cluster.nodes[0].http("GET", "/api/alerts")[1]))
 
     def write(mib):
-        run(sql, f"INSERT INTO whole SELECT g, ARRAY[repeat('x', 1 << 15)] FROM generate_series(1, {32 * mib}) g")
+        """Half of it is versions, and half the journal."""
+        run(sql, f"INSERT INTO whole SELECT g, ARRAY[repeat('x', 1 << 15)] FROM generate_series(1, {16 * mib}) g")
 
     run(sql, "INSERT INTO whole VALUES (0)")  # a load into an empty table writes no versions
     write(10)

@@ -51,11 +51,11 @@ def check_records(client, readers):
                            ("orders", item(1, n=2))]:
         client.put_item(TableName=table, Item=written)
     client.delete_item(TableName="orders", Key=item(1))
-    client.transact_write_items(TransactItems=[{"Put": {"TableName": "orders", "Item": item(k)}} for k in "abc"])
+    client.transact_write_items(TransactItems=[{"Put": {"TableName": "orders", "Item": item(k)}} for k in "cab"])
     records, _ = read(readers, iterator(readers[0], arn, "TRIM_HORIZON"), 6, limit=2)
     same(images(records[:3]), [("INSERT", None, item(1, n=1)), ("MODIFY", item(1, n=1), item(1, n=2)),
                                ("REMOVE", item(1, n=2), None)])
-    same(sorted(each["dynamodb"]["Keys"]["id"]["S"] for each in records[3:]), list("abc"))
+    same([each["dynamodb"]["Keys"]["id"]["S"] for each in records[3:]], list("cab"))
     numbers = [each["dynamodb"]["SequenceNumber"] for each in records]
     same(sorted(set(numbers), key=int), numbers)
     for i, number in enumerate(numbers[:-1]):
@@ -93,6 +93,11 @@ def check_a_death(cluster, client, readers, arn):
     sql = psycopg2.connect(host="127.0.0.1", port=cluster.nodes[0].port, user="cairn", dbname="cairn")
     sql.autocommit = True
     cursor = sql.cursor()
+    cursor.execute("CREATE TEMP TABLE kept AS SELECT item FROM dynamodb.orders WHERE pk = 'a'")
+    remove = "DELETE FROM dynamodb.orders WHERE pk = 'a'"
+    cursor.execute(f"{remove}; INSERT INTO dynamodb.orders (item) TABLE kept; {remove}")
+    records, place = read(readers[:2], place, 3, limit=1)
+    same([each["eventName"] for each in records], ["REMOVE", "INSERT", "REMOVE"])
     cursor.execute("TRUNCATE dynamodb.orders")
     fails("TrimmedDataAccessException", read, readers=readers[:1], place=place, count=1)
     client.delete_table(TableName="orders")

@@ -237,13 +237,17 @@ static enum status tell_partitions(struct data_session *s, uint32_t table_id, hl
     return st;
 }
 
-static void ignore_answer(void *ctx, const struct txn_answer *answer) {}
+static void note_time(void *ctx, const struct txn_answer *answer)
+{
+    *(hlc_t *)ctx = MAX(*(hlc_t *)ctx, answer->number);
+}
 
-static enum status raise_partitions(struct data_session *s, uint32_t table_id, hlc_t time, struct error *err)
+/* Makes the partitions pass *time, and raises that to theirs. They answer once the commits that other tables decide have ended. */
+static enum status exchange_times(struct data_session *s, uint32_t table_id, hlc_t *time, struct error *err)
 {
     struct table_ref table;
     enum status st = table_ref_of(s->data, table_id, &table, err);
-    return st == ST_OK ? call_each_partition_above(s, &table, TXN_OP_TIME, time, ignore_answer, NULL, err) : st;
+    return st == ST_OK ? call_each_partition_above(s, &table, TXN_OP_TIME, *time, note_time, time, err) : st;
 }
 
 /* A new retention keeps what it finds: what another hold has kept, or else the history that all internal tables have. */
@@ -263,11 +267,17 @@ static enum status start(struct data_session *s, struct catalog_hold *hold, stru
     list_tables(s->data, hold, &tables);
     size_t count = BUF_COUNT(tables, uint32_t);
     active.position = 0;
-    for (size_t i = 0; st == ST_OK && i < 2 * count; i++) {
-        uint32_t table = BUF_ITEMS(tables, uint32_t)[i < count ? i : i - count];
-        st = i < count ? tell_partitions(s, table, &active.position, err)
-                       : raise_partitions(s, table, active.position, err);
-        if (st == ST_NOT_FOUND && table != hold->table) st = ST_OK; /* it has been dropped meanwhile */
+    /* A commit without a journal may be prepared here, and be decided in a table that is not told. The position must be above it. */
+    enum { TELL, AWAIT_COMMITS, RAISE };
+    for (int pass = TELL; pass <= RAISE; pass++) {
+        if (pass == AWAIT_COMMITS && (hold->need != HOLD_NEEDS_VERSIONS || !hold_names_table(hold))) continue;
+        for (size_t i = 0; st == ST_OK && i < count; i++) {
+            uint32_t table = BUF_ITEMS(tables, uint32_t)[i];
+            hlc_t time = active.position;
+            st = (pass == TELL ? tell_partitions : exchange_times)(s, table, &time, err);
+            if (pass != RAISE) active.position = time;
+            if (st == ST_NOT_FOUND && table != hold->table) st = ST_OK; /* it has been dropped meanwhile */
+        }
     }
     buf_deinit(&tables);
     if (count == 0 && hold_names_table(hold)) st = table_unknown(s->data, hold->table, err);

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "base/mutation.h"
-#include "data/data_internal.h"
+#include "data/changes/journal_internal.h"
 #include "model/kv/kv.h"
 #include "model/kv/kv_build.h"
 #include "model/txn/txn_versions.h"
@@ -39,13 +39,15 @@ struct version_reader {
     struct buf lo, hi;
     hlc_t after, hurry;
     struct version_mark place; /* of the row at hand; before the first, where the reader begins */
-    bool only_measures, for_archive;
+    bool only_measures, for_archive, for_stream;
     uint64_t measured;
     bool asked_all; /* since the caller last paused */
     uint64_t pause_ns;
     struct reader versions; /* the rest of the row at hand */
     struct data_version version;
     struct buf long_before, long_after;
+    struct buf entries; /* of the chunks at hand */
+    bool chunk_continues;
 };
 
 static size_t source_count(const struct version_reader *r) { return BUF_COUNT(r->sources, struct source); }
@@ -90,6 +92,7 @@ void versions_close(struct version_reader *r)
     buf_deinit(&r->hi);
     buf_deinit(&r->long_before);
     buf_deinit(&r->long_after);
+    buf_deinit(&r->entries);
     mem_free(r);
 }
 
@@ -107,6 +110,8 @@ hlc_t versions_resolved(const struct version_reader *r)
 }
 
 void versions_hurry(struct version_reader *r, hlc_t time) { r->hurry = MAX(r->hurry, time); }
+
+void versions_for_stream(struct version_reader *r) { r->for_stream = true; }
 
 bool versions_for_archive(struct version_reader *r, struct bytes place)
 {
@@ -162,6 +167,7 @@ static void build_call(const struct version_reader *r, const struct source *sour
     size_t page_bytes = MIN(MAX(BUFFERED_BYTES / source_count(r), PAGE_BYTES_MIN), PAGE_BYTES_MAX);
     struct txn_address to = table_address(&source->table, &source->lo);
     struct txn_header header = {.owner = 1, .above = r->hurry, .flags = r->only_measures ? TXN_FLAG_KEYS_ONLY : 0};
+    if (r->for_stream) header.flags |= VERSIONS_FLAG_JOURNALS;
     call_init(call, &to, TXN_OP_VERSIONS, header);
     point_put(&source->hi, &call->request.body);
     buf_put(&call->request.body, source->closed.bytes, sizeof source->closed.bytes);
@@ -277,6 +283,20 @@ static enum status next_row(struct version_reader *r, struct error *err)
     return source->rows.failed ? error_set(err, ST_CORRUPT, "a partition's versions can't be read") : ST_OK;
 }
 
+/* As next_row, but it joins the chunks that an entry of a journal spans. */
+static enum status next_whole_row(struct version_reader *r, struct error *err)
+{
+    do {
+        enum status st = next_row(r, err);
+        if (st != ST_OK || reader_left(&r->versions) == 0 || !version_mark_is_chunk(&r->place)) return st;
+        if (!r->chunk_continues) buf_clear_keep(&r->entries, PAGE_BYTES_MAX);
+        r->chunk_continues = reader_u8(&r->versions) == CHUNK_CONTINUES;
+        buf_put_bytes(&r->entries, reader_bytes(&r->versions, reader_left(&r->versions)));
+    } while (r->chunk_continues);
+    r->versions = reader_of(buf_view(&r->entries));
+    return ST_OK;
+}
+
 /* A long string is not in the log. The hold keeps it in the history. */
 static enum status read_state(struct version_reader *r, struct bytes state, hlc_t at, struct buf *space,
                               struct bytes *out, struct error *err)
@@ -299,12 +319,19 @@ static enum status next_version_or_note(struct version_reader *r, const struct d
     struct data_version *v = &r->version;
     struct logged_version logged;
     enum status st = data_yield(r->session, err);
-    if (st == ST_OK && reader_left(&r->versions) == 0) st = next_row(r, err);
+    if (st == ST_OK && reader_left(&r->versions) == 0) st = next_whole_row(r, err);
     *out = NULL;
     if (st != ST_OK || reader_left(&r->versions) == 0) return st;
     struct reader rest = r->versions;
+    if (version_mark_is_chunk(&r->place)) {
+        if (!journal_entry_get(&rest, v)) return error_set(err, ST_CORRUPT, "a transaction's journal can't be read");
+        r->versions = rest;
+        *out = v;
+        return ST_OK;
+    }
     if (!logged_version_get(&rest, &logged)) return error_set(err, ST_CORRUPT, "a partition's versions can't be read");
     v->key = logged.key;
+    v->origin = version_mark_is_journaled(&r->place) ? ORIGIN_JOURNALED : ORIGIN_NET_EFFECT;
     v->existed = logged.before.n != 0;
     v->exists = logged.after.n != 0;
     st = read_state(r, logged.before, v->ts - 1, &r->long_before, &v->before, err);
@@ -319,7 +346,8 @@ enum status versions_next(struct version_reader *r, const struct data_version **
 {
     enum status st;
     do st = next_version_or_note(r, out, err);
-    while (*out != NULL && !(*out)->existed && !(*out)->exists && !r->for_archive);
+    while (*out != NULL && (*out)->origin == ORIGIN_NET_EFFECT && !(*out)->existed && !(*out)->exists &&
+           !r->for_archive);
     return st;
 }
 

@@ -4,6 +4,7 @@
  * Purpose:    reads the version logs of all partitions, and merges them. A hold (holds.h) must keep the logs.
  * Order:      by commit timestamp. Versions with one timestamp are one transaction, or several that are independent. Among them
  *             deletions come first and insertions last, in an order that is the same for every reader of the same tables and keys.
+ *             A reader for a stream then gets the entries of their journals (journal.h), one transaction after the other.
  * Ownership:  a reader has a session of its own, and borrows the caller's for permissions, cancels and deadlines.
  * Threading:  a fiber.
  * Errors:     as in data.h. ST_TOO_OLD: some versions are gone. After any other error the call may be repeated. */
@@ -12,12 +13,24 @@
 
 #include "data/data.h"
 
+/* These numbers are stored. */
+enum version_origin {
+    ORIGIN_NET_EFFECT, /* of a transaction that has no journal */
+    ORIGIN_JOURNALED,  /* the net effect of one that has. The others are entries of a journal: */
+    ORIGIN_CHANGE,     /* journal_add */
+    ORIGIN_WRITE,      /* one write of any key, by a transaction that began before its stream */
+    ORIGIN_REMARK,     /* journal_remark */
+    ORIGIN_MESSAGE,    /* journal_add_message */
+};
+
 struct data_version {
     hlc_t ts;
     uint32_t table;
     struct bytes key;
     bool existed, exists;
     struct bytes before, after; /* as data_get gives them: empty for a key that holds no string */
+    enum version_origin origin;
+    struct bytes detail; /* of an entry */
 };
 
 /* After a successful txn_commit: the timestamp of that transaction's versions, which data_token may have passed already; 0 if
@@ -39,6 +52,9 @@ hlc_t versions_resolved(const struct version_reader *r);
 void versions_hurry(struct version_reader *r, hlc_t time);
 /* How long to pause when there was no version: briefly at first, and longer while there is none. Does not block. */
 uint64_t versions_pause_ns(const struct version_reader *r);
+
+/* Call it before the first version, to get the journals too. Does not block. */
+void versions_for_stream(struct version_reader *r);
 
 /* Call it before the first version. The reader then gives no values, and gives the notes (model/view/version_notes.h) too, as
  * versions of keys that neither existed nor exist. With a `place`, it begins after that. False: the place is malformed. */

@@ -26,6 +26,7 @@
 #include "base/cluster_version.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/changes/journal_internal.h"
 #include "data/data_internal.h"
 #include "data/shares.h"
 #include "model/txn/txn_sorted.h"
@@ -80,6 +81,7 @@ struct commit {
     bool only_confirms; /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
     bool lost_lock;     /* that has ended the attempt; it may be one that can be taken again */
     unsigned waits, retakes;
+    uint64_t holds_epoch; /* a partition has been told of the holds of this catalog */
     uint64_t began_ns;
     uint64_t void_after_ns; /* the last COMMIT that was sent cannot take effect after this */
     /* The key whose lock ended the attempt, if one did. */
@@ -157,7 +159,7 @@ static void close_all_pieces(struct commit *c)
 static bool continues_key(const struct participant *p, const struct txn_item *item)
 {
     struct txn_item last;
-    if (p->items == 0 || txn_item_is_range(item->kind)) return false;
+    if (p->items == 0 || txn_item_is_range(item->kind) || item->kind == ITEM_JOURNAL) return false;
     struct reader in = reader_of(bytes_of(p->piece.p + p->last_item_at, p->piece.n - p->last_item_at));
     return txn_item_get(&in, &last) && bytes_equal(last.key, item->key);
 }
@@ -267,6 +269,7 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     case VERDICT_MOVED: return cut_again(c, i, items, answer->rest, err);
     case VERDICT_LOCKED: return note_locked_key(c, i, items, answer->number, err);
     case VERDICT_ABORTED: c->above = MAX(c->above, answer->number); return ST_BUSY;
+    case VERDICT_HOLDS_CHANGED: c->holds_epoch = answer->number; return ST_BUSY;
     case VERDICT_LOCK_LOST:
         c->lost_lock = c->txn->retake.since != 0 && !c->only_confirms && c->retakes < RETAKES_MAX;
         return c->lost_lock ? ST_BUSY : call_error(call, err);
@@ -300,6 +303,7 @@ static struct txn_header header_for(const struct commit *c, const struct partici
     if (frees_space(c->txn)) header.flags |= TXN_FLAG_FREES_SPACE;
     if (c->txn->holds_locks) header.flags |= TXN_FLAG_CONFIRMS;
     if (commit_confirms_locks(c->txn->data)) header.flags |= TXN_FLAG_OWN_ROW;
+    journal_fill_header(c->txn, &header);
     return header;
 }
 
@@ -462,6 +466,15 @@ static enum status add_keys(struct commit *c, struct error *err)
     }
     write_set_iterator_free(it);
     return st;
+}
+
+static enum status add_journal_item(void *ctx, uint32_t table_id, struct txn_item item, struct error *err)
+{
+    struct commit *c = ctx;
+    struct table_ref table;
+    enum status st = txn_table(c->txn, table_id, &table, err);
+    if (st == ST_OK) add_item(c, table, item);
+    return st == ST_OK ? prepare_if_due(c, err) : st;
 }
 
 static enum status add_ranges(struct commit *c, enum txn_item_kind kind, struct error *err)
@@ -658,8 +671,10 @@ static enum status outwait_leases(struct commit *c, struct error *err)
 static enum status make_attempt(struct commit *c, struct error *err)
 {
     c->large = c->large || c->txn->guards_ranges;
-    enum status st = add_keys(c, err);
+    enum status st = journal_seal(c->session, c->holds_epoch, err);
+    if (st == ST_OK) st = add_keys(c, err);
     if (c->large) close_all_pieces(c); /* what follows is not in the order of keys */
+    if (st == ST_OK) st = journal_each_item(c->session, add_journal_item, c, err);
     if (st == ST_OK) st = add_ranges(c, ITEM_RANGE, err);
     if (st == ST_OK) st = add_other_locks(c, err);
     /* Last, as these hold up every guarded request of their partitions until they are resolved. */

@@ -223,17 +223,25 @@ void txn_count_put(const struct data_session *s, size_t bytes)
     s->txn->adds_data |= !s->frees_space;
 }
 
+enum status txn_begin_writing(struct txn *t, struct error *err)
+{
+    if (t->options.as_of != 0) return error_set(err, ST_INVALID, "a transaction at a past time cannot write");
+    writes_of(t);
+    t->wrote = true;
+    return ST_OK;
+}
+
 enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
                           struct error *err)
 {
-    if (t->options.as_of != 0) return error_set(err, ST_INVALID, "a transaction at a past time cannot write");
     if (key.n > DATA_KEY_MAX) return error_set(err, ST_TOO_LARGE, "a key is longer than %u bytes", DATA_KEY_MAX);
     if (write->value.n > DATA_VALUE_MAX)
         return error_set(err, ST_TOO_LARGE, "a value is larger than %u MiB", DATA_VALUE_MAX >> 20);
-    t->wrote = true;
+    enum status st = txn_begin_writing(t, err);
+    if (st != ST_OK) return st;
     if (write->kind != ITEM_DELETE) t->last_put = t->sequence + 1;
     t->freed_keys += write->kind == ITEM_DELETE;
-    return write_set_write(writes_of(t), txn_key(t, table, key), ++t->sequence, write, err);
+    return write_set_write(t->writes, txn_key(t, table, key), ++t->sequence, write, err);
 }
 
 /* Makes the last range longer if the new one adjoins it, as the pages of a scan do. */
@@ -330,6 +338,10 @@ struct bytes txn_failed_key(const struct data_session *s) { return buf_view(&s->
 
 uint64_t txn_savepoint(struct data_session *s) { return s->txn->sequence; }
 
+bool txn_has_written(const struct data_session *s) { return s->txn != NULL && s->txn->wrote; }
+
+bool txn_has_put_since(const struct data_session *s, uint64_t savepoint) { return s->txn->last_put > savepoint; }
+
 void txn_mark(struct data_session *s) { s->txn->mark = s->txn->sequence; }
 
 /* The transaction's last write of the key that has a number up to `until`. The state is empty if there is none. */
@@ -380,6 +392,8 @@ void txn_rollback_to(struct data_session *s, uint64_t savepoint)
     struct txn *t = s->txn;
     ASSERT(t != NULL && t->views == NULL);
     if (t->writes != NULL) write_set_roll_back(t->writes, savepoint, t->sequence);
+    if (t->journal.entries != NULL && !MUTATION("journal_not_rolled_back"))
+        write_set_roll_back(t->journal.entries, savepoint, t->sequence);
     if (t->options.isolation == TXN_SERIALIZABLE) set_read_guards_aside(t, savepoint);
     drop_guards_after(t, savepoint);
 }
@@ -388,20 +402,28 @@ void txn_rollback_to(struct data_session *s, uint64_t savepoint)
 
 static void free_spilled(void *writes) { write_set_free(writes); }
 
+static void discard_set(struct data *d, struct write_set *set)
+{
+    uint64_t spilled = set != NULL ? write_set_spilled_bytes(set) : 0;
+    d->stats.spilled_bytes += spilled;
+    if (spilled != 0 && !d->stopping) data_spawn(d, free_spilled, set);
+    else write_set_free(set);
+}
+
 void txn_end(struct data_session *s)
 {
     struct txn *t = s->txn;
     struct data *d = s->data;
-    uint64_t spilled = t->writes != NULL ? write_set_spilled_bytes(t->writes) : 0;
     s->txn = NULL;
     d->stats.open--;
-    d->stats.spilled_bytes += spilled;
     heartbeat_release_sites(t);
     if (link_linked(&t->in_beating)) link_remove(&t->in_beating);
     if (t->watch.lost != NULL) map_remove(&d->watched, t->owner);
     cursors_detach(t);
-    if (spilled != 0 && !d->stopping) data_spawn(d, free_spilled, t->writes);
-    else write_set_free(t->writes);
+    discard_set(d, t->writes);
+    discard_set(d, t->journal.entries);
+    buf_deinit(&t->journal.scopes);
+    buf_deinit(&t->journal.text);
     for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
         buf_deinit(&BUF_ITEMS(t->ranges, struct range_check)[i].lo);
         buf_deinit(&BUF_ITEMS(t->ranges, struct range_check)[i].hi);

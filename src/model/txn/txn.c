@@ -9,6 +9,7 @@
 #include "model/txn/txn_changed.h"
 #include "model/txn/txn_follow.h"
 #include "model/txn/txn_internal.h"
+#include "model/txn/txn_versions.h"
 #include "model/txn/txn_written.h"
 #include "model/view/op_overlay.h"
 
@@ -87,7 +88,7 @@ static enum status dispatch_following(struct txn_run *run, uint16_t opcode)
     return st;
 }
 
-static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
+static enum status run_op(const struct op *op, struct op_view *view, struct buf *out)
 {
     if (op_row(op->opcode)->effect == EFFECT_UNKNOWN) return ST_VERSION;
     struct kv_made made = kv_made_for(op);
@@ -107,6 +108,25 @@ static enum status txn_model_run(const struct op *op, struct op_view *view, stru
     buf_deinit(&run.rest);
     buf_deinit(&run.intents.encoded);
     return st;
+}
+
+/* How many timestamps an op takes beyond those for its incarnations: see STREAMED_COMMIT_STEP. A stream passes over two in each step. */
+static uint64_t room_for_changes(const struct op *op)
+{
+    struct reader body = reader_of(op->body);
+    struct txn_header header;
+    if (op->opcode != TXN_OP_COMMIT || !txn_header_get(&body, &header) || header.changes == 0) return 0;
+    uint64_t changes = MIN(header.changes, STREAMED_CHANGES_MAX);
+    return changes + changes / 64 + 4 + STREAMED_COMMIT_STEP;
+}
+
+static enum status txn_model_run(const struct op *op, struct op_view *view, struct buf *out)
+{
+    uint64_t room = room_for_changes(op);
+    if (room == 0) return run_op(op, view, out);
+    struct op_view later = *view;
+    later.ts = (view->ts + room) / STREAMED_COMMIT_STEP * STREAMED_COMMIT_STEP;
+    return run_op(op, &later, out);
 }
 
 struct bytes txn_items_of(uint16_t opcode, struct reader body, bool *out_makes_record)
@@ -162,7 +182,7 @@ static void txn_reads(const struct op *op, struct op_view *view, op_reads_each e
         items = next_piece(view, header.attempt, &row, each, ctx);
     }
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
-        if (txn_item_is_range(item.kind) || item.kind == ITEM_LOCKED_KEY) continue;
+        if (txn_item_is_range(item.kind) || item.kind == ITEM_LOCKED_KEY || item.kind == ITEM_JOURNAL) continue;
         buf_clear(&row);
         row_head(&row, view->table, view->by, item.key);
         each(ctx, buf_view(&row), (struct bytes){0}, false);
@@ -189,7 +209,7 @@ static void txn_keys(const struct op *op, op_keys_each each, void *ctx)
 
 static uint64_t txn_timestamps(const struct op *op)
 {
-    return op_row(op->opcode)->timestamps == TIMESTAMPS_PIECE ? TXN_PIECE_INCARNATIONS : 1;
+    return op_row(op->opcode)->timestamps == TIMESTAMPS_PIECE ? TXN_PIECE_INCARNATIONS + room_for_changes(op) : 1;
 }
 
 static hlc_t txn_above(const struct op *op)

@@ -23,7 +23,7 @@ static struct txn_record new_record(const struct txn_run *run)
                                .owner = h->owner,
                                .priority = h->priority,
                                .state = RECORD_PREPARED,
-                               .flags = h->flags & (TXN_FLAG_NO_FEED | TXN_FLAG_CROSS_TABLE),
+                               .flags = h->flags & (TXN_FLAG_NO_FEED | TXN_FLAG_CROSS_TABLE | TXN_FLAG_JOURNALED),
                                .prepare_ts = run->kv.view->ts};
 }
 
@@ -76,7 +76,7 @@ static struct bytes writes_among(struct txn_run *run, struct bytes items)
     struct txn_item item;
     struct reader in = reader_of(items);
     for (const uint8_t *at = in.p; txn_item_get(&in, &item); at = in.p)
-        if (txn_item_writes(item.kind)) buf_put(writes, at, (size_t)(in.p - at));
+        if (txn_item_writes(item.kind) || item.kind == ITEM_JOURNAL) buf_put(writes, at, (size_t)(in.p - at));
     return buf_view(writes);
 }
 

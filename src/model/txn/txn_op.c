@@ -13,6 +13,9 @@ void txn_header_put(const struct txn_header *h, struct buf *out)
     buf_put_varint(out, h->above);
     buf_put_varint(out, h->guard);
     buf_put_varint(out, h->flags);
+    if (!(h->flags & TXN_FLAG_STREAMS)) return;
+    buf_put_varint(out, h->unfollowed_at);
+    buf_put_varint(out, h->changes);
 }
 
 bool txn_header_get(struct reader *in, struct txn_header *out)
@@ -24,6 +27,8 @@ bool txn_header_get(struct reader *in, struct txn_header *out)
     out->above = reader_varint(in);
     out->guard = reader_varint(in);
     out->flags = (uint32_t)reader_varint(in);
+    out->unfollowed_at = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;
+    out->changes = out->flags & TXN_FLAG_STREAMS ? reader_varint(in) : 0;
     return !in->failed;
 }
 

@@ -107,6 +107,9 @@ enum txn_flags {
     /* LOCK, with FEATURE_LARGE_CHANGES: read_ts is when a scan has found all the keys. If the history shows that none has changed since,
      * each is answered as found, with the version 0 and no value. Otherwise it is a LOCK without a read_ts. */
     TXN_FLAG_SCANNED = 1 << 19,
+    /* These two: PREPARE, COMMIT, with FEATURE_ORDERED_EVENTS. See data/changes/journal.c. */
+    TXN_FLAG_STREAMS = 1 << 23,     /* the header has its last two fields */
+    TXN_FLAG_JOURNALED = 1 << 25,   /* also in records: streams get the transaction's changes from its journal */
     TXN_FLAG_FREES_SPACE = 1 << 30, /* PREPARE, COMMIT, with FEATURE_FULL_DISKS: see data_set_frees_space */
 };
 
@@ -118,6 +121,8 @@ struct txn_header {
     hlc_t above;       /* the op runs only at a later timestamp */
     hlc_t guard;       /* the transaction's guards were read at or after this; 0: it has none */
     uint32_t flags;
+    uint64_t unfollowed_at; /* not 0: it lacks a journal, as no stream followed it in the catalog of this epoch */
+    uint64_t changes;       /* how many its streams get at most: see txn_versions.h */
 };
 void txn_header_put(const struct txn_header *h, struct buf *out);
 bool txn_header_get(struct reader *in, struct txn_header *out);
@@ -134,6 +139,7 @@ enum txn_verdict {
     VERDICT_ABORTED,       /* the attempt was aborted, or came too late. Number: the partition's time */
     VERDICT_REFUSED,       /* rest: why, as text */
     VERDICT_LOCK_LOST,     /* another transaction may have held one of its locks */
+    VERDICT_HOLDS_CHANGED, /* since `unfollowed_at`. Number: the catalog's epoch */
     VERDICT_COUNT
 };
 #define TXN_KEY_SHOWN 200u /* so that the answer fits an outcome window */
@@ -172,6 +178,8 @@ enum txn_item_kind {
     /* From cluster version 3. An ITEM_VERSION or ITEM_EXISTS may also name a lock on its key: see txn_held_put. */
     ITEM_LOCKED_RANGE, /* the transaction has held the range from `key` up to `value` since the timestamp `number` */
     ITEM_LOCKED_KEY,   /* the transaction `number` has held the key as `value` says (txn_held_put) */
+    /* With FEATURE_ORDERED_EVENTS. `value` is chunk `number` of the journal. The key only chooses the partition. */
+    ITEM_JOURNAL,
     ITEM_KINDS
 };
 struct txn_item {

@@ -6,6 +6,7 @@
 #include "model/txn/txn_sorted.h"
 #include "model/view/heads_view.h"
 #include "model/view/history_view.h"
+#include "model/view/version_log.h"
 
 static bool head_item_well_formed(const struct txn_item *item)
 {
@@ -22,6 +23,7 @@ static bool item_well_formed(const struct op_view *view, const struct txn_item *
 {
     if (txn_item_is_range(item->kind)) return place_ordered(view->by);
     if (item->key.n > KV_KEY_MAX) return false;
+    if (item->kind == ITEM_JOURNAL) return item->number <= UINT32_MAX && item->value.n != 0;
     if (item->kind == ITEM_LOCKED_KEY) return txn_item_held(item, &(struct txn_held){0});
     return item->kind == ITEM_HEAD ? head_item_well_formed(item) : item->value.n <= KV_STRING_MAX;
 }
@@ -38,7 +40,9 @@ static bool item_is_here(const struct op_view *view, const struct txn_item *item
 static void add_intent(struct txn_run *run, const struct txn_item *item)
 {
     enum intent_mode mode = INTENT_READ;
-    if (item->kind == ITEM_GUARDED || item->kind == ITEM_LOCKED_RANGE || item->kind == ITEM_LOCKED_KEY) return;
+    if (item->kind == ITEM_GUARDED || item->kind == ITEM_LOCKED_RANGE || item->kind == ITEM_LOCKED_KEY ||
+        item->kind == ITEM_JOURNAL)
+        return;
     if (item->kind == ITEM_RANGE) {
         intents_add(&run->intents, txn_range_rows(run, item->key, item->value));
         return;
@@ -84,7 +88,7 @@ static enum status survey(struct txn_run *run, struct bytes items, struct piece_
             return ST_OK;
         }
         incarnations += txn_item_makes_incarnation(&item);
-        out->writes = out->writes || txn_item_writes(item.kind);
+        out->writes = out->writes || txn_item_writes(item.kind) || item.kind == ITEM_JOURNAL;
         out->guarded = out->guarded || item.kind == ITEM_GUARDED;
         bool written_next = prepares && !txn_item_writes(item.kind) && !txn_item_is_range(item.kind) &&
                             next_writes_key(in, item.key);
@@ -93,6 +97,9 @@ static enum status survey(struct txn_run *run, struct bytes items, struct piece_
         if (prepares) add_lock_intent(run, &item, written_next);
     }
     if (in.failed || incarnations > TXN_PIECE_INCARNATIONS) return txn_malformed(run);
+    if (version_log_is_on(view) && run->header.unfollowed_at != 0 &&
+        run->header.unfollowed_at < view->counters->hold_epoch && !MUTATION("commit_passes_new_hold"))
+        return txn_verdict(run, VERDICT_HOLDS_CHANGED, view->counters->hold_epoch);
     /* After VERDICT_MOVED, as no leader confirms the locks of another partition. */
     return run->header.flags & TXN_FLAG_LOCK_LOST ? txn_verdict(run, VERDICT_LOCK_LOST, 0) : ST_OK;
 }
@@ -145,7 +152,7 @@ static enum status validate_item(struct txn_run *run, const struct txn_item *ite
         st = txn_range_changed(run, rows.lo, rows.hi, item->number, &conflict);
     } else if (item->kind == ITEM_UNCHANGED) {
         st = txn_key_changed(run, item->key, item->number, &conflict);
-    } else if (!txn_item_is_range(item->kind) && item->kind != ITEM_LOCKED_KEY) {
+    } else if (!txn_item_is_range(item->kind) && item->kind != ITEM_LOCKED_KEY && item->kind != ITEM_JOURNAL) {
         st = validate_key(run, item, &conflict);
     }
     return st == ST_OK && conflict && !MUTATION("txn_validation_skipped") ? txn_verdict(run, VERDICT_CONFLICT, 0) : st;
@@ -166,7 +173,8 @@ static enum status load_heads(struct heads_view *heads, struct bytes items, bool
     struct txn_item item;
     struct bytes last = {0};
     for (struct reader in = reader_of(items); txn_item_get(&in, &item);) {
-        if (txn_item_is_range(item.kind) || (only_written && !txn_item_writes(item.kind))) continue;
+        if (txn_item_is_range(item.kind) || item.kind == ITEM_JOURNAL || (only_written && !txn_item_writes(item.kind)))
+            continue;
         if (last.p == NULL || !bytes_equal(last, item.key)) heads_view_add(heads, item.key);
         last = item.key;
     }
@@ -274,16 +282,26 @@ static bool written_keys_ascend(struct bytes items)
     return true;
 }
 
+static void write_journal(struct txn_run *run, struct bytes items, hlc_t commit_ts)
+{
+    struct txn_item item;
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);)
+        if (item.kind == ITEM_JOURNAL)
+            version_log_put_chunk(run->kv.view, commit_ts, run->header.attempt, (uint32_t)item.number, item.value);
+}
+
 static enum status apply_items(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint32_t flags)
 {
     struct op_view *base = run->kv.view, view = *base;
     struct history_writer writer;
+    if (flags & TXN_FLAG_JOURNALED && version_log_is_on(base)) write_journal(run, items, commit_ts);
     view.commit_ts = commit_ts;
     run->kv.view = &view;
     bool keeps_history = view.keep_history;
     if (keeps_history) {
         history_writer_init(&writer, &view);
         writer.heads_once = flags & TXN_FLAG_NO_FEED && written_keys_ascend(items);
+        writer.is_journaled = flags & TXN_FLAG_JOURNALED;
         run->kv.view = &writer.view;
     }
     enum status st = write_items(&run->kv, items);

@@ -165,8 +165,10 @@ static enum status write_items(struct writing *w, struct bytes *items, size_t co
     enum status st = block_writer_begin(&w->history, w->view, heads_view_row(&w->heads, 0),
                                         heads_view_row(&w->heads, count - 1), w->commit_ts, stacks_max);
     if (st == ST_OK) st = heads_view_load(&w->heads);
-    for (size_t i = 0; st == ST_OK && w->old_bytes < OLD_BYTES_MAX && txn_item_get(&in, &item);)
+    for (size_t i = 0; st == ST_OK && w->old_bytes < OLD_BYTES_MAX && txn_item_get(&in, &item);) {
         if (txn_item_writes(item.kind)) st = write_item(w, &item, i++);
+        else if (item.kind == ITEM_JOURNAL) txn_item_put(&item, w->others);
+    }
     end_run(w);
     block_writer_end(&w->history);
     version_writer_end(&w->log);
@@ -197,7 +199,8 @@ enum status txn_sorted_apply(struct txn_run *run, struct bytes *items, hlc_t com
     enum status st = ST_OK;
     if (count != 0 && ascends && view->keep_history && view->by.kind == ORDERED) {
         if (view->mark != NULL) row_prefix(w.mark, view->table, view->mark, SPACE_HEAD);
-        if (version_log_is_on(view)) w.log = (struct version_writer){view, commit_ts, FIRST_LOG_ROW};
+        if (version_log_is_on(view))
+            w.log = (struct version_writer){view, commit_ts, FIRST_LOG_ROW, (flags & TXN_FLAG_JOURNALED) != 0};
         st = write_items(&w, items, count, flags);
     } else {
         buf_put_bytes(w.others, *items);

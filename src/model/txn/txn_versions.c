@@ -105,7 +105,9 @@ static bool put_versions(struct log_pass *s, const struct version_mark *mark, st
 {
     struct reader in = reader_of(versions);
     struct logged_version version;
-    if (s->lo.n != 0 || s->hi.n != 0) {
+    if (version_mark_is_chunk(mark)) {
+        if (!(s->run->header.flags & VERSIONS_FLAG_JOURNALS)) return true;
+    } else if (s->lo.n != 0 || s->hi.n != 0) {
         buf_clear(s->scratch);
         for (const uint8_t *at = in.p; logged_version_get(&in, &version); at = in.p)
             if (bytes_compare(version.key, s->lo) >= 0 && (s->hi.n == 0 || bytes_compare(version.key, s->hi) < 0))

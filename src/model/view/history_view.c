@@ -123,7 +123,7 @@ void history_writer_init(struct history_writer *w, struct op_view *base)
 
 void history_writer_log_versions(struct history_writer *w)
 {
-    struct version_writer log = {.view = w->base, .commit_ts = op_write_ts(w->base)};
+    struct version_writer log = {.view = w->base, .commit_ts = op_write_ts(w->base), .is_journaled = w->is_journaled};
     if (!version_log_is_on(w->base)) return;
     for (const struct row_node *n = row_tree_first(&w->seen); n != NULL && w->status == ST_OK; n = row_tree_next(n)) {
         struct row_parts p;

@@ -5,7 +5,9 @@
 #include "model/kv/kv_internal.h"
 #include "model/view/version_notes.h"
 
-#define ROW_BYTES (32u << 10) /* a row ends with the version that takes it beyond this */
+#define ROW_BYTES     (32u << 10) /* a row ends with the version that takes it beyond this */
+#define CHUNK_BIT     (UINT64_C(1) << 63)
+#define JOURNALED_BIT (1u << 30)
 
 enum { KIND_AT = 8, OP_TS_AT = 9, NUMBER_AT = 17 };
 
@@ -21,6 +23,13 @@ hlc_t version_mark_covers(const struct version_mark *m)
 {
     hlc_t ts = version_mark_ts(m);
     return m->bytes[KIND_AT] >= VERSION_KINDS || ts == 0 ? ts : ts - 1;
+}
+
+bool version_mark_is_chunk(const struct version_mark *m) { return (get_be64(m->bytes + OP_TS_AT) & CHUNK_BIT) != 0; }
+
+bool version_mark_is_journaled(const struct version_mark *m)
+{
+    return (get_be32(m->bytes + NUMBER_AT) & JOURNALED_BIT) != 0;
 }
 
 struct version_mark version_mark_get(struct reader *in)
@@ -69,20 +78,31 @@ static void put_state(struct bytes encoded_head, struct buf *out)
     buf_put_bytes(out, text);
 }
 
-static void write_row(struct version_writer *w, enum version_kind kind)
+static void put_row(struct op_view *view, hlc_t commit_ts, enum version_kind kind, uint64_t writer, uint32_t number,
+                    struct bytes value)
 {
-    struct op_view *view = w->view;
     struct point at = place_changes(view->lo->slot < SLOT_ORDERED, view->lo);
     struct version_mark mark;
     struct buf row = {0};
-    put_be64(mark.bytes, w->commit_ts);
+    put_be64(mark.bytes, commit_ts);
     mark.bytes[KIND_AT] = (uint8_t)kind;
-    put_be64(mark.bytes + OP_TS_AT, view->ts);
-    put_be32(mark.bytes + NUMBER_AT, w->number++);
+    put_be64(mark.bytes + OP_TS_AT, writer);
+    put_be32(mark.bytes + NUMBER_AT, number);
     version_row_key(&row, view->table, &at, &mark);
-    view->put(view->ctx, buf_view(&row), buf_view(&w->pending[kind]));
-    buf_clear(&w->pending[kind]);
+    view->put(view->ctx, buf_view(&row), value);
     buf_deinit(&row);
+}
+
+static void write_row(struct version_writer *w, enum version_kind kind)
+{
+    put_row(w->view, w->commit_ts, kind, w->view->ts, w->number++ | (w->is_journaled ? JOURNALED_BIT : 0),
+            buf_view(&w->pending[kind]));
+    buf_clear(&w->pending[kind]);
+}
+
+void version_log_put_chunk(struct op_view *view, hlc_t commit_ts, uint64_t attempt, uint32_t number, struct bytes chunk)
+{
+    put_row(view, commit_ts, VERSION_INSERT, attempt | CHUNK_BIT, number, chunk);
 }
 
 void version_writer_add(struct version_writer *w, struct bytes key, struct bytes old_head, struct bytes new_head)

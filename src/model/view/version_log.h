@@ -9,9 +9,12 @@
  *                    0     8  the commit timestamp
  *                    8     1  enum version_kind, of all its versions
  *                    9     8  the timestamp of the op that wrote it
- *                   17     4  its number within that op
+ *                   17     4  its number within that op. Bit 30 says that its transaction has a journal
  *             The value is versions, to the end: key lp, the old state lp, the new state lp. A state is empty if the key is absent.
  *             Otherwise it is the head's type (u8), and the text if that is KV_STRING.
+ * Journals:   with FEATURE_ORDERED_EVENTS, a row may be a chunk of a journal (data/changes/journal.h). Its mark has VERSION_INSERT,
+ *             the transaction's attempt with the top bit set, and the chunk's number. So the journals of one timestamp follow its
+ *             versions, one after the other.
  * Threading:  pure. */
 #ifndef CAIRN_MODEL_VERSION_LOG_H
 #define CAIRN_MODEL_VERSION_LOG_H
@@ -32,6 +35,8 @@ static inline int version_mark_compare(const struct version_mark *a, const struc
 struct version_mark version_mark_after(hlc_t ts); /* above all rows of that time, and below all later ones */
 /* The latest time of which all rows lie at or below the mark. */
 hlc_t version_mark_covers(const struct version_mark *m);
+bool version_mark_is_chunk(const struct version_mark *m);
+bool version_mark_is_journaled(const struct version_mark *m); /* of a row of versions */
 struct version_mark version_mark_get(struct reader *in);
 /* False if the row is not one of the log. */
 bool version_row(const struct row_parts *p, struct version_mark *out);
@@ -47,12 +52,16 @@ bool logged_version_get(struct reader *in, struct logged_version *out);
 struct version_writer {
     struct op_view *view;
     hlc_t commit_ts;
-    uint32_t number; /* of its next row. Two writers of one op begin far apart */
+    uint32_t number;   /* of its next row. Two writers of one op begin far apart */
+    bool is_journaled; /* the transaction has a journal */
     struct buf pending[VERSION_KINDS];
 };
 static inline bool version_log_is_on(const struct op_view *view) { return view->counters->versions_since != 0; }
 /* The heads are encoded, and empty if absent. They may be borrowed from the view. */
 void version_writer_add(struct version_writer *w, struct bytes key, struct bytes old_head, struct bytes new_head);
 void version_writer_end(struct version_writer *w);
+
+void version_log_put_chunk(struct op_view *view, hlc_t commit_ts, uint64_t attempt, uint32_t number,
+                           struct bytes chunk);
 
 #endif

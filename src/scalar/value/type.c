@@ -8,6 +8,7 @@
 #include "scalar/value/numeric.h"
 #include "scalar/value/range.h"
 #include "scalar/value/type_io.h"
+#include "scalar/value/xid8.h"
 
 /* The formats of the types of scalar/search. type_io_register fills them. */
 static struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
@@ -77,6 +78,7 @@ static const struct type_info types[] = {
     {TYPE_JSONPATH, 4073, "jsonpath", "jsonpath", -1, 'U', false, REPR_BYTES, &jsonpath_io},
     {TYPE_TID, 1010, "tid", "tid", 6, 'U', false, REPR_BYTES},
     {TYPE_XID, 1011, "xid", "xid", 4, 'U', false, REPR_INTEGER},
+    {TYPE_XID8, 271, "xid8", "xid8", 8, 'U', false, REPR_BYTES, &xid8_io},
     {TYPE_CID, 1012, "cid", "cid", 4, 'U', false, REPR_INTEGER},
     {TYPE_ACLITEM, 1034, "aclitem", "aclitem", 12, 'U', false, REPR_BYTES},
     {TYPE_PG_NODE_TREE, 0, "pg_node_tree", "pg_node_tree", -1, 'Z', false, REPR_BYTES},
@@ -136,10 +138,10 @@ const char *type_extension(uint32_t type)
 
 bool type_name_is_unsupported(const char *name)
 {
-    static const char *const missing[] = {"money",        "xml",       "point",        "line",          "lseg",
-                                          "box",          "path",      "polygon",      "circle",        "macaddr",
-                                          "macaddr8",     "pg_lsn",    "pg_snapshot",  "txid_snapshot", "xid8",
-                                          "regcollation", "ltxtquery", "event_trigger"};
+    static const char *const missing[] = {"money",     "xml",          "point",       "line",          "lseg",
+                                          "box",       "path",         "polygon",     "circle",        "macaddr",
+                                          "macaddr8",  "pg_lsn",       "pg_snapshot", "txid_snapshot", "regcollation",
+                                          "ltxtquery", "event_trigger"};
     for (size_t i = 0; i < sizeof missing / sizeof *missing; i++)
         if (strcmp(missing[i], name) == 0) return true;
     return false;

@@ -8,13 +8,14 @@
 
 #include "base/mem.h"
 #include "data/changes/holds.h"
+#include "data/changes/journal.h"
 #include "sql/catalog/placement.h"
 
 #define NAME_PREFIX "index:%u:"
 
 enum status build_hold_create(struct sql_txn *txn, uint32_t rows_table, uint32_t storage_id)
 {
-    struct catalog_hold hold = {.note = "index-build", .table = rows_table, .need = HOLD_NEEDS_VERSIONS};
+    struct catalog_hold hold = {.note = HOLD_NOTE_INDEX_BUILD, .table = rows_table, .need = HOLD_NEEDS_VERSIONS};
     snprintf(hold.name, sizeof hold.name, NAME_PREFIX "%u", txn->database->table, storage_id);
     enum status st = data_hold_create(txn->side, &hold, &txn->data_error);
     if (st == ST_OK) data_see(txn->data, hold.position);

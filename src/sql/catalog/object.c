@@ -499,6 +499,29 @@ static void transfer_publication(struct transfer *transfer, struct relation *obj
     }
 }
 
+static bool has_limited_members(const struct relation *object)
+{
+    for (size_t i = 0; object->published != NULL && i < object->published->member_count; i++)
+        if (member_has_limits(&object->published->members[i])) return true;
+    return false;
+}
+
+static void transfer_column_numbers(struct transfer *transfer, struct column_numbers *numbers)
+{
+    ARRAY(numbers->items, numbers->count);
+    for (size_t i = 0; i < numbers->count; i++) NUMBER(numbers->items[i]);
+}
+
+static void transfer_member_limits(struct transfer *transfer, struct relation *object)
+{
+    for (size_t i = 0; object->published != NULL && i < object->published->member_count; i++) {
+        struct published_member *member = &object->published->members[i];
+        TEXT(member->filter_sql);
+        transfer_column_numbers(transfer, &member->filtered);
+        transfer_column_numbers(transfer, &member->listed);
+    }
+}
+
 static bool has_replication_fields(const struct relation *table)
 {
     return table->replica_identity != 0 || table->truncations != 0 || table->loads != 0;
@@ -624,6 +647,7 @@ static const struct section {
     {'H', is_by_region, transfer_by_region},
     {'P', is_policy, transfer_policy},
     {'U', is_publication, transfer_publication},
+    {'u', has_limited_members, transfer_member_limits},
     {'R', has_replication_fields, transfer_replication_fields},
     {'r', has_revision, transfer_revision},
     {'w', has_index_options, transfer_index_options},

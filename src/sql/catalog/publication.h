@@ -18,9 +18,19 @@ enum published_action {
     PUBLISH_ALL = 15
 };
 
+struct column_numbers {
+    int16_t *items; /* rising */
+    size_t count;
+};
+bool column_numbers_have(struct column_numbers numbers, int16_t number);
+
 struct published_member {
     uint32_t oid;        /* of its row in pg_publication_rel or pg_publication_namespace */
     uint32_t target_oid; /* a table or a schema */
+    /* With FEATURE_ORDERED_EVENTS, and only of a table: */
+    const char *filter_sql;         /* NULL: all rows */
+    struct column_numbers filtered; /* the columns that the filter uses */
+    struct column_numbers listed;   /* none: all columns */
 };
 
 struct published {
@@ -38,6 +48,18 @@ bool table_is_publishable(const struct relation *table);
 const struct relation *publication_sends_as(struct sql_names *names, const struct relation *publication,
                                             const struct relation *table);
 unsigned table_published_actions(struct sql_names *names, const struct relation *table); /* by any publication */
+
+static inline bool member_has_limits(const struct published_member *member)
+{
+    return member->filter_sql != NULL || member->listed.count != 0;
+}
+struct published_member *publication_member(const struct published *published, uint32_t target_oid); /* or NULL */
+/* The member whose filter and column list apply to what is sent as this table; or NULL. */
+const struct published_member *publication_limits(const struct published *published, const struct relation *as);
+bool member_sends_column(const struct published_member *member, int16_t number); /* a NULL member sends all */
+/* For an update or a delete. Fails if a filter uses more than the table's replica identity, or a column list has less. */
+bool publications_check_identity(struct sql_names *names, const struct relation *table, enum published_action action,
+                                 struct sql_error *err);
 
 /* The letter of pg_class.relreplident. */
 static inline char table_identity_letter(const struct relation *table)

@@ -3,7 +3,7 @@
  *
  * Purpose:   a slot is a hold (data/changes/holds.h) on a database, named "slot.NAME". Whoever uses one has a lock on a key of that database
  *            which is never written, so a slot is free two seconds after its user's node has died.
- * Positions: an LSN is a timestamp. A transaction begins at its commit timestamp and ends just after it, so a reader that has
+ * Positions: an LSN is a timestamp. A transaction commits at its timestamp and ends just after it, so a reader that has
  *            confirmed an LSN has all commits below it.
  * Grants:    all calls that take a transaction need an administrator of its database who may read it.
  * Threading: calls that take `err` block the fiber. */

@@ -1,5 +1,6 @@
 /* composite.c - CREATE TYPE … AS, its attributes, and the types that columns may have.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/cluster_version.h"
 #include "scalar/value/type_io.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
@@ -23,6 +24,11 @@ bool ddl_use_type(struct ddl *ddl, const struct relation *owner, const char *col
         sql_error_set(ddl->err, "0A000", "a column of the row type of \"%s\" is not supported", base->name);
         return sql_hint(ddl->err, "Use a type that was made by CREATE TYPE ... AS.");
     }
+    if (element == TYPE_XID8 && !sql_txn_ok(ddl->txn,
+                                            cluster_version_require(ddl_cluster_version(ddl), FEATURE_ORDERED_EVENTS,
+                                                                    "a column of type xid8", &ddl->txn->data_error),
+                                            ddl->err))
+        return false;
     if ((type_io_of(element) != NULL || type_is_composite(element)) &&
         !ddl_require_version_3(ddl, "a column of this type"))
         return false;

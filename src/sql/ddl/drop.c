@@ -10,8 +10,10 @@
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/policy.h"
+#include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/routine.h"
 #include "sql/ddl/types.h"
+#include "sql/storage/journaling.h"
 #include "sql/storage/triggers.h"
 
 static bool is_listed(const struct buf *oids, uint32_t oid)
@@ -211,6 +213,12 @@ static bool drop_column_dependents(struct ddl *ddl, const struct relation *table
         if (!view_using_column(ddl, table, column, &view)) return false;
         if (view == NULL) break;
         if (!may_cascade(ddl, target, describe(ddl, view), view->oid) || !drop_object(ddl, view->oid)) return false;
+    }
+    for (const struct relation *user; (user = publication_using_column(ddl, table, column)) != NULL;) {
+        const char *dependent = arena_printf(ddl->arena, "publication of table %s in publication %s", table->name,
+                                             user->name);
+        if (!may_cascade(ddl, target, dependent, table->oid) || !publication_remove_table(ddl, user->oid, table->oid))
+            return false;
     }
     for (const struct trigger *trigger;;) {
         if (!trigger_using_column(ddl, ddl_object(ddl, table->oid),
@@ -542,5 +550,8 @@ bool truncate_tables(struct ddl *ddl, const PgQuery__TruncateStmt *node)
                 return false;
         }
     }
-    return true;
+    unsigned options = (ddl->cascade ? TRUNCATION_CASCADES : 0u) |
+                       (node->restart_seqs ? TRUNCATION_RESTARTS_IDENTITY : 0u);
+    return journaling_note_truncation(ddl->txn, BUF_ITEMS(ddl->dropping, uint32_t), BUF_COUNT(ddl->dropping, uint32_t),
+                                      options, ddl->err);
 }

@@ -4,8 +4,10 @@
 
 #include <strings.h>
 
+#include "base/cluster_version.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/publication.h"
+#include "sql/ddl/stored_text.h"
 
 #define MEMBER_TYPE(kind) PG_QUERY__PUBLICATION_OBJ_SPEC_TYPE__PUBLICATIONOBJ_##kind
 #define ACTION(kind)      PG_QUERY__ALTER_PUBLICATION_ACTION__AP_##kind##Objects
@@ -50,12 +52,82 @@ static bool apply_options(struct ddl *ddl, struct published *published, PgQuery_
     return true;
 }
 
+/* ---- row filters and column lists ---- */
+
+static struct column_numbers numbers_of(struct relation *owner, const struct relation *table, const bool *chosen)
+{
+    struct column_numbers numbers = {ARENA_ARRAY(object_arena(owner), int16_t, table->column_count + 1)};
+    for (size_t i = 0; i < table->column_count; i++)
+        if (chosen[i]) numbers.items[numbers.count++] = table->columns[i].number;
+    return numbers;
+}
+
+/* A stream computes it later, with its reader's rights and a past schema. So it may depend on nothing but the row. */
+static bool set_filter(struct ddl *ddl, struct relation *object, const struct relation *table, PgQuery__Node *node,
+                       struct published_member *member)
+{
+    const struct row_expression_description *description;
+    struct row_expression_options options = {table, "publication WHERE expressions", TYPE_BOOL, -1};
+    bool is_users;
+    if (!expression_store(ddl, object, node, options, &member->filter_sql, &description) ||
+        !expression_names_objects(ddl, member->filter_sql, &is_users))
+        return false;
+    for (size_t i = 0; i < table->column_count; i++)
+        is_users |= description->used_columns[i] &&
+                    type_declared(table->columns[i].type, table->columns[i].typmod) >= TYPE_FIRST_USER;
+    member->filtered = numbers_of(object, table, description->used_columns);
+    if (description->immutable && !is_users) return true;
+    sql_error_set(ddl->err, "0A000", "invalid publication WHERE expression");
+    return sql_detail(ddl->err, "It may use only built-in types and collations, and immutable built-in functions.");
+}
+
+/* It stores the table too, so that a concurrent change of the columns conflicts with it. */
+static bool set_limits(struct ddl *ddl, struct relation *object, const PgQuery__PublicationTable *node,
+                       struct published_member *member)
+{
+    enum status st = cluster_version_require(ddl_cluster_version(ddl), FEATURE_ORDERED_EVENTS,
+                                             "a row filter or column list", &ddl->txn->data_error);
+    if (!sql_txn_ok(ddl->txn, st, ddl->err) || !ddl_touch(ddl, member->target_oid)) return false;
+    const struct relation *table = ddl_object(ddl, member->target_oid);
+    bool *listed = ARENA_ARRAY(ddl->arena, bool, table->column_count + 1);
+    for (size_t i = 0; i < node->n_columns; i++) {
+        const char *name = string_of(node->columns[i]);
+        int column;
+        if (!ddl_find_column(ddl, table, name, &column)) return false;
+        if (table->columns[column].generated_sql != NULL)
+            return sql_fail(ddl->err, "42P10", "cannot use generated column \"%s\" in publication column list", name);
+        if (listed[column])
+            return sql_fail(ddl->err, "42710", "duplicate column \"%s\" in publication column list", name);
+        listed[column] = true;
+    }
+    member->listed = numbers_of(object, table, listed);
+    return node->where_clause == NULL || set_filter(ddl, object, table, node->where_clause, member);
+}
+
+/* Refuses those that would have no effect. */
+static bool check_limits(struct ddl *ddl, const struct relation *object)
+{
+    const struct published *published = object->published;
+    bool has_schema = false, has_list = false;
+    for (size_t i = 0; i < published->member_count; i++) {
+        const struct published_member *member = &published->members[i];
+        const struct relation *target = ddl_object(ddl, member->target_oid);
+        if (target == NULL) continue;
+        has_schema |= target->kind == OBJECT_NAMESPACE;
+        has_list |= member->listed.count != 0;
+        if (member_has_limits(member) && relation_is_partitioned(target) && !published->via_root)
+            return sql_fail(ddl->err, "22023",
+                            "a row filter or column list of partitioned table \"%s\" needs publish_via_partition_root",
+                            target->name);
+    }
+    return !(has_schema && has_list) ||
+           sql_fail(ddl->err, "22023", "publication \"%s\" cannot have both a schema and a column list", object->name);
+}
+
 /* ---- members ---- */
 
 static bool find_table(struct ddl *ddl, const PgQuery__PublicationTable *node, const struct relation **out)
 {
-    if (node->where_clause != NULL) return sql_unsupported(ddl->err, "a row filter in a publication");
-    if (node->n_columns != 0) return sql_unsupported(ddl->err, "a column list in a publication");
     if (!ddl_find_relation(ddl->txn, node->relation, false, out, ddl->err)) return false;
     return table_is_publishable(*out) ||
            sql_fail(ddl->err, "22023", "cannot add relation \"%s\" to publication", (*out)->name);
@@ -74,11 +146,13 @@ static bool find_schema(struct ddl *ddl, const PgQuery__PublicationObjSpec *node
            sql_fail(ddl->err, "22023", "cannot add schema \"%s\" to publication", schema_namespace_name(names, oid));
 }
 
-static size_t member_position(const struct published *published, uint32_t target_oid)
+static bool remove_member(struct published *published, uint32_t target_oid)
 {
-    size_t i = 0;
-    while (i < published->member_count && published->members[i].target_oid != target_oid) i++;
-    return i;
+    const struct published_member *member = publication_member(published, target_oid);
+    if (member == NULL) return false;
+    size_t at = (size_t)(member - published->members);
+    OBJECT_REMOVE(published->members, published->member_count, at);
+    return true;
 }
 
 static bool change_members(struct ddl *ddl, struct relation *object, PgQuery__Node *const *nodes, size_t count,
@@ -93,19 +167,61 @@ static bool change_members(struct ddl *ddl, struct relation *object, PgQuery__No
         bool is_table = node->pubobjtype == MEMBER_TYPE(TABLE);
         if (!(is_table ? find_table(ddl, node->pubtable, &target) : find_schema(ddl, node, &target))) return false;
         const char *kind = is_table ? "relation" : "schema";
-        size_t at = member_position(published, target->oid);
+        bool limits = is_table && (node->pubtable->where_clause != NULL || node->pubtable->n_columns != 0);
+        struct published_member *member = publication_member(published, target->oid);
         if (action == ACTION(Drop)) {
-            if (at == published->member_count)
+            if (limits)
+                return sql_fail(ddl->err, "42601", "ALTER PUBLICATION ... DROP takes no row filter or column list");
+            if (!remove_member(published, target->oid))
                 return sql_fail(ddl->err, "42704", "%s \"%s\" is not part of the publication", kind, target->name);
-            OBJECT_REMOVE(published->members, published->member_count, at);
-        } else if (at < earlier) {
+        } else if (member == NULL) {
+            member = OBJECT_APPEND(object, published->members, published->member_count);
+            *member = (struct published_member){.target_oid = target->oid};
+            if (!catalog_new_oid(ddl->txn, &member->oid, ddl->err) ||
+                (limits && !set_limits(ddl, object, node->pubtable, member)))
+                return false;
+        } else if (member < published->members + earlier || limits || member_has_limits(member)) {
             return sql_fail(ddl->err, "42710", "%s \"%s\" is already member of publication \"%s\"", kind, target->name,
                             object->name);
-        } else if (at == published->member_count) {
-            struct published_member *member = OBJECT_APPEND(object, published->members, published->member_count);
-            member->target_oid = target->oid;
-            if (!catalog_new_oid(ddl->txn, &member->oid, ddl->err)) return false;
         }
+    }
+    return check_limits(ddl, object);
+}
+
+/* ---- following a table's columns ---- */
+
+const struct relation *publication_using_column(struct ddl *ddl, const struct relation *table, int column)
+{
+    int16_t number = table->columns[column].number;
+    uint32_t after = 0;
+    for (const struct relation *object; (object = schema_next_publication(&ddl->txn->names, &after)) != NULL;) {
+        const struct published_member *member = publication_member(object->published, table->oid);
+        if (member != NULL &&
+            (column_numbers_have(member->filtered, number) || column_numbers_have(member->listed, number)))
+            return object;
+    }
+    return NULL;
+}
+
+bool publication_remove_table(struct ddl *ddl, uint32_t publication_oid, uint32_t table_oid)
+{
+    struct relation *object = ddl_edit(ddl, publication_oid);
+    if (object != NULL) remove_member(object->published, table_oid);
+    return object != NULL && ddl_store(ddl, object);
+}
+
+bool publications_rename_column(struct ddl *ddl, uint32_t table_oid, const char *from, const char *to)
+{
+    uint32_t after = 0;
+    for (const struct relation *found; (found = schema_next_publication(&ddl->txn->names, &after)) != NULL;) {
+        struct published_member *member = publication_member(found->published, table_oid);
+        if (member == NULL || member->filter_sql == NULL) continue;
+        struct relation *object = ddl_edit(ddl, found->oid);
+        if (object == NULL) return false;
+        member = publication_member(object->published, table_oid);
+        if ((member != NULL && !expression_rename_column(ddl, object, &member->filter_sql, from, to)) ||
+            !ddl_store(ddl, object))
+            return false;
     }
     return true;
 }
@@ -141,7 +257,8 @@ static bool alter_publication(struct ddl *ddl, const PgQuery__AlterPublicationSt
     struct relation *object = edit_publication(ddl, node->pubname);
     if (object == NULL) return false;
     if (node->n_options != 0)
-        return apply_options(ddl, object->published, node->options, node->n_options) && ddl_store(ddl, object);
+        return apply_options(ddl, object->published, node->options, node->n_options) && check_limits(ddl, object) &&
+               ddl_store(ddl, object);
     if (object->published->all_tables)
         return sql_fail(ddl->err, "55000", "publication \"%s\" is defined as FOR ALL TABLES", object->name);
     return change_members(ddl, object, node->pubobjects, node->n_pubobjects, node->action) && ddl_store(ddl, object);

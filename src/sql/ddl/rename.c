@@ -4,6 +4,7 @@
 #include "sql/ddl/extension.h"
 #include "sql/ddl/owners.h"
 #include "sql/ddl/partition_ddl.h"
+#include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/types.h"
 
 static bool move_object(struct ddl *ddl, const struct relation *found, uint32_t namespace_oid, const char *name)
@@ -57,7 +58,8 @@ static bool rename_column(struct ddl *ddl, const struct relation *found, const c
     for (size_t i = 0; i < partition_count(found); i++)
         if (!rename_column(ddl, partition_at(&ddl->txn->names, found, i), from, to)) return false;
     table->columns[column].name = object_text(table, to);
-    return texts_rename_column(ddl, table, from, to) && ddl_store(ddl, table);
+    return texts_rename_column(ddl, table, from, to) && ddl_store(ddl, table) &&
+           publications_rename_column(ddl, table->oid, from, to);
 }
 
 /* A primary key or unique constraint and its index have one name. */

@@ -7,6 +7,7 @@
 #include "sql/catalog/partitions.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/index_method.h"
+#include "sql/ddl/publication_ddl.h"
 #include "sql/ddl/routine.h"
 #include "sql/ddl/types.h"
 
@@ -19,6 +20,9 @@ static bool check_type_can_change(struct ddl *ddl, const struct relation *table,
         return false;
     if (view != NULL && view->routine != NULL)
         return sql_fail(ddl->err, "0A000", "cannot alter type of a column used by function %s", view->name);
+    if (publication_using_column(ddl, table, position) != NULL)
+        return sql_fail(ddl->err, "0A000",
+                        "cannot alter type of a column used by a publication's row filter or column list");
     if (view != NULL) {
         sql_error_set(ddl->err, "0A000", "cannot alter type of a column used by a view or rule");
         return sql_detail(ddl->err, "View %s depends on column \"%s\".", view->name, table->columns[position].name);

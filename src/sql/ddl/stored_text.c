@@ -7,6 +7,7 @@
  * A view follows a renamed column by being resolved again. If it joins by USING on that name, or gives a join an alias,
  * it gets a list of column aliases instead, which keeps the old name inside the view and hides a new column of the same
  * name. */
+#include "sql/ddl/stored_text.h"
 #include "scalar/func/extension.h"
 #include "scalar/value/array.h"
 #include "scalar/value/scalar.h"
@@ -388,7 +389,42 @@ bool texts_rename_column(struct ddl *ddl, struct relation *table, const char *fr
     return rewrite_texts(&(struct rewrite){ddl, rename_column, .from_name = from, .to_name = to}, table);
 }
 
+bool expression_rename_column(struct ddl *ddl, const struct relation *owner, const char **text, const char *from,
+                              const char *to)
+{
+    return rewrite_text(&(struct rewrite){ddl, rename_column, .from_name = from, .to_name = to}, owner, false, text);
+}
+
 /* ---- objects ---- */
+
+static bool is_of_users_schema(PgQuery__Node *const *names, size_t count)
+{
+    return count == 2 && strcmp(string_of(names[0]), "pg_catalog") != 0;
+}
+
+static void find_any_object(struct rewrite *rewrite, ProtobufCMessage *message)
+{
+    const PgQuery__TypeName *type = (PgQuery__TypeName *)message;
+    const PgQuery__CollateClause *collate = (PgQuery__CollateClause *)message;
+    const PgQuery__FuncCall *call = qualified_call(message);
+    const struct extension *extension;
+    if (message->descriptor == &pg_query__type_name__descriptor)
+        rewrite->changed |= is_of_users_schema(type->names, type->n_names);
+    if (message->descriptor == &pg_query__collate_clause__descriptor)
+        rewrite->changed |= is_of_users_schema(collate->collname, collate->n_collname);
+    if (call != NULL) rewrite->changed |= is_of_users_schema(call->funcname, call->n_funcname);
+    for (size_t i = 0; (extension = extension_at(i)) != NULL; i++)
+        rewrite->changed |= is_member_of(member_name_in(message), extension->name);
+    rewrite->changed |= object_names_in(rewrite->ddl, message).count != 0;
+}
+
+bool expression_names_objects(struct ddl *ddl, const char *text, bool *out)
+{
+    struct rewrite search = {ddl, find_any_object};
+    bool ok = rewrite_text(&search, NULL, false, &text);
+    *out = search.changed;
+    return ok;
+}
 
 static bool is_renamed(struct rewrite *rewrite, const char *schema, const char *name)
 {

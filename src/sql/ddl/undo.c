@@ -17,6 +17,7 @@
 #include "sql/ddl/index_method.h"
 #include "sql/ddl/partition_ddl.h"
 #include "sql/ddl/prove.h"
+#include "sql/storage/journaling.h"
 #include "sql/storage/past.h"
 
 struct undo {
@@ -288,6 +289,7 @@ static bool each_table(struct undo *undo, const struct relation *then,
 static bool copy_rows(struct undo *undo, const struct relation *then)
 {
     struct ddl *ddl = undo->ddl;
+    if (undo->dropped && !journaling_note_truncation(ddl->txn, &then->oid, 1, 0, ddl->err)) return false;
     if (relation_is_partitioned(then)) return true;
     if (!ddl_touch(ddl, then->oid)) return false;
     prove_note_foreign_rows(ddl, then->oid);

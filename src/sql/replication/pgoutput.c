@@ -8,29 +8,23 @@
 #include "base/mem.h"
 #include "scalar/expr/heavy.h"
 #include "scalar/value/datetime.h"
-#include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/slots.h"
 #include "sql/catalog/user_types.h"
+#include "sql/replication/outgoing.h"
+#include "sql/replication/selection.h"
 #include "sql/replication/unique_updates.h"
 #include "sql/storage/row.h"
 
 enum { PROTOCOL_MAX = 3, MESSAGE_BYTES_MAX = 1 << 30, KEPT_BYTES = 1 << 20 };
 
-/* How the publications send one definition of a table. */
-struct sent_table {
-    const struct relation *as; /* NULL: they don't */
-    unsigned actions;
-    bool *is_key; /* for each column; NULL: the table has no identity, or the whole row is its identity */
-};
-
 struct pgoutput {
     struct sql_txn *txn;
-    struct pgoutput_client client;
-    struct buf publications; /* their names, each with its zero */
-    bool binary;
-    struct map tables;    /* the address of a definition → struct sent_table */
+    struct outgoing transaction, loose; /* the second has logical messages that are not transactional */
+    struct buf publications;            /* their names, each with its zero */
+    bool binary, sends_messages;
+    struct map tables;    /* the address of a definition → struct selection */
     struct map described; /* oid → the definition that the client was last sent */
     struct arena schema_arena, row_arena;
     struct buf message;
@@ -72,7 +66,7 @@ static bool read_boolean(const struct pgoutput_option *option, bool *out, struct
     return sql_fail(err, "42601", "%s requires a Boolean value", option->name);
 }
 
-/* Cairn has neither logical messages nor prepared transactions, and streaming is up to the server. */
+/* Cairn has no prepared transactions, and streaming is up to the server. */
 static bool read_options(struct pgoutput *p, const struct pgoutput_option *options, size_t count, struct sql_error *err)
 {
     long version = 0;
@@ -82,7 +76,8 @@ static bool read_options(struct pgoutput *p, const struct pgoutput_option *optio
         if (strcmp(name, "proto_version") == 0) version = strtol(value, NULL, 10);
         else if (strcmp(name, "publication_names") == 0) ok = read_publications(p, value, err);
         else if (strcmp(name, "binary") == 0) ok = read_boolean(option, &p->binary, err);
-        else if (strcmp(name, "messages") == 0 || strcmp(name, "streaming") == 0 || strcmp(name, "two_phase") == 0)
+        else if (strcmp(name, "messages") == 0) ok = read_boolean(option, &p->sends_messages, err);
+        else if (strcmp(name, "streaming") == 0 || strcmp(name, "two_phase") == 0)
             ok = read_boolean(option, &unused, err);
         else ok = sql_fail(err, "0A000", "the option \"%.63s\" of pgoutput is not supported", name);
         if (!ok) return false;
@@ -94,30 +89,12 @@ static bool read_options(struct pgoutput *p, const struct pgoutput_option *optio
 
 /* ---- what is sent ---- */
 
-static unsigned depth_of(struct sql_names *names, const struct relation *table)
+static const struct selection *sent_table(struct pgoutput *p, const struct relation *table)
 {
-    unsigned depth = 0;
-    while ((table = partition_parent(names, table)) != NULL) depth++;
-    return depth;
-}
-
-static const struct sent_table *sent_table(struct pgoutput *p, const struct relation *table)
-{
-    struct sql_names *names = &p->txn->names;
-    struct sent_table *sent = map_get(&p->tables, (uintptr_t)table);
+    struct selection *sent = map_get(&p->tables, (uintptr_t)table);
     if (sent != NULL) return sent;
-    sent = ARENA_NEW(&p->schema_arena, struct sent_table);
+    sent = selection_new(&p->txn->names, buf_view(&p->publications), table, &p->schema_arena);
     map_set(&p->tables, (uintptr_t)table, sent);
-    for (size_t at = 0; at < p->publications.n; at += strlen((const char *)p->publications.p + at) + 1) {
-        const struct relation *publication = schema_find_publication(names, (const char *)p->publications.p + at);
-        const struct relation *as = publication != NULL ? publication_sends_as(names, publication, table) : NULL;
-        if (as == NULL || (relation_is_partitioned(table) && !publication->published->via_root)) continue;
-        sent->actions |= publication->published->actions;
-        if (sent->as == NULL || depth_of(names, as) < depth_of(names, sent->as)) sent->as = as;
-    }
-    const struct index *identity = table_identity_index(table);
-    if (identity != NULL) sent->is_key = ARENA_ARRAY(&p->schema_arena, bool, table->column_count);
-    for (size_t i = 0; identity != NULL && i < identity->key_count; i++) sent->is_key[identity->keys[i].column] = true;
     return sent;
 }
 
@@ -140,12 +117,14 @@ static void put_time(struct buf *out, hlc_t ts)
     buf_put_be64(out, (uint64_t)((int64_t)hlc_ms(ts) * 1000 - SQL_EPOCH_UNIX_US));
 }
 
-static bool send_message(struct pgoutput *p, uint64_t lsn, struct sql_error *err)
+static bool queue_message(struct pgoutput *p, struct outgoing *queue, struct sql_error *err)
 {
-    bool ok = p->client.send(p->client.ctx, lsn, buf_view(&p->message), err);
+    bool ok = outgoing_add(queue, buf_view(&p->message), err);
     buf_clear_keep(&p->message, KEPT_BYTES);
     return ok;
 }
+
+static bool send_message(struct pgoutput *p, struct sql_error *err) { return queue_message(p, &p->transaction, err); }
 
 static bool begin(struct pgoutput *p, hlc_t ts, struct sql_error *err)
 {
@@ -156,7 +135,7 @@ static bool begin(struct pgoutput *p, hlc_t ts, struct sql_error *err)
     buf_put_be64(&p->message, ts);
     put_time(&p->message, ts);
     buf_put_be32(&p->message, (uint32_t)(ts % (UINT32_MAX - FIRST_XID - 1)) + FIRST_XID);
-    return send_message(p, ts, err);
+    return send_message(p, err);
 }
 
 static bool commit(struct pgoutput *p, hlc_t ts, struct sql_error *err)
@@ -168,13 +147,13 @@ static bool commit(struct pgoutput *p, hlc_t ts, struct sql_error *err)
     buf_put_be64(&p->message, ts);
     buf_put_be64(&p->message, lsn_after(ts));
     put_time(&p->message, ts);
-    return send_message(p, lsn_after(ts), err);
+    return send_message(p, err);
 }
 
-static uint16_t sent_column_count(const struct relation *table)
+static uint16_t sent_column_count(const struct selection *sent)
 {
     uint16_t count = 0;
-    for (size_t i = 0; i < table->column_count; i++) count += table->columns[i].generated_sql == NULL;
+    for (size_t i = 0; i < sent->table->column_count; i++) count += sent->is_sent[i];
     return count;
 }
 
@@ -184,7 +163,7 @@ static void put_namespace(struct pgoutput *p, uint32_t oid)
     put_string(&p->message, name != NULL ? name : "");
 }
 
-static bool describe_type(struct pgoutput *p, hlc_t ts, const struct column *column, struct sql_error *err)
+static bool describe_type(struct pgoutput *p, const struct column *column, struct sql_error *err)
 {
     uint32_t declared = type_declared(column->type, column->typmod), namespace_oid = OID_NAMESPACE_CATALOG;
     const char *name;
@@ -197,7 +176,7 @@ static bool describe_type(struct pgoutput *p, hlc_t ts, const struct column *col
     put_namespace(p, namespace_oid);
     if (is_array) buf_put_u8(&p->message, '_');
     put_string(&p->message, name);
-    return send_message(p, ts, err);
+    return send_message(p, err);
 }
 
 /* Begins the transaction if need be, and tells the client of a table that it does not know in this form. */
@@ -208,24 +187,27 @@ static bool describe(struct pgoutput *p, hlc_t ts, const struct relation *table,
     if (map_set(&p->described, table->oid, (void *)table) == table) return true;
     if (privileges_under_policies(p->txn, table))
         return sql_fail(err, "42501", "row-level security keeps this user from following table \"%s\"", table->name);
-    const bool *is_key = sent_table(p, table)->is_key;
+    const struct selection *sent = sent_table(p, table);
+    const bool *is_key = sent->is_key;
+    if (sent->lists_differ)
+        return sql_fail(err, "0A000", "the publications have different column lists for table \"%s\"", table->name);
     for (size_t i = 0; i < table->column_count; i++)
-        if (!describe_type(p, ts, &table->columns[i], err)) return false;
+        if (sent->is_sent[i] && !describe_type(p, &table->columns[i], err)) return false;
     buf_put_u8(out, 'R');
     buf_put_be32(out, table->oid);
     put_namespace(p, table->namespace_oid);
     put_string(out, table->name);
     buf_put_u8(out, (uint8_t)table_identity_letter(table));
-    buf_put_be16(out, sent_column_count(table));
+    buf_put_be16(out, sent_column_count(sent));
     for (size_t i = 0; i < table->column_count; i++) {
         const struct column *column = &table->columns[i];
-        if (column->generated_sql != NULL) continue;
+        if (!sent->is_sent[i]) continue;
         buf_put_u8(out, table->replica_identity == 'f' || (is_key != NULL && is_key[i]));
         put_string(out, column->name);
         buf_put_be32(out, type_declared(column->type, column->typmod));
         buf_put_be32(out, (uint32_t)modifier_declared(column->typmod));
     }
-    return send_message(p, ts, err);
+    return send_message(p, err);
 }
 
 struct printed_value {
@@ -246,13 +228,14 @@ static bool put_row(struct pgoutput *p, char kind, const struct relation *table,
 {
     struct sql_context context = sql_txn_local_context(p->txn, &p->row_arena, err);
     struct buf *out = &p->message;
+    const struct selection *sent = sent_table(p, table);
     struct value *values;
     if (!row_decode(table, stored, wanted, &p->row_arena, &values, err)) return false;
     buf_put_u8(out, (uint8_t)kind);
-    buf_put_be16(out, sent_column_count(table));
+    buf_put_be16(out, sent_column_count(sent));
     for (size_t i = 0; i < table->column_count; i++) {
         struct printed_value v = {table->columns[i].type, values[i], p->binary};
-        if (table->columns[i].generated_sql != NULL) continue;
+        if (!sent->is_sent[i]) continue;
         buf_put_u8(out, v.value.null ? 'n' : p->binary ? 'b' : 't');
         if (v.value.null) continue;
         buf_put_be32(out, 0);
@@ -264,15 +247,16 @@ static bool put_row(struct pgoutput *p, char kind, const struct relation *table,
     return true;
 }
 
-/* An update has its old key only if that has changed. The primary key never does. */
-static bool put_old_row(struct pgoutput *p, const struct relation *table, struct bytes before, struct bytes after,
-                        struct sql_error *err)
+/* An update has its old key only if that has changed. */
+static bool put_old_row(struct pgoutput *p, const struct changed_row *row, struct sql_error *err)
 {
+    const struct relation *table = row->table;
+    struct bytes before = row->before, after = row->after;
     const bool *is_key = sent_table(p, table)->is_key;
     struct buf *out = &p->message;
     size_t start = out->n;
     if (is_key == NULL) return put_row(p, 'O', table, before, NULL, err);
-    if (after.p != NULL && table->replica_identity == 0) return true;
+    if (after.p != NULL && table->replica_identity == 0 && !(row->flags & ROW_GETS_OTHER_KEY)) return true;
     if (!put_row(p, 'K', table, before, is_key, err)) return false;
     if (after.p == NULL) return true;
     size_t end = out->n;
@@ -281,21 +265,30 @@ static bool put_old_row(struct pgoutput *p, const struct relation *table, struct
     return true;
 }
 
-static bool send_row(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
-                     struct sql_error *err)
+static enum published_action action_of(const struct changed_row *row)
+{
+    return row->before.p == NULL ? PUBLISH_INSERT : row->after.p == NULL ? PUBLISH_DELETE : PUBLISH_UPDATE;
+}
+
+/* An update that takes a row into the filters is sent as an insertion, and one that takes it out as a deletion. */
+static bool send_row(void *ctx, hlc_t ts, const struct changed_row *change, struct sql_error *err)
 {
     struct pgoutput *p = ctx;
-    const struct sent_table *sent = sent_table(p, table);
-    enum published_action action = before.p == NULL  ? PUBLISH_INSERT
-                                   : after.p == NULL ? PUBLISH_DELETE
-                                                     : PUBLISH_UPDATE;
+    struct changed_row row = *change;
+    const struct selection *sent = sent_table(p, row.table);
+    enum published_action action = action_of(&row);
     if (!(sent->actions & action)) return true;
-    if (!describe(p, ts, sent->as, err)) return false;
     arena_reset(&p->row_arena);
+    if (!selection_filter(p->txn, sent, action, &p->row_arena, &row.before, err) ||
+        !selection_filter(p->txn, sent, action, &p->row_arena, &row.after, err))
+        return false;
+    if (row.before.p == NULL && row.after.p == NULL) return true;
+    action = action_of(&row);
+    if (!describe(p, ts, sent->as, err)) return false;
     buf_put_u8(&p->message, action == PUBLISH_INSERT ? 'I' : action == PUBLISH_DELETE ? 'D' : 'U');
     buf_put_be32(&p->message, sent->as->oid);
-    return (before.p == NULL || put_old_row(p, table, before, after, err)) &&
-           (after.p == NULL || put_row(p, 'N', table, after, NULL, err)) && send_message(p, ts, err);
+    return (row.before.p == NULL || put_old_row(p, &row, err)) &&
+           (row.after.p == NULL || put_row(p, 'N', row.table, row.after, NULL, err)) && send_message(p, err);
 }
 
 static bool send_held(struct pgoutput *p, hlc_t ts, struct sql_error *err)
@@ -303,32 +296,52 @@ static bool send_held(struct pgoutput *p, hlc_t ts, struct sql_error *err)
     return unique_updates_release(&p->held, ts, (struct row_change_sink){p, .row = send_row}, err);
 }
 
-/* A transaction's deletions come first, and its insertions last. */
-static bool row(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
-                struct sql_error *err)
+/* A deletion and an insertion can stand for an update only if the publications send all three. */
+static bool row(void *ctx, hlc_t ts, const struct changed_row *change, struct sql_error *err)
 {
     enum { ROW_ACTIONS = PUBLISH_INSERT | PUBLISH_UPDATE | PUBLISH_DELETE };
     struct pgoutput *p = ctx;
-    bool held = false;
-    if (before.p == NULL && !send_held(p, ts, err)) return false;
-    if (before.p != NULL && after.p != NULL && (sent_table(p, table)->actions & ROW_ACTIONS) == ROW_ACTIONS &&
-        !unique_updates_hold(&p->held, table, before, after, &held, err))
-        return false;
-    return held || send_row(p, ts, table, before, after, err);
+    struct changed_row sent = *change;
+    bool may_divide = (sent_table(p, sent.table)->actions & ROW_ACTIONS) == ROW_ACTIONS, held = false;
+    bool may_wait = sent.origin != ORIGIN_CHANGE && action_of(&sent) == PUBLISH_UPDATE;
+    if (sent.flags & ROW_MAKES_WAY && !may_divide) return true;
+    if (sent.flags & ROW_HAS_MADE_WAY && may_divide) sent.before = (struct bytes){0};
+    if ((!may_wait || unique_updates_may_have(&p->held, &sent)) && !send_held(p, ts, err)) return false;
+    if (may_wait && may_divide && !unique_updates_hold(&p->held, &sent, &held, err)) return false;
+    return held || send_row(p, ts, &sent, err);
 }
 
 static bool committed(void *ctx, hlc_t ts, struct sql_error *err)
 {
-    return send_held(ctx, ts, err) && commit(ctx, ts, err);
+    struct pgoutput *p = ctx;
+    return send_held(p, ts, err) && commit(p, ts, err) && outgoing_send(&p->loose, ts, p->transaction.count, err) &&
+           outgoing_send(&p->transaction, ts, 0, err);
 }
 
-static bool truncated(void *ctx, hlc_t ts, const struct relation *const *tables, size_t count, struct sql_error *err)
+static bool logical_message(void *ctx, hlc_t ts, const struct logical_message *message, struct sql_error *err)
 {
     struct pgoutput *p = ctx;
+    struct buf *out = &p->message;
+    if (!p->sends_messages) return true;
+    if (message->transactional && !(send_held(p, ts, err) && begin(p, ts, err))) return false;
+    buf_put_u8(out, 'M');
+    buf_put_u8(out, message->transactional);
+    buf_put_be64(out, 0); /* outgoing_send puts its LSN here */
+    buf_put_bytes(out, message->prefix);
+    buf_put_u8(out, 0);
+    buf_put_be32(out, (uint32_t)message->content.n);
+    buf_put_bytes(out, message->content);
+    return queue_message(p, message->transactional ? &p->transaction : &p->loose, err);
+}
+
+static bool truncated(void *ctx, hlc_t ts, struct truncation truncation, struct sql_error *err)
+{
+    struct pgoutput *p = ctx;
+    const struct relation *const *tables = truncation.tables;
     struct buf oids = {0};
     bool ok = send_held(p, ts, err);
-    for (size_t i = 0; ok && i < count; i++) {
-        const struct sent_table *sent = sent_table(p, tables[i]);
+    for (size_t i = 0; ok && i < truncation.count; i++) {
+        const struct selection *sent = sent_table(p, tables[i]);
         if (sent->as != tables[i] || !(sent->actions & PUBLISH_TRUNCATE)) continue;
         buf_put_be32(&oids, tables[i]->oid);
         ok = describe(p, ts, tables[i], err);
@@ -336,9 +349,9 @@ static bool truncated(void *ctx, hlc_t ts, const struct relation *const *tables,
     if (ok && oids.n != 0) {
         buf_put_u8(&p->message, 'T');
         buf_put_be32(&p->message, (uint32_t)(oids.n / 4));
-        buf_put_u8(&p->message, 0);
+        buf_put_u8(&p->message, (uint8_t)truncation.options);
         buf_put_bytes(&p->message, buf_view(&oids));
-        ok = send_message(p, ts, err);
+        ok = send_message(p, err);
     }
     buf_deinit(&oids);
     return ok;
@@ -346,14 +359,14 @@ static bool truncated(void *ctx, hlc_t ts, const struct relation *const *tables,
 
 struct row_change_sink pgoutput_sink(struct pgoutput *p)
 {
-    return (struct row_change_sink){p, wants, row, truncated, committed, schema_changed};
+    return (struct row_change_sink){p, wants, row, truncated, committed, schema_changed, logical_message};
 }
 
 bool pgoutput_new(struct sql_txn *txn, const struct pgoutput_option *options, size_t count,
                   struct pgoutput_client client, struct pgoutput **out, struct sql_error *err)
 {
     struct pgoutput *p = mem_alloc(sizeof *p);
-    *p = (struct pgoutput){.txn = txn, .client = client, .held.txn = txn};
+    *p = (struct pgoutput){.txn = txn, .transaction = {txn, client}, .loose = {txn, client}, .held.txn = txn};
     if (!read_options(p, options, count, err)) {
         pgoutput_free(p);
         return false;
@@ -366,6 +379,8 @@ void pgoutput_free(struct pgoutput *p)
 {
     if (p == NULL) return;
     unique_updates_clear(&p->held);
+    outgoing_clear(&p->transaction);
+    outgoing_clear(&p->loose);
     map_deinit(&p->tables);
     map_deinit(&p->described);
     arena_deinit(&p->schema_arena);

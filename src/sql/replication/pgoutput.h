@@ -15,6 +15,7 @@ struct pgoutput_option {
 struct pgoutput_client {
     void *ctx;
     bool (*send)(void *ctx, uint64_t lsn, struct bytes message, struct sql_error *err); /* may block */
+    bool (*keep_alive)(void *ctx, struct sql_error *err); /* now and then, while a large transaction is gathered */
 };
 
 struct pgoutput;

@@ -12,11 +12,13 @@
  *   loaded while empty  given                         its rows
  *   rewritten           given                         nothing: storage/writer.c refuses changes that follow a rewrite
  *
+ * A journal has the truncations and all rows in their places, so it needs none of that. The exception is a table whose columns the
+ * transaction has changed so that neither schema can read some of those rows. That table is treated as if it was truncated.
+ *
  * Tables with partitions of their own come and go with such transactions, so the reader is opened anew around them. */
 #include "sql/replication/row_changes.h"
 
 #include "base/mem.h"
-#include "data/changes/versions.h"
 #include "sql/catalog/placement.h"
 #include "sql/catalog/schema_log.h"
 #include "sql/catalog/table_group.h"
@@ -35,14 +37,17 @@ struct row_changes {
     struct map tables;            /* storage id → the table whose versions are given */
     struct buf homes;             /* uint32_t: the Cairn tables that the reader reads */
     struct map rotated;           /* those of them whose keys end with the storage id */
+    struct map journaled,
+        unreadable; /* by oid, in a change of the schema: tables that its journal has given, or fails to */
     struct version_reader *reader;
     struct data_session *past; /* for reads as of a time */
     hlc_t done, open_ts;       /* open_ts: of the transaction at hand; 0: none */
+    hlc_t reported;            /* `done` before that transaction began: its changes get the LSNs in between */
     hlc_t surveyed_to;         /* `schema_changes` has all up to here */
     struct buf schema_changes; /* hlc_t: those still to come, the latest first */
 };
 
-hlc_t row_changes_done(const struct row_changes *c) { return c->done; }
+hlc_t row_changes_done(const struct row_changes *c) { return c->open_ts != 0 ? c->reported : c->done; }
 
 /* ---- the schema ---- */
 
@@ -81,11 +86,9 @@ static bool changes_schema(struct row_changes *c, hlc_t ts, bool *out, struct sq
 
 static bool has_rows(const struct relation *object) { return object != NULL && object->kind == OBJECT_TABLE; }
 
-static bool add_table(struct row_changes *c, const struct relation *table, struct buf *homes, struct sql_error *err)
+static bool add_home(struct row_changes *c, const struct relation *table, struct buf *homes, struct sql_error *err)
 {
     uint32_t home;
-    if (!c->sink.wants(c->sink.ctx, table)) return true;
-    map_set(&c->tables, table->storage_id, (void *)table);
     if (table->placement.kind == PLACED_IN_DATABASE) return true;
     if (!placement_table(c->txn, table, &home, err)) return false;
     if (placement_rotates_keys(&table->placement)) map_set(&c->rotated, home, c);
@@ -93,14 +96,6 @@ static bool add_table(struct row_changes *c, const struct relation *table, struc
         if (BUF_ITEMS(*homes, uint32_t)[i] == home) return true; /* for another table of the group */
     buf_put(homes, &home, sizeof home);
     return true;
-}
-
-/* The definition with which the versions of a table's old storage are read; NULL if they are left out. */
-static const struct relation *definition_for_versions(const struct row_changes *c, const struct relation *old)
-{
-    const struct relation *now = schema_view_object(c->view, old->oid);
-    if (now == NULL || now->truncations != old->truncations) return NULL;
-    return now->storage_id == old->storage_id ? now : old;
 }
 
 /* *out_reopened: the reader begins again after `c->done`. */
@@ -114,14 +109,18 @@ static bool adopt_schema(struct row_changes *c, bool *out_reopened, struct sql_e
     buf_put(&homes, &c->txn->database->table, sizeof(uint32_t));
     const struct schema_view *listed = c->before != NULL ? c->before : c->view;
     for (table_pointer old = schema_view_next(listed, 0); ok && old != NULL; old = schema_view_next(listed, old->oid)) {
-        const struct relation *table = has_rows(old) ? definition_for_versions(c, old) : NULL;
-        ok = (table == NULL || add_table(c, table, &homes, err)) && sql_txn_poll(c->txn, err);
+        const struct relation *now = has_rows(old) ? schema_view_object(c->view, old->oid) : NULL;
+        const struct relation *table = now != NULL && now->storage_id == old->storage_id ? now : old;
+        bool is_wanted = now != NULL && c->sink.wants(c->sink.ctx, table);
+        if (is_wanted && now->truncations == old->truncations) map_set(&c->tables, table->storage_id, (void *)table);
+        ok = (!is_wanted || add_home(c, table, &homes, err)) && sql_txn_poll(c->txn, err);
     }
     *out_reopened = ok && !bytes_equal(buf_view(&homes), buf_view(&c->homes));
     if (*out_reopened) {
         versions_close(c->reader);
         c->reader = versions_open(c->txn->side, BUF_ITEMS(homes, uint32_t), BUF_COUNT(homes, uint32_t),
                                   (struct data_range){0}, c->done);
+        versions_for_stream(c->reader);
     }
     buf_deinit(&c->homes);
     c->homes = homes;
@@ -149,12 +148,18 @@ static bool give_all_rows(struct row_changes *c, const struct relation *table, s
         ok = sql_txn_ok(txn, rows_cursor_next(&cursor, &rows, &count, &txn->data_error), err);
         for (size_t i = 0; ok && i < count; i++)
             if (storage_id_of(rows[i].key, placement_rotates_keys(&table->placement)) == table->storage_id)
-                ok = c->sink.row(c->sink.ctx, c->open_ts, table, (struct bytes){0}, rows[i].value, err) &&
+                ok = c->sink.row(c->sink.ctx, c->open_ts, &(struct changed_row){table, .after = rows[i].value}, err) &&
                      sql_txn_poll(txn, err);
     }
     rows_cursor_close(&cursor);
     txn_abort(c->past);
     return ok;
+}
+
+static bool give_truncation(struct row_changes *c, const struct buf *tables, unsigned options, struct sql_error *err)
+{
+    struct truncation truncation = {BUF_ITEMS(*tables, table_pointer), BUF_COUNT(*tables, table_pointer), options};
+    return truncation.count == 0 || c->sink.truncated(c->sink.ctx, c->open_ts, truncation, err);
 }
 
 static bool give_new_storage(struct row_changes *c, struct sql_error *err)
@@ -163,18 +168,106 @@ static bool give_new_storage(struct row_changes *c, struct sql_error *err)
     for (table_pointer now = schema_view_next(c->view, 0); now != NULL; now = schema_view_next(c->view, now->oid)) {
         const struct relation *old = schema_view_object(c->before, now->oid);
         if (!has_rows(now) || old == now) continue;
-        bool was_truncated = now->truncations != (old != NULL ? old->truncations : 0);
+        bool was_given = map_get(&c->journaled, now->oid) != NULL,
+             is_unreadable = map_get(&c->unreadable, now->oid) != NULL;
+        if (was_given && !is_unreadable) continue;
+        bool was_truncated = now->truncations != (old != NULL ? old->truncations : 0) ||
+                             (is_unreadable && (was_given || old != NULL));
         if (was_truncated) buf_put(&truncated, &now, sizeof(table_pointer));
         if ((old == NULL || was_truncated || old->loads != now->loads) && c->sink.wants(c->sink.ctx, now))
             buf_put(&filled, &now, sizeof(table_pointer));
     }
-    bool ok = truncated.n == 0 || c->sink.truncated(c->sink.ctx, c->open_ts, BUF_ITEMS(truncated, table_pointer),
-                                                    BUF_COUNT(truncated, table_pointer), err);
+    bool ok = give_truncation(c, &truncated, 0, err);
     for (size_t i = 0; ok && i < BUF_COUNT(filled, table_pointer); i++)
         ok = give_all_rows(c, BUF_ITEMS(filled, table_pointer)[i], err);
     buf_deinit(&truncated);
     buf_deinit(&filled);
     return ok;
+}
+
+/* ---- versions and entries of journals ---- */
+
+static bool give_row(struct row_changes *c, const struct relation *table, const struct data_version *v, unsigned flags,
+                     struct sql_error *err)
+{
+    struct changed_row row = {table, .origin = v->origin, .flags = flags, .key = v->key};
+    if (v->existed) row.before = v->before;
+    if (v->exists) row.after = v->after;
+    return c->sink.row(c->sink.ctx, c->open_ts, &row, err);
+}
+
+static bool malformed(struct sql_error *err)
+{
+    return sql_fail(err, "XX001", "an entry of a transaction's journal is corrupt");
+}
+
+/* The definition that reads a row of a transaction that changes the schema; NULL if neither does. */
+static const struct relation *definition_for(const struct row_changes *c, const struct relation *now,
+                                             uint32_t storage_id, uint64_t layout)
+{
+    if (storage_id == now->storage_id || layout == table_layout(now)) return now;
+    const struct relation *old = schema_view_object(c->before, now->oid);
+    if (old == NULL || layout == table_layout(old)) return old;
+    bool was_only_rewritten = old->loads == now->loads && old->truncations == now->truncations;
+    return was_only_rewritten && storage_id == old->storage_id ? old : NULL;
+}
+
+static bool take_row_entry(struct row_changes *c, const struct data_version *v, struct reader in, struct sql_error *err)
+{
+    unsigned flags = reader_u8(&in);
+    uint32_t oid = reader_be32(&in), storage_id = reader_be32(&in);
+    uint64_t layout = reader_be64(&in);
+    const struct relation *table = schema_view_object(c->view, oid);
+    if (!reader_done(&in)) return malformed(err);
+    if (!has_rows(table) || !c->sink.wants(c->sink.ctx, table) || map_get(&c->unreadable, oid) != NULL) return true;
+    if (c->before != NULL) {
+        table = definition_for(c, table, storage_id, layout);
+        map_set(table != NULL ? &c->journaled : &c->unreadable, oid, c);
+    }
+    return table == NULL || give_row(c, table, v, flags, err);
+}
+
+static bool take_truncation(struct row_changes *c, struct reader in, struct sql_error *err)
+{
+    struct buf tables = {0};
+    struct map listed = {0};
+    unsigned options = reader_u8(&in);
+    while (!in.failed && reader_left(&in) != 0) {
+        const struct relation *table = schema_view_object(c->view, reader_be32(&in));
+        if (!has_rows(table) || map_set(&listed, table->oid, c) != NULL) continue;
+        map_set(&c->journaled, table->oid, c);
+        buf_put(&tables, &table, sizeof(table_pointer));
+    }
+    bool ok = in.failed ? malformed(err) : give_truncation(c, &tables, options, err);
+    map_deinit(&listed);
+    buf_deinit(&tables);
+    return ok;
+}
+
+static bool take_message(struct row_changes *c, struct reader in, struct sql_error *err)
+{
+    struct logical_message message = {.transactional = reader_u8(&in) != 0};
+    message.prefix = reader_lp(&in);
+    message.content = reader_bytes(&in, reader_left(&in));
+    if (in.failed) return malformed(err);
+    return c->sink.message == NULL || c->sink.message(c->sink.ctx, c->open_ts, &message, err);
+}
+
+static bool pass_on(struct row_changes *c, const struct data_version *v, struct sql_error *err)
+{
+    if (v->origin == ORIGIN_JOURNALED) return true;
+    if (v->origin == ORIGIN_NET_EFFECT || v->origin == ORIGIN_WRITE) {
+        const struct relation *table = map_get(&c->tables,
+                                               storage_id_of(v->key, map_get(&c->rotated, v->table) != NULL));
+        return table == NULL || give_row(c, table, v, 0, err);
+    }
+    struct reader in = reader_of(v->detail);
+    switch (reader_u8(&in)) {
+    case JOURNALED_ROW: return take_row_entry(c, v, in, err);
+    case JOURNALED_TRUNCATION: return take_truncation(c, in, err);
+    case JOURNALED_MESSAGE: return take_message(c, in, err);
+    default: return malformed(err);
+    }
 }
 
 /* ---- transactions ---- */
@@ -184,6 +277,7 @@ static bool begin_transaction(struct row_changes *c, hlc_t ts, bool *out_reopene
     struct schema_view *after;
     bool has_ddl;
     c->open_ts = ts;
+    c->reported = c->done;
     c->done = ts - 1;
     if (!changes_schema(c, ts, &has_ddl, err)) return false;
     if (!has_ddl) return true;
@@ -200,6 +294,8 @@ static bool end_transaction(struct row_changes *c, bool *out_reopened, struct sq
     c->done = c->open_ts;
     c->open_ts = 0;
     c->before = NULL;
+    map_deinit(&c->journaled);
+    map_deinit(&c->unreadable);
     bool ok = before == NULL || adopt_schema(c, out_reopened, err);
     schema_view_unref(before);
     return ok;
@@ -211,11 +307,7 @@ static bool take_version(struct row_changes *c, const struct data_version *v, st
     bool reopened = false; /* which ends the life of `v`, and gives it again */
     if (c->open_ts != 0 && c->open_ts != ts && !end_transaction(c, &reopened, err)) return false;
     if (!reopened && c->open_ts == 0 && !begin_transaction(c, ts, &reopened, err)) return false;
-    const struct relation *table = reopened ? NULL
-                                            : map_get(&c->tables,
-                                                      storage_id_of(v->key, map_get(&c->rotated, v->table) != NULL));
-    return table == NULL || c->sink.row(c->sink.ctx, ts, table, v->existed ? v->before : (struct bytes){0},
-                                        v->exists ? v->after : (struct bytes){0}, err);
+    return reopened || pass_on(c, v, err);
 }
 
 bool row_changes_step(struct row_changes *c, uint64_t *out_pause_ns, struct sql_error *err)
@@ -271,6 +363,8 @@ void row_changes_close(struct row_changes *c)
     schema_view_unref(c->view);
     schema_view_unref(c->before);
     map_deinit(&c->rotated);
+    map_deinit(&c->journaled);
+    map_deinit(&c->unreadable);
     map_deinit(&c->tables);
     buf_deinit(&c->homes);
     buf_deinit(&c->schema_changes);

@@ -1,23 +1,40 @@
 /* row_changes.h - the changes of a database's rows, in the order of commits.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   gives each transaction's net effect: a changed primary key is a deletion and an insertion. A hold must keep the versions.
+ * Purpose:   gives each transaction's changes in their order, or its net effect if it has no journal. A hold must keep the versions.
  * Ownership: while it is open, the transaction's names show the schema of the change at hand, so the transaction can run no statement.
  * Threading: the transaction's fiber. After an error it can only be closed. */
 #ifndef CAIRN_SQL_REPLICATION_ROW_CHANGES_H
 #define CAIRN_SQL_REPLICATION_ROW_CHANGES_H
 
-#include "sql/catalog/txn.h"
+#include "data/changes/versions.h"
+#include "sql/storage/journaling.h"
 
-/* All calls but `wants` may block. Rows are stored ones, for row_decode; p == NULL: there is none. */
+/* The rows are stored ones, for row_decode; p == NULL: there is none. */
+struct changed_row {
+    const struct relation *table;
+    struct bytes before, after;
+    /* ORIGIN_CHANGE: as a statement made it. Otherwise it is the change of one key, and a new primary key gives two. */
+    enum version_origin origin;
+    unsigned flags;   /* enum row_flags */
+    struct bytes key; /* of an ORIGIN_WRITE */
+};
+
+struct truncation {
+    const struct relation *const *tables;
+    size_t count;
+    unsigned options; /* enum truncation_options */
+};
+
+/* All calls but `wants` may block. */
 struct row_change_sink {
     void *ctx;
-    bool (*wants)(void *ctx, const struct relation *table); /* its rows; asked once for each table and schema */
-    bool (*row)(void *ctx, hlc_t ts, const struct relation *table, struct bytes before, struct bytes after,
-                struct sql_error *err);
-    bool (*truncated)(void *ctx, hlc_t ts, const struct relation *const *tables, size_t count, struct sql_error *err);
+    bool (*wants)(void *ctx, const struct relation *table); /* its rows */
+    bool (*row)(void *ctx, hlc_t ts, const struct changed_row *row, struct sql_error *err);
+    bool (*truncated)(void *ctx, hlc_t ts, struct truncation truncation, struct sql_error *err);
     bool (*committed)(void *ctx, hlc_t ts, struct sql_error *err); /* also after a transaction that gave nothing */
     void (*schema_changed)(void *ctx);                             /* the tables that were given so far may be gone */
+    bool (*message)(void *ctx, hlc_t ts, const struct logical_message *message, struct sql_error *err); /* or NULL */
 };
 
 struct row_changes;

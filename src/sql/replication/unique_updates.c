@@ -30,37 +30,10 @@ struct examination {
     bool changes_keys, has_unknown_keys;
 };
 
-static bool is_of_exclusion(const struct relation *table, const struct index *index)
-{
-    for (size_t i = 0; i < table->constraint_count; i++)
-        if (table->constraints[i].kind == CONSTRAINT_EXCLUSION && table->constraints[i].index_oid == index->oid)
-            return true;
-    return false;
-}
-
 /* An update never changes the primary key. */
 static bool can_be_violated(const struct relation *table, const struct index *index)
 {
-    return !index->primary && index->valid && (index->unique || is_of_exclusion(table, index));
-}
-
-static bool column_changes(struct examination *e, size_t column)
-{
-    struct value before = e->before[column], after = e->after[column];
-    struct buf *both = &e->scratch.key;
-    if (before.null || after.null) return before.null != after.null;
-    buf_clear(both);
-    value_encode(e->table->columns[column].type, before, both);
-    size_t middle = both->n;
-    value_encode(e->table->columns[column].type, after, both);
-    return !bytes_equal(bytes_of(both->p, middle), bytes_of(both->p + middle, both->n - middle));
-}
-
-static bool input_changes(struct examination *e, const struct row_expression *expression)
-{
-    for (size_t i = 0; expression != NULL && i < e->table->column_count; i++)
-        if (row_expression_describe(expression)->used_columns[i] && column_changes(e, i)) return true;
-    return false;
+    return !index->primary && index->valid && (index->unique || index_is_of_exclusion(table, index));
 }
 
 /* *out is 0 if the row has no key that another could want. */
@@ -79,15 +52,10 @@ static bool hash_key(struct examination *e, const struct index *index, const str
 static bool examine_index(struct examination *e, const struct index *index, struct sql_error *err)
 {
     const struct index_expressions *bound = &e->expressions->indexes[index - e->table->indexes];
-    bool may_change = input_changes(e, bound->predicate);
+    if (!index_inputs_differ(e->table, e->expressions, index, e->before, e->after)) return true;
     /* A user's function must not run with the rights of the reader, nor in a transaction that shows a past schema. */
     bool has_keys = index->unique && !row_expression_needs_session(bound->predicate);
-    for (size_t i = 0; i < index->key_count; i++) {
-        const struct row_expression *key = bound->keys[i];
-        may_change |= key != NULL ? input_changes(e, key) : column_changes(e, (size_t)index->keys[i].column);
-        has_keys &= !row_expression_needs_session(key);
-    }
-    if (!may_change) return true;
+    for (size_t i = 0; i < index->key_count; i++) has_keys &= !row_expression_needs_session(bound->keys[i]);
 
     uint64_t old = 0, new = 0;
     if (has_keys && !(hash_key(e, index, e->before, &old, err) && hash_key(e, index, e->after, &new, err))) {
@@ -133,9 +101,16 @@ static struct held_update take(struct reader *in)
     return update;
 }
 
-bool unique_updates_hold(struct unique_updates *u, const struct relation *table, struct bytes before,
-                         struct bytes after, bool *out_held, struct sql_error *err)
+bool unique_updates_may_have(const struct unique_updates *u, const struct changed_row *row)
 {
+    return row->origin == ORIGIN_WRITE &&
+           (u->rows.count == FREED_KEYS_MAX || map_get(&u->rows, hash64(row->key, 0) | 1) != NULL);
+}
+
+bool unique_updates_hold(struct unique_updates *u, const struct changed_row *row, bool *out_held, struct sql_error *err)
+{
+    const struct relation *table = row->table;
+    struct bytes before = row->before, after = row->after;
     struct examination e = {u, table};
     bool ok = true;
     for (size_t i = 0; ok && i < table->index_count; i++) {
@@ -146,6 +121,7 @@ bool unique_updates_hold(struct unique_updates *u, const struct relation *table,
         ok = ok && examine_index(&e, &table->indexes[i], err);
     }
     *out_held = e.changes_keys;
+    if (e.changes_keys && row->origin == ORIGIN_WRITE) map_set(&u->rows, hash64(row->key, 0) | 1, u);
     if (ok && e.changes_keys)
         ok = add(u, &(struct held_update){table, e.has_unknown_keys, buf_view(&e.taken), before, after}, err);
     entry_scratch_deinit(&e.scratch);
@@ -172,10 +148,10 @@ static bool release_block(struct unique_updates *u, struct bytes block, enum pas
     for (struct reader in = reader_of(block); reader_left(&in) != 0;) {
         struct held_update update = take(&in);
         if (may_take_from_another(u, &update) == (pass == PASS_UPDATES)) continue;
-        if (!sink.row(sink.ctx, ts, update.table, pass != PASS_INSERTIONS ? update.before : (struct bytes){0},
-                      pass != PASS_DELETIONS ? update.after : (struct bytes){0}, err) ||
-            !sql_txn_poll(u->txn, err))
-            return false;
+        struct changed_row row = {update.table};
+        if (pass != PASS_INSERTIONS) row.before = update.before;
+        if (pass != PASS_DELETIONS) row.after = update.after;
+        if (!sink.row(sink.ctx, ts, &row, err) || !sql_txn_poll(u->txn, err)) return false;
     }
     return true;
 }
@@ -200,6 +176,7 @@ bool unique_updates_release(struct unique_updates *u, hlc_t ts, struct row_chang
 void unique_updates_clear(struct unique_updates *u)
 {
     map_deinit(&u->freed);
+    map_deinit(&u->rows);
     buf_deinit(&u->newest);
     buf_deinit(&u->blocks);
     spill_file_clear(data_of(u->txn->data), &u->file);

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "data/txn/snapshot.h"
+#include "data/txn/writers.h"
 #include "scalar/expr/heavy.h"
 #include "sql/catalog/schema_lease.h"
 #include "sql/session/session_internal.h"
@@ -149,8 +150,9 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
         return true;
     }
     sequence_end_statement(session->txn);
-    if (starting && only_reads(portal) &&
-        txn_active(session->txn->data)) { /* later DDL need not fail the transaction for this read */
+    /* Later DDL need not fail the transaction for a read. A built-in function may have written, though. */
+    if (starting && only_reads(portal) && txn_active(session->txn->data) &&
+        !txn_has_put_since(session->txn->data, mark.data)) {
         txn_rollback_to(session->txn->data, mark.data);
         catalog_roll_back(session->txn, mark.catalog);
     }

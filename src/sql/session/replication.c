@@ -3,9 +3,12 @@
 #include "sql/session/replication.h"
 
 #include "data/shares.h"
+#include "scalar/value/numeric.h"
+#include "sql/catalog/privileges.h"
 #include "sql/catalog/slots.h"
 #include "sql/session/session_internal.h"
 #include "sql/session/snapshots.h"
+#include "sql/storage/journaling.h"
 
 bool replication_begin_command(struct sql_session *session, bool streams, struct sql_error *err)
 {
@@ -58,6 +61,12 @@ static struct value lsn_value(struct call *call, hlc_t position)
     return value_string(arena_strdup(call->context->arena, lsn_format(&lsn, lsn_after(position))));
 }
 
+static bool read_lsn(struct call *call, struct value text, uint64_t *out)
+{
+    return lsn_parse(value_view(text), out) ||
+           sql_fail(call->context->error, "22P02", "invalid input syntax for an LSN");
+}
+
 static void give_slot(struct call *call, struct slot *slot, struct value *row)
 {
     call->context->txn->run->irrevocable = true;
@@ -91,7 +100,7 @@ bool replication_advance_slot(struct call *call, const struct value *arguments, 
     hlc_t now;
     state->done = state->position++ != 0;
     if (state->done) return true;
-    if (!lsn_parse(value_view(arguments[1]), &lsn)) return sql_fail(err, "22P02", "invalid input syntax for an LSN");
+    if (!read_lsn(call, arguments[1], &lsn)) return false;
     if (!slot_acquire(txn, text_of(call, arguments[0]), false, &slot, err)) return false;
     bool ok = slot_check(txn, &slot, err) && slots_current_time(txn, &now, err) &&
               (ts_before_lsn(lsn) >= slot.hold.position ||
@@ -119,5 +128,27 @@ bool replication_current_lsn(struct call *call, const struct value *arguments, s
     hlc_t now;
     if (!slots_current_time(call->context->txn, &now, call->context->error)) return false;
     *out = lsn_value(call, now);
+    return true;
+}
+
+bool replication_lsn_difference(struct call *call, const struct value *arguments, struct value *out)
+{
+    uint64_t later, earlier;
+    if (!read_lsn(call, arguments[0], &later) || !read_lsn(call, arguments[1], &earlier)) return false;
+    *out = numeric_from_wide(call->context->arena, (__int128)later - earlier, 0);
+    return true;
+}
+
+/* A transactional message gets its LSN from its commit, so the result is only a place from which a stream would reach it. */
+bool replication_emit_message(struct call *call, const struct value *arguments, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error;
+    struct logical_message message = {arguments[0].i != 0, value_view(arguments[1]), value_view(arguments[2])};
+    hlc_t time = data_token(txn->data);
+    if (!sql_txn_check_writable(txn, "pg_logical_emit_message()", err) ||
+        !privileges_check_database(txn, MAY_INSERT, err) || !journaling_emit(txn, &message, &time, err))
+        return false;
+    *out = lsn_value(call, time);
     return true;
 }

@@ -3,8 +3,10 @@
 #include <strings.h>
 
 #include "data/txn/regional.h"
+#include "data/txn/writers.h"
 #include "scalar/func/func.h"
 #include "scalar/value/array.h"
+#include "scalar/value/xid8.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/setting_rights.h"
 #include "sql/session/activity.h"
@@ -194,8 +196,18 @@ static bool transaction_id(struct call *call, const struct value *arguments, str
     if (session->transaction.id == 0)
         st = data_sequence(session->txn->side, session->txn->database->table, catalog_key(&key, PREFIX_OID_COUNTER, 2),
                            1, &session->transaction.id, &session->txn->data_error);
-    *out = value_int(session->transaction.id);
+    *out = call->function->result == TYPE_XID8 ? xid8_value(call->context->arena, (uint64_t)session->transaction.id)
+                                               : value_int(session->transaction.id);
     return sql_txn_ok(session->txn, st, call->context->error);
+}
+
+/* In PostgreSQL the first write assigns the id. */
+static bool assigned_id(struct call *call, const struct value *arguments, struct value *out)
+{
+    const struct sql_session *session = session_of(call);
+    *out = value_null();
+    return (session->transaction.id == 0 && !txn_has_written(session->txn->data)) ||
+           transaction_id(call, arguments, out);
 }
 
 /* ---- advisory locks ---- */
@@ -315,8 +327,18 @@ const struct function session_functions[] = {
             .flags = VOLATILE, .columns = advanced_slot_columns),
     SQL_FUNCTION("pg_drop_replication_slot", replication_drop_slot, TYPE_VOID, (TYPE_NAME), .flags = VOLATILE),
     SQL_FUNCTION("pg_current_wal_lsn", replication_current_lsn, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_current_wal_insert_lsn", replication_current_lsn, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_current_wal_flush_lsn", replication_current_lsn, TYPE_TEXT, (TYPE_NONE), .flags = VOLATILE),
+    SQL_FUNCTION("pg_wal_lsn_diff", replication_lsn_difference, TYPE_NUMERIC, (TYPE_TEXT, TYPE_TEXT)),
+    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_TEXT, (TYPE_BOOL, TYPE_TEXT, TYPE_TEXT),
+                 .flags = VOLATILE),
+    SQL_FUNCTION("pg_logical_emit_message", replication_emit_message, TYPE_TEXT, (TYPE_BOOL, TYPE_TEXT, TYPE_BYTEA),
+                 .flags = VOLATILE),
     SQL_FUNCTION("pg_sleep", sleep_seconds, TYPE_VOID, (TYPE_FLOAT8), .flags = VOLATILE),
     SQL_FUNCTION("txid_current", transaction_id, TYPE_INT8, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("txid_current_if_assigned", assigned_id, TYPE_INT8, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("pg_current_xact_id", transaction_id, TYPE_XID8, (TYPE_NONE), .flags = STABLE),
+    SQL_FUNCTION("pg_current_xact_id_if_assigned", assigned_id, TYPE_XID8, (TYPE_NONE), .flags = STABLE),
     ADVISORY("pg_advisory_lock", lock, TYPE_VOID, 0),
     ADVISORY("pg_advisory_lock_shared", lock, TYPE_VOID, ADVISORY_SHARED),
     ADVISORY("pg_advisory_xact_lock", lock, TYPE_VOID, ADVISORY_TRANSACTION),

@@ -5,6 +5,7 @@
 #include "sql/catalog/regional.h"
 #include "sql/storage/online.h"
 #include "sql/storage/storage_internal.h"
+#include "sql/storage/writer_internal.h"
 
 struct pass {
     struct sql_txn *txn;
@@ -93,6 +94,7 @@ bool storage_rewrite(struct sql_txn *txn, const struct relation *from, const str
     struct pass pass = {.txn = txn, .table = to, .convert = convert, .ctx = ctx};
     if (!table_writer_open(txn, to, &pass.writer, err)) return false;
     writer_set_rewriting(pass.writer);
+    pass.writer->only_copies = true;
     progress_begin(txn, PROGRESS_REWRITE, to, NULL);
     storage_offer_load(txn, to, NULL, LOAD_INTO_NEW);
     bool ok = (relation_is_partitioned(from) && !relation_is_partitioned(to)) || each_row(&pass, from, copy_row, err);
@@ -105,7 +107,7 @@ bool storage_rewrite(struct sql_txn *txn, const struct relation *from, const str
 
 static bool index_row(struct pass *pass, const struct table_row *row, struct sql_error *err)
 {
-    return index_keep(pass->txn, pass->table, pass->index, NULL, row, &pass->scratch, err) &&
+    return index_keep(pass->txn, pass->table, pass->index, NULL, row, &pass->scratch, &(uint64_t){NOT_TAKEN}, err) &&
            pending_make_room(pass->txn, err);
 }
 

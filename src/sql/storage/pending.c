@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "data/changes/journal.h"
 #include "data/txn/writers.h"
 #include "sql/storage/across.h"
 #include "sql/storage/locking.h"
@@ -65,6 +66,7 @@ bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool
     struct pending *pending = pending_of(txn->storage, key);
     if (pending->adds) return storage_report_duplicate(txn, key, err);
     pending->adds = true;
+    pending->added_at = journal_position(txn->data);
     pending->unique = unique && !MUTATION("sql_unique_not_checked");
     pending->crosses = pending->unique && txn->storage->crossings.n != 0 && across_has_key(txn, key);
     pending->value = arena_bytes(&txn->storage->arena, value);

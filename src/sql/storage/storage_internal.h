@@ -28,10 +28,10 @@ void placed_put_head(const struct relation *table, const struct index *primary, 
 
 /* ---- upkeep.c ---- */
 
-/* Adds to the pending writes what the change of a row does to an index. Either row may be NULL. */
+/* Adds to the pending writes what the change of a row does to an index. Either row may be NULL. `taken_at` is as for pending_note_taken. */
 bool index_keep(struct sql_txn *txn, const struct relation *table, const struct index *index,
                 const struct table_row *old_row, const struct table_row *new_row, struct entry_scratch *scratch,
-                struct sql_error *err);
+                uint64_t *taken_at, struct sql_error *err);
 
 /* ---- scan.c ---- */
 
@@ -63,10 +63,11 @@ struct pending {
     bool crosses; /* … in any region (across.h) */
     bool locked;  /* by this statement, which found `seen`; p == NULL if it was absent */
     struct bytes seen;
-    bool is_drawn;  /* the key is a value that a sequence has just given */
-    bool is_entry;  /* of an index, for a row that the transaction has locked or inserted */
-    bool was_own;   /* the transaction itself has freed the unique key */
-    bool exclusive; /* the lock is DATA_EXCLUSIVE */
+    uint64_t added_at; /* the journal_position of the row that adds it */
+    bool is_drawn;     /* the key is a value that a sequence has just given */
+    bool is_entry;     /* of an index, for a row that the transaction has locked or inserted */
+    bool was_own;      /* the transaction itself has freed the unique key */
+    bool exclusive;    /* the lock is DATA_EXCLUSIVE */
     /* These two ask for locks (locking.c). A row that gives up a unique key waits for FOR KEY SHARE, as a deleted one does. */
     bool changes_key;
     enum { FREES_NOTHING, FREES_ROW, FREES_ENTRY } frees : 8; /* what others may be waiting to be rid of */
@@ -75,6 +76,12 @@ struct pending {
 struct pending *pending_find(const struct sql_txn *txn, struct bytes key);
 void pending_note_locked(struct sql_txn *txn, struct bytes key, const struct data_value *found);
 struct pending *pending_remove(struct sql_txn *txn, struct bytes key);
+/* If an earlier row of the statement has taken the unique key that is being removed, lowers *taken_at to that row's `added_at`. */
+#define NOT_TAKEN UINT64_MAX
+static inline void pending_note_taken(const struct pending *removal, uint64_t *taken_at)
+{
+    if (removal->adds && removal->unique) *taken_at = MIN(*taken_at, removal->added_at);
+}
 bool pending_add(struct sql_txn *txn, struct bytes key, struct bytes value, bool unique, struct sql_error *err);
 bool pending_make_room(struct sql_txn *txn, struct sql_error *err); /* after each row */
 /* Passes all of them on in the middle of a statement, whose own reads still do not see them. */

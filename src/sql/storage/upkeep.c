@@ -75,6 +75,7 @@ struct upkeep {
     const struct index *index;
     bool row_stays;
     struct sql_error *err;
+    uint64_t *taken_at;
     size_t changes;
 };
 
@@ -96,6 +97,7 @@ static bool remove_pending(void *ctx, const struct index_entry *entry)
     }
     if (upkeep->row_stays && MUTATION("sql_index_entry_left")) return true;
     struct pending *removal = pending_remove(upkeep->txn, entry->key);
+    pending_note_taken(removal, upkeep->taken_at);
     removal->is_entry = true;
     removal->frees = entry->unique ? FREES_ENTRY : FREES_NOTHING;
     return true;
@@ -114,9 +116,10 @@ static bool add_pending(void *ctx, const struct index_entry *entry)
 
 bool index_keep(struct sql_txn *txn, const struct relation *table, const struct index *index,
                 const struct table_row *old_row, const struct table_row *new_row, struct entry_scratch *scratch,
-                struct sql_error *err)
+                uint64_t *taken_at, struct sql_error *err)
 {
     struct upkeep upkeep = {txn, index, new_row != NULL, err};
+    upkeep.taken_at = taken_at;
     struct entry_list before, after;
     /* A build that failed on a row has left the index behind. That row has no entry, and may go. */
     if (!row_entries(txn, table, index, old_row, scratch, &before, err)) {

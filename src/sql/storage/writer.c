@@ -10,6 +10,7 @@
 #include "sql/storage/across.h"
 #include "sql/storage/cached_table.h"
 #include "sql/storage/following.h"
+#include "sql/storage/journaling.h"
 #include "sql/storage/move.h"
 #include "sql/storage/writer_internal.h"
 
@@ -102,6 +103,7 @@ bool writer_of_partition(struct table_writer *parent, const struct relation *par
     map_set(&parent->partitions, partition->oid, *out);
     table_writer_skip(*out, parent->skipped_steps);
     (*out)->rewriting = parent->rewriting;
+    (*out)->only_copies = parent->only_copies;
     (*out)->random_column = parent->random_column;
     return true;
 }
@@ -210,6 +212,7 @@ bool writer_check_published(struct table_writer *writer, const struct row_change
                                                             : PUBLISH_UPDATE;
     if ((writer->checked_actions & action) != 0) return true;
     writer->checked_actions |= action;
+    if (action != PUBLISH_INSERT && !publications_check_identity(&writer->txn->names, table, action, err)) return false;
     bool unidentified = action != PUBLISH_INSERT && table->replica_identity != 'f' &&
                         table_identity_index(table) == NULL;
     if (!(unidentified || was_rewritten(writer->txn, table)) ||
@@ -255,13 +258,14 @@ static bool may_free_way(const struct table_writer *writer, bool leaves_key)
 }
 
 static bool remove_old_row(struct table_writer *writer, const struct row_change *change, bool moves_out,
-                           struct sql_error *err)
+                           uint64_t *taken_at, struct sql_error *err)
 {
     const struct table_row *old = change->old;
     ASSERT(get_be32(old->key.p) == writer->table->storage_id);
     bool is_update = change->values != NULL;
     bool gets_other_key = moves_out || (is_update && !bytes_equal(old->key, buf_view(&writer->row_key)));
     struct pending *removal = pending_remove(writer->txn, old->key);
+    pending_note_taken(removal, taken_at);
     removal->changes_key = gets_other_key ||
                            (is_update && changes_unique_key(writer->table, old->values, change->values));
     if (may_free_way(writer, !is_update || gets_other_key)) removal->frees = FREES_ROW;
@@ -316,16 +320,18 @@ bool writer_store(struct table_writer *writer, const struct row_change *change, 
     struct value *values = change->values;
     if (writer->changed_rows == 0 && !writer->rewriting) across_note_writer(txn, table);
     if (txn->storage->streaming) txn->storage->streamed_id = table->storage_id;
+    uint64_t taken_at = NOT_TAKEN;
     size_t first_pending = BUF_COUNT(txn->storage->pending, struct pending *);
     if ((values != NULL && !make_row_key(writer, old, values, err)) ||
-        (old != NULL && !remove_old_row(writer, change, moves_out, err)) ||
+        (old != NULL && !remove_old_row(writer, change, moves_out, &taken_at, err)) ||
         (values != NULL && !add_new_row(writer, change, err)))
         return false;
     const struct table_row row = {buf_view(&writer->row_key), values}, *new_row = values != NULL ? &row : NULL;
     for (size_t i = relation_primary(table) != NULL; i < table->index_count; i++)
-        if (!index_keep(txn, table, &table->indexes[i], old, new_row, &writer->scratch, err)) return false;
+        if (!index_keep(txn, table, &table->indexes[i], old, new_row, &writer->scratch, &taken_at, err)) return false;
     if (writer->random_column != NULL) across_spare_random(txn, first_pending, writer->random_column);
     if (table->move.storage_id != 0 && !move_keep(txn, table, old, new_row, &writer->scratch, err)) return false;
+    if (!journaling_note_row(writer, change, taken_at, err)) return false;
     txn->storage->rows_removed += old != NULL;
     txn->storage->rows_deleted += values == NULL;
     writer->net_rows += (values != NULL) - (old != NULL);

@@ -14,6 +14,8 @@ struct table_writer {
     struct map partitions;                       /* writers, by the oid of their tables */
     unsigned skipped_steps;                      /* enum row_step: by the caller, or as the table has no such rule */
     bool rewriting;                              /* see writer_set_rewriting */
+    bool only_copies;                            /* the rows that the table has, so streams are not told */
+    uint64_t first_added_at;                     /* the journal_position of its first new row; or 0 */
     const struct column *random_column;          /* see across.h */
     unsigned begun_events;                       /* enum trigger_type: those that table_writer_begin has had */
     unsigned checked_actions;                    /* enum published_action: those that publications allow */

@@ -92,7 +92,8 @@ static struct column pg_publication_tables_columns[] = {
 QUERY(12216, pg_publication_tables, pg_publication_tables_columns,
     "SELECT p.pubname, n.nspname AS schemaname, c.relname AS tablename, "
     "ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped "
-    "ORDER BY attnum) AS attnames "
+    "AND (t.attrs IS NULL OR attnum = ANY (t.attrs)) ORDER BY attnum) AS attnames, "
+    "pg_get_expr(t.qual, t.relid) AS rowfilter "
     "FROM pg_publication p CROSS JOIN LATERAL pg_get_publication_tables(p.pubname::text) t "
     "JOIN pg_class c ON c.oid = t.relid JOIN pg_namespace n ON n.oid = c.relnamespace");
 

@@ -30,6 +30,22 @@ bool pg_publication_rows(struct system_scan *scan)
     return !scan->failed;
 }
 
+/* Gives the column list and the filter of a member, which may be NULL. */
+static bool show_limits(struct sql_context *context, const struct published_member *member, struct value out[2])
+{
+    struct buf list = {0};
+    out[0] = out[1] = value_null();
+    if (member == NULL) return true;
+    const char *filter = member->filter_sql != NULL ? expression_definition(context, member->filter_sql) : NULL;
+    if (filter != NULL) out[1] = value_string(filter);
+    for (size_t i = 0; i < member->listed.count; i++)
+        buf_printf(&list, "%s%d", i != 0 ? " " : "", member->listed.items[i]);
+    bool ok = list.n == 0 || value_from_text(context, TYPE_INT2VECTOR, -1,
+                                             bytes_str(arena_string(context->arena, buf_view(&list))), &out[0]);
+    buf_deinit(&list);
+    return ok;
+}
+
 static bool member_rows(struct system_scan *scan, enum object_kind kind, const char *publication, const char *target)
 {
     uint32_t after = 0;
@@ -38,10 +54,16 @@ static bool member_rows(struct system_scan *scan, enum object_kind kind, const c
             const struct published_member *member = &object->published->members[i];
             const struct relation *found = schema_object(&scan->txn->names, member->target_oid);
             if (found == NULL || found->kind != kind) continue;
+            struct value limits[2];
+            if (!show_limits(&scan->context, member, limits)) return false;
             row_begin(scan);
             row_int(scan, "oid", member->oid);
             row_int(scan, publication, object->oid);
             row_int(scan, target, found->oid);
+            if (kind == OBJECT_TABLE) {
+                row_set(scan, "prattrs", limits[0]);
+                row_set(scan, "prqual", limits[1]);
+            }
             row_end(scan);
         }
     }
@@ -73,8 +95,7 @@ bool publication_tables_next(struct call *call, const struct value *args, struct
     }
     state->done = table == NULL;
     row[0] = value_int(state->position);
-    row[1] = row[2] = value_null();
-    return true;
+    return state->done || show_limits(call->context, publication_limits(publication->published, table), row + 1);
 }
 
 bool replica_identity_index(struct call *call, const struct value *args, struct value *out)

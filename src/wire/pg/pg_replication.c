@@ -164,7 +164,7 @@ static bool send_change(void *ctx, uint64_t lsn, struct bytes message, struct sq
     buf_put_be64(out, (uint64_t)sql_txn_clock_us(s->txn));
     buf_put_bytes(out, message);
     pg_message_end(out, begun);
-    s->last_sent_lsn = lsn;
+    s->last_sent_lsn = MAX(s->last_sent_lsn, lsn);
     s->heard_ns = now_ns(s); /* a client that is busy with these may say nothing */
     return pg_send_if_full(s->connection, err);
 }
@@ -180,6 +180,15 @@ static void send_keepalive(struct stream *s)
     buf_put_be64(out, (uint64_t)sql_txn_clock_us(s->txn));
     buf_put_u8(out, s->told_ns - s->heard_ns > SILENCE_NS / 2);
     pg_message_end(out, begun);
+}
+
+static bool keep_alive(void *ctx, struct sql_error *err)
+{
+    struct stream *s = ctx;
+    s->heard_ns = now_ns(s); /* the client is not being read */
+    if (now_ns(s) - s->told_ns >= KEEPALIVE_NS) send_keepalive(s);
+    connection_flush(&s->connection->base);
+    return pg_wait_until_drained(s->connection, err);
 }
 
 static bool take_feedback(struct stream *s, struct bytes body, struct sql_error *err)
@@ -232,8 +241,9 @@ static bool run_stream(struct stream *s, struct sql_error *err)
     while (read_client(s, err)) {
         if (s->ended) return true;
         if (!slot_check(s->txn, s->slot, err) || !row_changes_step(s->changes, &pause_ns, err)) return false;
-        if (s->reply_is_due || now_ns(s) - s->told_ns >= KEEPALIVE_NS) send_keepalive(s);
-        if (pause_ns != 0) connection_flush(&s->connection->base);
+        bool tells = s->reply_is_due || now_ns(s) - s->told_ns >= KEEPALIVE_NS;
+        if (tells) send_keepalive(s);
+        if (tells || pause_ns != 0) connection_flush(&s->connection->base);
         save_position(s);
         if (!pg_wait_until_drained(s->connection, err) || !sql_txn_poll(s->txn, err)) return false;
         if (pause_ns != 0) connection_wait(&s->connection->base, pause_ns);
@@ -257,8 +267,8 @@ static bool start(struct pg_connection *connection, const struct replication_com
     struct stream s = {connection, txn_of(connection), use_slot(connection, command, &space, err)};
     struct pgoutput *output = NULL;
     bool ok = s.slot != NULL && slot_check(s.txn, s.slot, err) && catalog_refresh(s.txn, err) &&
-              pgoutput_new(s.txn, command->options, command->option_count, (struct pgoutput_client){&s, send_change},
-                           &output, err) &&
+              pgoutput_new(s.txn, command->options, command->option_count,
+                           (struct pgoutput_client){&s, send_change, keep_alive}, &output, err) &&
               row_changes_open(s.txn, MAX(s.slot->hold.position, ts_before_lsn(command->start_lsn)),
                                pgoutput_sink(output), &s.changes, err);
     if (ok) {
