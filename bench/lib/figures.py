@@ -29,7 +29,7 @@ class Work:
     name: str
     unit: Unit = PER_SECOND
     target: float | None = None  # the ratio to reach, if there are no `pairs`
-    pairs: tuple[Pair, ...] | None = None  # None: the system named Cairn beside each other one
+    pairs: tuple[Pair, ...] | None = None  # None: the system named Cairn is compared with each other one
     limit: float | None = None  # what Cairn's own figure is to stay below
     table: str = ""  # tells apart the tables of one benchmark
 
@@ -114,9 +114,9 @@ def times(ratio: float | None) -> str:
     return "" if ratio is None else f"{ratio:.2f}" if 0.1 <= ratio < 10 else f"{ratio:.{3 if ratio >= 10 else 2}g}"
 
 
-def cells_of(row: Row) -> dict[str, str]:
+def cells_of(row: Row, with_targets: bool) -> dict[str, str]:
     def bold(text: str, missed: bool) -> str:
-        return f"**{text}**" if missed else text
+        return f"**{text}**" if missed and with_targets else text
 
     suffix, limit = row.work.unit.suffix, row.work.limit if row.ours == CAIRN else None
     targets = [] if row.target is None else [f"{row.target:.3g}"]
@@ -125,19 +125,19 @@ def cells_of(row: Row) -> dict[str, str]:
         "Work": row.work.name,
         "Cairn": ("" if row.ours == CAIRN else f"{row.ours}: ")
         + bold(number(row.figure) + suffix, limit is not None and row.figure >= limit),
-        "Beside": "" if row.their_figure is None else f"{row.theirs}: {number(row.their_figure)}{suffix}",
+        "Compared with": "" if row.their_figure is None else f"{row.theirs}: {number(row.their_figure)}{suffix}",
         "Ratio": bold(times(row.ratio), row.ratio is not None and row.target is not None and row.ratio < row.target),
         "Spread": " to ".join(map(times, row.spread or ())),
-        "Target": "; ".join(targets),
+        "Target": "; ".join(targets) if with_targets else "",
         "CPU µs for each": " / ".join(map(number, row.cpu_us)),
         "CPU ratio": times(row.cpu_ratio),
         "Also": "; ".join(f"{name}: {' / '.join(map(number, values))}" for name, values in row.details.items()),
     }
 
 
-def markdown(rows: Sequence[Row]) -> str:
-    """Columns that no row fills are left out."""
-    cells = [cells_of(row) for row in rows]
+def markdown(rows: Sequence[Row], with_targets: bool) -> str:
+    """Columns that no row fills are left out. With targets, a figure that misses its target is bold."""
+    cells = [cells_of(row, with_targets) for row in rows]
     heads = [head for head in cells[0] if any(line[head] for line in cells)]
     lines = [heads, ["---"] * len(heads), *([line[head] for head in heads] for line in cells)]
     return "".join("|" + "".join(f" {cell} |" if cell else " |" for cell in line) + "\n" for line in lines)

@@ -211,11 +211,11 @@ class Run:
     def rows(self, work: Work) -> list[Row]:
         return rows_of(work, self.samples[work])
 
-    def tables(self) -> dict[str, str]:
+    def tables(self, with_targets: bool) -> dict[str, str]:
         rows: dict[str, list[Row]] = {}
         for work in self.samples:
             rows.setdefault(", ".join(filter(None, [self.name, work.table])), []).extend(self.rows(work))
-        return {name: markdown(each) for name, each in rows.items()}
+        return {name: markdown(each, with_targets) for name, each in rows.items()}
 
     def caption(self) -> str:
         machine = self.about["machine"]
@@ -244,7 +244,7 @@ class Run:
         failure = None if error is None else str(error) or type(error).__name__
         if failure is None and not self.samples:
             failure = "nothing was measured"
-        tables = self.tables()
+        tables = self.tables(with_targets=True)
         report = "".join(f"## {name}\n\n{table}\n" for name, table in tables.items()) + self.caption()
         if failure is not None:
             report += "\n**The run failed, so these figures do not count.**\n"
@@ -253,6 +253,7 @@ class Run:
         if failure is not None and (error is None or isinstance(error, Failed)):
             sys.exit(f"{self.name} failed: {failure}")
         if failure is None and self.writes:
+            tables = self.tables(with_targets=False)
             write_tables(self.page, {name: f"{table}\n{self.caption()}" for name, table in tables.items()})
             for name in tables.keys() - table_names(self.page):
                 print(f"Not written, as {self.page.name} has no line <!-- table {name} -->", file=sys.stderr)

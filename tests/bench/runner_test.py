@@ -103,8 +103,8 @@ class Rounds(unittest.TestCase):
                     scripted(Cairn=[Sample(1000 * n, 20, {"p99": n}, {"peak": n}) for n in (1, 2, 3)],
                              Peer=[Sample(4000, 50)] * 3, Third=[7] * 3))
         run.compare(Work("Wait", MILLISECONDS, 2, limit=5), [CAIRN, PEER], scripted(Cairn=[6] * 3, Peer=[12] * 3))
-        self.assertEqual(run.tables()["bench/runner_test"].splitlines(), [
-            "| Work | Cairn | Beside | Ratio | Spread | Target | CPU µs for each | CPU ratio | Also |",
+        self.assertEqual(run.tables(with_targets=True)["bench/runner_test"].splitlines(), [
+            "| Work | Cairn | Compared with | Ratio | Spread | Target | CPU µs for each | CPU ratio | Also |",
             "| --- | --- | --- | --- | --- | --- | --- | --- | --- |",
             "| Rate | 2,000/s | Peer: 4,000/s | **0.50** | 0.25 to 0.75 | 1 | 20 / 50 | 2.50 | p99: 2; peak: 3 |",
             "| Rate | Third: 7/s | | | | | | | |",
@@ -126,9 +126,18 @@ class Rounds(unittest.TestCase):
         self.assertEqual((saved["failure"], saved["works"][0]["ratios"][0]["ratio"]), (None, 4))
         self.assertTrue(saved["machine"]["cores"] and saved["commit"] and "runner_test" in saved["command"])
         self.assertIn(f"at commit {saved['commit']}", run.caption())
-        self.assertEqual(self.page.read_text(),
-                         TEXT.replace("old\n", f"{run.tables()['bench/runner_test']}\n{run.caption()}"))
+        table = run.tables(with_targets=False)["bench/runner_test"]
+        self.assertEqual(self.page.read_text(), TEXT.replace("old\n", f"{table}\n{run.caption()}"))
         self.assertIn("no line <!-- table bench/runner_test, not on the page -->", self.warned.getvalue())
+
+    def test_targets_are_printed_and_saved_but_not_written_to_the_page(self):
+        with self.new_run(rounds=1, write=True) as run:
+            run.compare(Work("Wait", MILLISECONDS, 3, limit=5), [CAIRN, PEER], scripted(Cairn=[6], Peer=[12]))
+        report, = self.directory.glob("bench-*.md")
+        for text in self.printed.getvalue(), report.read_text():
+            self.assertIn("| Wait | **6 ms** | Peer: 12 ms | **2.00** | 3; below 5 ms |\n", text)
+        self.assertIn("| Work | Cairn | Compared with | Ratio |\n| --- | --- | --- | --- |\n"
+                      "| Wait | 6 ms | Peer: 12 ms | 2.00 |\n", self.page.read_text())
 
     def test_page_stays_without_write_and_for_another_set_up(self):
         for options in ({}, {"write": True, "variant": "one node"}):
