@@ -471,7 +471,8 @@ struct scan {
     struct buf *lo, *hi; /* the head rows that are left */
     uint64_t rows_left;
     struct buf *key, *stopped_at; /* of the row last seen; the row that the scan has not passed */
-    enum { SCAN_GOING, SCAN_FULL, SCAN_AT_LONG, SCAN_AT_NEWER } state;
+    enum { SCAN_GOING, SCAN_FULL, SCAN_AT_LONG, SCAN_AT_NEWER, SCAN_AFTER_HISTORY } state;
+    uint64_t windows, rows_left_after_history; /* of the last stretch that was read through history */
     enum status status;
 };
 
@@ -529,13 +530,17 @@ static bool find_window_end(void *ctx, struct bytes row, struct bytes value)
     return false;
 }
 
-/* Scans what is left through history, a window of keys at a time, so that a short page does not pay for a long range. */
+/* Scans through history, a window of keys at a time, so that a short page does not pay for a long range. That costs about three times
+ * as much as reading heads, and in a large table the next changed row is mostly far away. So it stops after one window, unless the
+ * scan has had to come back soon: then it takes twice as many as the last time. */
 static enum status scan_past(struct scan *s)
 {
     struct op_view *view = s->run->kv.view;
     struct history_reader then;
     struct buf end = {0};
     enum status st = ST_OK;
+    bool is_back_soon = s->windows != 0 && s->rows_left_after_history - s->rows_left < WINDOW_HEADS;
+    uint64_t windows_left = s->windows = is_back_soon ? MIN(2 * s->windows, (uint64_t)UINT32_MAX) : 1;
     history_reader_init(&then, view, s->ts, view->ts);
     do {
         struct window w = {(unsigned)MIN(s->rows_left + 1, WINDOW_HEADS), &end};
@@ -547,7 +552,9 @@ static enum status scan_past(struct scan *s)
         if (s->state != SCAN_GOING || end.n == 0) break;
         buf_clear(s->lo);
         buf_put_bytes(s->lo, buf_view(&end));
-    } while (st == ST_OK && s->status == ST_OK);
+        if (--windows_left == 0) s->state = SCAN_AFTER_HISTORY;
+    } while (st == ST_OK && s->status == ST_OK && s->state == SCAN_GOING);
+    s->rows_left_after_history = s->rows_left;
     history_reader_deinit(&then);
     buf_deinit(&end);
     return st;
@@ -603,7 +610,7 @@ static enum status scan_rows(struct scan *s)
     struct txn_run *run = s->run;
     struct op_view *view = run->kv.view;
     bool needs_history = view->counters->last_delete > s->ts;
-    for (bool first = true; scan_has_rows_left(s); first = false) {
+    for (bool first = true; scan_has_rows_left(s);) {
         enum status st = ST_OK;
         if (!needs_history) st = view->scan(view->ctx, buf_view(s->lo), buf_view(s->hi), s->reverse, scan_row, s);
         else if (first && txn_has_history(view, s->ts)) st = scan_up_to_deleted(s);
@@ -614,6 +621,12 @@ static enum status scan_rows(struct scan *s)
         }
         if (st == ST_OK) st = s->status;
         if (st != ST_OK || s->state == SCAN_GOING || s->state == SCAN_FULL) return st;
+        first = s->state == SCAN_AFTER_HISTORY;
+        if (first) {
+            needs_history = view->counters->last_delete > s->ts;
+            s->state = SCAN_GOING;
+            continue;
+        }
         if (s->state == SCAN_AT_LONG) st = with_key_at(run, buf_view(s->key), s->ts, put_string);
         if (!txn_going(run, st)) return st;
         needs_history = needs_history || s->state == SCAN_AT_NEWER;
