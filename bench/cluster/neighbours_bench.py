@@ -30,7 +30,7 @@ ROWS, KEYS, PAUSE_SECONDS = 1_000_000, 10_000, 0.002
 PASSWORD = "a password"
 COMPUTING = "SELECT count(*) FROM generate_series(1, 2000) a, generate_series(1, {}) b WHERE (a * b) % 7 = 3"
 REPORT = "SELECT kind, count(*), max(note) FROM items WHERE note LIKE '%a1%' GROUP BY kind"
-SCAN = "SELECT count(*) FROM items WHERE id < 100000 AND note LIKE '%a1%'"  # of a range, so without the column cache
+SCAN = "SET cairn.cache_tables = never; SELECT count(*) FROM items WHERE id < 100000 AND note LIKE '%a1%'"
 LOAD = "DROP TABLE IF EXISTS loaded; CREATE TABLE loaded AS SELECT g, md5(g::text) FROM generate_series(1, 1000000) g"
 
 Step = Callable[[], object]

@@ -1,5 +1,6 @@
 /* call.c - sends ops through the router, and suspends the fiber until they are answered.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/large.h"
 #include "base/mem.h"
 #include "data/data_internal.h"
 #include "model/catalog/catalog.h"
@@ -44,7 +45,7 @@ static void on_answered(struct request *r)
 {
     struct call *c = CONTAINER_OF(r, struct call, request);
     c->status = r->status;
-    if (r->status == ST_OK || r->status == ST_LOCKED) buf_put_bytes(&c->result, r->result);
+    if (r->status == ST_OK || r->status == ST_LOCKED) large_put(&c->result, r->result, r->result_whole);
     c->group->last = c;
     if (--c->group->pending == 0) fiber_wake(c->group->fiber);
     c->group = NULL;

@@ -15,6 +15,7 @@
 
 #include "base/mem.h"
 #include "env/real_internal.h"
+#include "env/yielding.h"
 
 static uint64_t clock_ns(clockid_t clock)
 {
@@ -189,6 +190,11 @@ void real_thread_prompt(void) { set_turns(SCHED_OTHER, 0, REAL_TURN_US * NS_PER_
 
 /* A thread that wakes up preempts one with longer turns. sched_yield would not do: each call forfeits a whole turn. */
 void real_thread_give_way(void) { set_turns(SCHED_BATCH, NICER_BY, LONG_TURN_NS); }
+
+void env_set_yielding(struct env *env, bool yields)
+{
+    if (!env->simulated) set_turns(SCHED_OTHER, 0, yields ? LONG_TURN_NS : REAL_TURN_US * NS_PER_US);
+}
 
 static void *thread_main(void *arg)
 {

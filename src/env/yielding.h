@@ -10,5 +10,7 @@
 #include "env/env.h"
 
 struct env_worker *env_worker_new_yielding(struct env *env, const char *name, unsigned threads);
+/* Around a long computation on a thread of any other worker. The thread keeps its priority, as it could not raise that again. */
+void env_set_yielding(struct env *env, bool yields);
 
 #endif

@@ -33,6 +33,7 @@
 #define BACKLOG_NS     (600 * NS_PER_S) /* … if it has a majority: a new leader first applies the runs that were queued */
 #define RETRY_PAUSE_NS (200 * NS_PER_MS)
 #define YIELD_BYTES    (256u << 10)
+#define SPARE_BYTES    (128u << 10) /* beyond a run's size, so that its buffer need not be moved */
 
 _Static_assert((DEADLINE_MS + 1000) * NS_PER_MS <= DATA_BULK_LATE_NS, "a second is left for the clocks");
 
@@ -163,6 +164,14 @@ static enum status cut_run(const struct data_bulk *b, struct bytes bounds, struc
     return rows->rows != 0 && rest->rows != 0 ? ST_OK : error_set(err, ST_CORRUPT, "a partition named wrong bounds");
 }
 
+/* Copying megabytes into new memory at once would hold the event loop. The router puts the op's header into the same buffer. */
+static void copy_run(struct bytes blocks, struct buf *body)
+{
+    buf_reserve(body, blocks.n + SPARE_BYTES);
+    for (struct reader in = reader_of(blocks); reader_left(&in) != 0; fiber_yield())
+        buf_put_bytes(body, reader_bytes(&in, MIN(reader_left(&in), YIELD_BYTES)));
+}
+
 /* One attempt. ST_BUSY: it had no effect; `later` (of struct bulk_writer) may have been given a part of the rows. */
 static enum status offer_run(struct data_bulk *b, struct bulk_writer *rows, struct buf *later, struct error *err)
 {
@@ -177,7 +186,7 @@ static enum status offer_run(struct data_bulk *b, struct bulk_writer *rows, stru
     call.request.timeout_ns = ANSWER_NS;
     buf_put_varint(&call.request.body, not_after);
     buf_put_varint(&call.request.body, rows->bytes);
-    buf_put_bytes(&call.request.body, buf_view(&rows->blocks));
+    copy_run(buf_view(&rows->blocks), &call.request.body);
     calls_run(b->data, &call, 1);
     enum txn_verdict verdict = call.status == ST_OK ? call.answer.verdict : VERDICT_COUNT;
     if (verdict == VERDICT_OK || verdict == VERDICT_ABORTED) {
@@ -274,6 +283,7 @@ static void open_run(struct data_bulk *b, struct bytes key)
 {
     struct point at = table_point(&b->table, key);
     b->run_end = table_partition(b->data, &b->table, &at).hi;
+    if (b->added_bytes > b->run_bytes_max) buf_reserve(&b->run.blocks, b->run_bytes_max + SPARE_BYTES);
     if (!is_split_due(b)) return;
     data_split_soon(b->data, b->table.id, key);
     b->split_rows = b->split_bytes = 0;

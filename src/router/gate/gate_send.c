@@ -7,7 +7,8 @@
 #include "router/gate/flight_internal.h"
 
 #define HEAD_ROOM       32 /* before the copy of a large op, for the head of its entry */
-#define LEADER_ATTEMPTS 3  /* then LEVEL_AVAILABLE takes an answer that may be old */
+#define BACKGROUND_STEP ((size_t)512 << 10)
+#define LEADER_ATTEMPTS 3 /* then LEVEL_AVAILABLE takes an answer that may be old */
 
 /* Copies a large op for its next attempt, a step at a time. False: there is more to copy. */
 static bool copy_some(struct flight *f)
@@ -18,7 +19,9 @@ static bool copy_some(struct flight *f)
         f->copy.n = HEAD_ROOM;
     }
     size_t done = f->copy.n - HEAD_ROOM;
-    buf_put(&f->copy, f->op.p + done, MIN(f->op.n - done, LARGE_STEP));
+    /* Short requests wait for each step, whereas nobody minds if a bulk run leaves some milliseconds later. */
+    size_t step = f->request->op_flags & OP_BACKGROUND ? BACKGROUND_STEP : LARGE_STEP;
+    buf_put(&f->copy, f->op.p + done, MIN(f->op.n - done, step));
     return f->copy.n == HEAD_ROOM + f->op.n;
 }
 

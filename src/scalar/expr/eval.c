@@ -10,6 +10,7 @@
 #include "scalar/value/row_types.h"
 #include "scalar/value/scalar.h"
 
+#define WORK_OF_A_CALL    4  /* a value that is computed alone costs several times as much as one of a column */
 #define BYTES_PER_WORK    64 /* of arguments or results, which count as much as one row */
 #define SMALL_EXPR_MAX    16 /* nodes: it needs no check of the stack, and no poll */
 #define SELECTED_ROWS_MIN 16 /* a smaller batch gains nothing from comparison_select */
@@ -357,7 +358,7 @@ static bool compute_rows(struct evaluator *evaluator, struct computation *c, boo
         ok = is_call ? reuse_result(seen, c) || function_call(&call, row, &c->out[c->next])
                      : compute_row(evaluator, expr, &call, row, &c->out[c->next]);
         if (too_heavy) break;
-        if (ok && (bytes += c->out[c->next].n) >= 256) ok = evaluator_work(evaluator, bytes / BYTES_PER_WORK);
+        if (ok) ok = evaluator_work(evaluator, WORK_OF_A_CALL + (bytes + c->out[c->next].n) / BYTES_PER_WORK);
     }
     evaluator->context.too_heavy = NULL;
     evaluator->outer_rows = enclosing;

@@ -254,6 +254,8 @@ bool table_writer_begin(struct table_writer *writer, unsigned events, const bool
            triggers_begin(writer->txn, writer->table, events, assigned, err);
 }
 
+enum { CHANGES_PER_POLL = 128 }; /* a whole batch would hold the event loop for a millisecond or more */
+
 bool table_change_row(struct table_writer *writer, struct row_change *change, struct sql_error *err)
 {
     ASSERT(txn_active(writer->txn->data)); /* invariant 1 */
@@ -262,6 +264,7 @@ bool table_change_row(struct table_writer *writer, struct row_change *change, st
     struct table_writer *holder;
     const struct relation *moves_to;
     unsigned event = event_of(change);
+    if (++writer->changes % CHANGES_PER_POLL == 0 && !sql_txn_poll(writer->txn, err)) return false;
     if ((writer->begun_events & event) == 0 && !table_writer_begin(writer, event, change->assigned, err)) return false;
     if (!find_holder(writer, change, &holder, err) || !run_steps(writer, holder, change, false, &moves_to, err))
         return false;

@@ -13,6 +13,7 @@ struct table_writer {
     const struct table_expressions *expressions; /* NULL for a view */
     struct map partitions;                       /* writers, by the oid of their tables */
     unsigned skipped_steps;                      /* enum row_step: by the caller, or as the table has no such rule */
+    unsigned changes;                            /* so far; it may wrap around */
     bool rewriting;                              /* see writer_set_rewriting */
     bool only_copies;                            /* the rows that the table has, so streams are not told */
     uint64_t first_added_at;                     /* the journal_position of its first new row; or 0 */
