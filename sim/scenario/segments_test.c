@@ -158,7 +158,8 @@ static void test_the_planted_bugs_are_found(void **state)
 {
     static const char *const bugs[] = {"changed_key_not_masked",   "segment_newer_than_snapshot",
                                        "written_keys_not_awaited", "stale_file_believed",
-                                       "deleted_row_not_compared", "proof_forgets_changes"};
+                                       "deleted_row_not_compared", "proof_forgets_changes",
+                                       "follower_lists_no_writes", "split_forgets_written_keys"};
     for (size_t i = 0; i < ARRAY_COUNT(bugs); i++) {
         mutation_set(bugs[i]);
         workload.finding[0] = 0;

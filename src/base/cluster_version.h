@@ -29,6 +29,7 @@ enum cluster_feature {
     FEATURE_SHORTER_READS = CLUSTER_VERSION_4,      /* TXN_OP_LOCK_FREE, TXN_FLAG_TAKES_SNAPSHOT, TXN_FLAG_FOLLOWS */
     FEATURE_LARGE_CHANGES = CLUSTER_VERSION_4,      /* TXN_FLAG_STACKS, TXN_FLAG_SCANNED */
     FEATURE_REHEARSED_MERGES = CLUSTER_VERSION_4,   /* MERGE_FLUSHED */
+    FEATURE_LOGGED_WATCHES = CLUSTER_VERSION_4,     /* ENTRY_WATCH */
     FEATURE_SHARES = CLUSTER_VERSION_4,             /* roles have weights and limits */
     FEATURE_TABLE_GROUPS = CLUSTER_VERSION_4,       /* SQL tables that share their partitions */
     FEATURE_ORDERED_EVENTS = CLUSTER_VERSION_4,     /* a commit keeps each of its writes, in order, for streams */

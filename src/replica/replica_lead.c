@@ -17,7 +17,6 @@
 #include "replica/repair/loss.h"
 #include "replica/reshape/cuts.h"
 #include "replica/txn/node_time.h"
-#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/global.h"
 
@@ -717,7 +716,6 @@ void replica_lost_leadership(struct replica *r)
     while ((k = list_pop_front(&qs->waits)) != NULL)
         finish(CONTAINER_OF(k, struct replica_request, link), ST_NOT_LEADER, false, (struct bytes){0});
     txn_leader_end(r);
-    recent_writes_end(r);
     await_end_all(r);
     hold_forget_all(r, false);
     snapshot_abort_all(r);

@@ -13,15 +13,16 @@
 #include "base/hlc.h"
 
 enum entry_kind {
-    ENTRY_NOOP = 1,  /* a new leader's first entry: commits what came before it */
-    ENTRY_OPS = 2,   /* ops of a model (model/op.h): count, then each op with its length */
-    ENTRY_CONF = 3,  /* a raft_config: takes effect when appended (Raft dissertation, 4.1) */
-    ENTRY_SCRUB = 4, /* every replica hashes its rows as of here (replica/scrub.c) */
-    ENTRY_MARK = 5,  /* a split or a merge is being prepared, or given up (replica/split.c) */
-    ENTRY_SPLIT = 6, /* the partition ends at a slot from here on, and another begins there */
-    ENTRY_CLOSE = 7, /* nothing is served from here on: its neighbour is to take it over (replica/merge.c) */
-    ENTRY_MERGE = 8, /* the partition has its closed neighbour's places, too */
-    ENTRY_LOCKS = 9, /* the leader's row locks, for whoever serves the keys next (replica/txn/txn_leader.c) */
+    ENTRY_NOOP = 1,   /* a new leader's first entry: commits what came before it */
+    ENTRY_OPS = 2,    /* ops of a model (model/op.h): count, then each op with its length */
+    ENTRY_CONF = 3,   /* a raft_config: takes effect when appended (Raft dissertation, 4.1) */
+    ENTRY_SCRUB = 4,  /* every replica hashes its rows as of here (replica/scrub.c) */
+    ENTRY_MARK = 5,   /* a split or a merge is being prepared, or given up (replica/split.c) */
+    ENTRY_SPLIT = 6,  /* the partition ends at a slot from here on, and another begins there */
+    ENTRY_CLOSE = 7,  /* nothing is served from here on: its neighbour is to take it over (replica/merge.c) */
+    ENTRY_MERGE = 8,  /* the partition has its closed neighbour's places, too */
+    ENTRY_LOCKS = 9,  /* the leader's row locks, for whoever serves the keys next (replica/txn/txn_leader.c) */
+    ENTRY_WATCH = 10, /* every replica lists the keys that it writes in a range (replica/txn/recent_writes.c) */
 };
 
 /* What budgets count for an entry beside its data. Fixed, so that they mean the same on every build. */

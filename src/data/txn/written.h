@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   asks the leaders, which list the keys in their memory (replica/txn/recent_writes.h). Unlike versions.h it needs no
- *            hold and costs writers nothing on disk, but a new leader or many writes make the list begin anew.
+ *            hold and costs writers nothing on disk, but a restart or many writes make the list begin anew.
  * Threading: a fiber.
  * Errors:    as in data.h. */
 #ifndef CAIRN_DATA_TXN_WRITTEN_H

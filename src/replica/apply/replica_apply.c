@@ -8,6 +8,7 @@
 #include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
+#include "env/yielding.h"
 #include "model/kv/kv_build_types.h"
 #include "model/result.h"
 #include "model/txn/txn_erase.h"
@@ -375,7 +376,9 @@ static void long_work(struct env_job *job)
 {
     struct long_run *o = CONTAINER_OF(job, struct long_run, job);
     if (o->ingest.engine != NULL) ingest_begin(&o->ingest, &o->stage);
+    env_set_yielding(o->a.r->host->env, true);
     o->status = run_ops(&o->a, o->e);
+    env_set_yielding(o->a.r->host->env, false);
     if (o->ingest.engine != NULL) o->status = ingest_finish(&o->ingest, o->status);
 }
 
@@ -504,6 +507,14 @@ static void long_step(struct replica *r)
     long_submit(o);
 }
 
+/* After a recovery or a takeover without a majority, readers may have seen writes that this replica has never had. */
+static bool may_follow_lost_writes(const struct replica *r, const struct raft_config *next)
+{
+    struct raft_config last;
+    return !raft_config_decode(buf_view(&r->applied_config), &last) || last.floor != next->floor ||
+           last.acks != RAFT_ACKS_MAJORITY;
+}
+
 static void apply_config(struct replica *r, const struct entry *e)
 {
     struct raft_config config;
@@ -511,6 +522,7 @@ static void apply_config(struct replica *r, const struct entry *e)
         replica_stop(r, "entry %llu holds a configuration that can't be read", (unsigned long long)e->index);
         return;
     }
+    if (r->is_watched && may_follow_lost_writes(r, &config)) recent_writes_end(r);
     replica_set_applied_config(r, &config);
     /* To take over after a restart it has to know that this was committed, which only its rows tell. */
     if (config.acks != RAFT_ACKS_MAJORITY) host_flush_soon(r->host);
@@ -554,6 +566,7 @@ static bool apply_entry(struct replica *r, const struct entry *e)
         if (e->size != 0) txn_leader_term_begins(r, e->term);
         break;
     case ENTRY_LOCKS: txn_leader_apply_locks(r, entry_data(e)); break;
+    case ENTRY_WATCH: recent_writes_apply(r, entry_data(e), e->ts); break;
     case ENTRY_CONF: apply_config(r, e); break;
     case ENTRY_OPS:
         if (entry_run_bytes(e) >= r->host->limits.put_bytes_per_turn)

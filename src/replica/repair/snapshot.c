@@ -33,6 +33,7 @@
 #include "replica/host/host_internal.h"
 #include "replica/repair/loss.h"
 #include "replica/txn/node_time.h"
+#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
@@ -679,6 +680,7 @@ static void installed(struct snapshot_receive *s)
     r->applied_dirty = false;
     r->applied = s->index;
     txn_leader_skipped_entries(r);
+    recent_writes_end(r);
     r->applied_term = s->term;
     r->applied_ts = r->last_ts = s->ts;
     r->counters = s->counters;

@@ -37,6 +37,7 @@
 #include "model/view/history_blocks.h"
 #include "replica/host/host_internal.h"
 #include "replica/reshape/unpack.h"
+#include "replica/txn/recent_writes.h"
 #include "replica/txn/txn_leader.h"
 #include "table/place.h"
 
@@ -512,6 +513,7 @@ static enum status make_child(struct replica *r, const struct entry *e, const st
     ASSERT(point_equal(&child->lo, &r->hi) && point_equal(&child->hi, hi));
     ASSERT(child->applied_ts >= e->ts); /* it stamps above all that its parent served */
     txn_leader_split(r, child);
+    recent_writes_split(r, child);
     if (replica_leads(r)) {
         child->born_ns = host_now(h);
         raft_campaign(child->raft, child->born_ns);

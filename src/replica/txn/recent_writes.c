@@ -1,17 +1,23 @@
-/* recent_writes.c - lists the keys that a leader applies in the ranges that readers watch.
+/* recent_writes.c - lists the keys that a replica applies in the ranges that readers watch.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Keys are listed under the timestamp of the op that applied them, which is never below that of their commit. So the keys that
- * are listed above a time include all that were committed above it. */
+ * are listed above a time include all that were committed above it. That holds on every replica, whoever led at the time.
+ *
+ * ENTRY_WATCH has the range: lo lp, hi lp. It changes no row, so a replica may ignore it. */
 #include "replica/txn/recent_writes.h"
 
 #include "base/buf_array.h"
+#include "base/cluster_version.h"
 #include "base/mem.h"
+#include "base/mutation.h"
+#include "model/catalog/catalog.h"
 #include "model/txn/txn_written.h"
 #include "replica/host/host_internal.h"
 
 #define STORE_BYTES_MAX  (64u << 20)  /* of all watches of a store; less if its row cache is small */
 #define ANSWER_BYTES_MAX (256u << 10) /* more changes are not worth listing */
+#define LOG_AGAIN_MS     30000u       /* for new followers, and so that the others know that the watch is in use */
 
 struct listed_key {
     hlc_t ts;
@@ -24,14 +30,15 @@ struct watch {
     struct buf lo, hi;
     hlc_t floor;
     hlc_t asked_ts;        /* no copy of a reader is newer than this */
+    hlc_t logged_ts;       /* of its last ENTRY_WATCH; 0: it has had none */
     struct buf keys, text; /* struct listed_key, in the order of applying; their bytes */
     size_t bytes;          /* as counted in host.watch_bytes */
 };
 typedef struct watch *watch_pointer;
 
 struct recent_writes {
-    uint64_t term, gained; /* of the replica. With others, it has rows that it did not apply as this leader */
-    struct buf watches;    /* watch_pointer, by their ranges, which do not overlap */
+    uint64_t gained;    /* of the replica. With another, it has rows that it did not apply itself */
+    struct buf watches; /* watch_pointer, by their ranges, which do not overlap */
 };
 
 static struct recent_writes *writes_of(const struct replica *r) { return map_get(&r->host->watched, (uintptr_t)r); }
@@ -93,15 +100,21 @@ static void forget_older_half(struct watch *w)
     if (w->text.n != 0) memmove(w->text.p, w->text.p + gone_bytes, w->text.n);
 }
 
+static void count_bytes(struct watch *w)
+{
+    struct host *h = w->replica->host;
+    h->watch_bytes -= w->bytes;
+    w->bytes = sizeof *w + w->lo.cap + w->hi.cap + w->keys.cap + w->text.cap;
+    h->watch_bytes += w->bytes;
+}
+
 /* It may end any watch, also this one. */
 static void keep_within_limits(struct watch *w)
 {
     struct host *h = w->replica->host;
     bool is_full = w->keys.n + w->text.n > store_bytes_max(h) / 8;
     if (is_full) forget_older_half(w);
-    h->watch_bytes -= w->bytes;
-    w->bytes = sizeof *w + w->lo.cap + w->hi.cap + w->keys.cap + w->text.cap;
-    h->watch_bytes += w->bytes;
+    count_bytes(w);
     if (is_full && w->floor > w->asked_ts) end_watch(w);
     while (h->watch_bytes > store_bytes_max(h)) end_watch(CONTAINER_OF(list_first(&h->watches), struct watch, by_use));
 }
@@ -141,6 +154,7 @@ void recent_writes_note(struct replica *r, const struct stage *stage, hlc_t ts)
     const struct recent_writes *all = writes_of(r);
     struct buf scratch = {0};
     struct row_parts parts;
+    if (MUTATION("follower_lists_no_writes") && !replica_leads(r)) return;
     for (struct reader in = reader_of(buf_view(&stage->ranges)); reader_left(&in) != 0;) {
         struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
         recent_writes_lose(r, lo, hi);
@@ -152,14 +166,14 @@ void recent_writes_note(struct replica *r, const struct stage *stage, hlc_t ts)
     if (watch_count(all) == 0) recent_writes_end(r);
 }
 
-/* ---- questions ---- */
+/* ---- starting watches ---- */
 
 static struct watch *watch_range(struct replica *r, struct bytes lo, struct bytes hi)
 {
     struct recent_writes *all = writes_of(r);
-    if (all == NULL || all->gained != r->gained || all->term != r->applied_term) {
+    if (all == NULL || all->gained != r->gained) {
         recent_writes_end(r);
-        all = mem_copy(&(struct recent_writes){r->applied_term, r->gained}, sizeof *all);
+        all = mem_copy(&(struct recent_writes){r->gained}, sizeof *all);
         map_set(&r->host->watched, (uintptr_t)r, all);
         r->is_watched = true;
     }
@@ -179,6 +193,60 @@ static struct watch *watch_range(struct replica *r, struct bytes lo, struct byte
     list_push_back(&r->host->watches, &w->by_use);
     return w;
 }
+
+static void note_use(struct watch *w, hlc_t ts)
+{
+    w->asked_ts = MAX(w->asked_ts, ts);
+    link_remove(&w->by_use);
+    list_push_back(&w->replica->host->watches, &w->by_use);
+}
+
+static void tell_followers(struct watch *w)
+{
+    struct replica *r = w->replica;
+    const struct host *h = r->host;
+    if (hlc_ms(w->asked_ts) < hlc_ms(w->logged_ts) + LOG_AGAIN_MS || r->into != 0) return;
+    if (h->catalog == NULL || h->catalog->cluster_version < FEATURE_LOGGED_WATCHES) return;
+    struct buf data = {0};
+    buf_put_lp(&data, buf_view(&w->lo));
+    buf_put_lp(&data, buf_view(&w->hi));
+    if (split_propose(r, ENTRY_WATCH, &data)) w->logged_ts = h->clock.last;
+    buf_deinit(&data);
+}
+
+void recent_writes_apply(struct replica *r, struct bytes data, hlc_t ts)
+{
+    struct reader in = reader_of(data);
+    struct bytes lo = reader_lp(&in), hi = reader_lp(&in);
+    if (!reader_done(&in) || !is_below(lo, hi) || !place_ordered(r->by)) return;
+    struct watch *w = watch_range(r, lo, hi);
+    w->logged_ts = MAX(w->logged_ts, ts);
+    note_use(w, ts);
+    keep_within_limits(w);
+}
+
+/* The child stamps its ops above all of the parent's, so its lists stay in order. */
+void recent_writes_split(const struct replica *parent, struct replica *child)
+{
+    const struct recent_writes *all = writes_of(parent);
+    if (all == NULL || all->gained != parent->gained) return;
+    for (size_t i = find_watch(all, point_unit(&child->lo)); i < watch_count(all); i++) {
+        const struct watch *old = watches_of(all)[i];
+        if (child->host->watch_bytes + old->bytes > store_bytes_max(child->host)) return;
+        struct watch *w = watch_range(child, buf_view(&old->lo), buf_view(&old->hi));
+        ASSERT(w->keys.n == 0 && old->floor <= w->floor);
+        w->floor = old->floor;
+        w->asked_ts = old->asked_ts;
+        w->logged_ts = old->logged_ts;
+        if (!MUTATION("split_forgets_written_keys")) {
+            buf_put_bytes(&w->keys, buf_view(&old->keys));
+            buf_put_bytes(&w->text, buf_view(&old->text));
+        }
+        count_bytes(w);
+    }
+}
+
+/* ---- questions ---- */
 
 /* False if there are too many. */
 static bool put_keys(const struct watch *w, const struct txn_written *ask, struct buf *out)
@@ -205,13 +273,13 @@ void recent_writes_answer(struct replica *r, const struct op *op, struct buf *re
         return;
     struct watch *w = watch_range(r, ask.watched_lo, ask.watched_hi);
     struct buf rest = {0};
-    w->asked_ts = MAX(w->asked_ts, ask.read_ts);
-    link_remove(&w->by_use);
-    list_push_back(&r->host->watches, &w->by_use);
+    note_use(w, ask.read_ts);
+    tell_followers(w);
     buf_put_varint(&rest, w->floor);
     if (ask.since < w->floor || put_keys(w, &ask, &rest)) {
         result->n = result_at;
-        txn_answer_put(VERDICT_OK, answer.number, buf_view(&rest), result);
+        /* The reader's next snapshot is at or above this time, so the followers' lists reach back to it too. */
+        txn_answer_put(VERDICT_OK, MAX(answer.number, w->logged_ts), buf_view(&rest), result);
     }
     buf_deinit(&rest);
     keep_within_limits(w);

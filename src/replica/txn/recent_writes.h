@@ -1,9 +1,10 @@
-/* recent_writes.h - which keys of some ranges a leader has written lately.
+/* recent_writes.h - which keys of some ranges a replica has written lately.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:    lets a reader keep a copy of a range exact without a hold (model/txn/txn_written.h). The first question about a
- *             range starts a *watch*, which lists the keys that are applied from then on. It is not replicated state, and may be
- *             lost at any time: the reader is then told that the list does not reach back far enough.
+ *             range starts a *watch*, which lists the keys that are applied from then on. The leader has its followers
+ *             start one too, so that the next leader can answer. A watch is not replicated state, and a replica may lose its
+ *             own at any time: the reader is then told that the list does not reach back far enough.
  * Cost:       a partition without a watch pays one test of a bit for each entry. A watch that nobody asks ends when it is full.
  * Invariants: a watch lists every key of its range and partition that an op with a timestamp above its `floor` has changed.
  * Threading:  the store's shard. */
@@ -20,6 +21,8 @@ void recent_writes_note(struct replica *r, const struct stage *stage, hlc_t ts);
 void recent_writes_lose(struct replica *r, struct bytes lo_row, struct bytes hi_row);
 /* Completes the result of a TXN_OP_WRITTEN that has just run on the leader's applied rows. It begins at result_at. */
 void recent_writes_answer(struct replica *r, const struct op *op, struct buf *result, size_t result_at);
-void recent_writes_end(struct replica *r); /* the replica stops leading, or goes */
+void recent_writes_apply(struct replica *r, struct bytes data, hlc_t ts); /* an ENTRY_WATCH */
+void recent_writes_split(const struct replica *parent, struct replica *child);
+void recent_writes_end(struct replica *r); /* the replica has missed writes, or goes */
 
 #endif

@@ -30,7 +30,7 @@ void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size
 void segment_draft_add(struct segment_draft *draft, struct bytes key, uint64_t version, const struct value *values)
 {
     struct column_segment *segment = &draft->segment;
-    ASSERT(segment->row_count < PACKED_ROWS_MAX && draft->packed == 0);
+    ASSERT(segment->row_count < PACKED_ROWS_MAX && segment->columns != NULL);
     size_t text_max = ++segment->row_count * SHORT_VALUE_BYTES + SLACK_BYTES;
     for (size_t c = 0; c < segment->column_count + SEGMENT_OWN_COLUMNS; c++) {
         if (!segment->has[c]) continue;
@@ -49,16 +49,15 @@ void segment_draft_add(struct segment_draft *draft, struct bytes key, uint64_t v
     }
 }
 
-bool segment_draft_pack(struct segment_draft *draft, struct column_segment *out)
+void segment_draft_pack(struct segment_draft *draft, struct column_segment *out)
 {
     struct column_segment *segment = &draft->segment;
-    size_t c = draft->packed++;
-    if (segment->has[c]) packed_column_init(&segment->columns[c], &draft->columns[c]);
-    segment->bytes += sizeof(struct packed_column) + segment->columns[c].bytes;
-    if (draft->packed < segment->column_count + SEGMENT_OWN_COLUMNS) return true;
+    for (size_t c = 0; c < segment->column_count + SEGMENT_OWN_COLUMNS; c++) {
+        if (segment->has[c]) packed_column_init(&segment->columns[c], &draft->columns[c]);
+        segment->bytes += sizeof(struct packed_column) + segment->columns[c].bytes;
+    }
     *out = *segment;
     *segment = (struct column_segment){0};
-    return false;
 }
 
 void segment_draft_deinit(struct segment_draft *draft)

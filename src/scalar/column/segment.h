@@ -33,8 +33,7 @@ static inline uint64_t segment_version_at(const struct column_segment *segment, 
 struct segment_draft {
     struct column_segment segment;
     struct column_draft *columns;
-    bool *needed;  /* other columns are left out if their values are long */
-    size_t packed; /* columns so far */
+    bool *needed; /* other columns are left out if their values are long */
     size_t bytes;
 };
 
@@ -43,8 +42,8 @@ void segment_draft_init(struct segment_draft *draft, const uint32_t *types, size
                         const bool *needed);
 void segment_draft_add(struct segment_draft *draft, struct bytes key, uint64_t version,
                        const struct value *values); /* keys rise */
-/* Packs one more column. After the last it moves the segment to *out, and returns false. */
-bool segment_draft_pack(struct segment_draft *draft, struct column_segment *out);
+/* Packs the columns, and moves the segment to *out. It takes milliseconds for a full draft. */
+void segment_draft_pack(struct segment_draft *draft, struct column_segment *out);
 void segment_draft_deinit(struct segment_draft *draft);
 void column_segment_deinit(struct column_segment *segment);
 

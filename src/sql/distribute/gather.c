@@ -214,12 +214,29 @@ static bool start_workers(struct gather *gather, const struct session_setup *set
 static bool add_tables(struct gather *gather, const struct plan *plan, struct buf *tables)
 {
     if (plan->kind == PLAN_SCAN) buf_put(tables, &plan->scan->relation, sizeof(relation_pointer));
-    if (plan->kind == PLAN_SCAN && scan_is_cached(plan->scan) &&
-        !segment_scan_watch(exec_evaluator(gather->op)->txn, plan->scan->relation, exec_error(gather->op)))
-        return false;
     for (size_t i = 0; i < plan->input_count; i++)
         if (!sql_check_stack(exec_error(gather->op)) || !add_tables(gather, plan->inputs[i], tables)) return false;
     return true;
+}
+
+static bool watch_tables(struct exec_operator *op, const struct plan *plan)
+{
+    if (plan->kind == PLAN_SCAN && scan_is_cached(plan->scan))
+        return segment_scan_watch(exec_evaluator(op)->txn, plan->scan->relation, exec_error(op));
+    for (size_t i = 0; i < plan->input_count; i++)
+        if (!sql_check_stack(exec_error(op)) || !watch_tables(op, plan->inputs[i])) return false;
+    return true;
+}
+
+/* Watches must begin before the snapshot, which the statement's first gather takes for all others too. */
+static bool watch_statement(struct exec_operator *op)
+{
+    const struct finished_plan *plan = op->execution->plan;
+    if (txn_snapshot_time(exec_evaluator(op)->txn->data) != 0) return true;
+    bool ok = watch_tables(op, plan->root);
+    for (size_t i = 0; ok && i < plan->subquery_count; i++) ok = watch_tables(op, plan->subqueries[i]->finished);
+    for (size_t i = 0; ok && i < plan->cte_count; i++) ok = watch_tables(op, plan->ctes[i]->finished);
+    return ok;
 }
 
 /* Leaves no workers if this session alone is to do the work. */
@@ -230,7 +247,7 @@ static bool start(struct gather *gather)
     struct session_setup setup;
     struct buf tables = {0};
     bool shared = false, always = sql_txn_query_settings(txn)->distribute == DISTRIBUTE_ALWAYS;
-    bool ok = add_tables(gather, gather->op->plan, &tables) &&
+    bool ok = watch_statement(gather->op) && add_tables(gather, gather->op->plan, &tables) &&
               sql_txn_share(txn, (const relation_pointer *)(const void *)tables.p, tables.n / sizeof(relation_pointer),
                             &setup, &shared, exec_error(gather->op));
     buf_deinit(&tables);

@@ -14,7 +14,7 @@ typedef struct cached_segment *segment_pointer;
 static void free_table(struct cache_item *item)
 {
     struct segment_table *table = CONTAINER_OF(item, struct segment_table, item);
-    ASSERT(table->segments.n == 0);
+    ASSERT(table->segments.n == 0 && list_empty(&table->builds));
     buf_deinit(&table->segments);
     arena_deinit(&table->arena);
     mem_free(table);
@@ -46,6 +46,7 @@ static struct segment_table *new_table(struct column_cache *cache, struct bytes 
     table->types = ARENA_ARRAY(&table->arena, uint32_t, relation->column_count + 1);
     table->needed = ARENA_ARRAY(&table->arena, bool, relation->column_count + 1);
     table->builds_from = 2;
+    list_init(&table->builds);
     for (size_t c = 0; c < relation->column_count; c++) table->types[c] = relation->columns[c].type;
     if (cache_item_resize(&table->item, sizeof *table + table->arena.bytes, UINT64_MAX)) cache_item_list(&table->item);
     return table;

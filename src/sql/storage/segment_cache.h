@@ -26,6 +26,7 @@ struct segment_table {
     uint64_t scanned_at;  /* by column_cache_clock: when the last one began; 0: never */
     uint64_t watched_ns;  /* when a query last made sure that the leaders list its writes */
     struct buf segments;  /* struct cached_segment *, by key */
+    struct list builds;   /* the segments that scans are making from rows (segment_scan.c) */
 };
 
 struct cached_segment {

@@ -1,7 +1,7 @@
 /* segment_compare.h - finds the keys at which a column segment differs from its table, knowing nothing of their past.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Purpose:   for a segment that no leader's list of recent writes reaches back to: after a restart, a new leader or a split.
+ * Purpose:   for a segment that no leader's list of recent writes reaches back to: after a restart, a merge or a load.
  * Threading: the session's fiber.
  * Errors:    as in table.h. */
 #ifndef CAIRN_SQL_STORAGE_SEGMENT_COMPARE_H

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/diag.h"
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/txn/written.h"
@@ -24,9 +25,12 @@ enum {
     FOLDED_ROWS = 256,  /* at a time */
     FOLDS_PER_SCAN = 2, /* that could wait: segments that fill up together should not all delay one query */
     SCANS_AFTER_WASTE = 4,
+    PACKED_ON_LOOP_BYTES = 64 << 10, /* a worker packs a larger draft */
 };
 
-#define WATCH_AGAIN_NS NS_PER_S
+#define WATCH_AGAIN_NS   NS_PER_S
+#define LOOK_AGAIN_NS    (4 * NS_PER_MS) /* for the end of another scan's work */
+#define BUILD_AWAITED_NS (2 * NS_PER_S)
 
 typedef const struct relation *relation_pointer;
 
@@ -249,6 +253,7 @@ struct build {
     struct cached_segment *segment; /* NULL: none is being made */
     struct segment_draft draft;
     size_t rows_max;
+    struct link in_table; /* while it reads rows */
 };
 
 static void end_build(struct build *build)
@@ -280,6 +285,12 @@ static bool build_is_full(const struct segment_scan *scan, const struct build *b
     return rows == build->rows_max || (rows != 0 && build->draft.bytes >= draft_bytes_max(scan));
 }
 
+static void pack_draft(void *ctx)
+{
+    struct build *build = ctx;
+    segment_draft_pack(&build->draft, &build->segment->columns);
+}
+
 /* The segment is listed only if the transaction has still written nothing in its range: a routine may have, since the rows' scan
  * was opened. */
 static bool finish_build(struct segment_scan *scan, struct build *build, struct bytes hi, struct sql_error *err)
@@ -289,8 +300,9 @@ static bool finish_build(struct segment_scan *scan, struct build *build, struct 
     bool shared;
     set_key(&segment->hi, hi);
     segment->as_of = snapshot_of(scan);
-    while (segment_draft_pack(&build->draft, &segment->columns))
-        if (!sql_txn_poll(txn, err)) return false;
+    if (build->draft.bytes <= PACKED_ON_LOOP_BYTES) pack_draft(build);
+    else if (!sql_txn_ok(txn, data_offload(txn->data, pack_draft, build, &txn->data_error), err)) return false;
+    diag(DIAG_DEBUG, "columns.packed oid=%u rows=%zu", scan->relation->oid, segment->columns.row_count);
     enum status st = txn_share_range(txn->data, scan->rows_table, cached_segment_range(segment), &shared,
                                      &txn->data_error);
     if (!sql_txn_ok(txn, st, err)) return false;
@@ -328,12 +340,45 @@ static bool fill_from_rows(struct segment_scan *scan, struct build *build, struc
     }
 }
 
+static bool pause_for_other_scan(struct segment_scan *scan, struct sql_error *err)
+{
+    return sql_txn_ok(scan->txn, data_sleep(scan->txn->data, LOOK_AGAIN_NS, &scan->txn->data_error), err);
+}
+
+static bool is_being_built(const struct segment_table *table, struct bytes lo)
+{
+    for (struct link *k = list_first(&table->builds); k != NULL; k = list_next(&table->builds, k))
+        if (bytes_equal(buf_view(&CONTAINER_OF(k, struct build, in_table)->segment->lo), lo)) return true;
+    return false;
+}
+
+/* A dashboard starts many reports at once, and each would read and pack the same rows. So a scan waits for a segment that another
+ * is making, and gives up its rows if the cache has their segment by now. The other scan needs nothing from this one or from its own
+ * client to finish. But its user's weight may be low, so the wait is limited. */
+static bool defer_to_other_scans(struct segment_scan *scan, struct sql_error *err)
+{
+    struct bytes lo = buf_view(&scan->rows_lo);
+    for (uint64_t waited_ns = 0; waited_ns < BUILD_AWAITED_NS && is_being_built(scan->table, lo);
+         waited_ns += LOOK_AGAIN_NS)
+        if (!pause_for_other_scan(scan, err)) return false;
+    const struct cached_segment *made = segment_table_find(scan->table, lo);
+    if (made == NULL || bytes_compare(buf_view(&made->lo), lo) > 0) return true;
+    close_rows(scan);
+    set_key(&scan->at, lo);
+    scan->has_keys_left = true;
+    return true;
+}
+
 /* Without room for a segment, the rest of the stretch is given as rows. */
 static bool next_of_rows(struct segment_scan *scan, struct scan_stretch *out, struct sql_error *err)
 {
     struct build build = {.rows_max = PACKED_ROWS_MAX};
+    if (scan->rows_use == ROWS_BUILD && !defer_to_other_scans(scan, err)) return false;
+    if (scan->rows == NULL) return true;
     if (scan->rows_use == ROWS_BUILD && begin_build(scan, buf_view(&scan->rows_lo), NULL, &build)) {
+        list_push_back(&scan->table->builds, &build.in_table);
         bool ok = fill_from_rows(scan, &build, err);
+        link_remove(&build.in_table);
         if (ok) {
             cache_item_hold(&build.segment->item);
             scan->segment = build.segment;
@@ -389,7 +434,7 @@ static bool open_gap(struct segment_scan *scan, struct bytes hi, struct sql_erro
                &(struct first_span){&partition_end});
     set_key(&end, is_below(at, buf_view(&partition_end)) ? lower_end(buf_view(&partition_end), hi) : hi);
     bool ok = ask_written(scan, (struct data_range){at, buf_view(&end)}, 0, &no_keys, &outcome, err) &&
-              open_rows(scan, buf_view(&end), scan->may_build && outcome == WRITTEN_LISTED, err);
+              open_rows(scan, buf_view(&end), scan->may_build && outcome != WRITTEN_PRIVATE, err);
     buf_deinit(&end);
     buf_deinit(&partition_end);
     buf_deinit(&no_keys);
@@ -528,6 +573,7 @@ static bool compare_versions(struct segment_scan *scan, struct buf *out_keys, en
     if (!cached_segment_read(segment, scan->wanted, true)) return true;
     bool is_believed = MUTATION("stale_file_believed") && segment->as_of == 0;
     if (!is_believed && !segment_compare(scan->txn, &comparison, out_keys, &count, err)) return false;
+    diag(DIAG_DEBUG, "columns.compared oid=%u changed=%zu", scan->relation->oid, count);
     if (count <= comparison.count_max) *out = WRITTEN_LISTED;
     return true;
 }
@@ -547,8 +593,7 @@ static bool list_written(struct segment_scan *scan, struct buf *older, struct bu
         if (*out == WRITTEN_UNKNOWN && as_of == snapshot_of(scan)) *out = WRITTEN_LISTED;
         if (*out != WRITTEN_UNKNOWN || (!segment->is_being_compared && segment->as_of == as_of)) return true;
         while (segment->is_being_compared)
-            if (!sql_txn_ok(scan->txn, data_sleep(scan->txn->data, NS_PER_MS, &scan->txn->data_error), err))
-                return false;
+            if (!pause_for_other_scan(scan, err)) return false;
     }
 }
 
