@@ -344,7 +344,7 @@ enum status real_disk_free(struct env *env, const char *path, uint64_t *out_byte
  * It needs aligned offsets, sizes and memory, so the bytes pass through a buffer. Whatever it leaves undone, for whatever reason,
  * goes through the page cache, and errors are reported from there. */
 
-enum { DIRECT_ALIGNMENT = 4096, DIRECT_PIECE_BYTES = 2 << 20, PAGES_BYTES_MAX = 128 << 10 };
+enum { DIRECT_ALIGNMENT = 4096, DIRECT_PIECE_BYTES = 2 << 20, PAGES_PIECE_BYTES = 1 << 20 };
 
 struct direct_io {
     int fd, flags;
@@ -420,12 +420,16 @@ static int direct_descriptor(struct real_file *r)
 enum status env_file_write_pages(struct env_file *f, uint64_t offset, const void *p, size_t n, struct error *err)
 {
     if (file_is_encrypted(f)) return encrypted_write(f, env_file_write_pages, offset, p, n, err);
-    bool suits = n <= PAGES_BYTES_MAX && (offset | n) % DIRECT_ALIGNMENT == 0;
+    bool suits = (offset | n) % DIRECT_ALIGNMENT == 0;
     if (!suits || f->env->ops->file_write != real_file_write || direct_descriptor(file_of(f)) < 0)
         return env_file_write(f, offset, p, n, err);
-    uint8_t *memory = is_aligned(p) ? NULL : mem_alloc(n + DIRECT_ALIGNMENT);
-    const void *aligned = memory == NULL ? p : memcpy(memory + (align_up((uintptr_t)memory) - (uintptr_t)memory), p, n);
-    bool written = pwrite(file_of(f)->direct_fd, aligned, n, (off_t)offset) == (ssize_t)n;
+    uint8_t *memory = is_aligned(p) ? NULL : mem_alloc(MIN(n, (size_t)PAGES_PIECE_BYTES) + DIRECT_ALIGNMENT);
+    size_t at = 0;
+    for (size_t size; (size = MIN(n - at, (size_t)PAGES_PIECE_BYTES)) != 0; at += size) {
+        const uint8_t *from = (const uint8_t *)p + at;
+        if (memory != NULL) from = memcpy(memory + (align_up((uintptr_t)memory) - (uintptr_t)memory), from, size);
+        if (pwrite(file_of(f)->direct_fd, from, size, (off_t)(offset + at)) != (ssize_t)size) break;
+    }
     mem_free(memory);
-    return written ? ST_OK : real_file_write(f, offset, p, n, err);
+    return real_file_write(f, offset + at, (const uint8_t *)p + at, n - at, err);
 }

@@ -15,7 +15,7 @@
 
 enum status env_file_read_uncached(struct env_file *f, uint64_t offset, void *out, size_t n, struct error *err);
 enum status env_file_write_uncached(struct env_file *f, uint64_t offset, const void *p, size_t n, struct error *err);
-/* For a few whole pages that are synced at once, which costs less if they never were dirty pages of the cache. Anything else is an
+/* For whole pages that are synced at once, which costs less if they never were dirty pages of the cache. Anything else is an
  * env_file_write. Unlike the calls above, it lets other threads read other parts of the file meanwhile. */
 enum status env_file_write_pages(struct env_file *f, uint64_t offset, const void *p, size_t n, struct error *err);
 

@@ -33,6 +33,8 @@
 #include "table/global.h"
 
 #define PIECE_BYTES            (512u << 10)
+#define ONLY_PIECE_BYTES       (7u << 19) /* see piece_bytes_max */
+#define LARGE_ITEM_BYTES       (4u << 10)
 #define PIECES_AT_ONCE         8u
 #define GROWTH_MAX             12u        /* how many times the usual number of items a sorted piece may have */
 #define BUFFERED_MAX           (8u << 20) /* bytes of pieces that wait to be sent */
@@ -172,11 +174,20 @@ static bool has_enough_items(const struct commit *c, const struct participant *p
     return p->items >= usual * MIN(1 + c->prepared_pieces / 2, GROWTH_MAX) || !has_sorted_pieces(c, p);
 }
 
+/* A prepared value is stored twice, in its piece and then in its row. So a few large values for one partition stay in one piece,
+ * which goes with the COMMIT. */
+static size_t piece_bytes_max(const struct commit *c, const struct participant *p, const struct txn_item *item)
+{
+    bool is_only_piece = participant_count(c) == 1 && c->pieces.n == 0 && !p->sent;
+    return is_only_piece && p->piece.n + item->value.n >= (size_t)p->items * LARGE_ITEM_BYTES ? ONLY_PIECE_BYTES
+                                                                                              : PIECE_BYTES;
+}
+
 static void append_item(struct commit *c, size_t i, const struct txn_item *item)
 {
     struct participant *p = participant(c, i);
-    bool is_full = p->incarnations + 1 >= TXN_PIECE_INCARNATIONS || p->piece.n + item->value.n > PIECE_BYTES ||
-                   has_enough_items(c, p);
+    bool is_full = p->incarnations + 1 >= TXN_PIECE_INCARNATIONS ||
+                   p->piece.n + item->value.n > piece_bytes_max(c, p, item) || has_enough_items(c, p);
     if (is_full && !continues_key(p, item)) close_piece(c, i);
     p->last_item_at = p->piece.n;
     size_t before = p->piece.n;

@@ -57,6 +57,7 @@ enum {
     SHRINK_FACTOR = 4,
     SHRINK_BYTES = 1024,
     SPILL_VALUE_MAX = 4096,
+    BRIEF_VALUE_MIN = 64 << 10, /* a cold row so large is a piece of a long value, whose front is of no use */
     SPILL_KEEP = 2 << 20,
     AHEAD = 4,        /* rows fetched into the cache while others are copied */
     SWEEPS_MAX = 100, /* under way; fewer than half of the eras that can be told apart */
@@ -525,7 +526,7 @@ static struct row *write_row(struct rows *r, struct bytes key, enum row_kind kin
     else w = set(r, w, kind, value);
     w->referenced = again && !cold;
     w->cold = cold;
-    w->brief = false;
+    w->brief = cold && value.n >= BRIEF_VALUE_MIN;
     if (!w->dirty) mark_dirty(r, w);
     return w;
 }
