@@ -418,7 +418,7 @@ struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *contex
         stream_finish_later(r, UV_EINVAL);
         return &r->base;
     }
-    if (context != NULL) r->tls = tls_session_connect(context, host, &r->pending);
+    if (context != NULL) r->tls = tls_session_connect(context, host, true, &r->pending);
     if (real_address_numeric(host, port, &c->addresses[0])) {
         c->n = 1;
         connect_next(r);
@@ -444,11 +444,11 @@ struct env_stream *tls_connect_plain(struct env_loop *loop, const char *address,
                                                    : env_connect(loop, address, events, ctx, connected);
 }
 
-void tls_start(struct env_stream *s, struct tls_context *context, const char *host)
+void tls_start(struct env_stream *s, struct tls_context *context, const char *host, bool checks_host)
 {
     struct real_stream *r = stream_of(s);
     ASSERT(s->loop->env->ops->stream_write == real_stream_write && r->tls == NULL);
-    r->tls = tls_session_connect(context, host, &loop_of(r)->tls_wire);
+    r->tls = tls_session_connect(context, host, checks_host, &loop_of(r)->tls_wire);
     write_encrypted(r);
 }
 

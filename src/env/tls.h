@@ -47,8 +47,9 @@ struct env_stream *tls_connect(struct env_loop *loop, struct tls_context *contex
 /* As env_connect, in the simulator too, but without TLS whatever the process uses. */
 struct env_stream *tls_connect_plain(struct env_loop *loop, const char *address, const struct env_stream_events *events,
                                      void *ctx, void (*connected)(struct env_stream *s, void *ctx, enum status st));
-/* Starts the client's side of the handshake on an open stream. The certificate must name `host`, unless that is NULL. */
-void tls_start(struct env_stream *s, struct tls_context *context, const char *host);
+/* Starts the client's side of the handshake on an open stream. A `host` that is no IP address is sent as the server name.
+ * With `checks_host`, the certificate must name it. */
+void tls_start(struct env_stream *s, struct tls_context *context, const char *host, bool checks_host);
 /* Starts the server's side of the handshake. `first` holds the bytes that were read from the stream so far. */
 void tls_accept(struct env_stream *s, struct tls_context *context, struct bytes first);
 

@@ -18,7 +18,8 @@ const char *tls_last_error(void); /* OpenSSL's reason; empties this thread's que
 
 /* tls_session.c. Each call appends what has to be sent to `wire`. */
 struct tls_session *tls_session_accept(struct tls_context *context);
-struct tls_session *tls_session_connect(struct tls_context *context, const char *host, struct buf *wire);
+struct tls_session *tls_session_connect(struct tls_context *context, const char *host, bool checks_host,
+                                        struct buf *wire);
 void tls_session_free(struct tls_session *session); /* NULL is fine */
 /* Takes all of `received`, and appends what it holds to `plain`. ST_CLOSED: the peer has ended the session in order.
  * ST_DENIED: it has failed. */

@@ -122,17 +122,25 @@ struct tls_session *tls_session_accept(struct tls_context *context)
     return session;
 }
 
-struct tls_session *tls_session_connect(struct tls_context *context, const char *host, struct buf *wire)
+static void name_server(struct tls_session *session, const char *host, bool checks_host)
+{
+    X509_VERIFY_PARAM *checks = SSL_get0_param(session->ssl);
+    if (X509_VERIFY_PARAM_set1_ip_asc(checks, host) == 1) { /* an address is no server name (RFC 6066, 3) */
+        if (!checks_host) X509_VERIFY_PARAM_set1_ip(checks, NULL, 0);
+        return;
+    }
+    if (checks_host && SSL_set1_host(session->ssl, host) != 1) fail(session, "the host name is not valid");
+    SSL_set_tlsext_host_name(session->ssl, host);
+}
+
+struct tls_session *tls_session_connect(struct tls_context *context, const char *host, bool checks_host,
+                                        struct buf *wire)
 {
     struct tls_session *session = session_new(context);
     SSL_set_connect_state(session->ssl);
     session->needs_node = tls_context_role(context) == TLS_NODE;
     session->wire = wire;
-    if (!session->needs_node && host != NULL &&
-        X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session->ssl), host) != 1) {
-        if (SSL_set1_host(session->ssl, host) != 1) fail(session, "the host name is not valid");
-        SSL_set_tlsext_host_name(session->ssl, host);
-    }
+    if (!session->needs_node) name_server(session, host, checks_host);
     ERR_clear_error();
     (void)continue_handshake(session); /* a failure is kept, and reported by the next call */
     return session;

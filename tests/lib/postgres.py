@@ -18,7 +18,9 @@ ACCOUNT = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run
 
 
 class Postgres:
-    def __init__(self, settings: Sequence[str] = ("fsync=off",), standby_of: "Postgres | None" = None) -> None:
+    def __init__(self, settings: Sequence[str] = ("fsync=off",), standby_of: "Postgres | None" = None,
+                 programs: Path = BIN) -> None:
+        self.programs = programs  # of another version
         self.port = free_port()
         self.settings = settings
         self.standby_of = standby_of
@@ -26,7 +28,7 @@ class Postgres:
         self.process: subprocess.Popen[bytes] | None = None
 
     def tool(self, name: str, *arguments: str) -> subprocess.CompletedProcess[bytes]:
-        return subprocess.run([str(BIN / name), *arguments], user=ACCOUNT, cwd=self.directory, capture_output=True)
+        return subprocess.run([self.programs / name, *arguments], user=ACCOUNT, cwd=self.directory, capture_output=True)
 
     def address(self) -> list[str]:
         return ["-h", "127.0.0.1", "-p", str(self.port), "-U", "cairn"]
@@ -54,7 +56,8 @@ class Postgres:
 
     def serve(self) -> None:
         settings = ["listen_addresses=127.0.0.1", "unix_socket_directories=", "timezone=UTC", *self.settings]
-        command = [str(BIN / "postgres"), "-D", "data", "-p", str(self.port), *(f"--{item}" for item in settings)]
+        command = [str(self.programs / "postgres"), "-D", "data", "-p", str(self.port),
+                   *(f"--{item}" for item in settings)]
         self.process = subprocess.Popen(command, user=ACCOUNT, cwd=self.directory, stderr=subprocess.DEVNULL)
         wait_until(lambda: self.tool("pg_isready", *self.address()).returncode == 0, "PostgreSQL is ready")
 

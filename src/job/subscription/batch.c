@@ -135,6 +135,21 @@ static bool take_change(struct subscriber *s, struct target *target, const struc
     return true;
 }
 
+/* An update that moves a row into a publication's filter comes as an insert, but still without its unchanged TOASTed values. */
+static bool check_whole(struct subscriber *s, const struct target *target, const struct change *inserted)
+{
+    for (size_t i = 0; i < target->source->column_count; i++) {
+        if (inserted->given[target->positions[i]]) continue;
+        sql_error_set(s->err, "55000",
+                      "the source has left out column \"%s\" of a row that moved into a publication's filter",
+                      target->source->columns[i].name);
+        return sql_hint(
+            s->err,
+            "Give the source's table REPLICA IDENTITY FULL. Then make this transaction's changes here, and use ALTER SUBSCRIPTION ... SKIP.");
+    }
+    return true;
+}
+
 bool batch_add(struct subscriber *s, struct target *target, const struct stream_message *message, struct arena *arena)
 {
     struct change *change;
@@ -151,6 +166,7 @@ bool batch_add(struct subscriber *s, struct target *target, const struct stream_
         return true;
     }
     if (!read_tuple(s, target, &message->new_row, arena, change->values, change->given)) return false;
+    if (message->kind == STREAM_INSERT && !check_whole(s, target, change)) return false;
     if (!target->has_identity) return true;
     struct chain *chain = chain_of(&target->batch->by_new, identity_of(target, change->values), arena);
     change->next_by_new = chain->first;

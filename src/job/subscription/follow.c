@@ -287,10 +287,10 @@ bool follow_step(struct subscriber *s)
         struct bytes data;
         enum remote_copy got = remote_copy_next(s->remote, until_ns - MIN(now_ns, until_ns), &data, s->err);
         if (got == REMOTE_END) return sql_fail(s->err, "08006", "the source has ended the stream");
-        if (got == REMOTE_FAILED || (got == REMOTE_DATA && !take_message(f, data)) || !sql_txn_poll(s->txn, s->err))
-            return false;
+        if ((got == REMOTE_FAILED || got == REMOTE_WARNING) && !subscriber_check_complaint(s, got)) return false;
+        if ((got == REMOTE_DATA && !take_message(f, data)) || !sql_txn_poll(s->txn, s->err)) return false;
         now_ns = subscriber_now_ns(s);
-        if (got == REMOTE_DATA) f->heard_ns = now_ns;
+        if (got != REMOTE_NOTHING_YET) f->heard_ns = now_ns;
         else if (may_end && f->is_open) return commit(f);
         else if (now_ns - f->heard_ns > SILENCE_NS)
             return sql_fail(s->err, "08006", "the source has been silent for a minute");

@@ -22,6 +22,7 @@ struct subscriber {
     bool copying;
     struct remote *remote;
     struct follower *follower;
+    struct remote_rows new_publications; /* name, oid and xmin of those whose tables have all just been copied */
     /* Up to this LSN each transaction commits alone, so that only the one that fails is held up. */
     uint64_t singly_until;
 };
@@ -35,6 +36,8 @@ static inline struct subscription_store subscriber_store(struct subscriber *s, s
 /* work.c. Fails with 40001 if the subscription was changed, or another node has begun to work on it. */
 bool subscriber_check_revision(struct subscriber *s, struct data_session *session, enum data_lock lock);
 bool subscriber_save(struct subscriber *s, struct data_session *session); /* and forgets its last error */
+/* For the stream's warning or error in s->err. Returns true if the stream may go on. */
+bool subscriber_check_complaint(struct subscriber *s, enum remote_copy kind);
 
 /* table_copy.c */
 bool copy_new_tables(struct subscriber *s);

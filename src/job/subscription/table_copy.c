@@ -103,13 +103,22 @@ bool empty_tables(struct subscriber *s, const uint32_t *oids, size_t count, bool
     return ok;
 }
 
+static bool is_generated_on_both_sides(const struct stream_column *column, const struct relation *table)
+{
+    int position = column->is_generated ? relation_find_column(table, column->name) : -1;
+    return position >= 0 && table->columns[position].generated_sql != NULL;
+}
+
 static bool copy_rows(struct table_copy *copy, const struct published_table *published,
                       const struct stream_relation *source, struct arena *arena)
 {
     struct subscriber *s = copy->s;
     struct buf list = {0};
+    const struct relation *table = schema_object(&s->txn->names, copy->entry->oid);
+    if (table == NULL) return sql_txn_stale(s->txn, s->err);
     for (size_t i = 0; i < source->column_count; i++)
-        buf_printf(&list, "%s%s", i != 0 ? ", " : "", remote_identifier(arena, source->columns[i].name));
+        if (!is_generated_on_both_sides(&source->columns[i], table))
+            buf_printf(&list, "%s%s", list.n != 0 ? ", " : "", remote_identifier(arena, source->columns[i].name));
     const char *columns = arena_string(arena, buf_view(&list));
     buf_deinit(&list);
     const char *out = arena_printf(arena, "COPY (SELECT %s FROM %s %s %s %s) TO STDOUT", columns,
@@ -117,9 +126,7 @@ static bool copy_rows(struct table_copy *copy, const struct published_table *pub
                                    *published->filter != 0 ? "WHERE" : "", published->filter);
     const char *in = arena_printf(arena, *columns != 0 ? "COPY %s (%s) FROM STDIN" : "COPY %s%s FROM STDIN",
                                   local_name(s, arena, copy->entry->oid), columns);
-    const struct relation *table = schema_object(&s->txn->names, copy->entry->oid);
     struct owner_scope scope;
-    if (table == NULL) return sql_txn_stale(s->txn, s->err);
     bool ok = owner_scope_enter(&scope, s->txn, table, s->err) && remote_copy_begin(copy->remote, out, s->err) &&
               job_session_copy(s->session, in, read_row, copy, s->err);
     return owner_scope_leave(&scope, s->txn, ok, s->err) &&
@@ -156,6 +163,21 @@ static bool is_to_copy(struct subscriber *s, const struct subscribed_table *entr
     return entry->state != SUBSCRIBED_COPIED && schema_object(&s->txn->names, entry->oid) != NULL;
 }
 
+/* Finds the publications that exist in the copy's snapshot and have none of the tables that are already followed. */
+static bool note_new_publications(struct subscriber *s, struct remote *remote, struct arena *arena)
+{
+    struct buf followed = {0};
+    if (remote_version(remote) < 18) return true;
+    for (size_t i = 0; i < s->table_count; i++)
+        if (!is_to_copy(s, &s->tables[i])) buf_printf(&followed, ", %u", s->tables[i].source_oid);
+    const char *sql = arena_printf(arena,
+                                   "SELECT pubname, oid, xmin FROM pg_publication WHERE NOT EXISTS "
+                                   "(SELECT FROM pg_get_publication_tables(pubname::text) t WHERE t.relid IN (0%s))",
+                                   arena_string(arena, buf_view(&followed)));
+    buf_deinit(&followed);
+    return remote_query(remote, sql, &s->arena, &s->new_publications, s->err);
+}
+
 static bool copy_tables(struct subscriber *s, struct remote *remote, struct arena *arena)
 {
     struct published_table *published;
@@ -165,6 +187,7 @@ static bool copy_tables(struct subscriber *s, struct remote *remote, struct aren
     if (!publisher_create_slot(remote, slot, true, arena, &lsn, s->err) ||
         !publisher_tables(remote, &s->it, arena, &published, &count, s->err))
         return false;
+    if (!note_new_publications(s, remote, arena)) return false;
     for (size_t i = 0; i < s->table_count; i++) {
         struct table_copy copy = {s, remote, &s->tables[i], .reported_ns = subscriber_now_ns(s)};
         struct arena_mark mark = arena_mark(arena);

@@ -58,6 +58,37 @@ static bool fail_for_gap(struct subscriber *s, const char *why)
     return sql_hint(s->err, SUBSCRIBE_AGAIN_HINT);
 }
 
+/* A publication may be younger than the position. That loses nothing if it has existed ever since its tables were copied. */
+static bool check_skipped_publication(struct subscriber *s, const char *warning)
+{
+    struct arena arena = {0};
+    struct remote *remote = NULL;
+    struct remote_rows same = {0};
+    bool ok = true;
+    for (size_t i = 0; i < s->new_publications.count; i++) {
+        const char *name = remote_value(&s->new_publications, i, 0), *oid = remote_value(&s->new_publications, i, 1);
+        if (strstr(warning, arena_printf(&arena, "\"%s\"", name)) == NULL) continue;
+        const char *sql = arena_printf(&arena, "SELECT 1 FROM pg_publication WHERE oid = %s AND xmin::text = %s",
+                                       remote_literal(&arena, oid),
+                                       remote_literal(&arena, remote_value(&s->new_publications, i, 2)));
+        ok = publisher_connect(s->txn, &s->it, &arena, &remote, s->err) &&
+             remote_query(remote, sql, &arena, &same, s->err);
+        break;
+    }
+    remote_close(remote);
+    arena_deinit(&arena);
+    return ok && (same.count != 0 || fail_for_gap(s, warning));
+}
+
+/* Where a publication did not exist at some point of its log, PostgreSQL 18 warns and leaves the changes out, and earlier versions
+ * fail. The position stays before that point, so each attempt meets it again. */
+bool subscriber_check_complaint(struct subscriber *s, enum remote_copy kind)
+{
+    struct sql_error said = *s->err;
+    if (kind == REMOTE_FAILED) return strcmp(said.sqlstate, "42704") == 0 && fail_for_gap(s, said.message);
+    return strcmp(said.sqlstate, "55000") != 0 || check_skipped_publication(s, said.message);
+}
+
 /* A publisher would begin at its slot's position, or at ours, without a word about what lies between. */
 static bool check_source(struct subscriber *s)
 {

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "data/audited.h"
+#include "sql/catalog/partitions.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/slots.h"
@@ -178,21 +179,62 @@ static bool add_table(struct edit *e, const struct published_table *published, s
     return subscribed_put(&e->store, e->it.oid, &table) && sql_txn_poll(ddl->txn, ddl->err);
 }
 
+/* The nearest of the table's ancestors that is in the list, or NULL. */
+static const struct relation *listed_ancestor(struct edit *e, const struct relation *table,
+                                              struct subscribed_table *list, size_t count)
+{
+    do table = partition_parent(&e->ddl->txn->names, table);
+    while (table != NULL && subscribed_find(list, count, table->oid) == NULL);
+    return table;
+}
+
+static bool check_no_ancestors(struct edit *e, struct subscribed_table *tables, size_t count,
+                               struct subscribed_table *others, size_t other_count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct relation *table = schema_object(&e->ddl->txn->names, tables[i].oid);
+        const struct relation *root = table != NULL ? listed_ancestor(e, table, others, other_count) : NULL;
+        if (root == NULL) continue;
+        sql_error_set(e->ddl->err, "55000",
+                      "the rows of \"%s\" would be copied twice: under that name, and as part of \"%s\"", table->name,
+                      root->name);
+        return sql_hint(e->ddl->err,
+                        "Take the table out of the subscription, empty it, and then add its new publication.");
+    }
+    return true;
+}
+
+/* A root may take the place of its partition in the source's list, or the reverse. `gone` are the copied tables that have left it. */
+static bool check_copied_once(struct edit *e, struct subscribed_table *gone, size_t gone_count)
+{
+    struct subscribed_table *tables;
+    size_t count, new_count = 0;
+    if (gone_count == 0) return true;
+    if (!subscribed_list(&e->store, e->it.oid, &tables, &count)) return false;
+    for (size_t i = 0; i < count; i++)
+        if (tables[i].state == SUBSCRIBED_TO_COPY) tables[new_count++] = tables[i];
+    return check_no_ancestors(e, gone, gone_count, tables, new_count) &&
+           check_no_ancestors(e, tables, new_count, gone, gone_count);
+}
+
 static bool refresh_tables(struct edit *e)
 {
     struct ddl *ddl = e->ddl;
     struct published_table *published;
     struct subscribed_table *known;
-    size_t count, known_count;
+    size_t count, known_count, gone_count = 0;
     if (!connect_to_source(e) || !publisher_tables(e->remote, &e->it, ddl->arena, &published, &count, ddl->err) ||
         !subscribed_list(&e->store, e->it.oid, &known, &known_count))
         return false;
     bool *kept = ARENA_ARRAY(ddl->arena, bool, known_count + 1);
     for (size_t i = 0; i < count; i++)
         if (!add_table(e, &published[i], known, known_count, kept)) return false;
-    for (size_t i = 0; i < known_count; i++)
-        if (!kept[i] && !subscribed_remove(&e->store, e->it.oid, known[i].oid)) return false;
-    return true;
+    for (size_t i = 0; i < known_count; i++) {
+        if (kept[i]) continue;
+        if (!subscribed_remove(&e->store, e->it.oid, known[i].oid)) return false;
+        if (known[i].state == SUBSCRIBED_COPIED) known[gone_count++] = known[i];
+    }
+    return check_copied_once(e, known, gone_count);
 }
 
 /* ---- statements ---- */

@@ -36,7 +36,8 @@ struct stream_column {
     const char *name;
     uint32_t type; /* the publisher's oid */
     int32_t typmod;
-    bool identifies; /* it is part of the replica identity */
+    bool identifies;   /* it is part of the replica identity */
+    bool is_generated; /* a stream does not tell; publisher_columns does */
 };
 
 struct stream_relation {

@@ -72,15 +72,18 @@ static bool merge_table(struct published_table *table, const struct published_ta
            sql_fail(err, "0A000", "the publications have different column lists for table \"%s\"", table->name);
 }
 
+/* A partition is left out if one of its ancestors is published, as its rows come under that name. */
 bool publisher_tables(struct remote *remote, const struct subscription *subscription, struct arena *arena,
                       struct published_table **out, size_t *out_count, struct sql_error *err)
 {
     const char *list = publication_list(subscription, arena, remote_literal);
     const char *sql = arena_printf(
         arena,
-        "SELECT c.oid, t.schemaname, t.tablename, c.relkind, greatest(c.reltuples, 0)::int8%s "
+        "WITH listed AS (SELECT c.oid, t.schemaname, t.tablename, c.relkind, greatest(c.reltuples, 0)::int8%s "
         "FROM pg_publication_tables t JOIN pg_namespace n ON n.nspname = t.schemaname "
-        "JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.tablename WHERE t.pubname IN (%s) ORDER BY 1",
+        "JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.tablename WHERE t.pubname IN (%s)) "
+        "SELECT * FROM listed l WHERE NOT EXISTS (SELECT FROM pg_partition_ancestors(l.oid) a "
+        "WHERE a.relid::oid <> l.oid AND a.relid::oid IN (SELECT oid FROM listed)) ORDER BY 1",
         remote_version(remote) >= 15 ? ", t.attnames, t.rowfilter" : "", list);
     struct remote_rows rows;
     if (!check_publications(remote, list, arena, err) || !remote_query(remote, sql, arena, &rows, err)) return false;
@@ -105,17 +108,20 @@ bool publisher_columns(struct remote *remote, const struct published_table *tabl
     const char *listed = *table->column_names == 0 ? ""
                                                    : arena_printf(arena, "AND attname = ANY (%s::name[])",
                                                                   remote_literal(arena, table->column_names));
+    /* Before version 18 the list may have generated columns, but they are never sent. */
+    bool sends_generated = remote_version(remote) >= 18 && *listed != 0;
     const char *sql = arena_printf(arena,
-                                   "SELECT attname, atttypid, atttypmod FROM pg_attribute WHERE attrelid = %u AND "
-                                   "attnum > 0 AND NOT attisdropped AND attgenerated = '' %s ORDER BY attnum",
-                                   table->oid, listed);
+                                   "SELECT attname, atttypid, atttypmod, attgenerated FROM pg_attribute "
+                                   "WHERE attrelid = %u AND attnum > 0 AND NOT attisdropped %s %s ORDER BY attnum",
+                                   table->oid, sends_generated ? "" : "AND attgenerated = ''", listed);
     struct remote_rows rows;
     if (!remote_query(remote, sql, arena, &rows, err)) return false;
     *out = (struct stream_relation){table->schema, table->name, false,
                                     ARENA_ARRAY(arena, struct stream_column, rows.count + 1), rows.count};
     for (size_t i = 0; i < rows.count; i++)
         out->columns[i] = (struct stream_column){remote_value(&rows, i, 0), (uint32_t)number_at(&rows, i, 1),
-                                                 (int32_t)strtol(remote_value(&rows, i, 2), NULL, 10)};
+                                                 (int32_t)strtol(remote_value(&rows, i, 2), NULL, 10),
+                                                 .is_generated = *remote_value(&rows, i, 3) != 0};
     return true;
 }
 

@@ -29,7 +29,8 @@ struct remote {
     struct buf input;   /* only the fiber changes it, so messages may point into it */
     size_t taken;
     bool paused;
-    char lost[200]; /* why; empty while it is connected */
+    bool is_streaming; /* START_REPLICATION has succeeded */
+    char lost[200];    /* why; empty while it is connected */
     uint64_t deadline_ns;
     uint64_t probe_at_ns; /* 0: the server would not understand a probe now */
     unsigned version;
@@ -101,7 +102,13 @@ static bool broke_protocol(struct sql_error *err)
     return sql_fail(err, "08P01", "the source does not follow the PostgreSQL protocol");
 }
 
-/* The type is 0 if the time has passed. Notices and settings are taken here. */
+static bool is_warning(struct bytes notice)
+{
+    const char *severity = pg_error_field(notice, 'V');
+    return severity != NULL && strcmp(severity, "WARNING") == 0;
+}
+
+/* The type is 0 if the time has passed. Settings and notices are taken here, except for the warnings in a replication stream. */
 static bool next_message(struct remote *r, uint64_t until_ns, struct pg_message *out, struct sql_error *err)
 {
     for (bool more = true; more;) {
@@ -118,6 +125,7 @@ static bool next_message(struct remote *r, uint64_t until_ns, struct pg_message 
         struct reader in = reader_of(out->body);
         if (out->type == 'S' && strcmp(pg_read_string(&in), "server_version") == 0)
             r->version = (unsigned)strtoul(pg_read_string(&in), NULL, 10);
+        if (out->type == 'N' && r->is_streaming && is_warning(out->body)) return true;
         if (out->type != 'S' && out->type != 'N') return true;
     }
     out->type = 0;
@@ -194,7 +202,7 @@ static bool start_tls(struct remote *r, const struct conninfo *info, const char 
     /* Any name can get a certificate from the system's authorities, so with those it is always checked. */
     bool checks_name = info->ssl_mode == SSL_VERIFY_FULL ||
                        (opening.role == TLS_CLIENT_OF_FILE && opening.file == NULL);
-    if (ok && r->lost[0] == 0) tls_start(r->stream, opening.context, checks_name ? host : NULL);
+    if (ok && r->lost[0] == 0) tls_start(r->stream, opening.context, host, checks_name);
     tls_context_close(opening.context);
     return ok;
 }
@@ -283,6 +291,7 @@ static void send_startup(struct remote *r, const struct remote_options *options)
                                        {"replication", options->replication ? "database" : NULL},
                                        {"application_name", name != NULL ? name : options->application_name},
                                        {"client_encoding", "UTF8"},
+                                       {"client_min_messages", "warning"},
                                        {"DateStyle", "ISO"},
                                        {"IntervalStyle", "postgres"},
                                        {"TimeZone", "UTC"},
@@ -394,6 +403,7 @@ static bool read_answer(struct remote *r, bool copies, struct arena *arena, stru
     struct sql_error later;
     for (bool ok = true; await_message(r, &message, ok ? err : &later);) {
         if (message.type == 'Z') return ok && (!copies || broke_protocol(err));
+        r->is_streaming = message.type == 'W';
         if (message.type == 'W') r->probe_at_ns = 0; /* the reader of a stream sends its own messages */
         if (message.type == 'H' || message.type == 'W') return ok && (copies || broke_protocol(err));
         if (ok && message.type == 'E') ok = take_error(message.body, err);
@@ -432,6 +442,7 @@ enum remote_copy remote_copy_next(struct remote *r, uint64_t wait_ns, struct byt
     case 0: return REMOTE_NOTHING_YET;
     case 'd': return REMOTE_DATA;
     case 'c': return read_answer(r, false, NULL, NULL, err) ? REMOTE_END : REMOTE_FAILED;
+    case 'N': take_error(message.body, err); return REMOTE_WARNING;
     case 'E': take_error(message.body, err); break;
     case 'C': sql_error_set(err, "08006", "the source is shutting down"); break;
     default: broke_protocol(err);

@@ -41,7 +41,8 @@ bool remote_query(struct remote *remote, const char *sql, struct arena *arena, s
 
 /* Runs COPY TO STDOUT or START_REPLICATION. */
 bool remote_copy_begin(struct remote *remote, const char *sql, struct sql_error *err);
-enum remote_copy { REMOTE_DATA, REMOTE_NOTHING_YET, REMOTE_END, REMOTE_FAILED };
+/* Only a replication stream gives REMOTE_WARNING. The warning is in `err`, and the stream goes on. */
+enum remote_copy { REMOTE_DATA, REMOTE_NOTHING_YET, REMOTE_WARNING, REMOTE_END, REMOTE_FAILED };
 /* Waits up to wait_ns for the next piece, which is valid until the next call. */
 enum remote_copy remote_copy_next(struct remote *remote, uint64_t wait_ns, struct bytes *out, struct sql_error *err);
 /* Does not block. The data is dropped if the server does not read. */
