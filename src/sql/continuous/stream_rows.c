@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/mem.h"
 #include "scalar/value/datetime.h"
@@ -21,26 +22,44 @@ static bool find_column(const struct stream_description *description, struct byt
     return false;
 }
 
+struct found_field {
+    struct bytes text;
+    bool exists, is_exact;
+};
+
 struct page_layout {
     struct value *values; /* values[column * capacity + row] */
     size_t capacity;
     size_t id_column, time_column; /* or SIZE_MAX */
+    struct found_field *fields;    /* of each column, in the entry at hand */
 };
+
+bool is_name_in_any_case(struct bytes name, struct bytes given)
+{
+    return name.n == given.n && strncasecmp((const char *)name.p, (const char *)given.p, name.n) == 0;
+}
 
 /* On failure, *column is the one that could not be read. */
 static bool read_entry(const struct stream_description *description, struct sql_context *context,
                        struct stream_entry *entry, const struct page_layout *page, size_t row, size_t *column)
 {
     struct value *values = page->values + row;
-    for (size_t c = 0; c < description->column_count; c++) values[c * page->capacity] = value_null();
+    memset(page->fields, 0, description->column_count * sizeof *page->fields);
     *column = description->column_count;
     for (size_t i = 0; i < entry->field_count; i++) {
         struct bytes name = stream_next_field(&entry->fields), text = stream_next_field(&entry->fields);
-        if (!find_column(description, name, column) || *column == page->id_column || *column == page->time_column)
-            continue;
+        bool is_exact = find_column(description, name, column);
+        if (is_exact) page->fields[*column] = (struct found_field){text, true, true};
+        for (size_t c = 0; !is_exact && c < description->column_count; c++)
+            if (!page->fields[c].is_exact && is_name_in_any_case(description->columns[c].name, name))
+                page->fields[c] = (struct found_field){text, true, false};
+    }
+    for (*column = 0; *column < description->column_count; ++*column) {
         const struct stream_column *wanted = &description->columns[*column];
-        if (!value_from_text(context, wanted->type, wanted->typmod, text, &values[*column * page->capacity]))
-            return false;
+        struct value *out = &values[*column * page->capacity];
+        *out = value_null();
+        if (!page->fields[*column].exists || *column == page->id_column || *column == page->time_column) continue;
+        if (!value_from_text(context, wanted->type, wanted->typmod, page->fields[*column].text, out)) return false;
     }
     if (page->id_column != SIZE_MAX) values[page->id_column * page->capacity] = value_bytes(entry->id);
     *column = page->time_column;
@@ -80,6 +99,7 @@ bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, con
     struct page_layout page = {.capacity = rows->reader.entries_left,
                                .id_column = column_named(description, BYTES_LIT(STREAM_ID_COLUMN)),
                                .time_column = column_named(description, BYTES_LIT(STREAM_TIME_COLUMN))};
+    page.fields = ARENA_ARRAY(context->arena, struct found_field, description->column_count);
     page.values = arena_alloc(context->arena, page.capacity * description->column_count * sizeof *page.values);
     for (size_t c = 0; c < description->column_count; c++) columns[c] = page.values + c * page.capacity;
     *out_count = 0;

@@ -27,4 +27,6 @@ bool is_malformed_input(const struct sql_error *err);
 bool stream_rows_next(struct stream_rows *rows, struct sql_context *context, const struct value **columns,
                       size_t *out_count);
 
+bool is_name_in_any_case(struct bytes name, struct bytes given); /* of ASCII letters, which SQL folds */
+
 #endif

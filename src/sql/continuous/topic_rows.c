@@ -9,6 +9,7 @@
 #include "scalar/func/json_populate.h"
 #include "scalar/value/datetime.h"
 #include "scalar/value/jsonb.h"
+#include "scalar/value/scalar.h"
 #include "sql/catalog/txn.h"
 #include "sql/continuous/state.h"
 #include "sql/continuous/stream_rows.h"
@@ -45,29 +46,109 @@ static bool read_headers(struct sql_context *context, struct bytes headers, stru
     return jsonb_finish(context, ok, &writer, out);
 }
 
-/* *object is the record's value, which is parsed when it is first needed. */
-static bool read_member(struct sql_context *context, const struct stream_column *column, struct bytes text,
-                        struct value *object, struct value *out)
+/* ---- members ----
+ *
+ * Only the syntax of a value is checked as a whole. JSON can hold what jsonb can't, such as \u0000, and that must not matter in a
+ * member that nothing takes. */
+
+struct wanted_member {
+    struct bytes name;
+    struct bytes json; /* empty: the object has none */
+    bool is_exact;
+};
+
+static void offer_member(struct wanted_member *wanted, size_t count, struct bytes key, struct bytes json)
 {
-    struct bytes member;
+    for (size_t i = 0; i < count; i++) {
+        if (!bytes_equal(wanted[i].name, key)) continue;
+        wanted[i].json = json;
+        wanted[i].is_exact = true;
+        return;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (!wanted[i].is_exact && is_name_in_any_case(wanted[i].name, key)) wanted[i].json = json;
+}
+
+static bool find_members(struct sql_context *context, struct bytes object, struct wanted_member *wanted, size_t count)
+{
+    struct bytes key, json;
+    for (size_t at = 0; json_text_next(object, &at, &key, &json);) {
+        if (json_text_unquote(context, key, &key)) offer_member(wanted, count, key, json);
+        else if (!is_malformed_input(context->error)) return false;
+        if (!sql_work(context, count)) return false;
+    }
+    return true;
+}
+
+/* Writes what a value of this type takes of the JSON: of an object for a composite type, its fields under their own names. */
+static bool put_wanted(struct sql_context *context, uint32_t type, struct bytes json, struct jsonb_writer *writer)
+{
+    enum json_kind kind = json_text_kind(json);
+    uint32_t element = type_is_array(type) ? type_element(type) : type;
+    if (kind < JSON_KIND_ARRAY || !type_is_row(element) || element == TYPE_RECORD)
+        return jsonb_put_parsed(context, writer, json);
+    struct jsonb_container container = jsonb_open(writer, kind);
+    if (kind == JSON_KIND_ARRAY) {
+        struct bytes key, item;
+        for (size_t at = 0; json_text_next(json, &at, &key, &item);) {
+            jsonb_member(writer, key);
+            if (!sql_work(context, item.n) || !put_wanted(context, type, item, writer)) return false;
+        }
+    } else {
+        struct row_type row;
+        if (!row_type_find(context, element, &row)) return false;
+        struct wanted_member *wanted = mem_zalloc(row.count * sizeof *wanted);
+        for (size_t i = 0; i < row.count; i++) wanted[i].name = bytes_str(row.fields[i].name);
+        bool ok = find_members(context, json, wanted, row.count);
+        for (size_t i = 0; ok && i < row.count; i++) {
+            if (wanted[i].json.n == 0) continue;
+            jsonb_member(writer, wanted[i].name);
+            ok = put_wanted(context, row.fields[i].type, wanted[i].json, writer);
+        }
+        mem_free(wanted);
+        if (!ok) return false;
+    }
+    jsonb_close(writer, container);
+    return true;
+}
+
+static bool split_value(struct sql_context *context, const struct stream_description *description, struct bytes text,
+                        struct wanted_member *out)
+{
+    for (size_t c = 0; c < description->column_count; c++)
+        out[c] = (struct wanted_member){description->columns[c].name};
     if (text.p == NULL) return true;
-    if (object->null && !value_from_text(context, TYPE_JSONB, -1, text, object)) return false;
-    if (jsonb_kind(value_view(*object)) != JSON_KIND_OBJECT)
+    if (!sql_check_utf8(text, context->error) || !json_validate(context, text)) return false;
+    text = text_trim(text);
+    if (json_text_kind(text) != JSON_KIND_OBJECT)
         return sql_fail(context->error, "22023", "the value of a record is not a JSON object");
-    if (!jsonb_find(value_view(*object), column->name, &member) || jsonb_kind(member) == JSON_KIND_NULL) return true;
-    if (jsonb_kind(member) == JSON_KIND_STRING && column->type != TYPE_JSONB && column->type != TYPE_JSON)
-        return value_from_text(context, column->type, column->typmod, jsonb_string(member), out);
+    return find_members(context, text, out, description->column_count);
+}
+
+static bool read_member(struct sql_context *context, const struct stream_column *column, struct bytes json,
+                        struct value *out)
+{
+    struct jsonb_writer writer = {0};
+    struct value parsed;
+    if (json.n == 0 || json_text_kind(json) == JSON_KIND_NULL) return true;
+    if (json_text_kind(json) == JSON_KIND_STRING && column->type != TYPE_JSONB && column->type != TYPE_JSON)
+        return json_text_unquote(context, bytes_in_arena(context->arena, json), &json) &&
+               value_from_text(context, column->type, column->typmod, json, out);
+    if (!jsonb_finish(context, put_wanted(context, column->type, json, &writer), &writer, &parsed)) return false;
     struct buf formatted = {0};
     struct row_field field = {"", column->type, column->typmod};
-    bool ok = jsonb_format(context, member, &formatted) &&
+    bool ok = jsonb_format(context, value_view(parsed), &formatted) &&
               value_from_json(context, &field, value_null(), bytes_in_arena(context->arena, buf_view(&formatted)), out);
     buf_deinit(&formatted);
     return ok;
 }
 
+/* ---- rows ---- */
+
 struct page {
-    const enum topic_part *parts; /* of each column */
-    struct value *values;         /* values[column * capacity + row] */
+    const enum topic_part *parts;  /* of each column */
+    struct value *values;          /* values[column * capacity + row] */
+    struct wanted_member *members; /* of each column, in the record at hand */
     size_t capacity, count;
 };
 
@@ -75,7 +156,7 @@ struct page {
 static bool read_record(const struct topic_rows *rows, struct sql_context *context, const struct topic_record *record,
                         const struct page *page, size_t *column)
 {
-    struct value object = value_null();
+    bool is_split = false;
     for (*column = 0; *column < rows->description.column_count; ++*column) {
         const struct stream_column *wanted = &rows->description.columns[*column];
         struct value *out = &page->values[*column * page->capacity + page->count];
@@ -91,7 +172,10 @@ static bool read_record(const struct topic_rows *rows, struct sql_context *conte
         case TOPIC_PART_KEY: ok = read_bytes(context, wanted, record->key, out); break;
         case TOPIC_PART_VALUE: ok = read_bytes(context, wanted, record->value, out); break;
         case TOPIC_PART_HEADERS: ok = read_headers(context, record->headers, out); break;
-        case TOPIC_PART_MEMBER: ok = read_member(context, wanted, record->value, &object, out); break;
+        case TOPIC_PART_MEMBER:
+            is_split = is_split || split_value(context, &rows->description, record->value, page->members);
+            ok = is_split && read_member(context, wanted, page->members[*column].json, out);
+            break;
         }
         if (!ok) return false;
     }
@@ -112,6 +196,7 @@ bool topic_rows_next(struct topic_rows *rows, struct sql_context *context, const
     size_t width = rows->description.column_count;
     enum topic_part *parts = ARENA_ARRAY(context->arena, enum topic_part, width);
     struct page page = {parts, .capacity = MAX(PAGE_VALUES / width, (size_t)1)};
+    page.members = ARENA_ARRAY(context->arena, struct wanted_member, width);
     page.values = arena_alloc(context->arena, page.capacity * width * sizeof *page.values);
     for (size_t c = 0; c < width; c++) {
         parts[c] = topic_part_named(rows->description.columns[c].name);

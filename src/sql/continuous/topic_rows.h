@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   a column takes the member of its name from the record's value, which is a JSON object, or NULL if there is none.
+ *            A member that no column names exactly also matches in another case.
  *            The columns of enum topic_part take that part of the record.
  * Threading: the session's fiber. */
 #ifndef CAIRN_SQL_CONTINUOUS_TOPIC_ROWS_H
