@@ -296,6 +296,16 @@ enum kafka_error group_join(struct group *group, const struct kafka_message *req
     return KAFKA_OK;
 }
 
+/* Members learn of a generation and of its assignment by polling, so the next rebalance may have begun when a follower looks. The
+ * assignment holds until that member joins again. Without it, a cooperative follower would not give up what it has to. */
+static bool is_owed_assignment(const struct group *group, const struct group_member *sender)
+{
+    if (sender->has_joined || bytes_equal(sender->id, group->leader_id)) return false;
+    EACH_MEMBER (member, group)
+        if (member->assignment.n != 0) return true;
+    return false;
+}
+
 enum kafka_error group_sync(struct group *group, const struct kafka_message *request)
 {
     struct group_member *sender;
@@ -304,7 +314,8 @@ enum kafka_error group_sync(struct group *group, const struct kafka_message *req
     if ((request->protocol_type.p != NULL && !bytes_equal(request->protocol_type, group->protocol_type)) ||
         (request->protocol.p != NULL && !bytes_equal(request->protocol, group->protocol)))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
-    if (group->state == GROUP_JOINING) return KAFKA_REBALANCE_IN_PROGRESS;
+    if (group->state == GROUP_JOINING)
+        return is_owed_assignment(group, sender) ? KAFKA_OK : KAFKA_REBALANCE_IN_PROGRESS;
     if (group->state == GROUP_STABLE || !bytes_equal(sender->id, group->leader_id)) return KAFKA_OK;
     if (request->members.count > GROUP_MEMBERS_MAX) return KAFKA_INVALID_REQUEST;
     KAFKA_EACH (kafka_member, assigned, request->members) {

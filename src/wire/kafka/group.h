@@ -60,7 +60,7 @@ struct group_joiner {
 /* Its answer is due once the generation has reached *out_generation. */
 enum kafka_error group_join(struct group *group, const struct kafka_message *request, const struct group_joiner *joiner,
                             int32_t *out_generation);
-/* Its answer is due once the state is STABLE; until then, repeat it. */
+/* Its answer is due once the state is no longer ASSIGNING; until then, repeat it. */
 enum kafka_error group_sync(struct group *group, const struct kafka_message *request);
 enum kafka_error group_heartbeat(struct group *group, const struct kafka_message *request);
 enum kafka_error group_leave(struct group *group, struct bytes member_id, struct bytes instance_id);

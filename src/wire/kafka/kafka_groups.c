@@ -202,7 +202,7 @@ static enum kafka_error await_assignment(struct group *group, void *ctx)
     struct member_call *call = ctx;
     enum kafka_error error = group_sync(group, &call->request->message);
     call->seen = *group;
-    call->is_due = group->state == GROUP_STABLE;
+    call->is_due = group->state != GROUP_ASSIGNING;
     return error;
 }
 
