@@ -1,8 +1,9 @@
 /* kafka_test.c - Kafka's producers and a consumer group under faults, while nodes join and the topic's rows are split apart.
+ * Then the same producers on a compacted topic, whose every record a continuous view must count.
  * With CAIRN_MUTATIONS, each planted bug must be found.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "model/catalog/catalog.h"
-#include "sim/scenario/rig_test_util.h"
+#include "sim/scenario/pg_client_test_util.h"
 #include "sim/workload/topics.h"
 
 enum { HUNT_SEEDS = 40 };
@@ -29,7 +30,7 @@ static void split_all(struct rig *g)
         admin_split_middle(g->c, partition.id);
 }
 
-static bool holds(uint64_t seed)
+static struct rig start_cluster(uint64_t seed)
 {
     const uint32_t faults = 1u << FAULT_KILL | 1u << FAULT_POWER | 1u << FAULT_POWER_ALL | 1u << FAULT_CUT_BOTH |
                             1u << FAULT_CUT_ONE_WAY | 1u << FAULT_ISOLATE | 1u << FAULT_RESET | 1u << FAULT_PAUSE |
@@ -42,6 +43,21 @@ static bool holds(uint64_t seed)
     g.c = sim_cluster_new(g.w, &options);
     world_run(g.w, 5 * NS_PER_S);
     sim_topics_start(&topics, g.w, g.c, seed);
+    return g;
+}
+
+static void stop_cluster(struct rig *g)
+{
+    fflush(stdout);
+    topics.stops = true;
+    while (topics.clients_left != 0) world_run(g->w, NS_PER_S);
+    sim_cluster_free(g->c);
+    world_free(g->w);
+}
+
+static bool holds(uint64_t seed)
+{
+    struct rig g = start_cluster(seed);
     for (int round = 0; round < 3; round++) {
         run_for(&g, 4);
         split_all(&g);
@@ -57,11 +73,7 @@ static bool holds(uint64_t seed)
     printf("seed %d: %d records in partition 0, %d batches sent again, %d generations. %s\n", (int)seed,
            (int)topics.partitions[0].acknowledged, (int)topics.resent_batches, topics.generation,
            finding != NULL ? finding : "");
-    fflush(stdout);
-    topics.stops = true;
-    while (topics.clients_left != 0) world_run(g.w, NS_PER_S);
-    sim_cluster_free(g.c);
-    world_free(g.w);
+    stop_cluster(&g);
     return finding == NULL;
 }
 
@@ -71,6 +83,64 @@ static void test_no_gap_loss_or_duplicate_and_one_owner(void **state)
         assert_true(holds(seed));
         assert_true(topics.partitions[0].acknowledged > 50 && topics.resent_batches > 5 && topics.generation > 1);
     }
+}
+
+/* ---- a view of a compacted topic ---- */
+
+#define COUNT_RECORDS "SELECT count(*) FROM read_topic('events') AS t (_offset bigint)"
+
+static struct pg_client viewer;
+static int64_t viewed; /* the view's count once only the last records are left; or -1 */
+
+static bool viewer_is_wanted(struct pg_client *pg) { return topics.waits || topics.producers_left == 0; }
+
+static void choose_query(struct pg_client *pg)
+{
+    if (topics.waits)
+        snprintf(pg->request, sizeof pg->request, "CREATE MATERIALIZED VIEW seen WITH (continuous) AS " COUNT_RECORDS);
+    else
+        snprintf(pg->request, sizeof pg->request, "SELECT * FROM seen WHERE (" COUNT_RECORDS ") = %d",
+                 SIM_TOPIC_PARTITIONS);
+}
+
+static void on_count(struct pg_client *pg, struct bytes value) { assert_true(bytes_to_i64(value, &viewed)); }
+static void on_error(struct pg_client *pg, const char *sqlstate, const char *message) {} /* it asks again */
+static void on_success(struct pg_client *pg) { topics.waits = false; }
+
+static void viewer_main(void *ctx, struct env *env, struct env_loop **loops, unsigned loop_count)
+{
+    viewer = (struct pg_client){topics.cluster, &topics.rng, 500,      viewer_is_wanted,
+                                choose_query,   on_count,    on_error, on_success};
+    pg_client_start(&viewer, loops[0]);
+}
+
+static bool view_misses_nothing(uint64_t seed)
+{
+    struct rig g = start_cluster(seed);
+    int64_t acknowledged = 0;
+    topics.is_compacted = topics.waits = true;
+    viewed = -1;
+    world_start(world_node_new(g.w, "10.9.0.1"), 1, viewer_main, NULL);
+    for (int i = 0; i < 60 && topics.waits; i++) run_for(&g, 1);
+    assert_false(topics.waits);
+    run_for(&g, 3);
+    sim_cluster_disturb(g.c, true);
+    run_for(&g, 25);
+    sim_cluster_heal(g.c);
+    topics.stops_producing = true;
+    for (int i = 0; i < 120 && topics.producers_left != 0; i++) run_for(&g, 1);
+    for (int i = 0; i < SIM_TOPIC_PARTITIONS; i++) acknowledged += topics.partitions[i].acknowledged;
+    for (int i = 0; i < 120 && viewed != acknowledged; i++) run_for(&g, 1);
+    const char *finding = sim_cluster_finding(g.c) != NULL ? sim_cluster_finding(g.c) : topics.finding;
+    bool is_right = viewed == acknowledged && *finding == 0;
+    printf("seed %d: the view has counted %d of %d records. %s\n", (int)seed, (int)viewed, (int)acknowledged, finding);
+    stop_cluster(&g);
+    return is_right;
+}
+
+static void test_compaction_waits_for_a_view(void **state)
+{
+    for (uint64_t seed = 1; seed <= seed_count; seed++) assert_true(view_misses_nothing(seed));
 }
 
 #ifdef CAIRN_MUTATIONS
@@ -86,6 +156,9 @@ static void test_planted_bugs_are_found(void **state)
         mutation_set(NULL);
         assert_true(found);
     }
+    mutation_set("compaction_ignores_holds");
+    assert_false(view_misses_nothing(1));
+    mutation_set(NULL);
 }
 #endif
 
@@ -95,6 +168,7 @@ int main(int argc, char **argv)
     if (argc > 1 && !bytes_to_u64(bytes_str(argv[1]), &seed_count)) return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_gap_loss_or_duplicate_and_one_owner),
+        cmocka_unit_test(test_compaction_waits_for_a_view),
 #ifdef CAIRN_MUTATIONS
         cmocka_unit_test(test_planted_bugs_are_found),
 #endif

@@ -123,6 +123,10 @@ static void create_topic(struct client *client)
 {
     struct kafka_topic topic = {NAME, .replica_count = -1, .partition_count = SIM_TOPIC_PARTITIONS};
     struct kafka_message request = {KAFKA_CREATE_TOPICS, .topics = {&topic, 1}};
+    struct kafka_config compaction[] = {{BYTES_LIT("cleanup.policy"), BYTES_LIT("compact")},
+                                        {BYTES_LIT("min.cleanable.dirty.ratio"), BYTES_LIT("0")},
+                                        {BYTES_LIT("segment.ms"), BYTES_LIT("1")}};
+    if (client->topics->is_compacted) topic.configs = (struct kafka_array){compaction, ARRAY_COUNT(compaction)};
     while (!client->topics->stops) {
         if (!call(client, &request, 0, PATIENCE_NS)) continue;
         int error = ((const struct kafka_topic *)client->response.topics.items)->error;
@@ -154,7 +158,8 @@ static void send_batch(struct client *client, int index, struct record_batch bat
     for (int32_t i = 0; i < batch.count; i++) {
         uint8_t value[RECORD_BYTES] = {0};
         put_u32(value, first_record + (uint32_t)i);
-        topic_record_encode(&(struct topic_record){i, .value = bytes_of(value, sizeof value)}, &batch, &records);
+        topic_record_encode(&(struct topic_record){i, .key = NAME, .value = bytes_of(value, sizeof value)}, &batch,
+                            &records);
     }
     batch.last_offset = batch.count - 1;
     batch.records = buf_view(&records);
@@ -353,9 +358,10 @@ static void run_client(void *ctx)
     client->fiber = fiber_current();
     create_topic(client);
     if (client->number < SIM_CONSUMERS) {
-        consume(client);
+        if (!client->topics->is_compacted) consume(client);
     } else {
         client->number -= SIM_CONSUMERS;
+        while (client->topics->waits) fiber_sleep(100 * NS_PER_MS);
         produce(client);
     }
     disconnect(client);

@@ -32,6 +32,9 @@ struct sim_topics {
     int32_t generation; /* the latest that a consumer was told */
     unsigned producers_left, clients_left;
     uint64_t resent_batches;
+    /* Set by the caller before the world runs on. All records then have one key, and nobody consumes. */
+    bool is_compacted;
+    bool waits;                  /* the producers do not begin while the caller has set this */
     bool stops_producing, stops; /* set by the caller, in this order */
     char finding[300];
 };

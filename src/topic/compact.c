@@ -6,13 +6,21 @@
  * their rows and records their offsets. A round may be cut short or run twice at once: it only removes what has been replaced, and
  * it rewrites a batch only if that is still as it was read.
  *
+ * A round stops at a horizon. Kafka never compacts its active segment, so a consumer that keeps up sees every record. There are no
+ * segments here, and a batch is spared as long as it could be in that one: until it is segment.ms old, or it and the later batches
+ * exceed segment.bytes. The horizon also stays behind min.compaction.lag.ms, and behind every hold (topic_hold.h). Holds are read
+ * after the head, so a hold that a round misses is younger than every record that the round sees.
+ *
  * A tombstone, which is a record without a value, goes delete.retention.ms after a round first kept it. By then the older records of
  * its key have been gone for that long. The last record always stays, so that a consumer reaches the end. */
+#include <math.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/mutation.h"
+#include "topic/topic_hold.h"
 #include "topic/topic_internal.h"
 
 enum { SLOTS_MAX = 1 << 19, SIMULATED_SLOTS_MAX = 16 };
@@ -29,8 +37,9 @@ struct compaction {
     uint64_t now_ms, secret;
     struct key_slot *slots;
     size_t slot_count, key_count;
-    int64_t noted;        /* keys have been noted below this offset */
-    uint64_t noted_bytes; /* of the batches that have been noted whole */
+    int64_t noted;       /* keys have been noted below this offset */
+    int64_t held;        /* readers need the records from this offset on */
+    int64_t dirty_bytes; /* of the batches that have not been noted whole */
     uint64_t dirty_ms, tombstones_ms;
     enum status status;
     struct error *err;
@@ -46,18 +55,82 @@ static int64_t setting_of(const struct topic *topic, enum topic_setting setting)
     return topic_setting_number(&topic->settings, setting);
 }
 
+/* ---- the horizon ---- */
+
+static int64_t first_dirty(const struct topic_head *head) { return MAX(head->compacted, head->start); }
+
+/* Where retention has deleted dirty batches, all that are left are dirty. */
+static uint64_t dirty_bytes(const struct topic_head *head)
+{
+    return MIN(head->appended_bytes - head->compacted_bytes, head->bytes);
+}
+
+static bool is_overdue(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
+{
+    return has_passed(head->dirty_ms, setting_of(topic, TOPIC_MAX_COMPACTION_LAG_MS), now_ms);
+}
+
+/* The age at which a batch has left the active segment. An overdue round takes half of the lag, or the next would be due at once. */
+static int64_t closing_age_ms(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
+{
+    int64_t segment_ms = setting_of(topic, TOPIC_SEGMENT_MS), lag_ms = setting_of(topic, TOPIC_MAX_COMPACTION_LAG_MS);
+    return is_overdue(topic, head, now_ms) ? MIN(segment_ms, lag_ms / 2) : segment_ms;
+}
+
+/* The part of the dirty bytes that has this age, if they have arrived at an even rate. */
+static double part_of_age(const struct topic_head *head, int64_t age_ms, uint64_t now_ms)
+{
+    if (has_passed(head->appended_ms, age_ms, now_ms)) return 1;
+    if (!has_passed(head->dirty_ms, age_ms, now_ms)) return 0;
+    return (double)(now_ms - (uint64_t)age_ms - head->dirty_ms) / (double)(head->appended_ms - head->dirty_ms);
+}
+
+/* A round reads all that is clean, so it waits for enough dirty bytes before the horizon. An estimate will do for that. */
+static bool is_dirty_enough(const struct topic *topic, const struct topic_head *head, int64_t held, uint64_t now_ms)
+{
+    double dirty = (double)dirty_bytes(head), clean = (double)head->bytes - dirty;
+    if (held <= first_dirty(head)) return false;
+    double closed = MAX(dirty * part_of_age(head, closing_age_ms(topic, head, now_ms), now_ms),
+                        dirty - (double)setting_of(topic, TOPIC_SEGMENT_BYTES));
+    double aged = dirty * part_of_age(head, setting_of(topic, TOPIC_MIN_COMPACTION_LAG_MS), now_ms);
+    double read = dirty * (double)(held - first_dirty(head)) / (double)(head->end - first_dirty(head));
+    double cleanable = fmin(closed, fmin(aged, read));
+    double ratio = strtod(topic_setting_text(&topic->settings, TOPIC_MIN_DIRTY_RATIO), NULL);
+    return cleanable > 0 && (cleanable >= ratio * (clean + cleanable) || is_overdue(topic, head, now_ms));
+}
+
+static bool has_old_tombstones(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
+{
+    return head->tombstones_ms != 0 &&
+           has_passed(head->tombstones_ms, setting_of(topic, TOPIC_DELETE_RETENTION_MS), now_ms);
+}
+
+/* Readers still need the records from the offset `held` on. */
+static bool is_due(const struct topic *topic, const struct topic_head *head, int64_t held, uint64_t now_ms)
+{
+    bool awaits_trimming = head->start > head->compacted &&
+                           head->oldest_ms == 0; /* deleted bytes would count as dirty */
+    if (awaits_trimming || held < first_dirty(head)) return false;
+    return has_old_tombstones(topic, head, now_ms) || is_dirty_enough(topic, head, held, now_ms);
+}
+
 bool log_may_need_compaction(const struct topic *topic, const struct topic_head *head, uint64_t now_ms)
 {
-    if (!topic_setting_has(&topic->settings, TOPIC_CLEANUP_POLICY, "compact")) return false;
-    if (head->tombstones_ms != 0 &&
-        has_passed(head->tombstones_ms, setting_of(topic, TOPIC_DELETE_RETENTION_MS), now_ms))
-        return true;
-    double ratio = strtod(topic_setting_text(&topic->settings, TOPIC_MIN_DIRTY_RATIO), NULL);
-    return head->compacted < head->end &&
-           has_passed(head->dirty_ms, setting_of(topic, TOPIC_MIN_COMPACTION_LAG_MS), now_ms) &&
-           ((double)(head->appended_bytes - head->compacted_bytes) >= ratio * (double)head->bytes ||
-            has_passed(head->dirty_ms, setting_of(topic, TOPIC_MAX_COMPACTION_LAG_MS), now_ms));
+    return topic_setting_has(&topic->settings, TOPIC_CLEANUP_POLICY, "compact") &&
+           is_due(topic, head, head->end, now_ms);
 }
+
+/* Of the first batch that has not been noted whole. */
+static bool is_before_horizon(const struct compaction *c, const struct stored_batch *stored)
+{
+    const struct topic *topic = c->log->topic;
+    bool is_closed = has_passed(stored->appended_ms, closing_age_ms(topic, &c->head, c->now_ms), c->now_ms) ||
+                     (stored->end != c->head.end && c->dirty_bytes > setting_of(topic, TOPIC_SEGMENT_BYTES));
+    return is_closed && stored->end <= c->held &&
+           has_passed(stored->appended_ms, setting_of(topic, TOPIC_MIN_COMPACTION_LAG_MS), c->now_ms);
+}
+
+/* ---- noting keys ---- */
 
 /* The key's slot, or the free one that it would take. That one gets its digest. */
 static struct key_slot *find_slot(const struct compaction *c, struct bytes key)
@@ -78,8 +151,6 @@ static bool on_worker(struct compaction *c, const struct stored_batch *stored, v
     if (st != ST_OK) c->status = st;
     return c->status == ST_OK;
 }
-
-/* ---- noting keys ---- */
 
 static void note_records(void *ctx)
 {
@@ -103,10 +174,8 @@ static bool note_batch(void *ctx, const struct stored_batch *stored)
 {
     struct compaction *c = ctx;
     c->dirty_ms = stored->appended_ms;
-    if (!has_passed(stored->appended_ms, setting_of(c->log->topic, TOPIC_MIN_COMPACTION_LAG_MS), c->now_ms) ||
-        !on_worker(c, stored, note_records) || c->noted != stored->end)
-        return false;
-    c->noted_bytes += stored->encoded.n;
+    if (!is_before_horizon(c, stored) || !on_worker(c, stored, note_records) || c->noted != stored->end) return false;
+    c->dirty_bytes -= (int64_t)stored->encoded.n;
     return true;
 }
 
@@ -149,6 +218,13 @@ static void filter_records(void *ctx)
     record_cursor_deinit(&cursor);
 }
 
+/* It may be negative, as fewer records can compress worse. */
+static int64_t saved_bytes(const struct compaction *c)
+{
+    const struct record_batch *batch = &c->rewritten.batch;
+    return (int64_t)c->stored->encoded.n - (int64_t)(batch->count != 0 ? BATCH_HEADER_BYTES + batch->records.n : 0);
+}
+
 static enum status replace_batch(struct data_session *s, void *ctx, struct error *err)
 {
     const struct compaction *c = ctx;
@@ -164,8 +240,8 @@ static enum status replace_batch(struct data_session *s, void *ctx, struct error
     row.value = value.value;
     if (!log_decode_batch(&row, &now) || now.batch.count != c->stored->batch.count)
         return error_set(err, ST_BUSY, "another node is compacting the partition");
-    head.bytes -= now.encoded.n;
-    head.bytes += batch->count != 0 ? BATCH_HEADER_BYTES + batch->records.n : 0;
+    head.bytes -= (uint64_t)saved_bytes(c);
+    if (now.end > head.compacted) head.compacted_bytes += (uint64_t)saved_bytes(c); /* the round may be cut short */
     head.oldest_ms = 0;
     st = batch->count != 0 ? log_put_batch(c->log, &c->rewritten, err)
                            : data_delete(s, c->log->topic->table, row.key, err);
@@ -177,6 +253,7 @@ static bool compact_batch(void *ctx, const struct stored_batch *stored)
     struct compaction *c = ctx;
     if (stored->batch.first_offset >= c->noted || !on_worker(c, stored, filter_records)) return false;
     uint64_t kept_ms = c->rewritten.kept_ms;
+    if (stored->end > c->noted) c->dirty_bytes -= saved_bytes(c);
     if (kept_ms != 0 && (c->tombstones_ms == 0 || kept_ms < c->tombstones_ms)) c->tombstones_ms = kept_ms;
     if (c->rewritten.batch.count != stored->batch.count || kept_ms != stored->kept_ms)
         c->status = txn_run(c->log->session, TXN_READ_COMMITTED, replace_batch, c, c->err);
@@ -192,19 +269,19 @@ static enum status end_round(struct data_session *s, void *ctx, struct error *er
     enum status st = log_lock_head(c->log, &head, err);
     if (st != ST_OK || head.compacted != c->head.compacted) return st;
     head.compacted = c->noted;
-    head.compacted_bytes = c->noted == c->head.end ? c->head.appended_bytes : head.compacted_bytes + c->noted_bytes;
+    head.compacted_bytes = c->head.appended_bytes - (uint64_t)(c->noted == c->head.end ? 0 : MAX(c->dirty_bytes, 0));
     head.dirty_ms = c->noted == c->head.end ? MAX(c->dirty_ms, c->now_ms) : c->dirty_ms;
     head.tombstones_ms = c->tombstones_ms;
     return log_put_head(c->log, &head, err);
 }
 
 /* Retention may overtake a round, which then goes on from the new start. */
-static enum status read_batches(struct compaction *c, int64_t offset,
-                                bool (*each)(void *ctx, const struct stored_batch *stored))
+static enum status compact_batches(struct compaction *c)
 {
     struct topic_head head = c->head;
+    c->tombstones_ms = 0;
     for (;;) {
-        enum status st = topic_log_read(c->log, MAX(offset, head.start), c->head.end, each, c, c->err);
+        enum status st = topic_log_read(c->log, head.start, c->head.end, compact_batch, c, c->err);
         if (st != ST_TOO_OLD) return st == ST_OK ? c->status : st;
         st = topic_log_head(c->log, &head, c->err);
         if (st != ST_OK) return st;
@@ -216,16 +293,24 @@ enum status log_compact_once(const struct topic_log *log, uint64_t now_ms, struc
     struct env *env = env_loop_env(data_loop(data_of(log->session)));
     struct compaction c = {.log = log, .now_ms = now_ms, .secret = env_random_u64(env), .slot_count = 2, .err = err};
     enum status st = topic_log_head(log, &c.head, err);
-    if (st != ST_OK) return st;
-    c.noted = MAX(c.head.compacted, c.head.start);
+    c.held = c.head.end;
+    if (st == ST_OK && !MUTATION("compaction_ignores_holds")) st = topic_hold_lowest(log, &c.held, err);
+    if (st != ST_OK || !is_due(log->topic, &c.head, c.held, now_ms)) return st;
+    c.noted = first_dirty(&c.head);
+    c.dirty_bytes = (int64_t)dirty_bytes(&c.head);
+    c.tombstones_ms = c.head.tombstones_ms;
     c.dirty_ms = c.head.dirty_ms;
     while (c.slot_count < (env->simulated ? SIMULATED_SLOTS_MAX : SLOTS_MAX) &&
            (int64_t)c.slot_count / 2 < c.head.end - c.noted)
         c.slot_count *= 2;
     c.slots = mem_zalloc(c.slot_count * sizeof *c.slots);
-    st = read_batches(&c, c.noted, note_batch);
-    if (st == ST_OK) st = read_batches(&c, 0, compact_batch);
-    if (st == ST_OK) st = txn_run(log->session, TXN_READ_COMMITTED, end_round, &c, err);
+    st = topic_log_read(log, c.noted, c.head.end, note_batch, &c, err);
+    if (st == ST_OK) st = c.status;
+    ASSERT(c.noted <= c.held);
+    bool has_work = c.noted != first_dirty(&c.head) || has_old_tombstones(log->topic, &c.head, now_ms);
+    if (st == ST_OK && has_work) st = compact_batches(&c);
+    if (st == ST_OK && (has_work || c.dirty_ms != c.head.dirty_ms))
+        st = txn_run(log->session, TXN_READ_COMMITTED, end_round, &c, err);
     buf_deinit(&c.packed);
     mem_free(c.slots);
     return st;

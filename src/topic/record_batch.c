@@ -152,9 +152,11 @@ enum status record_batch_check(struct bytes encoded, bool needs_keys, struct rec
     int64_t count = 0;
     out->has_append_time = false;
     out->max_time_ms = INT64_MIN;
+    out->min_time_ms = INT64_MAX;
     enum status st = record_cursor_open(&cursor, out, err);
     for (; st == ST_OK && record_cursor_next(&cursor, &record); count++) {
         out->max_time_ms = MAX(out->max_time_ms, record.time_ms);
+        if (record.time_ms != -1) out->min_time_ms = MIN(out->min_time_ms, record.time_ms);
         if (record.offset != wrapping_sum(out->first_offset, count))
             st = error_set(err, ST_INVALID, "the records of a batch are not numbered in order");
         else if (needs_keys && record.key.p == NULL)

@@ -20,6 +20,7 @@ struct record_batch {
     bool has_append_time; /* max_time_ms is the time of every record */
     bool is_transactional;
     struct bytes records; /* compressed by the codec */
+    int64_t min_time_ms;  /* only from record_batch_check: of the records that have a time, or INT64_MAX */
 };
 
 struct topic_record {

@@ -135,7 +135,18 @@ struct topic_work {
     struct topic topic;
     enum status (*change)(void *ctx, struct topic *topic, struct error *err);
     void *ctx;
+    uint64_t wanted_id; /* 0: any */
 };
+
+/* An older node could not read the definition. */
+static enum status check_settings_are_known(struct data_session *s, const struct topic *topic, struct error *err)
+{
+    for (enum topic_setting setting = TOPIC_FIRST_LATER_SETTING; setting < TOPIC_SETTING_COUNT; setting++)
+        if (topic->settings.given[setting][0] != 0)
+            return gate_require_version(data_gate(data_of(s)), FEATURE_TOPIC_SEGMENTS,
+                                        topic_setting_infos[setting].name, err);
+    return ST_OK;
+}
 
 /* Also creates the partitions from `first_new` on. */
 static enum status write_definition(struct data_session *s, const struct topic *topic, uint32_t first_new,
@@ -144,11 +155,13 @@ static enum status write_definition(struct data_session *s, const struct topic *
     ASSERT(first_new <= topic->partition_count && topic->partition_count <= TOPIC_PARTITIONS_MAX);
     struct definition_key key;
     struct buf value = {0};
+    enum status st = check_settings_are_known(s, topic, err);
+    if (st != ST_OK) return st;
     buf_put_u8(&value, TOPIC_FORMAT);
     buf_put_u64(&value, topic->id);
     buf_put_u32(&value, topic->partition_count);
     topic_settings_encode(&topic->settings, &value);
-    enum status st = data_put(s, topic->table, key_of(&key, bytes_str(topic->name)), buf_view(&value), err);
+    st = data_put(s, topic->table, key_of(&key, bytes_str(topic->name)), buf_view(&value), err);
     buf_deinit(&value);
     for (uint32_t i = first_new; st == ST_OK && i < topic->partition_count; i++)
         st = log_put_head(&(struct topic_log){s, topic, i}, &(struct topic_head){.max_time_ms = -1}, err);
@@ -221,6 +234,7 @@ static enum status delete_rows(struct data_session *s, void *ctx, struct error *
     struct topic topic;
     uint8_t deleted[LOG_KEY_TOPIC_BYTES] = {TOPIC_ROW_DELETED};
     enum status st = read_definition(s, work->topic.table, work->name, DATA_EXCLUSIVE, &topic, err);
+    if (st == ST_OK && work->wanted_id != 0 && topic.id != work->wanted_id) return not_found(work->name, err);
     for (uint32_t i = 0; st == ST_OK && i < topic.partition_count; i++) {
         struct log_key space;
         struct bytes head = log_key_of(&space, &(struct topic_log){s, &topic, i}, LOG_HEAD, 0);
@@ -234,9 +248,9 @@ static enum status delete_rows(struct data_session *s, void *ctx, struct error *
     return st == ST_OK ? data_delete(s, topic.table, key_of(&key, work->name), err) : st;
 }
 
-enum status topic_delete(struct data_session *s, struct bytes name, struct error *err)
+enum status topic_delete(struct data_session *s, struct bytes name, uint64_t id, struct error *err)
 {
-    struct topic_work work = {.name = name};
+    struct topic_work work = {.name = name, .wanted_id = id};
     enum status st = topic_open(s, name, MAY_ADMINISTER, &work.topic, err);
     if (st != ST_OK) return st;
     st = txn_run(s, TXN_READ_COMMITTED, delete_rows, &work, err);

@@ -52,6 +52,7 @@ enum status topic_create(struct data_session *s, struct bytes name, struct topic
 enum status topic_change(struct data_session *s, struct bytes name,
                          enum status (*change)(void *ctx, struct topic *topic, struct error *err), void *ctx,
                          struct error *err);
-enum status topic_delete(struct data_session *s, struct bytes name, struct error *err);
+/* Unless `id` is 0, the topic must have it. */
+enum status topic_delete(struct data_session *s, struct bytes name, uint64_t id, struct error *err);
 
 #endif

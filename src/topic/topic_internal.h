@@ -14,7 +14,8 @@ enum { TOPIC_FORMAT = 1 }; /* the first byte of every value */
 enum log_row_kind {
     LOG_BATCH = 'b', /* by the last offset that it had when it was appended */
     LOG_HEAD = 'h',
-    LOG_PRODUCER = 'p' /* by its id */
+    LOG_PRODUCER = 'p', /* by its id */
+    LOG_HOLD = 'r'      /* see topic_hold.c */
 };
 
 enum { LOG_KEY_BYTES = 22, LOG_KEY_TOPIC_BYTES = 9 };

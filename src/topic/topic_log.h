@@ -33,7 +33,7 @@ struct topic_head {
 
     /* For compaction. */
     int64_t compacted;        /* below this offset each key occurs once */
-    uint64_t compacted_bytes; /* appended_bytes, as far as that offset */
+    uint64_t compacted_bytes; /* appended_bytes, less the size of the batches beyond that offset */
     uint64_t dirty_ms;        /* no batch beyond that offset came earlier */
     uint64_t tombstones_ms;   /* the earliest kept_ms of a batch; 0: none */
 };

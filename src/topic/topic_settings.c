@@ -5,13 +5,15 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define NO_LIMIT "9223372036854775807"
+
 const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT] = {
     [TOPIC_CLEANUP_POLICY] = {"cleanup.policy", "delete", TOPIC_TYPE_LIST,
                               .choices = "delete|compact|compact,delete|delete,compact"},
     [TOPIC_COMPRESSION_TYPE] = {"compression.type", "producer", TOPIC_TYPE_STRING,
                                 .choices = "producer|uncompressed|gzip|snappy|lz4|zstd"},
     [TOPIC_DELETE_RETENTION_MS] = {"delete.retention.ms", "86400000", TOPIC_TYPE_LONG, 0, INT64_MAX},
-    [TOPIC_MAX_COMPACTION_LAG_MS] = {"max.compaction.lag.ms", "9223372036854775807", TOPIC_TYPE_LONG, 1, INT64_MAX},
+    [TOPIC_MAX_COMPACTION_LAG_MS] = {"max.compaction.lag.ms", NO_LIMIT, TOPIC_TYPE_LONG, 1, INT64_MAX},
     [TOPIC_MAX_MESSAGE_BYTES] = {"max.message.bytes", "1048588", TOPIC_TYPE_INT, 0, 12 << 20},
     [TOPIC_TIMESTAMP_TYPE] = {"message.timestamp.type", "CreateTime", TOPIC_TYPE_STRING,
                               .choices = "CreateTime|LogAppendTime"},
@@ -23,6 +25,30 @@ const struct topic_setting_info topic_setting_infos[TOPIC_SETTING_COUNT] = {
     [TOPIC_SEGMENT_BYTES] = {"segment.bytes", "1073741824", TOPIC_TYPE_INT, 14, INT32_MAX},
     [TOPIC_SEGMENT_MS] = {"segment.ms", "604800000", TOPIC_TYPE_LONG, 1, INT64_MAX},
     [TOPIC_UNCLEAN_ELECTION] = {"unclean.leader.election.enable", "false", TOPIC_TYPE_BOOLEAN, .choices = "false"},
+    [TOPIC_TIMESTAMP_AFTER_MAX_MS] = {"message.timestamp.after.max.ms", NO_LIMIT, TOPIC_TYPE_LONG, 0, INT64_MAX},
+    [TOPIC_TIMESTAMP_BEFORE_MAX_MS] = {"message.timestamp.before.max.ms", NO_LIMIT, TOPIC_TYPE_LONG, 0, INT64_MAX},
+    [TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS] = {"message.timestamp.difference.max.ms", NO_LIMIT, TOPIC_TYPE_LONG, 0,
+                                           INT64_MAX},
+    [TOPIC_DOWNCONVERSION] = {"message.downconversion.enable", "true", TOPIC_TYPE_BOOLEAN, .choices = "true"},
+    [TOPIC_FORMAT_VERSION] = {"message.format.version", "3.0-IV1", TOPIC_TYPE_STRING, .choices = "3.0-IV1"},
+    [TOPIC_REMOTE_STORAGE] = {"remote.storage.enable", "false", TOPIC_TYPE_BOOLEAN, .choices = "false"},
+    [TOPIC_THROTTLED_FOLLOWERS] = {"follower.replication.throttled.replicas", "", TOPIC_TYPE_LIST, .choices = ""},
+    [TOPIC_THROTTLED_LEADERS] = {"leader.replication.throttled.replicas", "", TOPIC_TYPE_LIST, .choices = ""},
+    [TOPIC_FILE_DELETE_DELAY_MS] = {"file.delete.delay.ms", "60000", TOPIC_TYPE_LONG, 0, INT64_MAX},
+    [TOPIC_FLUSH_MESSAGES] = {"flush.messages", NO_LIMIT, TOPIC_TYPE_LONG, 1, INT64_MAX},
+    [TOPIC_FLUSH_MS] = {"flush.ms", NO_LIMIT, TOPIC_TYPE_LONG, 0, INT64_MAX},
+    [TOPIC_GZIP_LEVEL] = {"compression.gzip.level", "-1", TOPIC_TYPE_INT, -1, 9},
+    [TOPIC_LZ4_LEVEL] = {"compression.lz4.level", "9", TOPIC_TYPE_INT, 1, 17},
+    [TOPIC_ZSTD_LEVEL] = {"compression.zstd.level", "3", TOPIC_TYPE_INT, -131072, 22},
+    [TOPIC_INDEX_INTERVAL_BYTES] = {"index.interval.bytes", "4096", TOPIC_TYPE_INT, 0, INT32_MAX},
+    [TOPIC_LOCAL_RETENTION_BYTES] = {"local.retention.bytes", "-2", TOPIC_TYPE_LONG, -2, INT64_MAX},
+    [TOPIC_LOCAL_RETENTION_MS] = {"local.retention.ms", "-2", TOPIC_TYPE_LONG, -2, INT64_MAX},
+    [TOPIC_PREALLOCATE] = {"preallocate", "false", TOPIC_TYPE_BOOLEAN, .choices = "true|false"},
+    [TOPIC_REMOTE_COPY_DISABLE] = {"remote.log.copy.disable", "false", TOPIC_TYPE_BOOLEAN, .choices = "true|false"},
+    [TOPIC_REMOTE_DELETE_ON_DISABLE] = {"remote.log.delete.on.disable", "false", TOPIC_TYPE_BOOLEAN,
+                                        .choices = "true|false"},
+    [TOPIC_SEGMENT_INDEX_BYTES] = {"segment.index.bytes", "10485760", TOPIC_TYPE_INT, 4, INT32_MAX},
+    [TOPIC_SEGMENT_JITTER_MS] = {"segment.jitter.ms", "0", TOPIC_TYPE_LONG, 0, INT64_MAX},
 };
 
 enum status topic_setting_find(struct bytes name, enum topic_setting *out, struct error *err)
@@ -66,7 +92,9 @@ enum status topic_setting_set(struct topic_settings *settings, enum topic_settin
         memcpy(settings->given[setting], given, sizeof given);
         return ST_OK;
     }
-    if (info->choices != NULL) return error_set(err, ST_INVALID, "%s can only be %s", info->name, info->choices);
+    if (info->choices != NULL)
+        return error_set(err, ST_INVALID, "%s can only be %s", info->name,
+                         *info->choices != 0 ? info->choices : "empty");
     return error_set(err, ST_INVALID, "%s must be a number from %" PRId64 " to %" PRId64, info->name, info->min,
                      info->max);
 }
@@ -87,6 +115,26 @@ int64_t topic_setting_number(const struct topic_settings *settings, enum topic_s
 bool topic_setting_has(const struct topic_settings *settings, enum topic_setting setting, const char *word)
 {
     return strstr(topic_setting_text(settings, setting), word) != NULL;
+}
+
+/* As in Kafka, the limit for both directions applies where that for one is not set. */
+static enum status check_distance(const struct topic_settings *settings, enum topic_setting limit, __int128 distance_ms,
+                                  struct error *err)
+{
+    if (topic_setting_number(settings, limit) == INT64_MAX) limit = TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS;
+    int64_t limit_ms = topic_setting_number(settings, limit);
+    if (limit_ms == INT64_MAX || distance_ms <= limit_ms) return ST_OK;
+    return error_set(err, ST_INVALID, "the timestamp of a record is further from now than the topic's %s",
+                     topic_setting_infos[limit].name);
+}
+
+enum status topic_settings_check_times(const struct topic_settings *settings, int64_t min_time_ms, int64_t max_time_ms,
+                                       uint64_t now_ms, struct error *err)
+{
+    if (topic_setting_has(settings, TOPIC_TIMESTAMP_TYPE, "LogAppendTime")) return ST_OK;
+    enum status st = check_distance(settings, TOPIC_TIMESTAMP_BEFORE_MAX_MS, (__int128)now_ms - min_time_ms, err);
+    return st == ST_OK ? check_distance(settings, TOPIC_TIMESTAMP_AFTER_MAX_MS, (__int128)max_time_ms - now_ms, err)
+                       : st;
 }
 
 void topic_settings_encode(const struct topic_settings *settings, struct buf *out)

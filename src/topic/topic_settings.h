@@ -21,10 +21,35 @@ enum topic_setting {
     TOPIC_MIN_INSYNC_REPLICAS,
     TOPIC_RETENTION_BYTES,
     TOPIC_RETENTION_MS,
-    TOPIC_SEGMENT_BYTES, /* there are no segments, so this and the next change nothing */
+    TOPIC_SEGMENT_BYTES, /* there are no segments, but this and the next say what compaction spares */
     TOPIC_SEGMENT_MS,
     TOPIC_UNCLEAN_ELECTION,
-    TOPIC_SETTING_COUNT
+    TOPIC_TIMESTAMP_AFTER_MAX_MS,
+    TOPIC_TIMESTAMP_BEFORE_MAX_MS,
+    TOPIC_TIMESTAMP_DIFFERENCE_MAX_MS,
+    /* These can only have their defaults. */
+    TOPIC_DOWNCONVERSION,
+    TOPIC_FORMAT_VERSION,
+    TOPIC_REMOTE_STORAGE,
+    TOPIC_THROTTLED_FOLLOWERS,
+    TOPIC_THROTTLED_LEADERS,
+    /* These tune Kafka's files and remote storage, and change nothing here. */
+    TOPIC_FILE_DELETE_DELAY_MS,
+    TOPIC_FLUSH_MESSAGES,
+    TOPIC_FLUSH_MS,
+    TOPIC_GZIP_LEVEL,
+    TOPIC_LZ4_LEVEL,
+    TOPIC_ZSTD_LEVEL,
+    TOPIC_INDEX_INTERVAL_BYTES,
+    TOPIC_LOCAL_RETENTION_BYTES,
+    TOPIC_LOCAL_RETENTION_MS,
+    TOPIC_PREALLOCATE,
+    TOPIC_REMOTE_COPY_DISABLE,
+    TOPIC_REMOTE_DELETE_ON_DISABLE,
+    TOPIC_SEGMENT_INDEX_BYTES,
+    TOPIC_SEGMENT_JITTER_MS,
+    TOPIC_SETTING_COUNT,
+    TOPIC_FIRST_LATER_SETTING = TOPIC_TIMESTAMP_AFTER_MAX_MS /* from here on, they need FEATURE_TOPIC_SEGMENTS */
 };
 
 /* Kafka's numbers. */
@@ -60,6 +85,10 @@ enum status topic_setting_set(struct topic_settings *settings, enum topic_settin
 const char *topic_setting_text(const struct topic_settings *settings, enum topic_setting setting);
 int64_t topic_setting_number(const struct topic_settings *settings, enum topic_setting setting);
 bool topic_setting_has(const struct topic_settings *settings, enum topic_setting setting, const char *word);
+
+/* ST_INVALID if the topic takes no records whose times are so far from now. */
+enum status topic_settings_check_times(const struct topic_settings *settings, int64_t min_time_ms, int64_t max_time_ms,
+                                       uint64_t now_ms, struct error *err);
 
 void topic_settings_encode(const struct topic_settings *settings, struct buf *out);
 bool topic_settings_decode(struct reader *in, struct topic_settings *out); /* takes all that is left */

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "data/bulk/erase.h"
 #include "data/clock.h"
+#include "topic/topic_hold.h"
 #include "topic/topic_internal.h"
 
 #define PERIOD_NS           (2 * NS_PER_S)
@@ -110,6 +111,8 @@ static bool forget_batch(void *ctx, uint64_t now_ms)
 {
     struct task *task = ctx;
     struct error err;
+    if (task->log->partition == 0 && task->next_producer == 0) /* holds that have ended go without compaction too */
+        succeeded(topic_hold_lowest(task->log, &(int64_t){0}, &err), &err);
     return succeeded(log_forget_producers(task->log, now_ms, &task->next_producer, &err), &err) &&
            task->next_producer >= 0;
 }

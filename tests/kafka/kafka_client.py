@@ -103,6 +103,12 @@ class Connection:
         assert error == 0, error
         return int(offset)
 
+    def operations(self, topic: str) -> set[int]:
+        """Kafka's numbers of what the client may do with it, by version 8 of Metadata, which kafka-python lacks."""
+        self.send_body(3, 8, struct.pack(">ih", 1, len(topic)) + topic.encode() + bytes([0, 0, 1]))
+        bits, _ = struct.unpack(">ii", (self.receive_body() or b"")[-8:])
+        return {number for number in range(31) if bits >> number & 1}
+
     def read(self, topic: str, partition: int = 0) -> list[Any]:
         """All records. It begins again if retention overtakes it."""
         offset, end = self.offset(topic, -2, partition), self.offset(topic, -1, partition)

@@ -72,9 +72,12 @@ def check(node, certificates):
     assert errors() == [29, 29, 29] and clerk.call(MetadataRequest[1](None)).topics == [] and not sql_reads()
     assert clerk.call(CreateTopicsRequest[0]([("mine", 1, 1, [], [])], 0)).topic_errors == [("mine", 29)]
     assert clerk.call(DeleteTopicsRequest[0](["news"], 0)).topic_error_codes == [("news", 29)]
-    for level, wanted in [("read", [0, 29, 29]), ("write", [0, 0, 29]), ("admin", [0, 0, 0])]:
+    clerk.send_body(35, 1, b"\xff" * 4)  # the sizes of all topics
+    assert b"news" not in clerk.receive_body() and clerk.operations("news") == set()
+    for level, wanted, operations in [("read", [0, 29, 29], {3, 8, 10}), ("write", [0, 0, 29], {3, 4, 5, 8, 10}),
+                                      ("admin", [0, 0, 0], {3, 4, 5, 6, 7, 8, 10, 11})]:
         cairn_user("grant", "clerk", level, "--topic", "news")
-        assert errors() == wanted and sql_reads()
+        assert errors() == wanted and sql_reads() and clerk.operations("news") == operations
     assert commit() == clerk.call(OffsetFetchRequest[3]("desk", None)).error_code == 30
     cairn_user("grant", "clerk", "read", "--group", "desk")
     assert commit() == 0 and clerk.call(DeleteGroupsRequest[0](["desk"])).results == [("desk", 30)]

@@ -9,12 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 from time import sleep
 
 import psycopg2
+import redis
 from cluster import Cluster, wait_until
 from kafka.protocol.admin import (ApiVersionRequest, DeleteGroupsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
                                   DescribeGroupsRequest)
 from kafka.protocol.commit import OffsetCommitRequest, OffsetFetchRequest
 from kafka.protocol.fetch import FetchRequest
-from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest, SyncGroupRequest
+from kafka.protocol.group import HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest
 from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.offset import OffsetRequest
 from kafka.protocol.produce import ProduceRequest
@@ -22,6 +23,7 @@ from kafka.protocol.types import String
 from kafka.record.legacy_records import LegacyRecordBatchBuilder
 from kafka.record.util import calc_crc32c
 from kafka_client import Connection, batch, kcat, records_in
+from statements import connect, fails, run
 
 ONE = batch([(b"k", b"v")])
 FOREVER = 2**31 - 1
@@ -116,7 +118,7 @@ def retention_and_compaction(client):
     client.create("aged", settings={"retention.ms": "1"})
     client.create("sized", settings={"retention.bytes": str(3 * len(ONE))})
     client.create("compacted", settings={"cleanup.policy": "compact", "delete.retention.ms": "0",
-                                         "min.cleanable.dirty.ratio": "0"})
+                                         "min.cleanable.dirty.ratio": "0", "segment.ms": "1"})
     latest = {}
     for n in range(10):
         client.produce("aged", ONE)
@@ -183,6 +185,35 @@ def a_member_vanishes(client):
     client.call(DeleteTopicsRequest[1](["offsets"], 0))
     client.create("offsets")
     assert committed() == []
+
+
+def a_leader_rejoins_at_once(port):
+    def join(member=""):
+        return JoinGroupRequest[2]("hasty", 600000, 600000, member, "consumer", [("range", b"m")])
+
+    def state():
+        return Connection(port).call(DescribeGroupsRequest[1](["hasty"])).groups[0][2]
+
+    leader, follower = Connection(port), Connection(port)
+    leader_id, follower_id = leader.call(join()).member_id, ""
+    follower.send(join())
+    wait_until(lambda: state() == "PreparingRebalance", "the follower has come")
+    leader.send(join(leader_id))
+    for waits in True, False:
+        generation, follower_id = leader.receive(join()).generation_id, follower.receive(join()).member_id
+        sync = SyncGroupRequest[1]("hasty", generation, follower_id, [])
+        if waits:
+            follower.send(sync)
+        leader.call(SyncGroupRequest[1]("hasty", generation, leader_id, [(follower_id, b"%d" % generation)]))
+        leader.send(join(leader_id))
+        wait_until(lambda: state() == "PreparingRebalance", "the leader has joined again")
+        answer = follower.receive(sync) if waits else follower.call(sync)
+        assert (answer.error_code, answer.member_assignment) == (0, b"%d" % generation), answer
+        assert follower.call(HeartbeatRequest[1]("hasty", generation, follower_id)).error_code == 27
+        follower.send(join(follower_id))
+    generation = follower.receive(join()).generation_id
+    Connection(port).call(LeaveGroupRequest[1]("hasty", leader_id))  # before it has assigned anything
+    assert follower.call(SyncGroupRequest[1]("hasty", generation, follower_id, [])).error_code == 27
 
 
 def a_static_member_restarts(client, port):
@@ -292,6 +323,28 @@ def sql_reads(client, port):
     wait_until(lambda: sorted(rows("SELECT * FROM totals")) == [("k0", 6), ("k1", 9)], "the view has begun anew")
 
 
+def members_by_name(client, port):
+    session = connect(port)
+    run(session, "CREATE TYPE line AS (itemId int)")
+    cases = [(' {"userId": 7} ', "userId int", "(7)"),
+             ('{"userid": 7}', '"userId" int', "(7)"),
+             ('{"N": "x", "n": 1, "N": 2}', "n int", "(1)"),
+             ('{"E": 1}', 'e int, "E" int', "(,1)"),
+             (r'{"n": 1, "\u006e": 2e1}', "n int", "(20)"),
+             (r'{"a": "\u0000", "\u0000": 1, "b": ["\ud800"], "c": 1e999999, "n": 1}', "n int", "(1)"),
+             (r'{"L": {"itemId": 1, "a": "\u0000"}, "m": [{"ITEMID": 2}]}', "l line, m line[]", '("(1)","{(2)}")'),
+             (r'{"a": "\u0000"}', "a text", "22P05"),
+             ('{"n": 1, "a": tru}', "n int", "22P02"),
+             ("", "n int", "22P02")]
+    for number, (value, columns, wanted) in enumerate(cases):
+        client.create(f"members-{number}")
+        client.produce(f"members-{number}", batch([(None, value.encode())]))
+        query = f"SELECT t::text FROM read_topic('members-{number}') AS t ({columns})"
+        assert (fails(session, query) or run(session, query)[0][0]) == wanted, value
+    redis.Redis("127.0.0.1", port).xadd("members", {"userId": 7, "n": 1, "N": "x"})
+    assert run(session, "SELECT * FROM read_stream('members') AS s (userId int, n int)") == [(7, 1)]
+
+
 def backups_hold_topics(cluster, client):
     def backup(node, *words):
         subprocess.run([cluster.binary, "backup", *words, cluster.directory / "backup", "--address", node.address],
@@ -319,9 +372,11 @@ def main():
         retention_and_compaction(client)
         bad_input(client, cluster.port)
         a_member_vanishes(client)
+        a_leader_rejoins_at_once(cluster.port)
         a_static_member_restarts(client, cluster.port)
         settings_change_one_by_one(client)
         sql_reads(client, cluster.port)
+        members_by_name(client, cluster.port)
         backups_hold_topics(cluster, client)
         cluster.nodes[0].stop()
         assert waiter.receive_body() is not None and waiter.receive_body() is None  # its fetch is answered first

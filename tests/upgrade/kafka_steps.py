@@ -1,6 +1,6 @@
 """The steps of workloads that speak Kafka's protocol. They use partition 0.
 
-    kafka create TOPIC                  a topic that keeps its records for ever
+    kafka create TOPIC [NAME VALUE …]   a topic that keeps its records for ever
     kafka append TOPIC VALUE            the first record of an idempotent producer
     kafka delete TOPIC
     kafka producer -                    takes a producer's id
@@ -55,7 +55,8 @@ def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str
     topics = ONE + string(topic)
     partition = topics + ONE + bytes(4)
     if verb == "create":
-        body = topics + struct.pack(">ihi", 1, -1, 0) + ONE + string("retention.ms") + string("-1") + bytes(5)
+        settings = ["retention.ms", "-1", *words]
+        body = topics + struct.pack(">ihii", 1, -1, 0, len(settings) // 2) + b"".join(map(string, settings)) + bytes(5)
         answer = exchange(node, 19, 1, body)[len(topics):]
     elif verb == "append":
         batch = batch_of(words[0])

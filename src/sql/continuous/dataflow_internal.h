@@ -226,6 +226,7 @@ struct flow_operator *flow_table(struct dataflow *flow, const struct relation *t
                                  struct column_list positions, bool of_cql);
 struct flow_operator *flow_collection(struct dataflow *flow, const char *database, const char *name,
                                       struct column_list columns, int id_column);
+bool flow_hold_topics(struct dataflow *flow); /* against compaction, for a view that begins without an epoch */
 struct flow_operator *flow_topic(struct dataflow *flow, struct bytes description, struct column_list columns);
 struct flow_operator *flow_stream(struct dataflow *flow, struct bytes description, struct column_list columns);
 struct flow_operator *flow_values(struct dataflow *flow, struct column_list columns, const struct flow_expr *exprs,

@@ -1,13 +1,15 @@
 /* topic_source.c - a Kafka topic as a leaf of a dataflow.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The position is the topic's id and the sum of the offsets. The offsets themselves are one value of the state, as varints.
+ * The position is the topic's id and the sum of the offsets. The offsets themselves are one value of the state, as varints. A hold
+ * on the topic names that value, so compaction spares what the view has not read.
  *
  * Each task reads some of the partitions. An epoch takes from all of them what had arrived by one time, so that the watermark, which
  * moves when it ends, passes no record that arrived earlier in another partition. That time is the earliest at which a partition
  * has given its part of the epoch's rows. */
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/continuous/topic_rows.h"
+#include "topic/topic_hold.h"
 
 struct topic_operator {
     struct flow_operator base;
@@ -105,6 +107,14 @@ static bool share_offsets(struct topic_operator *source)
     return true;
 }
 
+static bool hold_topic(struct topic_operator *source, const struct topic *topic)
+{
+    const struct state *state = &source->base.flow->state;
+    enum status st = topic_hold_add(state->txn->data, topic, state->table, buf_view(&source->key),
+                                    &state->txn->data_error);
+    return sql_txn_ok(state->txn, st, state->err);
+}
+
 static bool suspend_topic(struct topic_operator *source)
 {
     const struct topic_reader *reader = &source->rows.reader;
@@ -114,8 +124,12 @@ static bool suspend_topic(struct topic_operator *source)
         buf_put_varint(&source->offsets, (uint64_t)reader->places[i].next);
         reached.minor += (uint64_t)reader->places[i].next;
     }
-    if (source->base.flow->task != 0 || (reached.major == position->major && reached.minor == position->minor))
-        return true;
+    if (source->base.flow->task != 0) return true;
+    /* A view from before there were holds gets one as soon as it matters. */
+    bool needs_hold = position->major == 0 ||
+                      topic_setting_has(&reader->topic.settings, TOPIC_CLEANUP_POLICY, "compact");
+    if (needs_hold && !hold_topic(source, &reader->topic)) return false;
+    if (reached.major == position->major && reached.minor == position->minor) return true;
     *position = reached;
     return state_put(&source->base.flow->state, buf_view(&source->key), buf_view(&source->offsets));
 }
@@ -138,6 +152,20 @@ static bool read_topic(struct flow_operator *op)
     flow->checkpoint.skipped_rows += source->rows.skipped + reader->missed;
     flow->missed_entries += reader->missed;
     return share_offsets(source) && suspend_topic(source);
+}
+
+bool flow_hold_topics(struct dataflow *flow)
+{
+    for (size_t i = 0; i < flow->operator_count; i++) {
+        if (flow->operators[i]->class->finish != read_topic) continue;
+        struct topic_operator *source = (struct topic_operator *)flow->operators[i];
+        struct topic topic;
+        state_key_begin(&flow->state, source->base.number, &source->key);
+        if (!topic_check_readable(flow->state.txn, source->rows.description.name.key, &topic, flow->state.err) ||
+            !state_put(&flow->state, buf_view(&source->key), BYTES_LIT("")) || !hold_topic(source, &topic))
+            return false;
+    }
+    return true;
 }
 
 static void close_topic(struct flow_operator *op)

@@ -270,7 +270,7 @@ bool continuous_view_begin(struct sql_txn *txn, uint32_t oid, bool fill, struct 
     /* The fingerprint is stored in any case, so the job reads only the streams that this user was allowed to. */
     ok = fill ? work_epoch(&epoch)
               : open_flow(flow, txn, epoch.view, sql_txn_clock_us(txn), err) && load_checkpoint(flow) &&
-                    checkpoint_write(&flow->state, &flow->checkpoint);
+                    flow_hold_topics(flow) && checkpoint_write(&flow->state, &flow->checkpoint);
     release_feeds(&epoch, ok, sql_txn_clock_ns(txn) - began_ns);
     close_flow(flow);
     return ok;

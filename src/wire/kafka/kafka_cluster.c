@@ -1,9 +1,10 @@
-/* kafka_cluster.c - how the cluster presents itself: versions, brokers, leaders and coordinators.
+/* kafka_cluster.c - how the cluster presents itself: versions, grants, brokers, leaders, sizes and coordinators.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Every node serves every partition and group. A leader or coordinator is named only because clients need one, and nothing
  * breaks if nodes name different ones. */
 #include "base/hash.h"
+#include "base/mem.h"
 #include "model/catalog/catalog.h"
 #include "router/gate/gate.h"
 #include "wire/kafka/kafka_internal.h"
@@ -21,6 +22,40 @@ void kafka_api_versions(struct kafka_request *request)
 
 static struct gate *gate_of(const struct kafka_request *request) { return data_gate(request->server->data); }
 
+int32_t kafka_operations(struct kafka_request *request, enum object_type kind, struct bytes name, bool is_wanted)
+{
+    enum {
+        READ = 1 << 3,
+        WRITE = 1 << 4,
+        CREATE = 1 << 5,
+        DELETE = 1 << 6,
+        ALTER = 1 << 7,
+        DESCRIBE = 1 << 8,
+        DESCRIBE_CONFIGS = 1 << 10,
+        ALTER_CONFIGS = 1 << 11,
+        IDEMPOTENT_WRITE = 1 << 12
+    };
+    static const struct {
+        enum object_type kind;
+        unsigned privileges;
+        int32_t operations;
+    } rules[] = {{ON_TOPIC, MAY_READ, READ | DESCRIBE | DESCRIBE_CONFIGS},
+                 {ON_TOPIC, MAY_WRITE, WRITE | CREATE},
+                 {ON_TOPIC, MAY_ADMINISTER, DELETE | ALTER | ALTER_CONFIGS},
+                 {ON_CONSUMER_GROUP, MAY_READ, READ | DESCRIBE},
+                 {ON_CONSUMER_GROUP, MAY_ADMINISTER, DELETE},
+                 {ON_CLUSTER, 0, DESCRIBE | DESCRIBE_CONFIGS | IDEMPOTENT_WRITE},
+                 {ON_CLUSTER, MAY_WRITE, CREATE}};
+    if (!is_wanted) return INT32_MIN;
+    struct access_object object = {kind, kind != ON_CLUSTER ? arena_string(&request->arena, name) : NULL};
+    unsigned held = access_privileges(data_access(request->server->data), request->connection->principal, object);
+    int32_t operations = 0;
+    for (size_t i = 0; i < ARRAY_COUNT(rules); i++)
+        if (rules[i].kind == kind && (held & rules[i].privileges) == rules[i].privileges)
+            operations |= rules[i].operations;
+    return operations;
+}
+
 /* Lists the nodes that are up. The one with the lowest id is the controller. */
 void kafka_describe_cluster(struct kafka_request *request)
 {
@@ -28,6 +63,7 @@ void kafka_describe_cluster(struct kafka_request *request)
     const struct catalog *catalog = gate_catalog(gate_of(request));
     struct gate_map map;
     gate_map(gate_of(request), 0, &map);
+    message->operations = kafka_operations(request, ON_CLUSTER, BYTES_LIT(""), message->wants_cluster_operations);
     message->node_id = INT32_MAX;
     for (const struct gate_node *node = map.nodes; node < map.nodes + map.node_count; node++) {
         struct bytes host = bytes_str(node->host);
@@ -73,6 +109,8 @@ static void describe_partition(struct kafka_request *request, const struct topic
 static void describe_topic(struct kafka_request *request, const struct topic *topic, struct kafka_topic *out)
 {
     struct kafka_partition *partitions = ARENA_ARRAY(&request->arena, struct kafka_partition, topic->partition_count);
+    out->id = kafka_topic_id(topic);
+    out->operations = kafka_operations(request, ON_TOPIC, out->name, request->message.wants_operations);
     out->partitions = (struct kafka_array){partitions, topic->partition_count};
     for (uint32_t i = 0; i < topic->partition_count; i++) {
         partitions[i].index = (int32_t)i;
@@ -100,6 +138,16 @@ static enum status find_or_create(struct kafka_request *request, struct bytes na
     return st == ST_DENIED ? ST_NOT_FOUND : st;
 }
 
+static int16_t find_asked(struct kafka_request *request, const struct kafka_topic *asked, struct topic *out)
+{
+    if (asked->error != KAFKA_OK) return asked->error;
+    if (!kafka_has_id(asked))
+        return kafka_topic_error(find_or_create(request, asked->name, out), KAFKA_LEADER_NOT_AVAILABLE);
+    enum status st = topic_open(request->session, asked->name, MAY_READ, out, &request->err);
+    if (st == ST_NOT_FOUND || (st == ST_OK && out->id != asked->id.high)) return KAFKA_UNKNOWN_TOPIC_ID;
+    return kafka_topic_error(st, KAFKA_LEADER_NOT_AVAILABLE);
+}
+
 void kafka_metadata(struct kafka_request *request)
 {
     struct kafka_message *message = &request->message;
@@ -108,11 +156,65 @@ void kafka_metadata(struct kafka_request *request)
         if (topic_each(request->session, list_topic, request, &request->err) != ST_OK) request->reply = REPLY_CLOSE;
         return;
     }
+    kafka_name_topics(request, KAFKA_LEADER_NOT_AVAILABLE);
     KAFKA_EACH (kafka_topic, asked, message->topics) {
-        struct topic topic;
+        struct topic topic = {0};
         if (!kafka_go_on(request)) return;
-        asked->error = kafka_topic_error(find_or_create(request, asked->name, &topic), KAFKA_LEADER_NOT_AVAILABLE);
+        asked->operations = INT32_MIN;
+        asked->error = find_asked(request, asked, &topic);
         if (asked->error == KAFKA_OK) describe_topic(request, &topic, asked);
+    }
+}
+
+/* ---- DescribeLogDirs ---- */
+
+static bool has_replica_here(const struct kafka_request *request, const struct topic_log *log)
+{
+    const struct gate_partition *place = topic_log_place(log);
+    for (size_t i = 0; place != NULL && i < place->replica_count; i++)
+        if (place->replica_nodes[i] == gate_self(gate_of(request))) return true;
+    return false;
+}
+
+/* `wanted` has an entry for each partition, or is NULL for all of them. */
+static bool list_sizes(struct kafka_request *request, const struct topic *topic, const bool *wanted)
+{
+    struct kafka_log_dir *dir = request->message.log_dirs.items;
+    struct topic_log *logs = mem_alloc(topic->partition_count * sizeof *logs);
+    struct topic_head *heads = mem_alloc(topic->partition_count * sizeof *heads);
+    struct kafka_topic listed = {.name = kafka_copy(request, bytes_str(topic->name))};
+    size_t count = 0;
+    for (uint32_t i = 0; i < topic->partition_count; i++) {
+        logs[count] = (struct topic_log){request->session, topic, i};
+        if ((wanted == NULL || wanted[i]) && has_replica_here(request, &logs[count])) count++;
+    }
+    dir->error = kafka_topic_error(topic_log_heads(logs, count, heads, &request->err), KAFKA_REQUEST_TIMED_OUT);
+    for (size_t i = 0; dir->error == KAFKA_OK && i < count; i++)
+        *KAFKA_ADD(kafka_partition, &request->arena, listed.partitions) = (struct kafka_partition){
+            .index = (int32_t)logs[i].partition, .stored_bytes = (int64_t)heads[i].bytes};
+    if (listed.partitions.count != 0) *KAFKA_ADD(kafka_topic, &request->arena, dir->topics) = listed;
+    mem_free(heads);
+    mem_free(logs);
+    return dir->error == KAFKA_OK && kafka_go_on(request);
+}
+
+static bool list_all_sizes(void *request, const struct topic *topic) { return list_sizes(request, topic, NULL); }
+
+/* A node shows one directory, with the partitions that Metadata places on it. Unknown topics are left out, as in Kafka. */
+void kafka_describe_log_dirs(struct kafka_request *request)
+{
+    struct kafka_log_dir *dir = KAFKA_ADD(kafka_log_dir, &request->arena, request->message.log_dirs);
+    dir->path = BYTES_LIT("/" TOPIC_TABLE);
+    if (request->message.topics.is_null &&
+        topic_each(request->session, list_all_sizes, request, &request->err) != ST_OK)
+        dir->error = KAFKA_REQUEST_TIMED_OUT;
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        bool wanted[TOPIC_PARTITIONS_MAX] = {0};
+        KAFKA_EACH (kafka_partition, partition, asked->partitions)
+            if ((uint32_t)partition->index < TOPIC_PARTITIONS_MAX) wanted[partition->index] = true;
+        const struct topic *topic = kafka_open_topic(request, asked, MAY_READ, KAFKA_REQUEST_TIMED_OUT);
+        if (asked->error == KAFKA_REQUEST_TIMED_OUT) dir->error = asked->error;
+        if (dir->error != KAFKA_OK || (topic != NULL && !list_sizes(request, topic, wanted))) return;
     }
 }
 

@@ -257,6 +257,8 @@ void kafka_describe_groups(struct kafka_request *request)
         struct group group = {0};
         if (!kafka_go_on(request)) return;
         asked->error = kafka_call_group(&(struct group_call){request, asked->id, MAY_READ, look, .ctx = &group});
+        asked->operations = kafka_operations(request, ON_CONSUMER_GROUP, asked->id,
+                                             request->message.wants_operations && asked->error == KAFKA_OK);
         if (asked->error != KAFKA_OK) continue;
         asked->state = bytes_str(group_state_name(&group));
         asked->protocol_type = group.protocol_type;

@@ -68,6 +68,14 @@ int16_t kafka_topic_error(enum status st, enum kafka_error passing);
 const struct topic *kafka_open_topic(struct kafka_request *request, struct kafka_topic *asked, unsigned privileges,
                                      enum kafka_error passing);
 
+static inline struct kafka_uuid kafka_topic_id(const struct topic *topic)
+{
+    return (struct kafka_uuid){.low = ~topic->id, .high = topic->id};
+}
+static inline bool kafka_has_id(const struct kafka_topic *asked) { return (asked->id.low | asked->id.high) != 0; }
+/* Gives each topic that the request names by its id a name, or an error. One that the client may not read is unknown. */
+void kafka_name_topics(struct kafka_request *request, enum kafka_error passing);
+
 /* ---- kafka_groups.c ---- */
 
 /* One call on a group. The step may run several times, each time on the group as it is stored. */
@@ -95,6 +103,9 @@ enum status kafka_delete_offsets_of_group(const struct group_call *call, struct 
 
 bool kafka_coordinates(struct kafka_request *request, struct bytes group_id); /* after kafka_describe_cluster */
 
+/* The client's grants on a topic, a group or the cluster, as Kafka's set of operations. */
+int32_t kafka_operations(struct kafka_request *request, enum object_type kind, struct bytes name, bool is_wanted);
+
 /* ---- kafka_fetch.c ---- */
 
 void kafka_wake_fetches(struct kafka_server *server, const char *topic_name);
@@ -104,6 +115,7 @@ void kafka_wake_fetches(struct kafka_server *server, const char *topic_name);
 void kafka_api_versions(struct kafka_request *request);
 void kafka_metadata(struct kafka_request *request);
 void kafka_describe_cluster(struct kafka_request *request);
+void kafka_describe_log_dirs(struct kafka_request *request);
 void kafka_find_coordinator(struct kafka_request *request);
 void kafka_sasl_handshake(struct kafka_request *request);
 void kafka_sasl_authenticate(struct kafka_request *request);

@@ -1,7 +1,7 @@
 /* kafka_layout.c - see kafka_layout.h.
  * SPDX-License-Identifier: Apache-2.0
  *
- * Versions end where topics would be named by ids. Leaders have no epochs, and no client is throttled. */
+ * The versions of Produce and Fetch end before topics are named by ids. Leaders have no epochs, and no client is throttled. */
 #include "wire/kafka/kafka_layout.h"
 
 /* clang-format off */
@@ -34,13 +34,14 @@
 #define LEADER_EPOCH    CONSTANT(4, -1)
 #define ISOLATION_LEVEL CONSTANT(1, 0) /* without transactions, both levels see the same */
 #define FALSE_FLAG      CONSTANT(1, 0)
-#define OPERATIONS      CONSTANT(4, INT32_MIN) /* that the client may do: not told */
 #define NULL_STRING     .kind = FIELD_NULL_STRING, NULLABLE
 #define EMPTY_ARRAY     .kind = FIELD_EMPTY_ARRAY
 
 #define NEVER_COMPACT INT16_MAX
 #define BROKERS(rack_since)                                                                                \
     MESSAGE(brokers), OF(kafka_broker, {BROKER(id)}, {BROKER(host)}, {BROKER(port)}, {NULL_STRING, .since = (rack_since)})
+#define TOPIC_NAME(nullable_since)                                                                         \
+    {TOPIC(name), .before = (nullable_since)}, {TOPIC(name), NULLABLE, .since = (nullable_since)}
 #define COMMITTED_OFFSETS                                                                                  \
     OF(kafka_topic, {TOPIC(name)},                                                                         \
        {PARTITIONS({PARTITION(offset)}, {LEADER_EPOCH, .since = 5}, {PARTITION(metadata)}, {PARTITION(error)})})
@@ -76,17 +77,19 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                {TOPICS({PARTITIONS({PARTITION(error)}, {PARTITION(offsets), OF_BARE(kafka_offset, value), .before = 1},
                                    {PARTITION(time_ms), .since = 1}, {PARTITION(offset), .since = 1},
                                    {LEADER_EPOCH, .since = 4})})})},
-    [KAFKA_METADATA] = {9, 9,
-        FIELDS({MESSAGE(topics), OF(kafka_topic, {TOPIC(name)})}, {MESSAGE(creates_topics), .since = 4},
-               {FALSE_FLAG, .since = 8}, {FALSE_FLAG, .since = 8}),
+    [KAFKA_METADATA] = {12, 9,
+        FIELDS({MESSAGE(topics), OF(kafka_topic, {TOPIC(id), .since = 10}, TOPIC_NAME(10))},
+               {MESSAGE(creates_topics), .since = 4}, {MESSAGE(wants_cluster_operations), .since = 8, .before = 11},
+               {MESSAGE(wants_operations), .since = 8}),
         FIELDS({THROTTLE_TIME, .since = 3}, {BROKERS(1)}, {MESSAGE(cluster_id), NULLABLE, .since = 2},
                {MESSAGE(node_id), .since = 1},
-               {MESSAGE(topics), OF(kafka_topic, {TOPIC(error)}, {TOPIC(name)}, {FALSE_FLAG, .since = 1},
+               {MESSAGE(topics), OF(kafka_topic, {TOPIC(error)}, TOPIC_NAME(12), {TOPIC(id), .since = 10},
+                   {FALSE_FLAG, .since = 1},
                    {TOPIC(partitions), OF(kafka_partition, {PARTITION(error)}, {PARTITION(index)}, {PARTITION(leader)},
                        {LEADER_EPOCH, .since = 7}, {PARTITION(replicas), OF_BARE(kafka_number, value)},
                        {PARTITION(live_replicas), OF_BARE(kafka_number, value)}, {EMPTY_ARRAY, .since = 5})},
-                   {OPERATIONS, .since = 8})},
-               {OPERATIONS, .since = 8})},
+                   {TOPIC(operations), .since = 8})},
+               {MESSAGE(operations), .since = 8, .before = 11})},
     [KAFKA_OFFSET_COMMIT] = {8, 8,
         FIELDS({MESSAGE(group_id)}, {MESSAGE(generation), .since = 1}, {MESSAGE(member_id), .since = 1},
                {MESSAGE(instance_id), NULLABLE, .since = 7},
@@ -140,13 +143,13 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
         FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error)}, {MESSAGE(protocol_type), NULLABLE, .since = 5},
                {MESSAGE(protocol), NULLABLE, .since = 5}, {MESSAGE(assignment), BLOB})},
     [KAFKA_DESCRIBE_GROUPS] = {5, 5,
-        FIELDS({MESSAGE(groups), OF_BARE(kafka_group, id)}, {FALSE_FLAG, .since = 3}),
+        FIELDS({MESSAGE(groups), OF_BARE(kafka_group, id)}, {MESSAGE(wants_operations), .since = 3}),
         FIELDS({THROTTLE_TIME, .since = 1},
                {MESSAGE(groups), OF(kafka_group, {GROUP(error)}, {GROUP(id)}, {GROUP(state)}, {GROUP(protocol_type)},
                    {GROUP(protocol)},
                    {GROUP(members), OF(kafka_member, {MEMBER(id)}, {MEMBER(instance_id), NULLABLE, .since = 4},
                        {MEMBER(client_id)}, {MEMBER(host)}, {MEMBER(metadata), BLOB}, {MEMBER(assignment), BLOB})},
-                   {OPERATIONS, .since = 3})})},
+                   {GROUP(operations), .since = 3})})},
     [KAFKA_LIST_GROUPS] = {4, 3,
         FIELDS({MESSAGE(names), OF_BARE(kafka_name, name), .since = 4}),
         FIELDS({THROTTLE_TIME, .since = 1}, {MESSAGE(error)},
@@ -160,19 +163,22 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
                {MESSAGE(versions), OF(kafka_versions, {FIELD(kafka_versions, call)}, {FIELD(kafka_versions, first)},
                                       {FIELD(kafka_versions, last)})},
                {THROTTLE_TIME, .since = 1})},
-    [KAFKA_CREATE_TOPICS] = {6, 5,
+    [KAFKA_CREATE_TOPICS] = {7, 5,
         FIELDS({TOPICS({TOPIC(partition_count)}, {TOPIC(replica_count)},
                        {PARTITIONS({PARTITION(replicas), OF_BARE(kafka_number, value)})},
                        {TOPIC(configs), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE})})},
                {TIMEOUT}, {MESSAGE(validates_only), .since = 1}),
         FIELDS({THROTTLE_TIME, .since = 2},
-               {TOPICS({TOPIC(error)}, {TOPIC(error_text), NULLABLE, .since = 1}, {TOPIC(partition_count), .since = 5},
-                       {TOPIC(replica_count), .since = 5},
+               {TOPICS({TOPIC(id), .since = 7}, {TOPIC(error)}, {TOPIC(error_text), NULLABLE, .since = 1},
+                       {TOPIC(partition_count), .since = 5}, {TOPIC(replica_count), .since = 5},
                        {TOPIC(configs), .since = 5, OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE},
                            {CONFIG(is_read_only)}, {CONFIG(source)}, {FALSE_FLAG})})})},
-    [KAFKA_DELETE_TOPICS] = {5, 4,
-        FIELDS({MESSAGE(topics), OF_BARE(kafka_topic, name)}, {TIMEOUT}),
-        FIELDS({THROTTLE_TIME, .since = 1}, {TOPICS({TOPIC(error)}, {TOPIC(error_text), NULLABLE, .since = 5})})},
+    [KAFKA_DELETE_TOPICS] = {6, 4,
+        FIELDS({MESSAGE(topics), OF_BARE(kafka_topic, name), .before = 6},
+               {MESSAGE(topics), OF(kafka_topic, {TOPIC(name), NULLABLE}, {TOPIC(id)}), .since = 6}, {TIMEOUT}),
+        FIELDS({THROTTLE_TIME, .since = 1},
+               {MESSAGE(topics), OF(kafka_topic, TOPIC_NAME(6), {TOPIC(id), .since = 6}, {TOPIC(error)},
+                                    {TOPIC(error_text), NULLABLE, .since = 5})})},
     [KAFKA_DELETE_RECORDS] = {2, 2,
         FIELDS({TOPICS({PARTITIONS({PARTITION(offset)})})}, {TIMEOUT}),
         FIELDS({THROTTLE_TIME}, {TOPICS({PARTITIONS({PARTITION(log_start)}, {PARTITION(error)})})})},
@@ -193,6 +199,13 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
         FIELDS({RESOURCES({TOPIC(configs), OF(kafka_config, {CONFIG(name)}, {CONFIG(value), NULLABLE})})},
                {MESSAGE(validates_only)}),
         ALTERED_RESOURCES},
+    [KAFKA_DESCRIBE_LOG_DIRS] = {4, 2,
+        FIELDS({TOPICS({PARTITION_NUMBERS})}),
+        FIELDS({THROTTLE_TIME}, {MESSAGE(error), .since = 3},
+               {MESSAGE(log_dirs), OF(kafka_log_dir, {FIELD(kafka_log_dir, error)}, {FIELD(kafka_log_dir, path)},
+                   {FIELD(kafka_log_dir, topics), OF(kafka_topic, {TOPIC(name)},
+                       {PARTITIONS({PARTITION(stored_bytes)}, {CONSTANT(8, 0)}, {FALSE_FLAG})})}, /* no lag, no move */
+                   {CONSTANT(8, -1), .since = 4}, {CONSTANT(8, -1), .since = 4})})}, /* the disk's size and room: not told */
     [KAFKA_SASL_AUTHENTICATE] = {2, 2,
         FIELDS({MESSAGE(token), BLOB}),
         FIELDS({MESSAGE(error)}, {MESSAGE(error_text), NULLABLE}, {MESSAGE(token), BLOB},
@@ -214,8 +227,8 @@ const struct kafka_layout kafka_layouts[KAFKA_CALL_COUNT] = {
         FIELDS({MESSAGE(group_id)}, {TOPICS({PARTITION_NUMBERS})}),
         FIELDS({MESSAGE(error)}, {THROTTLE_TIME}, {TOPICS({PARTITIONS({PARTITION(error)})})})},
     [KAFKA_DESCRIBE_CLUSTER] = {0, 0,
-        FIELDS({FALSE_FLAG}),
+        FIELDS({MESSAGE(wants_cluster_operations)}),
         FIELDS({THROTTLE_TIME}, {MESSAGE(error)}, {MESSAGE(error_text), NULLABLE}, {MESSAGE(cluster_id)},
-               {MESSAGE(node_id)}, {BROKERS(0)}, {OPERATIONS})},
+               {MESSAGE(node_id)}, {BROKERS(0)}, {MESSAGE(operations)})},
 };
 /* clang-format on */

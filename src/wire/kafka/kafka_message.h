@@ -34,6 +34,7 @@ enum kafka_call {
     KAFKA_INIT_PRODUCER_ID = 22,
     KAFKA_DESCRIBE_CONFIGS = 32,
     KAFKA_ALTER_CONFIGS = 33,
+    KAFKA_DESCRIBE_LOG_DIRS = 35,
     KAFKA_SASL_AUTHENTICATE = 36,
     KAFKA_CREATE_PARTITIONS = 37,
     KAFKA_DELETE_GROUPS = 42,
@@ -67,6 +68,7 @@ enum kafka_error {
     KAFKA_REBALANCE_IN_PROGRESS = 27,
     KAFKA_TOPIC_AUTHORIZATION_FAILED = 29,
     KAFKA_GROUP_AUTHORIZATION_FAILED = 30,
+    KAFKA_INVALID_TIMESTAMP = 32,
     KAFKA_UNSUPPORTED_SASL_MECHANISM = 33,
     KAFKA_ILLEGAL_SASL_STATE = 34,
     KAFKA_UNSUPPORTED_VERSION = 35,
@@ -87,7 +89,8 @@ enum kafka_error {
     KAFKA_GROUP_MAX_SIZE_REACHED = 81,
     KAFKA_FENCED_INSTANCE_ID = 82,
     KAFKA_GROUP_SUBSCRIBED_TO_TOPIC = 86,
-    KAFKA_INVALID_RECORD = 87
+    KAFKA_INVALID_RECORD = 87,
+    KAFKA_UNKNOWN_TOPIC_ID = 100
 };
 
 /* In all of these structs, bytes whose p is NULL are a null where the protocol has one, and empty elsewhere. */
@@ -128,7 +131,7 @@ struct kafka_broker {
 struct kafka_partition {
     int32_t index, leader, max_bytes, max_offsets;
     int16_t error;
-    int64_t offset, time_ms, log_start, log_end;
+    int64_t offset, time_ms, log_start, log_end, stored_bytes;
     struct bytes records, metadata, error_text;
     struct kafka_array replicas, live_replicas; /* kafka_number */
     struct kafka_array offsets;                 /* kafka_offset */
@@ -140,14 +143,26 @@ struct kafka_config {
     bool is_default, is_read_only;
 };
 
+/* It travels as one integer of 128 bits. Zero is no id. */
+struct kafka_uuid {
+    uint64_t low, high;
+};
+
 /* Also any other resource that has a configuration. */
 struct kafka_topic {
     struct bytes name, error_text;
     int16_t error, replica_count;
     int8_t resource_type;
-    int32_t partition_count;
+    int32_t partition_count, operations;
+    struct kafka_uuid id;
     struct kafka_array partitions, configs;
     struct kafka_array config_names; /* kafka_name */
+};
+
+struct kafka_log_dir {
+    struct bytes path;
+    int16_t error;
+    struct kafka_array topics;
 };
 
 struct kafka_protocol {
@@ -162,7 +177,7 @@ struct kafka_member {
 struct kafka_group {
     struct bytes id, state, protocol_type, protocol, error_text;
     int16_t error;
-    int32_t coordinator, port;
+    int32_t coordinator, port, operations;
     struct bytes host;
     struct kafka_array members, topics;
 };
@@ -174,7 +189,7 @@ struct kafka_message {
 
     int16_t error;
     struct bytes error_text;
-    struct kafka_array topics, groups, members, protocols, brokers;
+    struct kafka_array topics, groups, members, protocols, brokers, log_dirs;
     struct kafka_array names;    /* kafka_name: states of groups, or SASL's mechanisms */
     struct kafka_array versions; /* kafka_versions */
     struct kafka_array unused;   /* kafka_topic: what a fetch session is to forget */
@@ -182,6 +197,9 @@ struct kafka_message {
     struct bytes cluster_id, host;
     int32_t node_id, port;
     bool creates_topics, validates_only;
+    bool wants_operations,
+        wants_cluster_operations; /* that the client may do: with its topics or groups; with the cluster */
+    int32_t operations;
     int8_t key_type;
 
     struct bytes transactional_id;

@@ -7,6 +7,7 @@
  * The event loop copies a commit's bytes several times, and large commits that are under way together are applied in one iteration.
  * So while the shard has clients of other protocols, large commits are kept small and take turns. */
 #include "base/mem.h"
+#include "data/clock.h"
 #include "data/shares.h"
 #include "topic/message_set.h"
 #include "wire/kafka/kafka_internal.h"
@@ -164,6 +165,9 @@ static void check_batch(struct queued_batch *queued)
         refuse(request, queued->partition, error, check.err.text);
     } else if (batch->is_transactional) {
         refuse(request, queued->partition, KAFKA_INVALID_RECORD, KAFKA_NO_TRANSACTIONS);
+    } else if (topic_settings_check_times(&queued->topic->settings, batch->min_time_ms, batch->max_time_ms,
+                                          data_wall_ms(request->server->data), &check.err) != ST_OK) {
+        refuse(request, queued->partition, KAFKA_INVALID_TIMESTAMP, check.err.text);
     } else if (check.converted.n != 0) {
         batch->records = kafka_copy(request, batch->records);
     }

@@ -61,6 +61,7 @@ static const struct {
     [KAFKA_INIT_PRODUCER_ID] = {"InitProducerId", kafka_init_producer_id},
     [KAFKA_DESCRIBE_CONFIGS] = {"DescribeConfigs", kafka_describe_configs},
     [KAFKA_ALTER_CONFIGS] = {"AlterConfigs", kafka_alter_topics, true},
+    [KAFKA_DESCRIBE_LOG_DIRS] = {"DescribeLogDirs", kafka_describe_log_dirs},
     [KAFKA_SASL_AUTHENTICATE] = {"SaslAuthenticate", kafka_sasl_authenticate},
     [KAFKA_CREATE_PARTITIONS] = {"CreatePartitions", kafka_alter_topics},
     [KAFKA_DELETE_GROUPS] = {"DeleteGroups", kafka_delete_groups, true},

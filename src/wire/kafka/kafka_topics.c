@@ -1,5 +1,6 @@
 /* kafka_topics.c - opening topics, and the calls that administer them.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "base/map.h"
 #include "wire/kafka/kafka_internal.h"
 
 #define NO_ASSIGNMENTS "assigning replicas to brokers is not supported: the cluster places them"
@@ -48,6 +49,36 @@ const struct topic *kafka_open_topic(struct kafka_request *request, struct kafka
     return NULL;
 }
 
+struct topic_names {
+    struct kafka_request *request;
+    struct map by_id;
+};
+
+static bool note_name(void *ctx, const struct topic *topic)
+{
+    struct topic_names *names = ctx;
+    map_set(&names->by_id, topic->id, arena_string(&names->request->arena, bytes_str(topic->name)));
+    return kafka_go_on(names->request);
+}
+
+void kafka_name_topics(struct kafka_request *request, enum kafka_error passing)
+{
+    struct topic_names names = {request};
+    bool has_ids = false;
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) has_ids = has_ids || kafka_has_id(asked);
+    if (!has_ids) return;
+    enum status st = topic_each(request->session, note_name, &names, &request->err);
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        if (!kafka_has_id(asked) || asked->error != KAFKA_OK) continue;
+        bool may_be_ours = asked->id.high != 0 && asked->id.low == ~asked->id.high;
+        const char *name = may_be_ours ? map_get(&names.by_id, asked->id.high) : NULL;
+        asked->name = name != NULL ? bytes_str(name) : (struct bytes){0};
+        if (st != ST_OK) asked->error = kafka_topic_error(st, passing);
+        else if (name == NULL) asked->error = KAFKA_UNKNOWN_TOPIC_ID;
+    }
+    map_deinit(&names.by_id);
+}
+
 /* Keeps an error that has been set already. */
 static void answer(struct kafka_request *request, struct kafka_topic *asked, enum status st)
 {
@@ -64,7 +95,7 @@ static enum status refuse(struct kafka_topic *asked, enum kafka_error error, con
 
 /* ---- settings ---- */
 
-/* The only list is cleanup.policy. */
+/* The only list that can have items is cleanup.policy. */
 static enum status change_policy(const struct kafka_config *config, struct topic_settings *settings, struct error *err)
 {
     static const char *const policies[] = {"", "compact", "delete", "compact,delete"};
@@ -138,6 +169,8 @@ static void list_broker_settings(struct kafka_request *request, struct kafka_top
                     {"log.message.timestamp.type", TOPIC_TIMESTAMP_TYPE},
                     {"log.retention.bytes", TOPIC_RETENTION_BYTES},
                     {"log.retention.ms", TOPIC_RETENTION_MS},
+                    {"log.roll.ms", TOPIC_SEGMENT_MS},
+                    {"log.segment.bytes", TOPIC_SEGMENT_BYTES},
                     {"message.max.bytes", TOPIC_MAX_MESSAGE_BYTES},
                     {"min.insync.replicas", TOPIC_MIN_INSYNC_REPLICAS}};
     add_config(request, asked, "auto.create.topics.enable", "true", TOPIC_TYPE_BOOLEAN, true);
@@ -247,6 +280,7 @@ void kafka_create_topics(struct kafka_request *request)
         if (!kafka_go_on(request)) return;
         answer(request, asked, create(request, asked, &topic));
         asked->configs = (struct kafka_array){0};
+        if (asked->error == KAFKA_OK && !request->message.validates_only) asked->id = kafka_topic_id(&topic);
         if (asked->error == KAFKA_OK) list_settings(request, &topic.settings, asked);
         else asked->partition_count = asked->replica_count = -1;
     }
@@ -255,7 +289,17 @@ void kafka_create_topics(struct kafka_request *request)
 void kafka_delete_topics(struct kafka_request *request)
 {
     KAFKA_EACH (kafka_topic, asked, request->message.topics)
-        if (kafka_go_on(request)) answer(request, asked, topic_delete(request->session, asked->name, &request->err));
+        if (kafka_has_id(asked) && asked->name.n != 0) {
+            asked->error = KAFKA_INVALID_REQUEST;
+            asked->error_text = BYTES_LIT("give the name of a topic or its id, not both");
+        }
+    kafka_name_topics(request, KAFKA_REQUEST_TIMED_OUT);
+    KAFKA_EACH (kafka_topic, asked, request->message.topics) {
+        if (asked->error != KAFKA_OK || !kafka_go_on(request)) continue;
+        enum status st = topic_delete(request->session, asked->name, asked->id.high, &request->err);
+        if (st == ST_NOT_FOUND && kafka_has_id(asked)) asked->error = KAFKA_UNKNOWN_TOPIC_ID;
+        answer(request, asked, st);
+    }
 }
 
 static int16_t delete_records(struct kafka_request *request, const struct topic *topic,
