@@ -62,6 +62,10 @@ enum status blob_transact(struct blob_client *c, enum blob_mode mode,
     struct transaction t = {c, body, ctx};
     enum status st = find_table(c);
     if (st != ST_OK) return st;
+    if (txn_active(c->session)) { /* see blob_client_join */
+        ASSERT(mode == BLOB_LATEST);
+        return body(c, ctx);
+    }
     c->read_flags = mode == BLOB_LATEST ? DATA_LATEST | DATA_VALIDATE : 0;
     st = txn_run(c->session, mode == BLOB_LATEST ? TXN_READ_COMMITTED : TXN_SERIALIZABLE, run_body, &t, &c->err);
     c->read_flags = 0;

@@ -71,6 +71,8 @@ void data_free(struct data *d)
     shares_deinit(d);
     map_deinit(&d->guarded);
     map_deinit(&d->followed.scopes);
+    map_deinit(&d->lanes);
+    bytes_map_deinit(&d->shared_reads);
     map_deinit(&d->watched);
     map_deinit(&d->recovering);
     map_deinit(&d->many_retired);

@@ -4,9 +4,11 @@
 #define CAIRN_DATA_DATA_INTERNAL_H
 
 #include "base/buf_array.h"
+#include "base/bytes_map.h"
 #include "base/hash.h"
 #include "base/map.h"
 #include "data/data_node.h"
+#include "data/txn/deferred.h"
 #include "data/txn/retake.h"
 #include "data/txn/write_set.h"
 #include "env/fiber_times.h"
@@ -30,6 +32,9 @@ struct data {
     struct env_timer heartbeat, stop_timer;
     struct rounds *rounds;
     struct backends *backends;
+    struct deferred_front_ends front_ends;
+    struct bytes_map shared_reads;   /* under way, by name */
+    struct map lanes;                /* group_commit.c's */
     struct map shares, users_shares; /* shares.c: by the id of the role that has it; by the ids of its users */
     uint64_t client_requests;
     struct map guarded;      /* table → hlc_t: data_guarded_changed */
@@ -136,6 +141,15 @@ struct journal {
     uint64_t unfollowed_at;
 };
 
+/* What txn_append has gathered. The partition that has these heads decides the commit. */
+struct txn_appends {
+    struct buf items; /* txn_item; empty: there are none */
+    size_t count;
+    struct table_ref table;
+    struct point at;       /* of the first */
+    bool locks_only_heads; /* appends_await_heads has taken the transaction's only locks in that table */
+};
+
 struct txn {
     struct data *data;
     struct txn_options options;
@@ -182,6 +196,13 @@ struct txn {
     struct buf key;             /* scratch: a key of the write set */
     struct remote_views *views; /* data_run's; NULL: it was not used */
     struct list cursors;
+
+    struct deferred_set *deferred[DEFERRED_KINDS]; /* each may be NULL */
+    struct write_set *key_writes;                  /* what DEFERRED_KEYS has made; or NULL */
+    struct txn_appends appends;
+    bool keeps_own_timestamp;         /* txn_keep_own_timestamp */
+    bool is_group;                    /* it commits the writes of others: see group_commit.c */
+    struct bytes_map lent_for_writes; /* of a group: keys of its write set → struct txn_held */
 
     struct buf awaited; /* all_replicas.c: the spans whose replicas the commit waits for; empty: it does not */
     bool unresolved;    /* its commit has waited for the participants, and one did not answer */
@@ -312,6 +333,8 @@ enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct 
 enum status txn_begin_writing(struct txn *t, struct error *err); /* its commit will be logged */
 enum status txn_add_write(struct txn *t, const struct table_ref *table, struct bytes key, const struct key_write *write,
                           struct error *err);
+void txn_discard_set(struct data *d, struct write_set *set);    /* NULL is fine */
+void txn_will_write(struct txn *t);                             /* txn_begin_writing, if it is not at a past time */
 void txn_count_put(const struct data_session *s, size_t bytes); /* as data, or as a note */
 enum status txn_add_range(struct txn *t, uint32_t table, enum txn_item_kind kind, struct data_range range, hlc_t since,
                           struct error *err);
@@ -478,6 +501,24 @@ enum status remote_run(struct data_session *s, const struct table_ref *table, co
 bool remote_is_absent(struct txn *t, const struct table_ref *table, struct bytes key, hlc_t *out_since);
 enum status remote_collect_writes(struct data_session *s, struct error *err); /* into the write set */
 void remote_views_free(struct remote_views *views);                           /* NULL is fine */
+
+/* ---- deferred.c ---- */
+
+void deferred_roll_back(struct txn *t, uint64_t savepoint);
+enum status deferred_write_all(struct data_session *s, struct error *err); /* the first step of a commit */
+void deferred_announce(struct data_session *s);                            /* and its last */
+size_t deferred_weight(const struct txn *t);                               /* about their bytes; 0 if it has none */
+enum status deferred_copy(struct data_session *s, const struct txn *from); /* which must outlive the copies */
+void deferred_free(struct txn *t);
+/* Between two attempts to commit: waits for whoever has locked a head; or replaces the appends by writes under locks. */
+enum status appends_await_heads(struct data_session *s, struct error *err);
+enum status appends_fall_back(struct data_session *s, struct error *err);
+enum status deferred_write_keys(struct data_session *s, struct error *err); /* in place of those of the last attempt */
+
+/* ---- group_commit.c ---- */
+
+enum status commit_in_group(struct data_session *s, struct error *err); /* if it can; otherwise … */
+enum status commit_alone(struct data_session *s, struct error *err);    /* … by this, which is txn.c's */
 
 /* ---- all_replicas.c ---- */
 

@@ -59,7 +59,7 @@ const char *txn_abort_cause_name(enum txn_abort_cause cause);
 /* Of the transactions that this shard coordinates. */
 struct data_stats {
     uint64_t open;
-    uint64_t commits_read_only, commits_one_partition, commits_two_phase, unknown;
+    uint64_t commits_read_only, commits_one_partition, commits_two_phase, commits_grouped, unknown;
     uint64_t aborts[ABORT_CAUSES];
     uint64_t recovered, spilled_bytes, bulk_rows;
     uint64_t time_messages, pin_messages;

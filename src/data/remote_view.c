@@ -21,6 +21,7 @@
 #define CACHED_BYTES    (16u << 20) /* of elements that were fetched one by one */
 #define LOADED_BYTES    (1u << 30)  /* of all the heads and new elements that a transaction holds */
 #define YIELD_BYTES     (32u << 10) /* of elements that are collected between two turns of the loop */
+#define YIELD_ROWS      256u        /* likewise */
 #define FREED_AT_ONCE   4096u       /* rows */
 /* An op has used at most this many timestamps after the version of a head. */
 #define TIMESTAMPS_USED 65536u
@@ -475,13 +476,16 @@ enum status remote_collect_writes(struct data_session *s, struct error *err)
 {
     const struct remote_views *views = s->txn->views;
     struct row_parts parts;
+    size_t rows = 0;
     enum status st = ST_OK;
     for (size_t i = 0; i < BUF_COUNT(views->all, struct remote_view *); i++) {
         struct remote_view *v = BUF_ITEMS(views->all, struct remote_view *)[i];
         v->err = err;
         for (const struct row_node *n = row_tree_first(&v->written.writes); n != NULL && st == ST_OK;
-             n = row_tree_next(n))
+             n = row_tree_next(n)) {
             if (row_parse(n->key, &parts) && parts.space == SPACE_HEAD) st = collect_head(v, parts.rest, n, err);
+            if (++rows % YIELD_ROWS == 0) fiber_yield();
+        }
     }
     return st;
 }
@@ -515,6 +519,7 @@ void remote_views_free(struct remote_views *views)
         }
         free_later(v->session->data, &v->written.writes);
         free_later(v->session->data, &v->elements);
+        free_later(v->session->data, &v->by_key);
         op_overlay_deinit(&v->written);
         row_tree_deinit(&v->by_key);
         row_tree_deinit(&v->elements);

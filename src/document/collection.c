@@ -114,6 +114,18 @@ bool collection_reads_newest(const struct collection *collection)
     return collection->is_cached && txn_snapshot_time(collection->context->session) == 0;
 }
 
+void collection_check_unchanged(struct collection *collection, const struct data_value *locked, size_t count,
+                                bool existed)
+{
+    struct doc_context *context = collection->context;
+    hlc_t snapshot = txn_snapshot_time(context->session);
+    struct error err;
+    for (size_t i = 0; i < count && snapshot != 0 && doc_ok(context); i++)
+        if (locked[i].version != DATA_OWN_VERSION && (locked[i].found ? locked[i].version > snapshot : existed))
+            doc_check_status(context, error_set(&err, ST_CONFLICT, "a concurrent transaction changed the collection"),
+                             &err);
+}
+
 /* ---- descriptors ---- */
 
 static struct bytes descriptor_key(struct doc_context *context, const char *database, const char *name)
@@ -204,6 +216,8 @@ void collection_save(struct collection *collection)
     struct error err;
     if (!doc_ok(context)) return;
     enum status st = data_get(context->session, collection->table, &key, 1, DATA_EXCLUSIVE, 0, &old, &err);
+    if (st == ST_OK) collection_check_unchanged(collection, &old, 1, false);
+    if (!doc_ok(context)) return;
     if (st == ST_OK && old.found && old.version != DATA_OWN_VERSION) /* only what exists is cached */
         txn_changes_guarded(context->session, collection->table);
     if (st == ST_OK && collection->exists)

@@ -2,7 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * Purpose:   keeps collections in one internal table; README.md has the format. Calls block, and run in the open
- *            transaction of the context's session, which must be at least REPEATABLE READ if it writes.
+ *            transaction of the context's session. At any isolation level, it is ST_CONFLICT to change a document that
+ *            is newer than the snapshot.
  * Ownership: everything lives in the context's arena. */
 #ifndef CAIRN_DOCUMENT_COLLECTION_H
 #define CAIRN_DOCUMENT_COLLECTION_H

@@ -35,6 +35,9 @@ void collection_build_index(struct collection *collection, const struct collecti
 void collection_lock(struct collection *collection, struct doc_list documents);
 /* Whether the statement has no snapshot so far, and so may read and lock the newest version of a key. */
 bool collection_reads_newest(const struct collection *collection);
+/* For keys that were just locked: ST_CONFLICT if one is newer than the snapshot. Above READ COMMITTED, the lock has said so. */
+void collection_check_unchanged(struct collection *collection, const struct data_value *locked, size_t count,
+                                bool existed);
 /* An error that follows from a cached descriptor alone becomes ST_STALE if the descriptor is outdated. */
 void collection_confirm_failure(struct collection *collection);
 

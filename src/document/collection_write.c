@@ -197,7 +197,7 @@ static void check_unique(struct collection *collection, struct key_writes writes
     if (count == 0) return;
     enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE,
                               collection_reads_newest(collection) ? DATA_LATEST : 0, found, &err);
-    doc_check_status(context, st, &err);
+    if (doc_check_status(context, st, &err)) collection_check_unchanged(collection, found, count, false);
     for (size_t i = 0; i < writes.count && doc_ok(context); i++)
         if (writes.items[i].unique_in != NULL && found++->found) fail_duplicate(collection, &writes.items[i]);
 }
@@ -269,7 +269,7 @@ void collection_lock(struct collection *collection, struct doc_list documents)
                 context, collection->indexes, INDEX_ENTRIES,
                 index_key(context, collection->indexes, bson_get(documents.entries[done].value, "_id")));
         enum status st = data_get(context->session, collection->table, keys, count, DATA_EXCLUSIVE, 0, found, &err);
-        doc_check_status(context, st, &err);
+        if (doc_check_status(context, st, &err)) collection_check_unchanged(collection, found, count, true);
     }
 }
 

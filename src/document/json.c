@@ -111,7 +111,7 @@ static struct bson container_from_jsonb(struct doc_context *context, struct byte
         doc_put(&container, name, value);
     }
     if (!bson_check(doc_end(&container).data, BSON_DEPTH_MAX))
-        doc_fail(context, DOC_BAD_VALUE, "the filter is nested deeper than %d levels", BSON_DEPTH_MAX);
+        doc_fail(context, DOC_BAD_VALUE, "the JSON value is nested deeper than %d levels", BSON_DEPTH_MAX);
     return doc_end(&container);
 }
 

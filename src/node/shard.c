@@ -37,6 +37,7 @@
 #include "wire/kafka/kafka_server.h"
 #include "wire/mongo/mongo_server.h"
 #include "wire/pg/pg_server.h"
+#include "wire/resp/resp_deferred.h"
 
 #define TICK_NS              (50 * NS_PER_MS)
 #define QUIET_NS             NS_PER_S /* between ticks while there is nothing to do */
@@ -392,6 +393,19 @@ static void on_key_removed(void *ctx, uint32_t rows, struct bytes key, enum key_
     if (s->resp != NULL && s->catalog != NULL)
         resp_door_key_removed(s->resp, catalog_table_of_rows(s->catalog, rows), key, why);
 }
+
+static enum status run_deferred_command(void *ctx, struct data_session *session, const struct key_command *command,
+                                        struct buf *out_result, struct buf *events, struct error *err)
+{
+    return resp_deferred_run(((struct shard *)ctx)->resp, session, command, out_result, events, err);
+}
+
+static void publish_events(void *ctx, struct bytes events)
+{
+    resp_deferred_publish(((struct shard *)ctx)->resp, events);
+}
+
+static void wake_fetches(void *ctx, const char *topic) { kafka_wake_fetches(((struct shard *)ctx)->kafka, topic); }
 
 static void on_host_failed(void *ctx, enum status st, const char *text)
 {
@@ -821,6 +835,8 @@ void shard_open_doors(struct shard *s)
     s->cql = cql_engine_new(
         &(struct cql_engine_options){s->data, s->sql, s->index == 0, cql_send_event, &s->connections});
     s->kafka = kafka_server_new(s->data, s->index == 0);
+    *data_front_ends(s->data) = (struct deferred_front_ends){run_deferred_command, publish_events, wake_fetches, s,
+                                                             resp.limits.bulk_max};
     s->dynamo = dynamo_engine_new(&(struct dynamo_options){s->data, s->sql, s->index == 0});
     struct mongo_server_options mongo = {.data = s->data,
                                          .front_end = &s->connections.front_ends[PROTOCOL_MONGODB],

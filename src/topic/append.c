@@ -8,6 +8,7 @@
  *              first offset u64 | append time u64 */
 #include "base/mutation.h"
 #include "data/clock.h"
+#include "data/txn/deferred.h"
 #include "topic/topic_internal.h"
 
 enum { REMEMBERED_BATCHES = 5, PRODUCER_KEPT_MS = 24 * 3600 * 1000, FORGOTTEN_AT_ONCE = 500, RANDOM_ID_BITS = 20 };
@@ -165,6 +166,22 @@ enum status topic_log_append_within(const struct topic_log *log, struct topic_ap
 {
     ASSERT(txn_active(log->session));
     return append_all(log->session, &(struct append_work){log, appends, count}, err);
+}
+
+/* With LogAppendTime the batch's checksum covers a time that depends on the head. */
+bool log_append_by_commit(const struct topic_log *log, const struct record_batch *batch)
+{
+    struct stored_batch stored = {*batch, .appended_ms = data_wall_ms(data_of(log->session)),
+                                  .max_time_so_far_ms = batch->max_time_ms};
+    struct log_key key;
+    struct buf row = {0};
+    ASSERT(batch->producer_id < 0 && batch->first_offset == 0);
+    if (topic_setting_has(&log->topic->settings, TOPIC_TIMESTAMP_TYPE, "LogAppendTime")) return false;
+    stored.batch.last_offset = batch->count - 1;
+    log_encode_batch(&stored, &row);
+    bool taken = txn_append(log->session, log->topic->table, log_key_of(&key, log, LOG_HEAD, 0), buf_view(&row));
+    buf_deinit(&row);
+    return taken;
 }
 
 /* ---- forgetting producers ---- */

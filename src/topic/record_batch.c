@@ -94,6 +94,22 @@ bool topic_record_next_header(struct reader *headers, struct bytes *out_name, st
     return !headers->failed;
 }
 
+void topic_record_put_header(struct bytes name, struct bytes value, struct buf *headers)
+{
+    put_number((int64_t)name.n, headers);
+    buf_put_bytes(headers, name);
+    put_nullable(value, headers);
+}
+
+static int64_t count_headers(struct bytes headers)
+{
+    struct bytes name, value;
+    int64_t count = 0;
+    if (headers.n == 0) return 0;
+    for (struct reader in = reader_of(headers); topic_record_next_header(&in, &name, &value);) count++;
+    return count;
+}
+
 void topic_record_encode(const struct topic_record *record, const struct record_batch *batch, struct buf *out)
 {
     struct buf body = {0};
@@ -102,7 +118,8 @@ void topic_record_encode(const struct topic_record *record, const struct record_
     put_number(record->offset - batch->first_offset, &body);
     put_nullable(record->key, &body);
     put_nullable(record->value, &body);
-    put_number(0, &body);
+    put_number(count_headers(record->headers), &body);
+    buf_put_bytes(&body, record->headers);
     put_nullable(buf_view(&body), out);
     buf_deinit(&body);
 }

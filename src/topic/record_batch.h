@@ -53,7 +53,8 @@ bool record_cursor_next(struct record_cursor *cursor, struct topic_record *out);
 void record_cursor_deinit(struct record_cursor *cursor);
 
 bool topic_record_next_header(struct reader *headers, struct bytes *out_name, struct bytes *out_value);
-/* Appends a record, without headers, as one of the batch's uncompressed records. */
+void topic_record_put_header(struct bytes name, struct bytes value, struct buf *headers);
+/* Appends a record as one of the batch's uncompressed records. */
 void topic_record_encode(const struct topic_record *record, const struct record_batch *batch, struct buf *out);
 
 #endif

@@ -34,7 +34,11 @@ enum status log_put_batch(const struct topic_log *log, const struct stored_batch
 
 /* The batches that end at or after `from`, and before `to`. */
 struct data_cursor *log_scan(const struct topic_log *log, int64_t from, int64_t to, size_t expected_rows);
+void log_encode_batch(const struct stored_batch *stored, struct buf *out);
 bool log_decode_batch(const struct data_row *row, struct stored_batch *out);
+
+/* Leaves it to the transaction's COMMIT to append a batch that has no producer, as txn_append does. False if it can't. */
+bool log_append_by_commit(const struct topic_log *log, const struct record_batch *batch);
 
 /* Deletes some rows of producers that have been silent for long, from the id *from on. Leaves it negative at the end. */
 enum status log_forget_producers(const struct topic_log *log, uint64_t now_ms, int64_t *from, struct error *err);

@@ -4,6 +4,8 @@
  *   head    format u8 | the numbers of struct topic_head, in its order, 8 bytes each
  *   batch   format u8 | appended_ms 8 | kept_ms 8 | max_time_so_far_ms 8 | the batch in Kafka's format
  *
+ * model/txn/txn_append.c writes these rows too.
+ *
  * Readers take no snapshot. They read the head and then the batches below its end, all of which were committed with that head or
  * before it. Meanwhile retention may delete some, which must not pass for a gap that compaction has left. So a reader that meets a
  * gap reads the head again, and looks at its start. */
@@ -111,15 +113,20 @@ enum status log_lock_head(const struct topic_log *log, struct topic_head *out, s
 
 /* ---- batches ---- */
 
+void log_encode_batch(const struct stored_batch *stored, struct buf *out)
+{
+    buf_put_u8(out, TOPIC_FORMAT);
+    buf_put_u64(out, stored->appended_ms);
+    buf_put_u64(out, stored->kept_ms);
+    buf_put_u64(out, (uint64_t)stored->max_time_so_far_ms);
+    record_batch_encode(&stored->batch, out);
+}
+
 enum status log_put_batch(const struct topic_log *log, const struct stored_batch *stored, struct error *err)
 {
     struct log_key key;
     struct buf value = {0};
-    buf_put_u8(&value, TOPIC_FORMAT);
-    buf_put_u64(&value, stored->appended_ms);
-    buf_put_u64(&value, stored->kept_ms);
-    buf_put_u64(&value, (uint64_t)stored->max_time_so_far_ms);
-    record_batch_encode(&stored->batch, &value);
+    log_encode_batch(stored, &value);
     enum status st = data_put(log->session, log->topic->table, log_key_of(&key, log, LOG_BATCH, stored->end - 1),
                               buf_view(&value), err);
     buf_deinit(&value);

@@ -108,12 +108,12 @@ def check_in_turn(pages, binary):
     with new_cluster(binary) as cluster:
         if SECURE:
             create_user(cluster)
-        check(pages["quick-start"], cluster)
-        cluster.nodes[1].start()
-        cluster.nodes[1].wait_ready()
-        cluster.wait_healthy()
-        for name in guides if SECURE else [*guides, "security"]:  # that guide creates the first user
+        for name in ["quick-start", *guides, *([] if SECURE else ["security"])]:  # that guide creates the first user
             check(pages[name], cluster)
+            if not cluster.nodes[1].is_started:
+                cluster.nodes[1].start()
+                cluster.nodes[1].wait_ready()
+                cluster.wait_healthy()
 
 
 def main():

@@ -22,7 +22,7 @@ COMPUTE, REAL_TIME, ALONE = "compute", "real-time", "alone"
 CLUSTERS = ("default", "aged")
 
 # CI runs the tests of these areas a second time, on nodes with AddressSanitizer.
-SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka"}
+SANITIZED_AREAS = {"sql", "sql_catalog", "sql_values", "queries", "mongo", "cql", "kafka", "models"}
 
 # Debian's Python, as only that one sees the client libraries that packages.txt installs.
 INTERPRETERS = {".sh": "bash", ".py": "/usr/bin/python3", ".mjs": "node"}

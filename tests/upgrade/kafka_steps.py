@@ -82,4 +82,6 @@ def kafka_step(node: Node, verb: str, topic: str, *words: str) -> tuple[int, str
         assert verb == "committed", f"'{verb}' is no step of Kafka's"
         answer = exchange(node, 9, 1, string(words[0]) + partition)[len(partition):]
     error, = struct.unpack(">h", answer[-2:] if verb == "committed" else answer[:2])
+    if verb == "create" and error == 36:  # it exists, from the try that an older cluster has refused at a later step
+        error = 0
     return error, answer.decode("latin-1")

@@ -82,6 +82,9 @@ struct commit {
     bool deciding;      /* all items have been added */
     bool only_confirms; /* it commits nothing: its pieces have the locks alone, and go in CONFIRMs */
     bool lost_lock;     /* that has ended the attempt; it may be one that can be taken again */
+    /* If deferred writes have ended the attempt: what to do before the next. */
+    enum status (*remedy)(struct data_session *s, struct error *err);
+    unsigned key_reruns;
     unsigned waits, retakes;
     uint64_t holds_epoch; /* a partition has been told of the holds of this catalog */
     uint64_t began_ns;
@@ -136,6 +139,24 @@ static size_t participant_for(struct commit *c, const struct table_ref *table, c
     }
     buf_put(&c->participants, &p, sizeof p);
     return c->last_used = participant_count(c) - 1;
+}
+
+/* Appends can't be prepared, so their partition decides. NONE if there are none. */
+static size_t participant_of_appends(struct commit *c)
+{
+    const struct txn_appends *appends = &c->txn->appends;
+    if (appends->items.n == 0) return NONE;
+    size_t i = participant_for(c, &appends->table, &appends->at);
+    participant(c, i)->writes = true;
+    return i;
+}
+
+/* For the decider: only the drop of an internal table waits until other tables have learnt its decisions. */
+static size_t prefer_internal(const struct commit *c, size_t chosen)
+{
+    for (size_t i = 0; chosen != NONE && !participant(c, chosen)->table.internal && i < participant_count(c); i++)
+        if (participant(c, i)->table.internal && participant(c, i)->writes) chosen = i;
+    return chosen;
 }
 
 static struct buf take_piece(struct participant *p)
@@ -221,7 +242,8 @@ static void add_again(struct commit *c, struct table_ref table, struct bytes ite
 {
     struct txn_item item;
     if (c->large) close_all_pieces(c);
-    for (struct reader in = reader_of(items); txn_item_get(&in, &item);) add_item(c, table, item);
+    for (struct reader in = reader_of(items); txn_item_get(&in, &item);)
+        if (item.kind != ITEM_APPEND) add_item(c, table, item);
     if (c->large) close_all_pieces(c);
 }
 
@@ -246,8 +268,13 @@ static enum status note_locked_key(struct commit *c, size_t i, struct bytes item
     struct txn_item item = {0};
     if (c->txn->optimistic) return error_set(err, ST_CONFLICT, "another transaction has locked a key");
     for (struct reader in = reader_of(items); txn_item_get(&in, &item) && index != 0;) index--;
+    if (item.kind == ITEM_APPEND) {
+        c->remedy = appends_await_heads;
+        return ST_BUSY;
+    }
+    if (c->txn->is_group) return error_set(err, ST_CONFLICT, "only one of the group need wait for this lock");
     c->locked_table = participant(c, i)->table;
-    c->locked_mode = item.kind == ITEM_PUT ? LOCK_UPDATE : LOCK_EXCLUSIVE;
+    c->locked_mode = txn_item_lock(item.kind);
     buf_clear(&c->locked_key);
     buf_put_bytes(&c->locked_key, item.key);
     return ST_BUSY;
@@ -284,6 +311,11 @@ static enum status piece_refused(struct commit *c, size_t i, struct bytes items,
     case VERDICT_LOCK_LOST:
         c->lost_lock = c->txn->retake.since != 0 && !c->only_confirms && c->retakes < RETAKES_MAX;
         return c->lost_lock ? ST_BUSY : call_error(call, err);
+    case VERDICT_CONFLICT:
+        if (table.internal || c->txn->key_writes == NULL || c->key_reruns++ == RETAKES_MAX)
+            return call_error(call, err);
+        c->remedy = deferred_write_keys;
+        return ST_BUSY;
     case VERDICT_EXISTS:
         buf_clear(&c->session->failed_key);
         buf_put_bytes(&c->session->failed_key, answer->rest);
@@ -405,7 +437,8 @@ static enum status open_at_decider(struct commit *c, struct error *err)
     enum status st = ST_OK;
     ASSERT(c->pieces.p != NULL);
     c->large = true;
-    c->decider = BUF_ITEMS(c->pieces, struct piece)[0].participant;
+    c->decider = participant_of_appends(c);
+    if (c->decider == NONE) c->decider = prefer_internal(c, BUF_ITEMS(c->pieces, struct piece)[0].participant);
     while (st == ST_OK && !participant(c, c->decider)->prepared) {
         struct piece empty = {.participant = c->decider};
         buf_extend(&c->pieces, sizeof empty);
@@ -445,6 +478,10 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
     if (held.n != 0 && (c->only_confirms || !(checks->has_version || checks->must_exist)))
         add_item(c, *table, (struct txn_item){ITEM_LOCKED_KEY, key, held});
     if (c->only_confirms) return;
+    const struct txn_held *lent = c->txn->is_group ? bytes_map_get(&c->txn->lent_for_writes, state->key) : NULL;
+    if (lent != NULL) /* it goes into the piece of the write, which then claims no lock */
+        add_item(c, *table,
+                 (struct txn_item){ITEM_LOCKED_KEY, key, txn_held_put(lent->mode, lent->since, space), lent->owner});
     if (checks->has_version) add_item(c, *table, (struct txn_item){ITEM_VERSION, key, held, checks->version});
     if (checks->must_exist && (!checks->has_version || checks->version == 0))
         add_item(c, *table, (struct txn_item){ITEM_EXISTS, key, held});
@@ -456,14 +493,14 @@ static void add_key_items(struct commit *c, const struct table_ref *table, const
         add_item(c, *table, (struct txn_item){write->kind, key, write->value, write->number});
 }
 
-static enum status add_keys(struct commit *c, struct error *err)
+static enum status add_keys_of(struct commit *c, struct write_set *writes, struct error *err)
 {
     struct txn *t = c->txn;
     struct table_ref table = {0};
     struct key_state state;
     enum status st = ST_OK;
-    if (t->writes == NULL) return ST_OK;
-    struct write_set_iterator *it = write_set_iterate(t->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
+    if (writes == NULL) return ST_OK;
+    struct write_set_iterator *it = write_set_iterate(writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
     for (size_t count = 1; st == ST_OK; count++) {
         st = write_set_next(it, &state, err);
         if (st == ST_NOT_FOUND) {
@@ -486,6 +523,12 @@ static enum status add_journal_item(void *ctx, uint32_t table_id, struct txn_ite
     enum status st = txn_table(c->txn, table_id, &table, err);
     if (st == ST_OK) add_item(c, table, item);
     return st == ST_OK ? prepare_if_due(c, err) : st;
+}
+
+static enum status add_keys(struct commit *c, struct error *err)
+{
+    enum status st = add_keys_of(c, c->txn->writes, err);
+    return st == ST_OK ? add_keys_of(c, c->txn->key_writes, err) : st;
 }
 
 static enum status add_ranges(struct commit *c, enum txn_item_kind kind, struct error *err)
@@ -513,6 +556,7 @@ static enum status add_lent_locks(struct commit *c, struct txn *lender, struct e
     while (st == ST_OK && write_set_next(it, &state, err) == ST_OK) {
         uint8_t space[TXN_HELD_BYTES_MAX];
         struct table_ref table;
+        if (c->txn->is_group && state.write.kind != 0) continue; /* add_key_items has named it */
         if (state.checks.locked_at == 0 || (st = txn_table(c->txn, get_be32(state.key.p), &table, err)) != ST_OK)
             continue;
         add_item(c, table,
@@ -583,7 +627,7 @@ static size_t choose_decider(const struct commit *c)
             (!good || (participant(c, i)->writes && !participant(c, chosen)->writes)))
             chosen = i;
     }
-    return chosen;
+    return prefer_internal(c, chosen);
 }
 
 /* ---- deciding ---- */
@@ -628,20 +672,33 @@ static void build_commit(struct commit *c, struct bytes items, struct call *call
     buf_deinit(&others);
 }
 
+/* Appends come first, because a leader claims only the first keys of a piece. */
+static struct buf take_deciding_items(struct commit *c)
+{
+    struct buf piece = take_piece(participant(c, c->decider)), all = {0};
+    c->buffered -= piece.n;
+    if (c->txn->appends.items.n == 0) return piece;
+    buf_put_bytes(&all, buf_view(&c->txn->appends.items));
+    buf_put_bytes(&all, buf_view(&piece));
+    buf_deinit(&piece);
+    return all;
+}
+
 /* Sets commit_ts, or puts the decider's items back to be sent again. */
 static enum status decide(struct commit *c, struct error *err)
 {
-    struct participant *decider = participant(c, c->decider);
-    struct buf items = take_piece(decider);
+    struct buf items = take_deciding_items(c);
     struct call call;
     enum status st = ST_OK;
-    c->buffered -= items.n;
     build_commit(c, buf_view(&items), &call);
     session_calls_run(c->session, &call, 1);
     if (call.status == ST_OK && call.answer.verdict == VERDICT_OK) {
         ASSERT(call.answer.number > c->first_prepare); /* data invariant 3 */
         c->commit_ts = call.answer.number;
         c->session->commit_copies = call.request.consistency.got.copies;
+    } else if (call.status == ST_OK && call.answer.verdict == VERDICT_MOVED && c->txn->appends.items.n != 0) {
+        c->remedy = appends_fall_back;
+        st = ST_BUSY;
     } else {
         st = piece_refused(c, c->decider, buf_view(&items), &call, err);
     }
@@ -683,6 +740,8 @@ static enum status make_attempt(struct commit *c, struct error *err)
 {
     c->large = c->large || c->txn->guards_ranges;
     enum status st = journal_seal(c->session, c->holds_epoch, err);
+    if (st == ST_OK && c->txn->is_group && c->txn->journal.has_readers)
+        st = error_set(err, ST_CONFLICT, "a stream has begun, and is to get each transaction of the group by itself");
     if (st == ST_OK) st = add_keys(c, err);
     if (c->large) close_all_pieces(c); /* what follows is not in the order of keys */
     if (st == ST_OK) st = journal_each_item(c->session, add_journal_item, c, err);
@@ -691,6 +750,7 @@ static enum status make_attempt(struct commit *c, struct error *err)
     /* Last, as these hold up every guarded request of their partitions until they are resolved. */
     if (st == ST_OK) st = add_ranges(c, ITEM_GUARDED, err);
     if (st == ST_OK && c->txn->guards_ranges) st = prepare_guarded_ranges(c, err);
+    if (st == ST_OK && c->decider == NONE) c->decider = participant_of_appends(c);
     if (st == ST_OK && c->decider == NONE) c->decider = choose_decider(c);
     if (st != ST_OK || c->decider == NONE) return st; /* all that it wrote was rolled back */
     st = add_foreign_guards(c, err);
@@ -769,6 +829,11 @@ static enum status prepare_to_retry(struct commit *c, unsigned attempts, struct 
     bool aborted = resolution_run(&abort);
     clear_attempt(c);
     if (!aborted) return error_set(err, ST_UNAVAILABLE, "a partition of the transaction did not answer in time");
+    if (c->remedy != NULL) {
+        enum status st = c->remedy(c->session, err);
+        c->remedy = NULL;
+        return st;
+    }
     if (c->lost_lock) {
         c->lost_lock = false;
         c->retakes++;

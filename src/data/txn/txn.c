@@ -188,6 +188,12 @@ static struct write_set *writes_of(struct txn *t)
     return t->writes;
 }
 
+void txn_will_write(struct txn *t)
+{
+    writes_of(t);
+    t->wrote = true;
+}
+
 enum status txn_add_checks(struct txn *t, const struct table_ref *table, struct bytes key,
                            const struct key_checks *checks, struct error *err)
 {
@@ -226,8 +232,7 @@ void txn_count_put(const struct data_session *s, size_t bytes)
 enum status txn_begin_writing(struct txn *t, struct error *err)
 {
     if (t->options.as_of != 0) return error_set(err, ST_INVALID, "a transaction at a past time cannot write");
-    writes_of(t);
-    t->wrote = true;
+    txn_will_write(t);
     return ST_OK;
 }
 
@@ -396,13 +401,14 @@ void txn_rollback_to(struct data_session *s, uint64_t savepoint)
         write_set_roll_back(t->journal.entries, savepoint, t->sequence);
     if (t->options.isolation == TXN_SERIALIZABLE) set_read_guards_aside(t, savepoint);
     drop_guards_after(t, savepoint);
+    deferred_roll_back(t, savepoint);
 }
 
 /* ---- the end ---- */
 
 static void free_spilled(void *writes) { write_set_free(writes); }
 
-static void discard_set(struct data *d, struct write_set *set)
+void txn_discard_set(struct data *d, struct write_set *set)
 {
     uint64_t spilled = set != NULL ? write_set_spilled_bytes(set) : 0;
     d->stats.spilled_bytes += spilled;
@@ -420,8 +426,8 @@ void txn_end(struct data_session *s)
     if (link_linked(&t->in_beating)) link_remove(&t->in_beating);
     if (t->watch.lost != NULL) map_remove(&d->watched, t->owner);
     cursors_detach(t);
-    discard_set(d, t->writes);
-    discard_set(d, t->journal.entries);
+    txn_discard_set(d, t->writes);
+    txn_discard_set(d, t->journal.entries);
     buf_deinit(&t->journal.scopes);
     buf_deinit(&t->journal.text);
     for (size_t i = 0; i < BUF_COUNT(t->ranges, struct range_check); i++) {
@@ -435,6 +441,8 @@ void txn_end(struct data_session *s)
     buf_deinit(&t->awaited);
     drop_guards_after(t, 0);
     remote_views_free(t->views);
+    deferred_free(t);
+    bytes_map_deinit(&t->lent_for_writes);
     buf_deinit(&t->tables);
     buf_deinit(&t->pinning);
     buf_deinit(&t->expected);
@@ -549,6 +557,14 @@ static enum status commit(struct data_session *s, struct error *err)
     return st;
 }
 
+enum status commit_alone(struct data_session *s, struct error *err)
+{
+    enum status st = deferred_write_all(s, err);
+    if (st == ST_OK) st = commit(s, err);
+    if (st == ST_OK) deferred_announce(s);
+    return st;
+}
+
 enum status txn_commit(struct data_session *s, struct error *err)
 {
     ASSERT(s->txn != NULL);
@@ -556,14 +572,14 @@ enum status txn_commit(struct data_session *s, struct error *err)
     if (s->txn->wrote) snapshot_share_time(s);
     uint64_t computed_ns = fiber_hurry_begin(); /* its intents hold up even readers */
     s->is_committing = true;
-    enum status st = commit(s, err);
+    enum status st = commit_in_group(s, err);
     s->is_committing = false;
     fiber_hurry_end(computed_ns);
     if (st == ST_OK && s->txn->wrote) snapshot_share_time(s);
     if (st == ST_OK && s->txn->awaited.n != 0) st = all_replicas_await(s, err);
     uint32_t announced = st == ST_OK ? s->txn->announces : 0;
-    if (st == ST_OUTCOME_UNKNOWN) s->data->stats.unknown++;
-    else if (st != ST_OK) s->data->stats.aborts[cause_of(st)]++;
+    if (st != ST_OK && !s->txn->is_group)
+        ++*(st == ST_OUTCOME_UNKNOWN ? &s->data->stats.unknown : &s->data->stats.aborts[cause_of(st)]);
     txn_end(s);
     if (announced != 0) round_announce_guarded(s, announced, s->token);
     return st;

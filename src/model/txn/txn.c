@@ -20,6 +20,14 @@ enum status txn_refuse(struct txn_run *run, const char *why)
     return ST_OK;
 }
 
+enum status txn_moved(struct txn_run *run)
+{
+    txn_verdict(run, VERDICT_MOVED, 0);
+    point_put(run->kv.view->lo, &run->rest);
+    point_put(run->kv.view->hi, &run->rest);
+    return ST_OK;
+}
+
 enum status txn_check_others(struct txn_run *run, hlc_t prepared_up_to)
 {
     struct op_view *view = run->kv.view;

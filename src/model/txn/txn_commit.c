@@ -162,6 +162,7 @@ static enum status commit(struct txn_run *run, const struct txn_directory *d)
     if (!may_commit(run, d, opened, not_after)) return txn_verdict(run, VERDICT_ABORTED, view->ts);
     if (keeps_record && !has_room(run, d)) return txn_verdict(run, VERDICT_BLOCKED, 0);
     enum status st = txn_piece_validate(run, items, &piece);
+    if (txn_going(run, st) && piece.appends) st = txn_appends_place(run, &items);
     if (txn_going(run, st) && piece.writes) st = txn_piece_apply(run, items, view->ts, run->header.flags);
     if (!txn_going(run, st)) return st;
 

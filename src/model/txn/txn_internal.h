@@ -27,6 +27,7 @@ static inline enum status txn_verdict(struct txn_run *run, enum txn_verdict verd
 }
 enum status txn_refuse(struct txn_run *run, const char *why);
 static inline enum status txn_malformed(struct txn_run *run) { return txn_refuse(run, "the op is malformed"); }
+enum status txn_moved(struct txn_run *run); /* answers VERDICT_MOVED */
 #define TXN_KEY_SALTED "a salted key cannot be used in a transaction"
 
 /* Whether the op may go on after a step that returned st. */
@@ -83,10 +84,15 @@ void txn_import_reads(struct reader body, struct op_view *view, op_reads_each ea
 
 /* txn_piece.c. Validates a piece and collects its intents; says whether it writes keys, and whether it has an ITEM_GUARDED. */
 struct piece_summary {
-    bool writes, guarded;
+    bool writes, guarded, appends;
 };
 enum status txn_piece_validate(struct txn_run *run, struct bytes items, struct piece_summary *out);
 /* Writes what a validated piece says, as of commit_ts. */
 enum status txn_piece_apply(struct txn_run *run, struct bytes items, hlc_t commit_ts, uint32_t flags);
+
+/* txn_append.c. Replaces the appends of a validated piece by puts. VERDICT_MOVED: a head is gone, or its batch would lie in another
+ * partition. */
+enum status txn_appends_place(struct txn_run *run, struct bytes *items);
+bool txn_append_is_well_formed(const struct txn_item *item);
 
 #endif

@@ -180,6 +180,7 @@ enum txn_item_kind {
     ITEM_LOCKED_KEY,   /* the transaction `number` has held the key as `value` says (txn_held_put) */
     /* With FEATURE_ORDERED_EVENTS. `value` is chunk `number` of the journal. The key only chooses the partition. */
     ITEM_JOURNAL,
+    ITEM_APPEND, /* only in a COMMIT, with FEATURE_ONE_COMMIT: see txn_append.c */
     ITEM_KINDS
 };
 struct txn_item {
@@ -187,7 +188,10 @@ struct txn_item {
     struct bytes key, value;
     uint64_t number;
 };
-static inline bool txn_item_writes(enum txn_item_kind kind) { return kind >= ITEM_PUT && kind <= ITEM_HEAD; }
+static inline bool txn_item_writes(enum txn_item_kind kind)
+{
+    return (kind >= ITEM_PUT && kind <= ITEM_HEAD) || kind == ITEM_APPEND;
+}
 static inline bool txn_item_is_range(enum txn_item_kind kind)
 {
     return kind == ITEM_RANGE || kind == ITEM_GUARDED || kind == ITEM_LOCKED_RANGE;
@@ -234,6 +238,12 @@ static inline bool lock_modes_conflict(enum lock_mode a, enum lock_mode b)
     enum lock_mode stronger = MAX(a, b), weaker = MIN(a, b);
     if (weaker == LOCK_NONE || weaker == LOCK_PLAIN_WRITE) return false; /* the log orders plain writes */
     return stronger >= LOCK_EXCLUSIVE || (stronger == LOCK_UPDATE && weaker >= LOCK_SHARE);
+}
+
+/* The lock that a commit claims for an item that writes. The log orders appends, so they share theirs. */
+static inline enum lock_mode txn_item_lock(enum txn_item_kind kind)
+{
+    return kind == ITEM_APPEND ? LOCK_SHARE : kind == ITEM_PUT ? LOCK_UPDATE : LOCK_EXCLUSIVE;
 }
 
 /* A lock that a commit relies on. */

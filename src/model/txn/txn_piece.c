@@ -81,12 +81,9 @@ static enum status survey(struct txn_run *run, struct bytes items, struct piece_
     unsigned incarnations = 0;
     while (txn_item_get(&in, &item)) {
         if (!item_well_formed(view, &item)) return txn_malformed(run);
-        if (!item_is_here(view, &item)) {
-            txn_verdict(run, VERDICT_MOVED, 0);
-            point_put(view->lo, &run->rest);
-            point_put(view->hi, &run->rest);
-            return ST_OK;
-        }
+        if (item.kind == ITEM_APPEND && (prepares || !txn_append_is_well_formed(&item))) return txn_malformed(run);
+        if (!item_is_here(view, &item)) return txn_moved(run);
+        out->appends = out->appends || item.kind == ITEM_APPEND;
         incarnations += txn_item_makes_incarnation(&item);
         out->writes = out->writes || txn_item_writes(item.kind) || item.kind == ITEM_JOURNAL;
         out->guarded = out->guarded || item.kind == ITEM_GUARDED;

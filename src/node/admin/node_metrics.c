@@ -120,6 +120,7 @@ static const struct sum sums[] = {
     {"cairn_transaction_read_only_commits_total", COUNTER, AT(data.commits_read_only), "commits that wrote nothing"},
     {"cairn_transaction_one_phase_commits_total", COUNTER, AT(data.commits_one_partition), "commits in one partition"},
     {"cairn_transaction_two_phase_commits_total", COUNTER, AT(data.commits_two_phase), "commits across partitions"},
+    {"cairn_transaction_grouped_total", COUNTER, AT(data.commits_grouped), "transactions that shared a commit"},
     {"cairn_transaction_unknown_total", COUNTER, AT(data.unknown), "commits whose outcome could not be told"},
     {"cairn_transactions_recovered_total", COUNTER, AT(data.recovered),
      "transactions finished for a silent coordinator"},

@@ -488,6 +488,14 @@ static bool withdraw_outdated_locks(struct txn_leader *l)
     return !l->handed_outdated;
 }
 
+/* Whether a confirmed item names a lock that another transaction has lent for this write (data/txn/group_commit.c). */
+static bool is_lent(const struct txn_item *lock, const struct lock_request *write)
+{
+    struct txn_held held;
+    return lock->number != 0 && txn_item_held(lock, &held) && held.mode >= write->mode &&
+           bytes_equal(lock->key, write->key);
+}
+
 /* A commit claims the keys that it writes, so that the next holder of their locks reads what it wrote. It never waits for a lock:
  * it may be prepared elsewhere. */
 static bool admit_piece(struct txn_ticket *t)
@@ -505,14 +513,16 @@ static bool admit_piece(struct txn_ticket *t)
     }
     if (!confirm_locks(t)) return t->state != TICKET_ANSWERED;
     struct holder *h = holder_heard(l, t->header.owner);
-    struct txn_item item;
+    struct txn_item item, last_lock = {0};
     uint64_t index = 0;
     for (struct reader in = reader_of(items); txn_item_get(&in, &item); index++) {
         struct lock_request request = {.key = item.key,
-                                       .mode = item.kind == ITEM_PUT ? LOCK_UPDATE : LOCK_EXCLUSIVE,
+                                       .mode = txn_item_lock(item.kind),
                                        .keeping = index < CLAIMED_ITEMS ? LOCK_TEMPORARY : LOCK_TEST,
                                        .now = partition_time(l->replica)};
-        if (!txn_item_writes(item.kind) || lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
+        if (item.kind == ITEM_LOCKED_KEY && t->names_others) last_lock = item;
+        if (!txn_item_writes(item.kind) || is_lent(&last_lock, &request)) continue;
+        if (lock_acquire(&l->locks, &h->locks, &request, NULL)) continue;
         if (!serves_key(l->replica, item.key)) continue; /* the answer will be VERDICT_MOVED */
         lock_release_temporary(&l->locks, &h->locks);
         if (was_applied(t)) return true; /* the log answers it from the outcome window */

@@ -95,6 +95,18 @@ static const struct named_parameters {
      {[3] = "true", "use_json_null"}},
     {"parse_ident", {"str", "strict"}, {[1] = "true"}},
     {"jsonb_insert", {"jsonb_in", "path", "replacement", "insert_after"}, {[3] = "false"}},
+    {"cairn.produce", {"topic", "key", "value", "headers", "partition"}, {[1] = "NULL", [3] = "NULL"}},
+    {"cairn.committed_offset", {"group_id", "topic", "partition"}},
+    {"cairn.commit_offset", {"group_id", "topic", "partition", "from_offset", "to_offset"}},
+    {"cairn.set_key", {"table_name", "key", "value", "ttl"}},
+    {"cairn.delete_key", {"table_name", "key"}},
+    {"cairn.add_to_list", {"table_name", "key", "value", "at_front"}},
+    {"cairn.add_to_stream", {"table_name", "key", "fields", "max_length"}},
+    {"cairn.insert_document", {"database", "collection", "document"}},
+    {"cairn.update_document", {"database", "collection", "filter", "update", "upsert", "many"}, {[4] = "false"}},
+    {"cairn.delete_document", {"database", "collection", "filter", "many"}},
+    {"cairn.put_file", {"path", "content", "content_type"}},
+    {"cairn.delete_file", {"path"}},
 };
 
 static const struct named_parameters *find_named_parameters(const char *function)

@@ -1,6 +1,7 @@
 /* bind_call.c - calls of scalar functions, aggregates, window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/variadic.h"
+#include "scalar/func/writers.h"
 #include "scalar/value/array.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
@@ -117,7 +118,8 @@ static bool bind_arguments(struct binder *binder, const char *name, const PgQuer
         if (text == NULL)
             return bind_false(binder, syntax->location, "42883", "function %s needs its argument number %zu", name,
                               i + 1);
-        args->items[i] = expr_constant(binder->builder, TYPE_UNKNOWN, value_string(text));
+        args->items[i] = expr_constant(binder->builder, TYPE_UNKNOWN,
+                                       strcmp(text, "NULL") == 0 ? value_null() : value_string(text));
     }
     return true;
 }
@@ -502,7 +504,9 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (!bind_collate_call(binder, &call->resolved, call->args.items, &call->argument_count)) return NULL;
     call->args.count = call->argument_count;
     if (syntax->over != NULL) return bind_window_call(binder, syntax, pending);
-    if (strcmp(call->resolved.function->name, "cairn.documents") == 0)
+    bool writes = (call->resolved.function->flags & FUNCTION_WRITES) != 0;
+    binder->statement->description.calls_volatile |= writes;
+    if (strcmp(name, "cairn.documents") == 0 || (writes && strstr(name, "_document") != NULL))
         binder->statement->description.reads_documents = true;
     if (call->resolved.function->kind == FUNCTION_SET)
         return within_domain(binder, call, bind_set_call(binder, pending));

@@ -24,9 +24,9 @@ extern const struct function comparison_functions[], arithmetic_functions[], agg
     ltree_functions[], pgcrypto_functions[], unaccent_functions[], uuid_ossp_functions[];
 extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary_io, jsonpath_io;
 
-/* Of sql/system and sql/session. */
+/* Of sql/system, sql/session and sql/models. */
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
-    default_search_functions[], trigram_functions[];
+    default_search_functions[], trigram_functions[], model_functions[];
 
 /* A function's place in this list gives its number, which is in its oid and in the plans that nodes send each other. NULL
  * keeps the place of the front end's table. */
@@ -71,6 +71,7 @@ static const struct function *tables[] = {
     unicode_text_functions,
     spreading_functions,
     row_functions,
+    model_functions,
 };
 
 static const struct extension extensions[] = {

@@ -7,6 +7,7 @@
 #include "scalar/value/jsonb.h"
 #include "sql/continuous/sink_internal.h"
 #include "sql/continuous/topic_reader.h"
+#include "topic/produce.h"
 
 enum { TAKEN_BYTES_MAX = 1 << 20, WRITTEN_BATCH_BYTES = 256 << 10, RECORD_OVERHEAD_BYTES = 24 };
 
@@ -46,22 +47,6 @@ bool topic_sink_prepare(struct sql_txn *txn, const struct relation *view, struct
         st = topic_create(txn->side, name, &topic, &txn->data_error);
     }
     return st == ST_EXISTS || (topic_status_ok(txn, st, err) && check_keys(&topic, view, err));
-}
-
-/* MurmurHash2 with the seed of Kafka's Java producer, which so puts a key into the same partition. */
-static uint32_t partition_of(struct bytes key, uint32_t partition_count)
-{
-    const uint32_t multiplier = 0x5bd1e995;
-    uint32_t hash = 0x9747b28cu ^ (uint32_t)key.n, tail = 0;
-    struct reader in = reader_of(key);
-    while (reader_left(&in) >= 4) {
-        uint32_t word = reader_u32(&in) * multiplier;
-        hash = hash * multiplier ^ (word ^ word >> 24) * multiplier;
-    }
-    for (unsigned shift = 0; reader_left(&in) != 0; shift += 8) tail |= (uint32_t)reader_u8(&in) << shift;
-    if (key.n % 4 != 0) hash = (hash ^ tail) * multiplier;
-    hash = (hash ^ hash >> 13) * multiplier;
-    return ((hash ^ hash >> 15) & INT32_MAX) % partition_count;
 }
 
 static void end_batch(struct topic_sink *sink, struct partition_batches *partition)
@@ -123,8 +108,8 @@ static bool add_change(void *ctx, const struct value *change)
     if (bytes > sink->batch_bytes_max)
         return sql_fail(sink->context.error, "54000", "a row of %zu bytes exceeds max.message.bytes of topic \"%s\"",
                         bytes, sink->topic.name);
-    struct partition_batches *partition =
-        &sink->partitions[partition_of(sink->key_column >= 0 ? record.key : row, sink->topic.partition_count)];
+    struct partition_batches *partition = &sink->partitions[topic_partition_of_key(
+        sink->key_column >= 0 ? record.key : row, sink->topic.partition_count)];
     if (partition->records.n + bytes > MIN(sink->batch_bytes_max, (size_t)WRITTEN_BATCH_BYTES))
         end_batch(sink, partition);
     record.offset = partition->record_count++;

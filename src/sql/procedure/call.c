@@ -624,3 +624,8 @@ const struct routine_runner procedure_runner = {
     .trigger_depth = routine_trigger_depth,
     .session_free = routine_session_free,
 };
+
+bool routine_is_read_only(const struct sql_txn *txn)
+{
+    return txn->routines != NULL && txn->routines->top != NULL && txn->routines->top->read_only;
+}

@@ -7,4 +7,6 @@
 
 extern const struct routine_runner procedure_runner;
 
+bool routine_is_read_only(const struct sql_txn *txn); /* a routine is running that may not write */
+
 #endif

@@ -6,12 +6,13 @@
 #include <stdio.h>
 
 #include "data/clock.h"
+#include "topic/group_offset.h"
 #include "wire/kafka/kafka_internal.h"
 
 #define FIRST_PAUSE_NS (5 * NS_PER_MS)
 #define PAUSE_MAX_NS   (100 * NS_PER_MS)
 
-enum { GROUP_ID_BYTES_MAX = 255, CLIENT_ID_IN_MEMBER_ID_MAX = 64 };
+enum { CLIENT_ID_IN_MEMBER_ID_MAX = 64 };
 
 int16_t kafka_group_error(enum status st)
 {
@@ -27,11 +28,9 @@ int16_t kafka_group_error(enum status st)
 
 int16_t kafka_authorize_group(struct kafka_request *request, struct bytes id, unsigned privileges)
 {
-    char name[GROUP_ID_BYTES_MAX + 1];
-    if (id.n == 0 || id.n > GROUP_ID_BYTES_MAX || memchr(id.p, 0, id.n) != NULL) return KAFKA_INVALID_GROUP_ID;
-    snprintf(name, sizeof name, "%.*s", (int)id.n, (const char *)id.p);
-    return kafka_group_error(
-        data_authorize(request->session, (struct access_object){ON_CONSUMER_GROUP, name}, privileges, &request->err));
+    enum status st = group_authorize(request->session, id, privileges, &request->err);
+    if (st == ST_INVALID) return KAFKA_INVALID_GROUP_ID;
+    return kafka_group_error(st);
 }
 
 /* ---- a step ---- */

@@ -108,8 +108,6 @@ int32_t kafka_operations(struct kafka_request *request, enum object_type kind, s
 
 /* ---- kafka_fetch.c ---- */
 
-void kafka_wake_fetches(struct kafka_server *server, const char *topic_name);
-
 /* ---- the handlers ---- */
 
 void kafka_api_versions(struct kafka_request *request);

@@ -1,37 +1,15 @@
 /* kafka_offsets.c - the offsets that consumer groups commit.
- * SPDX-License-Identifier: Apache-2.0
- *
- *   key     'o' | group | 0 | topic | 0 | partition (be32)
- *   value   format u8 | the topic's id u64 | offset u64 | metadata
- *
- * An offset counts only while the topic has that id, so a topic that is created again is read from its start. */
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "topic/group_offset.h"
 #include "wire/kafka/kafka_internal.h"
 
-enum { FORMAT = 1, METADATA_BYTES_MAX = 4096 };
-
-/* All of a group's keys begin with this. */
-static void put_group_prefix(struct bytes group_id, uint8_t last, struct buf *out)
-{
-    buf_put_u8(out, TOPIC_ROW_OFFSET);
-    buf_put_bytes(out, group_id);
-    buf_put_u8(out, last);
-}
-
-static struct bytes key_of(struct buf *key, struct bytes group_id, struct bytes topic, int32_t partition)
-{
-    buf_clear(key);
-    put_group_prefix(group_id, 0, key);
-    buf_put_bytes(key, topic);
-    buf_put_u8(key, 0);
-    buf_put_be32(key, (uint32_t)partition);
-    return buf_view(key);
-}
+enum { METADATA_BYTES_MAX = 4096 };
 
 static struct data_cursor *scan_group(struct data_session *s, uint32_t table, struct bytes group_id)
 {
     struct buf lo = {0}, hi = {0};
-    put_group_prefix(group_id, 0, &lo);
-    put_group_prefix(group_id, 1, &hi);
+    group_offset_bound(group_id, 0, &lo);
+    group_offset_bound(group_id, 1, &hi);
     struct data_cursor *cursor = data_scan(s, table, (struct data_range){buf_view(&lo), buf_view(&hi)}, DATA_LATEST, 0);
     buf_deinit(&lo);
     buf_deinit(&hi);
@@ -75,12 +53,9 @@ static enum status write_offsets(const struct group_call *call, struct error *er
     KAFKA_EACH (kafka_topic, asked, message->topics) {
         KAFKA_EACH (kafka_partition, partition, asked->partitions) {
             if (st != ST_OK || partition->error != KAFKA_OK || change->is_subscribed[i]) continue;
-            key_of(&key, call->id, asked->name, partition->index);
-            buf_clear(&value);
-            buf_put_u8(&value, FORMAT);
-            buf_put_u64(&value, change->topic_ids[i]);
-            buf_put_u64(&value, (uint64_t)partition->offset);
-            buf_put_bytes(&value, partition->metadata);
+            group_offset_key(&key, call->id, asked->name, partition->index);
+            group_offset_encode(&value, change->topic_ids[i],
+                                (struct group_offset){partition->offset, partition->metadata});
             st = message->call == KAFKA_OFFSET_COMMIT ? data_put(s, call->table, buf_view(&key), buf_view(&value), err)
                                                       : data_delete(s, call->table, buf_view(&key), err);
             if (st == ST_OK) st = data_yield(s, err);
@@ -150,13 +125,11 @@ enum status kafka_delete_offsets_of_group(const struct group_call *call, struct 
 static enum status decode_offset(struct kafka_request *request, struct bytes value, const struct topic *topic,
                                  struct kafka_partition *out)
 {
-    struct reader in = reader_of(value);
-    uint8_t format = reader_u8(&in);
-    uint64_t topic_id = reader_u64(&in), offset = reader_u64(&in);
-    if (in.failed || format != FORMAT) return error_set(&request->err, ST_CORRUPT, "a committed offset can't be read");
-    if (topic_id != topic->id) return ST_OK;
-    out->offset = (int64_t)offset;
-    out->metadata = kafka_copy(request, reader_bytes(&in, reader_left(&in)));
+    struct group_offset stored;
+    enum status st = group_offset_decode(value, topic->id, &stored, &request->err);
+    if (st != ST_OK || stored.metadata.p == NULL) return st;
+    out->offset = stored.offset;
+    out->metadata = kafka_copy(request, stored.metadata);
     return ST_OK;
 }
 
@@ -170,7 +143,7 @@ static enum status fetch_of_topic(struct kafka_request *request, struct bytes gr
         KAFKA_EACH (kafka_partition, partition, asked->partitions) partition->error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (st == ST_NOT_FOUND || st == ST_INVALID || st == ST_DENIED) return ST_OK;
     KAFKA_EACH (kafka_partition, partition, asked->partitions) {
-        struct bytes key = key_of(&space, group_id, asked->name, partition->index);
+        struct bytes key = group_offset_key(&space, group_id, asked->name, partition->index);
         struct data_value value;
         if (st == ST_OK && !kafka_go_on(request)) st = ST_STOPPED;
         if (st == ST_OK)

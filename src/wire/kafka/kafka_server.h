@@ -16,5 +16,7 @@ extern const struct connection_type kafka_connection_type;
 /* `does_upkeep`: it runs retention and compaction, as one shard of each node must. */
 struct kafka_server *kafka_server_new(struct data *data, bool does_upkeep);
 void kafka_server_free(struct kafka_server *server); /* after connections_stop; NULL is fine */
+/* This shard has committed records of the topic. */
+void kafka_wake_fetches(struct kafka_server *server, const char *topic_name);
 
 #endif

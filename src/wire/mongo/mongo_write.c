@@ -1,6 +1,5 @@
 /* mongo_write.c - insert, update, delete and findAndModify. Each statement of a batch is atomic.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "document/replacements.h"
 #include "wire/mongo/mongo_write_internal.h"
 
 enum { ERRORS_IN_FULL = 1000 }; /* later errors of a batch have no text, so that the reply stays small */
@@ -155,31 +154,6 @@ static struct effect effect_decode(struct bson fields)
                            bson_get(fields, "id"), bson_get(fields, "value")};
 }
 
-struct changer {
-    const struct change *change;
-    struct collection *collection;
-    const struct filter *filter;
-    const struct update *update; /* NULL: delete */
-    struct effect effect;
-};
-
-static void change_document(void *ctx, struct bson before)
-{
-    struct changer *changer = ctx;
-    struct doc_context *context = changer->collection->context;
-    struct bson after = BSON_NONE;
-    if (changer->update != NULL)
-        after = collection_prepare(context, update_apply(context, changer->update, changer->filter, before));
-    changer->effect.matched++;
-    if (!bytes_equal(before.data, after.data)) {
-        collection_write(changer->collection, before, after, false);
-        if (changer->update != NULL && update_is_replacement(changer->update))
-            replacement_mark(changer->collection, after);
-        changer->effect.modified++;
-    }
-    if (changer->change->returns_document) changer->effect.returned = changer->change->returns_new ? after : before;
-}
-
 static struct bson apply_change(struct mongo_command *command, void *ctx)
 {
     const struct change *change = ctx;
@@ -189,29 +163,9 @@ static struct bson apply_change(struct mongo_command *command, void *ctx)
     if (change->collation.type != BSON_MISSING) collection_use_collation(collection, change->collation);
     const struct filter *filter = filter_parse(context, change->query);
     const struct projection *projection = projection_parse_find(context, change->fields, filter);
-    const struct update *update = NULL;
-    if (change->update.type != BSON_MISSING) update = update_parse(context, change->update, change->array_filters);
-    if (update != NULL && change->many && update_is_replacement(update))
-        doc_fail(context, DOC_FAILED_TO_PARSE, "multi update is not supported for replacement-style update");
-    if (change->many && change->order.type != BSON_MISSING)
-        doc_fail(context, DOC_FAILED_TO_PARSE, "Cannot specify sort with multi=true");
-    struct bson order = collection_order(collection, change->order);
-    struct changer changer = {change, collection, filter, update};
-    if (change->many) {
-        collection_change_each(collection, filter, change_document, &changer);
-    } else {
-        struct doc_list found = collection_find(collection,
-                                                (struct selection){filter, order, .limit = 1, .locks = true});
-        if (found.count != 0 && doc_poll(context)) change_document(&changer, found.entries[0].value);
-    }
-    struct effect effect = changer.effect;
-    if (effect.matched == 0 && change->upsert && doc_ok(context)) {
-        struct bson document = collection_prepare(context, update_make_upsert(context, update, filter));
-        collection_create(collection);
-        collection_write(collection, BSON_NONE, document, false);
-        effect.upserted_id = bson_get(document, "_id");
-        if (change->returns_new) effect.returned = document;
-    }
+    struct collection_change parsed = {filter,       change->update, change->array_filters,    change->order,
+                                       change->many, change->upsert, change->returns_document, change->returns_new};
+    struct effect effect = collection_change(collection, &parsed);
     if (effect.returned.type != BSON_MISSING && doc_ok(context))
         effect.returned = projection_apply(context, projection, effect.returned);
     return effect_encode(context, effect);

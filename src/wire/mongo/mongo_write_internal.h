@@ -5,6 +5,7 @@
 #ifndef CAIRN_WIRE_MONGO_MONGO_WRITE_INTERNAL_H
 #define CAIRN_WIRE_MONGO_MONGO_WRITE_INTERNAL_H
 
+#include "document/collection_change.h"
 #include "wire/mongo/mongo_internal.h"
 
 /* The arguments of mongo_open_in. */
@@ -19,11 +20,6 @@ struct change {
     struct bson update; /* missing: delete */
     struct bson fields; /* of the document that findAndModify returns */
     bool many, upsert, returns_document, returns_new;
-};
-
-struct effect {
-    size_t matched, modified;
-    struct bson upserted_id, returned;
 };
 
 /* From the field of that name, or from the message's sequence. */

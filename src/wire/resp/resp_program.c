@@ -24,14 +24,19 @@ bool resp_program_publish(struct resp_program *p, enum topic_kind kind, struct b
 }
 
 /* Messages of one shard reach each subscriber in their order, so it is enough to wait for the last. */
-static void publish_queued(struct resp_program *p)
+void resp_program_send_messages(struct resp_door *d, struct bytes messages, struct buf *scratch)
 {
-    for (struct reader r = reader_of(buf_view(&p->messages)); reader_left(&r) != 0;) {
+    for (struct reader r = reader_of(messages); reader_left(&r) != 0;) {
         struct bytes message = reader_lp(&r);
-        if (reader_left(&r) != 0) resp_peers_ask(p->door, PEERS_PUBLISH, message, NULL, NULL);
-        else resp_peers_ask_waiting(p->door, PEERS_PUBLISH, message, &p->result);
+        if (reader_left(&r) != 0) resp_peers_ask(d, PEERS_PUBLISH, message, NULL, NULL);
+        else resp_peers_ask_waiting(d, PEERS_PUBLISH, message, scratch);
         fiber_yield();
     }
+}
+
+static void publish_queued(struct resp_program *p)
+{
+    resp_program_send_messages(p->door, buf_view(&p->messages), &p->result);
     buf_clear(&p->messages);
 }
 

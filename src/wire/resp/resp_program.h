@@ -80,5 +80,7 @@ bool resp_program_needed(const struct resp_conn *c, const struct command *comman
 
 /* A copy of the arguments in one block, for mem_free. */
 struct bytes *resp_arguments_copy(const struct bytes *argv, size_t argc);
+/* Publishes the `messages` of a program whose transaction has committed, and waits for that. */
+void resp_program_send_messages(struct resp_door *d, struct bytes messages, struct buf *scratch);
 
 #endif

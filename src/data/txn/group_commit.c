@@ -1,0 +1,278 @@
+/* group_commit.c - small transactions with deferred writes share one commit.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A row and its event lie in two partitions, so their commit costs four logged ops where the row alone costs one. And transactions
+ * that add to one list would take turns for its lock. So those that reach a shard while earlier ones are committing form a *group*.
+ * Its first member copies the checks and writes of all into one new transaction, and commits that.
+ *
+ * Why that is right. No member writes a key that another has written, locked or validates, and deferred writes keep the order of the
+ * members. So the result is that of committing them one after another. Members keep their locks, and lend them to the commit, which
+ * has them confirmed. If it fails without effect, each member commits alone, so none gets the error of another.
+ *
+ * The members get one timestamp. Readers of changes would take them for one transaction, so what they follow joins no group. */
+#include "base/mem.h"
+#include "base/mutation.h"
+#include "data/changes/journal.h"
+#include "data/data_internal.h"
+#include "data/shares.h"
+
+#define TURN_NS (50 * NS_PER_MS) /* a commit that takes longer no longer holds up the next */
+#define PATIENCE_NS \
+    (250 * NS_PER_MS) /* of a group, for a lock; a deadlock through a member's lock would not be found */
+
+enum {
+    BUSY_MEMBERS = 3,
+    GROUP_WEIGHT_MAX = 256 << 10,
+    MEMBER_WEIGHT_MAX = 32 << 10,
+    KEY_WEIGHT = 128 /* a weight counts bytes, and so many for each key */
+};
+
+/* It lies on the stack of its fiber. */
+struct member {
+    struct data_session *session;
+    struct fiber *fiber;
+    struct error *err;
+    enum { MEMBER_WAITS, MEMBER_ALONE, MEMBER_DONE } state;
+    enum status status; /* if it is done */
+    size_t weight;
+    uint64_t lane_id;
+};
+
+struct group {
+    struct buf members; /* struct member * */
+    size_t weight;
+};
+
+/* The transactions that write the same partitions, so that one partition that is slow or far away delays no others. */
+struct lane {
+    size_t group_count;
+    struct group *gathering; /* or NULL */
+    struct turn {
+        const struct group *group; /* NULL: it has ended */
+        uint64_t until_ns;
+    } turns[2]; /* the commits that have begun last, the newest first */
+};
+
+static size_t member_count(const struct group *g) { return BUF_COUNT(g->members, struct member *); }
+static struct member *member_at(const struct group *g, size_t i) { return BUF_ITEMS(g->members, struct member *)[i]; }
+
+/* Calls `each` for the keys of a write set that has not spilled, until it returns false. Returns whether it never did. */
+static bool all_keys(struct txn *t,
+                     bool (*each)(void *ctx, const struct table_ref *table, struct bytes key,
+                                  const struct key_state *state),
+                     void *ctx)
+{
+    struct key_state state;
+    struct table_ref table;
+    bool all = true;
+    if (t->writes == NULL) return true;
+    struct write_set_iterator *it = write_set_iterate(t->writes, BYTES_LIT(""), BYTES_LIT(""), false, UINT64_MAX);
+    while (all && write_set_next(it, &state, NULL) == ST_OK)
+        all = txn_table(t, get_be32(state.key.p), &table, NULL) == ST_OK &&
+              each(ctx, &table, bytes_of(state.key.p + TXN_KEY_PREFIX, state.key.n - TXN_KEY_PREFIX), &state);
+    write_set_iterator_free(it);
+    return all;
+}
+
+/* ---- who may join ---- */
+
+/* Whether its commit consists of keys, guards and deferred writes alone. */
+static bool is_plain(const struct txn *t)
+{
+    return t->options.isolation != TXN_SERIALIZABLE && t->ranges.n == 0 && t->range_locks.n == 0 && t->lenders.n == 0 &&
+           t->retake.since == 0 && t->awaited.n == 0 && t->announces == 0 && !t->guards_ranges && !t->outwaits_leases &&
+           !t->resolves_first && !t->feeds_changes && !t->keeps_own_timestamp && t->views == NULL &&
+           t->journal.entries == NULL && (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
+}
+
+/* A lent lock can't be made stronger. */
+static bool weigh_key(void *ctx, const struct table_ref *table, struct bytes key, const struct key_state *state)
+{
+    struct member *m = ctx;
+    struct point at = table_point(table, key);
+    m->weight += KEY_WEIGHT + key.n + state->write.value.n;
+    if (state->write.kind == 0) return m->weight <= MEMBER_WEIGHT_MAX;
+    m->lane_id |= (uint64_t)1 << table_partition(m->session->data, table, &at).id % 64;
+    enum lock_mode needed = txn_item_lock(state->write.must_be_absent ? ITEM_INSERT : state->write.kind);
+    return m->weight <= MEMBER_WEIGHT_MAX && !table->global &&
+           (state->checks.lock == LOCK_NONE || state->checks.lock >= needed);
+}
+
+static bool may_join(struct member *m)
+{
+    struct data_session *s = m->session;
+    struct error ignored; /* its own commit reports it */
+    m->weight = deferred_weight(s->txn);
+    return m->weight != 0 && m->weight <= MEMBER_WEIGHT_MAX && is_plain(s->txn) && all_keys(s->txn, weigh_key, m) &&
+           session_check(s, &ignored) == ST_OK && share_check_own_storage(s->data, m->weight, &ignored) == ST_OK;
+}
+
+/* ---- merging ---- */
+
+static bool has_checks(const struct key_checks *c)
+{
+    return c->has_version || c->must_exist || c->unchanged_since != 0 || c->lock != LOCK_NONE;
+}
+
+static bool key_fits(void *merged, const struct table_ref *table, struct bytes key, const struct key_state *state)
+{
+    struct key_state known;
+    const struct key_checks *a = &state->checks, *b = &known.checks;
+    if (write_set_find(((struct txn *)merged)->writes, state->key, &known, NULL) != ST_OK) return false;
+    if (MUTATION("group_members_overlap") || (known.write.kind == 0 && !has_checks(b))) return true;
+    return known.write.kind == 0 && state->write.kind == 0 && a->has_version == b->has_version &&
+           a->version == b->version && a->must_exist == b->must_exist && a->unchanged_since == b->unchanged_since;
+}
+
+struct merging {
+    struct txn *into;
+    struct data_session *from;
+    struct arena *arena;
+};
+
+static bool merge_key(void *ctx, const struct table_ref *table, struct bytes key, const struct key_state *state)
+{
+    const struct merging *m = ctx;
+    struct key_checks checks = state->checks;
+    checks.locked_at = 0; /* the member has the lock */
+    if (has_checks(&checks) && txn_add_checks(m->into, table, key, &checks, NULL) != ST_OK) return false;
+    if (state->write.kind == 0) return true;
+    if (state->checks.locked_at != 0) {
+        struct txn_held held = {checks.lock, state->checks.locked_at, m->from->txn->owner};
+        bytes_map_add(&m->into->lent_for_writes,
+                      bytes_of(arena_copy(m->arena, state->key.p, state->key.n), state->key.n),
+                      arena_copy(m->arena, &held, sizeof held));
+    }
+    return txn_add_write(m->into, table, key, &state->write, NULL) == ST_OK;
+}
+
+static bool merge(struct data_session *s, struct data_session *from, struct arena *arena)
+{
+    const struct txn *t = from->txn;
+    for (size_t i = 0; i < BUF_COUNT(t->guards, struct guard); i++) {
+        const struct guard *guard = &BUF_ITEMS(t->guards, struct guard)[i];
+        data_guard(s, guard->table, buf_view(&guard->key), guard->version, guard->read_at);
+    }
+    for (size_t i = 0; i < BUF_COUNT(t->journal.scopes, struct journal_scope); i++)
+        if (journal_is_kept(s, BUF_ITEMS(t->journal.scopes, struct journal_scope)[i].table)) return false;
+    data_see(s, from->token);
+    txn_rely_on_locks(s, from);
+    s->txn->adds_data |= t->adds_data;
+    s->txn->note_bytes += t->note_bytes;
+    s->txn->priority = MIN(s->txn->priority, t->priority);
+    return all_keys(from->txn, merge_key, &(struct merging){s->txn, from, arena}) && deferred_copy(s, t) == ST_OK;
+}
+
+/* Takes the members that do not fit out of the group. */
+static bool merge_all(struct data_session *s, struct group *g, struct arena *arena)
+{
+    size_t kept = 0;
+    bool ok = true;
+    for (size_t i = 0; i < member_count(g); i++) {
+        struct member *m = member_at(g, i);
+        if (i == 0 || (ok && all_keys(m->session->txn, key_fits, s->txn))) {
+            BUF_ITEMS(g->members, struct member *)[kept++] = m;
+            ok = merge(s, m->session, arena);
+        } else {
+            m->state = MEMBER_ALONE;
+            fiber_wake(m->fiber);
+        }
+    }
+    g->members.n = kept * sizeof(struct member *);
+    return ok;
+}
+
+/* ---- committing ---- */
+
+static void commit_merged(struct data *d, struct group *g)
+{
+    struct data_session *s = data_session_open(d, PRINCIPAL_NODE);
+    struct arena arena = {0};
+    struct error err = {0};
+    data_set_lock_timeout(s, PATIENCE_NS);
+    txn_begin(s, (struct txn_options){0});
+    txn_will_write(s->txn);
+    s->txn->is_group = true;
+    s->txn->lent_for_writes.seed = s->txn->owner;
+    enum status st = merge_all(s, g, &arena) ? txn_commit(s, &err) : ST_CONFLICT;
+    bool is_settled = st == ST_OK || st == ST_OUTCOME_UNKNOWN;
+    if (st == ST_OK) d->stats.commits_grouped += member_count(g);
+    for (size_t i = 0; i < member_count(g); i++) {
+        struct member *m = member_at(g, i);
+        ASSERT(m->state == MEMBER_WAITS);
+        m->state = is_settled ? MEMBER_DONE : MEMBER_ALONE;
+        m->status = st;
+        if (st == ST_OUTCOME_UNKNOWN) error_set(m->err, st, "%s", err.text);
+        data_see(m->session, s->token);
+        m->session->committed_at = s->committed_at;
+        m->session->commit_copies = s->commit_copies;
+        if (i != 0) fiber_wake(m->fiber);
+    }
+    data_session_close(s);
+    arena_deinit(&arena);
+}
+
+/* A few clients should not wait for each other. But once groups have several members, larger ones save more than waiting costs. */
+static uint64_t next_start_ns(const struct lane *lane)
+{
+    const struct turn *last = &lane->turns[0], *before = &lane->turns[1];
+    bool is_busy = last->group != NULL && member_count(last->group) >= BUSY_MEMBERS;
+    return is_busy ? last->until_ns : MIN(last->until_ns, before->until_ns);
+}
+
+/* A group that is full has been replaced as the one that gathers, and goes at once. */
+static void await_turn(struct data *d, struct lane *lane, const struct group *g)
+{
+    uint64_t now_ns = env_now_ns(d->env);
+    for (; lane->gathering == g && now_ns < next_start_ns(lane); now_ns = env_now_ns(d->env))
+        fiber_suspend_for(next_start_ns(lane) - now_ns);
+    if (lane->turns[0].group != NULL) lane->turns[1] = lane->turns[0];
+    lane->turns[0] = (struct turn){g, now_ns + TURN_NS};
+}
+
+static void wake_gathering(const struct lane *lane)
+{
+    if (lane->gathering != NULL) fiber_wake(member_at(lane->gathering, 0)->fiber);
+}
+
+static void join(struct group *g, struct member *m)
+{
+    buf_put(&g->members, &m, sizeof(struct member *));
+    g->weight += m->weight;
+}
+
+static void lead(struct data *d, struct lane *lane, struct member *m)
+{
+    struct group g = {0};
+    join(&g, m);
+    wake_gathering(lane);
+    lane->gathering = &g;
+    lane->group_count++;
+    await_turn(d, lane, &g);
+    if (lane->gathering == &g) lane->gathering = NULL;
+    if (member_count(&g) > 1) {
+        commit_merged(d, &g);
+    } else {
+        m->status = commit_alone(m->session, m->err);
+        m->state = MEMBER_DONE;
+    }
+    for (size_t i = 0; i < ARRAY_COUNT(lane->turns); i++)
+        if (lane->turns[i].group == &g) lane->turns[i] = (struct turn){0};
+    wake_gathering(lane);
+    if (--lane->group_count == 0) mem_free(map_remove(&d->lanes, m->lane_id));
+    buf_deinit(&g.members);
+}
+
+enum status commit_in_group(struct data_session *s, struct error *err)
+{
+    struct data *d = s->data;
+    struct member m = {s, fiber_current(), err};
+    if (s->txn->is_group || !may_join(&m)) return commit_alone(s, err);
+    m.lane_id = hash_u64(m.lane_id) | 1;
+    struct lane *lane = map_get(&d->lanes, m.lane_id);
+    if (lane == NULL) map_set(&d->lanes, m.lane_id, lane = mem_zalloc(sizeof *lane));
+    if (lane->gathering != NULL && lane->gathering->weight + m.weight <= GROUP_WEIGHT_MAX) join(lane->gathering, &m);
+    else lead(d, lane, &m);
+    while (m.state == MEMBER_WAITS) fiber_suspend();
+    return m.state == MEMBER_DONE ? m.status : commit_alone(s, err);
+}

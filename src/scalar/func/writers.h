@@ -1,0 +1,9 @@
+/* writers.h - what the binder knows of the built-in functions that write, which sql/models has.
+ * SPDX-License-Identifier: Apache-2.0 */
+#ifndef CAIRN_SCALAR_FUNC_WRITERS_H
+#define CAIRN_SCALAR_FUNC_WRITERS_H
+
+/* It continues enum function_flag. A statement that calls such a function runs to its end at once, and keeps its writes. */
+enum { FUNCTION_WRITES = 1 << 20 };
+
+#endif

@@ -1,0 +1,131 @@
+/* document_writes.c - cairn.insert_document, cairn.update_document and cairn.delete_document.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A call is a statement inside the caller's, as in a volatile function. It finds documents at its snapshot and then locks them, which
+ * is a conflict if one has changed. At READ COMMITTED it then runs again at a new snapshot, and keeps its locks so that it gets on. */
+#include "data/clock.h"
+#include "data/txn/snapshot.h"
+#include "document/collection_change.h"
+#include "document/json.h"
+#include "sql/models/models_internal.h"
+
+enum { DATABASE, COLLECTION, DOCUMENT, FILTER = DOCUMENT, UPDATE }; /* the arguments */
+enum { ATTEMPTS_MAX = 100, NAMESPACE_BYTES_MAX = 1024 };
+
+struct document_write {
+    struct model_call *call;
+    unsigned privileges; /* with MAY_INSERT, it creates a collection that does not exist */
+    bool many;
+    struct doc_context context;
+    const char *database, *name;
+    uint32_t table;
+    struct effect effect;
+};
+
+static struct bson argument(struct document_write *write, size_t position)
+{
+    return document_from_jsonb(&write->context, value_view(write->call->args[position]));
+}
+
+/* Opening it for writing has the commit validate what was found, so an absent collection is first created under a lock. */
+static struct collection *open_collection(struct document_write *write)
+{
+    struct collection *found = collection_open(&write->context, write->table, write->database, write->name, false);
+    if (write->privileges & MAY_INSERT) collection_create(found);
+    if (found->exists) found = collection_open(&write->context, write->table, write->database, write->name, true);
+    collection_use_collation(found, BSON_NONE);
+    return found;
+}
+
+static void attempt(struct document_write *write)
+{
+    struct doc_context *context = &write->context;
+    struct collection *collection = open_collection(write);
+    if (write->privileges == MAY_INSERT) {
+        struct bson document = collection_prepare(context, argument(write, DOCUMENT));
+        if (doc_ok(context)) collection_write(collection, BSON_NONE, document, false);
+        write->effect.upserted_id = bson_get(document, "_id");
+        return;
+    }
+    struct bson query = argument(write, FILTER);
+    struct collection_change change = {.many = write->many, .upsert = (write->privileges & MAY_INSERT) != 0};
+    if (write->privileges & MAY_UPDATE) change.update = argument(write, UPDATE);
+    if (!doc_expect(context, query, BSON_DOCUMENT, "the filter") || !doc_ok(context)) return;
+    change.filter = filter_parse(context, query);
+    write->effect = collection_change(collection, &change);
+}
+
+static enum status run_attempts(struct document_write *write)
+{
+    struct sql_txn *txn = write->call->txn;
+    const uint32_t tables[] = {txn->database->table, write->table};
+    uint64_t savepoint = txn_savepoint(txn->data);
+    enum status st = txn_snapshot(txn->data, tables, ARRAY_COUNT(tables), &txn->data_error); /* the caller's */
+    struct txn_suspension caller = txn_suspend_statement(txn->data);
+    for (unsigned attempts = 1; st == ST_OK; attempts++) {
+        arena_deinit(&write->context.arena);
+        write->context = (struct doc_context){.arena.budget = model_budget(write->call),
+                                              .session = txn->data,
+                                              .budget = sql_txn_budget(txn),
+                                              .now_ms = data_wall_ms(data_of(txn->data))};
+        txn_statement(txn->data);
+        st = txn_snapshot(txn->data, tables, ARRAY_COUNT(tables), &txn->data_error);
+        if (st != ST_OK) break;
+        attempt(write);
+        st = doc_status(&write->context, &txn->data_error);
+        if (st != ST_CONFLICT || txn->settings->isolation != SQL_READ_COMMITTED || attempts == ATTEMPTS_MAX) break;
+        txn_rollback_to(txn->data, savepoint);
+        st = ST_OK;
+    }
+    txn_resume_statement(txn->data, caller);
+    return st;
+}
+
+static const char *sqlstate_of(enum doc_code code)
+{
+    switch (code) {
+    case DOC_DUPLICATE_KEY: return "23505";
+    case DOC_VALIDATION_FAILURE: return "23514";
+    case DOC_TOO_LARGE: return "54000";
+    case DOC_MEMORY_EXCEEDED: return "53200";
+    default: return "22023";
+    }
+}
+
+static bool write_documents(struct model_call *call, unsigned privileges, bool many)
+{
+    struct sql_txn *txn = call->txn;
+    if (call->args[DATABASE].n > NAMESPACE_BYTES_MAX || call->args[COLLECTION].n > NAMESPACE_BYTES_MAX)
+        return sql_fail(call->err, "22023", "the name of the database or of the collection is too long");
+    struct document_write write = {call, privileges, many,
+                                   .database = arena_string(call->context.arena, value_view(call->args[DATABASE])),
+                                   .name = arena_string(call->context.arena, value_view(call->args[COLLECTION]))};
+    enum status st = data_authorize(txn->data, (struct access_object){ON_DATABASE, write.database}, privileges,
+                                    &txn->data_error);
+    if (st == ST_OK) st = data_internal_table(txn->data, DOCUMENT_TABLE, &write.table, &txn->data_error);
+    if (st == ST_OK) st = run_attempts(&write);
+    bool ok = doc_ok(&write.context) || write.context.status != ST_OK
+                  ? model_ok(call, st)
+                  : sql_fail(call->err, sqlstate_of(write.context.code), "collection \"%s.%s\": %s", write.database,
+                             write.name, write.context.message);
+    call->result = value_int((int64_t)write.effect.matched + (write.effect.upserted_id.type != BSON_MISSING));
+    if (ok && privileges == MAY_INSERT) ok = document_to_text(&call->context, write.effect.upserted_id, &call->result);
+    if (ok) call->result = value_copy(call->context.arena, call->result);
+    arena_deinit(&write.context.arena);
+    return ok;
+}
+
+bool model_insert_document(struct model_call *call) { return write_documents(call, MAY_INSERT, false); }
+
+bool model_update_document(struct model_call *call)
+{
+    enum { UPSERT = UPDATE + 1, MANY };
+    return write_documents(call, MAY_READ | MAY_UPDATE | (model_flag(call, UPSERT) ? MAY_INSERT : 0u),
+                           model_flag(call, MANY));
+}
+
+bool model_delete_document(struct model_call *call)
+{
+    enum { MANY = FILTER + 1 };
+    return write_documents(call, MAY_READ | MAY_DELETE, model_flag(call, MANY));
+}

@@ -1,0 +1,87 @@
+/* topic_writes.c - cairn.produce, cairn.commit_offset and cairn.committed_offset.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * SQL's client need not be a member of the group, so no generation fences it. Instead it says where it began to consume, and the
+ * offset moves only from there. Of two consumers that have read the same records, only one commits. */
+#include <inttypes.h>
+
+#include "base/mutation.h"
+#include "sql/models/models_internal.h"
+#include "topic/group_offset.h"
+#include "topic/produce.h"
+
+bool model_produce(struct model_call *call)
+{
+    enum { TOPIC, KEY, VALUE, HEADERS, PARTITION };
+    struct produced_record produced = {value_view(call->args[TOPIC]), .has_partition = !call->args[PARTITION].null};
+    if (produced.has_partition) produced.partition = (int32_t)call->args[PARTITION].i;
+    return model_bytes(call, KEY, &produced.record.key) && model_bytes(call, VALUE, &produced.record.value) &&
+           (call->args[HEADERS].null ||
+            model_pairs(call, HEADERS, "headers", &produced.headers, &produced.header_count)) &&
+           model_ok(call, topic_produce(call->txn->data, call->txn->side, &produced, model_budget(call),
+                                        &call->txn->data_error));
+}
+
+/* ---- offsets ---- */
+
+enum { GROUP, TOPIC, PARTITION, FROM_OFFSET, TO_OFFSET };
+
+struct position {
+    struct topic topic;
+    struct buf key;
+    int64_t offset; /* 0 if the group has committed none */
+};
+
+static enum status read_position(struct model_call *call, enum data_lock lock, struct position *out)
+{
+    struct sql_txn *txn = call->txn;
+    struct error *err = &txn->data_error;
+    struct bytes group = value_view(call->args[GROUP]), topic = value_view(call->args[TOPIC]);
+    int32_t partition = (int32_t)call->args[PARTITION].i;
+    struct group_offset stored = {0};
+    struct data_value row;
+    enum status st = group_authorize(txn->data, group, MAY_READ, err);
+    if (st == ST_OK) st = topic_open(txn->side, topic, MAY_READ, &out->topic, err);
+    if (st != ST_OK) return st;
+    if ((uint32_t)partition >= out->topic.partition_count)
+        return error_set(err, ST_INVALID, "topic \"%s\" has no partition %d", out->topic.name, (int)partition);
+    struct bytes key = group_offset_key(&out->key, group, topic, partition);
+    if (lock != DATA_NO_LOCK) st = group_ensure_exists(txn->data, out->topic.table, group, err);
+    if (st == ST_OK) st = data_get(txn->data, out->topic.table, &key, 1, lock, DATA_LATEST, &row, err);
+    if (st == ST_OK && row.found) st = group_offset_decode(row.value, out->topic.id, &stored, err);
+    out->offset = MAX(stored.offset, 0);
+    return st;
+}
+
+bool model_committed_offset(struct model_call *call)
+{
+    struct position position = {0};
+    enum status st = read_position(call, DATA_NO_LOCK, &position);
+    buf_deinit(&position.key);
+    return model_ok(call, st) && give(&call->result, value_int(position.offset));
+}
+
+static bool check_unmoved(struct model_call *call, const struct position *position)
+{
+    if (position->offset == call->args[FROM_OFFSET].i || MUTATION("offset_moves_from_anywhere")) return true;
+    sql_error_set(call->err, "40001",
+                  "group \"%.*s\" is at offset %" PRId64 " in partition %d of topic \"%s\", not at %" PRId64,
+                  SHOWN(value_view(call->args[GROUP])), position->offset, (int)call->args[PARTITION].i,
+                  position->topic.name, call->args[FROM_OFFSET].i);
+    return sql_hint(call->err, "Roll back, and consume from cairn.committed_offset.");
+}
+
+bool model_commit_offset(struct model_call *call)
+{
+    struct position position = {0};
+    struct group_offset offset = {call->args[TO_OFFSET].i};
+    struct buf value = {0};
+    if (call->args[FROM_OFFSET].i < 0 || offset.offset < 0)
+        return sql_fail(call->err, "22023", "an offset must not be negative");
+    bool ok = model_ok(call, read_position(call, DATA_EXCLUSIVE, &position)) && check_unmoved(call, &position) &&
+              model_ok(call, data_put(call->txn->data, position.topic.table, buf_view(&position.key),
+                                      group_offset_encode(&value, position.topic.id, offset), &call->txn->data_error));
+    buf_deinit(&position.key);
+    buf_deinit(&value);
+    return ok;
+}
