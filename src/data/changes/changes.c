@@ -72,9 +72,11 @@ static enum status take_answer(struct feed_reader *r, struct kv_changes *ask, bo
     bool whole = result_next(&in, &head) && head.tag == 'a' && result_next(&in, &closed) && result_next(&in, &floor) &&
                  result_next(&in, &more) && result_next(&in, &list);
     buf_clear(&r->keys);
+    if (r->request->times != NULL) buf_clear(r->request->times);
     for (uint64_t i = 0; whole && i < list.count; i += 3) {
         whole = result_next(&in, &time) && result_next(&in, &what) && result_next(&in, &key);
         if (whole) buf_put(&r->keys, &key.bytes, sizeof key.bytes);
+        if (whole && r->request->times != NULL) buf_put(r->request->times, &time.number, sizeof(hlc_t));
     }
     if (!whole) return error_set(r->err, ST_CORRUPT, "a partition's list of changes can't be read");
     if (floor.number != 0) return error_set(r->err, ST_TOO_OLD, "the table no longer has the changes since that time");

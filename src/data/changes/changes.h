@@ -19,6 +19,7 @@ struct data_changes {
     /* It may use the session. The keys are borrowed. Any status but ST_OK ends the reading, and is returned. */
     enum status (*each)(void *ctx, const struct bytes *keys, size_t count);
     void *ctx;
+    struct buf *times; /* or NULL. While `each` runs, it has the time (hlc_t) at which each key's write was applied */
 };
 
 /* Gives every key that a transaction has written which committed after `after` and not after `up_to`. Keys come in no

@@ -251,7 +251,7 @@ static bool read_table(struct source_batch *batch)
         return false;
     struct table_feed feed = {
         &topology->state, (uint16_t)batch->stage, batch->table, NULL, make_image, add_change, batch};
-    bool ok = table_feed_read(&feed, &topology->checkpoint.positions[batch->stage]) && send_batch(batch);
+    bool ok = table_feed_read_in_order(&feed, &topology->checkpoint.positions[batch->stage]) && send_batch(batch);
     object_unref(batch->table);
     return ok;
 }

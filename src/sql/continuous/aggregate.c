@@ -30,6 +30,7 @@ struct group_change {
     struct value *keys;
     struct value_change *values;
     bool is_sent;
+    struct stamp stamp;
     struct partial partials[];
 };
 
@@ -184,13 +185,15 @@ static bool collect_call(struct aggregate_operator *aggregate, size_t number, st
 
 /* ---- sending them to the tasks that have their groups ----
  *
- * A group travels as its keys, its number of rows, and what changes for each call. Each of its values follows as its call plus one,
+ * A group travels as its keys, its number of rows, its stamp if the dataflow has stamps, and what changes for each call.
+ * Each of its values follows as its call plus one,
  * the rest of its key (lp), its arguments (lp) and its weight. A zero ends them. */
 
 static void encode_group(const struct aggregate_operator *aggregate, const struct group_change *group, struct buf *out)
 {
     flow_encode_row(aggregate->base.flow, aggregate->keys, group->keys, out);
     buf_put_varint(out, (uint64_t)group->rows);
+    if (aggregate->base.flow->has_stamps) stamp_encode(group->stamp, out);
     for (size_t i = 0; i < aggregate->call_count; i++)
         accumulator_encode_change(&aggregate->calls[i].accumulator, &group->partials[i], out);
     for (const struct value_change *change = group->values; change != NULL; change = change->next) {
@@ -210,6 +213,7 @@ static bool add_encoded_group(struct aggregate_operator *aggregate, struct reade
     if (!flow_decode_row(op->flow, aggregate->keys, in, &op->scratch, keys)) return false;
     struct group_change *group = find_group(aggregate, keys);
     group->rows = weight_sum(group->rows, (int64_t)reader_varint(in));
+    if (op->flow->has_stamps) group->stamp = stamp_later(group->stamp, stamp_decode(in));
     for (size_t i = 0; i < aggregate->call_count; i++)
         if (!accumulator_add_encoded_change(&aggregate->calls[i].accumulator, in, &group->partials[i])) return false;
     for (uint64_t call; (call = reader_varint(in)) != 0;) {
@@ -376,6 +380,7 @@ static bool merge_group(struct aggregate_operator *aggregate, const struct group
     struct partial *totals = ARENA_ARRAY(&aggregate->arena, struct partial, aggregate->call_count);
     bool existed = stored.p != NULL;
     int64_t rows = group->rows;
+    op->stamp = group->stamp;
     if (existed) {
         struct reader in = reader_of(stored);
         rows += (int64_t)reader_varint(&in);
@@ -470,6 +475,7 @@ static bool push_aggregate(struct flow_operator *op, size_t side, const struct d
         flow_read_row(delta, aggregate->keys, r, keys);
         groups[r] = find_group(aggregate, keys);
         groups[r]->rows += delta->weights[r];
+        if (delta->stamps != NULL) groups[r]->stamp = stamp_later(groups[r]->stamp, delta->stamps[r]);
     }
     for (size_t i = 0; i < aggregate->call_count; i++)
         if (!collect_call(aggregate, i, inputs[i], delta->weights, groups)) return false;

@@ -9,7 +9,14 @@
 #include "sql/continuous/state.h"
 
 /* The spaces of a view's state that belong to no operator. */
-enum { OPERATORS_MAX = 1000, SPACE_CHECKPOINT = 0xf000, SPACE_LATE_ROWS, SPACE_WORK };
+enum {
+    OPERATORS_MAX = 1000,
+    SPACE_CHECKPOINT = 0xf000,
+    SPACE_LATE_ROWS,
+    SPACE_WORK,
+    SPACE_ROW_STAMPS,
+    SPACE_REMOVAL_STAMPS
+};
 
 struct checkpoint {
     uint64_t number; /* 0: there is none yet */

@@ -36,6 +36,7 @@ static bool overtake_page(struct state_scan *scan, const struct data_row *rows, 
     for (size_t i = 0; i < count; i++) {
         struct reader in = reader_of(rows[i].value);
         int64_t copies = (int64_t)reader_varint(&in);
+        op->stamp = stamp_of(flow_time(op->flow), rows[i].key);
         if (!flow_decode_row(op->flow, op->row_columns, &in, &op->scratch, row) ||
             !state_delete(&op->flow->state, rows[i].key) ||
             !flow_emit(op, row, clock->passes_overtaken ? copies : -copies))
@@ -110,6 +111,7 @@ static bool push_clock(struct flow_operator *op, size_t side, const struct delta
         if (times[r].null) continue;
         bool is_overtaken = times[r].i <= clock->bound;
         flow_read_row(delta, op->row_columns, r, row);
+        op->stamp = delta_stamp(delta, r);
         if (!is_overtaken) note_waiting(clock, times[r].i, row, delta->weights[r]);
         if (is_overtaken == clock->passes_overtaken && !flow_emit(op, row, delta->weights[r])) return false;
     }

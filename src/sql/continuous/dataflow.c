@@ -1,5 +1,7 @@
 /* dataflow.c - what all operators share: evaluating expressions, and passing rows on.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "data/txn/handover.h"
+#include "scalar/value/datetime.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/distribute/service.h"
 
@@ -142,8 +144,10 @@ static bool push_halves(struct flow_operator *from, const struct delta *delta)
     const struct value **later = ARENA_ARRAY(&arena, const struct value *, column_count);
     for (size_t c = 0; c < column_count; c++)
         later[c] = delta->rows.columns[c] != NULL ? delta->rows.columns[c] + half : NULL;
-    bool ok = flow_push(from, &(struct delta){{delta->rows.columns, half}, delta->weights}) &&
-              flow_push(from, &(struct delta){{later, delta->rows.count - half}, delta->weights + half});
+    bool ok = flow_push(from, &(struct delta){{delta->rows.columns, half}, delta->weights, delta->stamps}) &&
+              flow_push(from, &(struct delta){{later, delta->rows.count - half},
+                                              delta->weights + half,
+                                              delta->stamps != NULL ? delta->stamps + half : NULL});
     arena_deinit(&arena);
     return ok;
 }
@@ -160,13 +164,38 @@ bool flow_push(struct flow_operator *from, const struct delta *delta)
     return ok && evaluator_work(&from->flow->evaluator, delta->rows.count);
 }
 
+bool flow_push_some(struct flow_operator *from, const struct delta *delta, struct column_set columns,
+                    const uint32_t *rows, size_t count)
+{
+    if (count == delta->rows.count) return flow_push(from, delta);
+    const struct value **kept = flow_columns(from, NULL);
+    int64_t *weights = arena_alloc(&from->scratch, count * sizeof *weights);
+    struct stamp *stamps = delta->stamps != NULL ? arena_alloc(&from->scratch, count * sizeof *stamps) : NULL;
+    for (size_t r = 0; r < count; r++) weights[r] = delta->weights[rows[r]];
+    for (size_t r = 0; stamps != NULL && r < count; r++) stamps[r] = delta->stamps[rows[r]];
+    for (size_t c = 0; c < columns.count; c++) {
+        struct value *values = arena_alloc(&from->scratch, count * sizeof *values);
+        for (size_t r = 0; r < count; r++) values[r] = delta->rows.columns[columns.ids[c]][rows[r]];
+        kept[columns.ids[c]] = values;
+    }
+    return flow_push(from, &(struct delta){{kept, count}, weights, stamps});
+}
+
+hlc_t flow_time(const struct dataflow *flow)
+{
+    hlc_t clock = hlc_from_ms((uint64_t)(flow->now_us + SQL_EPOCH_UNIX_US) / 1000);
+    return MAX(clock, txn_snapshot_time(flow->state.txn->data) + 1);
+}
+
 bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight)
 {
     size_t width = op->row_columns.count;
     if (op->held == NULL) {
         op->held = arena_alloc(&op->flow->arena, width * DELTA_ROWS * sizeof *op->held);
         op->held_weights = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof *op->held_weights);
+        if (op->flow->has_stamps) op->held_stamps = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof op->stamp);
     }
+    if (op->held_stamps != NULL) op->held_stamps[op->held_count] = op->stamp;
     for (size_t c = 0; c < width; c++) op->held[c * DELTA_ROWS + op->held_count] = value_copy(&op->held_arena, row[c]);
     op->held_weights[op->held_count++] = weight;
     return (op->held_count < DELTA_ROWS && op->held_arena.bytes < HELD_BYTES_MAX) || flow_emit_rest(op);
@@ -177,7 +206,7 @@ bool flow_emit_rest(struct flow_operator *op)
     if (op->held_count == 0) return true;
     const struct value **columns = ARENA_ARRAY(&op->held_arena, const struct value *, op->flow->builder.column_count);
     for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = op->held + c * DELTA_ROWS;
-    bool ok = flow_push(op, &(struct delta){{columns, op->held_count}, op->held_weights});
+    bool ok = flow_push(op, &(struct delta){{columns, op->held_count}, op->held_weights, op->held_stamps});
     op->held_count = 0;
     arena_reset(&op->held_arena);
     return ok;

@@ -23,7 +23,13 @@ enum { DELTA_ROWS = 1024 };
 struct delta {
     struct batch rows; /* columns by id; only the sender's outputs are set */
     const int64_t *weights;
+    const struct stamp *stamps; /* NULL unless the dataflow has stamps */
 };
+
+static inline struct stamp delta_stamp(const struct delta *delta, size_t row)
+{
+    return delta->stamps != NULL ? delta->stamps[row] : (struct stamp){0};
+}
 
 struct flow_expr {
     const struct expr *expr;
@@ -102,6 +108,8 @@ struct flow_operator {
     struct column_list row_columns;
     struct value *held;
     int64_t *held_weights;
+    struct stamp *held_stamps;
+    struct stamp stamp; /* that the next row gets; the operator sets it */
     size_t held_count;
     struct arena held_arena;
 };
@@ -120,6 +128,7 @@ struct dataflow {
     size_t table_count;
     uint64_t fingerprint; /* of all that gives the stored state its meaning */
     uint64_t hash_seed;
+    bool has_stamps; /* see stamp.h; the first task decides it for each epoch */
 
     struct checkpoint checkpoint;
     bool is_first;          /* no epoch has been committed */
@@ -180,6 +189,10 @@ bool flow_merge_errors(struct dataflow *flow, struct reader *in); /* those of an
 bool flow_check_order_key(const struct dataflow *flow, size_t bytes); /* such a key can't be shortened */
 bool flow_values_identical(struct value a, struct value b);
 bool flow_push(struct flow_operator *from, const struct delta *delta);
+/* Pushes some rows of a delta, with some of its columns. */
+bool flow_push_some(struct flow_operator *from, const struct delta *delta, struct column_set columns,
+                    const uint32_t *rows, size_t count);
+hlc_t flow_time(const struct dataflow *flow); /* of the epoch, after all commits that it reads */
 /* Copies a row with the columns of op->row_columns, and pushes once enough are collected. */
 bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight);
 bool flow_emit_rest(struct flow_operator *op);
@@ -217,7 +230,7 @@ bool flow_compile(struct dataflow *flow);
 bool flow_will_read(void *flow, size_t rows);
 /* For a struct row_feed whose images are rows of op->row_columns. */
 bool flow_emit_image(void *op, struct bytes image, int64_t weight);
-struct feed_sharing flow_sharing(const struct flow_operator *op);
+struct feed_sharing flow_sharing(struct flow_operator *op);
 /* Passes on new rows: page[c] has the values of op->row_columns.ids[c]. */
 bool flow_push_page(struct flow_operator *op, const struct value **page, size_t count);
 

@@ -5,8 +5,8 @@
  * in its task, and the others once its input has finished in all tasks. Rows from one task keep their order, and a row goes in the
  * task that it came in or in a later epoch. So no operator learns of a row's going before its coming.
  *
- * A message is any number of blocks. A block has a number of columns and their ids, a number of rows, and for each row its weight
- * and its values. The numbers are varints. */
+ * A message is any number of blocks. A block has a number of columns and their ids, a number of rows, and for each row its weight,
+ * its stamp if the dataflow has stamps, and its values. The numbers are varints. */
 #include "base/hash.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/distribute/team.h"
@@ -84,25 +84,11 @@ static bool send_rows(struct exchange_operator *exchange, size_t to, const struc
     buf_put_varint(out, count);
     for (size_t r = 0; r < count; r++) {
         buf_put_varint(out, (uint64_t)delta->weights[rows[r]]);
+        if (flow->has_stamps) stamp_encode(delta_stamp(delta, rows[r]), out);
         for (size_t c = 0; c < columns.count; c++)
             value_encode(flow_type(flow, columns.ids[c]), delta->rows.columns[columns.ids[c]][rows[r]], out);
     }
     return out->n < team_message_bytes(flow->team) || flush(exchange, to);
-}
-
-static bool keep_rows(struct flow_operator *op, const struct delta *delta, struct column_list columns,
-                      const uint32_t *rows, size_t count)
-{
-    if (count == delta->rows.count) return flow_push(op, delta);
-    const struct value **kept = flow_columns(op, NULL);
-    int64_t *weights = arena_alloc(&op->scratch, count * sizeof *weights);
-    for (size_t r = 0; r < count; r++) weights[r] = delta->weights[rows[r]];
-    for (size_t c = 0; c < columns.count; c++) {
-        struct value *values = arena_alloc(&op->scratch, count * sizeof *values);
-        for (size_t r = 0; r < count; r++) values[r] = delta->rows.columns[columns.ids[c]][rows[r]];
-        kept[columns.ids[c]] = values;
-    }
-    return flow_push(op, &(struct delta){{kept, count}, weights});
 }
 
 static bool push_exchange(struct flow_operator *op, size_t side, const struct delta *delta)
@@ -116,8 +102,9 @@ static bool push_exchange(struct flow_operator *op, size_t side, const struct de
         size_t count = 0;
         for (uint32_t r = 0; r < delta->rows.count; r++)
             if (owners[r] == to) rows[count++] = r;
-        if (count != 0 && !(to == op->flow->task ? keep_rows(op, delta, columns, rows, count)
-                                                 : send_rows(exchange, to, delta, columns, rows, count)))
+        if (count != 0 &&
+            !(to == op->flow->task ? flow_push_some(op, delta, column_set_of(&op->scratch, columns), rows, count)
+                                   : send_rows(exchange, to, delta, columns, rows, count)))
             return false;
     }
     return true;
@@ -138,16 +125,18 @@ static bool take_block(struct flow_operator *op, struct reader *in)
     if (in->failed || count > reader_left(in) / (ids.count + 1)) return state_corrupt(&flow->state);
     struct value *values = arena_alloc(&op->scratch, count * ids.count * sizeof *values);
     int64_t *weights = arena_alloc(&op->scratch, count * sizeof *weights);
+    struct stamp *stamps = flow->has_stamps ? arena_alloc(&op->scratch, count * sizeof *stamps) : NULL;
     for (size_t c = 0; c < ids.count; c++) columns[ids.ids[c]] = values + c * count;
     for (size_t r = 0; r < count; r++) {
         weights[r] = (int64_t)reader_varint(in);
+        if (stamps != NULL) stamps[r] = stamp_decode(in);
         for (size_t c = 0; c < ids.count; c++)
             if (!value_decode(&op->scratch, flow_type(flow, ids.ids[c]), in, &values[c * count + r]))
                 return state_corrupt(&flow->state);
     }
     if (in->failed) return state_corrupt(&flow->state);
     flow->received_rows += count;
-    return flow_push(op, &(struct delta){{columns, count}, weights});
+    return flow_push(op, &(struct delta){{columns, count}, weights, stamps});
 }
 
 bool flow_take_rows(void *op, struct bytes message)

@@ -14,13 +14,17 @@
  * the number of values that the bucket had. Bundles came with cluster version 3.
  *
  * An interval join sets a timer for the bucket of each row, under the tag 2 or 3, and the position has how far each side's have fired.
- * A row is forgotten once it can't go any more, by its own side's watermark, and no partner can come or go, by the other's. */
+ * A row is forgotten once it can't go any more, by its own side's watermark, and no partner can come or go, by the other's.
+ *
+ * A pair has the later stamp of its two rows. So the join remembers the stamps of the rows that have come in this epoch, as far as
+ * ARRIVALS_BYTES_MAX allows. Beyond that, a pair has the stamp of the row that reaches the join last. */
 #include "router/gate/gate.h"
 #include "sql/continuous/timers.h"
 
 enum { BUCKET_SMALL, BUCKET_LARGE };
 enum { SMALL_ENTRIES_MAX = 16, SMALL_BYTES_MAX = 4096 };
 enum { KEY_OF_ENTRY, KEY_OF_BUNDLE, KEY_AFTER_VALUES }; /* the byte after a large bucket's key */
+enum { ARRIVALS_BYTES_MAX = 32 << 20 };
 enum { WAITING_BYTES_MAX = 32 << 20, BUNDLE_BYTES = 16 << 10, BUNDLED_ROWS_MIN = 1000 };
 
 struct join_entry {
@@ -34,7 +38,14 @@ struct row_change {
     struct join_entry entry;
     struct value *values;
     struct bytes stored; /* in a large bucket: its entry so far */
+    const struct stamp_list *stamps;
     struct row_change *next;
+};
+
+/* A row that has come in this epoch. Its key is that of its row_change. */
+struct arrival {
+    struct memo_entry memo;
+    const struct stamp_list *stamps;
 };
 
 struct bucket {
@@ -54,6 +65,8 @@ struct join_operator {
     struct timers timers[2];
 
     bool may_bundle[2];
+    struct memo arrivals;
+    struct arena arrival_arena;
 
     /* Of the changes at hand, which are all of one side. */
     size_t side, row_count;
@@ -103,6 +116,56 @@ static void put_entry_key(struct buf *key, struct bytes bucket_key, struct bytes
     state_key_shorten(key, bucket_key.n + 1);
 }
 
+/* ---- stamps ---- */
+
+static void note_stamp(struct join_operator *join, struct row_change *change, struct stamp stamp, int64_t weight)
+{
+    change->stamps = stamp_list_add(&join->arena, change->stamps, stamp, weight);
+    if (weight < 0 || join->arrival_arena.bytes >= ARRIVALS_BYTES_MAX) return;
+    struct arrival *arrival = memo_find(&join->arrivals, &join->arrival_arena, change->memo.key, sizeof *arrival, NULL);
+    arrival->stamps = stamp_list_add(&join->arrival_arena, arrival->stamps, stamp, weight);
+}
+
+/* For a row of the other side, in the bucket at hand. */
+static const struct stamp_list *stamps_of_partner(struct join_operator *join, struct bytes row)
+{
+    if (memo_count(&join->arrivals) == 0) return NULL;
+    put_entry_key(&join->key, join->bucket->memo.key, row);
+    join->key.p[join->base.flow->state.prefix.n + 2] = (uint8_t)(1 - join->side);
+    const struct arrival *arrival = bytes_map_get(&join->arrivals.by_key, buf_view(&join->key));
+    return arrival != NULL ? arrival->stamps : NULL;
+}
+
+static bool is_below_grouping(const struct flow_operator *op)
+{
+    while (op != NULL && !op->is_unique) op = op->parent;
+    return op != NULL;
+}
+
+/* Gives the pair, with the product of the weights. Copies with different stamps go apart, unless a grouping would merge them again. */
+static bool emit_pair(struct join_operator *join, const struct row_change *change,
+                      const struct stamp_list *partner_stamps, int64_t partner_weight)
+{
+    struct flow_operator *op = &join->base;
+    const struct stamp_list *stamps = change->stamps;
+    if (stamps == NULL) return flow_emit(op, join->pair, change->entry.weight * partner_weight);
+    if (is_below_grouping(op)) {
+        op->stamp = partner_stamps != NULL ? stamp_later(stamps->stamp, partner_stamps->stamp) : stamps->stamp;
+        return flow_emit(op, join->pair, change->entry.weight * partner_weight);
+    }
+    for (int64_t left = change->entry.weight, copies; left != 0; left -= copies) {
+        const struct stamp_list *partners = partner_stamps;
+        struct stamp own, other;
+        copies = stamp_list_take(&stamps, left, &own);
+        for (int64_t partners_left = partner_weight, taken; partners_left != 0; partners_left -= taken) {
+            taken = stamp_list_take(&partners, partners_left, &other);
+            op->stamp = stamp_later(own, other);
+            if (!flow_emit(op, join->pair, copies * taken)) return false;
+        }
+    }
+    return true;
+}
+
 /* ---- giving rows ---- */
 
 static struct value *side_of_pair(const struct join_operator *join, size_t side)
@@ -145,6 +208,7 @@ static bool meet(struct join_operator *join, struct join_entry *other)
     size_t other_side = 1 - join->side;
     struct reader in = reader_of(other->row);
     int64_t gained = 0, weight;
+    const struct stamp_list *partner_stamps = stamps_of_partner(join, other->row);
     arena_reset(&join->row_arena);
     if (!flow_decode_row(flow, join->sides[other_side].columns, &in, &join->row_arena, side_of_pair(join, other_side)))
         return false;
@@ -158,7 +222,7 @@ static bool meet(struct join_operator *join, struct join_entry *other)
         if (!matches) continue;
         if (join->sides[join->side].preserved) change->entry.matches += other->weight;
         gained += change->entry.weight;
-        if (!flow_emit(&join->base, join->pair, weight)) return false;
+        if (!emit_pair(join, change, partner_stamps, other->weight)) return false;
     }
     if (!join->sides[other_side].preserved || gained == 0) return true;
     other->matches += gained;
@@ -387,6 +451,7 @@ static bool gather_changes(struct join_operator *join, const struct delta *delta
             value_encode_key(side->keys[k].expr->type, keys[k][r], 0, &join->key);
         }
         if (has_null) {
+            op->stamp = delta_stamp(delta, r);
             set_side(join, join->side, values);
             if (side->preserved && !emit_alone(join, join->side, delta->weights[r])) return false;
             continue;
@@ -403,6 +468,7 @@ static bool gather_changes(struct join_operator *join, const struct delta *delta
                                               &added);
         change->entry.weight += delta->weights[r];
         join->row_count++;
+        if (delta->stamps != NULL) note_stamp(join, change, delta->stamps[r], delta->weights[r]);
         if (!added) continue;
         change->entry.row = bytes_in_arena(&join->arena, buf_view(&join->value));
         change->values = ARENA_ARRAY(&join->arena, struct value, side->columns.count);
@@ -444,7 +510,8 @@ static bool emit_unmatched_changes(struct join_operator *join)
     for (const struct row_change *change = join->bucket->changes; change != NULL; change = change->next) {
         if (change->entry.weight == 0 || change->entry.matches != 0) continue;
         set_side(join, join->side, change->values);
-        if (!emit_alone(join, join->side, change->entry.weight)) return false;
+        set_side(join, 1 - join->side, NULL);
+        if (!emit_pair(join, change, NULL, 1)) return false;
     }
     return true;
 }
@@ -517,6 +584,8 @@ static void deinit_join(struct flow_operator *op)
     struct join_operator *join = (struct join_operator *)op;
     memo_clear(&join->buckets);
     memo_clear(&join->changes);
+    memo_clear(&join->arrivals);
+    arena_deinit(&join->arrival_arena);
     arena_deinit(&join->row_arena);
     arena_deinit(&join->arena);
     buf_deinit(&join->key);
@@ -562,7 +631,7 @@ struct flow_operator *flow_join(const struct join_side sides[2], size_t key_coun
     if (sides[0].preserved) run_right_side_first(flow, inputs);
     join->key_count = key_count;
     join->condition = condition;
-    join->buckets.seed = join->changes.seed = flow->hash_seed;
+    join->buckets.seed = join->changes.seed = join->arrivals.seed = flow->hash_seed;
     join->pair = ARENA_ARRAY(&flow->arena, struct value, columns->count);
     join->pair_as_batch = (struct batch){ARENA_ARRAY(&flow->arena, const struct value *, flow->builder.column_count),
                                          1};

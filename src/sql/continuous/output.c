@@ -5,7 +5,10 @@
  * byte 1 it has:
  *   the unique columns   if the view has some, such as all keys of its groups
  *   a number that rises  if rows never go; the position has the highest. Tasks take the next numbers in turn
- *   the row, and a count otherwise. The state has the number of copies of each row that has several. */
+ *   the row, and a count otherwise. The state has the number of copies of each row that has several.
+ * The second number of the position is for stamps_expire. */
+#include <stdlib.h>
+
 #include "data/changes/changes.h"
 #include "sql/continuous/dataflow_internal.h"
 #include "sql/storage/cached_table.h"
@@ -42,18 +45,26 @@ static bool write_index_entries(struct output_operator *output, struct bytes key
     return true;
 }
 
+static struct bytes identity_of(struct bytes key) { return bytes_of(key.p + PREFIX_BYTES, key.n - PREFIX_BYTES); }
+
 static bool add_row(struct output_operator *output, struct bytes key, const struct value *row)
 {
-    output->base.flow->net_rows++;
-    output->base.flow->changed_rows++;
+    struct dataflow *flow = output->base.flow;
+    flow->net_rows++;
+    flow->changed_rows++;
+    if (flow->has_stamps && !stamp_store_added(&flow->state, identity_of(key), output->base.stamp)) return false;
     buf_clear(&output->value);
-    row_encode(output->base.flow->view, row, &output->value);
+    row_encode(flow->view, row, &output->value);
     return state_put(&output->rows, key, buf_view(&output->value)) && write_index_entries(output, key, row, true);
 }
 
 static bool remove_row(struct output_operator *output, struct bytes key, const struct value *row, bool is_replaced)
 {
-    output->base.flow->net_rows--;
+    struct dataflow *flow = output->base.flow;
+    flow->net_rows--;
+    if (flow->has_stamps && !is_replaced &&
+        !stamp_store_removed(&flow->state, identity_of(key), output->base.stamp, flow_time(flow)))
+        return false;
     return (is_replaced || state_delete(&output->rows, key)) && write_index_entries(output, key, row, false);
 }
 
@@ -107,6 +118,7 @@ struct content_change {
     struct memo_entry memo; /* the key of its number of copies */
     const struct value *row;
     int64_t weight;
+    const struct stamp_list *stamps;
 };
 
 static void note_content(struct output_operator *output, const struct value *row, int64_t weight)
@@ -120,6 +132,7 @@ static void note_content(struct output_operator *output, const struct value *row
                                               NULL);
     change->row = row;
     change->weight += weight;
+    if (op->flow->has_stamps) change->stamps = stamp_list_add(&op->scratch, change->stamps, op->stamp, weight);
 }
 
 static struct bytes key_of_copy(struct output_operator *output, const struct content_change *change, int64_t copy)
@@ -136,7 +149,10 @@ static bool change_copies(struct output_operator *output, const struct content_c
     struct dataflow *flow = output->base.flow;
     int64_t after = before + change->weight;
     if (after < 0) return state_corrupt(&flow->state);
-    for (int64_t copy = MIN(before, after); copy < MAX(before, after); copy++) {
+    const struct stamp_list *stamps = change->stamps;
+    int64_t stamped = 0; /* how many more copies get the stamp at hand */
+    for (int64_t copy = MAX(before, after) - 1; copy >= MIN(before, after); copy--, stamped--) {
+        if (stamped == 0) stamped = llabs(stamp_list_take(&stamps, change->weight, &output->base.stamp));
         struct bytes key = key_of_copy(output, change, copy);
         if (!(after > before ? add_row(output, key, change->row) : remove_row(output, key, change->row, false)) ||
             !evaluator_work(&flow->evaluator, 1))
@@ -178,6 +194,7 @@ static bool push_output(struct flow_operator *op, size_t side, const struct delt
     for (size_t r = 0; r < delta->rows.count; r++) {
         struct value *row = ARENA_ARRAY(&op->scratch, struct value, op->row_columns.count);
         flow_read_row(delta, op->row_columns, r, row);
+        op->stamp = delta_stamp(delta, r);
         if (output->keying == BY_CONTENT) note_content(output, row, delta->weights[r]);
         else if (!(output->keying == BY_NUMBER ? write_numbered(output, row, delta->weights[r])
                                                : write_unique(output, delta, r, row)))
@@ -189,7 +206,9 @@ static bool push_output(struct flow_operator *op, size_t side, const struct delt
 static bool finish_output(struct flow_operator *op)
 {
     const struct output_operator *output = (struct output_operator *)op;
-    if (output->keying != BY_NUMBER) return true;
+    if (output->keying != BY_NUMBER)
+        return !op->flow->has_stamps || op->flow->task != 0 ||
+               stamps_expire(&op->flow->state, &flow_position(op)->minor, flow_time(op->flow));
     int64_t highest = (int64_t)(output->numbered != 0 ? number_of(output, output->numbered - 1)
                                                       : flow_position(op)->major);
     if (!flow_share_highest(op, &highest)) return false;

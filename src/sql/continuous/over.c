@@ -22,6 +22,7 @@ struct entry {
     size_t peer_bytes; /* of the key: entries that agree in so many are peers */
     int64_t stored, change;
     struct bytes row, carry;
+    struct stamp stamp; /* of its change */
     struct value *values;
     struct entry *next; /* change of the same partition */
 };
@@ -30,6 +31,7 @@ struct partition_change {
     struct memo_entry memo;
     struct entry *changes;
     size_t count;
+    struct stamp stamp;
     struct bytes last_peers; /* the key of a peer group after which no row can come within the limit; or empty */
 };
 
@@ -123,6 +125,8 @@ static bool note_change(struct over_operator *op, const struct delta *delta, siz
     state_key_shorten(&op->key, peer_bytes);
     struct entry *entry = memo_find(&op->changes, &op->arena, buf_view(&op->key), sizeof *entry, &added);
     entry->change += delta->weights[row];
+    entry->stamp = stamp_later(entry->stamp, delta_stamp(delta, row));
+    partition->stamp = stamp_later(partition->stamp, entry->stamp);
     if (!added) return true;
     entry->peer_bytes = peer_bytes;
     entry->row = bytes_in_arena(&op->arena, buf_view(&op->value));
@@ -426,13 +430,16 @@ static bool is_same(const struct pass *old, size_t old_row, const struct pass *n
     return is_given(old, old_row) == is_given(new, new_row);
 }
 
-static bool emit_difference(const struct slice *slice, const struct pass *old, const struct pass *new)
+/* A row that changes only because of others gets the latest stamp of its partition. */
+static bool emit_difference(const struct slice *slice, const struct pass *old, const struct pass *new,
+                            struct stamp latest)
 {
     struct over_operator *op = slice->op;
     struct value *row = ARENA_ARRAY(&op->slice_arena, struct value, op->base.row_columns.count);
     for (size_t i = 0, a = 0, b = 0; i < slice->count;) {
         bool was = a < old->count && old->rows[a] == slice->entries[i];
         bool is = b < new->count &&new->rows[b] == slice->entries[i];
+        op->base.stamp = slice->entries[i]->change != 0 ? slice->entries[i]->stamp : latest;
         if (!(was && is && is_same(old, a, new, b)) &&
             ((was && !emit_row(old, a, -1, row)) || (is && !emit_row(new, b, 1, row))))
             return false;
@@ -495,7 +502,7 @@ static bool change_partition(struct over_operator *op, const struct partition_ch
     qsort((void *)slice.changes, slice.change_count, sizeof(void *), by_key);
     return read_slice(&slice, partition->memo.key) && compute_pass(&slice, false, &old) &&
            compute_pass(&slice, true, &new) && remove_entries(&slice) && store_the_rest(&slice) &&
-           emit_difference(&slice, &old, &new);
+           emit_difference(&slice, &old, &new, partition->stamp);
 }
 
 static bool finish_over(struct flow_operator *base)

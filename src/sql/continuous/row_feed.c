@@ -8,7 +8,8 @@
  * An image that will expire has a reminder, in a space of its own: the second (8 bytes, big-endian) and the identity. Its row then
  * counts as changed.
  *
- * Keys travel as the part's index (varint) and the identity (lp). The leader's plan is a hash of the parts (u64), each part's
+ * Keys travel as the part's index (varint) and the identity (lp), and for a reader of stamps the time of the write (varint).
+ * The leader's plan is a hash of the parts (u64), each part's
  * reading (u8), and the receiver's pieces: the part's index times two, plus one for images (varint), and two bounds (lp). */
 #include "sql/continuous/row_feed.h"
 
@@ -19,6 +20,12 @@
 
 enum { REMINDER_SPACES = 0x8000 }; /* plus the reader's space */
 
+/* A row that may have changed. */
+struct candidate {
+    struct memo_entry identity;
+    hlc_t written; /* by the feed, which alone knows when a row was deleted; 0: not known */
+};
+
 struct comparison_pass {
     struct row_feed *feed;
     struct sql_txn *txn;
@@ -26,7 +33,7 @@ struct comparison_pass {
     const struct feed_part *part; /* at hand */
     bool failed;                  /* in a callback of the data API */
     struct arena scratch;
-    struct buf key, image;
+    struct buf key, image, times;
 
     struct team *team;
     size_t team_size;
@@ -93,6 +100,17 @@ static bool will_read(const struct comparison_pass *pass, size_t rows)
     return sharing->will_read == NULL || sharing->will_read(sharing->ctx, rows);
 }
 
+static bool find_stamps(struct comparison_pass *pass, const struct data_row *rows, size_t count, struct stamp **out)
+{
+    const struct row_feed *feed = pass->feed;
+    *out = ARENA_ARRAY(&pass->scratch, struct stamp, count);
+    for (size_t i = 0; i < count; i++) {
+        hlc_t time = rows[i].version != 0 ? rows[i].version : feed->after;
+        (*out)[i] = stamp_of(MIN(time, txn_snapshot_time(pass->txn->data)), rows[i].key);
+    }
+    return feed->view_state == NULL || stamps_load(feed->view_state, rows, count, &pass->scratch, *out);
+}
+
 /* The rows have distinct identities as their keys, and one that is absent has value.p == NULL. */
 static bool compare_rows(struct comparison_pass *pass, const struct data_row *rows, size_t count)
 {
@@ -101,6 +119,8 @@ static bool compare_rows(struct comparison_pass *pass, const struct data_row *ro
     struct bytes *keys = ARENA_ARRAY(&pass->scratch, struct bytes, count), *images = NULL;
     for (size_t i = 0; i < count; i++) keys[i] = image_key(pass, rows[i].key);
     if (pass->part->reading != PART_NEW && !state_get(state, keys, count, &pass->scratch, &images)) return false;
+    struct stamp *stamps = NULL;
+    if (feed->sharing.stamp != NULL && !find_stamps(pass, rows, count, &stamps)) return false;
     for (size_t i = 0; i < count; i++) {
         struct bytes old = images != NULL ? images[i] : (struct bytes){0};
         struct row_image made = {&pass->image, rows[i].value.p == NULL, seconds_of(txn_snapshot_time(pass->txn->data))};
@@ -113,6 +133,7 @@ static bool compare_rows(struct comparison_pass *pass, const struct data_row *ro
         bool is_absent = made.is_left_out;
         struct bytes image = bytes_in_arena(&pass->scratch, buf_view(&pass->image));
         if (is_absent ? old.p == NULL : old.p != NULL && bytes_equal(old, image)) continue;
+        if (stamps != NULL) *feed->sharing.stamp = stamps[i];
         if (!(is_absent ? state_delete(state, keys[i]) : state_put(state, keys[i], image)) ||
             (old.p != NULL && !feed->change(feed->ctx, old, -1)) || (!is_absent && !feed->change(feed->ctx, image, 1)))
             return false;
@@ -121,16 +142,19 @@ static bool compare_rows(struct comparison_pass *pass, const struct data_row *ro
     return sql_txn_poll(pass->txn, pass->err);
 }
 
-static bool compare_identities(struct comparison_pass *pass, const struct bytes *identities, size_t count,
+static bool compare_candidates(struct comparison_pass *pass, struct candidate *candidates, size_t count,
                                bool only_absent)
 {
     const struct feed_part *part = pass->part;
     struct memo distinct = {0};
     if (!will_read(pass, count)) return false;
-    for (size_t i = 0; i < count; i++)
-        memo_find(&distinct, &pass->scratch, identities[i], sizeof(struct memo_entry), NULL);
+    for (size_t i = 0; i < count; i++) {
+        struct candidate *merged = memo_find(&distinct, &pass->scratch, candidates[i].identity.key, sizeof *merged,
+                                             NULL);
+        merged->written = MAX(merged->written, candidates[i].written);
+    }
     count = memo_count(&distinct);
-    identities = memo_keys(&distinct, 0, count, &pass->scratch);
+    for (size_t i = 0; i < count; i++) candidates[i] = *(struct candidate *)memo_at(&distinct, i);
     memo_clear(&distinct);
     struct bytes *keys = ARENA_ARRAY(&pass->scratch, struct bytes, count);
     struct data_value *found = ARENA_ARRAY(&pass->scratch, struct data_value, count);
@@ -138,7 +162,7 @@ static bool compare_identities(struct comparison_pass *pass, const struct bytes 
     for (size_t i = 0; i < count; i++) {
         buf_clear(&pass->key);
         buf_put_bytes(&pass->key, part->prefix);
-        buf_put_bytes(&pass->key, identities[i]);
+        buf_put_bytes(&pass->key, candidates[i].identity.key);
         buf_put_bytes(&pass->key, part->suffix);
         keys[i] = bytes_in_arena(&pass->scratch, buf_view(&pass->key));
     }
@@ -150,7 +174,8 @@ static bool compare_identities(struct comparison_pass *pass, const struct bytes 
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         if (only_absent && found[i].found) continue;
-        rows[kept] = (struct data_row){.key = identities[i], .version = found[i].version};
+        rows[kept] = (struct data_row){.key = candidates[i].identity.key,
+                                       .version = found[i].found ? found[i].version : candidates[i].written};
         if (found[i].found) rows[kept].value = bytes_in_arena(&pass->scratch, found[i].value);
         kept++;
     }
@@ -160,10 +185,11 @@ static bool compare_identities(struct comparison_pass *pass, const struct bytes 
 static bool compare_images(struct state_scan *scan, const struct data_row *images, size_t count)
 {
     struct comparison_pass *pass = scan->ctx;
-    struct bytes *identities = ARENA_ARRAY(&pass->scratch, struct bytes, count);
+    struct candidate *candidates = ARENA_ARRAY(&pass->scratch, struct candidate, count);
     size_t before = image_key(pass, BYTES_LIT("")).n;
-    for (size_t i = 0; i < count; i++) identities[i] = bytes_of(images[i].key.p + before, images[i].key.n - before);
-    return compare_identities(pass, identities, count, true);
+    for (size_t i = 0; i < count; i++)
+        candidates[i].identity.key = bytes_of(images[i].key.p + before, images[i].key.n - before);
+    return compare_candidates(pass, candidates, count, true);
 }
 
 static bool compare_page(struct comparison_pass *pass, const struct data_row *page, size_t count)
@@ -206,33 +232,34 @@ static bool flush_keys(struct comparison_pass *pass, size_t to)
     return ok;
 }
 
-static bool send_identities(struct comparison_pass *pass, const struct bytes *identities, size_t count)
+static bool send_candidates(struct comparison_pass *pass, struct candidate *candidates, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        size_t to = hash64(identities[i], 0) % pass->team_size;
+        size_t to = hash64(candidates[i].identity.key, 0) % pass->team_size;
         buf_put_varint(&pass->outgoing[to], (uint64_t)(pass->part - pass->feed->parts));
-        buf_put_lp(&pass->outgoing[to], identities[i]);
+        buf_put_lp(&pass->outgoing[to], candidates[i].identity.key);
+        if (pass->feed->sharing.stamp != NULL) buf_put_varint(&pass->outgoing[to], candidates[i].written);
         if (pass->outgoing[to].n >= team_message_bytes(pass->team) && !flush_keys(pass, to)) return false;
     }
     arena_reset(&pass->scratch);
     return true;
 }
 
-static bool take_identities(struct comparison_pass *pass, const struct bytes *identities, size_t count)
+static bool take_candidates(struct comparison_pass *pass, struct candidate *candidates, size_t count)
 {
-    return pass->team != NULL ? send_identities(pass, identities, count)
-                              : compare_identities(pass, identities, count, false);
+    return pass->team != NULL ? send_candidates(pass, candidates, count)
+                              : compare_candidates(pass, candidates, count, false);
 }
 
 static bool take_reminders(struct state_scan *scan, const struct data_row *rows, size_t count)
 {
     struct comparison_pass *pass = scan->ctx;
-    struct bytes *identities = ARENA_ARRAY(&pass->scratch, struct bytes, count);
+    struct candidate *candidates = ARENA_ARRAY(&pass->scratch, struct candidate, count);
     for (size_t i = 0; i < count; i++) {
-        identities[i] = bytes_of(rows[i].key.p + scan->lo.n, rows[i].key.n - scan->lo.n);
+        candidates[i].identity.key = bytes_of(rows[i].key.p + scan->lo.n, rows[i].key.n - scan->lo.n);
         if (!state_delete(pass->feed->state, rows[i].key)) return false;
     }
-    return take_identities(pass, identities, count);
+    return take_candidates(pass, candidates, count);
 }
 
 static bool read_reminders(struct comparison_pass *pass, struct arena *arena)
@@ -249,11 +276,14 @@ static enum status take_changed(void *ctx, const struct bytes *keys, size_t coun
 {
     struct comparison_pass *pass = ctx;
     for (size_t first = 0; first < count && !pass->failed; first += STATE_BATCH_KEYS) {
-        struct bytes *identities = ARENA_ARRAY(&pass->scratch, struct bytes, MIN(count, (size_t)STATE_BATCH_KEYS));
+        struct candidate *candidates = ARENA_ARRAY(&pass->scratch, struct candidate,
+                                                   MIN(count, (size_t)STATE_BATCH_KEYS));
         size_t kept = 0;
-        for (size_t i = first; i < MIN(count, first + STATE_BATCH_KEYS); i++)
-            kept += identity_of(pass->part, keys[i], &identities[kept]);
-        pass->failed = !take_identities(pass, identities, kept);
+        for (size_t i = first; i < MIN(count, first + STATE_BATCH_KEYS); i++) {
+            candidates[kept].written = BUF_ITEMS(pass->times, hlc_t)[i];
+            kept += identity_of(pass->part, keys[i], &candidates[kept].identity.key);
+        }
+        pass->failed = !take_candidates(pass, candidates, kept);
     }
     return pass->failed ? ST_CANCELLED : ST_OK;
 }
@@ -266,7 +296,8 @@ static bool read_changes(struct comparison_pass *pass, struct feed_part *part, s
                                    .after = pass->feed->after,
                                    .up_to = txn_snapshot_time(txn->data),
                                    .each = take_changed,
-                                   .ctx = pass};
+                                   .ctx = pass,
+                                   .times = &pass->times};
     pass->part = part;
     enum status st = data_changes(txn->data, &changes, &txn->data_error);
     if (st == ST_TOO_OLD) part->reading = PART_WHOLE;
@@ -337,17 +368,19 @@ static bool compare_message(struct comparison_pass *pass, struct bytes message)
 {
     const struct row_feed *feed = pass->feed;
     for (struct reader in = reader_of(message); reader_left(&in) != 0;) {
-        struct bytes *identities = ARENA_ARRAY(&pass->scratch, struct bytes, STATE_BATCH_KEYS);
+        struct candidate *candidates = ARENA_ARRAY(&pass->scratch, struct candidate, STATE_BATCH_KEYS);
         struct reader ahead = in;
         uint64_t index = reader_varint(&ahead);
         size_t count = 0;
         for (ahead = in; count < STATE_BATCH_KEYS && reader_left(&ahead) != 0 && reader_varint(&ahead) == index;
-             in = ahead)
-            identities[count++] = reader_lp(&ahead);
+             in = ahead) {
+            candidates[count].identity.key = reader_lp(&ahead);
+            candidates[count++].written = feed->sharing.stamp != NULL ? reader_varint(&ahead) : 0;
+        }
         if (in.failed || index >= feed->part_count) return state_corrupt(feed->state);
         pass->part = &feed->parts[index];
         if (pass->part->reading != PART_CHANGED) count = 0; /* its feed ended too early */
-        if (!compare_identities(pass, identities, count, false)) return false;
+        if (!compare_candidates(pass, candidates, count, false)) return false;
     }
     return true;
 }
@@ -392,5 +425,6 @@ bool row_feed_read(struct row_feed *feed)
     arena_deinit(&pass.scratch);
     buf_deinit(&pass.key);
     buf_deinit(&pass.image);
+    buf_deinit(&pass.times);
     return ok;
 }

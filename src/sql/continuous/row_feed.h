@@ -9,7 +9,7 @@
 #ifndef CAIRN_SQL_CONTINUOUS_ROW_FEED_H
 #define CAIRN_SQL_CONTINUOUS_ROW_FEED_H
 
-#include "sql/continuous/state.h"
+#include "sql/continuous/stamp.h"
 
 struct team;
 
@@ -40,6 +40,7 @@ struct feed_sharing {
     /* Is told of rows before they are compared, and ends the reading by returning false. May be NULL. */
     bool (*will_read)(void *ctx, size_t rows);
     void *ctx;
+    struct stamp *stamp; /* is set before each change is told; NULL in all members or in none */
 };
 
 struct row_image {
@@ -61,7 +62,8 @@ struct row_feed {
     bool (*change)(void *ctx, struct bytes image, int64_t weight);
     void *ctx;
     struct feed_sharing sharing;
-    bool images_expire; /* they may have until_s. Only with one part */
+    bool images_expire;             /* they may have until_s. Only with one part */
+    const struct state *view_state; /* of the continuous view whose rows these are, which has their stamps; or NULL */
 
     /* A result. A row that the transaction inserts and later deletes never reaches the feed, so compare all once more. */
     bool saw_own_write;

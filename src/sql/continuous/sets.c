@@ -16,6 +16,7 @@ struct count_change {
     struct memo_entry memo;
     struct value *row;
     int64_t weight;
+    struct stamp stamp;
 };
 
 static int64_t copies_given(const struct sets_operator *sets, const int64_t counts[2])
@@ -40,6 +41,7 @@ static bool change_counts(struct sets_operator *sets, size_t side, const struct 
     for (size_t i = 0; i < 2; i++) buf_put_varint(&sets->value, (uint64_t)counts[i]);
     flow_encode_row(op->flow, op->row_columns, change->row, &sets->value);
     int64_t more = copies_given(sets, counts) - before;
+    op->stamp = change->stamp;
     return (counts[0] + counts[1] != 0 ? state_put(state, change->memo.key, buf_view(&sets->value))
                                        : state_delete(state, change->memo.key)) &&
            (more == 0 || flow_emit(op, change->row, more));
@@ -59,6 +61,7 @@ static bool push_sets(struct flow_operator *op, size_t side, const struct delta 
         struct count_change *change = memo_find(&sets->changes, &op->scratch, buf_view(&sets->key), sizeof *change,
                                                 NULL);
         change->row = row;
+        change->stamp = stamp_later(change->stamp, delta_stamp(delta, r));
         change->weight += delta->weights[r];
     }
     size_t count = memo_count(&sets->changes);

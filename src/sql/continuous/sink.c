@@ -112,7 +112,8 @@ static bool capture(struct sinks *sinks)
                               .change = note_change,
                               .ctx = sinks};
     txn_statement(sinks->state.txn->data);
-    if (!table_feed_read(&feed, &progress->position) || !queue_chunk(sinks, false) || !queue_chunk(sinks, true))
+    if (!table_feed_read_in_order(&feed, &progress->position) || !queue_chunk(sinks, false) ||
+        !queue_chunk(sinks, true))
         return false;
     if (sinks->chunk_count == 0 && sinks->now_ms - progress->captured_ms < IDLE_CAPTURE_MS) return true;
     progress->last_batch += sinks->chunk_count != 0;

@@ -42,9 +42,10 @@ bool flow_emit_image(void *op, struct bytes image, int64_t weight)
            flow_emit(source, row, weight);
 }
 
-struct feed_sharing flow_sharing(const struct flow_operator *op)
+struct feed_sharing flow_sharing(struct flow_operator *op)
 {
-    return (struct feed_sharing){op->flow->team, flow_channel(op, CHANNEL_OWN), flow_will_read, op->flow};
+    return (struct feed_sharing){op->flow->team, flow_channel(op, CHANNEL_OWN), flow_will_read, op->flow,
+                                 op->flow->has_stamps ? &op->stamp : NULL};
 }
 
 static bool prepare_table(struct flow_operator *op, struct feed_parts *parts)
@@ -87,15 +88,32 @@ struct stream_operator {
     struct stream_rows rows;
 };
 
+/* The entries of a stream, and the records of a topic's partition, are read in their order and by one task. */
+static const struct stamp *stamp_page(struct flow_operator *op, size_t count)
+{
+    struct stamp *stamps = arena_alloc(&op->scratch, count * sizeof *stamps);
+    hlc_t time = flow_time(op->flow);
+    uint8_t number[8];
+    for (size_t r = 0; r < count; r++) {
+        put_be64(number, op->flow->checkpoint.input_rows + r);
+        stamps[r] = stamp_of(time, bytes_of(number, sizeof number));
+    }
+    return stamps;
+}
+
 bool flow_push_page(struct flow_operator *op, const struct value **page, size_t count)
 {
     const struct value **columns = flow_columns(op, NULL);
     int64_t *weights = arena_alloc(&op->scratch, DELTA_ROWS * sizeof *weights);
     for (size_t r = 0; r < DELTA_ROWS; r++) weights[r] = 1;
+    const struct stamp *stamps = op->flow->has_stamps ? stamp_page(op, count) : NULL;
     op->flow->checkpoint.input_rows += count;
     for (size_t first = 0; first < count; first += DELTA_ROWS) {
         for (size_t c = 0; c < op->row_columns.count; c++) columns[op->row_columns.ids[c]] = page[c] + first;
-        if (!flow_push(op, &(struct delta){{columns, MIN(count - first, (size_t)DELTA_ROWS)}, weights})) return false;
+        if (!flow_push(op, &(struct delta){{columns, MIN(count - first, (size_t)DELTA_ROWS)},
+                                           weights,
+                                           stamps != NULL ? stamps + first : NULL}))
+            return false;
     }
     return true;
 }

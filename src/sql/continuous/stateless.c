@@ -15,18 +15,8 @@ static bool push_filter(struct flow_operator *op, size_t side, const struct delt
     const struct filter_operator *filter = (struct filter_operator *)op;
     uint32_t *rows;
     size_t count;
-    if (!flow_select(op, &filter->condition, &delta->rows, &rows, &count)) return false;
-    if (count == delta->rows.count) return flow_push(op, delta);
-    const struct value **columns = flow_columns(op, NULL);
-    int64_t *weights = arena_alloc(&op->scratch, count * sizeof *weights);
-    for (size_t r = 0; r < count; r++) weights[r] = delta->weights[rows[r]];
-    for (size_t c = 0; c < filter->kept.count; c++) {
-        int id = filter->kept.ids[c];
-        struct value *values = arena_alloc(&op->scratch, count * sizeof *values);
-        for (size_t r = 0; r < count; r++) values[r] = delta->rows.columns[id][rows[r]];
-        columns[id] = values;
-    }
-    return flow_push(op, &(struct delta){{columns, count}, weights});
+    return flow_select(op, &filter->condition, &delta->rows, &rows, &count) &&
+           flow_push_some(op, delta, filter->kept, rows, count);
 }
 
 struct flow_operator *flow_filter(struct flow_operator *input, struct flow_expr condition, struct column_set kept)
@@ -54,7 +44,7 @@ static bool push_map(struct flow_operator *op, size_t side, const struct delta *
     const struct value **columns = flow_columns(op, delta);
     for (size_t i = 0; i < map->produced.count; i++)
         if (!flow_eval(op, &map->exprs[i], 1, &delta->rows, &columns[map->produced.ids[i]])) return false;
-    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights});
+    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights, delta->stamps});
 }
 
 struct flow_operator *flow_map(struct flow_operator *input, const struct flow_expr *exprs, struct column_list produced)
@@ -82,7 +72,7 @@ static bool push_union(struct flow_operator *op, size_t side, const struct delta
     const struct value **columns = flow_columns(op, NULL);
     for (size_t c = 0; c < all->produced.count; c++)
         columns[all->produced.ids[c]] = delta->rows.columns[all->renamed[side].ids[c]];
-    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights});
+    return flow_push(op, &(struct delta){{columns, delta->rows.count}, delta->weights, delta->stamps});
 }
 
 struct flow_operator *flow_union(struct flow_operator *const *inputs, size_t count, const struct column_list *renamed,
@@ -157,6 +147,7 @@ static bool push_expand(struct flow_operator *op, size_t side, const struct delt
     for (size_t r = 0; r < delta->rows.count; r++) {
         if (expand->row_arena.bytes != 0) arena_reset(&expand->row_arena);
         flow_read_row(delta, expand->kept, r, row);
+        op->stamp = delta_stamp(delta, r);
         for (size_t i = 0; i < expand->set_count; i++) begin_set(&expand->sets[i], r);
         if (!expand_row(expand, row, delta->weights[r])) return false;
     }

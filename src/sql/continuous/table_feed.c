@@ -6,7 +6,9 @@
  * has OF_PARENT for a storage id, and the state lists each part's oid and storage id (u32 each) under the tag 0. */
 #include "sql/continuous/table_feed.h"
 
+#include "base/mutation.h"
 #include "data/txn/handover.h"
+#include "document/spool.h"
 #include "sql/catalog/engine.h"
 #include "sql/catalog/regional.h"
 #include "sql/distribute/team.h"
@@ -207,6 +209,9 @@ static bool read_parts(const struct table_feed *feed, struct position *position,
     }
     struct row_feed rows = {state,      feed->space, parts.items,  parts.count,   position->major,
                             make_image, tell_change, (void *)feed, feed->sharing, feed->of_cql};
+    struct state view_state = {txn, txn->database->table, big_endian(arena, feed->table->continuous.state_id),
+                               state->err};
+    if (feed->table->continuous.state_id != 0) rows.view_state = &view_state;
     if (!row_feed_read(&rows) || (is_parent && is_leader && !store_list(feed, parts, *list, rows.saw_own_write)))
         return false;
     *position = (struct position){txn_snapshot_time(txn->data), is_parent            ? OF_PARENT
@@ -221,4 +226,56 @@ bool table_feed_read(const struct table_feed *feed, struct position *position)
     bool ok = read_parts(feed, position, &arena);
     arena_deinit(&arena);
     return ok;
+}
+
+/* ---- reading in order ---- */
+
+struct sorting {
+    const struct table_feed *feed;
+    struct stamp stamp;
+    struct doc_context context;
+    struct spool *changes; /* images, by their stamp and then a byte: 0 if the row went, 1 if it came */
+};
+
+static bool sorting_ok(const struct sorting *sorting)
+{
+    const struct state *state = sorting->feed->state;
+    return sql_txn_ok(state->txn, doc_status(&sorting->context, &state->txn->data_error), state->err);
+}
+
+static bool make_sorted_image(void *ctx, const struct value *row, struct buf *out)
+{
+    const struct table_feed *feed = ((const struct sorting *)ctx)->feed;
+    return feed->image(feed->ctx, row, out);
+}
+
+static bool sort_change(void *ctx, struct bytes image, int64_t weight)
+{
+    struct sorting *sorting = ctx;
+    uint8_t key[sizeof sorting->stamp + 1];
+    memcpy(key, sorting->stamp.bytes, sizeof sorting->stamp);
+    key[sizeof sorting->stamp] = weight > 0;
+    if (MUTATION("changes_in_order_of_keys")) memset(key, 0, sizeof sorting->stamp);
+    spool_add(&sorting->context, sorting->changes, bytes_of(key, sizeof key), image);
+    return sorting_ok(sorting);
+}
+
+bool table_feed_read_in_order(const struct table_feed *feed, struct position *position)
+{
+    struct sql_txn *txn = feed->state->txn;
+    struct sorting sorting = {feed, .context = {.session = txn->data, .budget = sql_txn_budget(txn)}};
+    struct table_feed unsorted = *feed;
+    ASSERT(feed->sharing.team == NULL);
+    unsorted.image = make_sorted_image;
+    unsorted.change = sort_change;
+    unsorted.ctx = &sorting;
+    unsorted.sharing.stamp = &sorting.stamp;
+    sorting.changes = spool_new(&sorting.context, 0);
+    bool ok = table_feed_read(&unsorted, position);
+    for (struct spool_entry change; ok && spool_peek(&sorting.context, sorting.changes, &change);
+         spool_pass(sorting.changes))
+        ok = feed->change(feed->ctx, change.value, change.key.p[change.key.n - 1] != 0 ? 1 : -1);
+    spool_free(sorting.changes);
+    arena_deinit(&sorting.context.arena);
+    return ok && sorting_ok(&sorting);
 }

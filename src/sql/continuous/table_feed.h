@@ -36,5 +36,7 @@ bool feed_parts_snapshot(struct sql_txn *txn, struct feed_parts parts, struct ar
 
 /* Tells the changes from the position up to the transaction's snapshot, and moves the position there. */
 bool table_feed_read(const struct table_feed *feed, struct position *position);
+/* The same in the order of commits, for a reader without a team. It sorts the changes first, on disk if they are many. */
+bool table_feed_read_in_order(const struct table_feed *feed, struct position *position);
 
 #endif

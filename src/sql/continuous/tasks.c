@@ -33,6 +33,7 @@ static void encode_order(const struct dataflow *flow, struct buf *out)
     buf_clear(&part);
     checkpoint_encode(&flow->checkpoint, &part);
     buf_put_lp(out, buf_view(&part));
+    if (flow->has_stamps) buf_put_u8(out, 1); /* only with FEATURE_WIDER_VIEWS */
     buf_deinit(&part);
 }
 
@@ -46,6 +47,7 @@ bool task_order_decode(struct bytes encoded, struct task_order *out)
     out->reading_ns = reader_varint(&in);
     out->pace_rows = reader_varint(&in);
     out->checkpoint = reader_lp(&in);
+    out->has_stamps = reader_left(&in) != 0 && reader_u8(&in) != 0;
     return reader_done(&in);
 }
 

@@ -17,6 +17,7 @@ struct task_order {
     int64_t now_us;
     uint64_t reading_ns, pace_rows;
     struct bytes checkpoint; /* as it is stored */
+    bool has_stamps;
 };
 
 bool task_order_decode(struct bytes encoded, struct task_order *out);

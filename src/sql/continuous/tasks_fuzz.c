@@ -103,6 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sql_error error = {0};
     struct dataflow flow = {.builder = {.columns = columns, .column_count = ARRAY_COUNT(columns)},
                             .state = {.err = &error, .prefix = BYTES_LIT("view")},
+                            .has_stamps = data[0] / KINDS % 2 != 0,
                             .task_count = 2};
     flow.evaluator.context = (struct sql_context){.arena = &flow.arena, .error = &error};
     bool ok = true;

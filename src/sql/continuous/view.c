@@ -173,6 +173,16 @@ static uint64_t next_pace(const struct epoch *epoch, uint64_t taken_ns)
     return MAX((uint64_t)((double)pace * MIN(factor, PACE_STEP_MAX)), (uint64_t)PACE_ROWS_MIN);
 }
 
+/* Rows that pass from streams or topics straight to the view are numbered in their order, so they need no stamps. */
+static bool needs_stamps(const struct dataflow *flow)
+{
+    if (!flow->view->followed || !gate_has_feature(data_gate(data_of(flow->state.txn->data)), FEATURE_WIDER_VIEWS))
+        return false;
+    for (size_t i = 0; i < flow->operator_count; i++)
+        if (flow->operators[i]->class->push != NULL && flow->operators[i]->place != FLOW_ANYWHERE) return true;
+    return false;
+}
+
 static bool attempt_epoch(struct epoch *epoch)
 {
     struct sql_txn *txn = epoch->txn;
@@ -186,6 +196,7 @@ static bool attempt_epoch(struct epoch *epoch)
     uint64_t input_before = checkpoint->input_rows, skipped_before = checkpoint->skipped_rows;
     uint64_t began_ms = checkpoint->complete_ms = env_wall_ms(txn->engine->env), began_ns = sql_txn_clock_ns(txn);
     checkpoint->has_watermark = false;
+    flow->has_stamps = needs_stamps(flow);
     flow->reading_ns = epoch->reading_ns / MAX(flow->stream_count, (size_t)1);
     flow->pace_rows = work.pace_rows != 0 ? work.pace_rows : PACE_ROWS_FIRST;
     if (!take_snapshot(flow)) return false;
@@ -341,6 +352,7 @@ static bool join_epoch(struct dataflow *flow, struct team *team, const struct ta
     flow->is_first = checkpoint->number == 0;
     flow->reading_ns = order->reading_ns;
     flow->pace_rows = order->pace_rows;
+    flow->has_stamps = order->has_stamps;
     if (order->snapshot != 0) txn_adopt_snapshot(flow->state.txn->data, order->snapshot);
     if (MUTATION("bucket_moved_without_state") && !flow->is_first && view_work_read(&flow->state, &work) &&
         work.node_count > 2 && !view_work_has_node(&work, team_node(team, team_rank(team))))

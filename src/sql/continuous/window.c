@@ -57,6 +57,7 @@ static bool push_timely_rows(struct flow_operator *op, const struct delta *delta
     for (size_t r = 0; r < delta->rows.count; r++) {
         if (late[r]) continue;
         flow_read_row(delta, op->row_columns, r, row);
+        op->stamp = delta_stamp(delta, r);
         if (!flow_emit(op, row, delta->weights[r])) return false;
     }
     return flow_emit_rest(op);
