@@ -90,7 +90,8 @@ enum parquet_codec { PARQUET_SNAPPY, PARQUET_ZSTD, PARQUET_GZIP, PARQUET_UNCOMPR
 
 /* The columns are borrowed. A type that Parquet lacks is written as text. */
 struct parquet_writer *parquet_writer_new(const struct parquet_column *columns, size_t count, enum parquet_codec codec);
-/* These two append the next bytes of the file, if there are any, to `out`. */
+/* These two append the next bytes of the file, if there are any, to `out`. A row with a value that the file can't hold is an
+ * error of class 22, which leaves the writer as it was. */
 bool parquet_write(struct parquet_writer *writer, struct sql_context *context, const struct value *row,
                    struct buf *out);
 bool parquet_writer_finish(struct parquet_writer *writer, struct sql_context *context, struct buf *out);

@@ -18,10 +18,18 @@ enum {
         20, /* of a numeric that has no scale: that of most quotients, with room for 18 digits before the point */
 };
 
+/* The scales at which a decimal can hold some values. */
+struct scale_range {
+    int least, most;
+};
+
 struct written_column {
     struct parquet_node leaf; /* its `type` is that of the values below */
     bool has_open_scale;
-    int value_scale;   /* with an open scale: the largest among the values */
+    int value_scale;           /* with an open scale: the largest among the values */
+    struct scale_range scales; /* that are still possible */
+    struct value next;         /* of the row that is being checked */
+    struct scale_range next_scales;
     struct buf values; /* of struct value, for the current row group */
 };
 
@@ -75,7 +83,9 @@ struct parquet_writer *parquet_writer_new(const struct parquet_column *columns, 
         column->has_open_scale = columns[i].typmod < 0 || precision > DECIMAL_DIGITS_MAX || scale < 0 ||
                                  scale > precision;
         column->leaf.scale = OPEN_SCALE;
+        column->scales = (struct scale_range){0, DECIMAL_DIGITS_MAX};
         if (column->has_open_scale) continue;
+        column->scales = (struct scale_range){scale, scale};
         column->leaf.precision = (uint64_t)precision;
         column->leaf.scale = (uint64_t)scale;
         if (precision <= 18) column->leaf.physical = PHYSICAL_INT64;
@@ -98,17 +108,40 @@ void parquet_writer_free(struct parquet_writer *writer)
 
 /* ---- values ---- */
 
-static bool put_decimal(struct sql_context *context, const struct parquet_node *leaf, struct value value,
-                        struct buf *out)
+/* The scale must not follow the values, because readers of several files take the first one's and round the others to it.
+ * Only a first row group that OPEN_SCALE can't hold moves it, and no further than it must. */
+static int choose_scale(struct scale_range scales) { return MIN(MAX(scales.least, (int)OPEN_SCALE), scales.most); }
+
+static bool check_decimal(struct sql_context *context, struct written_column *column, struct value value)
+{
+    const struct parquet_node *leaf = &column->leaf;
+    struct scale_range *scales = &column->next_scales;
+    if (numeric_is_finite(value)) {
+        if (numeric_sign(value) == 0) return true;
+        int least = -numeric_last_power(value), most = (int)leaf->precision - 1 - numeric_first_power(value);
+        *scales = (struct scale_range){MAX(scales->least, least), MIN(scales->most, most)};
+        if (scales->least <= scales->most) return true;
+    }
+    sql_error_set(context->error, "22003", "a value of column \"%s\" does not fit Parquet's decimal(%d, %d)",
+                  leaf->name, (int)leaf->precision, choose_scale(column->scales));
+    return sql_hint(context->error, "Cast the column to numeric(precision, scale) or to double precision.");
+}
+
+static bool check_value(struct sql_context *context, struct written_column *column, struct value value)
+{
+    const struct parquet_node *leaf = &column->leaf;
+    if (leaf->type == TYPE_NUMERIC) return check_decimal(context, column, value);
+    bool fits = leaf->logical == LOGICAL_DATE
+                    ? date_is_finite(value.i) && value.i <= INT32_MAX - UNIX_EPOCH_DAYS
+                    : leaf->logical != LOGICAL_TIMESTAMP ||
+                          (timestamp_is_finite(value.i) && value.i <= INT64_MAX - SQL_EPOCH_UNIX_US);
+    return fits || sql_fail(context->error, "22008", "a value of column \"%s\" is out of Parquet's range", leaf->name);
+}
+
+static void put_decimal(const struct parquet_node *leaf, struct value value, struct buf *out)
 {
     int scale = (int)leaf->scale, sign = numeric_sign(value);
     __int128 number = 0;
-    if (!numeric_is_finite(value) || (sign != 0 && (numeric_last_power(value) < -scale ||
-                                                    numeric_first_power(value) + scale >= (int)leaf->precision))) {
-        sql_error_set(context->error, "22003", "a value of column \"%s\" does not fit Parquet's decimal(%d, %d)",
-                      leaf->name, (int)leaf->precision, scale);
-        return sql_hint(context->error, "Cast the column to numeric(precision, scale) or to double precision.");
-    }
     if (value.n == 0 && value.scale == scale) number = value.i;
     else if (sign != 0)
         for (int power = numeric_first_power(value); power >= -scale; power--)
@@ -119,20 +152,16 @@ static bool put_decimal(struct sql_context *context, const struct parquet_node *
         buf_put_be64(out, (uint64_t)((unsigned __int128)number >> 64));
         buf_put_be64(out, (uint64_t)number);
     }
-    return true;
 }
 
 /* Without the length that precedes bytes in a page. A boolean takes a whole byte. */
-static bool put_value(struct sql_context *context, const struct parquet_node *leaf, struct value value, struct buf *out)
+static void put_value(const struct parquet_node *leaf, struct value value, struct buf *out)
 {
     float narrow;
-    if (leaf->type == TYPE_NUMERIC) return put_decimal(context, leaf, value, out);
-    bool fits = leaf->logical == LOGICAL_DATE
-                    ? date_is_finite(value.i) && value.i <= INT32_MAX - UNIX_EPOCH_DAYS
-                    : leaf->logical != LOGICAL_TIMESTAMP ||
-                          (timestamp_is_finite(value.i) && value.i <= INT64_MAX - SQL_EPOCH_UNIX_US);
-    if (!fits)
-        return sql_fail(context->error, "22008", "a value of column \"%s\" is out of Parquet's range", leaf->name);
+    if (leaf->type == TYPE_NUMERIC) {
+        put_decimal(leaf, value, out);
+        return;
+    }
     if (leaf->logical == LOGICAL_DATE) value.i += UNIX_EPOCH_DAYS;
     if (leaf->logical == LOGICAL_TIMESTAMP) value.i += SQL_EPOCH_UNIX_US;
     switch (leaf->physical) {
@@ -145,7 +174,6 @@ static bool put_value(struct sql_context *context, const struct parquet_node *le
     case PHYSICAL_BYTES: buf_put_bytes(out, value_view(value)); break;
     default: buf_put_u64(out, (uint64_t)value.i);
     }
-    return true;
 }
 
 /* Appends bytes that are 0 or 1 as bits. */
@@ -158,8 +186,8 @@ static void put_bits(struct bytes flags, struct buf *out)
 /* ---- pages and chunks ---- */
 
 /* Makes writer->page from as many values as fit, and gives their number. */
-static bool encode_page(struct parquet_writer *writer, struct sql_context *context, const struct parquet_node *leaf,
-                        const struct value *values, size_t count, size_t *out_count)
+static size_t encode_page(struct parquet_writer *writer, const struct parquet_node *leaf, const struct value *values,
+                          size_t count)
 {
     struct buf *plain = &writer->plain, *page = &writer->page, *defined = &writer->packed;
     buf_clear(plain);
@@ -170,9 +198,8 @@ static bool encode_page(struct parquet_writer *writer, struct sql_context *conte
         if (values[i].null) continue;
         if (leaf->physical == PHYSICAL_BYTES) buf_put_u32(plain, values[i].n);
         if (values[i].n > PAGE_BYTES) fiber_reserve(plain, values[i].n);
-        if (!put_value(context, leaf, values[i], plain)) return false;
+        put_value(leaf, values[i], plain);
     }
-    *out_count = defined->n;
     buf_put_u32(page, 0);
     if (memchr(defined->p, 0, defined->n) == NULL) {
         buf_put_varint(page, defined->n << 1);
@@ -185,7 +212,7 @@ static bool encode_page(struct parquet_writer *writer, struct sql_context *conte
     fiber_reserve(page, plain->n);
     if (leaf->physical == PHYSICAL_BOOLEAN) put_bits(buf_view(plain), page);
     else buf_put_bytes(page, buf_view(plain));
-    return true;
+    return defined->n;
 }
 
 static bool put_compressed(struct sql_context *context, const void *ctx, struct buf *out)
@@ -236,8 +263,8 @@ static bool put_page(struct parquet_writer *writer, struct sql_context *context,
     return true;
 }
 
-static void put_statistics(struct parquet_writer *writer, struct sql_context *context, const struct parquet_node *leaf,
-                           const struct value *values, struct thrift_writer *metadata)
+static void put_statistics(struct parquet_writer *writer, const struct parquet_node *leaf, const struct value *values,
+                           struct thrift_writer *metadata)
 {
     struct value bounds[2] = {value_null(), value_null()}; /* greatest, least */
     enum representation representation = type_representation(leaf->type);
@@ -254,25 +281,20 @@ static void put_statistics(struct parquet_writer *writer, struct sql_context *co
                       MAX(bounds[0].n, bounds[1].n) <= BOUND_BYTES_MAX;
     for (unsigned i = 0; has_bounds && i < 2; i++) {
         buf_clear(&writer->plain);
-        if (put_value(context, leaf, bounds[i], &writer->plain))
-            thrift_put_binary(&statistics, 5 + i, buf_view(&writer->plain));
+        put_value(leaf, bounds[i], &writer->plain);
+        thrift_put_binary(&statistics, 5 + i, buf_view(&writer->plain));
     }
     thrift_end(&statistics);
 }
 
-/* The scale must not follow the values, because readers of several files take the first one's and round the others to it.
- * Only a first row group that OPEN_SCALE can't hold moves it, and no further than it must. */
-static void follow_scale(struct written_column *column, const struct value *values, size_t count, bool is_first)
+/* The first row group fixes the scale. */
+static void follow_scale(struct written_column *column, const struct value *values, size_t count)
 {
-    int least = 0, most = DECIMAL_DIGITS_MAX;
-    for (size_t i = 0; i < count; i++) {
-        if (values[i].null || !numeric_is_finite(values[i])) continue;
-        column->value_scale = MAX(column->value_scale, (int)values[i].scale);
-        if (!is_first || numeric_sign(values[i]) == 0) continue;
-        least = MAX(least, -numeric_last_power(values[i]));
-        most = MIN(most, DECIMAL_DIGITS_MAX - 1 - numeric_first_power(values[i]));
-    }
-    if (is_first) column->leaf.scale = (uint64_t)MAX(MIN(MAX(least, (int)OPEN_SCALE), most), 0);
+    int scale = choose_scale(column->scales);
+    column->leaf.scale = (uint64_t)scale;
+    column->scales = (struct scale_range){scale, scale};
+    for (size_t i = 0; i < count; i++)
+        if (!values[i].null) column->value_scale = MAX(column->value_scale, (int)values[i].scale);
 }
 
 static bool put_chunk(struct parquet_writer *writer, struct sql_context *context, struct written_column *column,
@@ -281,12 +303,10 @@ static bool put_chunk(struct parquet_writer *writer, struct sql_context *context
     const struct value *values = (const struct value *)(void *)column->values.p;
     const struct parquet_node *leaf = &column->leaf;
     size_t start = out->n, plain_bytes = 0;
-    if (column->has_open_scale) follow_scale(column, values, writer->group_rows, writer->group_count == 0);
+    if (column->has_open_scale) follow_scale(column, values, writer->group_rows);
     for (size_t done = 0, count = 0; done < writer->group_rows; done += count) {
-        if (!sql_keep_going(context) ||
-            !encode_page(writer, context, leaf, values + done, writer->group_rows - done, &count) ||
-            !put_page(writer, context, count, out, &plain_bytes))
-            return false;
+        count = encode_page(writer, leaf, values + done, writer->group_rows - done);
+        if (!sql_keep_going(context) || !put_page(writer, context, count, out, &plain_bytes)) return false;
     }
     struct thrift_writer chunk = {&writer->groups};
     thrift_put_integer(&chunk, 2, THRIFT_I64, writer->offset);
@@ -302,7 +322,7 @@ static bool put_chunk(struct parquet_writer *writer, struct sql_context *context
     thrift_put_integer(&metadata, 6, THRIFT_I64, plain_bytes);
     thrift_put_integer(&metadata, 7, THRIFT_I64, out->n - start);
     thrift_put_integer(&metadata, 9, THRIFT_I64, writer->offset);
-    put_statistics(writer, context, leaf, values, &metadata);
+    put_statistics(writer, leaf, values, &metadata);
     thrift_end(&metadata);
     thrift_end(&chunk);
     writer->offset += out->n - start;
@@ -361,14 +381,21 @@ bool parquet_write(struct parquet_writer *writer, struct sql_context *context, c
 {
     for (size_t i = 0; i < writer->column_count; i++) {
         struct value value = row[i];
-        if (!value.null && writer->given[i].type != writer->columns[i].leaf.type) {
+        struct written_column *column = &writer->columns[i];
+        column->next_scales = column->scales;
+        if (!value.null && !check_value(context, column, value)) return false;
+        if (!value.null && writer->given[i].type != column->leaf.type) {
             buf_clear(&writer->plain);
             struct typed_value typed = {writer->given[i].type, value};
             if (!heavy_put(context, value.n, put_text, &typed, &writer->plain)) return false;
             value = value_bytes(buf_view(&writer->plain));
         }
-        value = value.null ? value_null() : keep_value(writer, value);
-        buf_put(&writer->columns[i].values, &value, sizeof value);
+        column->next = value.null ? value_null() : keep_value(writer, value);
+    }
+    for (size_t i = 0; i < writer->column_count; i++) {
+        struct written_column *column = &writer->columns[i];
+        column->scales = column->next_scales;
+        buf_put(&column->values, &column->next, sizeof column->next);
     }
     writer->group_rows++;
     return parquet_writer_held_bytes(writer) < GROUP_BYTES || put_group(writer, context, out);

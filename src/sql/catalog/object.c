@@ -608,6 +608,13 @@ static void transfer_view_outputs(struct transfer *transfer, struct relation *vi
     NUMBER(sinks->files_interval_us);
 }
 
+static bool skips_rejected_rows(const struct relation *view) { return view->continuous.sinks.skips_rejected; }
+
+static void transfer_skips_rejected(struct transfer *transfer, struct relation *view)
+{
+    NUMBER(view->continuous.sinks.skips_rejected);
+}
+
 static bool has_recipes(const struct relation *object)
 {
     for (size_t i = 0; i < object->index_count; i++)
@@ -659,6 +666,7 @@ static const struct section {
     {'s', has_shown_settings, transfer_shown_settings},
     {'K', has_view_outputs, transfer_view_outputs},
     {'Q', has_spread_rows, transfer_spread_rows},
+    {'J', skips_rejected_rows, transfer_skips_rejected},
     {'L', has_recipes, transfer_recipes},
     {'M', is_in_table_group, transfer_table_group},
 };

@@ -214,6 +214,7 @@ struct view_sinks {
     const char *topic, *files; /* either may be NULL */
     int16_t key_number;        /* of the column that gives the keys of records; 0: they have none */
     int64_t files_interval_us;
+    bool skips_rejected; /* a row that a sink can't take is set aside; else the sink waits */
 };
 
 /* Of a materialized view WITH (continuous). */

@@ -6,13 +6,18 @@
  * change is written once, and a sink that fails holds up neither the view nor the other sink.
  *
  *   progress   format u8 | the numbers of struct progress, as varints
- *   a queue    key: batch (8) | 0 for rows that went, 1 for those that came | a rising number (4);  value: encoded rows */
+ *   a queue    key: batch (8) | 0 for rows that went, 1 for those that came | a rising number (4);  value: encoded rows
+ *   rejected   key: a number (8);  value: the queue's space, the weight, the batch (varints) | the reason (lp) | the row (lp)
+ *              The number 0 has their count (varint). They came with FEATURE_WIDER_VIEWS. */
+#include "scalar/func/json_build.h"
+#include "scalar/value/jsonb.h"
 #include "sql/continuous/sink_internal.h"
+#include "sql/continuous/stream_rows.h"
 #include "sql/continuous/table_feed.h"
 
 enum { FORMAT = 1, CHUNK_BYTES = 32 << 10, CHUNK_KEY_BYTES = 13 };
 enum { IDLE_CAPTURE_MS = 2000 }; /* without changes, the position is written only this often */
-enum { SPACE_PROGRESS, SPACE_TOPIC_QUEUE, SPACE_FILE_QUEUE, SPACE_IMAGES };
+enum { SPACE_PROGRESS, SPACE_TOPIC_QUEUE, SPACE_FILE_QUEUE, SPACE_IMAGES, SPACE_REJECTED };
 
 struct progress {
     struct position position;
@@ -30,6 +35,13 @@ struct sinks {
     struct buf chunks[2]; /* of a capture: rows that went, and rows that came */
     uint32_t chunk_count;
 };
+
+static struct state sinks_state(struct sql_txn *txn, const struct relation *view, uint8_t prefix[4],
+                                struct sql_error *err)
+{
+    put_be32(prefix, view->continuous.sinks.state_id);
+    return (struct state){txn, txn->database->table, bytes_of(prefix, 4), err};
+}
 
 static bool lock_progress(struct sinks *sinks)
 {
@@ -121,6 +133,114 @@ static bool capture(struct sinks *sinks)
     return commit_progress(sinks);
 }
 
+/* ---- changes ---- */
+
+/* NULL after an error. */
+static struct value *decode_change(const struct state *state, const struct relation *view, struct bytes row,
+                                   int64_t weight, uint64_t batch, struct arena *arena)
+{
+    struct value *change = ARENA_ARRAY(arena, struct value, view->column_count + SINK_OWN_COLUMNS);
+    struct reader in = reader_of(row);
+    bool ok = true;
+    for (size_t c = 0; ok && c < view->column_count; c++)
+        ok = value_decode(arena, view->columns[c].type, &in, &change[c]);
+    change[view->column_count] = value_int(weight);
+    change[view->column_count + 1] = value_int((int64_t)batch);
+    return ok || state_corrupt(state) ? change : NULL;
+}
+
+bool sink_change_to_json(struct sql_context *context, const struct relation *view, const struct value *change,
+                         struct buf *out, size_t *out_row_bytes)
+{
+    for (size_t c = 0; c < view->column_count + SINK_OWN_COLUMNS; c++) {
+        struct column column = sink_column(view, c);
+        if (c == view->column_count) *out_row_bytes = out->n;
+        buf_put_u8(out, c == 0 ? '{' : ',');
+        json_quote(bytes_str(column.name), out);
+        buf_put_u8(out, ':');
+        if (!value_to_json(context, column.type, change[c], out)) return false;
+    }
+    buf_put_u8(out, '}');
+    return true;
+}
+
+/* ---- rejected rows ---- */
+
+static struct bytes rejected_key(const struct state *state, uint64_t number, struct buf *key)
+{
+    state_key_begin(state, SPACE_REJECTED, key);
+    buf_put_be64(key, number);
+    return buf_view(key);
+}
+
+/* The value is borrowed until the session's next call. */
+static bool get_rejected(const struct state *state, uint64_t number, struct bytes *out)
+{
+    struct buf key = {0};
+    bool ok = state_lock(state, rejected_key(state, number, &key), DATA_NO_LOCK, out);
+    buf_deinit(&key);
+    return ok;
+}
+
+bool sinks_count_rejected(struct sql_txn *txn, const struct relation *view, uint64_t *out, struct sql_error *err)
+{
+    uint8_t prefix[4];
+    struct state state = sinks_state(txn, view, prefix, err);
+    struct bytes stored = {0};
+    if (view->continuous.sinks.state_id != 0 && !get_rejected(&state, 0, &stored)) return false;
+    struct reader in = reader_of(stored);
+    *out = reader_varint(&in);
+    return true;
+}
+
+bool sinks_read_rejected(struct sql_context *context, const struct relation *view, uint64_t number,
+                         struct rejected_row *out)
+{
+    uint8_t prefix[4];
+    struct state state = sinks_state(context->txn, view, prefix, context->error);
+    struct bytes stored;
+    if (!get_rejected(&state, number, &stored)) return false;
+    if (stored.p == NULL) return sql_fail(context->error, "40001", "the view was dropped meanwhile");
+    struct reader in = reader_of(bytes_in_arena(context->arena, stored));
+    out->sink = reader_varint(&in) == SPACE_TOPIC_QUEUE ? "topic" : "files";
+    int64_t weight = (int64_t)reader_varint(&in);
+    uint64_t batch = reader_varint(&in);
+    out->reason = reader_lp(&in);
+    const struct value *change = decode_change(&state, view, reader_lp(&in), weight, batch, context->arena);
+    struct buf json = {0};
+    size_t row_bytes;
+    bool ok = change != NULL && sink_change_to_json(context, view, change, &json, &row_bytes);
+    out->record = bytes_in_arena(context->arena, buf_view(&json));
+    buf_deinit(&json);
+    return ok;
+}
+
+/* The sink has failed on this row. Returns true if it may go on, as the row has been set aside. */
+static bool reject_row(const struct sink_queue *queue, struct bytes row, int64_t weight)
+{
+    const struct state *state = queue->state;
+    if (!is_malformed_input(state->err)) return false;
+    if (!queue->view->continuous.sinks.skips_rejected)
+        return sql_hint(
+            state->err,
+            "To set such rows aside in cairn.rejected_rows, run ALTER MATERIALIZED VIEW with SET (on_sink_error = 'skip').");
+    struct buf key = {0}, value = {0};
+    uint64_t count = 0;
+    buf_put_varint(&value, queue->space);
+    buf_put_varint(&value, (uint64_t)weight);
+    buf_put_varint(&value, queue->first_batch);
+    buf_put_lp(&value, bytes_str(state->err->message));
+    buf_put_lp(&value, row);
+    bool ok = sinks_count_rejected(state->txn, queue->view, &count, state->err) &&
+              state_put(state, rejected_key(state, count + 1, &key), buf_view(&value));
+    buf_clear(&value);
+    buf_put_varint(&value, count + 1);
+    ok = ok && state_put(state, rejected_key(state, 0, &key), buf_view(&value));
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return ok;
+}
+
 /* ---- taking from a queue ---- */
 
 struct taking {
@@ -134,17 +254,12 @@ struct taking {
 static bool give_chunk(struct taking *taking, struct bytes chunk, int64_t weight)
 {
     const struct sink_queue *queue = taking->queue;
-    size_t width = queue->view->column_count;
     arena_reset(&taking->scratch);
-    struct value *change = ARENA_ARRAY(&taking->scratch, struct value, width + SINK_OWN_COLUMNS);
-    change[width] = value_int(weight);
-    change[width + 1] = value_int((int64_t)queue->first_batch);
     for (struct reader rows = reader_of(chunk); reader_left(&rows) != 0;) {
-        struct reader in = reader_of(reader_lp(&rows));
-        for (size_t c = 0; c < width; c++)
-            if (!value_decode(&taking->scratch, queue->view->columns[c].type, &in, &change[c]))
-                return state_corrupt(queue->state);
-        if (!taking->each(taking->ctx, change)) return false;
+        struct bytes row = reader_lp(&rows);
+        const struct value *change = decode_change(queue->state, queue->view, row, weight, queue->first_batch,
+                                                   &taking->scratch);
+        if (change == NULL || (!taking->each(taking->ctx, change) && !reject_row(queue, row, weight))) return false;
     }
     return sql_txn_poll(queue->state->txn, queue->state->err);
 }
@@ -210,10 +325,8 @@ bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, bool due
     uint8_t prefix[4];
     memset(due, 0, SINK_STEPS * sizeof *due);
     if (view == NULL || view->continuous.sinks.state_id == 0) return true;
-    put_be32(prefix, view->continuous.sinks.state_id);
-    struct sinks sinks = {
-        .view = object_ref(view), /* it is used after the commit */
-        .state = {.txn = txn, .table = txn->database->table, .prefix = bytes_of(prefix, 4), .err = err}};
+    /* The view is used after the commit. */
+    struct sinks sinks = {object_ref(view), sinks_state(txn, view, prefix, err)};
     catalog_guard(txn, view);
     bool ok = lock_progress(&sinks);
     sinks.now_ms = env_wall_ms(txn->engine->env);

@@ -21,4 +21,16 @@ enum sink_step { SINK_CAPTURE, SINK_TOPIC, SINK_FILES, SINK_STEPS };
  * that has work now, and clears it for the others. */
 bool sinks_step(struct sql_txn *txn, uint32_t oid, enum sink_step step, bool due[SINK_STEPS], struct sql_error *err);
 
+/* A change that a sink could not take, and that on_sink_error = 'skip' has set aside. They are numbered from 1 without gaps. */
+struct rejected_row {
+    const char *sink; /* "topic" or "files" */
+    struct bytes reason;
+    struct bytes record; /* JSON, as a topic would get it */
+};
+
+bool sinks_count_rejected(struct sql_txn *txn, const struct relation *view, uint64_t *out, struct sql_error *err);
+/* The result lies in the context's arena. */
+bool sinks_read_rejected(struct sql_context *context, const struct relation *view, uint64_t number,
+                         struct rejected_row *out);
+
 #endif

@@ -27,9 +27,14 @@ struct sink_queue {
     uint64_t last_batch;
 };
 
-/* Gives the changes in order and deletes them, until about `bytes_max` of them have been taken. */
+/* Gives the changes in order and deletes them, until about `bytes_max` of them have been taken. `each` rejects a change
+ * by failing with an error of class 22 or 54, before it has written any of it. */
 bool sink_queue_take(struct sink_queue *queue, size_t bytes_max, bool (*each)(void *ctx, const struct value *change),
                      void *ctx);
+
+/* Appends a change as a JSON object. *out_row_bytes is where the view's own columns end in `out`. */
+bool sink_change_to_json(struct sql_context *context, const struct relation *view, const struct value *change,
+                         struct buf *out, size_t *out_row_bytes);
 
 bool topic_sink_prepare(struct sql_txn *txn, const struct relation *view, struct sql_error *err);
 bool topic_sink_write(struct sink_queue *queue);

@@ -3,8 +3,6 @@
  *
  * The key chooses the partition, or without one the row does. So a row's going follows its coming in the same partition. */
 #include "base/mutation.h"
-#include "scalar/func/json_build.h"
-#include "scalar/value/jsonb.h"
 #include "sql/continuous/sink_internal.h"
 #include "sql/continuous/topic_reader.h"
 #include "topic/produce.h"
@@ -66,24 +64,6 @@ static void end_batch(struct topic_sink *sink, struct partition_batches *partiti
     buf_clear(&partition->records);
 }
 
-/* *out_row is the part of the value that has the view's own columns. */
-static bool make_value(struct topic_sink *sink, const struct value *change, struct bytes *out_row)
-{
-    size_t row_bytes = 0;
-    buf_clear(&sink->value);
-    for (size_t c = 0; c < sink->view->column_count + SINK_OWN_COLUMNS; c++) {
-        struct column column = sink_column(sink->view, c);
-        if (c == sink->view->column_count) row_bytes = sink->value.n;
-        buf_put_u8(&sink->value, c == 0 ? '{' : ',');
-        json_quote(bytes_str(column.name), &sink->value);
-        buf_put_u8(&sink->value, ':');
-        if (!value_to_json(&sink->context, column.type, change[c], &sink->value)) return false;
-    }
-    buf_put_u8(&sink->value, '}');
-    *out_row = bytes_of(sink->value.p, row_bytes);
-    return true;
-}
-
 static bool make_key(struct topic_sink *sink, struct value value, struct bytes *out)
 {
     uint32_t type = sink->view->columns[sink->key_column].type;
@@ -98,12 +78,14 @@ static bool add_change(void *ctx, const struct value *change)
 {
     struct topic_sink *sink = ctx;
     struct topic_record record = {.time_ms = sink->now_ms};
-    struct bytes row;
+    size_t row_bytes = 0;
+    buf_clear(&sink->value);
     arena_reset(&sink->scratch);
-    if (!make_value(sink, change, &row) ||
+    if (!sink_change_to_json(&sink->context, sink->view, change, &sink->value, &row_bytes) ||
         (sink->key_column >= 0 && !make_key(sink, change[sink->key_column], &record.key)))
         return false;
     record.value = buf_view(&sink->value);
+    struct bytes row = bytes_of(record.value.p, row_bytes);
     size_t bytes = BATCH_HEADER_BYTES + RECORD_OVERHEAD_BYTES + record.key.n + record.value.n;
     if (bytes > sink->batch_bytes_max)
         return sql_fail(sink->context.error, "54000", "a row of %zu bytes exceeds max.message.bytes of topic \"%s\"",

@@ -240,6 +240,11 @@ static bool set_options(struct ddl *ddl, uint32_t oid, const PgQuery__AlterTable
 {
     const PgQuery__List *options = command->def->list;
     bool resets = command->subtype == COMMAND(ResetRelOptions), places = false;
+    PgQuery__List others;
+    if (ddl_object(ddl, oid)->continuous.state_id != 0) {
+        if (!continuous_alter_options(ddl, oid, options, resets, &others)) return false;
+        options = &others;
+    }
     for (size_t i = 0; i < options->n_items; i++) {
         if (placement_is_asked(options->items + i, 1)) places = true;
         else is_only = false;

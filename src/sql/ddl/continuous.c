@@ -1,5 +1,6 @@
 /* continuous.c - the options of a continuous view, and the start of its job.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "router/gate/gate.h"
 #include "scalar/value/datetime.h"
 #include "sql/continuous/sink.h"
 #include "sql/continuous/view.h"
@@ -48,10 +49,24 @@ static bool read_spread_rows(struct ddl *ddl, const PgQuery__DefElem *option, ui
                                              sql_fail(ddl->err, "22023", "spread_rows must be a positive integer"));
 }
 
+static bool read_on_sink_error(struct ddl *ddl, const PgQuery__DefElem *option, struct view_sinks *sinks)
+{
+    const char *text;
+    if (!read_text(ddl, option, &text)) return false;
+    if (!gate_has_feature(data_gate(data_of(ddl->txn->data)), FEATURE_WIDER_VIEWS))
+        return sql_fail(ddl->err, "0A000", "the option on_sink_error: not until all nodes are upgraded");
+    if (sinks->topic == NULL && sinks->files == NULL)
+        return sql_fail(ddl->err, "22023", "the option on_sink_error needs the option topic or files");
+    sinks->skips_rejected = strcmp(text, "skip") == 0;
+    return sinks->skips_rejected || strcmp(text, "fail") == 0 ||
+           sql_fail(ddl->err, "22023", "on_sink_error must be fail or skip");
+}
+
 bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, struct view_request *out)
 {
     struct view_sinks *sinks = &out->options.sinks;
     const char *needs_it = NULL;
+    const PgQuery__DefElem *on_sink_error = NULL;
     *out = (struct view_request){.options = {.interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1}};
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *option = options[i]->def_elem;
@@ -74,6 +89,9 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
             ok = read_text(ddl, option, &out->key_column);
         } else if (strcmp(name, "files") == 0) {
             ok = read_text(ddl, option, &sinks->files);
+        } else if (strcmp(name, "on_sink_error") == 0) {
+            on_sink_error = option;
+            ok = true;
         } else if (strcmp(name, "files_interval") == 0) {
             ok = read_duration(ddl, option, INTERVAL_MIN_US, DAY_US, "10 ms to 1 day", &sinks->files_interval_us);
         } else {
@@ -90,6 +108,25 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
     if (sinks->files_interval_us != 0 && sinks->files == NULL)
         return sql_fail(ddl->err, "22023", "the option files_interval needs the option files");
     if (sinks->files_interval_us == 0) sinks->files_interval_us = FILES_DEFAULT_US;
+    return on_sink_error == NULL || read_on_sink_error(ddl, on_sink_error, sinks);
+}
+
+bool continuous_alter_options(struct ddl *ddl, uint32_t oid, const PgQuery__List *options, bool resets,
+                              PgQuery__List *out_others)
+{
+    *out_others = (PgQuery__List){.items = arena_alloc(ddl->arena, options->n_items * sizeof(void *))};
+    for (size_t i = 0; i < options->n_items; i++) {
+        const PgQuery__DefElem *option = options->items[i]->def_elem;
+        if (strcmp(option->defname, "on_sink_error") != 0) {
+            out_others->items[out_others->n_items++] = options->items[i];
+            continue;
+        }
+        struct relation *view = ddl_edit(ddl, oid);
+        if (view == NULL) return false;
+        view->continuous.sinks.skips_rejected = false;
+        if ((!resets && !read_on_sink_error(ddl, option, &view->continuous.sinks)) || !ddl_store(ddl, view))
+            return false;
+    }
     return true;
 }
 

@@ -170,6 +170,9 @@ struct view_request {
 /* Checks all options of a materialized view. */
 bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, struct view_request *out);
 bool continuous_create(struct ddl *ddl, struct relation *view, const struct view_request *request, bool fill);
+/* For ALTER with SET or RESET: applies the options that are a continuous view's own, and gives the others. */
+bool continuous_alter_options(struct ddl *ddl, uint32_t oid, const PgQuery__List *options, bool resets,
+                              PgQuery__List *out_others);
 /* Gives a view that is being edited, and has no rows, a new state and a new job, and stores it. */
 bool continuous_start(struct ddl *ddl, struct relation *view, bool fill);
 

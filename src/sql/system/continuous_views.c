@@ -1,16 +1,18 @@
-/* continuous_views.c - cairn.continuous_views and cairn.continuous_view_nodes; the functions cairn.state_rows and cairn.late_rows.
+/* continuous_views.c - cairn.continuous_views and cairn.continuous_view_nodes; the functions that show a view's state.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/func/support.h"
 #include "scalar/value/datetime.h"
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/sink.h"
 #include "sql/continuous/view.h"
 #include "sql/continuous/work.h"
 #include "sql/system/system_internal.h"
 
 enum { LATE_PAGE_ROWS = 256 };
 
-static void add_view(struct system_scan *scan, const struct relation *view, const struct checkpoint *checkpoint)
+static void add_view(struct system_scan *scan, const struct relation *view, const struct checkpoint *checkpoint,
+                     uint64_t rejected_rows)
 {
     int64_t lag_us = sql_txn_clock_us(scan->txn) + SQL_EPOCH_UNIX_US - (int64_t)checkpoint->complete_ms * 1000;
     row_begin(scan);
@@ -26,6 +28,7 @@ static void add_view(struct system_scan *scan, const struct relation *view, cons
     row_int(scan, "input_rows", (int64_t)checkpoint->input_rows);
     row_int(scan, "late_rows", (int64_t)checkpoint->late_rows);
     row_int(scan, "skipped_rows", (int64_t)checkpoint->skipped_rows);
+    row_int(scan, "rejected_rows", (int64_t)rejected_rows);
     row_end(scan);
 }
 
@@ -38,7 +41,9 @@ bool cluster_continuous_views_rows(struct system_scan *scan)
         if (view->continuous.state_id == 0) continue;
         struct state state = continuous_view_state(scan->txn, view, prefix, scan->context.error);
         if (!checkpoint_read(&state, DATA_NO_LOCK, scan->context.arena, &checkpoint)) return false;
-        add_view(scan, view, &checkpoint);
+        uint64_t rejected_rows;
+        if (!sinks_count_rejected(scan->txn, view, &rejected_rows, scan->context.error)) return false;
+        add_view(scan, view, &checkpoint, rejected_rows);
     }
     return !scan->failed;
 }
@@ -156,3 +161,29 @@ bool late_rows_next(struct call *call, const struct value *args, struct set_stat
 
 const struct function_column late_row_columns[] = {
     {"number", TYPE_INT8}, {"change", TYPE_TEXT}, {"record", TYPE_JSONB}, {0}};
+
+/* ---- rows that a sink has rejected; state->current.i is their count ---- */
+
+bool rejected_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row)
+{
+    struct sql_context *context = call->context;
+    struct rejected_row rejected;
+    uint8_t prefix[4];
+    if (!open_state(call, (uint32_t)args[0].i, prefix, &(struct state){0})) return false;
+    const struct relation *view = schema_object(&context->txn->names, (uint32_t)args[0].i);
+    if (state->position == 0) {
+        uint64_t count;
+        if (!sinks_count_rejected(context->txn, view, &count, context->error)) return false;
+        state->current = value_int((int64_t)count);
+    }
+    if (state->position == state->current.i) return end_of_set(state);
+    if (!sinks_read_rejected(context, view, (uint64_t)++state->position, &rejected)) return false;
+    row[0] = value_int(state->position);
+    row[1] = value_string(rejected.sink);
+    row[2] = value_bytes(rejected.reason);
+    row[3] = value_bytes(rejected.record);
+    return arena_check(context->arena, 0, context->error);
+}
+
+const struct function_column rejected_row_columns[] = {
+    {"number", TYPE_INT8}, {"sink", TYPE_TEXT}, {"reason", TYPE_TEXT}, {"record", TYPE_JSON}, {0}};

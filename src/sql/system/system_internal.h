@@ -154,7 +154,8 @@ extern const struct function_column finding_columns[], collection_columns[], col
 /* cairn.late_rows (continuous_views.c) */
 bool count_state_rows(struct call *call, const struct value *args, struct value *out);
 bool late_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
-extern const struct function_column late_row_columns[];
+bool rejected_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
+extern const struct function_column late_row_columns[], rejected_row_columns[];
 
 /* catalog_views.c and standard_views.c */
 extern const struct relation *const catalog_views[], *const standard_views[];
