@@ -22,9 +22,15 @@ enum { ACCOUNTS = 12, GROUPS = 4, SEEDS = 1, HUNT_SEEDS = 150, FAULTY_SECONDS = 
 #define TOLD         "read_topic('counts') AS t (k int, entries bigint, sum bigint, weeks bigint, _weight int)"
 #define VIEW_ENTRIES "(SELECT input_rows FROM cairn.continuous_views WHERE name = 'counts')"
 #define SPREAD       "continuous, checkpoint_interval = '30 ms', spread_rows = 1"
+#define RARELY       "continuous, checkpoint_interval = '700 ms', spread_rows = 1"
 #define RICHEST(accounts)                                                                                         \
     "SELECT grp, id, balance FROM (SELECT *, rank() OVER (PARTITION BY grp ORDER BY balance DESC) FROM " accounts \
     " a) r WHERE rank <= 2"
+#define RIVALS(accounts)                                                                                     \
+    "SELECT a.id, r.id AS rival, total FROM (SELECT sum(balance) AS total FROM " accounts " x) s, " accounts \
+    " a LEFT JOIN LATERAL (SELECT id FROM " accounts                                                         \
+    " b WHERE twice(b.balance) < a.balance ORDER BY id LIMIT 1) r ON true"
+#define JOURNAL "read_topic('journal') AS j (_offset bigint, t bigint)"
 #define ACCOUNTS_AT(clock)                                                 \
     "(SELECT * FROM (SELECT DISTINCT ON (id) * FROM log WHERE t <= " clock \
     " ORDER BY id, t DESC) AS last WHERE grp IS NOT NULL)"
@@ -40,6 +46,9 @@ static const char schema[] =
     "CREATE MATERIALIZED VIEW balances WITH (" SPREAD ") AS " BALANCES("account") " UNION ALL SELECT 'clock', t, 0, 0 FROM clock;"
     "CREATE MATERIALIZED VIEW counts WITH (" SPREAD ", topic = 'counts') AS " COUNTS("") ";"
     "CREATE MATERIALIZED VIEW richest WITH (" SPREAD ") AS " RICHEST("account") " UNION ALL SELECT -1, t, 0 FROM clock;"
+    "CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE RETURN 2 * n;"
+    "CREATE MATERIALIZED VIEW rivals WITH (" RARELY ") AS " RIVALS("account") " UNION ALL SELECT -1, 0, t FROM clock;"
+    "CREATE MATERIALIZED VIEW journal WITH (" RARELY ", topic = 'journal') AS SELECT id, t FROM log;"
     "CREATE MATERIALIZED VIEW offsets WITH (" SPREAD ") AS SELECT _offset FROM read_topic('counts') AS t (_offset bigint)";
 /* clang-format on */
 
@@ -58,6 +67,10 @@ static const char audit[] =
                BALANCES(ACCOUNTS_AT(VIEW_CLOCK)))
     " UNION ALL SELECT 'the view of tables differs from its query' WHERE "
         DIFFER("SELECT * FROM richest WHERE grp >= 0", RICHEST(ACCOUNTS_AT("(SELECT id FROM richest WHERE grp < 0)")))
+    " UNION ALL SELECT 'the view of tables differs from its query' WHERE "
+        DIFFER("SELECT * FROM rivals WHERE id >= 0", "WITH past AS " ACCOUNTS_AT("(SELECT total FROM rivals WHERE id < 0)") RIVALS("past"))
+    " UNION ALL SELECT 'the sink has not kept the order of commits' WHERE "
+        "EXISTS (SELECT FROM (SELECT t, rank() OVER (ORDER BY min(_offset)) FROM " JOURNAL " GROUP BY t) r WHERE t <> rank)"
     " UNION ALL SELECT 'the view of the stream differs from its query' WHERE "
         DIFFER("TABLE counts", COUNTS("WHERE n <= " VIEW_ENTRIES))
     " UNION ALL SELECT 'the sink has not written each change once' WHERE "
@@ -77,6 +90,7 @@ static const char lag_check[] =
     "SELECT 'behind' WHERE " VIEW_CLOCK " <> (TABLE clock) OR (SELECT id FROM richest WHERE grp < 0) <> (TABLE clock) OR "
     VIEW_ENTRIES " <> (SELECT count(*) FROM events) OR "
     "(SELECT sum(entries * _weight) FROM " TOLD ") IS DISTINCT FROM (SELECT count(*) FROM events) OR "
+    "(SELECT total FROM rivals WHERE id < 0) <> (TABLE clock) OR (SELECT count(*) FROM " JOURNAL ") <> (TABLE clock) OR "
     "(SELECT count(*) FROM offsets) <> (SELECT count(*) FROM " TOLD ") OR "
     "(SELECT count(*) FROM sunk) <> (SELECT count(*) FROM events)";
 /* clang-format on */
@@ -369,6 +383,7 @@ static void test_planted_bugs_are_found(void **state)
         const char *name, *finding;
     } bugs[] = {{"view_position_committed_apart", "the view of the stream differs from its query"},
                 {"sink_appends_apart", "the sink has not written each change once"},
+                {"changes_in_order_of_keys", "the sink has not kept the order of commits"},
                 {"task_commits_apart", "differs from its query"},
                 {"bucket_moved_without_state", "differs from its query"},
                 {"changes_not_awaited", "the view of tables differs from its query"},

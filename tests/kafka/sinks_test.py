@@ -65,7 +65,77 @@ def test_keys_choose_partitions_and_batches_fit(client):
     client.sql("INSERT INTO words VALUES ('more')")
     client.expect("SELECT count(*) FROM wide", [(3002,)])
     assert not client.cursor.connection.notices, "the view itself goes on"
+    client.sql("ALTER MATERIALIZED VIEW wide SET (on_sink_error = 'skip')")
+    client.expect(count, [(3001, 3001)])
+    assert client.sql("""SELECT number, sink, reason ~ 'max.message.bytes', record->>'word'
+                         FROM cairn.rejected_rows('wide')""") == [(1, "topic", True, "x" * 1500)]
+    wait_until(lambda: client.job(job)["error"] == "", "the job is well again")
+    client.sql("ALTER MATERIALIZED VIEW wide RESET (on_sink_error)")
+    client.sql("DELETE FROM words WHERE length(word) = 1500")
+    wait_until(lambda: "on_sink_error" in client.command("logs", str(job)).stdout and client.job(job)["error"],
+               "the sink waits again, and the log says how to go on")
     client.sql("DROP TABLE words CASCADE")
+
+
+def test_rows_that_no_file_can_hold(client):
+    client.sql(f"""CREATE TABLE odd (id int, n numeric, at timestamp); INSERT INTO odd VALUES (0, 0, '-infinity');
+                   CREATE MATERIALIZED VIEW odds WITH ({FAST}, topic = 'odds', files = '/lake/odds',
+                   files_interval = '10 ms', on_sink_error = 'skip') AS TABLE odd""")
+    rejected = "SELECT rejected_rows FROM cairn.continuous_views WHERE name = 'odds'"
+    client.expect(rejected, [(1,)])
+    client.sql("INSERT INTO odd VALUES (1, 1, NULL), (2, 'NaN', NULL), (3, 1e40, NULL), (4, 4, '2020-01-01')")
+    client.expect(rejected, [(3,)])
+    client.sql("DELETE FROM odd WHERE id = 0; REFRESH MATERIALIZED VIEW odds")
+    client.expect("SELECT sink, record->>'id', record->>'_weight' FROM cairn.rejected_rows('odds')",
+                  [("files", "0", "1"), ("files", "2", "1"), ("files", "3", "1"), ("files", "0", "-1")])
+    client.expect("SELECT id, n FROM read_parquet('/lake/odds')", [(1, 1), (4, 4)])
+    client.expect("SELECT count(*) FROM read_topic('odds') AS t (id int)", [(6,)])
+    assert client.sql("SELECT 'on_sink_error=skip' = ANY (reloptions) FROM pg_class WHERE relname = 'odds'")[0][0]
+    client.sql("DROP TABLE odd CASCADE")
+
+
+def check_changes_come_in_commit_order(client):
+    """The first five commits certainly share a checkpoint, as they come before the views."""
+    ids = [7, 3, 9, 1, 5, 8, 0, 6, 2, 4]
+    stream = "read_stream('outbox') AS s (id int, who text)"
+    queries = ["SELECT id FROM outbox", "SELECT id % 3 AS id FROM outbox WHERE id >= 0",
+               "SELECT id % 3 AS id FROM outbox JOIN people USING (who)",
+               "SELECT id FROM people JOIN (SELECT who, id % 3 AS id FROM outbox) AS o USING (who)",
+               "SELECT id, count(*) FROM outbox GROUP BY id", "SELECT DISTINCT ON (id) id FROM outbox ORDER BY id, who",
+               "SELECT id FROM outbox EXCEPT SELECT -1",
+               "SELECT id FROM outbox WHERE now() > to_timestamp(id) OR id < 0",
+               "TABLE ordered0", f"SELECT id FROM {stream}", f"SELECT id FROM {stream} JOIN people USING (who)",
+               "SELECT DISTINCT id FROM read_topic('ordered9') AS t (id int)"]
+
+    def insert(some):
+        for number in some:
+            client.sql(f"INSERT INTO outbox VALUES ({number}, 'a')")
+            client.add("outbox", [{"id": number, "who": "a"}])
+
+    def check(number, weight):
+        def told():
+            return [value["id"] for _, value in changes(client, f"ordered{number}") if value["_weight"] == weight]
+        wait_until(lambda: len(told()) == len(ids), f"the topic has all changes of {queries[number]}")
+        assert told() == [n % 3 if "%" in queries[number] else n for n in ids], (queries[number], weight, told())
+
+    client.sql("""CREATE TABLE outbox (id int PRIMARY KEY, who text);
+                  CREATE TABLE people AS SELECT 'a' AS who""")
+    assert client.node.http("PUT", "/lake")[0] == 200
+    insert(ids[:5])
+    for number, query in enumerate(queries):
+        more = ", spread_rows = 1" if number % 2 == 0 else ""
+        more += ", files = '/lake/ordered', files_interval = '10 ms'" if number == 0 else ""
+        client.sql(f"CREATE MATERIALIZED VIEW ordered{number} WITH (continuous, topic = 'ordered{number}'{more}) "
+                   f"AS {query}")
+    insert(ids[5:])
+    for number in range(len(queries)):
+        check(number, 1)
+    wait_file(client, "/lake/ordered")
+    assert client.sql("SELECT id FROM read_parquet('/lake/ordered') WHERE _batch = 1")[:5] == [(n,) for n in ids[:5]]
+    for number in ids:
+        client.sql(f"DELETE FROM outbox WHERE id = {number}")
+    for number in range(9):
+        check(number, -1)
 
 
 def test_refusals(client):
@@ -75,6 +145,8 @@ def test_refusals(client):
                             ("topic = 't', topic_key = 'm'", '"m" does not exist'),
                             ("files = '/missing/x'", "bucket"), ("files = '/lake/x.parquet'", "directory"),
                             ("files_interval = '1 s'", "needs the option files"),
+                            ("on_sink_error = 'skip'", "needs the option topic or files"),
+                            ("topic = 't', on_sink_error = 'sulk'", "fail or skip"),
                             ("when_stopped = 'sulk'", "warn or fail")]:
         refusal = client.refusal(f"CREATE MATERIALIZED VIEW v WITH (continuous, {options}) AS SELECT 1 AS n")
         assert reason in refusal, (options, refusal)
@@ -125,6 +197,7 @@ def check_privileges(client):
     for option in ("topic = 'sums'", "topic = 'new'", "files = '/lake/more'"):
         assert "denied" in client.refusal(f"CREATE MATERIALIZED VIEW v WITH (continuous, {option}) AS SELECT 1")
     become("reader")
+    assert "denied" in client.refusal("SELECT * FROM cairn.rejected_rows('sums')")
     told = wait_until(lambda: warnings(client, "TABLE numbers"), "the reader is warned")
     assert "SQLSTATE 22P02" in told and "hidden" not in told
 
@@ -134,3 +207,7 @@ with Cluster(sys.argv[1], options=OPTIONS) as cluster:
         test(Client(cluster.nodes[0]))
         print("ok", test.__name__, flush=True)
     check_privileges(Client(cluster.nodes[0]))
+# Only the change feed knows the order of deletions, and an aged cluster keeps little of it.
+# With two shards, a view has several tasks.
+with Cluster(sys.argv[1], options=["--shards", "2"], aged=False) as cluster:
+    check_changes_come_in_commit_order(Client(cluster.nodes[0]))

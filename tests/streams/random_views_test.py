@@ -29,7 +29,8 @@ class Generator:
     def condition(self, of: str) -> str:
         return self.pick([
             f"{of}.v > {self.rng.randrange(20)}", f"{of}.k % 2 = 0", f"{of}.t LIKE 'x%'", f"{of}.n IS NULL",
-            f"({of}.k < 3 OR {of}.f > 0)", f"{of}.v IS NOT NULL"
+            f"({of}.k < 3 OR {of}.f > 0)", f"{of}.v IS NOT NULL", f"folded({of}.v) > 2",
+            f"(now() - make_date(1800 + {of}.k % 2 * 400, 1, 1) > '1 day' OR {of}.v < 9)"
         ])
 
     def where(self, *names: str) -> str:
@@ -51,6 +52,31 @@ class Generator:
         source = f"{left} x {kind} {right} y " + (f"WHERE {on}" if kind == "," else f"ON {on}{self.where('x', 'y')}")
         return f"SELECT coalesce(x.k, y.k) AS k, y.v, x.n, {self.pick('xy')}.t, {self.pick('xy')}.f FROM {source}"
 
+    def loose_join(self, left: str, right: str) -> str:
+        """As it is written, some join has no key."""
+        items = [f"{left} x", f"(SELECT k, max(v) AS v FROM {right} r GROUP BY k) y", "a z",
+                 f"(SELECT {self.aggregates()} FROM b x) total"]
+        self.rng.shuffle(items)
+        return f"SELECT y.k, y.v, total.n, z.t, x.f FROM {', '.join(items)} WHERE z.id = x.v AND y.k = z.k" + \
+            self.pick(["", " AND x.v < total.v", f" AND {self.condition('z')}"])
+
+    def lateral(self, left: str, right: str) -> str:
+        rows = f"FROM {right} y WHERE " + self.pick(
+            ["y.k = x.k", "y.k = x.k AND y.v <= x.v", "y.t IS NOT DISTINCT FROM x.t", "y.v = x.k + 1"])
+        subquery = self.pick([
+            f"SELECT y.v + x.k {rows} AND y.v % 9 = 0", f"SELECT y.v {rows} ORDER BY y.v DESC LIMIT 2",
+            f"SELECT count(*)::int {rows}", f"SELECT max(y.v - x.k) {rows} GROUP BY y.f > 0",
+            f"SELECT DISTINCT y.v % 2 {rows}", f"SELECT min(y.v) {rows} UNION ALL SELECT x.k",
+            "VALUES (x.k), (x.v)", "SELECT generate_series(1, x.k % 3)"])
+        return f"SELECT k, l.v, n, t, f FROM {left} x {self.pick(['', 'LEFT'])} JOIN LATERAL ({subquery}) l (v) " \
+               f"ON {self.pick(['true', 'true', 'l.v > x.k'])}{self.where('x')}"
+
+    def framed_value(self) -> tuple[str, str]:
+        return self.pick(["first_value(v)", "last_value(v)", "nth_value(v, 3)"]), self.pick([
+            "", "", "ROWS UNBOUNDED PRECEDING", "ROWS BETWEEN 2 PRECEDING AND 1 FOLLOWING",
+            "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING", "ROWS BETWEEN 1 FOLLOWING AND 4 FOLLOWING",
+            "RANGE BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING", "ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING"])
+
     def order(self) -> str:
         """Rows that tie in it are identical."""
         keys = ["k", "v", "n::text", "t", "f"]
@@ -62,9 +88,11 @@ class Generator:
         ties = self.pick(["v", "t DESC", "k, f"])
         exact = [f"{call} OVER ({partition} ORDER BY {order} {frame})" for call, frame in [
             ("row_number()", ""), ("lag(v)", ""), ("lag(v, 3, -1)", ""), ("lead(k, 2)", ""),
+            self.framed_value(), self.framed_value(), self.framed_value(), ("ntile(4)", ""),
             ("sum(v)", "ROWS UNBOUNDED PRECEDING"), ("max(v)", "ROWS BETWEEN 2 PRECEDING AND 1 FOLLOWING")]]
         tied = [f"{call} OVER ({partition} ORDER BY {ties})" for call in [
             "rank()", "dense_rank()", "sum(v)", "count(*) FILTER (WHERE f > 0)"]] + [f"min(v) OVER ({partition})"]
+        tied += [f"({call}() OVER ({partition} ORDER BY {ties}) * 64)::int" for call in ("percent_rank", "cume_dist")]
         calls = self.pick([exact, tied])
         limit = self.pick(["<= 3", "= 1", "< 6", "= 2"])
         return self.pick([
@@ -79,7 +107,7 @@ class Generator:
 
     def subquery(self, outer: str, inner: str) -> str:
         rows = f"FROM {inner} y WHERE {self.pick(['y.k = x.k', 'x.v = y.v + 1 AND y.k = x.k', 'y.k > 2'])}"
-        rows += self.pick(["", f" AND {self.condition('y')}"])
+        rows += self.pick(["", " AND y.f < x.f", f" AND {self.condition('y')}"])
         test = self.pick([f"EXISTS (SELECT {rows})", f"NOT EXISTS (SELECT {rows})", f"x.v IN (SELECT y.v {rows})",
                           f"x.v NOT IN (SELECT y.v {rows})", f"x.v > (SELECT avg(y.v) {rows})"])
         value = self.pick([f"(SELECT count(*)::int + 1 {rows})", f"(SELECT max(y.v) {rows})", f"({test})::int",
@@ -103,7 +131,9 @@ class Generator:
             nests = depth > 0 and self.rng.random() < 0.7
             return f"({self.query(depth - 1, joins)})" if nests else self.pick("abss")
 
-        kind = self.rng.randrange(18)
+        kind = self.rng.randrange(23)
+        if kind >= 18:
+            return self.pick([self.lateral, self.lateral, self.loose_join])(source(0), source(0))
         if kind >= 10:
             return self.pick([self.ordered, self.ordered, self.subquery, self.listing])(source(), source(0))
         if kind < 3 and joins > 0:
@@ -179,6 +209,7 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
 
     both(f"CREATE SCHEMA seed; SET search_path = seed; CREATE TABLE a ({COLUMNS}, id int PRIMARY KEY); "
          f"CREATE TABLE b ({COLUMNS}, id int)")
+    both("CREATE FUNCTION folded(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN n % 7; END'")
     oracle.execute(f"CREATE TABLE s ({COLUMNS}, id int)")
     client.sql(f"CREATE VIEW s AS SELECT * FROM read_stream('s{seed}') AS s ({COLUMNS})")
     for table in "ab":
@@ -187,6 +218,7 @@ def run_seed(seed: int, client: Client, oracle: Any) -> None:
     queries = [generator.query(2) for _ in range(VIEWS)]
     for number, query in enumerate(queries):
         spread = ", spread_rows = 1" if (number + seed) % 3 != 0 else ""
+        spread += f", topic = 'told{seed}'" if number % 4 == 0 else ""  # so its changes carry stamps
         client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH (continuous, checkpoint_interval = '200 ms'{spread}) "
                    f"AS {query}")
     for _ in range(ROUNDS):

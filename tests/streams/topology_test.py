@@ -61,6 +61,16 @@ def test_groupings(client: Client, _: Path) -> None:
     wait_until(lambda: client.counter(job, "fields.nodes") == 3, "each node runs an instance")
 
 
+def test_rows_of_a_table_come_in_commit_order(client: Client, _: Path) -> None:
+    ids = ["5", "1", "4", "2", "3"]
+    client.sql("CREATE TABLE queue (id int PRIMARY KEY) WITH (partitioning = 'hash', partitions = 2)")
+    for number in ids:
+        client.sql(f"INSERT INTO queue VALUES ({number})")
+    job = start(client, "queue", {"name": "in", "table": "queue"}, {"name": "out", "input": "in", "stream": "queued"})
+    wait_for_records(client, job, "in", len(ids))
+    assert list(dict.fromkeys(entry["id"] for entry in client.entries("queued"))) == ids
+
+
 def test_from_a_table_into_a_table(client: Client, _: Path) -> None:
     client.sql("""CREATE TABLE stock (id int PRIMARY KEY, units int); INSERT INTO stock VALUES (1, 5), (2, 6);
                   CREATE TABLE audit (change text, id int, units int CHECK (units < 100))""")

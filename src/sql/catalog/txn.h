@@ -60,7 +60,8 @@ struct sql_txn {
     struct routine_session *routines; /* procedure/'s own; NULL until a routine runs */
     struct buf sequences;             /* see sequence.c */
     uint32_t last_sequence;
-    unsigned open_handlers; /* blocks of any running routine that would catch an error */
+    unsigned open_handlers;               /* blocks of any running routine that would catch an error */
+    const struct relation *computed_view; /* the continuous view that may call functions now; or NULL */
 
     struct sql_run *run; /* the top of the stack */
     struct sql_run bottom;

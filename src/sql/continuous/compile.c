@@ -1,16 +1,19 @@
 /* compile.c - from the bound query of a view to the operators that maintain it.
  * SPDX-License-Identifier: Apache-2.0
  *
- * The planner is not used: its choices follow statistics, and the stored state needs the same operators for ever. Tables are
- * joined in the order in which they are written. Conditions move down as far as they can, and unused columns are left out.
+ * The planner is not used: its choices follow statistics, and the stored state needs the same operators for ever. So a
+ * query that a release accepts must keep its operators. Conditions move down as far as they can, and unused columns are left out.
  * The fingerprint covers every choice, so that state is never read by operators that did not write it. */
 #include "base/hash.h"
 #include "router/gate/gate.h"
 #include "scalar/func/time_windows.h"
 #include "sql/bind/bind.h"
 #include "sql/catalog/partitions.h"
+#include "sql/continuous/clock_expr.h"
 #include "sql/continuous/dataflow_internal.h"
+#include "sql/continuous/join_order.h"
 #include "sql/continuous/rewrite.h"
+#include "sql/continuous/routines.h"
 #include "sql/continuous/stream_rows.h"
 #include "sql/continuous/time_bounds.h"
 #include "sql/continuous/topic_rows.h"
@@ -27,8 +30,10 @@ struct compiler {
     /* The view has a watermark, and no tumble or hop. Beside those, joins have always kept all rows and taken none for late. */
     bool watermark_is_of_rows;
     struct flow_operator *sessions, *sessions_over; /* the last that were made */
-    bool needs_version_3;                           /* earlier releases refuse the query */
+    bool needs_version_3, needs_wider_views;        /* earlier releases refuse the query */
+    struct column_list results;
     int *ordinals; /* by column id: in which order the fingerprint met it. Ids shift when a table gets a new column */
+    size_t ordinal_slots;
     int ordinal_count;
 };
 
@@ -59,6 +64,11 @@ static void note_bytes(struct compiler *c, struct bytes bytes) { note_number(c, 
 static void note_columns(struct compiler *c, const int *ids, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
+        while (c->ordinal_slots <= (size_t)ids[i]) {
+            c->ordinals = arena_grow(c->arena, c->ordinals, c->ordinal_slots, sizeof *c->ordinals);
+            c->ordinals[c->ordinal_slots++] = 0;
+        }
+        ASSERT(c->ordinals != NULL);
         if (c->ordinals[ids[i]] == 0) c->ordinals[ids[i]] = ++c->ordinal_count;
         note_number(c, (uint64_t)c->ordinals[ids[i]] << 32 | flow_type(c->flow, ids[i]));
     }
@@ -66,15 +76,16 @@ static void note_columns(struct compiler *c, const int *ids, size_t count)
 
 /* ---- expressions ---- */
 
-/* A row must give the same result when it goes as when it came. The time zone is fixed, so it may matter. */
+/* A row must give the same result when it goes as when it came. */
 static bool check_function(struct compiler *c, const struct function *function)
 {
-    size_t parameters = function_parameter_count(function);
-    bool reads_clock = parameters == 0 || (parameters == 1 && strcmp(function->name, "age") == 0);
+    if ((function->flags & FUNCTION_ROUTINE) != 0) {
+        c->needs_wider_views = c->flow->calls_routines = true;
+        note_number(c, view_routine_prepare(c->builder, c->flow->view, function));
+        return !c->builder->failed;
+    }
     note_bytes(c, bytes_str(function->name));
-    if ((function->flags & (FUNCTION_VOLATILE | FUNCTION_SESSION)) == 0 &&
-        !((function->flags & FUNCTION_STABLE) != 0 && reads_clock))
-        return true;
+    if (!function_changes_by_itself(function)) return true;
     refuse(c, arena_printf(c->arena, "a call of %s(), whose result changes by itself", function->name),
            "Call it in the query that reads the view.");
     return false;
@@ -96,6 +107,7 @@ static bool check_expr(struct compiler *c, const struct expr *expr)
 /* After an error the result is not to be used; the caller looks at builder->failed. */
 static struct flow_expr *compile_exprs(struct compiler *c, struct expr *const *exprs, size_t count)
 {
+    ASSERT(exprs != NULL || count == 0);
     struct flow_expr *compiled = ARENA_ARRAY(c->arena, struct flow_expr, count);
     for (size_t i = 0; i < count && check_expr(c, exprs[i]); i++) {
         compiled[i].columns = exprs[i]->columns;
@@ -153,20 +165,7 @@ static struct expr_list take_conditions(struct compiler *c, struct expr_list *co
     return taken;
 }
 
-static bool is_time(uint32_t type) { return type == TYPE_DATE || type == TYPE_TIMESTAMP || type == TYPE_TIMESTAMPTZ; }
-
-/* Whether it is now(), or is made from that in a way that keeps its order. */
-static bool follows_clock(struct compiler *c, const struct expr *expr)
-{
-    const char *name = expr->kind == EXPR_CALL ? expr->function->name : "";
-    if (!is_time(expr->type) || expr->columns.count != 0 || !builder_step(c->builder)) return false;
-    if (expr->kind == EXPR_CAST) return follows_clock(c, expr->args[0]);
-    if (expr->arg_count == 0) return strcmp(name, "now") == 0 || strcmp(name, "transaction_timestamp") == 0;
-    bool adds = strcmp(name, "+") == 0;
-    return expr->arg_count == 2 && (((adds || strcmp(name, "-") == 0) && follows_clock(c, expr->args[0])) ||
-                                    ((adds || strcmp(name, "date_trunc") == 0 || strcmp(name, "timezone") == 0) &&
-                                     follows_clock(c, expr->args[1])));
-}
+/* ---- the clock ---- */
 
 /* Checks what is added to the clock, as any expression. */
 static void check_clock(struct compiler *c, const struct expr *expr)
@@ -174,16 +173,9 @@ static void check_clock(struct compiler *c, const struct expr *expr)
     note_number(c, (uint64_t)expr->kind << 32 | expr->type);
     if (expr->function != NULL) note_bytes(c, bytes_str(expr->function->name));
     for (size_t i = 0; i < expr->arg_count; i++) {
-        if (follows_clock(c, expr->args[i])) check_clock(c, expr->args[i]);
+        if (expr_follows_clock(c->builder, expr->args[i])) check_clock(c, expr->args[i]);
         else check_expr(c, expr->args[i]);
     }
-}
-
-/* Which operand of a comparison follows the clock, or -1. */
-static int clock_side(struct compiler *c, const struct expr *condition)
-{
-    if (expr_comparison(condition) < COMPARE_LT) return -1;
-    return follows_clock(c, condition->args[1]) ? 1 : follows_clock(c, condition->args[0]) ? 0 : -1;
 }
 
 static struct flow_operator *compile_clock(struct compiler *c, struct flow_operator *input, struct expr *condition,
@@ -191,7 +183,7 @@ static struct flow_operator *compile_clock(struct compiler *c, struct flow_opera
 {
     static const enum comparison mirrored[] = {
         [COMPARE_LT] = COMPARE_GT, [COMPARE_LE] = COMPARE_GE, [COMPARE_GT] = COMPARE_LT, [COMPARE_GE] = COMPARE_LE};
-    int side = clock_side(c, condition);
+    int side = clock_bound_side(c->builder, condition);
     enum comparison comparison = side == 1 ? expr_comparison(condition) : mirrored[expr_comparison(condition)];
     struct evaluator now = c->flow->evaluator;
     const struct value *bound;
@@ -211,19 +203,56 @@ static struct flow_operator *compile_clock(struct compiler *c, struct flow_opera
     return flow_clock(input, *time, comparison, bound->i, list_of(c, kept));
 }
 
+/* Adds the column `result`, which has the value of an expression that reads the clock. */
+static struct flow_operator *compile_timed(struct compiler *c, struct flow_operator *input, struct expr *expr,
+                                           int result, struct column_set kept)
+{
+    int clock = builder_add_column(c->builder, (struct column_info){.type = TYPE_TIMESTAMPTZ, .typmod = -1});
+    struct flow_timed timed = {list_of(c, column_set_union(c->arena, kept, expr->columns))};
+    struct expr_list indicators = {0};
+    c->needs_wider_views = true;
+    expr = clock_as_column(c->builder, expr, clock);
+    timed.value = compile_exprs(c, &expr, 1);
+    note_columns(c, &result, 1);
+    if (c->builder->failed) return NULL;
+    uint64_t fingerprint = c->flow->fingerprint; /* a later release may find better indicators for the same state */
+    expr = expr_simplify(c->builder, expr);
+    if (expr != NULL) clock_find_indicators(c->builder, expr, clock, &indicators);
+    timed.indicators = compile_exprs(c, indicators.items, indicators.count);
+    timed.indicator_count = indicators.count;
+    c->flow->fingerprint = fingerprint;
+    return c->builder->failed ? NULL : flow_timed(input, &timed, result);
+}
+
+static struct flow_operator *compile_timed_filter(struct compiler *c, struct flow_operator *input,
+                                                  struct expr *condition, struct column_set kept)
+{
+    int verdict = builder_add_column(c->builder, (struct column_info){.type = TYPE_BOOL, .typmod = -1});
+    struct flow_operator *timed = compile_timed(c, input, condition, verdict, kept);
+    const struct flow_expr *passes = compile_exprs(c, (struct expr *[]){expr_column(c->builder, verdict)}, 1);
+    return c->builder->failed ? NULL : flow_filter(timed, *passes, kept);
+}
+
 /* Applies the conditions that are left. Those on the clock come last, as they keep the rows that they get. */
 static struct flow_operator *satisfy(struct compiler *c, struct flow_operator *op, struct demand demand)
 {
     if (op == NULL || c->builder->failed) return NULL;
     struct expr_list plain = {0}, timed = {0};
-    for (size_t i = 0; i < demand.conditions.count; i++)
-        expr_list_add(c->builder, clock_side(c, demand.conditions.items[i]) >= 0 ? &timed : &plain,
-                      demand.conditions.items[i]);
+    bool has_only_bounds = true;
+    for (size_t i = 0; i < demand.conditions.count; i++) {
+        struct expr *condition = demand.conditions.items[i];
+        bool is_bound = clock_bound_side(c->builder, condition) >= 0;
+        bool is_plain = !is_bound && !expr_reads_clock(c->builder, condition);
+        has_only_bounds = has_only_bounds && (is_bound || is_plain);
+        expr_list_add(c->builder, is_plain ? &plain : &timed, condition);
+    }
     if (plain.count != 0) {
         struct expr *all = expr_combine(c->builder, EXPR_AND, plain);
         struct flow_expr *condition = compile_exprs(c, &all, 1);
         op = c->builder->failed ? NULL : flow_filter(op, *condition, with_columns_of(c, demand.columns, timed));
     }
+    if (op != NULL && !has_only_bounds)
+        return compile_timed_filter(c, op, expr_combine(c->builder, EXPR_AND, timed), demand.columns);
     while (op != NULL && timed.count != 0) {
         struct expr *condition = timed.items[--timed.count];
         op = compile_clock(c, op, condition, with_columns_of(c, demand.columns, timed));
@@ -256,13 +285,6 @@ static struct flow_operator *compile_scan(struct compiler *c, const struct plan 
     for (size_t i = 0; i < c->rewriting->cql_scan_count; i++)
         of_cql = of_cql || c->rewriting->cql_scans[i] == plan->scan;
     return satisfy(c, flow_table(c->flow, table, list_of(c, wanted), positions, of_cql), demand);
-}
-
-static bool reads_collection(const struct plan *plan)
-{
-    return plan->kind == PLAN_EXPAND && plan->call_count == 1 && plan->inputs[0]->kind == PLAN_VALUES &&
-           plan->inputs[0]->row_count == 1 && plan->inputs[0]->produces.count == 0 &&
-           strcmp(plan->calls[0].resolved.function->name, "cairn.documents") == 0;
 }
 
 static struct flow_operator *compile_collection(struct compiler *c, const struct plan *plan, struct demand demand)
@@ -314,22 +336,52 @@ static struct column_set columns_below(struct compiler *c, const struct plan *pl
     return demand.lateral != NULL ? column_set_union(c->arena, columns, demand.lateral->outputs) : columns;
 }
 
+/* A condition on a column that is computed from the clock gets the computation in its place, as it changes less often than that. */
+static struct expr_list inline_clock_columns(struct compiler *c, const struct plan *map, struct expr_list conditions)
+{
+    struct column_list columns = {0};
+    struct expr_list values = {0}, inlined = {0};
+    for (size_t i = 0; i < map->exprs.count; i++) {
+        if (!expr_reads_clock(c->builder, map->exprs.items[i])) continue;
+        column_list_add(c->arena, &columns, map->produces.ids[i]);
+        expr_list_add(c->builder, &values, map->exprs.items[i]);
+    }
+    for (size_t i = 0; i < conditions.count; i++) {
+        expr_list_add(c->builder, &inlined, flow_substitute(c->builder, conditions.items[i], columns, values));
+        c->needs_wider_views |= inlined.items[i] != conditions.items[i];
+    }
+    return inlined;
+}
+
 static struct flow_operator *compile_map(struct compiler *c, const struct plan *plan, struct demand demand)
 {
     struct column_set below = columns_below(c, plan, demand);
-    struct expr_list pushed = take_conditions(c, &demand.conditions, below), exprs = {0};
+    demand.conditions = inline_clock_columns(c, plan, demand.conditions);
+    struct expr_list pushed = take_conditions(c, &demand.conditions, below), exprs = {0}, timed = {0};
     struct column_set wanted = columns_for(c, demand);
-    struct column_list produced = {0};
+    struct column_list produced = {0}, timed_columns = {0};
     for (size_t i = 0; i < plan->produces.count; i++) {
         if (!column_set_has(wanted, plan->produces.ids[i])) continue;
-        column_list_add(c->arena, &produced, plan->produces.ids[i]);
-        expr_list_add(c->builder, &exprs, plan->exprs.items[i]);
+        bool is_timed = expr_reads_clock(c->builder, plan->exprs.items[i]);
+        if (is_timed && column_list_find(c->results, plan->produces.ids[i]) >= 0 &&
+            expr_shows_clock(c->builder, plan->exprs.items[i]))
+            return refuse(c, "a column that changes with every value of now()",
+                          "Compute it in the query that reads the view.");
+        column_list_add(c->arena, is_timed ? &timed_columns : &produced, plan->produces.ids[i]);
+        expr_list_add(c->builder, is_timed ? &timed : &exprs, plan->exprs.items[i]);
     }
-    wanted = only_those_in(c, with_columns_of(c, wanted, exprs), below);
-    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){wanted, pushed, demand.lateral});
-    if (input == NULL || exprs.count == 0) return satisfy(c, input, demand);
-    note_columns(c, produced.ids, produced.count);
-    return satisfy(c, flow_map(input, compile_exprs(c, exprs.items, exprs.count), produced), demand);
+    struct column_set read = only_those_in(c, with_columns_of(c, with_columns_of(c, wanted, timed), exprs), below);
+    struct flow_operator *op = compile(c, plan->inputs[0], (struct demand){read, pushed, demand.lateral});
+    if (op != NULL && exprs.count != 0) {
+        note_columns(c, produced.ids, produced.count);
+        op = flow_map(op, compile_exprs(c, exprs.items, exprs.count), produced);
+    }
+    for (; op != NULL && timed.count != 0; timed.count--, timed_columns.count--) {
+        struct column_set kept = column_set_minus(c->arena, with_columns_of(c, wanted, timed),
+                                                  column_set_of(c->arena, timed_columns));
+        op = compile_timed(c, op, timed.items[timed.count - 1], timed_columns.ids[timed.count - 1], kept);
+    }
+    return satisfy(c, op, demand);
 }
 
 /* The columns of tables and streams among these, without the keys of rows: all that is kept of a late row. */
@@ -418,6 +470,25 @@ static void add_order(struct compiler *c, const struct plan_call *plan, struct f
                "Give the aggregate its own ORDER BY.");
 }
 
+/* Has the mapper compute the call's filter and arguments, as far as they read the clock. */
+static struct plan_call without_clock(struct compiler *c, struct plan_call call, struct plan_mapper *mapper)
+{
+    struct expr_list args = {0};
+    for (size_t a = 0; a < call.args.count; a++) {
+        struct expr *arg = call.args.items[a];
+        if (expr_reads_clock(c->builder, arg)) {
+            struct expr *cases[] = {call.filter, arg, expr_constant(c->builder, arg->type, value_null())};
+            arg = plan_mapper_column(mapper,
+                                     call.filter != NULL ? expr_node(c->builder, EXPR_CASE, arg->type, cases, 3) : arg);
+        }
+        expr_list_add(c->builder, &args, arg);
+    }
+    call.args = args;
+    if (call.filter != NULL && expr_reads_clock(c->builder, call.filter))
+        call.filter = plan_mapper_column(mapper, call.filter);
+    return call;
+}
+
 /* Also for DISTINCT, which is a grouping without aggregates. */
 static struct flow_operator *compile_groups(struct compiler *c, const struct plan *plan, struct demand demand)
 {
@@ -430,20 +501,26 @@ static struct flow_operator *compile_groups(struct compiler *c, const struct pla
     bool of_sessions = c->watermark_is_of_rows && order_session_keys(c->builder, plan->inputs[0], &keys);
     struct column_set read = column_set_of(c->arena, keys);
     if (plan->kind == PLAN_UNIQUE && !column_set_within(wanted, read)) return refuse(c, "DISTINCT ON", NULL);
+    struct plan_mapper timed = {c->builder, plan->inputs[0]};
     struct flow_call *calls = ARENA_ARRAY(c->arena, struct flow_call, plan->call_count);
     for (size_t i = 0; i < plan->call_count; i++) {
         int result = plan->produces.ids[plan->keys.count + i];
         if (!column_set_has(wanted, result)) continue;
-        calls[results.count] = compile_call(c, &plan->calls[i], &read);
+        struct plan_call call = without_clock(c, plan->calls[i], &timed);
+        calls[results.count] = compile_call(c, &call, &read);
         if (c->builder->failed) return NULL;
-        if (lists_rows(plan->calls[i].resolved.function)) add_order(c, &plan->calls[i], &calls[results.count]);
+        if (lists_rows(call.resolved.function)) add_order(c, &call, &calls[results.count]);
         column_list_add(c->arena, &results, result);
     }
     note_columns(c, keys.ids, keys.count);
     note_columns(c, results.ids, results.count);
-    struct flow_operator *input = compile(c, plan->inputs[0], (struct demand){read});
+    struct flow_operator *input = compile(c, plan_mapper_finish(&timed), (struct demand){read});
     if (input == NULL) return NULL;
     struct flow_operator *groups = flow_aggregate(input, keys, calls, results);
+    /* An operator in between that follows the clock may still change the rows of a session that has ended. */
+    for (const struct flow_operator *op = of_sessions ? c->sessions_over->parent : groups; op != groups;
+         op = op->parent)
+        of_sessions = of_sessions && op->place == FLOW_ANYWHERE;
     if (of_sessions) flow_sessions_attach(c->sessions, c->sessions_over, groups);
     return satisfy(c, groups, demand);
 }
@@ -460,20 +537,34 @@ static bool constant_rows(struct compiler *c, const struct plan *plan, const str
     return *out >= 0 && *out <= FRAME_ROWS_MAX;
 }
 
+/* Whether a frame reaches from the partition's start to the current row or to the end, or some rows around the current one. */
+static bool is_common_frame(const struct frame *frame)
+{
+    if (frame->start == FRAME_UNBOUNDED) return frame->end == FRAME_UNBOUNDED || frame->end == FRAME_CURRENT;
+    return frame->unit == FRAME_ROWS && frame->start != FRAME_FOLLOWING &&
+           (frame->end == FRAME_CURRENT || frame->end == FRAME_FOLLOWING);
+}
+
+static bool read_offset(struct compiler *c, const struct plan *plan, const struct frame *frame, bool of_end,
+                        int64_t *out)
+{
+    enum frame_edge edge = of_end ? frame->end : frame->start;
+    return edge == FRAME_UNBOUNDED || edge == FRAME_CURRENT ||
+           (frame->unit == FRAME_ROWS && constant_rows(c, plan, of_end ? frame->end_offset : frame->start_offset, out));
+}
+
 static bool read_frame(struct compiler *c, const struct plan *plan, const struct frame *frame, struct over_call *out)
 {
     note_number(c, (uint64_t)frame->unit << 8 | frame->start << 4 | frame->end);
-    if (frame->exclusion != EXCLUDE_NOTHING) return false;
-    if (frame->start == FRAME_UNBOUNDED) {
+    if (!is_common_frame(frame)) {
+        out->frame = frame;
+        out->end = OVER_PARTITION;
+    } else if (frame->start == FRAME_UNBOUNDED) {
         out->preceding = -1;
         out->end = frame->end == FRAME_UNBOUNDED ? OVER_PARTITION : frame->unit == FRAME_ROWS ? OVER_ROWS : OVER_PEERS;
-        return frame->end == FRAME_UNBOUNDED || frame->end == FRAME_CURRENT;
     }
-    return frame->unit == FRAME_ROWS &&
-           (frame->start == FRAME_CURRENT ||
-            (frame->start == FRAME_PRECEDING && constant_rows(c, plan, frame->start_offset, &out->preceding))) &&
-           (frame->end == FRAME_CURRENT ||
-            (frame->end == FRAME_FOLLOWING && constant_rows(c, plan, frame->end_offset, &out->following)));
+    return frame->exclusion == EXCLUDE_NOTHING && read_offset(c, plan, frame, false, &out->preceding) &&
+           read_offset(c, plan, frame, true, &out->following);
 }
 
 static bool can_maintain(struct compiler *c, const struct plan *plan, const struct plan_call *call,
@@ -481,12 +572,32 @@ static bool can_maintain(struct compiler *c, const struct plan *plan, const stru
 {
     const struct function *function = call->resolved.function;
     if (function->kind == FUNCTION_AGGREGATE)
-        return (!lists_rows(function) || function_is_session(function)) && read_frame(c, plan, &call->frame, out);
-    if (function->variant != WINDOW_LAG && function->variant != WINDOW_LEAD)
-        return function->variant <= WINDOW_DENSE_RANK;
-    int64_t *offset = function->variant == WINDOW_LAG ? &out->preceding : &out->following;
-    *offset = 1;
-    return call->args.count < 2 || constant_rows(c, plan, call->args.items[1], offset);
+        return (!lists_rows(function) || function_is_session(function)) && is_common_frame(&call->frame) &&
+               read_frame(c, plan, &call->frame, out);
+    if (function->variant <= WINDOW_DENSE_RANK) return true;
+    if (function->variant == WINDOW_LAG || function->variant == WINDOW_LEAD) {
+        int64_t *offset = function->variant == WINDOW_LAG ? &out->preceding : &out->following;
+        *offset = 1;
+        return call->args.count < 2 || constant_rows(c, plan, call->args.items[1], offset);
+    }
+    c->needs_wider_views = true;
+    out->number = 1;
+    if ((function->variant == WINDOW_NTILE || function->variant == WINDOW_NTH_VALUE) &&
+        (!constant_rows(c, plan, call->args.items[call->args.count - 1], &out->number) || out->number == 0))
+        return false;
+    if (function->variant >= WINDOW_FIRST_VALUE) return read_frame(c, plan, &call->frame, out);
+    out->end = OVER_PARTITION;
+    return true;
+}
+
+/* Whether a call needs the rows beyond a limit. An aggregate counts even if nothing reads it, as stored state depends on that. */
+static bool looks_beyond_limit(const struct plan_call *call, bool is_read)
+{
+    const struct function *function = call->resolved.function;
+    if (function->kind == FUNCTION_AGGREGATE) return call->frame.end == FRAME_UNBOUNDED;
+    if (function->variant >= WINDOW_FIRST_VALUE)
+        return is_read && (call->frame.end == FRAME_UNBOUNDED || !is_common_frame(&call->frame));
+    return is_read && function->variant >= WINDOW_PERCENT_RANK && function->variant <= WINDOW_NTILE;
 }
 
 static int kept_position(struct compiler *c, struct flow_over *over, const struct expr *column)
@@ -516,11 +627,11 @@ static void add_over_call(struct compiler *c, const struct plan *plan, const str
 }
 
 /* Takes a condition such as `row_number <= 10` off the list, and returns the position of its call, or -1. */
-static int take_limit(struct compiler *c, const struct plan *plan, struct expr_list *conditions, int64_t *out_limit)
+static int take_limit(struct compiler *c, const struct plan *plan, struct column_set read, struct expr_list *conditions,
+                      int64_t *out_limit)
 {
     for (size_t i = 0; i < plan->call_count; i++)
-        if (plan->calls[i].resolved.function->kind == FUNCTION_AGGREGATE && plan->calls[i].frame.end == FRAME_UNBOUNDED)
-            return -1;
+        if (looks_beyond_limit(&plan->calls[i], column_set_has(read, plan->produces.ids[i]))) return -1;
     for (size_t i = 0; i < conditions->count; i++) {
         struct expr *condition = conditions->items[i];
         enum comparison comparison = expr_comparison(condition);
@@ -548,7 +659,7 @@ static struct flow_operator *compile_window(struct compiler *c, const struct pla
 {
     struct flow_over over = {plan->keys, plan->partition_count, .limit = -1};
     struct column_list results = {0}, keys = {0};
-    int limited = take_limit(c, plan, &demand.conditions, &over.limit);
+    int limited = take_limit(c, plan, columns_for(c, demand), &demand.conditions, &over.limit);
     struct column_set wanted = columns_for(c, demand);
     over.columns = list_of(c, only_those_in(c, wanted, plan->inputs[0]->outputs));
     over.calls = ARENA_ARRAY(c->arena, struct over_call, plan->call_count);
@@ -616,16 +727,21 @@ static struct expr *name_in_cte(void *context, struct expr *expr)
     return at >= 0 ? expr_column(use->builder, use->scan->cte->results.ids[at]) : NULL;
 }
 
-/* A window is cheaper if it knows of a limit on its rows. */
+/* A window is cheaper if it knows of a limit on its rows, and so is a column of the clock if it knows of the conditions on it. */
 static struct expr_list push_into_cte(struct compiler *c, const struct plan *scan, struct expr_list *conditions)
 {
     const struct plan *top = scan->cte->plan;
     struct expr_list pushed = {0};
-    while (top->kind == PLAN_MAP) top = top->inputs[0];
-    if (top->kind != PLAN_WINDOW) return pushed;
     for (size_t i = 0; i < conditions->count; i++)
         expr_list_add(c->builder, &pushed,
                       expr_rewrite(c->builder, conditions->items[i], name_in_cte, &(struct cte_use){c->builder, scan}));
+    struct column_set tested = with_columns_of(c, (struct column_set){0}, pushed);
+    bool tests_clock = false;
+    for (; top->kind == PLAN_MAP; top = top->inputs[0])
+        for (size_t i = 0; i < top->exprs.count; i++)
+            tests_clock |= column_set_has(tested, top->produces.ids[i]) &&
+                           expr_reads_clock(c->builder, top->exprs.items[i]);
+    if (top->kind != PLAN_WINDOW && !tests_clock) return (struct expr_list){0};
     *conditions = (struct expr_list){0};
     return pushed;
 }
@@ -653,15 +769,6 @@ static struct flow_operator *compile_union(struct compiler *c, const struct plan
     return satisfy(c, flow_union(inputs, count, renamed, produced), demand);
 }
 
-/* Functions, and what is computed from them, without any table. */
-static bool is_function_item(const struct plan *plan)
-{
-    while (plan->kind == PLAN_MAP || (plan->kind == PLAN_EXPAND && !reads_collection(plan)) ||
-           plan->kind == PLAN_FILTER)
-        plan = plan->inputs[0];
-    return plan->kind == PLAN_VALUES && plan->row_count == 1 && plan->produces.count == 0;
-}
-
 /* Moves each `left = right` of the conditions to the keys. */
 static void take_keys(struct compiler *c, const struct plan *plan, struct expr_list *conditions,
                       struct expr_list keys[2])
@@ -669,13 +776,8 @@ static void take_keys(struct compiler *c, const struct plan *plan, struct expr_l
     struct expr_list rest = {0};
     for (size_t i = 0; i < conditions->count; i++) {
         struct expr *condition = conditions->items[i];
-        size_t left = 0;
-        while (left < 2 && expr_comparison(condition) == COMPARE_EQ &&
-               !(condition->args[0]->columns.count != 0 && condition->args[1]->columns.count != 0 &&
-                 column_set_within(condition->args[left]->columns, plan->inputs[0]->outputs) &&
-                 column_set_within(condition->args[1 - left]->columns, plan->inputs[1]->outputs)))
-            left++;
-        if (left == 2 || expr_comparison(condition) != COMPARE_EQ) {
+        int left = join_key_side(c->builder, condition, plan->inputs[0]->outputs, plan->inputs[1]->outputs);
+        if (left < 0) {
             expr_list_add(c->builder, &rest, condition);
             continue;
         }
@@ -696,9 +798,7 @@ static struct flow_operator *compile_equijoin(struct compiler *c, const struct p
         else if (!sides[side].preserved) pushed[side] = take_conditions(c, &on, columns);
     }
     take_keys(c, plan, plan->join == JOIN_INNER ? &demand.conditions : &on, keys);
-    if (keys[0].count == 0)
-        return refuse(c, "a join without an equality between its two sides",
-                      "Tables are joined in the order in which they are written.");
+    c->needs_wider_views |= keys[0].count == 0;
     struct column_set wanted = with_columns_of(c, columns_for(c, demand), on);
     struct join_interval interval;
     bool forgets = c->watermark_is_of_rows &&
@@ -722,14 +822,16 @@ static struct flow_operator *compile_equijoin(struct compiler *c, const struct p
 static struct flow_operator *compile_join(struct compiler *c, const struct plan *plan, struct demand demand)
 {
     struct expr_list on = {0};
+    const struct plan *written = plan;
+    if (plan->join == JOIN_INNER) plan = order_joins(c->builder, plan, &demand.conditions);
+    c->needs_wider_views |= plan != written;
     if (plan->filter != NULL)
         expr_split(c->builder, EXPR_AND, plan->filter, plan->join == JOIN_INNER ? &demand.conditions : &on);
-    if (plan->join == JOIN_INNER && is_function_item(plan->inputs[1])) {
+    if (plan->join == JOIN_INNER && plan_is_function_item(plan->inputs[1])) {
         demand.lateral = plan->inputs[0];
         return compile(c, plan->inputs[1], demand);
     }
-    if (plan->inputs[1]->outer.count != 0)
-        return refuse(c, "a LATERAL subquery, or an outer join with a function of its left side", NULL);
+    if (plan->inputs[1]->outer.count != 0) return refuse(c, "a reference to an outer query in this place", NULL);
     return compile_equijoin(c, plan, demand, on);
 }
 
@@ -758,7 +860,7 @@ static struct flow_operator *compile(struct compiler *c, const struct plan *plan
         expr_split(c->builder, EXPR_AND, plan->filter, &demand.conditions);
         return compile(c, plan->inputs[0], demand);
     case PLAN_MAP: return compile_map(c, plan, demand);
-    case PLAN_EXPAND: return (reads_collection(plan) ? compile_collection : compile_expand)(c, plan, demand);
+    case PLAN_EXPAND: return (plan_reads_collection(plan) ? compile_collection : compile_expand)(c, plan, demand);
     case PLAN_JOIN: return compile_join(c, plan, demand);
     case PLAN_AGGREGATE:
     case PLAN_UNIQUE: return compile_groups(c, plan, demand);
@@ -796,13 +898,16 @@ bool flow_compile(struct dataflow *flow)
     c.rewriting = &rewriting;
     c.drops_order = rewriting.drops_order;
     c.watermark_is_of_rows = view->continuous.watermark_us >= 0 && !plan_has_time_window(c.builder, statement.plan);
-    c.ordinals = ARENA_ARRAY(c.arena, int, c.builder->column_count);
+    c.needs_wider_views = rewriting.needs_wider_views;
+    c.results = statement.results;
     note_columns(&c, statement.results.ids, statement.results.count);
     struct flow_operator *root = compile(&c, statement.plan,
                                          (struct demand){column_set_of(c.arena, statement.results)});
     flow->state.err->position = 0;
     if (root == NULL || c.builder->failed) return false;
-    if (c.needs_version_3 && gate_cluster_version(data_gate(flow->state.txn->engine->options.data)) < CLUSTER_VERSION_3)
+    const struct gate *gate = data_gate(flow->state.txn->engine->options.data);
+    if ((c.needs_version_3 && gate_cluster_version(gate) < CLUSTER_VERSION_3) ||
+        (c.needs_wider_views && !gate_has_feature(gate, FEATURE_WIDER_VIEWS)))
         return sql_fail(flow->state.err, "0A000", "this query in a continuous view: not until all nodes are upgraded");
     flow_output(root, statement.results);
     return c.has_window || view->continuous.watermark_us < 0 ||

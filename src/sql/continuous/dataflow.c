@@ -73,8 +73,11 @@ struct deferred_error {
     int64_t weight;
 };
 
-/* Class 2 has the errors of data, cardinality and constraints. */
-static bool is_error_of_row(const struct sql_error *error) { return error->sqlstate[0] == '2'; }
+/* Class 2 has the errors of data, cardinality and constraints, and class P those that a function raises. */
+bool flow_error_is_of_row(const struct sql_error *error)
+{
+    return error->sqlstate[0] == '2' || error->sqlstate[0] == 'P';
+}
 
 /* A committed epoch has no such row, so each that goes has come in this one, and no weight is negative at the end. */
 static void add_error(struct dataflow *flow, const struct sql_error *error, int64_t weight)
@@ -88,7 +91,7 @@ static void add_error(struct dataflow *flow, const struct sql_error *error, int6
 
 bool flow_defer_error(struct dataflow *flow, int64_t weight)
 {
-    if (!is_error_of_row(flow->state.err)) return false;
+    if (!flow_error_is_of_row(flow->state.err)) return false;
     add_error(flow, flow->state.err, weight);
     return true;
 }
@@ -157,7 +160,7 @@ bool flow_push(struct flow_operator *from, const struct delta *delta)
     if (delta->rows.count == 0) return true;
     bool ok = from->parent->class->push(from->parent, from->side, delta);
     arena_reset(&from->parent->scratch);
-    bool may_retry = !ok && from->flow->failed_on_rows == from->parent && is_error_of_row(from->flow->state.err);
+    bool may_retry = !ok && from->flow->failed_on_rows == from->parent && flow_error_is_of_row(from->flow->state.err);
     from->flow->failed_on_rows = NULL;
     if (may_retry)
         return delta->rows.count > 1 ? push_halves(from, delta) : flow_defer_error(from->flow, delta->weights[0]);
@@ -195,7 +198,7 @@ bool flow_emit(struct flow_operator *op, const struct value *row, int64_t weight
         op->held_weights = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof *op->held_weights);
         if (op->flow->has_stamps) op->held_stamps = arena_alloc(&op->flow->arena, DELTA_ROWS * sizeof op->stamp);
     }
-    if (op->held_stamps != NULL) op->held_stamps[op->held_count] = op->stamp;
+    if (op->flow->has_stamps) op->held_stamps[op->held_count] = op->stamp;
     for (size_t c = 0; c < width; c++) op->held[c * DELTA_ROWS + op->held_count] = value_copy(&op->held_arena, row[c]);
     op->held_weights[op->held_count++] = weight;
     return (op->held_count < DELTA_ROWS && op->held_arena.bytes < HELD_BYTES_MAX) || flow_emit_rest(op);

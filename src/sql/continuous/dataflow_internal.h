@@ -128,6 +128,7 @@ struct dataflow {
     size_t table_count;
     uint64_t fingerprint; /* of all that gives the stored state its meaning */
     uint64_t hash_seed;
+    bool calls_routines;
     bool has_stamps; /* see stamp.h; the first task decides it for each epoch */
 
     struct checkpoint checkpoint;
@@ -182,6 +183,7 @@ bool flow_select(struct flow_operator *op, const struct flow_expr *condition, co
 /* A row that causes an error may exist only in passing, as when it has met the old version of its partner. So the caller leaves
  * it out, and the error gets the row's weight. False if the error is not one of a row. */
 bool flow_defer_error(struct dataflow *flow, int64_t weight);
+bool flow_error_is_of_row(const struct sql_error *error);
 bool flow_check_errors(
     struct dataflow *flow); /* at the end of an epoch: fails with one whose rows have not gone again */
 void flow_encode_errors(const struct dataflow *flow, struct buf *out);
@@ -288,7 +290,7 @@ struct flow_operator *flow_aggregate(struct flow_operator *input, struct column_
 bool flow_take_groups(void *ctx, struct bytes message); /* of another task, for the aggregate `ctx` */
 void flow_output(struct flow_operator *input, struct column_list results);
 
-/* ---- over.c, clock.c, sets.c ---- */
+/* ---- over.c, clock.c, timed.c, sets.c ---- */
 
 struct over_call {
     struct resolved_call resolved;
@@ -297,6 +299,9 @@ struct over_call {
     /* How far a frame, lag or lead reaches. A frame from the partition's start has -1 rows preceding, and none following. */
     int64_t preceding, following;
     enum { OVER_ROWS, OVER_PEERS, OVER_PARTITION } end;
+    int64_t number; /* the constant argument of nth_value or ntile; 1 for first_value */
+    /* Not NULL for a frame that is found in the whole partition. `preceding` and `following` are then the offsets of its ends. */
+    const struct frame *frame;
 };
 
 struct flow_over {
@@ -315,6 +320,15 @@ struct flow_operator *flow_over(struct flow_operator *input, const struct flow_o
 /* Passes the rows for which `time comparison bound` holds. Both are dates or timestamps. */
 struct flow_operator *flow_clock(struct flow_operator *input, struct flow_expr time, enum comparison comparison,
                                  int64_t bound, struct column_list kept);
+
+/* The expressions read the kept columns, and one other that stands for the clock. */
+struct flow_timed {
+    struct column_list kept;
+    const struct flow_expr *value, *indicators;
+    size_t indicator_count;
+};
+
+struct flow_operator *flow_timed(struct flow_operator *input, const struct flow_timed *plan, int result);
 struct flow_operator *flow_sets(struct flow_operator *const inputs[2], const struct column_list renamed[2],
                                 struct column_list produced, bool is_except, bool all);
 

@@ -1,4 +1,4 @@
-/* join.c - inner and outer joins on equal keys.
+/* join.c - inner and outer joins on equal keys. Without keys, all rows of a side are one bucket.
  * SPDX-License-Identifier: Apache-2.0
  *
  * Each side keeps its rows by key. Changes of one side are joined with the rows that the other has at that moment, and are

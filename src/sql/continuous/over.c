@@ -9,11 +9,13 @@
  * start. Rows that do look beyond it get the same wrong result both times, and so are not given.
  *
  * An entry's key is the partition, the order, and the row. Its value is its number of copies, the row with a varint length,
- * and the carry after it: how many rows and peer groups have passed, and the state of each running aggregate. */
+ * and the carry after it: how many rows and peer groups have passed, and the state of each running aggregate. For first_value
+ * and nth_value from the partition's start, that state is the value, or NULL before its row. */
 #include <stdlib.h>
 
 #include "sql/continuous/accumulator.h"
 #include "sql/continuous/dataflow_internal.h"
+#include "sql/exec/ntile.h"
 
 enum { CHANGES_BYTES_MAX = 32 << 20 };
 
@@ -64,6 +66,11 @@ struct slice {
 static bool is_running(const struct over_call *call)
 {
     return call->resolved.function->kind == FUNCTION_AGGREGATE && call->preceding < 0;
+}
+
+static bool carries_value(const struct over_call *call)
+{
+    return call->number != 0 && call->preceding < 0 && call->resolved.function->variant != WINDOW_LAST_VALUE;
 }
 
 static bool keeps_carries(const struct flow_over *over)
@@ -290,6 +297,54 @@ static struct value neighbour(const struct pass *pass, const struct over_call *c
     return call->arguments.count > 2 ? pass->rows[row]->values[call->arguments.ids[2]] : value_null();
 }
 
+/* For a call that carries its value: that value, if its row comes before `end`. */
+static struct value nth_of_partition(const struct pass *pass, size_t number, int64_t end)
+{
+    const struct over_call *call = &pass->op->over.calls[number];
+    int64_t at = call->number - 1 - pass->rows_before;
+    if (at >= end) return value_null();
+    return at >= 0 ? pass->rows[at]->values[call->arguments.ids[0]] : pass->totals[number].result;
+}
+
+static int64_t frame_edge_at(enum frame_edge edge, int64_t current, int64_t offset, int64_t unbounded)
+{
+    return edge == FRAME_UNBOUNDED ? unbounded : edge == FRAME_PRECEDING ? current - offset : current + offset;
+}
+
+/* first_value, last_value or nth_value. The row is in the peer group from `first` up to `end`. */
+static struct value value_in_frame(const struct pass *pass, size_t number, int64_t row, int64_t first, int64_t end)
+{
+    const struct over_call *call = &pass->op->over.calls[number];
+    int64_t count = (int64_t)pass->count, from = call->preceding < 0 ? 0 : row - call->preceding;
+    int64_t to = call->end == OVER_ROWS ? row + 1 + call->following : call->end == OVER_PEERS ? end : count;
+    if (carries_value(call)) return nth_of_partition(pass, number, to);
+    if (call->frame != NULL) {
+        bool of_rows = call->frame->unit == FRAME_ROWS;
+        from = frame_edge_at(call->frame->start, of_rows ? row : first, call->preceding, 0);
+        to = frame_edge_at(call->frame->end, of_rows ? row + 1 : end, call->following, count);
+    }
+    from = MAX(from, 0);
+    to = MIN(to, count);
+    int64_t at = call->resolved.function->variant == WINDOW_LAST_VALUE ? to - 1 : from + call->number - 1;
+    return at >= from && at < to ? pass->rows[at]->values[call->arguments.ids[0]] : value_null();
+}
+
+static struct value window_value(const struct pass *pass, size_t number, size_t row, size_t first, size_t end)
+{
+    const struct over_call *call = &pass->op->over.calls[number];
+    switch ((enum window_function)call->resolved.function->variant) {
+    case WINDOW_ROW_NUMBER: return value_int(pass->rows_before + 1 + (int64_t)row);
+    case WINDOW_RANK: return value_int(pass->rows_before + 1 + (int64_t)first);
+    case WINDOW_DENSE_RANK: return value_int(pass->groups);
+    case WINDOW_PERCENT_RANK: return value_float(pass->count > 1 ? (double)first / (double)(pass->count - 1) : 0);
+    case WINDOW_CUME_DIST: return value_float((double)end / (double)pass->count);
+    case WINDOW_NTILE: return value_int(ntile_bucket(row, pass->count, (size_t)call->number));
+    case WINDOW_LAG:
+    case WINDOW_LEAD: return neighbour(pass, call, row);
+    default: return value_in_frame(pass, number, (int64_t)row, (int64_t)first, (int64_t)end);
+    }
+}
+
 /* The row is in the peer group from `first` up to `end`. A running aggregate takes in each row of the slice once. */
 static bool compute_call(struct pass *pass, size_t number, size_t row, size_t first, size_t end)
 {
@@ -298,9 +353,7 @@ static bool compute_call(struct pass *pass, size_t number, size_t row, size_t fi
     size_t call_count = pass->op->over.call_count;
     struct value *out = &pass->results[row * call_count + number];
     if (function->kind != FUNCTION_AGGREGATE) {
-        if (function->variant == WINDOW_LAG || function->variant == WINDOW_LEAD) *out = neighbour(pass, call, row);
-        else if (function->variant == WINDOW_DENSE_RANK) *out = value_int(pass->groups);
-        else *out = value_int(pass->rows_before + 1 + (int64_t)(function->variant == WINDOW_RANK ? first : row));
+        *out = window_value(pass, number, row, first, end);
         return true;
     }
     struct partial own = {0}, *total = is_running(call) ? &pass->totals[number] : &own;
@@ -341,8 +394,12 @@ static bool store_group(struct pass *pass, size_t first, size_t end)
     if (keeps_carries(&op->over)) {
         buf_put_varint(&op->key, (uint64_t)pass->rows_before + end);
         buf_put_varint(&op->key, (uint64_t)pass->groups);
-        for (size_t i = 0; i < op->over.call_count; i++)
-            if (is_running(&op->over.calls[i])) accumulator_encode(&op->accumulators[i], &pass->totals[i], &op->key);
+        for (size_t i = 0; i < op->over.call_count; i++) {
+            const struct over_call *call = &op->over.calls[i];
+            if (is_running(call)) accumulator_encode(&op->accumulators[i], &pass->totals[i], &op->key);
+            if (carries_value(call))
+                value_encode(call->resolved.result_type, nth_of_partition(pass, i, (int64_t)end), &op->key);
+        }
     }
     for (size_t row = first; row < end; row++) {
         if (row + 1 < end && pass->rows[row + 1] == pass->rows[row]) continue;
@@ -387,8 +444,13 @@ static bool compute_pass(struct slice *slice, bool with_changes, struct pass *pa
     if (slice->carry.n != 0) {
         pass->rows_before = (int64_t)reader_varint(&carry);
         pass->groups = (int64_t)reader_varint(&carry);
-        for (size_t i = 0; i < op->over.call_count; i++)
-            if (is_running(&op->over.calls[i])) accumulator_decode(&op->accumulators[i], &carry, &pass->totals[i]);
+        for (size_t i = 0; i < op->over.call_count; i++) {
+            const struct over_call *call = &op->over.calls[i];
+            if (is_running(call)) accumulator_decode(&op->accumulators[i], &carry, &pass->totals[i]);
+            if (carries_value(call) &&
+                !value_decode(&op->slice_arena, call->resolved.result_type, &carry, &pass->totals[i].result))
+                carry.failed = true;
+        }
         if (!reader_done(&carry)) return state_corrupt(&op->base.flow->state);
     }
     if (!list_rows(slice, with_changes, pass)) return false;

@@ -3,17 +3,11 @@
  *
  * A correlated subquery is computed for all values of its outer columns at once: its equalities with them are lifted out, and
  * their inner sides become keys of each grouping and window on the way. It is then joined on those equalities, in a form that
- * has at most one row for each outer row. */
-#include "sql/continuous/rewrite.h"
-
+ * has at most one row for each outer row. One that uses outer columns in other ways is computed over their domain (lateral.c). */
+#include "sql/continuous/clock_expr.h"
 #include "sql/continuous/cql_rows.h"
-
-/* A subquery without its conditions on outer columns, which are `inner = outer` for each key. */
-struct lifted {
-    struct plan *plan;
-    struct column_list inner;
-    struct expr_list outer;
-};
+#include "sql/continuous/join_order.h"
+#include "sql/continuous/rewrite_internal.h"
 
 void *flow_refuse(struct builder *builder, const char *what, const char *hint)
 {
@@ -68,12 +62,6 @@ static struct plan *first_rows(struct builder *builder, struct plan *input, stru
 
 /* ---- lifting conditions out of a subquery ---- */
 
-static bool refuse_correlation(struct builder *builder)
-{
-    return flow_refuse(builder, "a subquery that uses the outer query other than by an equality in its WHERE",
-                       "Write it as a join.") != NULL;
-}
-
 static bool lift_conditions(struct builder *builder, struct expr *filter, struct lifted *lifted)
 {
     struct expr_list conditions = {0}, own = {0};
@@ -85,11 +73,11 @@ static bool lift_conditions(struct builder *builder, struct expr *filter, struct
     for (size_t i = 0; i < conditions.count; i++) {
         struct expr *condition = conditions.items[i];
         if (column_set_within(condition->columns, columns)) continue;
-        if (expr_comparison(condition) != COMPARE_EQ) return refuse_correlation(builder);
+        if (expr_comparison(condition) != COMPARE_EQ || expr_reads_clock(builder, condition)) return false;
         size_t inner = column_set_within(condition->args[0]->columns, columns) ? 0 : 1;
         if (!column_set_within(condition->args[inner]->columns, columns) ||
             column_set_overlaps(condition->args[1 - inner]->columns, columns))
-            return refuse_correlation(builder);
+            return false;
         column_list_add(builder->arena, &lifted->inner, compute(builder, &lifted->plan, condition->args[inner]));
         expr_list_add(builder, &lifted->outer, condition->args[1 - inner]);
     }
@@ -97,11 +85,11 @@ static bool lift_conditions(struct builder *builder, struct expr *filter, struct
 }
 
 /* The keys of a grouping come first among its columns. */
-static void add_keys(struct builder *builder, struct plan *plan, struct column_list *inner)
+void subquery_add_keys(struct builder *builder, struct plan *plan, struct column_list inner)
 {
     struct column_list keys = {0}, produces = {0};
-    for (size_t i = 0; i < inner->count; i++)
-        if (column_list_find(keys, inner->ids[i]) < 0) column_list_add(builder->arena, &keys, inner->ids[i]);
+    for (size_t i = 0; i < inner.count; i++)
+        if (column_list_find(keys, inner.ids[i]) < 0) column_list_add(builder->arena, &keys, inner.ids[i]);
     plan->keys = with_keys_first(builder, keys, plan->keys);
     if (plan->kind == PLAN_WINDOW) plan->partition_count += keys.count;
     if (plan->kind != PLAN_AGGREGATE) return;
@@ -110,25 +98,33 @@ static void add_keys(struct builder *builder, struct plan *plan, struct column_l
     plan->produces = produces;
 }
 
-/* An aggregate without keys has a row even for an outer row that matches nothing. Only `total` may be one. */
-static bool lift(struct builder *builder, struct plan *plan, const struct plan *total, struct lifted *out)
+bool subquery_lift(struct builder *builder, struct plan *plan, const struct plan *total, struct lifted *out)
 {
     out->plan = plan;
     if (!builder_step(builder) || plan->outer.count == 0) return !builder->failed;
     bool is_join = plan->kind == PLAN_JOIN && (plan->join == JOIN_INNER || plan->join == JOIN_LEFT);
     bool groups = plan->kind == PLAN_WINDOW || plan->kind == PLAN_UNIQUE ||
                   (plan->kind == PLAN_AGGREGATE && (plan->keys.count != 0 || plan == total));
-    if (!is_join && !groups && plan->kind != PLAN_FILTER && plan->kind != PLAN_MAP) return refuse_correlation(builder);
-    if (!lift(builder, plan->inputs[0], total, out)) return false;
+    if (!is_join && !groups && plan->kind != PLAN_FILTER && plan->kind != PLAN_MAP) return false;
+    if (!subquery_lift(builder, plan->inputs[0], total, out)) return false;
     if (plan->kind == PLAN_FILTER) return lift_conditions(builder, plan->filter, out);
     struct plan *copy = plan_copy(builder, plan);
     struct expr *filter = is_join && plan->join == JOIN_INNER ? plan->filter : NULL;
     if (filter != NULL) copy->filter = NULL;
-    if (groups) add_keys(builder, copy, &out->inner);
+    if (groups) subquery_add_keys(builder, copy, out->inner);
     copy->inputs[0] = out->plan;
     plan_derive(builder, out->plan = copy);
-    if (copy->outer.count != 0) return refuse_correlation(builder);
+    if (copy->outer.count != 0) return false;
     return filter == NULL || lift_conditions(builder, filter, out);
+}
+
+static bool lift(struct rewriting *r, struct plan *outer, struct plan *plan, const struct plan *total,
+                 struct lifted *out)
+{
+    if (subquery_lift(r->builder, plan, total, out)) return true;
+    r->needs_wider_views = true;
+    *out = subquery_over_domain(r->builder, outer, plan, total);
+    return !r->builder->failed;
 }
 
 /* ---- joining a subquery ---- */
@@ -219,27 +215,45 @@ static struct expr *substitute(void *context, struct expr *expr)
     return at >= 0 ? s->values.items[at] : NULL;
 }
 
-/* What is computed from the aggregates is computed after the join, where counts of no rows become 0. */
-static struct expr *join_total(struct builder *builder, struct plan **outer, struct plan *top, struct plan *total,
-                               int result)
+struct expr *flow_substitute(struct builder *builder, struct expr *expr, struct column_list columns,
+                             struct expr_list values)
 {
-    struct lifted lifted = {0};
-    struct substitution results = {total->produces};
+    return expr_rewrite(builder, expr, substitute, &(struct substitution){columns, values});
+}
+
+struct expr *flow_inline_maps(struct builder *builder, const struct plan *top, int column)
+{
+    struct expr *value = expr_column(builder, column);
+    for (; top->kind == PLAN_MAP; top = top->inputs[0])
+        value = flow_substitute(builder, value, top->produces, top->exprs);
+    return value;
+}
+
+struct expr_list subquery_join_total(struct builder *builder, struct plan **outer, const struct plan *total,
+                                     struct lifted lifted)
+{
+    struct expr_list results = {0};
     struct column_list joined = {0};
-    struct expr *value = expr_column(builder, result);
-    for (; top != total; top = top->inputs[0])
-        value = expr_rewrite(builder, value, substitute, &(struct substitution){top->produces, top->exprs});
-    if (!lift(builder, total, total, &lifted)) return NULL;
     column_list_add_all(builder->arena, &joined, total->produces.ids, total->produces.count);
     join_lifted(builder, outer, lifted, &joined);
     for (size_t i = 0; i < joined.count; i++) {
         const struct function *function = total->calls[i].resolved.function;
         struct expr *either[] = {expr_column(builder, joined.ids[i]), integer(builder, 0)};
         bool counts = strcmp(function->name, "count") == 0 || strcmp(function->name, "regr_count") == 0;
-        expr_list_add(builder, &results.values,
-                      counts ? expr_node(builder, EXPR_COALESCE, TYPE_INT8, either, 2) : either[0]);
+        expr_list_add(builder, &results, counts ? expr_node(builder, EXPR_COALESCE, TYPE_INT8, either, 2) : either[0]);
     }
-    return expr_rewrite(builder, value, substitute, &results);
+    return results;
+}
+
+/* What is computed from the aggregates is computed after the join, where counts of no rows become 0. */
+static struct expr *join_total(struct rewriting *r, struct plan **outer, struct plan *top, struct plan *total,
+                               int result)
+{
+    struct builder *builder = r->builder;
+    struct lifted lifted = {0};
+    struct expr *value = flow_inline_maps(builder, top, result);
+    if (!lift(r, *outer, total, total, &lifted)) return NULL;
+    return flow_substitute(builder, value, total->produces, subquery_join_total(builder, outer, total, lifted));
 }
 
 static bool check_first_row(struct call *call, const struct value *arguments, struct value *out)
@@ -249,18 +263,18 @@ static bool check_first_row(struct call *call, const struct value *arguments, st
            sql_fail(call->context->error, "21000", "more than one row returned by a subquery used as an expression");
 }
 
-static struct expr *join_scalar(struct builder *builder, struct plan **outer, struct plan *plan, int result)
+static struct expr *join_scalar(struct rewriting *r, struct plan **outer, struct plan *plan, int result)
 {
     static const struct function check = SQL_FUNCTION("is_first_row", check_first_row, TYPE_BOOL, (TYPE_INT8),
                                                       .flags = FUNCTION_TAKES_NULL);
+    struct builder *builder = r->builder;
     struct plan *below = plan;
     struct lifted lifted = {0};
     struct column_list wanted = {0};
     struct expr *number;
     while (below->kind == PLAN_MAP) below = below->inputs[0];
-    if (below->kind == PLAN_AGGREGATE && below->keys.count == 0 && below->grouping_sets == NULL)
-        return join_total(builder, outer, plan, below, result);
-    if (!lift(builder, plan, NULL, &lifted)) return NULL;
+    if (plan_is_total(below)) return join_total(r, outer, plan, below, result);
+    if (!lift(r, *outer, plan, NULL, &lifted)) return NULL;
     lifted.plan = first_rows(builder, lifted.plan, lifted.inner, (struct sort_keys){0}, "row_number", 2, &number);
     column_list_add_all(builder->arena, &wanted, (int[]){result, number->number}, 2);
     join_lifted(builder, outer, lifted, &wanted);
@@ -268,6 +282,16 @@ static struct expr *join_scalar(struct builder *builder, struct plan **outer, st
     number = expr_column(builder, wanted.ids[1]);
     *outer = plan_filter(builder, *outer, expr_call(builder, EXPR_CALL, &call, &number, 1));
     return expr_column(builder, wanted.ids[0]);
+}
+
+/* The value of a subquery such as (SELECT now() - interval '1 day'), which as a joined row would change in every epoch; or NULL. */
+static struct expr *clock_value_of(struct builder *builder, const struct plan *plan, int result)
+{
+    const struct plan *below = plan;
+    while (below->kind == PLAN_MAP) below = below->inputs[0];
+    if (below->kind != PLAN_VALUES || !plan_is_function_item(below)) return NULL;
+    struct expr *value = flow_inline_maps(builder, plan, result);
+    return expr_reads_clock(builder, value) ? value : NULL;
 }
 
 struct joining {
@@ -294,10 +318,14 @@ static struct expr *join_subquery(void *context, struct expr *expr)
     struct lifted lifted = {0};
     struct expr *value = NULL;
     if (plan == NULL) return expr;
+    if (subquery->kind == SUBQUERY_SCALAR && joining->condition != NULL)
+        value = clock_value_of(builder, plan, subquery->results.ids[0]);
+    joining->rewriting->needs_wider_views |= value != NULL;
+    if (value != NULL) return value;
     while (subquery->kind == SUBQUERY_EXISTS && plan->kind == PLAN_MAP) plan = plan->inputs[0];
     if (subquery->kind == SUBQUERY_SCALAR)
-        value = join_scalar(builder, &joining->outer, plan, subquery->results.ids[0]);
-    else if (!lift(builder, plan, NULL, &lifted)) return expr;
+        value = join_scalar(joining->rewriting, &joining->outer, plan, subquery->results.ids[0]);
+    else if (!lift(joining->rewriting, joining->outer, plan, NULL, &lifted)) return expr;
     else if (subquery->kind == SUBQUERY_EXISTS) value = join_existence(builder, &joining->outer, lifted);
     else value = join_membership(builder, &joining->outer, expr, lifted, expr == joining->condition);
     return value != NULL ? value : expr;
@@ -392,6 +420,56 @@ static struct plan *rewrite_subqueries(struct rewriting *r, struct plan *plan)
     return builder->failed ? NULL : plan_make(builder, plan, joining.outer, NULL);
 }
 
+/* An outer join does not keep its pairs, so it can't judge them again as time passes. A condition on the clock and on a side whose
+ * rows are all kept therefore becomes a column of that side. */
+static void compute_clock_conditions(struct builder *builder, struct plan *join)
+{
+    struct expr_list conditions = {0};
+    bool changed = false;
+    expr_split(builder, EXPR_AND, join->filter, &conditions);
+    for (size_t i = 0; i < conditions.count; i++) {
+        struct expr *condition = conditions.items[i];
+        size_t side = column_set_within(condition->columns, join->inputs[1]->outputs);
+        if ((side == 1 && join->join != JOIN_FULL) ||
+            !column_set_within(condition->columns, join->inputs[side]->outputs) ||
+            !expr_reads_clock(builder, condition))
+            continue;
+        conditions.items[i] = expr_column(builder, compute(builder, &join->inputs[side], condition));
+        changed = true;
+    }
+    if (changed) join->filter = expr_combine(builder, EXPR_AND, conditions);
+}
+
+/* With such a condition on both sides, a left join becomes a LATERAL subquery. */
+static bool joins_by_clock(struct builder *builder, const struct plan *join)
+{
+    struct expr_list conditions = {0};
+    if (join->join == JOIN_LEFT && join->filter != NULL) expr_split(builder, EXPR_AND, join->filter, &conditions);
+    for (size_t i = 0; i < conditions.count; i++)
+        if (expr_reads_clock(builder, conditions.items[i]) &&
+            column_set_overlaps(conditions.items[i]->columns, join->inputs[0]->outputs))
+            return true;
+    return false;
+}
+
+static bool is_lateral(const struct plan *join)
+{
+    return column_set_overlaps(join->inputs[1]->outer, join->inputs[0]->outputs) &&
+           !(join->join == JOIN_INNER && plan_is_function_item(join->inputs[1]));
+}
+
+static struct plan *rewrite_lateral(struct rewriting *r, const struct plan *join)
+{
+    struct builder *builder = r->builder;
+    struct plan *left = join->inputs[0], *right = join->inputs[1];
+    r->needs_wider_views = true;
+    if (joins_by_clock(builder, join))
+        return lateral_join(builder, JOIN_LEFT, left, plan_filter(builder, right, join->filter), NULL);
+    if (join->join != JOIN_INNER || join->filter == NULL)
+        return lateral_join(builder, join->join, left, right, join->filter);
+    return rewrite_filter(r, lateral_join(builder, JOIN_INNER, left, right, NULL), join->filter);
+}
+
 struct plan *flow_rewrite(struct rewriting *r, struct plan *plan)
 {
     struct builder *builder = r->builder;
@@ -417,7 +495,10 @@ struct plan *flow_rewrite(struct rewriting *r, struct plan *plan)
     for (size_t i = 0; i < plan->input_count && !builder->failed; i++)
         plan->inputs[i] = flow_rewrite(r, plan->inputs[i]);
     if (builder->failed) return NULL;
+    if (plan->kind == PLAN_JOIN && plan->join != JOIN_INNER && plan->filter != NULL)
+        compute_clock_conditions(builder, plan);
     plan_derive(builder, plan);
-    plan = has_subquery ? rewrite_subqueries(r, plan) : plan;
+    if (plan->kind == PLAN_JOIN && (is_lateral(plan) || joins_by_clock(builder, plan))) plan = rewrite_lateral(r, plan);
+    else if (has_subquery) plan = rewrite_subqueries(r, plan);
     return builder->failed ? NULL : plan;
 }

@@ -8,6 +8,7 @@
 #include "router/gate/gate.h"
 #include "sql/catalog/object.h"
 #include "sql/catalog/txn.h"
+#include "sql/continuous/routines.h"
 #include "sql/continuous/table_feed.h"
 #include "sql/continuous/tasks.h"
 #include "sql/distribute/team.h"
@@ -95,7 +96,7 @@ static bool load_checkpoint(struct dataflow *flow)
                     flow->view->name);
 }
 
-static bool run_operators(struct dataflow *flow)
+static bool finish_operators(struct dataflow *flow)
 {
     for (size_t i = 0; i < flow->operator_count; i++) {
         struct flow_operator *op = flow->operators[i];
@@ -105,6 +106,15 @@ static bool run_operators(struct dataflow *flow)
             return false;
     }
     return true;
+}
+
+static bool run_operators(struct dataflow *flow)
+{
+    struct routine_scope scope;
+    if (!flow->calls_routines) return finish_operators(flow);
+    bool ok = view_routines_enter(&scope, flow->state.txn, flow->view, flow->state.err) && finish_operators(flow);
+    view_routines_leave(&scope, flow->state.txn);
+    return ok;
 }
 
 /* ---- the first task ---- */

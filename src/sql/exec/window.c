@@ -6,6 +6,7 @@
 
 #include "scalar/expr/heavy.h"
 #include "scalar/value/numeric.h"
+#include "sql/exec/ntile.h"
 #include "sql/exec/paged_rows.h"
 
 #define BLOCK_ROWS       128
@@ -331,13 +332,6 @@ static struct value neighbour(struct window_state *state, const struct plan_call
     return call->args.count > 2 ? kept_cell(state, row, call->args.items[2]) : value_null();
 }
 
-/* The first buckets have one row more than the others. */
-static int64_t bucket_of(size_t row, size_t rows, size_t buckets)
-{
-    size_t size = rows / buckets, larger = rows % buckets, in_larger = larger * (size + 1);
-    return 1 + (int64_t)(row < in_larger || size == 0 ? row / (size + 1) : larger + (row - in_larger) / size);
-}
-
 static bool compute(struct window_state *state, struct running_window *running, size_t row, struct value *out)
 {
     const struct plan_call *call = running->plan;
@@ -366,7 +360,7 @@ static bool compute(struct window_state *state, struct running_window *running, 
         n = cell(state, 0, call->args.items[0]);
         if (!n.null && n.i <= 0)
             return sql_fail(state->context.error, "22014", "argument of ntile must be greater than zero");
-        if (!n.null) *out = value_int(bucket_of(row, rows, (size_t)n.i));
+        if (!n.null) *out = value_int(ntile_bucket(row, rows, (size_t)n.i));
         break;
     }
     return true;

@@ -17,6 +17,7 @@
 
 #include "base/mutation.h"
 #include "scalar/expr/eval.h"
+#include "sql/continuous/routines.h"
 #include "sql/session/session_internal.h"
 
 typedef struct statement *statement_pointer;
@@ -144,7 +145,8 @@ static bool start(struct sql_session *session, struct portal *portal, struct nes
         !check_allowed(portal->statement->node, portal, options.read_only, err))
         return false;
     if (portal->plan != NULL)
-        return portal_start(session, portal, err) && (!options.stored || portal_store(session, portal, err));
+        return view_routines_allow(txn, query_describe(portal->plan->query), err) &&
+               portal_start(session, portal, err) && (!options.stored || portal_store(session, portal, err));
     bool ok = utility_run(session, portal, err) && storage_finish_statement(txn, err);
     portal->state = PORTAL_STORED;
     const char *count = strrchr(portal->tag, ' ');
