@@ -181,6 +181,16 @@ def check_concurrent_transactions(cluster):
         missing -= set(keys)
 
 
+SAME_THROUGH_SQL = """
+SELECT cairn.insert_document('shop', 'a', '{"_id": 3}'), cairn.insert_document('shop', 'a', '{"_id": 1, "n": 1}');
+SELECT cairn.insert_document('shop', 'b', '{"_id": 0}');
+SELECT cairn.update_document('shop', 'a', '{"_id": 1}', '{"n": 2}');
+SELECT cairn.update_document('shop', 'a', '{"_id": 1}', '{"$inc": {"n": 1}}');
+SELECT cairn.delete_document('shop', 'a', '{"_id": 3}'), cairn.delete_document('shop', 'b', '{}');
+SELECT cairn.delete_document('shop', 'a', '{}');
+"""
+
+
 def check_watch(cluster):
     writer, reader = (pymongo.MongoClient("127.0.0.1", node.port, directConnection=True) for node in cluster.nodes[:2])
     a, b = (writer.shop.create_collection(name) for name in "ab")
@@ -200,9 +210,10 @@ def check_watch(cluster):
             stream = reader.shop.watch()  # the cluster's first
         session.with_transaction(write)
     write(None)
+    run(connect(cluster.port), SAME_THROUGH_SQL)
     b.insert_one({"_id": "end"})
     events = list(itertools.takewhile(lambda event: event["documentKey"]["_id"] != "end", stream))
-    assert [f"{e['operationType']} {e['ns']['coll']}{e['documentKey']['_id']}" for e in events] == 3 * wanted, events
+    assert [f"{e['operationType']} {e['ns']['coll']}{e['documentKey']['_id']}" for e in events] == 4 * wanted, events
     for event, following in zip(events, events[1:]):
         with writer.shop.watch(resume_after=event["_id"]) as resumed:
             assert next(resumed) == following
