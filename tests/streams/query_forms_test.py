@@ -87,6 +87,8 @@ def test_lateral(client: Client) -> None:
         "SELECT price, n FROM item i, LATERAL (SELECT count(*) n FROM sale WHERE shop = s.id AND item = i.id) c"]
     follow(client, [f"SELECT name, l.* FROM shop s {kind} JOIN LATERAL ({subquery}) l (x) ON true"
                     for subquery in subqueries for kind in ("INNER", "LEFT")] + [
+        "SELECT id, r.* FROM shop s, jsonb_to_recordset(jsonb_build_array(s, s)) r (name text, tags text[])",
+        "SELECT id, r.* FROM sale s LEFT JOIN json_to_record(to_json(s)) r (units numeric(4, 1)) ON r.units > 2",
         "SELECT id, t.* FROM shop LEFT JOIN unnest(tags) WITH ORDINALITY t ON t <> 'x'",
         "SELECT id FROM shop s WHERE EXISTS (SELECT FROM sale WHERE units > s.id * 3)",
         "SELECT id, (SELECT count(*) FROM sale WHERE EXISTS (SELECT FROM item WHERE id = item + s.id)) FROM shop s"])
@@ -169,7 +171,7 @@ def test_clock(client: Client) -> None:
 
 
 def check_functions_run_as_the_owner(client: Client) -> None:
-    """It creates the first user, so it comes last."""
+    """It creates the first user, so it comes after the tests."""
     def become(user: str) -> None:
         def attempt() -> Any:
             try:
@@ -199,6 +201,41 @@ def check_functions_run_as_the_owner(client: Client) -> None:
     client.expect("TABLE early", [(2,)])
 
 
+def check_indirect_code_runs_as_the_owner(client: Client) -> None:
+    def expect_stop(view: str, cause: str) -> None:
+        def has_stopped() -> bool:
+            client.cursor.connection.notices.clear()
+            client.sql(f"TABLE {view}")
+            return cause in "".join(client.cursor.connection.notices)
+        wait_until(has_stopped, f"{view} has stopped with: {cause}")
+
+    client.sql("""
+        CREATE TABLE source (n int); CREATE TABLE secret (n int); CREATE SEQUENCE counter; CREATE TABLE log (n int);
+        CREATE FUNCTION peek(int) RETURNS bool IMMUTABLE LANGUAGE sql AS 'SELECT count(*) = 0 FROM secret';
+        CREATE FUNCTION run(code text) RETURNS bool LANGUAGE plpgsql AS 'BEGIN EXECUTE code; RETURN true; END';
+        CREATE FUNCTION nothing() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+        CREATE CONSTRAINT TRIGGER late AFTER INSERT ON log INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION nothing();
+        CREATE DOMAIN peeking AS int CHECK (peek(VALUE)); CREATE DOMAIN fixed AS int CHECK (peek(1));
+        CREATE DOMAIN counting AS int CHECK (nextval('counter') > 0);
+        CREATE DOMAIN deferring AS int CHECK (run('INSERT INTO log VALUES (1)'));
+        CREATE DOMAIN holding AS int CHECK (run('DECLARE c CURSOR WITH HOLD FOR SELECT peek(1)'))""")
+    client.sql("GRANT ALL ON source, log TO ann")
+    peeking = ["n", "n::peeking", "n::fixed", "n * 1::peeking", "(('{' || n || '}')::peeking[])[1]"]
+    causes = {**dict.fromkeys(peeking, "denied for table secret"), "n::counting": "permission denied",
+              "n::deferring": "deferred trigger", "n::holding": "WITH HOLD"}
+    for number, value in enumerate(causes):
+        client.sql(f"CREATE MATERIALIZED VIEW v{number} WITH ({FAST}) AS SELECT {value} AS n FROM source")
+        client.sql(f"ALTER MATERIALIZED VIEW v{number} OWNER TO ann")
+    client.sql("CREATE INDEX ON v0 (peek(n))")
+    client.sql("INSERT INTO source VALUES (1)")
+    for number, cause in enumerate(causes.values()):
+        expect_stop(f"v{number}", cause)
+    assert "denied for table secret" in client.refusal("REFRESH MATERIALIZED VIEW v1")
+    client.sql("GRANT SELECT ON secret TO ann")
+    for number in range(len(peeking)):
+        client.expect(f"TABLE v{number}", [(1,)])
+
+
 def main() -> None:
     # Two shards on any machine, so that a view has several tasks.
     with Cluster(sys.argv[1], options=["--shards", "2"]) as cluster:
@@ -208,7 +245,9 @@ def main() -> None:
             test(client)
             client.sql("DROP SCHEMA forms CASCADE")
             print("ok", test.__name__, flush=True)
-        check_functions_run_as_the_owner(Client(cluster.nodes[0]))
+        client = Client(cluster.nodes[0])
+        check_functions_run_as_the_owner(client)
+        check_indirect_code_runs_as_the_owner(client)
 
 
 main()

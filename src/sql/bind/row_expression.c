@@ -4,7 +4,7 @@
 
 #include "scalar/expr/eval.h"
 #include "sql/bind/bind.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/view_owner.h"
 #include "sql/plan/planner.h"
 
 struct row_expression {
@@ -94,8 +94,8 @@ const struct row_expression_description *row_expression_describe(const struct ro
     return &expression->description;
 }
 
-bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
-                         struct arena *scratch, struct value *out, struct sql_error *err)
+static bool evaluate(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
+                     struct arena *scratch, struct value *out, struct sql_error *err)
 {
     struct evaluator evaluator = {.txn = txn, .context = *sql_txn_context(txn)};
     evaluator.context.error = err;
@@ -108,4 +108,17 @@ bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expre
     if (!expr_eval(&evaluator, expression->expr, &batch, scratch, &result)) return false;
     *out = *result;
     return true;
+}
+
+/* In a continuous view it is a domain's check or an index's expression. Unlike the query's own functions, those may read tables. */
+bool row_expression_eval(struct sql_txn *txn, const struct row_expression *expression, const struct value *row,
+                         struct arena *scratch, struct value *out, struct sql_error *err)
+{
+    const struct relation *view = txn->computed_view;
+    if (view == NULL || !needs_session(expression->expr)) return evaluate(txn, expression, row, scratch, out, err);
+    struct view_owner_scope scope;
+    txn->computed_view = NULL;
+    bool ok = view_owner_enter(&scope, txn, view, err) && evaluate(txn, expression, row, scratch, out, err);
+    txn->computed_view = view;
+    return view_owner_leave(&scope, txn, ok, err);
 }

@@ -85,7 +85,10 @@ static bool check_function(struct compiler *c, const struct function *function)
         return !c->builder->failed;
     }
     note_bytes(c, bytes_str(function->name));
-    if (!function_changes_by_itself(function)) return true;
+    /* That applies a column definition list, as of jsonb_to_recordset. It needs the session only to look up types. */
+    bool declares_columns = strcmp(function->name, "declared_columns") == 0;
+    c->needs_wider_views |= declares_columns;
+    if (declares_columns || !function_changes_by_itself(function)) return true;
     refuse(c, arena_printf(c->arena, "a call of %s(), whose result changes by itself", function->name),
            "Call it in the query that reads the view.");
     return false;

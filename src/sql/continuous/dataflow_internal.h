@@ -120,6 +120,7 @@ struct dataflow {
     struct evaluator evaluator;
     struct time_zone time_zone;
     const struct relation *view;
+    const struct relation *outer_view; /* the transaction's computed_view before this one */
     struct state state;
     uint8_t prefix[4];
     struct flow_operator **operators; /* inputs before their parents */

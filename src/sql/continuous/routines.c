@@ -9,9 +9,8 @@
 
 #include "base/hash.h"
 #include "sql/bind/tokens.h"
-#include "sql/catalog/privileges.h"
 #include "sql/catalog/routine.h"
-#include "sql/catalog/txn.h"
+#include "sql/catalog/view_owner.h"
 #include "sql/continuous/rewrite.h"
 
 bool function_changes_by_itself(const struct function *function)
@@ -155,14 +154,6 @@ static void survey_routine(struct survey *survey, const struct relation *object)
 
 /* ---- calls ---- */
 
-static bool find_owner(struct sql_txn *txn, const struct relation *view, uint64_t *out_role, struct sql_error *err)
-{
-    *out_role = view->owner != NULL ? privileges_role_id(txn, view->owner) : 0;
-    if (*out_role != 0) return true;
-    sql_error_set(err, "42501", "continuous view \"%s\" has no owner to run its functions as", view->name);
-    return sql_hint(err, "Give it one with ALTER MATERIALIZED VIEW and OWNER TO.");
-}
-
 static bool run_routine(struct call *call, const struct value *arguments, struct set_state *set, struct value *out)
 {
     return set != NULL ? routine_runner()->next(call, arguments, set, out)
@@ -173,18 +164,11 @@ static bool run_routine(struct call *call, const struct value *arguments, struct
 static bool run_as_owner(struct call *call, const struct value *arguments, struct set_state *set, struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
-    struct sql_error *err = call->context->error, ignored;
-    const struct relation *view = txn->computed_view;
-    struct principal invoker = data_principal(txn->data);
-    char user[sizeof txn->names.user];
-    uint64_t role;
-    ASSERT(view != NULL);
-    if (!privileges_are_enforced(txn)) return run_routine(call, arguments, set, out);
-    if (!find_owner(txn, view, &role, err)) return false;
-    memcpy(user, txn->names.user, sizeof user);
-    bool ok = privileges_become(txn, privileges_lent_by(txn, role), view->owner, err) &&
-              run_routine(call, arguments, set, out);
-    return privileges_become(txn, invoker, user, ok ? err : &ignored) && ok;
+    struct sql_error *err = call->context->error;
+    struct view_owner_scope scope;
+    ASSERT(txn->computed_view != NULL);
+    bool ok = view_owner_enter(&scope, txn, txn->computed_view, err) && run_routine(call, arguments, set, out);
+    return view_owner_leave(&scope, txn, ok, err);
 }
 
 static bool call_as_owner(struct call *call, const struct value *arguments, struct value *out)
@@ -241,7 +225,6 @@ bool view_routines_enter(struct routine_scope *scope, struct sql_txn *txn, const
     txn->context.style = txn->settings->style;
     txn->context.extra_float_digits = txn->settings->extra_float_digits;
     txn->context.transaction_time_us = txn->context.statement_time_us = options->created_us;
-    txn->computed_view = view;
     return ok;
 }
 
@@ -249,7 +232,6 @@ void view_routines_leave(const struct routine_scope *scope, struct sql_txn *txn)
 {
     sql_settings_roll_back(txn->settings, scope->undo_count);
     txn->context = scope->context;
-    txn->computed_view = NULL;
 }
 
 bool view_routines_allow(const struct sql_txn *txn, const struct query_description *query, struct sql_error *err)

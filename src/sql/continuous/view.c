@@ -41,11 +41,13 @@ static bool open_flow(struct dataflow *flow, struct sql_txn *txn, const struct r
 {
     const struct continuous_options *options = &view->continuous;
     *flow = (struct dataflow){.view = view,
+                              .outer_view = txn->computed_view,
                               .time_zone.offset_s = options->zone_offset_s,
                               .hash_seed = env_random_u64(txn->engine->env),
                               .now_us = now_us,
                               .rows_alone = UINT64_MAX,
                               .task_count = 1};
+    txn->computed_view = view;
     flow->errors.seed = flow->hash_seed;
     flow->state = continuous_view_state(txn, view, flow->prefix, err);
     if (options->zone_name != NULL && !time_zone_find(bytes_str(options->zone_name), &flow->time_zone))
@@ -74,6 +76,7 @@ static void close_flow(struct dataflow *flow)
         if (flow->operators[i]->exchange != NULL) deinit_operator(flow->operators[i]->exchange);
     }
     if (flow->task == 0) team_end(flow->team);
+    if (flow->view != NULL) flow->state.txn->computed_view = flow->outer_view;
     memo_clear(&flow->errors);
     buf_deinit(&flow->late_rows);
     arena_deinit(&flow->arena);
@@ -235,6 +238,7 @@ static bool work_epoch(struct epoch *epoch)
 {
     struct dataflow *flow = &epoch->flow;
     uint64_t savepoint = txn_savepoint(epoch->txn->data);
+    size_t deferred_bytes = epoch->txn->storage->deferred_triggers.n;
     epoch->may_spread = epoch->may_spread && team_is_possible(epoch->txn);
     for (unsigned lost_teams = 0; !attempt_epoch(epoch); close_flow(flow)) {
         if (!flow->wants_tasks && (flow->team == NULL || !team_has_lost_member(flow->team))) return false;
@@ -245,7 +249,9 @@ static bool work_epoch(struct epoch *epoch)
     }
     team_end(flow->team);
     flow->team = NULL;
-    return true;
+    /* The commit would fire it with other rights than the owner's. */
+    return epoch->txn->storage->deferred_triggers.n <= deferred_bytes ||
+           sql_fail(epoch->err, "42501", "a function in a continuous view can't fire a deferred trigger");
 }
 
 static bool follow_sources(struct dataflow *flow)

@@ -253,6 +253,10 @@ bool utility_inner_portal(struct sql_session *session, const struct portal *oute
 static bool run_declare(struct sql_session *session, struct portal *portal, const PgQuery__DeclareCursorStmt *node,
                         struct sql_error *err)
 {
+    /* A job's commit would run the query with the rights of the node. */
+    if ((node->options & CURSOR_HOLD) != 0 && session->txn->process_id == 0 &&
+        data_principal(session->txn->data).is_lent)
+        return sql_fail(err, "42501", "a function that a job runs can't declare a cursor WITH HOLD");
     if ((node->options & CURSOR_HOLD) == 0 && session->txn->run->depth == 0 &&
         session->transaction.block == BLOCK_NONE && !session->transaction.several)
         return sql_fail(err, "25P01", "DECLARE CURSOR can only be used in transaction blocks");
