@@ -179,8 +179,9 @@ struct txn {
     struct write_set *writes; /* NULL: empty */
     struct journal journal;
     uint64_t sequence;
-    uint64_t mark;     /* `sequence` at txn_mark */
-    uint64_t last_put; /* the number of its last write that is no deletion */
+    uint64_t mark;       /* `sequence` at txn_mark */
+    uint64_t last_put;   /* the number of its last write that is no deletion */
+    uint64_t last_write; /* of any write, also a deferred one */
     bool wrote;
     bool adds_data;                  /* it has a put that is no note (data_set_frees_space) */
     uint64_t added_bytes;            /* by those */
@@ -510,6 +511,9 @@ void deferred_announce(struct data_session *s);                            /* an
 size_t deferred_weight(const struct txn *t);                               /* about their bytes; 0 if it has none */
 enum status deferred_copy(struct data_session *s, const struct txn *from); /* which must outlive the copies */
 void deferred_free(struct txn *t);
+/* Calls `each` with the key that each target changes. False if one's table is gone. */
+bool deferred_each_key(const struct txn *t, void (*each)(void *ctx, const struct table_ref *table, struct bytes key),
+                       void *ctx);
 /* Between two attempts to commit: waits for whoever has locked a head; or replaces the appends by writes under locks. */
 enum status appends_await_heads(struct data_session *s, struct error *err);
 enum status appends_fall_back(struct data_session *s, struct error *err);

@@ -133,8 +133,17 @@ static void wake_fetches(struct data_session *s, const struct deferred_writes *w
     }
 }
 
+static uint32_t locate_head(const struct deferred_target *target, struct buf *out_key)
+{
+    if (!is_partition(target)) return 0;
+    struct topic_log log = log_of(NULL, target);
+    struct log_key key;
+    buf_put_bytes(out_key, log_key_of(&key, &log, LOG_HEAD, 0));
+    return log.topic->table;
+}
+
 static const struct deferred_type deferred_records = {DEFERRED_RECORDS, append_by_commit, append_under_locks,
-                                                      wake_fetches};
+                                                      wake_fetches, locate_head};
 
 /* ---- noting a record ---- */
 

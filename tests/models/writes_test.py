@@ -118,6 +118,21 @@ def test_a_statement_that_restarts_writes_once(c):
     assert c.values("restarts") == [str(n) for n in range(1, 16) for _ in range(2)]
 
 
+def test_a_query_that_seems_to_only_read_keeps_its_writes(c):
+    c.kafka.create("hidden")
+    run(c.sql, """CREATE DOMAIN announced AS int CHECK (cairn.produce('hidden', NULL, VALUE)::text = '');
+        CREATE TABLE tickets AS SELECT 'a' AS name;
+        CREATE FUNCTION take() RETURNS text LANGUAGE sql AS 'DELETE FROM tickets RETURNING name';
+        PREPARE echo (text) AS SELECT $1""")
+    run(c.sql, "SELECT 1::announced")
+    run(c.sql, "BEGIN; EXECUTE echo(cairn.produce('hidden', NULL, 2)::text)")
+    transaction_id = c.value("pg_current_xact_id_if_assigned()")
+    run(c.sql, "COMMIT")
+    assert run(c.sql, "EXECUTE echo(take())") == [("a",)]
+    assert (c.values("hidden"), c.value("count(*) FROM tickets")) == (["1", "2"], 0)
+    assert transaction_id is not None
+
+
 def test_records(c):
     c.kafka.create("records", 5)
     fetch = FetchRequest[4](-1, 1000 * PATIENCE_SECONDS, 1, 1 << 20, 0, [("records", [(4, 0, 1 << 20)])])

@@ -88,6 +88,7 @@ enum status txn_defer(struct data_session *s, const struct deferred_type *type, 
     if (of->last != NULL) of->last->next_of_target = write;
     else of->first = write;
     set->last = of->last = write;
+    s->txn->last_write = write->sequence;
     set->noted_bytes += target.n + note.n;
     return ST_OK;
 }
@@ -131,6 +132,26 @@ size_t deferred_weight(const struct txn *t)
     for (size_t kind = 0; kind < DEFERRED_KINDS; kind++)
         if (has_writes_after(t->deferred[kind], 0)) bytes += t->deferred[kind]->noted_bytes;
     return bytes;
+}
+
+bool deferred_each_key(const struct txn *t, void (*each)(void *ctx, const struct table_ref *table, struct bytes key),
+                       void *ctx)
+{
+    struct buf key = {0};
+    struct table_ref table;
+    bool ok = true;
+    for (size_t kind = 0; kind < DEFERRED_KINDS; kind++) {
+        const struct deferred_set *set = t->deferred[kind];
+        for (size_t i = 0; ok && set != NULL && i < set->by_name.count; i++) {
+            buf_clear(&key);
+            uint32_t id = set->type->locate(BUF_ITEMS(set->targets, struct deferred_target *)[i], &key);
+            if (id == 0) continue;
+            ok = table_ref_of(t->data, id, &table, NULL) == ST_OK;
+            if (ok) each(ctx, &table, buf_view(&key));
+        }
+    }
+    buf_deinit(&key);
+    return ok;
 }
 
 enum status deferred_copy(struct data_session *s, const struct txn *from)

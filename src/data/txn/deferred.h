@@ -48,6 +48,8 @@ struct deferred_type {
     bool (*append)(struct data_session *s, const struct deferred_writes *writes);
     enum status (*write)(struct data_session *s, struct deferred_writes *writes, struct error *err);
     void (*committed)(struct data_session *s, const struct deferred_writes *writes);
+    /* Appends the key that the target's writes change, and returns its table; 0 if they change none. Does not block. */
+    uint32_t (*locate)(const struct deferred_target *target, struct buf *out_key);
 };
 
 /* Neither blocks. `budget` is charged for the memory, and may be NULL. */

@@ -35,7 +35,8 @@ struct member {
     enum { MEMBER_WAITS, MEMBER_ALONE, MEMBER_DONE } state;
     enum status status; /* if it is done */
     size_t weight;
-    uint64_t lane_id;
+    struct buf partitions; /* uint64_t: the ids of those that its commit needs; only within may_join */
+    uint64_t lane_id;      /* a hash of that set */
 };
 
 struct group {
@@ -43,7 +44,7 @@ struct group {
     size_t weight;
 };
 
-/* The transactions that write the same partitions, so that one partition that is slow or far away delays no others. */
+/* The transactions that need the same partitions, so that a partition that is slow or down delays and fails no others. */
 struct lane {
     size_t group_count;
     struct group *gathering; /* or NULL */
@@ -85,14 +86,31 @@ static bool is_plain(const struct txn *t)
            t->journal.entries == NULL && (t->writes == NULL || write_set_spilled_bytes(t->writes) == 0);
 }
 
+/* A group may wait for a lock that only another member needs. That must not use up this one's time. */
+static bool has_time(const struct data_session *s)
+{
+    return (s->lock_timeout_ns == 0 || s->lock_timeout_ns >= PATIENCE_NS) &&
+           (s->deadline_ns == 0 || s->deadline_ns >= env_now_ns(s->data->env) + 2 * (TURN_NS + PATIENCE_NS));
+}
+
+static void note_partition(void *member, const struct table_ref *table, struct bytes key)
+{
+    struct member *m = member;
+    struct point at = table_point(table, key);
+    uint64_t id = table_partition(m->session->data, table, &at).id;
+    for (size_t i = 0; i < BUF_COUNT(m->partitions, uint64_t); i++)
+        if (BUF_ITEMS(m->partitions, uint64_t)[i] == id) return;
+    buf_put(&m->partitions, &id, sizeof id);
+    m->lane_id += hash_u64(id);
+}
+
 /* A lent lock can't be made stronger. */
 static bool weigh_key(void *ctx, const struct table_ref *table, struct bytes key, const struct key_state *state)
 {
     struct member *m = ctx;
-    struct point at = table_point(table, key);
+    note_partition(m, table, key);
     m->weight += KEY_WEIGHT + key.n + state->write.value.n;
     if (state->write.kind == 0) return m->weight <= MEMBER_WEIGHT_MAX;
-    m->lane_id |= (uint64_t)1 << table_partition(m->session->data, table, &at).id % 64;
     enum lock_mode needed = txn_item_lock(state->write.must_be_absent ? ITEM_INSERT : state->write.kind);
     return m->weight <= MEMBER_WEIGHT_MAX && !table->global &&
            (state->checks.lock == LOCK_NONE || state->checks.lock >= needed);
@@ -103,8 +121,11 @@ static bool may_join(struct member *m)
     struct data_session *s = m->session;
     struct error ignored; /* its own commit reports it */
     m->weight = deferred_weight(s->txn);
-    return m->weight != 0 && m->weight <= MEMBER_WEIGHT_MAX && is_plain(s->txn) && all_keys(s->txn, weigh_key, m) &&
-           session_check(s, &ignored) == ST_OK && share_check_own_storage(s->data, m->weight, &ignored) == ST_OK;
+    bool may = m->weight != 0 && m->weight <= MEMBER_WEIGHT_MAX && is_plain(s->txn) && has_time(s) &&
+               all_keys(s->txn, weigh_key, m) && deferred_each_key(s->txn, note_partition, m) &&
+               session_check(s, &ignored) == ST_OK && share_check_own_storage(s->data, m->weight, &ignored) == ST_OK;
+    buf_deinit(&m->partitions);
+    return may;
 }
 
 /* ---- merging ---- */
@@ -268,7 +289,7 @@ enum status commit_in_group(struct data_session *s, struct error *err)
     struct data *d = s->data;
     struct member m = {s, fiber_current(), err};
     if (s->txn->is_group || !may_join(&m)) return commit_alone(s, err);
-    m.lane_id = hash_u64(m.lane_id) | 1;
+    m.lane_id |= 1;
     struct lane *lane = map_get(&d->lanes, m.lane_id);
     if (lane == NULL) map_set(&d->lanes, m.lane_id, lane = mem_zalloc(sizeof *lane));
     if (lane->gathering != NULL && lane->gathering->weight + m.weight <= GROUP_WEIGHT_MAX) join(lane->gathering, &m);

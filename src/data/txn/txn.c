@@ -244,7 +244,8 @@ enum status txn_add_write(struct txn *t, const struct table_ref *table, struct b
         return error_set(err, ST_TOO_LARGE, "a value is larger than %u MiB", DATA_VALUE_MAX >> 20);
     enum status st = txn_begin_writing(t, err);
     if (st != ST_OK) return st;
-    if (write->kind != ITEM_DELETE) t->last_put = t->sequence + 1;
+    t->last_write = t->sequence + 1;
+    if (write->kind != ITEM_DELETE) t->last_put = t->last_write;
     t->freed_keys += write->kind == ITEM_DELETE;
     return write_set_write(t->writes, txn_key(t, table, key), ++t->sequence, write, err);
 }
@@ -343,9 +344,15 @@ struct bytes txn_failed_key(const struct data_session *s) { return buf_view(&s->
 
 uint64_t txn_savepoint(struct data_session *s) { return s->txn->sequence; }
 
-bool txn_has_written(const struct data_session *s) { return s->txn != NULL && s->txn->wrote; }
+bool txn_has_written(const struct data_session *s)
+{
+    return s->txn != NULL && (s->txn->wrote || s->txn->last_write != 0);
+}
 
-bool txn_has_put_since(const struct data_session *s, uint64_t savepoint) { return s->txn->last_put > savepoint; }
+bool txn_has_written_since(const struct data_session *s, uint64_t savepoint)
+{
+    return MAX(s->txn->last_write, s->txn->last_put) > savepoint;
+}
 
 void txn_mark(struct data_session *s) { s->txn->mark = s->txn->sequence; }
 

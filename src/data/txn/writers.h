@@ -27,7 +27,8 @@ bool txn_only_deleted_since_mark(const struct data_session *s); /* does not bloc
 /* Whether the transaction's last write of the key has deleted it. */
 enum status txn_has_deleted(struct data_session *s, uint32_t table, struct bytes key, bool *out, struct error *err);
 
-bool txn_has_put_since(const struct data_session *s, uint64_t savepoint); /* a key, or a message to streams */
+/* Deletions, deferred writes and messages to streams count. */
+bool txn_has_written_since(const struct data_session *s, uint64_t savepoint);
 bool txn_has_written(const struct data_session *s); /* false if no transaction is open; does not block */
 
 #endif

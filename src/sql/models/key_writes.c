@@ -99,7 +99,14 @@ static void publish_events(struct data_session *s, const struct deferred_writes 
     if (writes->news.n != 0) front_ends->publish(front_ends->ctx, buf_view(&writes->news));
 }
 
-static const struct deferred_type deferred_keys = {DEFERRED_KEYS, .write = run_commands, .committed = publish_events};
+static uint32_t locate_key(const struct deferred_target *target, struct buf *out_key)
+{
+    buf_put_bytes(out_key, key_of(target));
+    return table_of(target);
+}
+
+static const struct deferred_type deferred_keys = {DEFERRED_KEYS, .write = run_commands, .committed = publish_events,
+                                                   .locate = locate_key};
 
 /* ---- at the call ---- */
 

@@ -150,9 +150,10 @@ static bool run_portal(struct sql_session *session, struct portal *portal, const
         return true;
     }
     sequence_end_statement(session->txn);
-    /* Later DDL need not fail the transaction for a read. A built-in function may have written, though. */
+    /* Later DDL need not fail the transaction for a read. A built-in function, a domain's check or an argument of EXECUTE may have
+     * written, though. */
     if (starting && only_reads(portal) && txn_active(session->txn->data) &&
-        !txn_has_put_since(session->txn->data, mark.data)) {
+        !txn_has_written_since(session->txn->data, mark.data)) {
         txn_rollback_to(session->txn->data, mark.data);
         catalog_roll_back(session->txn, mark.catalog);
     }
