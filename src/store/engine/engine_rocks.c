@@ -1006,7 +1006,6 @@ enum status rocks_open(struct env *env, const char *dir, const struct engine_opt
         rocksdb_options_set_max_file_opening_threads(e->options, MIN(1 + stale.files / 16, OPENING_THREADS_MAX));
         rocks_between_pieces(e->options, PIECE_BYTES, between_pieces, e);
         rocks_use_block_files(e->options);
-        rocks_write_long_values_directly(e->options);
         rocks_encrypt_files(e->options);
         rocks_check_blocks(e->options);
         rocks_leave_room_for_runs(e->options);

@@ -25,7 +25,6 @@ void rocks_between_pieces(rocksdb_options_t *options, size_t piece_bytes, void (
 
 /* engine_rocks_files.cc. Call this before rocks_check_blocks, which wraps these files. */
 void rocks_use_block_files(rocksdb_options_t *options);
-void rocks_write_long_values_directly(rocksdb_options_t *options); /* after that, and before rocks_encrypt_files */
 /* Between the two calls this thread reads only small blocks, and only from the kernel's page cache. The second returns false if a
  * read was refused; then what RocksDB answered must be discarded. */
 void rocks_no_wait_begin(void);

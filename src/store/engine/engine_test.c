@@ -956,43 +956,6 @@ static void many_tombstones_are_left_to_a_worker(void **state)
     }
 }
 
-/* Stretches of long and of short values take turns. They are random, so that they do not compress. */
-static void make_mixed_value(uint32_t number, struct buf *out)
-{
-    struct rng rng;
-    rng_init(&rng, number);
-    buf_clear(out);
-    for (uint64_t words = number % 100 < 20 ? rng_between(&rng, 4000, 20000) : 200; words != 0; words--)
-        buf_put_u64(out, rng_next(&rng));
-}
-
-static void long_values_between_short_ones_are_stored_whole(void **state)
-{
-    enum { ROW_COUNT = 220 };
-    struct fixture *f = *state;
-    struct engine_batch *batch = engine_batch_new();
-    struct buf value = {0};
-    uint8_t key[4];
-    for (uint32_t i = 0; i < ROW_COUNT; i++) {
-        put_be32(key, i);
-        make_mixed_value(i, &value);
-        engine_batch_put(batch, bytes_of(key, sizeof key), buf_view(&value));
-    }
-    assert_int_equal(engine_write(f->e, batch, NULL), ST_OK);
-    flush(f);
-    reopen(f);
-    for (uint32_t i = 0; i < ROW_COUNT; i++) {
-        struct engine_value stored;
-        put_be32(key, i);
-        make_mixed_value(i, &value);
-        assert_int_equal(engine_get(f->e, bytes_of(key, sizeof key), ENGINE_DISK, &stored, NULL), ST_OK);
-        assert_true(bytes_equal(stored.bytes, buf_view(&value)));
-        engine_value_release(&stored);
-    }
-    buf_deinit(&value);
-    engine_batch_free(batch);
-}
-
 #define BOTH(test) \
     {"rocks: " #test, test, set_up, tear_down, NULL}, { "twin: " #test, test, set_up, tear_down, (void *)"twin" }
 #define ENCRYPTED(test)                                              \
@@ -1023,8 +986,6 @@ int main(void)
         BOTH(ranges_have_sizes),
         BOTH(stats_say_something),
         BOTH(a_damaged_file_is_found),
-        BOTH(long_values_between_short_ones_are_stored_whole),
-        ENCRYPTED(long_values_between_short_ones_are_stored_whole),
         ENCRYPTED(closing_does_not_flush),
         ENCRYPTED(memory_reads_never_go_to_the_disk),
         ENCRYPTED(an_ingest_replaces_a_range_and_is_durable),
