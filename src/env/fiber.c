@@ -8,6 +8,7 @@
 #include "env/fiber_away.h"
 #include "env/fiber_internal.h"
 #include "env/stall.h"
+#include "env/yielding.h"
 
 #define IDLE_MAX    256u             /* fibers kept for reuse */
 #define AWAY_NS     (10 * NS_PER_MS) /* after which a fiber that is away is due back */
@@ -324,5 +325,6 @@ bool fiber_away_is_due(void)
 {
     struct fiber *f = fiber_current();
     ASSERT(fiber_is_away(f));
+    env_allow_preemption();
     return env_now_ns(env_loop_env(f->pool->loop)) - f->resumed_ns >= AWAY_NS;
 }

@@ -196,6 +196,18 @@ void env_set_yielding(struct env *env, bool yields)
     if (!env->simulated) set_turns(SCHED_OTHER, 0, yields ? LONG_TURN_NS : REAL_TURN_US * NS_PER_US);
 }
 
+/* To tell a thread its CPU time, Linux brings the scheduler's accounts up to date. It is not inlined, as its
+ * caller may be a fiber that changes threads. */
+__attribute__((noinline)) void env_allow_preemption(void)
+{
+    static _Thread_local uint64_t last_ns;
+    struct timespec ignored;
+    uint64_t now_ns = clock_ns(CLOCK_MONOTONIC);
+    if (now_ns - last_ns < REAL_TURN_US * NS_PER_US) return;
+    last_ns = now_ns;
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ignored);
+}
+
 static void *thread_main(void *arg)
 {
     struct env_thread *t = arg;

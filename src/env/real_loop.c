@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "env/real_internal.h"
 #include "env/stall.h"
+#include "env/yielding.h"
 
 #define STALL_CPU_NS           (100 * NS_PER_MS)  /* an iteration that computes for this long is logged, */
 #define STALL_WALL_NS          (1000 * NS_PER_MS) /* and one that takes this long for any reason */
@@ -135,6 +136,7 @@ static void loop_end_turn(struct real_loop *l)
     if (list_empty(&l->last)) return;
     tasks_run(&l->last);
     tasks_run(&l->deferred); /* so that what they have written is sent now */
+    env_allow_preemption();  /* a client or a shard that this loop has woken may be waiting for its core */
 }
 
 /* How far a clock of the thread's CPU time has advanced since the last call, but at most bound_ns. */

@@ -12,5 +12,9 @@
 struct env_worker *env_worker_new_yielding(struct env *env, const char *name, unsigned threads);
 /* Around a long computation on a thread of any other worker. The thread keeps its priority, as it could not raise that again. */
 void env_set_yielding(struct env *env, bool yields);
+/* Lets the kernel switch threads now if this one's turn is over, which it would otherwise notice only at its next tick, up to 4 ms
+ * later. It makes at most one short system call in a turn, and changes nothing that the simulator could see. */
+void env_allow_preemption(void);
+enum { YIELDING_ROWS = 256 }; /* of the engine, between two such calls */
 
 #endif

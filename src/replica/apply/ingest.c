@@ -18,6 +18,7 @@
 #include "replica/apply/ingest.h"
 
 #include "base/mutation.h"
+#include "env/yielding.h"
 #include "model/txn/txn_bulk.h"
 #include "replica/host/host_internal.h"
 
@@ -67,6 +68,7 @@ static bool take_row(void *ctx, struct bytes row, struct bytes value)
 {
     struct ingest *g = ctx;
     if (row.p[SPACE_AT] != SPACE_HEAD) return false;
+    if (++g->rows % YIELDING_ROWS == 0) env_allow_preemption();
     if (g->status == ST_OK) g->status = engine_ingest_add(g->file, row, value, &g->err);
     return true;
 }

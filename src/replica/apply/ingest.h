@@ -16,6 +16,7 @@ struct ingest {
     bool flushes_first, leads;
     struct engine_ingest *file;
     struct buf lo, hi; /* the rows that it has */
+    size_t rows;
     enum status status;
     struct error err;
 };

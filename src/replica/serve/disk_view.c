@@ -2,6 +2,8 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "replica/serve/disk_view.h"
 
+#include "env/yielding.h"
+
 void disk_view_deinit(struct disk_view *d) { buf_deinit(&d->kept); }
 
 static enum status get_newest(struct disk_view *d, struct bytes row, struct bytes *out)
@@ -46,7 +48,8 @@ enum status disk_view_scan(void *disk_view, struct bytes lo, struct bytes hi, bo
     struct engine_iter *it = engine_iter_new(d->engine, d->snapshot, lo, hi, d->once ? ENGINE_DISK : ENGINE_SCAN);
     if (reverse) engine_iter_last(it);
     else engine_iter_first(it);
-    while (engine_iter_valid(it) && each(each_ctx, engine_iter_key(it), engine_iter_value(it))) {
+    for (size_t rows = 1; engine_iter_valid(it) && each(each_ctx, engine_iter_key(it), engine_iter_value(it)); rows++) {
+        if (rows % YIELDING_ROWS == 0) env_allow_preemption();
         if (reverse) engine_iter_prev(it);
         else engine_iter_next(it);
     }

@@ -7,7 +7,7 @@
 #include "router/gate/flight_internal.h"
 
 #define HEAD_ROOM       32 /* before the copy of a large op, for the head of its entry */
-#define BACKGROUND_STEP ((size_t)512 << 10)
+#define BACKGROUND_STEP ((size_t)256 << 10)
 #define LEADER_ATTEMPTS 3 /* then LEVEL_AVAILABLE takes an answer that may be old */
 
 /* Copies a large op for its next attempt, a step at a time. False: there is more to copy. */

@@ -25,6 +25,7 @@
 
 #include "base/diag.h"
 #include "base/mem.h"
+#include "env/yielding.h"
 #include "store/engine/engine_internal.h"
 #include "store/engine/engine_rocks_extra.h"
 #include "store/engine/table_file.h"
@@ -648,6 +649,7 @@ static unsigned compaction_rest_factor(const struct rocks *e)
 static void between_pieces(void *ctx, bool flush)
 {
     const struct rocks *e = ctx;
+    env_allow_preemption();
     if (!atomic_load(&e->open) || atomic_load(&e->hurried)) return;
     unsigned factor = flush ? flush_rest_factor(e) : compaction_rest_factor(e);
     if (factor != 0) env_rest(e->base.env, factor);
