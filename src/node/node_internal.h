@@ -182,8 +182,8 @@ struct node {
 };
 
 /* For struct connections. */
-bool shard_move_connection(void *shard, struct bytes database, enum protocol protocol, struct env_stream *stream,
-                           struct bytes input);
+bool shard_move_connection(void *shard, struct bytes database, uint8_t user_hash, enum protocol protocol,
+                           struct env_stream *stream, struct bytes input);
 void shard_note_database_table(void *shard, struct bytes database, uint32_t table);
 
 /* Runs fn(shard, arg) on a shard's thread, soon. arg is the function's to free. */

@@ -3,7 +3,10 @@
  *
  * There its requests need no other thread. But a session stays on its shard, and a store is one thread: with all sessions on it, a
  * database could use only one core. So the shard must be less than half busy. A pool opens all its connections before any of them
- * works, so the shard also takes only a few. */
+ * works, so the shard also takes only a few.
+ *
+ * Those few could be all of a small pool, whose user would then get nothing of the other cores, whatever its weight. So a user who
+ * has a connection on the leader's shard keeps its first one on each other shard. */
 #include "base/hash.h"
 #include "base/mem.h"
 #include "env/stream_move.h"
@@ -86,11 +89,13 @@ static void arrive(struct shard *s, void *arg)
     node_leave(s->node);
 }
 
-bool shard_move_connection(void *shard, struct bytes database, enum protocol protocol, struct env_stream *stream,
-                           struct bytes input)
+bool shard_move_connection(void *shard, struct bytes database, uint8_t user_hash, enum protocol protocol,
+                           struct env_stream *stream, struct bytes input)
 {
     struct shard *s = shard, *to = leading_shard(s, database);
-    if (to == NULL || to == s || !node_enter(s->node)) return false;
+    if (to == NULL || to == s) return false;
+    if (s->connections.of_user[user_hash] == 0 && to->connections.of_user[user_hash] != 0) return false;
+    if (!node_enter(s->node)) return false;
     bool has_room = reserve_room(s, to);
     struct moving_connection moving = {has_room ? stream_detach(stream) : NULL, to, protocol};
     if (moving.stream == NULL) {

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "wire/connection.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "data/access/access.h"
 
@@ -199,6 +200,7 @@ static void forget_stream(struct connection *c)
     c->stream = NULL;
     c->all->front_ends[c->protocol].open_count--;
     c->all->moved_count -= c->was_moved;
+    if (c->user_count != NULL) --*c->user_count;
     c->all->left(c->all->ctx);
 }
 
@@ -220,7 +222,7 @@ void connection_close(struct connection *c, enum close_cause cause, const char *
     else env_timer_start(&c->timer, 0);
 }
 
-bool connection_move(struct connection *c, struct bytes database, struct bytes message)
+static bool offer_to_move(struct connection *c, struct bytes database, uint8_t user_hash, struct bytes message)
 {
     ASSERT(c->is_borrowed && c->request_count == 0);
     if (c->all->move == NULL || c->was_moved || c->stream == NULL || c->output.n != 0) return false;
@@ -228,12 +230,22 @@ bool connection_move(struct connection *c, struct bytes database, struct bytes m
     buf_put_bytes(&input, message);
     buf_put_bytes(&input, connection_input(c));
     buf_put_bytes(&input, buf_view(&c->arrived));
-    bool moved = c->all->move(c->all->ctx, database, c->protocol, c->stream, buf_view(&input));
+    bool moved = c->all->move(c->all->ctx, database, user_hash, c->protocol, c->stream, buf_view(&input));
     buf_deinit(&input);
     if (!moved) return false;
     forget_stream(c);
     connection_close(c, CLOSE_ASKED, NULL);
     return true;
+}
+
+bool connection_move(struct connection *c, struct bytes database, struct bytes user, struct bytes message)
+{
+    uint8_t user_hash = (uint8_t)hash64(user, 0);
+    if (offer_to_move(c, database, user_hash, message)) return true;
+    if (c->stream == NULL || c->user_count != NULL) return false;
+    c->user_count = &c->all->of_user[user_hash];
+    ++*c->user_count;
+    return false;
 }
 
 void connection_note_table(struct connection *c, struct bytes database, uint32_t table)

@@ -62,11 +62,13 @@ struct connections {
     void *ctx;
     struct front_end front_ends[PROTOCOL_COUNT];
     /* For connection_move and connection_note_table. `move` takes the stream if it returns true. NULL: none moves. */
-    bool (*move)(void *ctx, struct bytes database, enum protocol protocol, struct env_stream *stream,
+    bool (*move)(void *ctx, struct bytes database, uint8_t user_hash, enum protocol protocol, struct env_stream *stream,
                  struct bytes input);
     void (*note_table)(void *ctx, struct bytes database, uint32_t table);
     _Atomic unsigned moved_count; /* that have come from other shards, or are on their way; these count it up */
-    struct list list;             /* also closed ones, until they are freed */
+    _Atomic unsigned
+        of_user[256]; /* those that connection_move has left here, by a hash of the user; any shard reads it */
+    struct list list; /* also closed ones, until they are freed */
     enum serving_phase phase;
 };
 
@@ -91,6 +93,7 @@ struct connection {
     struct buf arrived; /* takes the stream's data while the input is borrowed */
     size_t input_at, awaited_bytes;
     bool is_borrowed, is_paused, was_moved;
+    _Atomic unsigned *user_count; /* the one of connections.of_user that counts it; or NULL */
     size_t request_count, request_bytes;
     struct fiber *waiter;
     struct budget_holder holder;
@@ -125,7 +128,7 @@ void connections_stop(struct connections *all);
 void connection_logged_in(struct connection *connection);
 /* Before a session begins: hands the client to the shard that leads its database, if that is another one of this node and has room.
  * There it begins again with `message`, which is the borrowed one. True: here it is closed. */
-bool connection_move(struct connection *connection, struct bytes database, struct bytes message);
+bool connection_move(struct connection *connection, struct bytes database, struct bytes user, struct bytes message);
 /* Once a session has begun, so that later connections can be moved without a look-up. */
 void connection_note_table(struct connection *connection, struct bytes database, uint32_t table);
 /* Fine if it is closed already. */

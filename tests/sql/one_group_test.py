@@ -12,8 +12,8 @@ ROWS = 600_000
 ONE_PHASE = "cairn_transaction_one_phase_commits_total"
 
 
-def connect(node):
-    connection = psycopg2.connect(host=node.host, port=node.port, user="u", dbname="cairn")
+def connect(node, user="u"):
+    connection = psycopg2.connect(host=node.host, port=node.port, user=user, dbname="cairn")
     connection.autocommit = True
 
     def run(statement):
@@ -71,7 +71,11 @@ def test_leader_and_connections_meet(cluster):
         return session("SELECT pg_backend_pid()")[0][0] % 2
 
     # The kernel gives about half of them to the other shard. Each is closed before the next opens.
-    wait_until(lambda: all(shard_of(connect(node)) == store for _ in range(20)), "new sessions are on its shard")
+    wait_until(lambda: all(shard_of(connect(node, f"lone{i}")) == store for i in range(20)),
+               "a user's first session is on its shard")
+    # The kernel spreads 15 of 16 such pools. Only one of 32 would stay so, if the leader's shard took all that it can.
+    pools = ([connect(node, f"team{i}") for _ in range(5)] for i in range(30))
+    assert sum(map(lambda sessions: len(set(map(shard_of, sessions))) == 2, pools)) >= 15
     pool = [connect(node) for _ in range(40)]
     assert {shard_of(session) for session in pool} == {0, 1}
 

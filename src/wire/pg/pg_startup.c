@@ -113,7 +113,7 @@ static bool move_to_database(struct pg_connection *connection, struct bytes body
         else if (strcmp(name, "database") == 0) database = value;
     }
     struct bytes message = bytes_of(body.p - 4, body.n + 4); /* with its length */
-    return connection_move(&connection->base, bytes_str(*database != 0 ? database : user), message);
+    return connection_move(&connection->base, bytes_str(*database != 0 ? database : user), bytes_str(user), message);
 }
 
 void pg_handle_startup(struct pg_connection *connection, struct bytes body)
