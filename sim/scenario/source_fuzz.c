@@ -18,10 +18,10 @@ static const struct request {
 } requests[] = {{"\n", NULL},
                 {"IDENTIFY_SYSTEM", "7;1;0/FFFF;d;"},
                 {"SELECT unnest", NULL},
-                {"SELECT c.oid", "1;public;t;r;0;"},
+                {"WITH listed", "1;public;t;r;0;"},
                 {"SELECT confirmed", "0/1;reserved;"},
                 {"CREATE_REPLICATION_SLOT", "s;0/1;"},
-                {"SELECT attname", "id;23;-1;"},
+                {"SELECT attname", "id;23;-1;;"},
                 {"COPY", NULL},
                 {"START_REPLICATION", NULL}};
 
