@@ -36,6 +36,14 @@ enum cluster_feature {
     FEATURE_ONE_COMMIT = CLUSTER_VERSION_4,         /* SQL writes topics, keys, documents and files */
     FEATURE_TOPIC_SEGMENTS = CLUSTER_VERSION_4,     /* compaction spares the newest records; more settings of topics */
     FEATURE_WIDER_VIEWS = CLUSTER_VERSION_4,        /* continuous views with routines, LATERAL and reordered joins */
+    FEATURE_COLLATION_VERSIONS = CLUSTER_VERSION_4, /* an index records the version of ICU that ordered it */
+    FEATURE_OUTSIDE_LOGINS = CLUSTER_VERSION_4,     /* users who log in by a certificate or a token */
+    FEATURE_CATALOG_FUNCTIONS = CLUSTER_VERSION_4,  /* the rest of PostgreSQL's types, casts and functions */
+    FEATURE_LARGE_OBJECTS = CLUSTER_VERSION_4,      /* PostgreSQL's large objects */
+    FEATURE_SQL_EXTENSIONS = CLUSTER_VERSION_4,     /* extensions that are made of SQL files */
+    FEATURE_FILE_TYPING = CLUSTER_VERSION_4,        /* more options and types of scans of files */
+    FEATURE_CONSOLE_HISTORY = CLUSTER_VERSION_4,    /* statements' percentiles, and history that is kept on disk */
+    FEATURE_BRANCHES = CLUSTER_VERSION_4,           /* branches, and blobs with several owners */
 };
 
 /* Returns ST_OK if `current` is at least `needed`, else ST_UNSUPPORTED with a text that names `feature`. */
