@@ -29,21 +29,6 @@ const struct extension *extension_named(const char *name)
     return NULL;
 }
 
-const struct extension *function_extension(const struct function *function)
-{
-    for (size_t i = 0; i < registered_count(); i++)
-        for (const struct function *f = extensions[i].functions; f != NULL && f->name != NULL; f++)
-            if (f == function) return &extensions[i];
-    return NULL;
-}
-
-bool extension_has_function(const struct extension *extension, const char *name)
-{
-    for (const struct function *f = extension->functions; f != NULL && f->name != NULL; f++)
-        if (strcmp(f->name, name) == 0) return true;
-    return false;
-}
-
 bool function_exists(struct sql_context *context, const struct function *function)
 {
     const struct extension *extension = function_extension(function);

@@ -12,8 +12,8 @@ extern const struct function cast_functions[];
 
 /* Walks over the functions of one name. Zero-initialised is the start; NULL is the end. */
 struct function_cursor {
-    size_t table;
-    const struct function *next;
+    size_t link;
+    bool at_addition; /* see registry.h; the additions come last */
 };
 const struct function *function_next_named(struct function_cursor *cursor, const char *name);
 bool function_is_unsupported(const char *name);

@@ -1,5 +1,7 @@
-/* operator_names.c - the names that PostgreSQL gives to the functions behind operators, as CREATE AGGREGATE uses them.
- * SPDX-License-Identifier: Apache-2.0 */
+/* operator_names.c - the functions behind operators that are no additions (registry.h).
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * They keep their oids, and their precedence over users' functions. Add none here: scalar/derived makes all the others. */
 #include "scalar/func/func_internal.h"
 
 enum {

@@ -1,8 +1,32 @@
 /* registry.c - finds functions in the tables that were registered.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/func/registry.h"
+
+#include "base/hash.h"
 #include "base/status.h"
-#include "scalar/func/extension.h"
 #include "scalar/func/func_internal.h"
+
+/* Oids are counted from 7000, and must stay below those of users' objects. */
+enum { FUNCTIONS_MAX = 8192, DERIVED_MAX = 3072, RUNS_MAX = 160, BUCKET_COUNT = 4096 };
+
+/* An entry's position is its function's number. A link is a number plus one, or 0. */
+static struct entry {
+    const struct function *function;
+    const struct extension *extension;
+    uint16_t next_in_bucket;
+    bool is_addition;
+} entries[FUNCTIONS_MAX];
+static size_t entry_count;
+static struct bucket {
+    uint16_t first, last;
+} buckets[BUCKET_COUNT];
+
+/* Functions that follow each other both in memory and by number. */
+static struct run {
+    const struct function *first;
+    size_t number, count;
+} runs[RUNS_MAX];
+static size_t run_count;
 
 static const struct function *const *tables;
 static size_t table_count;
@@ -14,27 +38,63 @@ void functions_register(const struct function *const *all, size_t count)
     table_count = count;
 }
 
-/* The tables of the extensions come last. NULL past the end. */
-static const struct function *table_at(size_t index)
+static struct bucket *bucket_of(const char *name) { return &buckets[hash64(bytes_str(name), 0) % BUCKET_COUNT]; }
+
+static void add_entry(const struct function *function, const struct extension *extension, bool is_addition)
 {
-    static const struct function none[] = {{0}};
-    ASSERT(tables != NULL && "sql_register_built_ins was not called");
-    if (index < table_count) return tables[index];
-    const struct extension *extension = extension_at(index - table_count);
-    return extension == NULL ? NULL : extension->functions != NULL ? extension->functions : none;
+    ASSERT(entry_count < FUNCTIONS_MAX);
+    if (entry_count == 0 || entries[entry_count - 1].function + 1 != function) {
+        ASSERT(run_count < RUNS_MAX);
+        runs[run_count++] = (struct run){function, entry_count};
+    }
+    runs[run_count - 1].count++;
+    entries[entry_count++] = (struct entry){function, extension, .is_addition = is_addition};
+    if ((function->flags & FUNCTION_HIDDEN) != 0) return;
+    struct bucket *bucket = bucket_of(function->name);
+    if (bucket->first == 0) bucket->first = (uint16_t)entry_count;
+    else entries[bucket->last - 1].next_in_bucket = (uint16_t)entry_count;
+    bucket->last = (uint16_t)entry_count;
+}
+
+static void add_table(const struct function *table, const struct extension *extension, bool is_addition)
+{
+    for (; table != NULL && table->name != NULL; table++) add_entry(table, extension, is_addition);
+}
+
+/* The additions come last, so that they change no other function's oid. */
+void functions_index(const struct function *last_older)
+{
+    size_t next = 0;
+    do {
+        ASSERT(next < table_count);
+        add_table(tables[next], NULL, false);
+    } while (tables[next++] != last_older);
+    for (size_t i = 0; extension_at(i) != NULL; i++) add_table(extension_at(i)->functions, extension_at(i), false);
+    while (next < table_count) add_table(tables[next++], NULL, true);
+}
+
+const struct function *function_add(struct function model, const struct extension *extension)
+{
+    static struct function derived[DERIVED_MAX];
+    static char names[DERIVED_MAX][SQL_NAME_MAX + 1];
+    static size_t count;
+    const struct function *existing = function_with(model.name, model.parameters);
+    if (existing != NULL) return existing;
+    ASSERT(count < DERIVED_MAX && strlen(model.name) <= SQL_NAME_MAX);
+    model.name = memcpy(names[count], model.name, strlen(model.name) + 1);
+    derived[count] = model;
+    add_entry(&derived[count], extension, true);
+    return &derived[count++];
 }
 
 const struct function *function_next_named(struct function_cursor *cursor, const char *name)
 {
-    for (; table_at(cursor->table) != NULL; cursor->table++, cursor->next = NULL) {
-        for (const struct function *f = cursor->next != NULL ? cursor->next : table_at(cursor->table); f->name != NULL;
-             f++) {
-            if (f->name[0] != name[0] || strcmp(f->name, name) != 0 || (f->flags & FUNCTION_HIDDEN) != 0) continue;
-            cursor->next = f + 1;
-            return f;
-        }
-    }
-    return NULL;
+    ASSERT(entry_count != 0 && "sql_register_built_ins was not called");
+    size_t link = cursor->link == 0 ? bucket_of(name)->first : entries[cursor->link - 1].next_in_bucket;
+    while (link != 0 && strcmp(entries[link - 1].function->name, name) != 0) link = entries[link - 1].next_in_bucket;
+    if (link == 0) return NULL;
+    *cursor = (struct function_cursor){link, entries[link - 1].is_addition};
+    return entries[link - 1].function;
 }
 
 const struct function *function_named(const char *name)
@@ -43,21 +103,54 @@ const struct function *function_named(const char *name)
     return function_next_named(&cursor, name);
 }
 
+const struct function *older_function_named(const char *name)
+{
+    struct function_cursor cursor = {0};
+    const struct function *first = function_next_named(&cursor, name);
+    return cursor.at_addition ? NULL : first;
+}
+
+const struct function *function_with(const char *name, const uint32_t parameters[FUNCTION_PARAMETERS_MAX])
+{
+    struct function_cursor cursor = {0};
+    for (const struct function *f; (f = function_next_named(&cursor, name)) != NULL;)
+        if (memcmp(f->parameters, parameters, sizeof f->parameters) == 0) return f;
+    return NULL;
+}
+
 const struct function *function_at(size_t number)
 {
-    for (size_t table = 0; table_at(table) != NULL; table++)
-        for (const struct function *f = table_at(table); f->name != NULL; f++)
-            if (number-- == 0) return f;
-    return NULL;
+    ASSERT(entry_count != 0 && "sql_register_built_ins was not called");
+    return number < entry_count ? entries[number].function : NULL;
 }
 
 size_t function_number(const struct function *function)
 {
-    size_t number = 0;
-    for (size_t table = 0; table_at(table) != NULL; table++)
-        for (const struct function *f = table_at(table); f->name != NULL; f++, number++)
-            if (f == function) return number;
-    return number;
+    for (size_t i = 0; i < run_count; i++) {
+        uintptr_t offset = (uintptr_t)function - (uintptr_t)runs[i].first;
+        if (offset < runs[i].count * sizeof *function) return runs[i].number + offset / sizeof *function;
+    }
+    return entry_count;
+}
+
+bool function_is_addition(const struct function *function)
+{
+    size_t number = function_number(function);
+    return number < entry_count && entries[number].is_addition;
+}
+
+const struct extension *function_extension(const struct function *function)
+{
+    size_t number = function_number(function);
+    return number < entry_count ? entries[number].extension : NULL;
+}
+
+bool extension_has_function(const struct extension *extension, const char *name)
+{
+    struct function_cursor cursor = {0};
+    for (const struct function *f; (f = function_next_named(&cursor, name)) != NULL;)
+        if (function_extension(f) == extension) return true;
+    return false;
 }
 
 size_t function_parameter_count(const struct function *function)
@@ -122,6 +215,12 @@ int function_parameter_position(const char *function, const char *parameter)
     for (int i = 0; found != NULL && i < FUNCTION_PARAMETERS_MAX && found->names[i] != NULL; i++)
         if (strcmp(found->names[i], parameter) == 0) return i;
     return -1;
+}
+
+const char *function_parameter_name(const char *function, size_t position)
+{
+    const struct named_parameters *found = find_named_parameters(function);
+    return found != NULL && position < FUNCTION_PARAMETERS_MAX ? found->names[position] : NULL;
 }
 
 const char *function_parameter_default(const char *function, size_t position)

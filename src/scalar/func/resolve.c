@@ -1,7 +1,7 @@
 /* resolve.c - chooses among the functions of one name, as the chapter "Type Conversion" of PostgreSQL's manual says.
  * SPDX-License-Identifier: Apache-2.0 */
-#include "scalar/func/extension.h"
 #include "scalar/func/func_internal.h"
+#include "scalar/func/registry.h"
 #include "scalar/value/range.h"
 
 enum { CANDIDATES_MAX = 96 };
@@ -13,6 +13,7 @@ struct search {
     size_t candidate_count;
     const struct function *routines;
     size_t routine_count;
+    bool with_additions;
 };
 
 /* What the polymorphic parameters of one candidate stand for; TYPE_NONE where no argument says. */
@@ -208,7 +209,9 @@ static void find_candidates(struct sql_context *context, struct search *search, 
 {
     struct function_cursor cursor = {0};
     struct binding binding;
+    search->candidate_count = 0;
     for (const struct function *f; (f = function_next_named(&cursor, name)) != NULL;) {
+        if (cursor.at_addition && !search->with_additions) break;
         size_t count = function_parameter_count(f);
         if ((f->kind == FUNCTION_OPERATOR) != is_operator) continue;
         if ((f->flags & FUNCTION_VARIADIC) != 0 ? search->count < count : search->count != count) continue;
@@ -233,6 +236,9 @@ static void find_candidates(struct sql_context *context, struct search *search, 
 static bool describe_call(struct sql_context *context, const struct search *search, struct resolved_call *out)
 {
     const struct function *function = search->candidates[0];
+    if ((function->flags & FUNCTION_REFUSED) != 0)
+        return sql_fail(context->error, "0A000", "%s %s is not supported",
+                        function->kind == FUNCTION_OPERATOR ? "operator" : "function", function->name);
     struct binding binding;
     accepts(function, search->types, search->count, &binding);
     *out = (struct resolved_call){function, bound_type(&binding, function->result),
@@ -246,6 +252,7 @@ static bool describe_call(struct sql_context *context, const struct search *sear
     }
     if (!determined)
         return sql_fail(context->error, "42804", "could not determine polymorphic type because input has type unknown");
+    if ((function->flags & FUNCTION_ALIAS) != 0) function = function_at((size_t)function->variant);
     return function->comparison == COMPARE_NONE || require_equality(context, out->argument_types[0]);
 }
 
@@ -276,6 +283,9 @@ bool function_resolve_among(struct sql_context *context, const char *name, bool 
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (search.candidate_count == 0 && count == 1 && resolve_cast(context, types[0], type_by_name(name), out))
         return true;
+    search.with_additions = true;
+    if (with_built_in) find_candidates(context, &search, name, false);
+    if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (routine_count == 0 && function_is_unsupported(name) && function_named(name) == NULL)
         return sql_fail(error, "0A000", "function %s is not supported", name);
 
@@ -299,7 +309,10 @@ bool operator_resolve(struct sql_context *context, const char *name, uint32_t le
     uint32_t types[] = {left, right};
     bool prefix = left == TYPE_NONE;
     struct search search = {.types = types + prefix, .count = prefix ? 1 : 2};
-    find_candidates(context, &search, strcmp(name, "!=") == 0 ? "<>" : name, true);
+    const char *sign = strcmp(name, "!=") == 0 ? "<>" : name;
+    find_candidates(context, &search, sign, true);
+    search.with_additions = true;
+    if (search.candidate_count != 1) find_candidates(context, &search, sign, true);
     if (search.candidate_count == 1) return describe_call(context, &search, out);
     if (name[0] == '*' && name[1] != '\0' && type_is_row(left) && type_is_row(right))
         return sql_fail(error, "0A000", "operator %s, which compares the stored bytes of rows, is not supported", name);

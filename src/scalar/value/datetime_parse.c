@@ -217,12 +217,25 @@ static enum outcome read_word(struct parser *parser, const struct sql_context *c
     return PARSED;
 }
 
+/* As in PostgreSQL, punctuation that begins no field only divides fields. So 'now()' is 'now'. */
+static bool is_divider(int c)
+{
+    return ascii_is_space(c) || (c != '\0' && strchr("!\"#$%&'()*,;<=>?@[\\]^`{|}~", c) != NULL);
+}
+
+static struct bytes without_dividers(struct bytes text)
+{
+    while (text.n != 0 && is_divider(text.p[0])) text = text_from(text, 1);
+    while (text.n != 0 && is_divider(text.p[text.n - 1])) text.n--;
+    return text;
+}
+
 static enum outcome read_fields(struct parser *parser, const struct sql_context *context)
 {
     enum outcome outcome = PARSED;
     while (outcome == PARSED && *parser->at != '\0') {
         char c = *parser->at;
-        if (ascii_is_space(c) || c == ',') parser->at++;
+        if (is_divider(c)) parser->at++;
         else if (ascii_is_digit(c)) outcome = read_digits(parser);
         else if (ascii_is_letter(c)) outcome = read_word(parser, context);
         else if (c == '+' || c == '-') outcome = read_offset(parser);
@@ -290,7 +303,7 @@ static bool parse_constant(uint32_t type, struct bytes word, struct value *out)
 
 bool datetime_parse(struct sql_context *context, uint32_t type, struct bytes text, struct value *out)
 {
-    struct bytes trimmed = text_trim(text);
+    struct bytes trimmed = without_dividers(text);
     char copy[TEXT_BYTES_MAX + 1] = {0};
     struct parser parser = {
         .at = copy, .order = context->style.date_order, .wants_time = type == TYPE_TIME || type == TYPE_TIMETZ};

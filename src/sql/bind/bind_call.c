@@ -1,8 +1,10 @@
 /* bind_call.c - calls of scalar functions, aggregates, window functions and set-returning functions.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "scalar/func/registry.h"
 #include "scalar/func/variadic.h"
 #include "scalar/func/writers.h"
 #include "scalar/value/array.h"
+#include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
 #include "sql/bind/bind_hypothetical.h"
@@ -417,7 +419,7 @@ static bool check_call_syntax(struct binder *binder, const PgQuery__FuncCall *sy
 /* text(x) is a cast, unless a function of that name exists. */
 static uint32_t cast_named(const char *name, struct expr_list args)
 {
-    uint32_t type = args.count == 1 && function_named(name) == NULL ? type_by_name(name) : TYPE_NONE;
+    uint32_t type = args.count == 1 && older_function_named(name) == NULL ? type_by_name(name) : TYPE_NONE;
     if (type == TYPE_NONE) return TYPE_NONE;
     uint32_t from = args.items[0]->type;
     return from == TYPE_UNKNOWN || from == type || cast_allowed(from, type, CAST_EXPLICIT) ? type : TYPE_NONE;
@@ -480,7 +482,9 @@ struct expr *bind_call(struct binder *binder, const PgQuery__FuncCall *syntax)
     if (cast != NULL || binder->builder->failed || call->resolved.function == NULL) return cast;
     call->distinct = syntax->agg_distinct != 0;
     if (!bind_extension_call(binder, syntax, call->resolved.function) ||
-        !check_call_syntax(binder, syntax, call->resolved.function))
+        !check_call_syntax(binder, syntax, call->resolved.function) ||
+        !bind_check_added_function(binder, call->resolved.function, syntax->location) ||
+        !bind_collate_addition(binder, call, syntax->location))
         return NULL;
     if (syntax->agg_filter != NULL) {
         call->filter = bind_require(binder, bind_expr(binder, syntax->agg_filter), TYPE_BOOL, "FILTER");

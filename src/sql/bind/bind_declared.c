@@ -5,6 +5,7 @@
 #include "sql/bind/bind_declared.h"
 
 #include "scalar/func/json_populate.h"
+#include "scalar/func/registry.h"
 #include "scalar/value/array.h"
 #include "scalar/value/jsonb.h"
 #include "scalar/value/row_types.h"
@@ -105,7 +106,7 @@ struct expr *bind_declared_record(struct binder *binder, const PgQuery__Node *no
     if (json == NULL && (value->type != TYPE_RECORD || value->shape != NULL))
         return bind_fail(binder, -1, "42601",
                          "a column definition list is only allowed for functions returning \"record\"");
-    bool is_users = NODE_IS(node, FUNC_CALL) && function_named(bind_result_name(node)) == NULL;
+    bool is_users = NODE_IS(node, FUNC_CALL) && older_function_named(bind_result_name(node)) == NULL;
     struct declared_function *function = ARENA_NEW(binder->arena, struct declared_function);
     function->base = (struct function){.name = "declared_columns",
                                        .flags = FUNCTION_STABLE | FUNCTION_SESSION,

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0
  *
  * The usual meaning is tried first. The other one is bound as a piece of syntax of its own, which stored SQL then holds. */
+#include "scalar/value/added_types.h"
 #include "sql/bind/binder_internal.h"
 
 /* Brings back the first error if the second attempt also finds nothing of that name. */
@@ -37,7 +38,8 @@ struct expr *bind_field_as_call(struct binder *binder, const PgQuery__Node *whol
                                 PgQuery__Node *name)
 {
     if (!NODE_IS(name, STRING) || !(failed_with(binder, "42703") || failed_with(binder, "42809"))) return NULL;
-    if (type_by_name(node_string(name)) != TYPE_NONE) return NULL; /* t.name is no cast */
+    uint32_t type = type_by_name(node_string(name));
+    if (type != TYPE_NONE && !type_is_addition(type)) return NULL; /* t.name is no cast */
     PgQuery__FuncCall call = PG_QUERY__FUNC_CALL__INIT;
     call.funcname = list_of(binder, name);
     call.args = list_of(binder, row);

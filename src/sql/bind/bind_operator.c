@@ -1,6 +1,7 @@
 /* bind_operator.c - operators, and the forms that stand for them: IN, BETWEEN, ANY, NULLIF, comparisons of rows.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/value/row_types.h"
+#include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/bind_extension.h"
 #include "sql/catalog/txn.h"
@@ -77,6 +78,7 @@ static bool resolve_operator(struct binder *binder, const char *name, struct exp
         else bind_failed_at(binder, location);
         return false;
     }
+    if (!bind_check_added_function(binder, out->function, location)) return false;
     if (left != NULL && is_xmin(*left) && is_xmin(*right))
         return bind_false(binder, location, "0A000", "comparing the xmin of two rows is not supported");
     if (left != NULL && !bind_check_row_values(binder, *left, *right, location)) return false;

@@ -1,6 +1,8 @@
 /* bind_type.c - type names, casts, and the types of literals and parameters.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "scalar/expr/heavy.h"
+#include "scalar/value/added_types.h"
+#include "sql/bind/bind_additions.h"
 #include "sql/bind/bind_collation.h"
 #include "sql/bind/binder_internal.h"
 #include "sql/catalog/txn.h"
@@ -28,8 +30,12 @@ bool bind_type(struct binder *binder, const PgQuery__TypeName *name, uint32_t *o
     const char *last = node_string(name->names[name->n_names - 1]);
     const char *schema = name->n_names > 1 ? node_string(name->names[name->n_names - 2]) : NULL;
     struct sql_names *names = &binder->builder->txn->names;
+    /* Stored text gives a user's type its schema. */
+    if (schema == NULL && (binder->is_stored || binder->view_depth > 0) && type_is_addition(type_by_name(last)))
+        schema = "pg_catalog";
     struct type_use found = schema_find_type(names, schema, last);
     uint32_t type = found.type;
+    if (!bind_check_added_type(binder, type, name->location)) return false;
     if (binder->statement != NULL && type_is_enum(type) && found.modifier == -1)
         bind_depend_on(binder, schema_object(names, type));
     if (type == TYPE_NONE &&

@@ -4,6 +4,7 @@
  * With the binder's notes, literals get their types, implicit casts are written out, and IN, BETWEEN and LIKE become
  * the operators that they stand for. Writing out a cast that the binder made, or leaving it for the binder to make
  * again, never changes the meaning; which of the two is done only follows PostgreSQL's text. */
+#include "scalar/func/registry.h"
 #include "sql/bind/bind_extension.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/routine.h"
@@ -734,7 +735,7 @@ static size_t print_call_schema(struct printer *printer, const PgQuery__FuncCall
     if (call->n_funcname != 2) return 0;
     const char *schema = node_string(call->funcname[0]), *name = node_string(call->funcname[1]);
     if (strcmp(schema, "pg_catalog") == 0) return 1;
-    if (!printer->options.for_reader || function_named(name) != NULL) return 0;
+    if (!printer->options.for_reader || older_function_named(name) != NULL) return 0;
     size_t on_path, in_schema;
     struct sql_names *names = &printer->context->txn->names;
     const struct relation *const *visible = schema_find_routines(names, printer->context->arena, NULL, name, &on_path);

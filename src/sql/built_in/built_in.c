@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/built_in/built_in.h"
 
+#include "scalar/derived/derived.h"
 #include "scalar/func/collated_key.h"
 #include "scalar/func/collator.h"
 #include "scalar/func/extension.h"
@@ -29,7 +30,7 @@ extern const struct function session_functions[], privilege_functions[], partiti
     default_search_functions[], trigram_functions[], model_functions[];
 
 /* A function's place in this list gives its number, which is in its oid and in the plans that nodes send each other. NULL
- * keeps the place of the front end's table. */
+ * keeps the place of the front end's table. The tables after model_functions hold additions (func/registry.h). */
 static const struct function *tables[] = {
     comparison_functions,
     arithmetic_functions,
@@ -119,6 +120,8 @@ void sql_register_built_ins(const struct function *front_end_functions)
     registered_front_end = front_end_functions;
     register_functions(front_end_functions);
     register_types();
+    functions_index(model_functions);
+    functions_derive();
     system_relations_register(system_defined_relation);
     routine_runner_register(&procedure_runner);
 }

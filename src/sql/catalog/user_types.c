@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/catalog/user_types.h"
 
+#include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
 #include "sql/catalog/extensions.h"
 
@@ -28,14 +29,16 @@ static struct type_use find_in(struct sql_names *names, const char *schema, cons
 static struct type_use find_on_path(struct sql_names *names, const char *schema, const char *name)
 {
     if (schema != NULL) return find_in(names, schema, name);
-    struct type_use found = {type_by_name(name), -1};
+    struct type_use built_in = {type_by_name(name), -1}, found = built_in;
+    if (type_is_addition(found.type)) found.type = TYPE_NONE;
     uint32_t path[PATH_MAX_SCHEMAS];
     size_t count = found.type == TYPE_NONE ? schema_search_path(names, true, path, ARRAY_COUNT(path)) : 0;
     for (size_t i = 0; i < count && found.type == TYPE_NONE; i++) {
         schema = schema_namespace_name(names, path[i]);
-        if (schema != NULL) found = find_in(names, schema, name);
+        if (schema != NULL && (built_in.type == TYPE_NONE || path[i] != OID_NAMESPACE_CATALOG))
+            found = find_in(names, schema, name);
     }
-    return found;
+    return found.type != TYPE_NONE ? found : built_in;
 }
 
 struct type_use schema_find_type(struct sql_names *names, const char *schema, const char *name)

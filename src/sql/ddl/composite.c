@@ -1,6 +1,7 @@
 /* composite.c - CREATE TYPE … AS, its attributes, and the types that columns may have.
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/cluster_version.h"
+#include "scalar/value/added_types.h"
 #include "scalar/value/type_io.h"
 #include "sql/catalog/partitions.h"
 #include "sql/catalog/routine.h"
@@ -29,6 +30,8 @@ bool ddl_use_type(struct ddl *ddl, const struct relation *owner, const char *col
                                                                     "a column of type xid8", &ddl->txn->data_error),
                                             ddl->err))
         return false;
+    if (type_is_addition(element) && ddl_cluster_version(ddl) < FEATURE_CATALOG_FUNCTIONS)
+        return sql_fail(ddl->err, "0A000", "%s: not until all nodes are upgraded", type_info(element)->name);
     if ((type_io_of(element) != NULL || type_is_composite(element)) &&
         !ddl_require_version_3(ddl, "a column of this type"))
         return false;

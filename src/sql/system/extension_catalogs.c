@@ -88,9 +88,11 @@ void add_extension_dependencies(struct system_scan *scan)
     for (size_t i = 0; (extension = extension_at(i)) != NULL; i++) {
         const struct relation *object = schema_find_extension(&scan->txn->names, extension->name);
         if (object == NULL) continue;
-        for (const struct function *f = extension->functions; f != NULL && f->name != NULL; f++)
-            add_member(scan, object, f->kind == FUNCTION_OPERATOR ? OPERATORS : OID_PG_PROC,
-                       OID_FIRST_FUNCTION + (uint32_t)function_number(f));
+        const struct function *f;
+        for (size_t number = 0; (f = function_at(number)) != NULL; number++)
+            if (function_extension(f) == extension)
+                add_member(scan, object, f->kind == FUNCTION_OPERATOR ? OPERATORS : OID_PG_PROC,
+                           OID_FIRST_FUNCTION + (uint32_t)function_number(f));
         const struct type_info *type;
         for (size_t k = 0; (type = type_info_at(k)) != NULL; k++)
             if (type->extension != NULL && strcmp(type->extension, extension->name) == 0)

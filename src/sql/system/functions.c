@@ -9,6 +9,7 @@
 #include "sql/catalog/txn.h"
 #include "sql/storage/table.h"
 #include "sql/system/bucket_functions.h"
+#include "sql/system/built_in_catalogs.h"
 #include "sql/system/key_descriptions.h"
 #include "sql/system/past_functions.h"
 #include "sql/system/replication_catalogs.h"
@@ -144,10 +145,7 @@ static bool get_user(struct call *call, const struct value *args, struct value *
     return give_text(out, name != NULL ? name : arena_printf(call->context->arena, "unknown (OID=%u)", oid));
 }
 
-static const struct function *function_of(struct value oid)
-{
-    return oid.i >= OID_FIRST_FUNCTION ? function_at((size_t)oid.i - OID_FIRST_FUNCTION) : NULL;
-}
+static const struct function *function_of(struct value oid) { return built_in_by_oid(oid_of(oid)); }
 
 static bool get_function_arguments(struct call *call, const struct value *args, struct value *out)
 {

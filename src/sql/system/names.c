@@ -4,6 +4,7 @@
 #include "sql/bind/qualified.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/query.h"
+#include "sql/system/built_in_catalogs.h"
 #include "sql/system/routine_catalogs.h"
 #include "sql/system/system_internal.h"
 
@@ -123,12 +124,8 @@ static bool parse_type(struct sql_context *context, struct bytes name, uint32_t 
 
 static bool find_function(struct sql_context *context, const char *name, uint32_t *out)
 {
-    const struct function *function = function_named(name);
-    if (function != NULL) *out = OID_FIRST_FUNCTION + (uint32_t)function_number(function);
-    else if (strcmp(name, "array_in") == 0) *out = OID_ARRAY_IN;
-    else if (strcmp(name, "enum_in") == 0) *out = OID_ENUM_IN;
-    else return sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
-    return true;
+    *out = built_in_oid(function_named(name));
+    return *out != 0 || sql_fail(context->error, "42883", "function \"%s\" does not exist", name);
 }
 
 static bool check_namespace(struct sql_context *context, const char *name)
@@ -143,19 +140,12 @@ static bool has_parameters(const struct function *function, const uint32_t *type
            memcmp(function->parameters, types, count * sizeof *types) == 0;
 }
 
-/* Rails finds the array types by this function. Cairn has no type cstring, so the signature is known only as a whole. */
-static const char array_in_signature[] = "array_in(cstring,oid,integer)";
-
 /* Reads `name(type, type)`. */
 static bool find_procedure(struct sql_context *context, struct bytes text, uint32_t *out)
 {
     const char *namespace_name, *name;
     uint32_t types[FUNCTION_ARGUMENTS_MAX];
     size_t count = 0, open = 0, start = 0, depth = 0, at = 0;
-    if (bytes_equal(text, bytes_str(array_in_signature))) {
-        *out = OID_ARRAY_IN;
-        return true;
-    }
     for (bool quoted = false; at < text.n && (start == 0 || depth > 0); at++) {
         quoted ^= text.p[at] == '"';
         if (!quoted && text.p[at] == '(' && depth++ == 0) start = (open = at) + 1;
@@ -172,7 +162,7 @@ static bool find_procedure(struct sql_context *context, struct bytes text, uint3
     const struct function *f;
     for (size_t number = 0; *out == 0 && (f = function_at(number)) != NULL; number++)
         if (strcmp(f->name, name) == 0 && has_parameters(f, types, count) && function_exists(context, f))
-            *out = OID_FIRST_FUNCTION + (uint32_t)number;
+            *out = built_in_oid(f);
     return *out != 0 || sql_fail(context->error, "42883", "function \"%.*s\" does not exist", SHOWN(text));
 }
 
@@ -227,9 +217,7 @@ const char *system_object_name(struct sql_context *context, uint32_t type, uint3
     }
     if (routine_by_oid(context, oid) != NULL)
         return routine_oid_name(context, routine_by_oid(context, oid), type == TYPE_REGPROCEDURE);
-    if (oid == OID_ARRAY_IN && type == TYPE_REGPROCEDURE) return array_in_signature;
-    if (oid == OID_ARRAY_IN || oid == OID_ENUM_IN) return oid == OID_ARRAY_IN ? "array_in" : "enum_in";
-    const struct function *function = oid >= OID_FIRST_FUNCTION ? function_at(oid - OID_FIRST_FUNCTION) : NULL;
+    const struct function *function = built_in_by_oid(oid);
     if (function == NULL || type != TYPE_REGPROCEDURE) return function != NULL ? function->name : NULL;
     const char *list = "";
     for (size_t i = 0; i < function_parameter_count(function); i++)

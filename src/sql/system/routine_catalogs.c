@@ -5,8 +5,10 @@
 
 #include <stdlib.h>
 
+#include "scalar/func/extension.h"
 #include "sql/bind/stored_calls.h"
 #include "sql/catalog/txn.h"
+#include "sql/system/built_in_catalogs.h"
 
 /* ---- pg_proc, pg_aggregate and pg_language ---- */
 
@@ -111,7 +113,9 @@ bool pg_aggregate_rows(struct system_scan *scan)
     const struct function *function;
     for (uint32_t number = 0; (function = function_at(number)) != NULL; number++) {
         if (function->kind != FUNCTION_AGGREGATE || (function->flags & FUNCTION_HIDDEN) != 0) continue;
-        begin_aggregate(scan, OID_FIRST_FUNCTION + number);
+        if (!function_exists(&scan->context, function)) continue;
+        begin_aggregate(scan, built_in_oid(function));
+        row_built_in_aggregate(scan, function);
         row_end(scan);
     }
     return !scan->failed;

@@ -10,6 +10,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/catalog/publication.h"
 #include "sql/catalog/txn.h"
+#include "sql/system/built_in_catalogs.h"
 #include "sql/system/collation_catalogs.h"
 #include "sql/system/lookup.h"
 #include "sql/system/policy_catalogs.h"
@@ -175,9 +176,9 @@ static void add_attribute(struct system_scan *scan, uint32_t relation_oid, const
     row_int(scan, "attndims", type_is_array(column->type));
     row_int(scan, "attcacheoff", -1);
     row_int(scan, "atttypmod", modifier_declared(column->typmod));
-    row_int(scan, "attbyval", length > 0 && length <= 8);
-    row_char(scan, "attalign", length == 8 ? 'd' : 'i');
-    row_char(scan, "attstorage", length == -1 ? 'x' : 'p');
+    row_int(scan, "attbyval", type_is_by_value(column->type));
+    row_char(scan, "attalign", type_alignment(column->type));
+    row_char(scan, "attstorage", type_storage(column->type));
     row_int(scan, "attnotnull", column->not_null);
     row_int(scan, "atthasdef", column_shows_default(column));
     row_char(scan, "attidentity", column->identity);

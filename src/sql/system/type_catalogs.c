@@ -28,13 +28,7 @@ void row_user_type(struct system_scan *scan, const struct relation *object)
     }
     const struct column *base = &object->columns[0];
     const char *definition = default_definition(&scan->context, base);
-    int length = type_length(base->type);
     row_char(scan, "typtype", 'd');
-    row_char(scan, "typcategory", type_category(base->type));
-    row_int(scan, "typlen", length);
-    row_int(scan, "typbyval", length > 0 && length <= 8);
-    row_char(scan, "typstorage", length == -1 ? 'x' : 'p');
-    row_int(scan, "typinput", 0);
     row_int(scan, "typnotnull", base->not_null);
     row_int(scan, "typbasetype", type_declared(base->type, base->typmod));
     row_int(scan, "typtypmod", modifier_declared(base->typmod));

@@ -1,0 +1,26 @@
+/* added_types.h - the types that came with FEATURE_CATALOG_FUNCTIONS.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * A user's type or table may have had one of their names before, so the user's is found first. */
+#ifndef CAIRN_SCALAR_VALUE_ADDED_TYPES_H
+#define CAIRN_SCALAR_VALUE_ADDED_TYPES_H
+
+#include "scalar/value/type_io.h"
+
+/* type.h has the oids of money, point and the MAC addresses. */
+enum { TYPE_XML = 142, TYPE_LSEG = 601, TYPE_PATH, TYPE_BOX, TYPE_POLYGON, TYPE_LINE = 628, TYPE_CIRCLE = 718 };
+
+extern const struct type_io money_io, mac_address_io, shape_io, xml_io;
+
+/* It is also true for their arrays. */
+static inline bool type_is_addition(uint32_t type)
+{
+    if (type_is_array(type)) type = type_element(type);
+    return type == TYPE_MONEY || type == TYPE_MACADDR || type == TYPE_MACADDR8 || type == TYPE_XML ||
+           type_category(type) == 'G';
+}
+
+/* What stands between the elements of an array of this type. */
+static inline char type_delimiter(uint32_t type) { return type == TYPE_BOX ? ';' : ','; }
+
+#endif

@@ -1,0 +1,61 @@
+/* bind_additions.c - the built-in functions and types that came with FEATURE_CATALOG_FUNCTIONS.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "sql/bind/bind_additions.h"
+
+#include "base/cluster_version.h"
+#include "router/gate/gate.h"
+#include "scalar/func/registry.h"
+#include "scalar/value/added_types.h"
+#include "sql/bind/bind_collation.h"
+#include "sql/catalog/txn.h"
+
+/* What is stored already has passed this check, on a node whose catalog may have been ahead of this one's. */
+static bool require_feature(struct binder *binder, const char *name, int location)
+{
+    struct sql_txn *txn = binder->builder->txn;
+    return binder->is_stored || binder->view_depth > 0 ||
+           gate_has_feature(data_gate(txn->engine->options.data), FEATURE_CATALOG_FUNCTIONS) ||
+           bind_false(binder, location, "0A000", "%s: not until all nodes are upgraded", name);
+}
+
+/* A query may use it at once, because plans go only to nodes of the same build. */
+bool bind_check_added_function(struct binder *binder, const struct function *function, int location)
+{
+    return binder->notes == NULL || !function_is_addition(function) ||
+           require_feature(binder, function->name, location);
+}
+
+bool bind_check_added_type(struct binder *binder, uint32_t type, int location)
+{
+    return !type_is_addition(type) || require_feature(binder, bind_type_name(binder, type), location);
+}
+
+static bool append_keys(struct binder *binder, struct plan_call *call, int location)
+{
+    size_t count = call->args.count;
+    uint32_t collation = expr_common_collation(call->args.items, count, NULL);
+    uint32_t *types = ARENA_ARRAY(binder->arena, uint32_t, 2 * count);
+    for (size_t i = 0; i < count; i++) {
+        struct expr *argument = call->args.items[i];
+        struct expr *key = type_is_collatable(argument->type) ? bind_key_in(binder, argument, collation, KEY_FOR_ORDER)
+                                                              : bind_key(binder, argument, KEY_FOR_ORDER);
+        if (key == NULL || (i == 0 && key == argument)) return key != NULL;
+        if ((argument->flags & EXPR_VOLATILE) != 0)
+            return bind_false(binder, location, "0A000",
+                              "%s of a volatile expression is not supported in this collation",
+                              call->resolved.function->name);
+        expr_list_add(binder->builder, &call->args, key);
+        types[i] = argument->type;
+        types[count + i] = key->type;
+    }
+    call->resolved.argument_types = types;
+    call->argument_count = call->args.count;
+    return true;
+}
+
+bool bind_collate_addition(struct binder *binder, struct plan_call *call, int location)
+{
+    const struct function *function = call->resolved.function;
+    if ((function->flags & FUNCTION_ALIAS) != 0) call->resolved.function = function_at((size_t)function->variant);
+    return (function->flags & FUNCTION_TAKES_KEYS) == 0 || append_keys(binder, call, location);
+}
