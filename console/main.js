@@ -3,6 +3,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { alertsPage, firingAlerts } from './alerts.js';
 import { backupsPage } from './backups.js';
+import { branchesPage } from './branches.js';
 import { cluster, isDown, watchCluster } from './cluster.js';
 import { cutPage } from './cut.js';
 import { badge, fill, h, notice, svg } from './dom.js';
@@ -34,6 +35,7 @@ const PAGES = new Map(Object.entries({
   files: { title: 'Files', show: filesPage, icon: 'M3 5h6l2 3h10v11H3z' },
   users: { title: 'Users', show: usersPage, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
   backups: { title: 'Backups', show: backupsPage, icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
+  branches: { title: 'Branches', show: branchesPage, icon: 'M7 3v18M7 16c0-6 10-3 10-10V3' },
   cut: { title: 'Cut preview', show: cutPage, icon: 'M3 12h5M16 12h5M14 4l-4 16' },
 }));
 

@@ -11,6 +11,7 @@
 #include "backup/restored_roles.h"
 #include "base/mem.h"
 #include "blob/chunk/content.h"
+#include "blob/files/bucket_copy.h"
 #include "blob/files/manifest.h"
 #include "blob/files/names.h"
 #include "blob/files/restored.h"
@@ -195,8 +196,9 @@ static enum status survey_bucket(struct restore *r, void *ctx, const struct key_
     struct file file = {0};
     *stop = record->key.n != 0 && record->key.p[0] > ROW_HISTORY;
     if (!within_bucket(record->key, r->options->name, &rest)) return ST_OK;
-    survey->found = true;
-    if (!holds_manifest(record->key.p[0]) || !restore_gather_value(record, &survey->long_value, &value)) return ST_OK;
+    if (!restore_gather_value(record, &survey->long_value, &value)) return ST_OK;
+    if (record->key.p[0] == ROW_BUCKET) survey->found = !bucket_row_is_hidden(value);
+    if (!holds_manifest(record->key.p[0])) return ST_OK;
     if (!manifest_decode(value, &file)) return undecodable(&r->run->err);
     for (struct extent extent; extent_next(&file.extents, &extent);)
         if (extent.chunk_bytes != 0) buf_put(&r->blobs, &extent.blob, sizeof extent.blob);
@@ -219,7 +221,7 @@ static enum status choose_bucket(struct restore *r)
     return st;
 }
 
-/* A single bucket may return to the cluster that still has its blobs, and a blob must have one owner. So they get new ids. */
+/* A single bucket may return to the cluster that still has its blobs, which would not count it as an owner. So they get new ids. */
 struct blob_id restored_blob(const struct restore_rules *rules, struct blob_id blob)
 {
     if (rules->scope == RESTORE_BUCKET) put_u64(blob.bytes + 8, get_u64(blob.bytes + 8) ^ rules->salt);
@@ -263,7 +265,7 @@ static enum status choose_table(struct restore *r)
     const struct inventory_table *table = inventory_table_named(inventory, r->options->name);
     if (dropped_table(r, r->options->name) != NULL)
         return replay_refuse_gap(r->replay, dropped_table(r, r->options->name));
-    if (table == NULL || definition_is_internal(&table->definition))
+    if (table == NULL || !definition_is_shown(&table->definition))
         return error_set(&r->run->err, ST_NOT_FOUND,
                          "the backup has no key-value table '%.80s'; an SQL table needs --database too",
                          r->options->name);

@@ -65,7 +65,7 @@ bool restored_roles_are_in_row(struct bytes key)
 {
     if (key.n != sizeof(struct catalog_key)) return false;
     return get_be32(key.p) == PREFIX_OBJECT ||
-           (get_be32(key.p) == PREFIX_DEFAULTS && get_be32(key.p + 4) != DEFAULT_OUTSIDE_BUCKETS);
+           (get_be32(key.p) == PREFIX_DEFAULTS && get_be32(key.p + 4) <= DEFAULT_DATABASE_GRANTS);
 }
 
 static void renumber_defaults(struct role_renumbering roles, struct bytes value, struct buf *out)

@@ -8,6 +8,7 @@
 #include "base/mutation.h"
 #include "base/release.h"
 #include "cli/backup.h"
+#include "cli/branch.h"
 #include "cli/cli.h"
 #include "cli/job.h"
 #include "cql/value/cql_sql.h"
@@ -131,6 +132,10 @@ static const struct cli_command commands[] = {
      "lists the tables, collections and databases that were dropped or truncated, or brings one back",
      "It reaches as far back as the database's retention, which SELECT cairn.set_retention('1 hour') sets.", undo_main,
      undo_help},
+    {"branch", "create NAME | list | reset NAME | diff NAME | drop NAME [--address HOST:PORT] …",
+     "makes writable copies of an application's databases, key-value tables and buckets, as of one moment",
+     "Without any source, create branches the SQL database cairn. It takes an administrator of every source.",
+     branch_main, branch_help},
     {"import", "postgres://USER@HOST/DATABASE [--check | --cutover | --abandon] [--database NAME] …",
      "moves a live PostgreSQL database into Cairn",
      "Lists what Cairn would refuse, copies the schema and the rows, and returns once the cluster follows the source.\n"

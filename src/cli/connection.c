@@ -100,3 +100,5 @@ const char *connection_choose(const char *list)
     }
     return chosen;
 }
+
+bool connection_has_tls(void) { return tls != NULL; }

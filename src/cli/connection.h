@@ -8,6 +8,7 @@
 const struct cli_option *connection_options(size_t *out_count);
 /* Applies those options, or their environment variables, to all later connections. False: an error was printed. */
 bool connection_prepare(void);
+bool connection_has_tls(void);
 /* The node that a command talks to: the first healthy one of a list of addresses, else the first that answers, else the first. */
 const char *connection_choose(const char *list);
 

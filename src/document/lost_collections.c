@@ -8,12 +8,10 @@
 #include <stdlib.h>
 
 #include "base/buf_array.h"
-#include "data/bulk/bulk.h"
 #include "document/change_stream.h"
+#include "document/collection_copy.h"
 #include "document/collection_internal.h"
 #include "router/gate/gate.h"
-
-enum { INDEX_PREFIX_BYTES = STORED_PREFIX_BYTES - 1 }; /* up to the id's end */
 
 static struct bytes record_key(struct doc_context *context, uint64_t id)
 {
@@ -131,61 +129,10 @@ void lost_collections_sweep(struct doc_context *context, uint32_t table)
 
 /* ---- bringing one back ---- */
 
-struct index_copy {
-    struct doc_context *context;
-    uint32_t table;
-    struct data_bulk *bulk; /* NULL: the transaction writes the keys */
-    struct buf key;         /* begins with the new index's prefix */
-};
-
-static bool copy_key(void *ctx, const struct data_row *row)
-{
-    struct index_copy *copy = ctx;
-    struct error err;
-    copy->key.n = INDEX_PREFIX_BYTES;
-    buf_put(&copy->key, row->key.p + INDEX_PREFIX_BYTES, row->key.n - INDEX_PREFIX_BYTES);
-    struct bytes key = buf_view(&copy->key);
-    enum status st = copy->bulk != NULL ? data_bulk_add(copy->bulk, key, row->value, &err)
-                                        : data_put(copy->context->session, copy->table, key, row->value, &err);
-    return doc_check_status(copy->context, st, &err);
-}
-
-static void copy_index(struct collection *then, struct collection *target, size_t position)
-{
-    struct doc_context *context = target->context;
-    struct collection_index *index = &target->indexes[position];
-    struct error err;
-    *index = then->indexes[position];
-    index->id = collection_new_index_id(context);
-    struct data_bulk_options options = {.table = target->table,
-                                        .memory_bytes = txn_memory_bytes(context->session),
-                                        .start = stored_key(context, index, INDEX_ENTRIES, BYTES_LIT("")),
-                                        .witness.table = target->table};
-    bool loads = position != 0 || !change_streams_are_on(context);
-    if (loads) collection_reserve(target, index->id, &options.witness.key, &options.witness.version);
-    if (!doc_ok(context)) return;
-    struct index_copy copy = {context, target->table, loads ? data_bulk_open(context->session, &options) : NULL};
-    buf_put(&copy.key, options.start.p, INDEX_PREFIX_BYTES);
-    if (stored_each(then->context, then->table, index_range(context, &then->indexes[position]), DATA_BACKGROUND,
-                    copy_key, &copy) &&
-        loads)
-        doc_check_status(context, data_bulk_finish(copy.bulk, &err), &err);
-    if (loads) data_bulk_close(copy.bulk);
-    buf_deinit(&copy.key);
-}
-
 void lost_collection_return(const struct lost_collection *lost, struct collection *target)
 {
     struct doc_context *context = target->context, past;
-    ASSERT(!target->exists);
     struct collection *then = open_past(context, target->table, lost, &past);
-    for (size_t i = 0; then != NULL && i < then->index_count && doc_ok(context) && doc_ok(&past); i++)
-        copy_index(then, target, i);
-    if (then != NULL && doc_ok(&past)) {
-        target->index_count = then->index_count;
-        target->options = then->options;
-        target->exists = true;
-        collection_save(target);
-    }
+    if (then != NULL) collection_copy(then, target, change_streams_are_on(context));
     close_past(&past, context);
 }

@@ -30,6 +30,7 @@
 #include "node/replace.h"
 #include "replica/reshape/cuts.h"
 #include "router/admin/repartition.h"
+#include "sql/branch/branch.h"
 #include "sql/catalog/catalog.h"
 #include "sql/session/session.h"
 #include "table/place.h"
@@ -830,6 +831,7 @@ void shard_open_doors(struct shard *s)
                                      .ctx = s};
     s->sql = sql_engine_new(&sql);
     if (s->index == 0) database_sweep_garbage(s->data);
+    if (s->index == 0) branches_sweep(s->sql);
     if (s->index == 0) storage_meter_start(s->sql, s->blobs);
     if (s->index == 0 && s->options.job_programs) topology_offer_programs(s->sql, n->dir);
     s->cql = cql_engine_new(

@@ -643,6 +643,10 @@ void definition_alter(struct table_definition *d, const struct table_definition 
     if (given & 1u << TABLE_OPTION_RETENTION) d->retention_ms = from->retention_ms;
     if (given & 1u << TABLE_OPTION_CONSISTENCY) d->consistency = from->consistency;
     if (given & 1u << TABLE_OPTION_VALUE_MAX) d->value_max = from->value_max;
+    if (given & TABLE_GIVEN_SHOWN) {
+        d->extra[TABLE_EXTRA_HIDDEN] = 0;
+        d->extra[TABLE_EXTRA_COPIED_AT] = from->extra[TABLE_EXTRA_COPIED_AT];
+    }
     if (given & 1u << TABLE_OPTION_EVICTION) d->extra[TABLE_EXTRA_EVICTION] = from->extra[TABLE_EXTRA_EVICTION];
     if (given & 1u << TABLE_OPTION_NOTIFY) d->extra[TABLE_EXTRA_NOTIFY] = from->extra[TABLE_EXTRA_NOTIFY];
     if (given & 1u << TABLE_OPTION_HOME) memcpy(d->home.region, from->home.region, sizeof d->home.region);
@@ -826,6 +830,7 @@ static size_t count_extras(const struct table_definition *d)
 
 uint32_t definition_cluster_version(const struct table_definition *d)
 {
+    if (d->extra[TABLE_EXTRA_BRANCH] != 0 || d->extra[TABLE_EXTRA_COPIED_AT] != 0) return FEATURE_BRANCHES;
     if (home_is_set(&d->home)) return CLUSTER_VERSION_3;
     return count_extras(d) != 0 ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
 }

@@ -43,9 +43,12 @@ enum table_conflicts {
 /* Options that were added after cluster version 1. Each is a number whose default is 0, and is encoded only when it is not 0, so a
  * table that uses none of them keeps the encoding that older binaries read. The values are stored: append, never reorder. */
 enum table_extra {
-    TABLE_EXTRA_INTERNAL, /* 1: the table belongs to Cairn itself */
-    TABLE_EXTRA_NOTIFY,   /* enum notify_class */
-    TABLE_EXTRA_EVICTION, /* enum table_eviction */
+    TABLE_EXTRA_INTERNAL,  /* 1: the table belongs to Cairn itself */
+    TABLE_EXTRA_NOTIFY,    /* enum notify_class */
+    TABLE_EXTRA_EVICTION,  /* enum table_eviction */
+    TABLE_EXTRA_BRANCH,    /* the id of the branch that it was made for. FEATURE_BRANCHES, as are the next */
+    TABLE_EXTRA_HIDDEN,    /* 1: it is still being filled. It has its name, but clients do not find it */
+    TABLE_EXTRA_COPIED_AT, /* it is a copy, so its history and its change feed do not reach back to this timestamp */
     TABLE_EXTRA_COUNT
 };
 
@@ -90,6 +93,11 @@ struct table_definition {
 static inline bool definition_is_internal(const struct table_definition *d)
 {
     return d->extra[TABLE_EXTRA_INTERNAL] != 0;
+}
+
+static inline bool definition_is_shown(const struct table_definition *d)
+{
+    return !definition_is_internal(d) && d->extra[TABLE_EXTRA_HIDDEN] == 0;
 }
 
 /* A multi table, whose replicas merge what they have, or agree on each write first. */
@@ -152,6 +160,8 @@ enum table_option {
 };
 /* Beside the options' bits: `conflicts` was given as "none". A definition has the same number for that as for lww. */
 #define TABLE_GIVEN_NO_CONFLICTS (1u << 31)
+/* Likewise: the table is no longer hidden, and gets its TABLE_EXTRA_COPIED_AT. */
+#define TABLE_GIVEN_SHOWN        (1u << 30)
 
 void definition_init(struct table_definition *d);
 /* Letters, digits, '-', '_', '.'; begins with a letter; not a word that TABLE's commands have. */

@@ -198,6 +198,7 @@ enum status topic_create(struct data_session *s, struct bytes name, struct topic
     if (st != ST_OK) return st;
     topic->id = env_random_u64(env_loop_env(data_loop(data_of(s)))) >> 1;
     snprintf(topic->name, sizeof topic->name, "%.*s", (int)name.n, (const char *)name.p);
+    if (txn_active(s)) return create_rows(s, &(struct topic_work){name, *topic}, err);
     st = txn_run(s, TXN_READ_COMMITTED, create_rows, &(struct topic_work){name, *topic}, err);
     audit_object(data_audited_user(s), st, "create", "topic", topic->name);
     return st;

@@ -172,6 +172,22 @@ async function backups() {
   await sees('The cluster has no users.');
 }
 
+async function branches() {
+  await go('Branches');
+  await page.getByLabel('Name', { exact: true }).fill('trial');
+  await page.getByLabel('Key-value tables').fill('default');
+  await page.getByLabel('Expires in').fill('2 days');
+  await page.keyboard.press('Enter');
+  await sees('Branch trial is ready.');
+  await sees('default → default_trial (SELECT 15)');
+  await done('branches');
+  for (const [verb, outcome] of [['Reset', 'Branch trial was reset.'], ['Drop', 'There are no branches.']]) {
+    page.once('dialog', dialog => dialog.accept());
+    await page.getByLabel(`${verb} branch trial`).click();
+    await sees(outcome);
+  }
+}
+
 async function keysAndFiles() {
   await go('Keys');
   await page.getByLabel('Keys that begin with').fill('sample:');
@@ -268,7 +284,7 @@ async function logins() {
 
 try {
   await open();
-  for (const step of [overview, partitions, sqlByKeyboard, csvAndPlans, tables, sessions, keysAndFiles, jobs, backups, cut, logins]) await step();
+  for (const step of [overview, partitions, sqlByKeyboard, csvAndPlans, tables, sessions, keysAndFiles, jobs, backups, branches, cut, logins]) await step();
 } catch (error) {
   console.error(problems, await page?.locator('main').innerText());
   throw error;

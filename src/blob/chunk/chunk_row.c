@@ -4,7 +4,7 @@
  * From cluster version 3, a conversion row has the key 'V' and a blob's id (16 bytes). Its value is data slots u8,
  * parity slots u8 and a random id u64.
  *
- * The table of files has these keys. G, H and V need cluster version 3.
+ * The table of files has these keys. G, H and V need cluster version 3, and O version 4.
  *
  *   key                       value
  *   B bucket                  Redundancy and attributes (files/files.c)
@@ -15,6 +15,7 @@
  *   M bucket, path, upload    A multipart upload (files/manifest.c)
  *   P upload, number          A part (files/manifest.c)
  *   C blob, index             A chunk's size, CRC and holders
+ *   O blob                    How many files share the blob (owners.c)
  *   T blob                    A ticket: the blob is being uploaded, was deleted, or is being freed
  *   V blob                    A conversion: the layout that the blob's chunks are to get
  *   R node                    The node's figures for `cairn status` (keeper/keeper.c) */

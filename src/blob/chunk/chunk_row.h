@@ -17,6 +17,7 @@ enum blob_row {
     ROW_HISTORY_LISTING = 'H', /* from cluster version 3 */
     ROW_LISTING = 'L',
     ROW_MULTIPART = 'M',
+    ROW_OWNERS = 'O', /* FEATURE_BRANCHES */
     ROW_PART = 'P',
     ROW_REPORT = 'R',
     ROW_TICKET = 'T',

@@ -55,7 +55,8 @@ struct content_block {
 enum status content_blocks(struct blob_client *c, struct bytes extents, uint64_t offset, uint64_t length,
                            void (*each)(void *ctx, const struct content_block *block), void *ctx);
 
-/* Within a transaction: it makes a row refer to these new blobs, or removes the last reference to these. */
+/* Within a transaction: it makes a row refer to these new blobs, or removes the only reference to these. Those of a file may have
+ * others: see owners.h. */
 enum status content_adopt(struct blob_client *c, struct bytes extents);
 enum status content_release(struct blob_client *c, struct bytes extents);
 /* Within a transaction: has these blobs brought to another layout in the background. Below cluster version 3 they keep theirs. */

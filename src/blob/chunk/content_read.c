@@ -46,7 +46,8 @@ static enum status pin_body(struct blob_client *c, void *ctx)
         st = blob_get(c, bytes_of(key, sizeof key), DATA_NO_LOCK, &found);
         if (st != ST_OK || !found.found || !ticket_decode(found.value, &ticket) || ticket.state != TICKET_DELETED)
             continue;
-        ticket.expires_ms = blob_wall_ms(c) + c->service->options.limits.free_after_ns / NS_PER_MS;
+        ticket.expires_ms = MAX(ticket.expires_ms,
+                                blob_wall_ms(c) + c->service->options.limits.free_after_ns / NS_PER_MS);
         ticket_encode(ticket, value);
         st = blob_put(c, bytes_of(key, sizeof key), bytes_of(value, sizeof value));
     }

@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "blob/chunk/owners.h"
+#include "blob/files/bucket_copy.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/service_internal.h"
@@ -117,17 +119,13 @@ enum status no_such_file(struct blob_client *c, struct file_name name)
 
 /* ---- buckets ---- */
 
-struct bucket_key {
-    char text[BUCKET_NAME_MAX + 3]; /* a name that is too long is cut to one that is too long still */
-};
-
-static struct bytes bucket_key(const char *name, struct bucket_key *key)
+struct bytes bucket_key(const char *name, struct bucket_key *key)
 {
     snprintf(key->text, sizeof key->text, "%c%s", ROW_BUCKET, name);
     return bytes_str(key->text);
 }
 
-static enum status bucket_decode(struct blob_client *c, struct bytes key, struct bytes value, struct bucket *out)
+enum status bucket_decode(struct blob_client *c, struct bytes key, struct bytes value, struct bucket *out)
 {
     if (value.n < 2 || !layout_valid((struct layout){value.p[0], value.p[1]})) return blob_corrupt(c, key);
     out->layout = (struct layout){value.p[0], value.p[1]};
@@ -135,12 +133,30 @@ static enum status bucket_decode(struct blob_client *c, struct bytes key, struct
     struct home home = bucket_home(out);
     out->layout.survives_region = home.survive == SURVIVE_REGION;
     out->layout.home = layout_region(home.region);
+    out->is_hidden = pairs_get(out->root.attributes, BUCKET_HIDDEN) != NULL;
     return st;
 }
 
 static enum status no_such_bucket(struct blob_client *c, const char *name)
 {
     return blob_fail(c, ST_NOT_FOUND, BLOB_NO_BUCKET, "bucket '%.80s' does not exist", name);
+}
+
+enum status bucket_name_is_taken(struct blob_client *c, const char *name)
+{
+    return blob_fail(c, ST_EXISTS, BLOB_NO_DETAIL, "bucket '%s' already exists", name);
+}
+
+static enum status take_shown_bucket(struct blob_client *c, const char *name, const struct data_value *row,
+                                     struct bucket *out)
+{
+    struct bucket_key key;
+    if (!row->found) return no_such_bucket(c, name);
+    enum status st = bucket_decode(c, bucket_key(name, &key), row->value, out);
+    if (st != ST_OK || !out->is_hidden) return st;
+    file_deinit(&out->root);
+    *out = (struct bucket){.is_hidden = true};
+    return no_such_bucket(c, name);
 }
 
 static enum status bucket_read_row(struct blob_client *c, const char *name, enum data_lock lock, struct bucket *out)
@@ -150,8 +166,7 @@ static enum status bucket_read_row(struct blob_client *c, const char *name, enum
     struct data_value found;
     *out = (struct bucket){0};
     enum status st = blob_get(c, key, lock, &found);
-    if (st != ST_OK) return st;
-    return found.found ? bucket_decode(c, key, found.value, out) : no_such_bucket(c, name);
+    return st == ST_OK ? take_shown_bucket(c, name, &found, out) : st;
 }
 
 enum status bucket_write_row(struct blob_client *c, const char *name, const struct bucket *bucket)
@@ -180,6 +195,30 @@ enum status bucket_check(struct blob_client *c, const char *name)
     return st;
 }
 
+uint64_t bucket_retention_ms(const struct bucket *b)
+{
+    const char *text = pairs_get(b->root.attributes, BUCKET_RETENTION);
+    uint64_t ms;
+    return text != NULL && bytes_to_u64(bytes_str(text), &ms) ? ms : 0;
+}
+
+static bool has_blobs(struct bytes extents)
+{
+    for (struct extent e; extent_next(&extents, &e);)
+        if (e.chunk_bytes != 0) return true;
+    return false;
+}
+
+enum status bucket_release(struct blob_client *c, const char *name, const struct bucket *known, struct bytes extents)
+{
+    struct bucket read = {0};
+    if (!has_blobs(extents)) return ST_OK;
+    enum status st = known == NULL ? bucket_get(c, name, &read) : ST_OK;
+    if (st == ST_OK) st = owners_remove(c, extents, bucket_retention_ms(known != NULL ? known : &read));
+    file_deinit(&read.root);
+    return st;
+}
+
 struct bucket_change {
     const char *name;
     struct bucket bucket;
@@ -192,7 +231,7 @@ static enum status create_bucket_body(struct blob_client *c, void *ctx)
     struct bucket old;
     enum status st = bucket_read_row(c, change->name, DATA_EXCLUSIVE, &old);
     file_deinit(&old.root);
-    if (st == ST_OK) return blob_fail(c, ST_EXISTS, BLOB_NO_DETAIL, "bucket '%s' already exists", change->name);
+    if (st == ST_OK || old.is_hidden) return bucket_name_is_taken(c, change->name);
     change->bucket.root.modified_ms = blob_wall_ms(c);
     return st == ST_NOT_FOUND ? bucket_write_row(c, change->name, &change->bucket) : st;
 }
@@ -278,6 +317,7 @@ enum status bucket_configure(struct blob_client *c, const char *name, const char
 
 static enum status keep_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
 {
+    if (bucket_row_is_hidden(row->value)) return ST_OK;
     buf_put_lp(ctx, row->key);
     buf_put_lp(ctx, row->value);
     return ST_OK;
@@ -395,8 +435,7 @@ enum status file_get_version(struct blob_client *c, struct file_name name, const
     *out = (struct file){0};
     *out_bucket = (struct bucket){0};
     enum status st = blob_get_many(c, keys, ARRAY_COUNT(keys), DATA_NO_LOCK, values);
-    if (st == ST_OK)
-        st = values[0].found ? bucket_decode(c, keys[0], values[0].value, out_bucket) : no_such_bucket(c, name.bucket);
+    if (st == ST_OK) st = take_shown_bucket(c, name.bucket, &values[0], out_bucket);
     if (st == ST_OK && values[1].found) st = manifest_keep(c, keys[1], values[1].value, out);
     buf_deinit(&file_key);
     struct version_id current = version_id_of(&out->version);

@@ -19,11 +19,18 @@
 #define BUCKET_LOCK       "@lock"       /* see lock.h */
 #define BUCKET_LIFECYCLE  "@lifecycle"  /* see lifecycle.h */
 #define BUCKET_POLICY     "@policy"     /* S3's JSON, as it was put */
+/* These need FEATURE_BRANCHES. */
+#define BUCKET_RETENTION  "@retention" /* for how many ms the content of deleted files is kept */
+#define BUCKET_BRANCH     "@branch"    /* see bucket_copy.h, as for the next */
+#define BUCKET_HIDDEN     "@hidden"
 
 struct bucket {
     struct layout layout;
     struct file root; /* its time of creation, owner and attributes */
+    bool is_hidden;   /* after BLOB_NO_BUCKET: its name is taken all the same */
 };
+
+uint64_t bucket_retention_ms(const struct bucket *b);
 
 /* Has versioning ever been enabled? */
 static inline bool bucket_has_versions(const struct bucket *b)

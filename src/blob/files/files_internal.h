@@ -34,6 +34,15 @@ enum status file_delete_rows(struct blob_client *c, struct file_name name);
 /* Reads the bucket, asks the guard, and calls history_put. The caller sees to the new content. */
 enum status file_replace(struct blob_client *c, struct file_name name, struct file *file, struct file_guard guard);
 
+struct bucket_key {
+    char text[BUCKET_NAME_MAX + 3]; /* a name that is too long is cut to one that is too long still */
+};
+struct bytes bucket_key(const char *name, struct bucket_key *key);
+enum status bucket_decode(struct blob_client *c, struct bytes key, struct bytes value,
+                          struct bucket *out);                             /* a hidden one too */
+enum status bucket_name_is_taken(struct blob_client *c, const char *name); /* ST_EXISTS */
+/* Within a transaction: a file of the bucket no longer has this content. The bucket's row is read, unless it is `known`. */
+enum status bucket_release(struct blob_client *c, const char *name, const struct bucket *known, struct bytes extents);
 enum status bucket_check(struct blob_client *c, const char *name); /* BLOB_NO_BUCKET */
 enum status bucket_write_row(struct blob_client *c, const char *name, const struct bucket *bucket);
 enum status no_such_file(struct blob_client *c, struct file_name name);

@@ -3,7 +3,7 @@
  *
  * The current version is the path's ROW_FILE, unless it is a delete marker. So whoever knows nothing of versions (WebHDFS,
  * SQL, jobs) reads the right thing. All other versions are history rows. A version moves between the two kinds with its
- * blobs, which so keep their one owner.
+ * blobs, which so keep their number of owners.
  *
  * Every change reads the path's ROW_FILE, with a lock or at a snapshot that is validated, and the newest history row if there
  * is no such row. So two changes of one path can't pass each other.
@@ -101,7 +101,7 @@ static enum status destroy(struct blob_client *c, struct file_name name, const s
         !MUTATION("locked_version_is_removed"))
         return error_set(&c->err, ST_DENIED, "that version of /%s/%s is protected by object lock", name.bucket,
                          name.path);
-    enum status st = content_release(c, version->extents);
+    enum status st = bucket_release(c, name.bucket, NULL, version->extents);
     return st == ST_OK ? delete_rows(c, name, version) : st;
 }
 
@@ -167,7 +167,7 @@ enum status history_put(struct blob_client *c, const struct bucket *bucket, stru
     enum status st = lock_check_bucket(c, bucket, &file->version.lock);
     if (st != ST_OK) return st;
     if (bucket_has_versions(bucket)) st = make_way(c, bucket, name, current, &file->version);
-    else if (current != NULL) st = content_release(c, current->extents);
+    else if (current != NULL) st = bucket_release(c, name.bucket, bucket, current->extents);
     if (st == ST_OK) st = bucket_convert_late(c, bucket, file->extents);
     struct file stored = *file; /* a transaction that runs again must find the lock that was asked for */
     lock_apply_default(bucket, blob_wall_ms(c), &stored.version.lock);

@@ -118,6 +118,9 @@ enum status bucket_set_home(struct blob_client *c, const char *name, const char 
     struct bucket bucket;
     enum status st = bucket_get(c, name, &bucket);
     struct rehoming r = {c, bucket_home(&bucket)};
+    if (pairs_get(bucket.root.attributes, BUCKET_BRANCH) != NULL)
+        st = error_set(&c->err, ST_UNSUPPORTED,
+                       "bucket '%s' is a branch's, and a new home would also move its parent's content", name);
     file_deinit(&bucket.root);
     if (st == ST_OK) st = change_home(&r.home, region, survive, &c->err);
     if (st == ST_OK) st = check_home(c, bucket.layout, &r.home);

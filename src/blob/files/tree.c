@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "blob/chunk/owners.h"
 #include "blob/files/files_internal.h"
 #include "blob/files/homes.h"
 #include "blob/files/lock.h"
@@ -155,6 +156,7 @@ static enum status ensure_bucket(struct blob_client *c, const char *name, const 
     struct bucket bucket;
     enum status st = bucket_get(c, name, &bucket);
     file_deinit(&bucket.root);
+    if (bucket.is_hidden) return bucket_name_is_taken(c, name);
     if (st == ST_NOT_FOUND) {
         bucket = (struct bucket){LAYOUT_DEFAULT, new_directory(c, like, with_mode)};
         st = bucket_write_row(c, name, &bucket);
@@ -371,7 +373,7 @@ static enum status append_body(struct blob_client *c, void *ctx)
     if (st == ST_OK) st = refuse_versions(c, a->name.bucket, "appended to");
     if (st == ST_OK) st = content_adopt(c, a->added);
     if (st == ST_OK) st = convert_added(c, a);
-    if (st == ST_OK) st = content_release(c, a->replaced);
+    if (st == ST_OK) st = bucket_release(c, a->name.bucket, NULL, a->replaced);
     return st == ST_OK ? file_write_rows(c, a->name, &a->after) : st;
 }
 
@@ -519,6 +521,17 @@ struct renaming {
     struct buf path;
 };
 
+/* Blob invariant 7. Besides, the new bucket's layout would also become that of the other owners. */
+static enum status refuse_shared_content(struct blob_client *c, struct file_name name, const struct file *file)
+{
+    bool is_shared;
+    enum status st = owners_are_several(c, file->extents, &is_shared);
+    if (st != ST_OK || !is_shared) return st;
+    return error_set(&c->err, ST_UNSUPPORTED,
+                     "a branch shares the content of /%s/%s, so it can't be moved to another bucket: copy it",
+                     name.bucket, name.path);
+}
+
 /* The row may be the file itself, a directory's marker, or anything under the directory. */
 static enum status move_file(struct blob_client *c, struct renaming *r, const char *path, const struct file *file)
 {
@@ -527,11 +540,12 @@ static enum status move_file(struct blob_client *c, struct renaming *r, const ch
     struct file arriving = *file;
     struct buf attributes = {0};
     struct bytes former = file->attributes;
-    bool keeps_acl = strcmp(r->from.bucket, r->target.bucket) == 0;
+    bool stays_in_bucket = strcmp(r->from.bucket, r->target.bucket) == 0;
     for (struct pair a; pairs_next(&former, &a);)
-        if (keeps_acl || strcmp(a.name, FILE_ATTRIBUTE_ACL) != 0) pairs_put(&attributes, a.name, a.value);
+        if (stays_in_bucket || strcmp(a.name, FILE_ATTRIBUTE_ACL) != 0) pairs_put(&attributes, a.name, a.value);
     arriving.attributes = buf_view(&attributes);
-    enum status st = history_put(c, &r->target_bucket, target, NULL, &arriving);
+    enum status st = stays_in_bucket ? ST_OK : refuse_shared_content(c, (struct file_name){r->from.bucket, path}, file);
+    if (st == ST_OK) st = history_put(c, &r->target_bucket, target, NULL, &arriving);
     buf_deinit(&attributes);
     if (st == ST_OK && !layout_equal(r->from_bucket.layout, r->target_bucket.layout))
         st = content_convert(c, file->extents, r->target_bucket.layout);

@@ -106,6 +106,15 @@ static void drop_fragments(struct blob_service *s, struct buf *list)
     buf_deinit(&ids);
 }
 
+/* The copy of a bucket may be about to name blobs that have been deleted since its moment. */
+static bool is_being_copied(struct blob_client *c)
+{
+    struct catalog_hold hold;
+    for (size_t at = 0; catalog_next_hold(c->service->catalog, &at, &hold);)
+        if (hold.table == c->table && hold.need == HOLD_NEEDS_HISTORY && !hold_is_retention(&hold)) return true;
+    return false;
+}
+
 static enum status collect_page(struct blob_client *c, const struct page *page)
 {
     struct collection collection = {0};
@@ -118,6 +127,7 @@ static enum status collect_page(struct blob_client *c, const struct page *page)
     }
     /* A backup may still have to read what has been deleted since it began. */
     if (data_history_held(c->service->catalog) && !MUTATION("backup_lets_chunks_go")) return ST_OK;
+    if (is_being_copied(c)) return ST_OK;
     while (st == ST_OK && collection.count > 0) {
         st = blob_transact(c, BLOB_LATEST, collect_body, &collection);
         if (st != ST_OK) break;

@@ -154,6 +154,12 @@ enum status data_export(struct data_session *s, const struct data_export *reques
 
 /* ---- import ---- */
 
+bool import_fills_copy(struct data *d, const struct table_ref *table)
+{
+    const struct catalog_table *known = gate_table(d->gate, table->id);
+    return known != NULL && known->is.extra[TABLE_EXTRA_HIDDEN] != 0;
+}
+
 /* Ops for different partitions, which run at the same time. */
 struct importer {
     struct data *data;
@@ -202,7 +208,9 @@ static void open_call(struct importer *im, const struct point *at)
     im->batches[im->count].lo = placed ? *at : partition.lo;
     im->batches[im->count].hi = placed ? point_of_slot(at->slot + 1u) : partition.hi;
     im->batches[im->count++].records = 0;
-    call_init(call, &to, TXN_OP_IMPORT, (struct txn_header){.owner = 1});
+    call_init(
+        call, &to, TXN_OP_IMPORT,
+        (struct txn_header){.owner = 1, .flags = import_fills_copy(im->data, &im->table) ? TXN_IMPORT_COPIES : 0});
     call->request.op_flags |= background_flag(im->data) | (placed ? OP_PLACED : 0);
     buf_put_varint(&call->request.body, im->salt);
     buf_put_u8(&call->request.body, (uint8_t)im->values);

@@ -10,5 +10,6 @@
  * exist yet; those of one key stay in order. */
 enum status import_runs(struct data_session *s, const struct table_ref *table, struct bytes records,
                         struct buf *out_others, struct error *err);
+bool import_fills_copy(struct data *d, const struct table_ref *table); /* of a branch; else it is a restore */
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/mutation.h"
 #include "data/data_internal.h"
+#include "model/catalog/catalog.h"
 #include "model/kv/kv_build.h"
 #include "model/kv/kv_changes.h"
 #include "model/result.h"
@@ -164,6 +165,8 @@ enum status data_changes(struct data_session *s, const struct data_changes *requ
     enum status st = table_ref_of(s->data, request->table, &r.table, err);
     if (st == ST_OK) st = session_permit(s, request->table, TABLE_READ, err);
     if (st != ST_OK) return st;
+    if (request->after <= gate_table(s->data->gate, request->table)->is.extra[TABLE_EXTRA_COPIED_AT])
+        return error_set(err, ST_TOO_OLD, "the table is a copy, and lacks the changes of its source");
     struct feed_keeper *keeper = feed_keeper_open(s, request->after);
     feed_keeper_add(keeper, request->table);
     if (!MUTATION("changes_not_awaited")) st = wait_until_applied(&r);

@@ -323,7 +323,8 @@ enum status txn_op_export(struct txn_run *run)
     if (point_compare(view->hi, &until) < 0) until = *view->hi;
     if (view->ts < read_ts) return ST_LOCKED;
     intents_add(&run->intents, (struct intent){INTENT_READ, BYTES_LIT(""), BYTES_LIT("\xff\xff\xff\xff")});
-    enum status st = read_ts != 0 && !MUTATION("backup_ignores_intents") ? txn_check_others(run, read_ts) : ST_OK;
+    bool awaits_intents = read_ts != 0 && !MUTATION("backup_ignores_intents") && !MUTATION("branch_leaves_intents");
+    enum status st = awaits_intents ? txn_check_others(run, read_ts) : ST_OK;
     if (!txn_going(run, st)) return st;
     if (read_ts != 0 && !txn_has_history(view, read_ts)) return txn_verdict(run, VERDICT_TOO_OLD, 0);
     if (view->budget != NULL) return ST_TOO_LARGE; /* always a worker's job */
@@ -447,7 +448,7 @@ enum status txn_op_import(struct txn_run *run)
         if (!op_here(run->kv.view, &at)) return txn_verdict(run, VERDICT_MOVED, 0);
     }
     if (survey.failed) return txn_malformed(run);
-    txn_note_restore(run->kv.view);
+    if (!(run->header.flags & TXN_IMPORT_COPIES)) txn_note_restore(run->kv.view);
     enum status st = ST_OK;
     struct version_writer log = version_notes_begin(run->kv.view);
     while (st == ST_OK && key_record_get(body, &record)) {

@@ -204,7 +204,7 @@ bool gate_table_gone(struct gate *g, uint32_t id) { return g->catalog != NULL &&
 const struct catalog_table *gate_table_named(struct gate *g, struct bytes name)
 {
     const struct catalog_table *t = gate_any_table_named(g, name);
-    return t != NULL && !definition_is_internal(&t->is) ? t : NULL;
+    return t != NULL && definition_is_shown(&t->is) ? t : NULL;
 }
 
 const struct catalog_table *gate_any_table_named(struct gate *g, struct bytes name)
@@ -218,7 +218,7 @@ const struct catalog_table *gate_each_table(struct gate *g, size_t *at)
 {
     for (size_t n = g->catalog != NULL ? g->catalog->table_count : 0; *at < n;) {
         const struct catalog_table *t = &g->catalog->tables[(*at)++];
-        if (catalog_table_is_own(t) && !definition_is_internal(&t->is)) return t;
+        if (catalog_table_is_own(t) && definition_is_shown(&t->is)) return t;
     }
     return NULL;
 }

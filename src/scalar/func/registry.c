@@ -200,6 +200,12 @@ static const struct named_parameters {
     {"cairn.delete_document", {"database", "collection", "filter", "many"}},
     {"cairn.put_file", {"path", "content", "content_type"}},
     {"cairn.delete_file", {"path"}},
+    {"cairn.create_branch",
+     {"name", "database", "mongo_database", "tables", "buckets", "topics", "at", "expires_in"},
+     {[1] = "NULL", "NULL", "NULL", "NULL", "NULL", "NULL"}},
+    {"cairn.reset_branch", {"name", "at"}},
+    {"cairn.drop_branch", {"name", "if_exists"}},
+    {"cairn.branch_changes", {"name", "since_branching"}},
 };
 
 static const struct named_parameters *find_named_parameters(const char *function)

@@ -27,7 +27,7 @@ extern const struct type_io tsvector_io, tsquery_io, regconfig_io, regdictionary
 
 /* Of sql/system, sql/session and sql/models. */
 extern const struct function session_functions[], privilege_functions[], partition_functions[], policy_functions[],
-    default_search_functions[], trigram_functions[], model_functions[];
+    default_search_functions[], trigram_functions[], model_functions[], branch_functions[];
 
 /* A function's place in this list gives its number, which is in its oid and in the plans that nodes send each other. NULL
  * keeps the place of the front end's table. The tables after model_functions hold additions (func/registry.h). */
@@ -73,6 +73,7 @@ static const struct function *tables[] = {
     spreading_functions,
     row_functions,
     model_functions,
+    branch_functions,
 };
 
 static const struct extension extensions[] = {

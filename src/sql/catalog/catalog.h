@@ -97,6 +97,8 @@ struct sql_database {
     uint64_t statistics_epoch; /* rises when an estimate has changed enough to change plans */
     bool collecting, collect_again;
     bool temporaries_swept;
+    struct buf branch_names; /* branch_names.c's copy of its row */
+    uint64_t branch_names_version;
     struct counter_call *counter_calls; /* of nextval (sequence.c), oldest first; each lies on its fiber's stack */
 };
 
@@ -115,6 +117,10 @@ bool database_list(struct sql_txn *txn, struct arena *arena, struct database_ent
 bool database_create(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
                      struct sql_error *err);
 bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err);
+/* Its two steps. The second returns ST_NOT_FOUND if another session was quicker. */
+bool database_check_no_subscriptions(struct sql_txn *txn, const char *name, uint32_t oid, bool only_with_slot,
+                                     struct sql_error *err);
+enum status database_remove(struct data_session *s, const char *name, uint32_t oid, struct error *err);
 /* Deletes, in the background, the keys of the storage ids that committed transactions have retired. */
 void database_collect_garbage(struct sql_database *database);
 /* Starts the sweep that collects, in all databases, what the nodes that dropped it have left. On one shard of each node. */

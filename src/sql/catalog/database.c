@@ -12,7 +12,6 @@
 #include "sql/catalog/build_holds.h"
 #include "sql/catalog/collations.h"
 #include "sql/catalog/database_registry.h"
-#include "sql/catalog/database_template.h"
 #include "sql/catalog/dropped_databases.h"
 #include "sql/catalog/notification_log.h"
 #include "sql/catalog/placement.h"
@@ -93,6 +92,7 @@ void database_free(struct sql_database *database)
     database->engine->callbacks->free_statistics(database);
     schema_view_unref(database->view);
     schema_view_unref(database->detached_view);
+    buf_deinit(&database->branch_names);
     mem_free(database);
 }
 
@@ -146,8 +146,7 @@ static enum status store_locale(struct sql_txn *txn, const char *table_name, con
 }
 
 /* The locale is stored before the name, so that no session sees the database without it. */
-static enum status add_database(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
-                                uint32_t template_table)
+static enum status add_database(struct sql_txn *txn, const char *name, const struct collation_definition *locale)
 {
     struct database_table_name table;
     struct error ignored;
@@ -157,10 +156,6 @@ static enum status add_database(struct sql_txn *txn, const char *name, const str
     st = database_registry_new_oid(txn->side, &oid, &txn->data_error);
     if (st != ST_OK) return st;
     st = store_locale(txn, database_table_name(&table, oid), locale);
-    uint32_t own_table;
-    if (st == ST_OK && template_table != 0)
-        st = data_internal_table(txn->side, table.text, &own_table, &txn->data_error);
-    if (st == ST_OK && template_table != 0) st = database_copy(txn->side, template_table, own_table, &txn->data_error);
     bool unnamed = st != ST_OK;
     if (st == ST_OK) st = database_registry_name(txn->side, name, oid, &txn->data_error);
     if (unnamed || st == ST_EXISTS) (void)!data_internal_table_drop(txn->side, table.text, &ignored);
@@ -177,24 +172,14 @@ static bool report_creation(struct sql_txn *txn, const char *name, enum status s
 bool database_create(struct sql_txn *txn, const char *name, const struct collation_definition *locale,
                      struct sql_error *err)
 {
-    enum status st = locale->collate != NULL ? add_database(txn, name, locale, 0)
+    enum status st = locale->collate != NULL ? add_database(txn, name, locale)
                                              : database_registry_add(txn->side, name, &txn->data_error);
     return report_creation(txn, name, st, err);
 }
 
-bool database_create_like(struct sql_txn *txn, const char *name, const char *template_name, struct sql_error *err)
-{
-    struct sql_database *template;
-    struct collation_definition locale;
-    if (!database_open(txn, template_name, &template, err) ||
-        !locale_of_database(txn, &txn->arena, template->oid, &locale, err))
-        return false;
-    enum status st = add_database(txn, name, &locale, template->table);
-    return report_creation(txn, name, st, err);
-}
-
 /* The slot that one would leave behind could fill its source's disk. */
-static bool check_no_subscriptions(struct sql_txn *txn, const char *name, uint32_t oid, struct sql_error *err)
+bool database_check_no_subscriptions(struct sql_txn *txn, const char *name, uint32_t oid, bool only_with_slot,
+                                     struct sql_error *err)
 {
     struct subscription_store store = {txn, txn->side, .arena = &txn->arena, .err = err};
     struct database_table_name table;
@@ -205,16 +190,18 @@ static bool check_no_subscriptions(struct sql_txn *txn, const char *name, uint32
     if (st == ST_NOT_FOUND) return true;
     if (!sql_txn_ok(txn, st, err)) return false;
     if (data_table_is_down(data_of(txn->side), store.table)) return true;
-    return subscription_list(&store, &all, &count) &&
-           (count == 0 || sql_fail(err, "55006", "database \"%s\" is used by subscription \"%s\"", name, all[0].name));
+    if (!subscription_list(&store, &all, &count)) return false;
+    for (size_t i = 0; i < count; i++)
+        if (!only_with_slot || all[i].slot[0] != 0)
+            return sql_fail(err, "55006", "database \"%s\" is used by subscription \"%s\"", name, all[i].name);
+    return true;
 }
 
 /* Its slots go first, so a hold that is left is a retention or the archive's. */
-static enum status remove_database(struct data_session *s, const char *name, uint32_t oid, struct error *err)
+enum status database_remove(struct data_session *s, const char *name, uint32_t oid, struct error *err)
 {
     struct database_table_name own;
-    struct buf key = {0};
-    uint32_t table, registry;
+    uint32_t table;
     bool has_holds = gate_cluster_version(data_gate(data_of(s))) >= CLUSTER_VERSION_3;
     enum status st = has_holds ? data_catch_up_settings(s, err) : ST_NOT_FOUND;
     if (st == ST_OK) st = data_internal_table_find(data_of(s), database_table_name(&own, oid), &table);
@@ -222,12 +209,8 @@ static enum status remove_database(struct data_session *s, const char *name, uin
     if (st == ST_OK) st = build_holds_drop_all(s, table, err);
     if (st == ST_OK && data_is_held_before(data_of(s), table, UINT64_MAX))
         return dropped_database_add(s, name, oid, err);
-    if (st == ST_OK || st == ST_NOT_FOUND) st = database_registry_open(s, &registry, err);
-    if (st == ST_OK) st = database_drop_tables(s, oid, err);
-    database_registry_key(name, &key);
-    if (st == ST_OK) st = data_delete(s, registry, buf_view(&key), err);
-    buf_deinit(&key);
-    return st;
+    if (st == ST_OK || st == ST_NOT_FOUND) st = database_drop_tables(s, oid, err);
+    return st == ST_OK ? dropped_database_forget(s, name, oid, err) : st;
 }
 
 bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
@@ -237,8 +220,8 @@ bool database_drop(struct sql_txn *txn, const char *name, struct sql_error *err)
     if (oid == txn->database->oid) return sql_fail(err, "55006", "cannot drop the currently open database");
     if (oid < OID_FIRST_USER)
         return sql_fail(err, "0A000", "dropping the built-in database \"%s\" is not supported", name);
-    if (!check_no_subscriptions(txn, name, oid, err)) return false;
-    enum status st = remove_database(txn->side, name, oid, &txn->data_error);
+    if (!database_check_no_subscriptions(txn, name, oid, false, err)) return false;
+    enum status st = database_remove(txn->side, name, oid, &txn->data_error);
     audit_object(data_audited_user(txn->data), st, "drop", "database", name);
     if (st == ST_NOT_FOUND) return sql_fail(err, "3D000", "database \"%s\" does not exist", name);
     return sql_txn_ok(txn, st, err);

@@ -10,7 +10,7 @@
 #include "sql/catalog/schema_lease.h"
 #include "sql/catalog/txn.h"
 
-enum { LIST_BYTES_MAX = 256 << 10, WIDE_PRIVILEGES = 0x80 };
+enum { WIDE_PRIVILEGES = 0x80 };
 
 static bool is_stored(struct sql_txn *txn)
 {
@@ -92,7 +92,7 @@ bool defaults_write(struct sql_txn *txn, enum default_kind kind, struct default_
     uint32_t table;
     defaults_encode(list, &value);
     enum status st = find_table(txn, kind, true, &table);
-    if (value.n > LIST_BYTES_MAX) st = error_set(&txn->data_error, ST_TOO_LARGE, "there are too many defaults");
+    if (value.n > DEFAULTS_BYTES_MAX) st = error_set(&txn->data_error, ST_TOO_LARGE, "there are too many defaults");
     if (st == ST_OK)
         st = data_put(txn->data, table, catalog_key(&key, PREFIX_DEFAULTS, kind), buf_view(&value), &txn->data_error);
     buf_deinit(&value);

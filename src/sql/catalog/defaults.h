@@ -9,8 +9,14 @@
 
 #include "sql/catalog/schema.h"
 
-/* These numbers are stored. The last is no such list: see files/outside.c. */
-enum default_kind { DEFAULT_PRIVILEGES, DEFAULT_SETTINGS, DEFAULT_DATABASE_GRANTS, DEFAULT_OUTSIDE_BUCKETS };
+/* These numbers are stored. The last two are no such lists: see files/outside.c and branch_names.c. */
+enum default_kind {
+    DEFAULT_PRIVILEGES,
+    DEFAULT_SETTINGS,
+    DEFAULT_DATABASE_GRANTS,
+    DEFAULT_OUTSIDE_BUCKETS,
+    DEFAULT_BRANCH_NAMES
+};
 
 /* PUBLIC may call a new routine by default, so there an entry for all roles says that it may not. */
 struct default_entry {
@@ -26,6 +32,8 @@ static inline bool default_is_of_owner(const struct default_entry *entry)
 {
     return entry->object_kind != 0 && entry->scope == 0 && strcmp(entry->name, entry->grant.role_name) == 0;
 }
+
+enum { DEFAULTS_BYTES_MAX = 256 << 10 }; /* of a stored list */
 
 struct default_list {
     struct default_entry *entries; /* in the statement's arena */

@@ -47,7 +47,6 @@ static enum status lock_row(struct data_session *s, uint32_t table, struct bytes
 static enum status take_name(struct data_session *s, void *ctx, struct error *err)
 {
     const struct list_change *change = ctx;
-    struct catalog_key key;
     struct buf name_key = {0};
     struct bytes oid = {0};
     database_registry_key(change->name, &name_key);
@@ -56,6 +55,19 @@ static enum status take_name(struct data_session *s, void *ctx, struct error *er
         st = error_set(err, ST_NOT_FOUND, "the database is gone");
     if (st == ST_OK) st = data_delete(s, change->registry, buf_view(&name_key), err);
     buf_deinit(&name_key);
+    return st;
+}
+
+enum status dropped_database_forget(struct data_session *s, const char *name, uint32_t oid, struct error *err)
+{
+    return change_list(s, oid, name, take_name, err);
+}
+
+static enum status move_to_list(struct data_session *s, void *ctx, struct error *err)
+{
+    const struct list_change *change = ctx;
+    struct catalog_key key;
+    enum status st = take_name(s, ctx, err);
     if (st != ST_OK) return st;
     return data_put(s, change->registry, catalog_key(&key, PREFIX_DROPPED_DATABASE, change->oid),
                     bytes_str(change->name), err);
@@ -70,7 +82,7 @@ static enum status tell_shards(struct data_session *s, struct error *err)
 
 enum status dropped_database_add(struct data_session *s, const char *name, uint32_t oid, struct error *err)
 {
-    enum status st = change_list(s, oid, name, take_name, err);
+    enum status st = change_list(s, oid, name, move_to_list, err);
     return st == ST_OK ? tell_shards(s, err) : st;
 }
 

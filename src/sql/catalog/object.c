@@ -615,6 +615,13 @@ static void transfer_skips_rejected(struct transfer *transfer, struct relation *
     NUMBER(view->continuous.sinks.skips_rejected);
 }
 
+static bool has_sinks_off(const struct relation *view) { return view->continuous.sinks.are_off; }
+
+static void transfer_sinks_off(struct transfer *transfer, struct relation *view)
+{
+    NUMBER(view->continuous.sinks.are_off);
+}
+
 static bool has_recipes(const struct relation *object)
 {
     for (size_t i = 0; i < object->index_count; i++)
@@ -667,6 +674,7 @@ static const struct section {
     {'K', has_view_outputs, transfer_view_outputs},
     {'Q', has_spread_rows, transfer_spread_rows},
     {'J', skips_rejected_rows, transfer_skips_rejected},
+    {'j', has_sinks_off, transfer_sinks_off},
     {'L', has_recipes, transfer_recipes},
     {'M', is_in_table_group, transfer_table_group},
 };

@@ -215,6 +215,7 @@ struct view_sinks {
     int16_t key_number;        /* of the column that gives the keys of records; 0: they have none */
     int64_t files_interval_us;
     bool skips_rejected; /* a row that a sink can't take is set aside; else the sink waits */
+    bool are_off;        /* nothing is written, and changes wait */
 };
 
 /* Of a materialized view WITH (continuous). */

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "document/collection.h"
 #include "document/json.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/continuous/dataflow_internal.h"
 
 struct collection_source {
@@ -115,6 +116,7 @@ struct flow_operator *flow_collection(struct dataflow *flow, const char *databas
     struct error refusal;
     source->base.row_columns = columns;
     source->base.place = FLOW_IN_ALL_TASKS;
+    if (!branch_resolve_text(flow->state.txn, BRANCH_DOCUMENTS, BRANCH_READS, &database, flow->state.err)) return NULL;
     source->database = database;
     source->name = name;
     source->id_column = id_column;

@@ -6,6 +6,7 @@
 
 #include "model/kv/stream/kv_build_stream.h"
 #include "scalar/value/jsonb.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/catalog/txn.h"
 
 enum { PAGE_BYTES = 1 << 20, APPEND_ENTRIES = 256, SHOWN_BYTES = 100 };
@@ -15,6 +16,7 @@ enum { PAGE_BYTES = 1 << 20, APPEND_ENTRIES = 256, SHOWN_BYTES = 100 };
 /* A key-value table belongs to no database, so the user needs the grant itself, also through a view. */
 bool stream_check_privilege(struct sql_txn *txn, struct stream_name name, struct sql_error *err)
 {
+    if (!branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name.table, err)) return false;
     struct access_object table = {ON_TABLE, arena_string(&txn->arena, name.table)};
     struct error refusal;
     enum status st = data_authorize(txn->data, table, MAY_READ, &refusal);
@@ -26,6 +28,8 @@ static bool run_op(struct sql_txn *txn, struct stream_name name, uint16_t opcode
 {
     uint32_t table;
     buf_clear(out_answer);
+    if (!branch_resolve(txn, BRANCH_TABLE, flags & OP_READ ? BRANCH_READS : BRANCH_WRITES, &name.table, err))
+        return false;
     enum status st = data_table(txn->side, name.table, &table, &txn->data_error);
     if (st == ST_OK) st = data_run(txn->side, table, opcode, flags, body, out_answer, &txn->data_error);
     if (st == ST_NOT_FOUND)

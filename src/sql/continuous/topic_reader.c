@@ -3,6 +3,7 @@
 #include "sql/continuous/topic_reader.h"
 
 #include "base/mem.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/catalog/txn.h"
 
 enum { PAGE_BYTES = 1 << 20 };
@@ -17,7 +18,8 @@ bool topic_status_ok(struct sql_txn *txn, enum status st, struct sql_error *err)
 /* A topic belongs to no database, so the user needs the grant itself, also through a view. */
 bool topic_check_readable(struct sql_txn *txn, struct bytes name, struct topic *out, struct sql_error *err)
 {
-    return topic_status_ok(txn, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
+    return branch_resolve(txn, BRANCH_TOPIC, BRANCH_READS, &name, err) &&
+           topic_status_ok(txn, topic_open(txn->side, name, MAY_READ, out, &txn->data_error), err);
 }
 
 bool topic_reader_open(struct topic_reader *reader, struct sql_txn *txn, struct bytes name, struct sql_error *err)

@@ -3,6 +3,7 @@
  *
  * The key chooses the partition, or without one the row does. So a row's going follows its coming in the same partition. */
 #include "base/mutation.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/continuous/sink_internal.h"
 #include "sql/continuous/topic_reader.h"
 #include "topic/produce.h"
@@ -39,6 +40,7 @@ bool topic_sink_prepare(struct sql_txn *txn, const struct relation *view, struct
 {
     struct bytes name = bytes_str(view->continuous.sinks.topic);
     struct topic topic;
+    if (!branch_resolve(txn, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
     enum status st = topic_open(txn->side, name, MAY_WRITE, &topic, &txn->data_error);
     if (st == ST_NOT_FOUND) {
         topic = (struct topic){.partition_count = 1};
@@ -122,7 +124,9 @@ bool topic_sink_write(struct sink_queue *queue)
     struct sql_error *err = queue->state->err;
     const struct continuous_options *options = &queue->view->continuous;
     struct topic_sink sink = {.view = queue->view, .now_ms = (int64_t)env_wall_ms(txn->engine->env), .key_column = -1};
-    enum status st = topic_open(txn->side, bytes_str(options->sinks.topic), MAY_WRITE, &sink.topic, &txn->data_error);
+    struct bytes name = bytes_str(options->sinks.topic);
+    if (!branch_resolve(txn, BRANCH_TOPIC, BRANCH_WRITES, &name, err)) return false;
+    enum status st = topic_open(txn->side, name, MAY_WRITE, &sink.topic, &txn->data_error);
     if (!topic_status_ok(txn, st, err) || !check_keys(&sink.topic, sink.view, err)) return false;
     if (options->sinks.key_number != 0)
         sink.key_column = relation_column_by_number(sink.view, options->sinks.key_number);

@@ -30,6 +30,9 @@ static bool resume_topic(struct topic_operator *source)
     struct bytes *stored;
     state_key_begin(&flow->state, source->base.number, &source->key);
     if (position->major == 0) return true;
+    /* The topic of a branch begins empty, and the view goes on there with the state that it has from the parent's. */
+    bool is_of_branch = !bytes_equal(source->rows.description.name.key, bytes_str(reader->topic.name));
+    if (position->major != reader->topic.id && is_of_branch) return true;
     if (position->major != reader->topic.id)
         return sql_fail(flow->state.err, "55000", "topic \"%s\" has been deleted and created again: refresh the view",
                         reader->topic.name);

@@ -62,11 +62,22 @@ static bool read_on_sink_error(struct ddl *ddl, const PgQuery__DefElem *option, 
            sql_fail(ddl->err, "22023", "on_sink_error must be fail or skip");
 }
 
+static bool read_sinks_switch(struct ddl *ddl, const PgQuery__DefElem *option, struct view_sinks *sinks)
+{
+    bool are_on;
+    if (!option_bool(option, ddl->arena, &are_on, ddl->err)) return false;
+    if (!gate_has_feature(data_gate(data_of(ddl->txn->data)), FEATURE_BRANCHES))
+        return sql_fail(ddl->err, "0A000", "the option sinks: not until all nodes are upgraded");
+    sinks->are_off = !are_on;
+    return sinks->topic != NULL || sinks->files != NULL ||
+           sql_fail(ddl->err, "22023", "the option sinks needs the option topic or files");
+}
+
 bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, size_t count, struct view_request *out)
 {
     struct view_sinks *sinks = &out->options.sinks;
     const char *needs_it = NULL;
-    const PgQuery__DefElem *on_sink_error = NULL;
+    const PgQuery__DefElem *on_sink_error = NULL, *sinks_switch = NULL;
     *out = (struct view_request){.options = {.interval_us = INTERVAL_DEFAULT_US, .watermark_us = -1}};
     for (size_t i = 0; i < count; i++) {
         const PgQuery__DefElem *option = options[i]->def_elem;
@@ -92,6 +103,9 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
         } else if (strcmp(name, "on_sink_error") == 0) {
             on_sink_error = option;
             ok = true;
+        } else if (strcmp(name, "sinks") == 0) {
+            sinks_switch = option;
+            ok = true;
         } else if (strcmp(name, "files_interval") == 0) {
             ok = read_duration(ddl, option, INTERVAL_MIN_US, DAY_US, "10 ms to 1 day", &sinks->files_interval_us);
         } else {
@@ -108,7 +122,25 @@ bool continuous_read_options(struct ddl *ddl, PgQuery__Node *const *options, siz
     if (sinks->files_interval_us != 0 && sinks->files == NULL)
         return sql_fail(ddl->err, "22023", "the option files_interval needs the option files");
     if (sinks->files_interval_us == 0) sinks->files_interval_us = FILES_DEFAULT_US;
-    return on_sink_error == NULL || read_on_sink_error(ddl, on_sink_error, sinks);
+    return (on_sink_error == NULL || read_on_sink_error(ddl, on_sink_error, sinks)) &&
+           (sinks_switch == NULL || read_sinks_switch(ddl, sinks_switch, sinks));
+}
+
+/* The job writes with the rights of the node, so whoever turns the sinks on needs the grants on what they write. */
+static bool prepare_sinks(struct ddl *ddl, const struct relation *view)
+{
+    const struct view_sinks *sinks = &view->continuous.sinks;
+    return sinks->state_id == 0 || sinks->are_off || sinks_prepare(ddl->txn, view, ddl->err);
+}
+
+static bool switch_sinks(struct ddl *ddl, uint32_t oid, const PgQuery__DefElem *option, bool resets)
+{
+    struct relation *view = ddl_edit(ddl, oid);
+    if (view == NULL) return false;
+    bool were_off = view->continuous.sinks.are_off;
+    view->continuous.sinks.are_off = false;
+    return (resets || read_sinks_switch(ddl, option, &view->continuous.sinks)) && ddl_store(ddl, view) &&
+           (!were_off || prepare_sinks(ddl, view));
 }
 
 bool continuous_alter_options(struct ddl *ddl, uint32_t oid, const PgQuery__List *options, bool resets,
@@ -117,6 +149,10 @@ bool continuous_alter_options(struct ddl *ddl, uint32_t oid, const PgQuery__List
     *out_others = (PgQuery__List){.items = arena_alloc(ddl->arena, options->n_items * sizeof(void *))};
     for (size_t i = 0; i < options->n_items; i++) {
         const PgQuery__DefElem *option = options->items[i]->def_elem;
+        if (strcmp(option->defname, "sinks") == 0) {
+            if (!switch_sinks(ddl, oid, option, resets)) return false;
+            continue;
+        }
         if (strcmp(option->defname, "on_sink_error") != 0) {
             out_others->items[out_others->n_items++] = options->items[i];
             continue;
@@ -165,6 +201,5 @@ bool continuous_start(struct ddl *ddl, struct relation *view, bool fill)
                                                      &options->job, &txn->data_error);
     view->unpopulated = false;
     return sql_txn_ok(txn, st, ddl->err) && ddl_store(ddl, view) &&
-           continuous_view_begin(txn, view->oid, fill, ddl->err) &&
-           (options->sinks.state_id == 0 || sinks_prepare(txn, view, ddl->err));
+           continuous_view_begin(txn, view->oid, fill, ddl->err) && prepare_sinks(ddl, view);
 }

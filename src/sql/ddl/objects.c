@@ -2,7 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include <strings.h>
 
-#include "sql/catalog/database_template.h"
+#include "sql/branch/branch.h"
 #include "sql/catalog/privileges.h"
 #include "sql/ddl/collation.h"
 #include "sql/ddl/database_home.h"

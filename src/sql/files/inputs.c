@@ -10,6 +10,7 @@
 
 #include "blob/files/tree.h"
 #include "env/fiber_away.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/catalog/txn.h"
 
 #define NULL_DIRECTORY "__HIVE_DEFAULT_PARTITION__"
@@ -137,8 +138,12 @@ bool files_resolve(struct input_client *client, struct arena *arena, const char 
         return sql_fail(err, "22023", "%s", cause.text);
     if (may_be_outside && !find_outside(client, bucket, &outside, err)) return false;
     *out = (struct file_name){outside != NULL ? arena_printf(arena, OUTSIDE_SCHEME "%s", bucket) : bucket, rest};
+    if (!branch_resolve_text(client->txn, BRANCH_BUCKET, privileges & MAY_INSERT ? BRANCH_WRITES : BRANCH_READS,
+                             &out->bucket, err))
+        return false;
     if (privileges == 0) return true;
-    enum status st = data_authorize(client->txn->data, (struct access_object){ON_FILES, bucket}, privileges, &cause);
+    struct access_object object = {ON_FILES, outside != NULL ? bucket : out->bucket};
+    enum status st = data_authorize(client->txn->data, object, privileges, &cause);
     return st == ST_OK || sql_fail(err, st == ST_DENIED ? "42501" : "57P03", "permission denied: %s", cause.text);
 }
 

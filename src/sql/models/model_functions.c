@@ -7,6 +7,7 @@
 #include "scalar/expr/heavy.h"
 #include "scalar/func/writers.h"
 #include "scalar/value/jsonb.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/models/models_internal.h"
 #include "sql/procedure/runner.h"
 
@@ -97,20 +98,23 @@ enum variant {
 static const struct model_function {
     bool (*run)(struct model_call *call);
     size_t required; /* so many first arguments must not be NULL */
+    /* What it works on, and which argument names that. A bucket is named in a path, and files_resolve sees to it. */
+    enum branch_kind kind;
+    size_t name_position;
     bool frees_space;
 } variants[] = {
-    [PRODUCE] = {model_produce, 1},
-    [COMMITTED_OFFSET] = {model_committed_offset, 3},
-    [COMMIT_OFFSET] = {model_commit_offset, 5},
-    [SET_KEY] = {model_set_key, 3},
-    [DELETE_KEY] = {model_delete_key, 2, .frees_space = true},
-    [ADD_TO_LIST] = {model_add_to_list, 3},
-    [ADD_TO_STREAM] = {model_add_to_stream, 3},
-    [INSERT_DOCUMENT] = {model_insert_document, 3},
-    [UPDATE_DOCUMENT] = {model_update_document, 4},
-    [DELETE_DOCUMENT] = {model_delete_document, 3, .frees_space = true},
-    [PUT_FILE] = {model_put_file, 2},
-    [DELETE_FILE] = {model_delete_file, 1, .frees_space = true},
+    [PRODUCE] = {model_produce, 1, BRANCH_TOPIC},
+    [COMMITTED_OFFSET] = {model_committed_offset, 3, BRANCH_TOPIC, 1},
+    [COMMIT_OFFSET] = {model_commit_offset, 5, BRANCH_TOPIC, 1},
+    [SET_KEY] = {model_set_key, 3, BRANCH_TABLE},
+    [DELETE_KEY] = {model_delete_key, 2, BRANCH_TABLE, .frees_space = true},
+    [ADD_TO_LIST] = {model_add_to_list, 3, BRANCH_TABLE},
+    [ADD_TO_STREAM] = {model_add_to_stream, 3, BRANCH_TABLE},
+    [INSERT_DOCUMENT] = {model_insert_document, 3, BRANCH_DOCUMENTS},
+    [UPDATE_DOCUMENT] = {model_update_document, 4, BRANCH_DOCUMENTS},
+    [DELETE_DOCUMENT] = {model_delete_document, 3, BRANCH_DOCUMENTS, .frees_space = true},
+    [PUT_FILE] = {model_put_file, 2, BRANCH_BUCKET},
+    [DELETE_FILE] = {model_delete_file, 1, BRANCH_BUCKET, .frees_space = true},
 };
 
 static bool check_may_write(struct model_call *call, const struct function *function)
@@ -125,6 +129,16 @@ static bool check_may_write(struct model_call *call, const struct function *func
     if (st == ST_OK && !variants[function->variant].frees_space)
         st = share_check_own_storage(data, 0, &txn->data_error);
     return model_ok(call, st);
+}
+
+static bool resolve_name(struct model_call *call, const struct function *function)
+{
+    const struct model_function *variant = &variants[function->variant];
+    struct value *argument = &call->args[variant->name_position];
+    struct bytes name = value_view(*argument);
+    enum branch_use use = function->flags & FUNCTION_WRITES ? BRANCH_WRITES : BRANCH_READS;
+    return variant->kind == BRANCH_BUCKET ||
+           (branch_resolve(call->txn, variant->kind, use, &name, call->err) && give(argument, value_bytes(name)));
 }
 
 /* A write that is skipped for a NULL would be lost without a sign, so that is an error. */
@@ -142,7 +156,8 @@ static bool call_model(struct call *site, const struct value *args, struct value
     }
     if (txn->session == NULL || !txn_active(txn->data))
         return sql_fail(call.err, "0A000", "%s can only be called in a session's transaction", function->name);
-    if (!sql_txn_poll(txn, call.err) || (function->flags & FUNCTION_WRITES && !check_may_write(&call, function)))
+    if (!sql_txn_poll(txn, call.err) || (function->flags & FUNCTION_WRITES && !check_may_write(&call, function)) ||
+        !resolve_name(&call, function))
         return false;
     struct arena arena = {.bytes_max = site->context->arena->bytes_max, .budget = model_budget(&call)};
     call.context.arena = &arena;

@@ -130,7 +130,7 @@ bool job_session_view_sinks(struct sql_session *session, uint32_t oid, struct sq
 {
     const struct relation *view = schema_object(&session->txn->names, oid);
     bool due[SINK_STEPS] = {false};
-    if (view == NULL || view->continuous.sinks.state_id == 0) return true;
+    if (view == NULL || view->continuous.sinks.state_id == 0 || view->continuous.sinks.are_off) return true;
     bool ok = run_sink_step(session, oid, SINK_CAPTURE, due, err), files_are_due = due[SINK_FILES];
     for (int round = 0; ok && due[SINK_TOPIC] && round < SINK_ROUNDS_MAX; round++)
         ok = run_sink_step(session, oid, SINK_TOPIC, due, err);

@@ -4,6 +4,7 @@
 #define CAIRN_SQL_STORAGE_STORAGE_INTERNAL_H
 
 #include "data/txn/free_locks.h"
+#include "sql/storage/load_memory.h"
 #include "sql/storage/routing.h"
 #include "sql/storage/row.h"
 
@@ -122,12 +123,6 @@ struct load_stream {
     uint64_t witness; /* the version of the id's garbage record */
     struct data_bulk *bulk;
 };
-struct load_memory {
-    struct query_budget *budget; /* may be NULL */
-    size_t bytes;
-};
-struct load_memory load_take_memory(struct sql_txn *txn); /* for all streams of a statement */
-void load_give_memory(struct load_memory taken);
 bool load_stream_open(struct sql_txn *txn, const struct placement *placement, struct load_stream *stream,
                       size_t memory_bytes, struct sql_error *err);
 struct bytes load_stream_key(const struct load_stream *stream, struct bytes key, struct buf *space); /* as stored */

@@ -9,6 +9,7 @@
 #include "document/collection.h"
 #include "document/json.h"
 #include "scalar/func/support.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/system_internal.h"
 
@@ -72,12 +73,14 @@ static bool read_page(struct call *call, const struct value *args, struct readin
     struct sql_txn *txn = call->context->txn;
     struct sql_error *error = call->context->error;
     struct data *data = data_of(txn->data);
+    struct bytes database = value_view(args[0]);
+    if (!branch_resolve(txn, BRANCH_DOCUMENTS, BRANCH_READS, &database, error)) return false;
     bool shares_snapshot = data_snapshots_cover_all_tables(data);
     struct page_read read = {.context = {.session = shares_snapshot ? txn->data : data_session_fork(txn->data),
                                          .caller = txn->data,
                                          .budget = sql_txn_budget(txn),
                                          .now_ms = data_wall_ms(data)},
-                             .database = arena_string(call->context->arena, value_view(args[0])),
+                             .database = arena_string(call->context->arena, database),
                              .name = arena_string(call->context->arena, value_view(args[1])),
                              .from = {bson_get(reading->last, "_id"), reading->candidates},
                              .expected_id = reading->collection_id};

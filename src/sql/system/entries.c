@@ -8,6 +8,7 @@
 #include "model/result.h"
 #include "scalar/func/support.h"
 #include "scalar/value/jsonb.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/catalog/txn.h"
 #include "sql/system/system_internal.h"
 
@@ -49,7 +50,8 @@ static bool list_keys(struct call *call, const struct value *args, struct listin
 {
     struct sql_txn *txn = call->context->txn;
     struct bytes name = value_view(args[0]), pattern = call->argument_count > 1 ? value_view(args[1]) : BYTES_LIT("*");
-    if (!may_read(call, name)) return false;
+    if (!branch_resolve(txn, BRANCH_TABLE, BRANCH_READS, &name, call->context->error) || !may_read(call, name))
+        return false;
     *listing = (struct listing){.arena = call->state_arena, .error = call->context->error};
     listing->rows = ARENA_ARRAY(listing->arena, struct value, PAGE_KEYS * COLUMN_COUNT);
     enum status st = data_table(txn->data, name, &listing->table, &txn->data_error);

@@ -290,7 +290,8 @@ static bool describe_in_topic(void *ctx, const struct topic *topic)
 static void describe_file(struct description *d)
 {
     uint8_t kind = reader_u8(&d->in);
-    if (kind == ROW_CHUNK || kind == ROW_PART || kind == ROW_TICKET || kind == ROW_CONVERSION || kind == ROW_REPORT) {
+    if (kind == ROW_CHUNK || kind == ROW_PART || kind == ROW_TICKET || kind == ROW_OWNERS || kind == ROW_CONVERSION ||
+        kind == ROW_REPORT) {
         buf_put_text(&d->object, "chunks of files");
     } else if (kind == ROW_BUCKET || kind == ROW_FILE || kind == ROW_LISTING || kind == ROW_HISTORY ||
                kind == ROW_HISTORY_LISTING || kind == ROW_MULTIPART) {

@@ -2,16 +2,19 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "sql/system/past_functions.h"
 
+#include "blob/files/files.h"
 #include "document/collection.h"
+#include "router/gate/gate.h"
 #include "scalar/value/composite.h"
 #include "scalar/value/datetime.h"
+#include "sql/catalog/branch_names.h"
 #include "sql/catalog/privileges.h"
+#include "sql/files/inputs.h"
 #include "sql/storage/past.h"
 
 enum { RETENTION_DAYS_MAX = 31 };
 
-/* It is no part of the transaction. */
-static bool set_window(struct call *call, struct catalog_hold hold, struct value interval, struct value *out)
+static bool read_retention(struct call *call, struct value interval, uint64_t *out_ms)
 {
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
@@ -19,7 +22,15 @@ static bool set_window(struct call *call, struct catalog_hold hold, struct value
     __int128 span_us = interval_span(interval_of(interval));
     if (span_us != 0 && (span_us < 1000000 || span_us > (__int128)RETENTION_DAYS_MAX * DAY_US))
         return sql_fail(err, "22023", "a retention must be 0, or between 1 second and %d days", RETENTION_DAYS_MAX);
-    uint64_t window_ms = (uint64_t)(span_us / 1000);
+    *out_ms = (uint64_t)(span_us / 1000);
+    return true;
+}
+
+/* It is no part of the transaction. */
+static bool set_window(struct call *call, struct catalog_hold hold, uint64_t window_ms, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error;
     hold.window_ms = window_ms;
     enum status st = window_ms != 0 ? data_hold_ensure(txn->side, &hold, &txn->data_error)
                                     : data_hold_drop(txn->side, hold.name, &txn->data_error);
@@ -32,7 +43,9 @@ static bool set_window(struct call *call, struct catalog_hold hold, struct value
 bool set_retention(struct call *call, const struct value *args, struct value *out)
 {
     struct sql_txn *txn = call->context->txn;
-    return past_check_access(txn, call->context->error) && set_window(call, past_hold(txn), args[0], out);
+    uint64_t ms = 0;
+    return past_check_access(txn, call->context->error) && read_retention(call, args[0], &ms) &&
+           set_window(call, past_hold(txn), ms, out);
 }
 
 /* All collections share one table, and so one retention. */
@@ -41,9 +54,39 @@ bool set_collection_retention(struct call *call, const struct value *args, struc
     struct sql_txn *txn = call->context->txn;
     struct sql_error *err = call->context->error;
     struct catalog_hold hold = {"retention.collections", "mongo", .need = HOLD_NEEDS_HISTORY};
+    uint64_t ms = 0;
     return privileges_check_cluster(txn, MAY_ADMINISTER, err) &&
            sql_txn_ok(txn, data_internal_table(txn->side, DOCUMENT_TABLE, &hold.table, &txn->data_error), err) &&
-           set_window(call, hold, args[0], out);
+           read_retention(call, args[0], &ms) && set_window(call, hold, ms, out);
+}
+
+static void note_retention(void *longest_ms, const char *name, const struct bucket *bucket)
+{
+    *(uint64_t *)longest_ms = MAX(*(uint64_t *)longest_ms, bucket_retention_ms(bucket));
+}
+
+/* Each bucket keeps its own content. Their manifests share one table, which keeps its history for the longest retention of any. */
+bool set_bucket_retention(struct call *call, const struct value *args, struct value *out)
+{
+    struct sql_txn *txn = call->context->txn;
+    struct sql_error *err = call->context->error;
+    const char *name = arena_printf(call->context->arena, "%.*s", (int)MIN(args[0].n, BUCKET_NAME_MAX + 1),
+                                    (const char *)value_view(args[0]).p);
+    uint64_t ms = 0, longest_ms = 0;
+    struct blob_client files;
+    if (!read_retention(call, args[1], &ms) || !branch_resolve_text(txn, BRANCH_BUCKET, BRANCH_WRITES, &name, err) ||
+        !privileges_check(txn, (struct access_object){ON_FILES, name}, MAY_ADMINISTER, err))
+        return false;
+    blob_client_fork(&files, txn->engine->options.files, txn->data);
+    const char *text = ms != 0 ? arena_printf(call->context->arena, "%llu", (unsigned long long)ms) : NULL;
+    enum status st = gate_require_version(data_gate(data_of(txn->data)), FEATURE_BRANCHES, "the retention of a bucket",
+                                          &files.err);
+    if (st == ST_OK) st = bucket_configure(&files, name, BUCKET_RETENTION, text);
+    if (st == ST_OK) st = bucket_list(&files, note_retention, &longest_ms);
+    blob_client_close(&files);
+    return files_ok(&files, st, err) &&
+           set_window(call, (struct catalog_hold){"retention.files", "buckets", files.table, HOLD_NEEDS_HISTORY},
+                      longest_ms, out);
 }
 
 /* ---- cairn.past ---- */

@@ -6,6 +6,7 @@
 #include "scalar/func/func.h"
 
 bool set_retention(struct call *call, const struct value *args, struct value *out);
+bool set_bucket_retention(struct call *call, const struct value *args, struct value *out);
 bool set_collection_retention(struct call *call, const struct value *args, struct value *out);
 bool past_rows_next(struct call *call, const struct value *args, struct set_state *state, struct value *row);
 

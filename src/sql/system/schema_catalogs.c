@@ -77,7 +77,7 @@ static void set_continuous_options(struct system_scan *scan, const struct relati
     const struct continuous_options *options = &view->continuous;
     const struct view_sinks *sinks = &options->sinks;
     struct arena *arena = scan->context.arena;
-    struct value texts[10] = {
+    struct value texts[11] = {
         value_string("continuous=true"),
         value_string(arena_printf(arena, "checkpoint_interval=%.15g ms", (double)options->interval_us / 1000))};
     size_t count = 2;
@@ -96,6 +96,7 @@ static void set_continuous_options(struct system_scan *scan, const struct relati
             arena_printf(arena, "files_interval=%.15g ms", (double)sinks->files_interval_us / 1000));
     }
     if (sinks->skips_rejected) texts[count++] = value_string("on_sink_error=skip");
+    if (sinks->are_off) texts[count++] = value_string("sinks=off");
     row_array(scan, "reloptions", texts, count);
 }
 

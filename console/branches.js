@@ -1,0 +1,64 @@
+// Lists, creates, resets and drops branches, through SQL's functions.
+// SPDX-License-Identifier: Apache-2.0
+import { literal, query } from './api.js';
+import { badge, card, fill, h, loader, notice, table } from './dom.js';
+import { moment } from './format.js';
+
+const milliseconds = column => `(extract(epoch FROM ${column}) * 1000)::bigint`;
+const LISTING = `SELECT branch, state, creator, ${milliseconds('branched_at')} AS at, ${milliseconds('expires_at')} AS expires,
+  json_agg(concat(kind, ' ', source, ' → ', name, ' (SELECT ' || redis_database || ')')) AS parts
+  FROM cairn.branches() GROUP BY 1, 2, 3, 4, 5 ORDER BY 1`;
+
+const names = text => `ARRAY[${text.split(/[\s,]+/).filter(Boolean).map(literal).join()}]::text[]`;
+
+/** The parameter of cairn.create_branch, the field's label and example, and its text as SQL. */
+const FIELDS = [
+  ['name', 'Name', 'rehearsal', literal],
+  ['database', 'SQL database', '', literal],
+  ['mongo_database', 'MongoDB database', '', literal],
+  ['tables', 'Key-value tables', '', names],
+  ['buckets', 'Buckets', '', names],
+  ['topics', 'Topics', '', names],
+  ['at', 'How long ago', 'now, or such as 5 min', text => `now() - ${literal(text)}::interval`],
+  ['expires_in', 'Expires in', 'never, or such as 2 days', text => `${literal(text)}::interval`],
+];
+
+export function branchesPage(root) {
+  const inputs = FIELDS.map(([name, , placeholder]) => h('input', { placeholder, required: name === 'name' }));
+  root.append(h('form.card', { submit }, h('div.row', {},
+    FIELDS.map(([, label], index) => h('label', {}, label, inputs[index])), h('button.primary', {}, 'Create'))));
+  const outcome = root.appendChild(h('div', { role: 'status' }));
+  const load = loader(root.appendChild(h('div')));
+
+  async function change(call, done) {
+    fill(outcome, notice('plain', 'Working…'));
+    fill(outcome, await query(`SELECT cairn.${call}`).then(() => notice('good', done), error => notice('bad', 'That failed.', error.message)));
+    load(report);
+  }
+
+  function submit(event) {
+    event.preventDefault();
+    const texts = inputs.map(input => input.value.trim());
+    const given = FIELDS.flatMap(([name, , , toSql], index) => texts[index] ? [`${name} => ${toSql(texts[index])}`] : []);
+    change(`create_branch(${given.join(', ')})`, `Branch ${texts[0]} is ready.`);
+  }
+
+  const button = (branch, verb, done) => h('button', {
+    id: `${verb}-${branch}`,
+    'aria-label': `${verb} branch ${branch}`,
+    click: () => window.confirm(`${verb} branch ${branch}? All that was written to it is lost.`) &&
+      change(`${verb.toLowerCase()}_branch(${literal(branch)})`, `Branch ${branch} was ${done}.`),
+  }, verb);
+
+  async function report() {
+    const { rows } = await query(LISTING);
+    return card('Branches', 'those that you administer', table(['Name', 'State', 'Parts', 'As of', 'Expires', 'Created by', 'Change'],
+      rows.map(({ branch, state, parts, at, expires, creator }) => [
+        branch, badge(state === 'ready' ? 'good' : 'warn', state), JSON.parse(parts).map(part => h('div', {}, part)),
+        moment(Number(at)), expires ? moment(Number(expires)) : 'never', creator,
+        h('div.row', {}, state === 'ready' && button(branch, 'Reset', 'reset'), button(branch, 'Drop', 'dropped'))]),
+      'There are no branches.'));
+  }
+
+  return () => load(report);
+}

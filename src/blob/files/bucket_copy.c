@@ -1,0 +1,317 @@
+/* bucket_copy.c - the bucket of a branch: what another bucket had at some moment, with the same blobs.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ *   ABSENT ──► FILLING ──► SHOWN ──► EMPTYING ──► ABSENT
+ *                 └─────────────────────▲
+ *
+ * Every transaction that adds a row has read the bucket's row, and that read is validated. So nothing is added once the bucket is
+ * being emptied, neither by a client nor by a filler that was taken for dead. */
+#include "blob/files/bucket_copy.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "blob/chunk/owners.h"
+#include "blob/files/files_internal.h"
+#include "blob/files/homes.h"
+#include "blob/service_internal.h"
+
+enum { BATCH_ROWS = 1024, BATCH_BYTES = 1 << 20, LAYOUT_BYTES = 2 };
+#define HIDDEN_FILLING  "filling"
+#define HIDDEN_EMPTYING "emptying"
+
+static const enum blob_row rows_of_files[] = {ROW_FILE, ROW_HISTORY, ROW_HISTORY_LISTING, ROW_LISTING};
+
+/* ---- the bucket's row ---- */
+
+enum copy_state { COPY_ABSENT, COPY_DISPLACED, COPY_FILLING, COPY_SHOWN, COPY_EMPTYING };
+
+struct id_text {
+    char text[17];
+};
+
+static const char *id_text(struct id_text *space, uint64_t id)
+{
+    snprintf(space->text, sizeof space->text, "%016" PRIx64, id);
+    return space->text;
+}
+
+bool bucket_row_is_hidden(struct bytes value)
+{
+    struct file root = {0};
+    return value.n >= LAYOUT_BYTES &&
+           manifest_decode(bytes_of(value.p + LAYOUT_BYTES, value.n - LAYOUT_BYTES), &root) &&
+           pairs_get(root.attributes, BUCKET_HIDDEN) != NULL;
+}
+
+static enum copy_state state_of(const struct bucket *bucket, uint64_t branch_id)
+{
+    struct id_text own;
+    const char *id = pairs_get(bucket->root.attributes, BUCKET_BRANCH);
+    const char *hidden = pairs_get(bucket->root.attributes, BUCKET_HIDDEN);
+    if (id == NULL || strcmp(id, id_text(&own, branch_id)) != 0) return COPY_DISPLACED;
+    return hidden == NULL ? COPY_SHOWN : strcmp(hidden, HIDDEN_FILLING) == 0 ? COPY_FILLING : COPY_EMPTYING;
+}
+
+/* out_bucket may be NULL. Otherwise the caller deinits its root, whatever the status. */
+static enum status read_state(struct blob_client *c, const struct bucket_copy *copy, enum copy_state *out,
+                              struct bucket *out_bucket)
+{
+    struct bucket_key space;
+    struct bytes key = bucket_key(copy->name, &space);
+    struct data_value row = {0};
+    struct bucket bucket = {0};
+    enum status st = blob_get(c, key, DATA_NO_LOCK, &row);
+    if (st == ST_OK && row.found) st = bucket_decode(c, key, row.value, &bucket);
+    *out = st == ST_OK && row.found ? state_of(&bucket, copy->branch_id) : COPY_ABSENT;
+    if (out_bucket != NULL) *out_bucket = bucket;
+    else file_deinit(&bucket.root);
+    return st;
+}
+
+static enum status write_hidden(struct blob_client *c, const char *name, struct bucket bucket, const char *how)
+{
+    struct attribute_change change = {BUCKET_HIDDEN, how};
+    enum status st = file_change_attribute(&change, &bucket.root);
+    if (st == ST_OK) st = bucket_write_row(c, name, &bucket);
+    buf_deinit(&change.attributes);
+    return st;
+}
+
+static enum status check_filling(struct blob_client *c, const struct bucket_copy *copy, struct bucket *out_bucket)
+{
+    enum copy_state state;
+    enum status st = read_state(c, copy, &state, out_bucket);
+    if (st != ST_OK || state == COPY_FILLING) return st;
+    return error_set(&c->err, ST_BUSY, "bucket '%s' was dropped while it was being filled", copy->name);
+}
+
+enum status bucket_copy_show(struct blob_client *c, const struct bucket_copy *copy)
+{
+    struct bucket bucket;
+    ASSERT(txn_active(c->session));
+    enum status st = check_filling(c, copy, &bucket);
+    if (st == ST_OK) st = write_hidden(c, copy->name, bucket, NULL);
+    file_deinit(&bucket.root);
+    return st;
+}
+
+enum status bucket_copy_check_name(struct blob_client *c, const struct bucket_copy *copy)
+{
+    enum copy_state state;
+    enum status st = read_state(c, copy, &state, NULL);
+    return state == COPY_DISPLACED ? bucket_name_is_taken(c, copy->name) : st;
+}
+
+/* ---- filling ---- */
+
+struct filling {
+    const struct bucket_copy *copy;
+    struct bucket bucket;
+    struct buf attributes;
+    struct buf rows;    /* of the next transaction: key lp, value lp */
+    struct buf extents; /* of their manifests */
+    size_t row_count;
+};
+
+/* The caller deinits both. */
+static enum status read_source(struct blob_client *c, const struct bucket_copy *copy, struct bucket *out_now,
+                               struct bucket *out_then)
+{
+    struct blob_client past = {.service = c->service, .session = copy->reader};
+    *out_then = (struct bucket){0};
+    enum status st = bucket_get(c, copy->source, out_now);
+    if (st != ST_OK) return st;
+    st = bucket_get(&past, copy->source, out_then);
+    if (st == ST_NOT_FOUND || (st == ST_OK && out_then->root.modified_ms != out_now->root.modified_ms))
+        return blob_fail(c, ST_NOT_FOUND, BLOB_NO_BUCKET, "bucket '%s' did not exist at that time", copy->source);
+    c->err = past.err;
+    return st;
+}
+
+/* The table of files keeps the history of all buckets for the longest retention of any, but not their content. */
+enum status bucket_copy_check_source(struct blob_client *c, const struct bucket_copy *copy)
+{
+    struct bucket now, then;
+    enum status st = read_source(c, copy, &now, &then);
+    uint64_t kept_ms = MAX(bucket_retention_ms(&now), c->service->options.limits.free_after_ns / NS_PER_MS);
+    file_deinit(&now.root);
+    file_deinit(&then.root);
+    if (st != ST_OK || hlc_ms(txn_snapshot_time(copy->reader)) + kept_ms >= blob_wall_ms(c)) return st;
+    return error_set(&c->err, ST_TOO_OLD, "deleted files are not kept for so long");
+}
+
+/* A policy names its bucket in each resource. */
+static void put_policy(const struct bucket_copy *copy, const char *policy, struct buf *attributes)
+{
+    static const char prefix[] = "arn:aws:s3:::";
+    struct buf renamed = {0};
+    for (const char *at; (at = strstr(policy, prefix)) != NULL;) {
+        at += strlen(prefix);
+        buf_put(&renamed, policy, (size_t)(at - policy));
+        struct bytes bucket = bytes_of(at, strcspn(at, "/\\\""));
+        buf_put_bytes(&renamed, bytes_equal(bucket, bytes_str(copy->source)) ? bytes_str(copy->name) : bucket);
+        policy = at + bucket.n;
+    }
+    buf_put(&renamed, policy, strlen(policy) + 1);
+    pairs_put(attributes, BUCKET_POLICY, (const char *)renamed.p);
+    buf_deinit(&renamed);
+}
+
+/* The settings are those of today, so that no access returns that was taken away, and because the chunks are at today's home. A bucket
+ * never loses versioning or object lock, so they suit older files too. The copy leaves the moving of those chunks to its source. */
+static void choose_attributes(struct filling *f)
+{
+    struct id_text id;
+    struct bytes source = f->bucket.root.attributes;
+    for (struct pair a; pairs_next(&source, &a);) {
+        if (strcmp(a.name, BUCKET_REHOMED) == 0) pairs_put(&f->attributes, BUCKET_CONVERTED, a.value);
+        if (strcmp(a.name, BUCKET_POLICY) == 0) put_policy(f->copy, a.value, &f->attributes);
+        else if (strcmp(a.name, BUCKET_CONVERTED) != 0 && strcmp(a.name, BUCKET_RETENTION) != 0 &&
+                 strcmp(a.name, BUCKET_BRANCH) != 0)
+            pairs_put(&f->attributes, a.name, a.value);
+    }
+    pairs_put(&f->attributes, BUCKET_BRANCH, id_text(&id, f->copy->branch_id));
+    f->bucket.root.attributes = buf_view(&f->attributes);
+}
+
+static enum status take_name(struct blob_client *c, void *ctx)
+{
+    struct filling *f = ctx;
+    enum copy_state state;
+    enum status st = read_state(c, f->copy, &state, NULL);
+    if (st == ST_OK && state != COPY_ABSENT) return bucket_name_is_taken(c, f->copy->name);
+    f->bucket.root.modified_ms = blob_wall_ms(c);
+    return st == ST_OK ? write_hidden(c, f->copy->name, f->bucket, HIDDEN_FILLING) : st;
+}
+
+static enum status write_batch(struct blob_client *c, void *ctx)
+{
+    const struct filling *f = ctx;
+    enum status st = check_filling(c, f->copy, NULL);
+    if (st == ST_OK) st = owners_add(c, buf_view(&f->extents));
+    for (struct reader in = reader_of(buf_view(&f->rows)); st == ST_OK && reader_left(&in) != 0;) {
+        struct bytes key = reader_lp(&in);
+        st = blob_put(c, key, reader_lp(&in));
+    }
+    return st;
+}
+
+/* A commit with an unknown outcome is not repeated, which might count an owner twice. The copy fails instead. */
+static enum status commit_batch(struct blob_client *c, struct filling *f)
+{
+    enum status st = data_yield(f->copy->caller, &c->err);
+    if (st == ST_OK && f->row_count != 0) st = blob_transact(c, BLOB_LATEST, write_batch, f);
+    buf_clear(&f->rows);
+    buf_clear(&f->extents);
+    f->row_count = 0;
+    return st == ST_NOT_FOUND && c->fault == BLOB_DELETED ? ST_TOO_OLD : st;
+}
+
+static enum status gather_extents(struct blob_client *c, const struct data_row *row, struct buf *extents)
+{
+    struct file file = {0};
+    if (row->key.p[0] != ROW_FILE && row->key.p[0] != ROW_HISTORY) return ST_OK;
+    if (!manifest_decode(row->value, &file)) return blob_corrupt(c, row->key);
+    buf_put_bytes(extents, file.extents);
+    return ST_OK;
+}
+
+static enum status add_row(struct blob_client *c, struct filling *f, const struct data_row *row)
+{
+    size_t path_at = 1 + strlen(f->copy->source);
+    buf_put_varint(&f->rows, 1 + strlen(f->copy->name) + row->key.n - path_at);
+    buf_printf(&f->rows, "%c%s", row->key.p[0], f->copy->name);
+    buf_put(&f->rows, row->key.p + path_at, row->key.n - path_at);
+    buf_put_lp(&f->rows, row->value);
+    enum status st = gather_extents(c, row, &f->extents);
+    return st == ST_OK && (++f->row_count == BATCH_ROWS || f->rows.n >= BATCH_BYTES) ? commit_batch(c, f) : st;
+}
+
+static enum status copy_rows(struct blob_client *c, struct filling *f, enum blob_row kind)
+{
+    struct buf prefix = {0}, end = {0};
+    struct data_range range = blob_prefix_range(name_key(kind, (struct file_name){f->copy->source, ""}, "", &prefix),
+                                                &end);
+    struct data_cursor *cursor = data_scan(f->copy->reader, c->table, range, DATA_BACKGROUND, 0);
+    enum status st = ST_OK;
+    for (size_t count = 1; st == ST_OK && count != 0;) {
+        const struct data_row *rows;
+        st = data_next(cursor, &rows, &count, &c->err);
+        for (size_t i = 0; st == ST_OK && i < count; i++) st = add_row(c, f, &rows[i]);
+    }
+    data_cursor_close(cursor);
+    buf_deinit(&prefix);
+    buf_deinit(&end);
+    return st;
+}
+
+enum status bucket_copy_fill(struct blob_client *c, const struct bucket_copy *copy)
+{
+    struct filling f = {copy};
+    struct bucket then;
+    enum status st = read_source(c, copy, &f.bucket, &then);
+    choose_attributes(&f);
+    if (st == ST_OK) st = blob_transact(c, BLOB_LATEST, take_name, &f);
+    for (size_t i = 0; st == ST_OK && i < ARRAY_COUNT(rows_of_files); i++) st = copy_rows(c, &f, rows_of_files[i]);
+    if (st == ST_OK) st = commit_batch(c, &f);
+    file_deinit(&then.root);
+    file_deinit(&f.bucket.root);
+    buf_deinit(&f.attributes);
+    buf_deinit(&f.rows);
+    buf_deinit(&f.extents);
+    return st;
+}
+
+/* ---- emptying ---- */
+
+struct emptying {
+    const struct bucket_copy *copy;
+    struct buf extents;
+    bool is_gone;
+};
+
+static enum status delete_row(struct blob_client *c, void *ctx, const struct data_row *row, bool *stop)
+{
+    struct emptying *e = ctx;
+    enum status st = gather_extents(c, row, &e->extents);
+    *stop = e->extents.n >= BATCH_BYTES || row->key.p[0] == ROW_MULTIPART;
+    if (st != ST_OK) return st;
+    return row->key.p[0] == ROW_MULTIPART ? multipart_discard(c, row->key) : blob_delete(c, row->key);
+}
+
+/* Deletes some rows, or the bucket's own if it has no others. */
+static enum status delete_some(struct blob_client *c, struct emptying *e)
+{
+    struct file_name root = {e->copy->name, ""};
+    struct blob_scan scan = {.max = BATCH_ROWS, .each = delete_row, .ctx = e};
+    struct bucket_key key;
+    buf_clear(&e->extents);
+    enum status st = scan_prefix(c, ROW_MULTIPART, root, "", &scan);
+    for (size_t i = 0; st == ST_OK && scan.count == 0 && i < ARRAY_COUNT(rows_of_files); i++)
+        st = scan_prefix(c, rows_of_files[i], root, "", &scan);
+    if (st != ST_OK) return st;
+    return scan.count != 0 ? owners_remove(c, buf_view(&e->extents), 0) : blob_delete(c, bucket_key(root.bucket, &key));
+}
+
+static enum status take_step(struct blob_client *c, void *ctx)
+{
+    struct emptying *e = ctx;
+    struct bucket bucket;
+    enum copy_state state;
+    enum status st = read_state(c, e->copy, &state, &bucket);
+    e->is_gone = state == COPY_ABSENT || state == COPY_DISPLACED;
+    if (st == ST_OK && !e->is_gone)
+        st = state == COPY_EMPTYING ? delete_some(c, e) : write_hidden(c, e->copy->name, bucket, HIDDEN_EMPTYING);
+    file_deinit(&bucket.root);
+    return st;
+}
+
+enum status bucket_copy_remove(struct blob_client *c, const struct bucket_copy *copy)
+{
+    struct emptying e = {copy};
+    enum status st = ST_OK;
+    while (st == ST_OK && !e.is_gone) st = blob_transact(c, BLOB_LATEST, take_step, &e);
+    buf_deinit(&e.extents);
+    return st;
+}

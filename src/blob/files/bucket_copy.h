@@ -1,0 +1,34 @@
+/* bucket_copy.h - the bucket of a branch: what another bucket had at some moment, with the same blobs.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Purpose:    a copy is filled and emptied by many transactions. Meanwhile it is hidden: it has its name, but clients do not find it.
+ *             It bears the id of its branch, and no call here changes a bucket that does not.
+ * Grants:     none are checked.
+ * Threading:  a fiber. FEATURE_BRANCHES. */
+#ifndef CAIRN_BLOB_FILES_BUCKET_COPY_H
+#define CAIRN_BLOB_FILES_BUCKET_COPY_H
+
+#include "base/hlc.h"
+#include "blob/files/files.h"
+
+struct bucket_copy {
+    const char *source, *name;
+    uint64_t branch_id;
+    struct data_session *reader; /* in a transaction at the moment */
+    struct data_session *caller; /* the filling ends early if that one is cancelled */
+};
+
+enum status bucket_copy_check_source(struct blob_client *c,
+                                     const struct bucket_copy *copy);                /* ST_NOT_FOUND, ST_TOO_OLD */
+enum status bucket_copy_fill(struct blob_client *c, const struct bucket_copy *copy); /* also ST_EXISTS */
+
+/* These use only the name and the id. */
+enum status bucket_copy_show(struct blob_client *c, const struct bucket_copy *copy); /* within a transaction */
+enum status bucket_copy_check_name(struct blob_client *c,
+                                   const struct bucket_copy *copy); /* ST_EXISTS: another has it */
+/* With all versions, also locked ones. It may be repeated, and run on several nodes at once. */
+enum status bucket_copy_remove(struct blob_client *c, const struct bucket_copy *copy);
+
+bool bucket_row_is_hidden(struct bytes value); /* pure */
+
+#endif

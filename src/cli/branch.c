@@ -1,0 +1,290 @@
+/* branch.c - cairn branch: creates, lists, resets, compares and drops branches, through SQL's functions.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "cli/branch.h"
+
+#include <stdio.h>
+
+#include "cli/cli.h"
+#include "cli/connection.h"
+#include "cli/escape.h"
+#include "scalar/value/value.h"
+
+static struct {
+    const char *address, *database, *mongo_database, *tables, *buckets, *topics, *at, *expires_in;
+    bool since_branching, if_exists, json;
+} options;
+static const struct cli_option option_table[] = {
+    {"database", CLI_TEXT, &options.database, "NAME", "create: the SQL database to branch; otherwise one to log in to",
+     0, 0},
+    {"mongo-database", CLI_TEXT, &options.mongo_database, "NAME", "create: a MongoDB database", 0, 0},
+    {"table", CLI_TEXT, &options.tables, "NAME,…", "create: key-value tables", 0, 0},
+    {"bucket", CLI_TEXT, &options.buckets, "NAME,…", "create: buckets", 0, 0},
+    {"topic", CLI_TEXT, &options.topics, "NAME,…", "create: topics, of which the branch gets empty ones", 0, 0},
+    {"at", CLI_TEXT, &options.at, "TIME",
+     "create, reset: such as -5m, or 2030-01-31T12:00:00Z; UTC unless it has a zone [now]", 0, 0},
+    {"expires-in", CLI_TEXT, &options.expires_in, "TIME",
+     "create: drops the branch after so long, such as 2h or 7d [never]", 0, 0},
+    {"since-branching", CLI_FLAG, &options.since_branching, NULL,
+     "diff: compares with the parent as it was at the branch's moment", 0, 0},
+    {"if-exists", CLI_FLAG, &options.if_exists, NULL, "drop: it is no error if there is no such branch", 0, 0},
+    {"json", CLI_FLAG, &options.json, NULL, "create, list, reset: prints JSON", 0, 0},
+    {"address", CLI_ADDRESS, &options.address, "HOST:PORT", "address of any node [" DEFAULT_ADDRESS "]", 0, 0},
+};
+
+void branch_help(void)
+{
+    cli_options_help(option_table, ARRAY_COUNT(option_table));
+    printf("\nExample: cairn branch create rehearsal --database shop --table default --bucket uploads --at -5m\n");
+}
+
+/* ---- queries ---- */
+
+static void keep_row(void *ctx, const struct bytes *values, size_t count)
+{
+    struct text_rows *all = ctx;
+    all->rows = arena_grow(all->arena, all->rows, all->count, sizeof *all->rows);
+    const char **row = all->rows[all->count++] = ARENA_ARRAY(all->arena, const char *, count);
+    for (size_t i = 0; i < count; i++) row[i] = values[i].n != 0 ? arena_string(all->arena, values[i]) : "";
+}
+
+static void print_notice(void *ctx, const char *severity, const char *message) { cli_error("%s", message); }
+
+enum status text_rows_read(struct sql_client *client, const char *sql, struct arena *arena, struct text_rows *out,
+                           struct error *err)
+{
+    *out = (struct text_rows){arena};
+    return sql_client_query(client, sql,
+                            &(struct sql_client_handler){.row = keep_row, .notice = print_notice, .ctx = out}, err);
+}
+
+static const char *converted(struct arena *arena, const char *text, void (*convert)(struct bytes text, struct buf *out))
+{
+    struct buf result = {0};
+    convert(bytes_str(text), &result);
+    const char *kept = result.n != 0 ? arena_string(arena, buf_view(&result)) : "";
+    buf_deinit(&result);
+    return kept;
+}
+
+const char *literal_of(struct arena *arena, const char *text)
+{
+    return text != NULL ? converted(arena, text, sql_quote_literal) : "NULL";
+}
+
+const char *printable_of(struct arena *arena, const char *text) { return converted(arena, text, cli_escape); }
+
+struct command {
+    struct sql_client *client;
+    const char *name; /* of the branch; NULL: all */
+    struct arena arena;
+    struct error err;
+};
+
+/* ---- listing ---- */
+
+enum { BRANCH, STATE, BRANCHED_AT, EXPIRES_AT, KIND, SOURCE, NAME, REDIS_DATABASE };
+
+static enum status read_parts(struct command *c, struct text_rows *out)
+{
+    const char *sql = arena_printf(
+        &c->arena,
+        "SELECT branch, state, to_json(branched_at) #>> '{}', to_json(date_trunc('second', expires_at)) #>> '{}', "
+        "kind, source, name, redis_database FROM cairn.branches() WHERE branch = coalesce(%s, branch)",
+        literal_of(&c->arena, c->name));
+    enum status st = text_rows_read(c->client, sql, &c->arena, out, &c->err);
+    if (st != ST_OK || out->count != 0 || c->name == NULL) return st;
+    return error_set(&c->err, ST_NOT_FOUND, "there is no branch '%.80s' that this user administers", c->name);
+}
+
+static void put_url_part(struct bytes text, struct buf *out)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
+    for (size_t i = 0; i < text.n; i++) buf_printf(out, strchr(plain, text.p[i]) != NULL ? "%c" : "%%%02X", text.p[i]);
+}
+
+static const char *address_of(struct arena *arena, const char *const *part)
+{
+    const char *name = converted(arena, part[NAME], put_url_part), *node = options.address;
+    bool tls = connection_has_tls();
+    if (strcmp(part[KIND], "database") == 0) return arena_printf(arena, "postgresql://%s/%s", node, name);
+    if (strcmp(part[KIND], "MongoDB database") == 0)
+        return arena_printf(arena, "mongodb://%s/%s%s", node, name, tls ? "?tls=true" : "");
+    if (strcmp(part[KIND], "bucket") == 0) return arena_printf(arena, "http%s://%s/%s", tls ? "s" : "", node, name);
+    if (strcmp(part[KIND], "topic") == 0) return arena_printf(arena, "kafka://%s/%s", node, name);
+    if (part[REDIS_DATABASE][0] == 0) return arena_printf(arena, "TABLE USE %s", name);
+    return arena_printf(arena, "redis%s://%s/%s", tls ? "s" : "", node, part[REDIS_DATABASE]);
+}
+
+static bool begins_branch(const struct text_rows *parts, size_t i)
+{
+    return i == 0 || strcmp(parts->rows[i][BRANCH], parts->rows[i - 1][BRANCH]) != 0;
+}
+
+static void print_text(const struct text_rows *parts)
+{
+    if (parts->count == 0) printf("There are no branches.\n");
+    for (size_t i = 0; i < parts->count; i++) {
+        const char *const *part = parts->rows[i];
+        if (begins_branch(parts, i))
+            printf("%sBranch %s (%s), as of %s%s%s\n", i != 0 ? "\n" : "", part[BRANCH], part[STATE], part[BRANCHED_AT],
+                   part[EXPIRES_AT][0] != 0 ? ", expires at " : "", part[EXPIRES_AT]);
+        const char *source = arena_printf(parts->arena, "%s %s", part[KIND], printable_of(parts->arena, part[SOURCE]));
+        printf("  %-30s %s\n", source, address_of(parts->arena, part));
+    }
+}
+
+static void print_json(const struct text_rows *parts)
+{
+    json_t *branches = json_array(), *own = NULL;
+    for (size_t i = 0; i < parts->count; i++) {
+        const char *const *part = parts->rows[i];
+        if (begins_branch(parts, i)) {
+            own = json_array();
+            json_array_append_new(branches,
+                                  json_pack("{ss ss ss ss? so}", "name", part[BRANCH], "state", part[STATE],
+                                            "branched_at", part[BRANCHED_AT], "expires_at",
+                                            part[EXPIRES_AT][0] != 0 ? part[EXPIRES_AT] : NULL, "parts", own));
+        }
+        json_array_append_new(own, json_pack("{ss ss ss ss}", "kind", part[KIND], "source", part[SOURCE], "name",
+                                             part[NAME], "address", address_of(parts->arena, part)));
+    }
+    json_t *page = json_pack("{so}", "branches", branches);
+    json_dumpf(page, stdout, JSON_INDENT(2));
+    printf("\n");
+    json_decref(page);
+}
+
+static enum status list(struct command *c)
+{
+    struct text_rows parts;
+    enum status st = read_parts(c, &parts);
+    if (st == ST_OK) (options.json ? print_json : print_text)(&parts);
+    return st;
+}
+
+/* ---- the other verbs ---- */
+
+/* An interval goes by the node's clock. */
+static const char *moment(struct arena *arena)
+{
+    bool is_interval = options.at != NULL && (options.at[0] == '-' || strstr(options.at, " ago") != NULL);
+    if (!is_interval) return arena_printf(arena, "%s::timestamptz", literal_of(arena, options.at));
+    bool has_sign = options.at[0] == '-'; /* it is for all units, as in -1h30m */
+    return arena_printf(arena, "now() %c %s::interval", has_sign ? '-' : '+', literal_of(arena, options.at + has_sign));
+}
+
+static const char *names(struct arena *arena, const char *list_of_names)
+{
+    return arena_printf(arena, "regexp_split_to_array(%s, ',')", literal_of(arena, list_of_names));
+}
+
+static enum status call(struct command *c, const char *function, const char *more_arguments)
+{
+    const char *sql = arena_printf(&c->arena, "SELECT cairn.%s(%s, %s)", function, literal_of(&c->arena, c->name),
+                                   more_arguments);
+    return text_rows_read(c->client, sql, &c->arena, &(struct text_rows){0}, &c->err);
+}
+
+static enum status create(struct command *c)
+{
+    struct arena *a = &c->arena;
+    enum status st = call(c, "create_branch",
+                          arena_printf(a, "%s, %s, %s, %s, %s, %s, %s::interval", literal_of(a, options.database),
+                                       literal_of(a, options.mongo_database), names(a, options.tables),
+                                       names(a, options.buckets), names(a, options.topics), moment(a),
+                                       literal_of(a, options.expires_in)));
+    return st == ST_OK ? list(c) : st;
+}
+
+static enum status reset(struct command *c)
+{
+    enum status st = call(c, "reset_branch", moment(&c->arena));
+    return st == ST_OK ? list(c) : st;
+}
+
+static enum status drop(struct command *c)
+{
+    enum status st = call(c, "drop_branch", options.if_exists ? "true" : "false");
+    if (st == ST_OK) printf("Branch %s is gone.\n", printable_of(&c->arena, c->name));
+    return st;
+}
+
+static enum status diff(struct command *c)
+{
+    struct diff_request request = {options.address, c->name};
+    struct text_rows parts;
+    enum status st = read_parts(c, &parts);
+    for (size_t i = 0; st == ST_OK && i < parts.count; i++) {
+        if (options.since_branching) request.as_of = parts.rows[i][BRANCHED_AT];
+        if (strcmp(parts.rows[i][KIND], "database") != 0) continue;
+        request.parent_database = parts.rows[i][SOURCE];
+        request.database = parts.rows[i][NAME];
+    }
+    return st == ST_OK ? branch_diff(c->client, &request, &c->err) : st;
+}
+
+/* ---- the command ---- */
+
+static const struct verb {
+    const char *name;
+    enum status (*run)(struct command *c);
+    const char *options; /* beside --address and --database, each between spaces */
+} verbs[] = {{"create", create, " mongo-database table bucket topic at expires-in json "},
+             {"list", list, " json "},
+             {"reset", reset, " at json "},
+             {"diff", diff, " since-branching "},
+             {"drop", drop, " if-exists "}};
+
+/* The last one would win, and the branch would lack a part. */
+static bool repeats_an_option(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++)
+        for (int k = 1; k < i && strncmp(argv[i], "--", 2) == 0; k++) {
+            struct bytes name = bytes_of(argv[i], strcspn(argv[i], "="));
+            if (!bytes_equal(name, bytes_of(argv[k], strcspn(argv[k], "=")))) continue;
+            cli_error("%.*s is given twice; --table, --bucket and --topic take several names with commas", (int)name.n,
+                      argv[i]);
+            return true;
+        }
+    return false;
+}
+
+static bool takes_its_options(const struct verb *verb)
+{
+    for (const struct cli_option *option = option_table; option < option_table + ARRAY_COUNT(option_table); option++) {
+        char word[32];
+        bool is_given = option->type == CLI_FLAG ? *(bool *)option->out : *(const char **)option->out != NULL;
+        snprintf(word, sizeof word, " %s ", option->name);
+        if (!is_given || strstr(" address database ", word) != NULL || strstr(verb->options, word) != NULL) continue;
+        cli_error("'cairn branch %s' takes no --%s", verb->name, option->name);
+        return false;
+    }
+    return true;
+}
+
+static const struct verb *choose_verb(int argc, char **argv)
+{
+    for (const struct verb *verb = verbs; argc > 1 && verb < verbs + ARRAY_COUNT(verbs); verb++)
+        if (strcmp(argv[1], verb->name) == 0 && (argc > 2 || verb->run == list))
+            return takes_its_options(verb) ? verb : NULL;
+    cli_error("say list, or one of create, reset, diff and drop with the name of a branch");
+    return NULL;
+}
+
+int branch_main(int argc, char **argv)
+{
+    options.address = DEFAULT_ADDRESS;
+    if (repeats_an_option(argc, argv) || !cli_options(option_table, ARRAY_COUNT(option_table), &argc, argv, 2))
+        return EXIT_USAGE;
+    const struct verb *verb = choose_verb(argc, argv);
+    if (verb == NULL) return EXIT_USAGE;
+    struct command c = {.name = argc > 2 ? argv[2] : NULL};
+    enum status st = sql_client_open(options.address, options.database != NULL ? options.database : "cairn", &c.client,
+                                     &c.err);
+    if (st == ST_OK) st = sql_client_query(c.client, "SET TimeZone = 'UTC'; SET statement_timeout = 0", NULL, &c.err);
+    if (st == ST_OK) st = verb->run(&c);
+    arena_deinit(&c.arena);
+    sql_client_close(c.client);
+    if (st != ST_OK) cli_error("%s", c.err.text);
+    return st == ST_OK ? EXIT_OK : EXIT_FAILED;
+}

@@ -1,0 +1,312 @@
+/* database_copy.c - copies the definitions and rows that a SQL database had at a moment.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * Oids and storage ids mean something only within a database, so keys and rows are copied as they are, by one scan into bulk runs. The
+ * definitions come first in that scan, and say which storage ids are in use. The few rows that must differ in the copy are left out of
+ * the runs, and written by the publishing transaction. */
+#include <stdio.h>
+
+#include "data/bulk/table_copy.h"
+#include "model/catalog/catalog.h"
+#include "router/gate/gate.h"
+#include "sql/branch/branch_internal.h"
+#include "sql/catalog/collations.h"
+#include "sql/catalog/database_registry.h"
+#include "sql/catalog/defaults.h"
+#include "sql/catalog/placement.h"
+#include "sql/catalog/subscription.h"
+#include "sql/replication/conninfo.h"
+
+struct database_copy {
+    struct branching *branching;
+    const struct branch_part *part;
+    struct error *err;
+    uint32_t from, to;      /* the databases' own tables */
+    struct map storage_ids; /* a set: those that the copied objects use */
+    struct map schemas;     /* their names, by oid */
+    struct buf homes;       /* uint32_t: for each placed table its group_oid, and then its home_oid */
+    struct buf views;       /* the stored continuous views, each lp */
+    struct buf aliases;     /* the source's, if that is a branch */
+    bool has_locale, has_subscriptions;
+};
+
+/* ---- which keys are copied ---- */
+
+static void note_storage(struct database_copy *copy, uint32_t storage_id)
+{
+    if (storage_id != 0) map_set(&copy->storage_ids, storage_id, copy);
+}
+
+static void note_placement(struct database_copy *copy, const struct placement *placement)
+{
+    const uint32_t oids[] = {placement->group_oid, placement->home_oid};
+    if (placement->kind != PLACED_IN_DATABASE) buf_put(&copy->homes, oids, sizeof oids);
+}
+
+static void note_object(struct database_copy *copy, const struct relation *object)
+{
+    const uint32_t ids[] = {object->storage_id, object->move.storage_id, object->cache_id, object->continuous.state_id,
+                            object->continuous.sinks.state_id};
+    for (size_t i = 0; i < ARRAY_COUNT(ids); i++) note_storage(copy, ids[i]);
+    for (size_t i = 0; i < object->index_count; i++) {
+        note_storage(copy, object->indexes[i].storage_id);
+        note_storage(copy, object->indexes[i].move_storage_id);
+    }
+    note_placement(copy, &object->placement);
+    if (object->move.storage_id != 0) note_placement(copy, &object->move.placement);
+    if (object->kind == OBJECT_NAMESPACE)
+        map_set(&copy->schemas, object->oid, arena_strdup(&copy->branching->work->arena, object->name));
+    copy->has_locale |= object->oid == COLLATION_DEFAULT;
+}
+
+static enum status take_object(struct database_copy *copy, struct bytes stored, bool *out_is_copied)
+{
+    if (stored.n == 0) return ST_OK; /* the schema public, if it was dropped */
+    struct relation *object = object_decode(stored);
+    if (object == NULL) return error_set(copy->err, ST_CORRUPT, "a definition of the database can't be decoded");
+    *out_is_copied = !object->temporary && object->continuous.state_id == 0;
+    if (!object->temporary) note_object(copy, object);
+    if (!object->temporary && !*out_is_copied) buf_put_lp(&copy->views, stored);
+    object_unref(object);
+    return ST_OK;
+}
+
+static bool is_space_left_out(const struct database_copy *copy, uint32_t space)
+{
+    if (space >= OID_FIRST_USER) return map_get(&copy->storage_ids, space) == NULL;
+    return space == PREFIX_KEY_CHANGED || space == PREFIX_SCHEMA_LOG || space == PREFIX_PROGRESS ||
+           space == PREFIX_NOTIFICATION;
+}
+
+/* Placed tables are copied whole, so their garbage comes along, and the copy collects it. */
+static enum status take_catalog_row(struct database_copy *copy, const struct data_row *row, bool *out_is_copied)
+{
+    *out_is_copied = true;
+    switch (get_be32(row->key.p)) {
+    case PREFIX_OBJECT: return take_object(copy, row->value, out_is_copied);
+    case PREFIX_GARBAGE: *out_is_copied = row->value.n >= PLACEMENT_GARBAGE_BYTES && get_be32(row->value.p) != 0; break;
+    case PREFIX_DEFAULTS:
+        *out_is_copied = get_be32(row->key.p + 4) == DEFAULT_PRIVILEGES;
+        if (get_be32(row->key.p + 4) == DEFAULT_BRANCH_NAMES) buf_put_bytes(&copy->aliases, row->value);
+        break;
+    case PREFIX_SUBSCRIPTION:
+        copy->has_subscriptions = true;
+        *out_is_copied = false;
+        break;
+    default: *out_is_copied = !database_registry_has_key(row->key); break;
+    }
+    return ST_OK;
+}
+
+/* ---- tables ---- */
+
+/* *out_skipped is the key space in which the page ends, if that is left out; else 0. */
+static enum status copy_own_page(struct database_copy *copy, struct data_bulk *bulk, const struct data_row *rows,
+                                 size_t count, uint32_t *out_skipped)
+{
+    enum status st = ST_OK;
+    uint32_t space = 0;
+    for (const struct data_row *row = rows; st == ST_OK && row < rows + count; row++) {
+        if (get_be32(row->key.p) != space) {
+            space = get_be32(row->key.p);
+            *out_skipped = is_space_left_out(copy, space) ? space : 0;
+        }
+        bool is_copied = *out_skipped == 0;
+        if (is_copied && space < OID_FIRST_USER) st = take_catalog_row(copy, row, &is_copied);
+        if (st == ST_OK && is_copied) st = data_bulk_add(bulk, row->key, row->value, copy->err);
+    }
+    return st;
+}
+
+static enum status copy_rows(struct database_copy *copy, uint32_t from, uint32_t to)
+{
+    struct branching *b = copy->branching;
+    b->load.table = to;
+    struct data_bulk *bulk = data_bulk_open(b->work->session, &b->load);
+    struct data_cursor *cursor = data_scan(b->reader, from, (struct data_range){0}, DATA_BACKGROUND, 0);
+    const struct data_row *rows;
+    size_t count;
+    enum status st;
+    while ((st = data_next(cursor, &rows, &count, copy->err)) == ST_OK && count != 0) {
+        struct catalog_key key;
+        uint32_t skipped = 0;
+        st = data_yield(b->txn->data, copy->err);
+        if (st == ST_OK && from == copy->from) st = copy_own_page(copy, bulk, rows, count, &skipped);
+        for (size_t i = 0; st == ST_OK && from != copy->from && i < count; i++)
+            st = data_bulk_add(bulk, rows[i].key, rows[i].value, copy->err);
+        if (st != ST_OK || skipped == UINT32_MAX) break;
+        if (skipped == 0) continue;
+        data_cursor_close(cursor);
+        cursor = data_scan(b->reader, from, (struct data_range){catalog_range(&key, skipped).hi}, DATA_BACKGROUND, 0);
+    }
+    if (st == ST_OK) st = data_bulk_finish(bulk, copy->err);
+    data_cursor_close(cursor);
+    data_bulk_close(bulk);
+    return st;
+}
+
+/* As the cluster's catalog has it. A home_oid of 0 stands for the database's own table. */
+static void name_table(char out[TABLE_NAME_MAX + 1], uint64_t database_oid, uint32_t home_oid)
+{
+    struct database_table_name own;
+    int length = snprintf(out, TABLE_NAME_MAX + 1, "%c%s", TABLE_INTERNAL_MARK,
+                          database_table_name(&own, (uint32_t)database_oid));
+    if (home_oid != 0) snprintf(out + length, TABLE_NAME_MAX + 1 - (size_t)length, ".%u", home_oid);
+}
+
+static enum status copy_table(struct database_copy *copy, uint32_t home_oid, uint32_t group_oid)
+{
+    struct branch_work *work = copy->branching->work;
+    char source_name[TABLE_NAME_MAX + 1];
+    uint32_t from, to;
+    name_table(source_name, copy->part->source_id, home_oid);
+    enum status st = data_internal_table_open(work->session, source_name + 1, &from, copy->err);
+    if (st != ST_OK) return st == ST_NOT_FOUND && home_oid != 0 ? ST_TOO_OLD : st; /* it has been dropped since */
+    struct table_definition definition = gate_table(branch_work_gate(work), from)->is;
+    name_table(definition.name, copy->part->id, home_oid);
+    if (definition.colocated[0] != 0) name_table(definition.colocated, copy->part->id, group_oid);
+    if (gate_has_feature(branch_work_gate(work), FEATURE_BRANCHES))
+        definition.extra[TABLE_EXTRA_COPIED_AT] = copy->branching->branch->moment;
+    st = data_create_like(work->session, from, definition, &to, copy->err);
+    if (st != ST_OK) return st;
+    if (home_oid == 0) {
+        copy->from = from;
+        copy->to = to;
+    }
+    return copy_rows(copy, from, to);
+}
+
+static enum status copy_placed_tables(struct database_copy *copy)
+{
+    const uint32_t *oids = BUF_ITEMS(copy->homes, uint32_t);
+    struct map copied = {0};
+    enum status st = ST_OK;
+    for (size_t i = 0; st == ST_OK && i < BUF_COUNT(copy->homes, uint32_t); i++)
+        if (map_set(&copied, oids[i], copy) == NULL) st = copy_table(copy, oids[i], oids[i - i % 2]);
+    map_deinit(&copied);
+    return st;
+}
+
+/* ---- what differs in the copy ---- */
+
+static enum status put_object(struct database_copy *copy, const struct relation *object)
+{
+    struct catalog_key key;
+    struct buf stored = {0};
+    object_encode(object, &stored);
+    enum status st = data_put(copy->branching->publisher, copy->to, catalog_key(&key, PREFIX_OBJECT, object->oid),
+                              buf_view(&stored), copy->err);
+    buf_deinit(&stored);
+    return st;
+}
+
+/* A view keeps its state, and gets a job of its own. That finds no change feed since its checkpoint, and so compares all rows once. */
+static enum status start_view(struct database_copy *copy, struct bytes stored)
+{
+    struct branch_work *work = copy->branching->work;
+    struct relation *view = object_decode(stored);
+    const char *schema = map_get(&copy->schemas, view->namespace_oid);
+    const char *name = arena_printf(&work->arena, "%s.%s", schema != NULL ? schema : "public", view->name);
+    view->continuous.sinks.are_off = view->continuous.sinks.state_id != 0;
+    enum status st = gate_require_version(branch_work_gate(work), FEATURE_BRANCHES, "a template with a continuous view",
+                                          copy->err);
+    if (st == ST_OK)
+        st = work->engine->options.start_view(copy->branching->publisher, copy->part->name, view->oid, name,
+                                              &view->continuous.job, copy->err);
+    if (st == ST_OK) st = put_object(copy, view);
+    object_unref(view);
+    return st;
+}
+
+/* Without a stored locale, a database has one that depends on its oid. */
+static enum status store_locale(struct database_copy *copy)
+{
+    struct collation_definition locale;
+    struct sql_error cause;
+    if (!locale_of_database(copy->branching->txn, &copy->branching->work->arena, (uint32_t)copy->part->source_id,
+                            &locale, &cause))
+        return error_set(copy->err, ST_UNAVAILABLE, "%s", cause.message);
+    struct relation *object = locale_object(&locale);
+    enum status st = put_object(copy, object);
+    object_unref(object);
+    return st;
+}
+
+/* As in a dump, it has no tables until it is refreshed. */
+static bool put_detached(const struct subscription_store *to, const struct subscription *source)
+{
+    struct conninfo info;
+    if (!conninfo_parse(source->connection, to->arena, &info, to->err)) return false;
+    info.values[CONNINFO_PASSWORD] = info.values[CONNINFO_PASSWORD_FILE] = NULL;
+    return subscription_put(
+        to, &(struct subscription){source->oid, source->name, conninfo_format(&info, false, to->arena), .slot = "",
+                                   source->synchronous_commit, source->publications, source->publication_count,
+                                   source->flags, .error = "", .sqlstate = ""});
+}
+
+static enum status detach_subscriptions(struct database_copy *copy)
+{
+    struct branching *b = copy->branching;
+    struct sql_error cause;
+    struct subscription_store from = {b->txn, b->reader, copy->from, &b->work->arena, &cause};
+    struct subscription_store to = {b->txn, b->publisher, copy->to, &b->work->arena, &cause};
+    struct subscription *all;
+    size_t count;
+    bool ok = subscription_list(&from, &all, &count);
+    for (size_t i = 0; ok && i < count; i++) ok = put_detached(&to, &all[i]);
+    return ok ? ST_OK
+              : error_set(copy->err, ST_UNAVAILABLE, "the subscriptions can't be copied: %.300s", cause.message);
+}
+
+/* The triggers of a branch of a branch still use the first names. Those lead to the newest copy that there is, and that can be written
+ * only if it is this branch's. */
+static void inherit_alias(const struct branch *branch, struct branch_alias alias, struct buf *out)
+{
+    alias.allowed = BRANCH_READS;
+    for (const struct branch_part *part = branch->parts; part < branch->parts + branch->part_count; part++)
+        if (part->kind == alias.kind && bytes_equal(bytes_str(part->source), alias.meaning))
+            alias = (struct branch_alias){alias.kind, BRANCH_WRITES, alias.name, bytes_str(part->name)};
+    branch_alias_put(&alias, out);
+}
+
+static enum status store_aliases(struct database_copy *copy)
+{
+    const struct branch *branch = copy->branching->branch;
+    struct catalog_key key;
+    struct branch_alias alias;
+    struct buf all = {0};
+    if (branch_is_template(branch)) {
+        buf_put_bytes(&all, buf_view(&copy->aliases));
+    } else {
+        for (const struct branch_part *part = branch->parts; part < branch->parts + branch->part_count; part++)
+            branch_alias_put(
+                &(struct branch_alias){part->kind, BRANCH_WRITES, bytes_str(part->source), bytes_str(part->name)},
+                &all);
+        for (struct reader in = reader_of(buf_view(&copy->aliases)); branch_alias_get(&in, &alias);)
+            inherit_alias(branch, alias, &all);
+    }
+    enum status st = all.n == 0 ? ST_OK
+                                : data_put(copy->branching->publisher, copy->to,
+                                           catalog_key(&key, PREFIX_DEFAULTS, DEFAULT_BRANCH_NAMES), buf_view(&all),
+                                           copy->err);
+    buf_deinit(&all);
+    return st;
+}
+
+enum status database_copy(struct branching *b, struct branch_part *part)
+{
+    struct database_copy copy = {b, part, &b->work->err};
+    enum status st = copy_table(&copy, 0, 0);
+    if (st == ST_OK) st = copy_placed_tables(&copy);
+    for (struct reader in = reader_of(buf_view(&copy.views)); st == ST_OK && reader_left(&in) != 0;)
+        st = start_view(&copy, reader_lp(&in));
+    if (st == ST_OK && !copy.has_locale) st = store_locale(&copy);
+    if (st == ST_OK && copy.has_subscriptions && !branch_is_template(b->branch)) st = detach_subscriptions(&copy);
+    if (st == ST_OK) st = store_aliases(&copy);
+    map_deinit(&copy.storage_ids);
+    map_deinit(&copy.schemas);
+    buf_deinit(&copy.homes);
+    buf_deinit(&copy.views);
+    buf_deinit(&copy.aliases);
+    return st;
+}

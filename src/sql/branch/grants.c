@@ -1,0 +1,102 @@
+/* grants.c - who may branch, and the grants that a branch takes from its sources.
+ * SPDX-License-Identifier: Apache-2.0 */
+#include "data/bulk/transfer.h"
+#include "sql/branch/branch_internal.h"
+
+static const struct policy *policy_of(const struct branch_work *work)
+{
+    return access_policy(data_access(work->engine->options.data));
+}
+
+/* Those on the relations of a SQL database count too. */
+static bool is_grant_on(const struct grant *grant, const struct branch_part *part, const char *name, uint64_t oid)
+{
+    if (grant->type == ON_RELATION) return part->kind == BRANCH_DATABASE && grant->object_id >> 32 == oid;
+    return grant->type == class_of_part(part)->granted_as && strcmp(grant->name, name) == 0;
+}
+
+static enum status check_administers(struct sql_txn *txn, const struct branch_part *part, const char *name,
+                                     struct error *err)
+{
+    return data_authorize(txn->data, (struct access_object){class_of_part(part)->granted_as, name}, MAY_ADMINISTER,
+                          err);
+}
+
+static bool has_grants(const struct policy *policy, const struct branch_part *part)
+{
+    for (size_t i = 0; i < policy->grant_count; i++)
+        if (is_grant_on(&policy->grants[i], part, part->name, 0)) return true;
+    return false;
+}
+
+/* Grants go by name, and can be older than their object. A name that has some is meant for their holders. */
+enum status branch_check_creator(struct branch_work *work, struct sql_txn *txn, const struct branch *branch)
+{
+    enum status st = ST_OK;
+    for (const struct branch_part *part = branch->parts; st == ST_OK && part < branch->parts + branch->part_count;
+         part++) {
+        st = check_administers(txn, part, part->source, &work->err);
+        if (st == ST_OK && branch->state == BRANCH_CREATING && has_grants(policy_of(work), part))
+            st = check_administers(txn, part, part->name, &work->err);
+    }
+    return st;
+}
+
+enum status branch_check_keeper(struct sql_txn *txn, const struct branch *branch, struct error *err)
+{
+    enum status st = ST_OK;
+    for (const struct branch_part *part = branch->parts; st == ST_OK && part < branch->parts + branch->part_count;
+         part++)
+        if (check_administers(txn, part, part->name, err) != ST_OK)
+            st = check_administers(txn, part, part->source, err);
+    return st;
+}
+
+/* Appends a struct policy_change for each grant on the part's source, or on the part itself if they are to be revoked. */
+static void plan_changes(struct branch_work *work, const struct branch_part *part, enum policy_verb verb,
+                         struct buf *out)
+{
+    const struct policy *policy = policy_of(work);
+    for (size_t i = 0; i < policy->grant_count; i++) {
+        const struct grant *grant = &policy->grants[i];
+        if (verb == POLICY_GRANT ? !is_grant_on(grant, part, part->source, part->source_id)
+                                 : !is_grant_on(grant, part, part->name, part->id))
+            continue;
+        uint64_t relation = grant->type == ON_RELATION ? part->id << 32 | (uint32_t)grant->object_id : 0;
+        struct policy_change change = {verb, arena_strdup(&work->arena, policy_role(policy, grant->role_id)->name),
+                                       .object = {grant->type, part->name, relation},
+                                       .label = arena_strdup(&work->arena, grant->label),
+                                       .privileges = grant->privileges};
+        buf_put(out, &change, sizeof change);
+    }
+}
+
+/* The policy is no part of any transaction, so the record is looked at as late as can be. */
+static enum status change_grants(struct branch_work *work, const struct branch *branch, enum policy_verb verb)
+{
+    struct buf changes = {0};
+    enum status st = data_catch_up_settings(work->session, &work->err);
+    for (const struct branch_part *part = branch->parts; st == ST_OK && part < branch->parts + branch->part_count;
+         part++) {
+        st = class_of_part(part)->check_name(work, branch, part);
+        if (st == ST_OK) plan_changes(work, part, verb, &changes);
+        if (st == ST_EXISTS) st = ST_OK; /* the part was dropped by itself, and the name is somebody else's now */
+    }
+    if (st == ST_OK && changes.n != 0) st = branch_expect(work, work->session, branch);
+    if (st == ST_OK && changes.n != 0)
+        st = access_change(data_access(work->engine->options.data), PRINCIPAL_NODE,
+                           BUF_ITEMS(changes, struct policy_change), BUF_COUNT(changes, struct policy_change),
+                           &work->err);
+    buf_deinit(&changes);
+    return st;
+}
+
+enum status branch_copy_grants(struct branch_work *work, const struct branch *branch)
+{
+    return change_grants(work, branch, POLICY_GRANT);
+}
+
+enum status branch_revoke_grants(struct branch_work *work, const struct branch *branch)
+{
+    return change_grants(work, branch, POLICY_REVOKE);
+}

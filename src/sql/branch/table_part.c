@@ -1,0 +1,152 @@
+/* table_part.c - a key-value table as a part of a branch.
+ * SPDX-License-Identifier: Apache-2.0
+ *
+ * The copy bears the branch's id in its definition, as a restore gives tables other ids. It is hidden until the branch is published. */
+#include "base/mutation.h"
+#include "data/bulk/table_copy.h"
+#include "data/bulk/transfer.h"
+#include "model/catalog/catalog.h"
+#include "router/admin/table_change.h"
+#include "sql/branch/branch_internal.h"
+
+enum { PINNED_IN_TIME_MS = 60000 }; /* with such a retention, the reader's pin keeps the history without a hold */
+
+static const char *why_not_branched(struct gate *gate, const struct catalog_table *table)
+{
+    if (table->is.by.kind == EVERYWHERE) return "is a multi-master table";
+    if (definition_replication(&table->is) == REPLICATION_PRIMARY) return "has primary replication";
+    if (keys_have_parts(table->is.by)) return "is a round-robin table";
+    if (table->salted_count != 0) return "has salted keys";
+    return catalog_successor(gate_catalog(gate), table) != NULL ? "is being repartitioned" : NULL;
+}
+
+static enum status find_source(struct branch_work *work, const struct branch_part *part, struct catalog_table *out)
+{
+    const struct catalog_table *table = gate_table_named(branch_work_gate(work), bytes_str(part->source));
+    *out = table != NULL ? *table : (struct catalog_table){0};
+    if (table == NULL)
+        return error_set(&work->err, ST_NOT_FOUND, "key-value table \"%s\" does not exist", part->source);
+    const char *why = why_not_branched(branch_work_gate(work), table);
+    return why == NULL ? ST_OK
+                       : error_set(&work->err, ST_UNSUPPORTED, "key-value table \"%s\" %s, and can't be branched",
+                                   part->source, why);
+}
+
+static enum status open_table(struct branching *b, struct branch_part *part)
+{
+    struct catalog_table source;
+    enum status st = find_source(b->work, part, &source);
+    if (st == ST_OK) buf_put(&b->tables, &source.id, sizeof source.id);
+    return st == ST_OK ? definition_name(&source.is, bytes_str(part->name), &b->work->err) : st;
+}
+
+static enum status hold_table(struct branching *b, struct branch_part *part)
+{
+    struct catalog_table source;
+    enum status st = find_source(b->work, part, &source);
+    return st == ST_OK && source.is.retention_ms < PINNED_IN_TIME_MS ? branching_hold(b, source.id) : st;
+}
+
+static enum status probe_table(struct branching *b, struct branch_part *part)
+{
+    struct catalog_table source;
+    enum status st = find_source(b->work, part, &source);
+    struct export_reader reader = {b->work->session, source.id, b->branch->moment};
+    if (st == ST_OK && reader.moment < source.is.extra[TABLE_EXTRA_COPIED_AT] && b->is_of_the_past)
+        st = error_set(&b->work->err, ST_NOT_FOUND, "key-value table \"%s\" did not exist at that time", part->source);
+    if (st == ST_OK) st = export_reader_next(&reader, &(struct bytes){0}, &b->work->err);
+    export_reader_deinit(&reader);
+    return st;
+}
+
+/* Applications count upwards, so branches take the highest. A reset keeps its number. 0: none is free. */
+static uint8_t free_redis_number(const struct catalog *catalog, uint8_t former)
+{
+    bool taken[TABLE_DATABASES] = {true};
+    for (size_t i = 0; i < catalog->table_count; i++)
+        if (catalog->tables[i].is.database < TABLE_DATABASES) taken[catalog->tables[i].is.database] = true;
+    uint8_t number = former < TABLE_DATABASES && !taken[former] ? former : TABLE_DATABASES - 1;
+    while (number != 0 && taken[number]) number--;
+    return number;
+}
+
+static enum status check_table_name(struct branch_work *work, const struct branch *branch,
+                                    const struct branch_part *part)
+{
+    const struct catalog_table *table = gate_any_table_named(branch_work_gate(work), bytes_str(part->name));
+    return table == NULL || table->is.extra[TABLE_EXTRA_BRANCH] == branch->id
+               ? ST_OK
+               : part_name_is_taken(work, part->kind, part->name);
+}
+
+/* Another branch may take the number first. */
+static enum status create_table(struct branching *b, struct branch_part *part, const struct catalog_table *source,
+                                uint32_t *out)
+{
+    struct branch_work *work = b->work;
+    struct table_definition copy = source->is;
+    enum status st = definition_name(&copy, bytes_str(part->name), &work->err);
+    copy.colocated[0] = 0;
+    copy.extra[TABLE_EXTRA_BRANCH] = b->branch->id;
+    copy.extra[TABLE_EXTRA_HIDDEN] = 1;
+    for (unsigned tries = 1; st == ST_OK; tries++) {
+        bool is_numbered = source->is.database != TABLE_NO_DATABASE;
+        part->redis_number = is_numbered ? free_redis_number(gate_catalog(branch_work_gate(work)), part->redis_number)
+                                         : 0;
+        copy.database = part->redis_number != 0 ? part->redis_number : TABLE_NO_DATABASE;
+        st = data_create_like(work->session, source->id, copy, out, &work->err);
+        if (st != ST_EXISTS || tries == TABLE_DATABASES) return st;
+        st = data_catch_up(work->session, &work->err);
+        if (st == ST_OK) st = check_table_name(work, b->branch, part);
+    }
+    return st;
+}
+
+static enum status copy_table(struct branching *b, struct branch_part *part)
+{
+    struct catalog_table source;
+    uint32_t copy = 0;
+    enum status st = find_source(b->work, part, &source);
+    struct export_reader reader = {b->work->session, source.id,
+                                   MUTATION("branch_reads_newest_keys") ? 0 : b->branch->moment};
+    if (st == ST_OK) st = create_table(b, part, &source, &copy);
+    if (st == ST_OK) st = data_copy_records(&reader, copy, b->txn->data, &b->work->err);
+    export_reader_deinit(&reader);
+    return st;
+}
+
+/* The catalog finds a table by its name, so the epoch makes sure that it is still the branch's. */
+static enum status change_own_table(struct branch_work *work, const struct branch *branch,
+                                    const struct branch_part *part, enum table_verb verb)
+{
+    for (;;) {
+        const struct catalog_table *table = gate_any_table_named(branch_work_gate(work), bytes_str(part->name));
+        if (table == NULL || table->is.extra[TABLE_EXTRA_BRANCH] != branch->id) return ST_OK;
+        struct table_change change = {(uint8_t)verb, table->is, TABLE_GIVEN_SHOWN, .if_epoch = table->epoch};
+        hlc_t *filled_at = &change.definition.extra[TABLE_EXTRA_COPIED_AT];
+        enum status st = verb == TABLE_ALTER ? data_table_time(work->session, table->id, filled_at, &work->err) : ST_OK;
+        if (st == ST_OK) st = data_change_table(work->session, &change, &work->err);
+        if (st != ST_STALE) return st == ST_NOT_FOUND ? ST_OK : st == ST_DENIED ? ST_BUSY : st;
+        st = data_catch_up(work->session, &work->err);
+        if (st != ST_OK) return st;
+    }
+}
+
+static enum status show_table(struct branch_work *work, const struct branch *branch, const struct branch_part *part)
+{
+    return change_own_table(work, branch, part, TABLE_ALTER);
+}
+
+static enum status remove_table(struct branch_work *work, const struct branch *branch, const struct branch_part *part)
+{
+    return change_own_table(work, branch, part, TABLE_DROP);
+}
+
+const struct part_class table_part = {ON_TABLE,
+                                      open_table,
+                                      hold_table,
+                                      probe_table,
+                                      copy_table,
+                                      .show = show_table,
+                                      .remove = remove_table,
+                                      .check_name = check_table_name};

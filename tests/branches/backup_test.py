@@ -1,0 +1,56 @@
+#!/usr/bin/python3
+"""A backup, and an archived second, hold a branch whole: its record, its parts, and the content that it shares."""
+# test-tier: ci
+# SPDX-License-Identifier: Apache-2.0
+import random
+import sys
+from pathlib import Path
+
+from cluster import Cluster, wait_until
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "backup"))
+from backup_client import Archiver, cairn, keys_client, next_second, put_file, request, sql, time_text  # noqa: E402
+
+FILES = {name: random.Random(name).randbytes(200_000) for name in ("shared", "deleted")}
+
+
+def await_chunks(node, count):
+    wait_until(lambda: node.metric("cairn_file_chunks") == count, f"{count} chunks are stored")
+
+
+def check_restore(*options):
+    with Cluster(sys.argv[1], 1, ["--free-deleted-after", "1s"]) as cluster:  # the test waits for that
+        node = cluster.nodes[0]
+        cairn(node, "backup", "restore", "--from", place, *options)
+        sql(node, "SELECT cairn.set_key('default', 'k', (SELECT count(*) FROM numbers))", database="cairn_old")
+        assert (keys_client(node).get("k"), keys_client(node, "default_old").get("k")) == (b"parent", b"3000")
+        assert sql(node, "SELECT count(*) FROM cairn.documents('store', 'c')", database="cairn_old") == [(1,)]
+        assert {name: request(node, "GET", f"/files-old/{name}")[1] for name in FILES} == FILES
+        put_file(node, "/files-old/own", FILES["shared"])
+        await_chunks(node, 3)
+        cairn(node, "branch", "drop", "old")
+        await_chunks(node, 2)  # the parent's retention keeps the deleted file
+        assert request(node, "GET", "/files/shared")[1] == FILES["shared"]
+
+
+with Cluster(sys.argv[1], 1) as source:
+    first, place = source.nodes[0], source.directory / "backups"
+    put_file(first, "/files", None)
+    for name, content in FILES.items():
+        put_file(first, f"/files/{name}", content)
+    cairn(first, "table", "alter", "default", "--retention", "1h")
+    sql(first, "SELECT cairn.set_bucket_retention('files', '1h'), cairn.set_retention('1h')",
+        "SELECT cairn.set_collection_retention('1h')")
+    sql(first, "CREATE TABLE numbers AS SELECT generate_series(1, 3000)",
+        "SELECT cairn.set_key('default', 'k', 'parent'), cairn.insert_document('store', 'c', '{}')")
+    with Archiver(first, place) as archiver:
+        wait_until(archiver.last_second, "the archive has begun")
+        moment = next_second()
+        request(first, "DELETE", "/files/deleted")
+        cairn(first, "branch", "create", "old", "--database", "cairn", "--mongo-database", "store", "--table",
+              "default", "--bucket", "files", "--at", time_text(moment))
+        branched = next_second()
+        archiver.wait_for(branched)
+    check_restore("--at", time_text(branched))
+    cairn(first, "backup", "create", "--to", place)
+    check_restore()
