@@ -187,6 +187,7 @@ struct collection *collection_open(struct doc_context *context, uint32_t table, 
         struct collection_index *index = &collection->indexes[collection->index_count++];
         *index = index_parse(context, id, bson_get(field.value, "definition"));
         index->keys = (enum index_keys)bson_number(bson_get(field.value, "keys"));
+        index->marks_depths = bson_is_true(bson_get(field.value, "depths"));
         if (index->collation != NULL) index->collator_version = (uint32_t)bson_number(bson_get(field.value, "icu"));
     }
     return collection;
@@ -201,6 +202,7 @@ void collection_save(struct collection *collection)
         doc_put(&index, "id", doc_wide(context, BSON_INT64, (int64_t)collection->indexes[i].id));
         doc_put(&index, "definition", collection->indexes[i].definition);
         if (collection->indexes[i].keys != KEYS_ROUNDED) doc_put_integer(&index, "keys", collection->indexes[i].keys);
+        if (collection->indexes[i].marks_depths) doc_put(&index, "depths", bson_bool(true));
         if (collection->indexes[i].collation != NULL)
             doc_put_integer(&index, "icu", collection->indexes[i].collator_version);
         doc_put(&indexes, "", doc_end(&index));
@@ -248,10 +250,14 @@ size_t collection_id_index(const struct collection *collection)
     return !collection->is_view && !collation_is_simple(&collection->collation);
 }
 
+#define FEATURE_ARRAY_DEPTHS ((enum cluster_feature)CLUSTER_VERSION_4) /* marks say which fields have arrays */
+
 static struct collection_index new_index(struct doc_context *context, struct bson definition)
 {
     struct collection_index index = index_parse(context, collection_new_index_id(context), definition);
     if (gate_cluster_version(data_gate(data_of(context->session))) >= CLUSTER_VERSION_3) index.keys = KEYS_EXACT;
+    index.marks_depths = index.type == INDEX_ORDINARY &&
+                         gate_has_feature(data_gate(data_of(context->session)), FEATURE_ARRAY_DEPTHS);
     index.collator_version = collator_version();
     return index;
 }

@@ -39,6 +39,7 @@ struct collection_index {
     struct bson pattern;
     enum index_type type;
     bool unique, sparse, hidden;
+    bool marks_depths;                     /* its marks say which fields have arrays (index_marks.h) */
     const struct doc_collation *collation; /* NULL: the simple one */
     uint32_t collator_version;             /* that made its keys, if it has a collation */
     const struct filter *partial;          /* NULL: all documents */
@@ -150,6 +151,9 @@ void scan_place_keep(struct scan_place *place, struct buf *memory); /* copies ne
 void collection_scan(struct collection *collection, const struct filter *filter, struct scan_place *place,
                      bool (*visit)(void *ctx, struct bson document), void *ctx);
 
+/* Visits enough of the matching documents to show every value that they have at the path. */
+void collection_scan_distinct(struct collection *collection, const struct filter *filter, const char *path,
+                              bool (*visit)(void *ctx, struct bson document), void *ctx);
 size_t collection_count(struct collection *collection, const struct filter *filter);
 /* Visits the matching documents of a capped collection that were inserted after *place, which is 0 at first. It moves on past each
  * document for which `visit` returns true. */

@@ -2,6 +2,7 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "base/hex.h"
 #include "document/collection_internal.h"
+#include "document/index_marks.h"
 #include "scalar/value/scalar.h"
 
 enum { BATCH_DOCUMENTS = 128, BATCH_BYTES = 1 << 20, LOOKUP_BATCH_KEYS = 1024, EXAMPLE_BYTES_MAX = 200 };
@@ -106,10 +107,10 @@ static void check_batch_in(struct check *check, size_t position)
             own.items[i].source = &document->value;
             entry_list_add(&context->arena, &wanted, own.items[i]);
         }
-        if (own.count > 1)
+        struct bytes mark = index_mark(context, index, document->value, own.count, document->key);
+        if (mark.n != 0)
             entry_list_add(&context->arena, &marks,
-                           (struct index_entry){stored_key(context, index, INDEX_MULTIKEY_MARKS, document->key),
-                                                document->key, .source = &document->value});
+                           (struct index_entry){mark, document->key, .source = &document->value});
         if (wanted.count < LOOKUP_BATCH_KEYS && d + 1 < check->batch.count) continue;
         look_up(check, position, &check->entries[position], wanted);
         look_up(check, position, &check->marks[position], marks);

@@ -14,7 +14,8 @@ enum index_space {
     INDEX_CAPPED_NUMBERS,
     INDEX_CAPPED_TOTALS
 };
-enum { STORED_PREFIX_BYTES = 10 }; /* what stored_key puts before the suffix */
+enum { INDEX_KEY_BYTES_MAX = 16 << 10 }; /* of an entry, without its _id */
+enum { STORED_PREFIX_BYTES = 10 };       /* what stored_key puts before the suffix */
 
 struct bytes stored_key_join(struct doc_context *context, struct bytes a, struct bytes b);
 struct bytes stored_key(struct doc_context *context, const struct collection_index *index, enum index_space space,
@@ -101,28 +102,16 @@ void rekey_finish(struct collection *collection, const struct rekey *rekey, bool
 
 /* ---- collection_plan.c ---- */
 
-struct field_bounds {
-    const char *path;
-    bool allows_null;
-    bool forbids_text; /* the index has another collation than the query */
-    enum index_type type;
-    const struct filter *equal, *among, *low, *high;
-};
-
-struct index_plan {
-    const struct collection_index *index; /* NULL: none helps */
-    struct bytes prefix;                  /* of the leading fields that have one value */
-    struct field_bounds next;             /* on the field after those; its path is NULL if there is none */
-    bool is_whole_key;      /* the prefix, or each value of next.among after it, is a key of a unique index */
-    bool gives_order;       /* unless a document has several entries in the index */
-    bool has_ranges;        /* of a text or geo index: the candidates are in these, and the fields above mean nothing */
-    struct doc_list ranges; /* from each key, up to the data of its value */
-    unsigned score;
-};
-
-struct index_plan plan_choose(struct collection *collection, const struct filter *filter, struct bson order);
 bool plan_is_within_bounds(struct collection *collection, struct bson document); /* those of collection_bound */
-/* An $or that the filter requires and whose every branch has an index, or NULL. */
-const struct filter *plan_union(struct collection *collection, const struct filter *filter);
+
+/* ---- collection_scan.c ---- */
+
+enum { FETCH_BATCH = 64 };
+/* Visits the documents of up to FETCH_BATCH keys of _ids, each lp. `visit` must not use the session. Returns false if
+ * `visit` did, or after an error. */
+bool collection_fetch(struct collection *collection, struct bytes ids,
+                      bool (*visit)(void *ctx, const struct data_row *row), void *ctx);
+/* Counts a document as examined, and returns whether the filter and the hint select it. */
+bool collection_examine(struct collection *collection, const struct filter *filter, struct bson document);
 
 #endif

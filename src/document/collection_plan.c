@@ -1,13 +1,15 @@
-/* collection_plan.c - chooses the index that serves a filter and an order. It reads nothing.
+/* collection_plan.c - see collection_plan.h. It also has hints.
  * SPDX-License-Identifier: Apache-2.0 */
+#include "document/collection_plan.h"
+
 #include "document/collation.h"
 #include "document/collection_internal.h"
 #include "document/geo_query.h"
 #include "document/text_query.h"
 
-enum { BOUND_BYTES_MAX = 4096 };
+enum { BOUND_BYTES_MAX = 4096, CHOICES_MAX = 4 };
 /* What an index gains by each thing that it serves. */
-enum { SCORE_BOUND = 2, SCORE_ORDER = 3, SCORE_AMONG = 6, SCORE_EQUAL = 8, SCORE_WHOLE_KEY = 1000 };
+enum { SCORE_SUBSET = 1, SCORE_BOUND = 2, SCORE_ORDER = 3, SCORE_AMONG = 6, SCORE_EQUAL = 8, SCORE_WHOLE_KEY = 1000 };
 
 static bool is_lower_bound(const struct filter *filter)
 {
@@ -48,14 +50,16 @@ static void note_implication(void *ctx, const struct filter *given)
     if (given->path == NULL || strcmp(given->path, wanted->path) != 0 || implication->holds) return;
     if (given->kind == FILTER_IN) {
         implication->holds = true;
-        for (size_t i = 0; i < given->set.count; i++)
+        for (size_t i = 0; i < given->set.count && implication->holds; i++)
             implication->holds &= value_satisfies(implication, given->set.entries[i].value);
         return;
     }
     bool is_range = is_lower_bound(given) || is_upper_bound(given);
     bool bounds_alike = (is_lower_bound(given) && is_lower_bound(wanted)) ||
                         (is_upper_bound(given) && is_upper_bound(wanted));
-    if (given->kind == wanted->kind && given->kind != FILTER_TYPE && bson_compare(given->operand, wanted->operand) == 0)
+    bool needs_value = given->kind >= FILTER_REGEX && given->kind <= FILTER_ELEMENT_DOCUMENT;
+    if ((needs_value && wanted->kind == FILTER_EXISTS) || (given->kind == wanted->kind && given->kind != FILTER_TYPE &&
+                                                           bson_compare(given->operand, wanted->operand) == 0))
         implication->holds = true;
     else if (given->kind == FILTER_EQ || bounds_alike || (is_range && wanted->kind == FILTER_EXISTS))
         implication->holds = value_satisfies(implication, given->operand);
@@ -76,228 +80,331 @@ static bool implies(struct doc_context *context, const struct filter *given, con
     return implication.holds;
 }
 
-/* ---- bounds and order ---- */
+/* ---- the list of plans ---- */
 
-static bool can_bound(const struct field_bounds *bounds, struct bson value)
+struct search {
+    struct planner planner;
+    struct doc_context *context;
+    const struct filter *filter;
+    struct bson order;
+    struct index_arrays *arrays; /* of the index that is being looked at */
+    size_t wildcard_paths;       /* that it has been tried for */
+    struct index_plan plans[PLANS_MAX + 1];
+    size_t count;
+};
+
+struct planner planner_of(struct collection *collection)
 {
-    if (bounds->forbids_text && collation_matters(value)) return false;
-    if (bounds->type == INDEX_WILDCARD && value.type == BSON_DOCUMENT) return false; /* it has only the leaves */
-    return value.type == BSON_NULL ? bounds->allows_null : is_plain(value);
+    struct index_arrays *arrays = ARENA_ARRAY(&collection->context->arena, struct index_arrays,
+                                              collection->index_count);
+    for (size_t i = 0; i < collection->index_count; i++)
+        arrays[i] = (struct index_arrays){collection, &collection->indexes[i]};
+    return (struct planner){collection, arrays};
 }
 
-static void note_condition(void *ctx, const struct filter *condition)
+/* How many of the leading fields have one key each. */
+static size_t fixed_fields(const struct index_plan *plan)
 {
-    struct field_bounds *bounds = ctx;
-    if (condition->path == NULL || strcmp(condition->path, bounds->path) != 0) return;
-    if (condition->kind == FILTER_IN) {
-        for (size_t i = 0; i < condition->set.count; i++)
-            if (!can_bound(bounds, condition->set.entries[i].value)) return;
-        bounds->among = condition;
+    size_t count = 0;
+    while (count < plan->field_count && bounds_are_one_key(plan->fields[count].bounds)) count++;
+    return count;
+}
+
+static struct bytes prefix_of(struct doc_context *context, const struct index_plan *plan, size_t field_count)
+{
+    struct bytes prefix = plan->prefix;
+    for (size_t i = 0; i < field_count; i++) prefix = doc_join(context, prefix, plan->fields[i].bounds.intervals->lo);
+    return prefix;
+}
+
+bool plan_is_one_key(const struct index_plan *plan)
+{
+    return plan->is_whole_key && fixed_fields(plan) == plan->field_count;
+}
+
+bool plan_is_id_range(const struct collection *collection, const struct index_plan *plan, struct bytes *out_prefix)
+{
+    size_t last = plan->field_count - 1;
+    if (plan->is_opaque || (plan->index->unique && plan->index != collection->indexes) || fixed_fields(plan) < last ||
+        plan->fields[last].bounds.count != 1)
+        return false;
+    *out_prefix = prefix_of(collection->context, plan, last);
+    return out_prefix->n <= INDEX_KEY_BYTES_MAX;
+}
+
+static bool seeks_by(const struct index_plan *plan, const char *path)
+{
+    for (size_t i = 0; i < plan->field_count && !bounds_are_all(plan->fields[i].bounds); i++) {
+        if (strcmp(plan->fields[i].path, path) == 0) return true;
+        if (!bounds_are_points(plan->fields[i].bounds)) break;
     }
-    if (!can_bound(bounds, condition->operand)) return;
-    if (condition->kind == FILTER_EQ) bounds->equal = condition;
-    if (bounds->type == INDEX_HASHED) return;
-    if (is_lower_bound(condition)) bounds->low = condition;
-    if (is_upper_bound(condition)) bounds->high = condition;
+    return false;
 }
 
-/* Keys ascend in every field, whatever the index's pattern says, so a scan gives all fields one direction. The entries
- * of an index that is not unique end in _id. */
-static bool gives_order(const struct collection_index *index, struct bson_field indexed, struct bson order)
+/* Whether `plan` serves all that `other` does, so that a trial of both would be wasted. */
+static bool supersedes(const struct index_plan *plan, const struct index_plan *other)
 {
-    long double direction = bson_number(bson_first(order).value);
-    if (index->keys == KEYS_STAY_ROUNDED) return false; /* it has decimals whose keys are equal, or out of order */
-    for (struct bson_field wanted = bson_fields(order); bson_next(&wanted);) {
-        bool has_field = bson_next(&indexed);
-        if (bson_number(wanted.value) != direction) return false;
-        if (!has_field) return !index->unique && strcmp(wanted.name, "_id") == 0;
-        if (strcmp(wanted.name, indexed.name) != 0) return false;
-    }
-    return direction != 0;
+    const struct collection_index *index = other->index;
+    if (plan->score < other->score || plan->choice != other->choice ||
+        (other->run_count != 0 && plan->run_count == 0) || plan->index->type != INDEX_ORDINARY ||
+        index->type != INDEX_ORDINARY || index->partial != NULL || index->sparse ||
+        !collation_equal(plan->index->collation, index->collation) || plan->index->marks_depths != index->marks_depths)
+        return false;
+    for (size_t i = 0; i < other->field_count; i++)
+        if (!bounds_are_all(other->fields[i].bounds) && !seeks_by(plan, other->fields[i].path)) return false;
+    return true;
 }
+
+static void add_plan(struct search *search, struct index_plan plan)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < search->count; i++)
+        if (supersedes(&search->plans[i], &plan)) return;
+    for (size_t i = 0; i < search->count; i++)
+        if (!supersedes(&plan, &search->plans[i])) search->plans[kept++] = search->plans[i];
+    search->count = MIN(kept + 1, (size_t)PLANS_MAX);
+    for (; kept > 0 && search->plans[kept - 1].score < plan.score; kept--)
+        search->plans[kept] = search->plans[kept - 1];
+    search->plans[kept] = plan;
+}
+
+static unsigned score_of(struct key_bounds bounds)
+{
+    if (bounds.count == 0) return SCORE_WHOLE_KEY;
+    if (bounds_are_points(bounds)) return bounds.count == 1 ? SCORE_EQUAL : SCORE_AMONG;
+    if (bounds_are_all(bounds)) return 0;
+    bool is_closed = bounds.intervals->lo.n > 1 && bounds.intervals[bounds.count - 1].hi.n > 1;
+    return is_closed ? 2 * SCORE_BOUND : SCORE_BOUND;
+}
+
+/* ---- order ---- */
 
 static bool has_collation_of_query(const struct collection *collection, const struct collection_index *index)
 {
     return collation_equal(index->collation, &collection->context->collation);
 }
 
-static unsigned score_of(const struct field_bounds *bounds)
+/* A document sorts by its least or greatest key, and a scan meets that one first unless bounds hide it. But a sort takes
+ * two fields of one array from the same element, and reads a number in a path only as a position. */
+static bool sorts_by_first_entry(const struct search *search, const struct plan_field *field, size_t position)
 {
-    return bounds->among != NULL ? SCORE_AMONG : SCORE_BOUND * ((bounds->low != NULL) + (bounds->high != NULL));
+    size_t relatives = 0;
+    if (strcmp(field->path, "_id") == 0) return true;
+    for (struct bson_field other = bson_fields(search->order); bson_next(&other);)
+        relatives += bytes_equal(doc_path_head(other.name), doc_path_head(field->path));
+    return (bounds_are_all(field->bounds) && relatives == 1 && !path_has_number(field->path)) ||
+           !index_may_have_several(search->arrays, position, 0);
+}
+
+/* Marks the sorted fields, and returns the number of runs; 0 if the plan can't give the order. */
+static size_t match_order(const struct search *search, struct index_plan *plan)
+{
+    const struct collection *collection = search->planner.collection;
+    struct bson_field wanted = bson_fields(search->order);
+    bool wants_more = bson_next(&wanted), has_begun = false, descending = false;
+    size_t run_count = 1, own_count = bson_count(plan->index->pattern);
+    if (!wants_more || plan->index->type != INDEX_ORDINARY) return 0;
+    for (size_t i = 0; i < plan->field_count; i++) {
+        struct plan_field *field = &plan->fields[i];
+        const struct collection_index *keyed_by = i < own_count ? plan->index : collection->indexes;
+        if (wants_more && strcmp(wanted.name, field->path) == 0) {
+            /* An index that stays rounded has decimals whose keys are equal, or out of order. */
+            if (!bson_is_number(wanted.value) || keyed_by->keys == KEYS_STAY_ROUNDED ||
+                !has_collation_of_query(collection, keyed_by) || !sorts_by_first_entry(search, field, i))
+                return 0;
+            field->is_sorted = has_begun = true;
+            descending = bson_double(wanted.value) < 0;
+            wants_more = strcmp(field->path, "_id") != 0 && bson_next(&wanted);
+        } else if (wants_more && !bounds_are_one_key(field->bounds)) {
+            run_count *= field->bounds.count;
+            if (has_begun || run_count > MERGED_RUNS_MAX || !bounds_are_points(field->bounds)) return 0;
+        }
+        field->descending = descending;
+    }
+    return wants_more ? 0 : run_count;
 }
 
 /* ---- text, geo and wildcard indexes. They lack some documents, so each serves only a condition on its own field ---- */
 
-struct special_search {
-    struct collection *collection;
-    const struct filter *filter;
-    struct bson_field field; /* of the pattern */
-    struct index_plan plan;
+struct range_search {
+    struct doc_context *context;
+    const struct collection_index *index;
+    const char *path;
+    struct key_interval *ranges;
+    size_t count;
+    bool is_served;
 };
 
-static void add_range(struct special_search *search, struct bson first, struct bson last)
+static void add_range(struct range_search *search, struct bson first, struct bson last)
 {
-    struct doc_context *context = search->collection->context;
-    struct index_plan *plan = &search->plan;
-    struct bytes end = stored_range(context, doc_join(context, plan->prefix, index_key(context, plan->index, last))).hi;
-    doc_list_add(context, &plan->ranges, (struct bson){.data = end})->key = doc_join(
-        context, plan->prefix, index_key(context, plan->index, first));
+    struct doc_context *context = search->context;
+    search->ranges = arena_grow(&context->arena, search->ranges, search->count, sizeof *search->ranges);
+    search->ranges[search->count++] = (struct key_interval){
+        index_key(context, search->index, first), stored_range(context, index_key(context, search->index, last)).hi};
 }
 
 static void note_ranges(void *ctx, const struct filter *condition)
 {
-    struct special_search *search = ctx;
-    struct doc_context *context = search->collection->context;
-    const struct collection_index *index = search->plan.index;
-    if (search->plan.has_ranges || condition->compiled == NULL) return;
-    if (index->type == INDEX_TEXT && condition->kind == FILTER_TEXT) {
+    struct range_search *search = ctx;
+    struct doc_context *context = search->context;
+    if (search->is_served || condition->compiled == NULL) return;
+    if (search->index->type == INDEX_TEXT && condition->kind == FILTER_TEXT) {
         struct doc_list terms = text_query_terms(condition->compiled);
         for (size_t i = 0; i < terms.count && doc_poll(context); i++)
             add_range(search, terms.entries[i].value, terms.entries[i].value);
-        search->plan.has_ranges = true;
-    } else if (condition->kind >= FILTER_GEO && condition->path != NULL &&
-               strcmp(condition->path, search->field.name) == 0) {
-        struct doc_list cells = geo_query_cells(context, index->definition, condition->path, condition->compiled);
+        search->is_served = true;
+    } else if (condition->kind >= FILTER_GEO && condition->path != NULL && strcmp(condition->path, search->path) == 0) {
+        struct doc_list cells = geo_query_cells(context, search->index->definition, condition->path,
+                                                condition->compiled);
         for (size_t i = 0; i < cells.count; i += 2)
             add_range(search, cells.entries[i].value, cells.entries[i + 1].value);
-        search->plan.has_ranges = true;
+        search->is_served = true;
     }
 }
 
-/* `plan` has the prefix of the fields before. With a second geo field, a document that lacks it has no entries. */
-static struct index_plan plan_ranges(struct collection *collection, struct index_plan plan, const struct filter *filter,
-                                     struct bson_field field)
+/* `plan` has the fields before. With a second geo field, a document that lacks it has no entries. */
+static void plan_ranges(struct search *search, struct index_plan plan, struct bson_field field)
 {
-    struct special_search search = {collection, filter, field, plan};
+    struct range_search found = {search->context, plan.index, field.name};
+    if (fixed_fields(&plan) != plan.field_count) return;
     while (bson_next(&field))
-        if (index_field_type(field) != INDEX_ORDINARY) return (struct index_plan){0};
-    filter_each_conjunct(filter, note_ranges, &search);
-    search.plan.next.path = search.field.name;
-    search.plan.score += SCORE_AMONG + 1;
-    return search.plan.has_ranges ? search.plan : (struct index_plan){0};
+        if (index_field_type(field) != INDEX_ORDINARY) return;
+    filter_each_conjunct(search->filter, note_ranges, &found);
+    if (!found.is_served) return;
+    plan.prefix = prefix_of(search->context, &plan, plan.field_count);
+    plan.score = (unsigned)plan.field_count * SCORE_EQUAL + SCORE_AMONG + 1;
+    plan.fields[0] = (struct plan_field){found.path, {found.ranges, found.count}};
+    plan.field_count = 1;
+    plan.is_opaque = true;
+    add_plan(search, plan);
 }
 
-/* A number in a path may be a position in an array, which the index does not record. */
-static bool has_number(const char *path)
+/* The index does not record positions in arrays. */
+static void plan_wildcard(void *ctx, const struct filter *condition)
 {
-    uint64_t number;
-    while (path != NULL && !bytes_to_u64(doc_path_head(path), &number)) path = doc_path_tail(path);
-    return path != NULL;
+    struct search *search = ctx;
+    struct doc_context *context = search->context;
+    const struct collection_index *index = search->arrays->index;
+    const char *path = condition->path;
+    if (path == NULL || search->wildcard_paths == INDEX_FIELDS_MAX || path_has_number(path) ||
+        !index_covers_path(index, path))
+        return;
+    search->wildcard_paths++;
+    struct key_bounds bounds = bounds_of(&(struct bounded_field){search->arrays, 0, path, INDEX_WILDCARD}, condition);
+    if (bounds_are_all(bounds)) return;
+    struct bytes of_path = index_field_key(context, index, INDEX_WILDCARD, doc_string(context, bytes_str(path)));
+    struct index_plan plan = {
+        index, stored_key(context, index, INDEX_ENTRIES, of_path), ARENA_NEW(&context->arena, struct plan_field),
+        1,     .is_opaque = !bounds_are_one_key(bounds),           .score = score_of(bounds) - 1};
+    plan.fields[0] = plan.is_opaque ? (struct plan_field){path, bounds} : (struct plan_field){"_id", bounds_all()};
+    if (!plan.is_opaque) plan.prefix = doc_join(context, plan.prefix, bounds.intervals->lo);
+    add_plan(search, plan);
 }
 
-static void note_wildcard(void *ctx, const struct filter *condition)
+/* ---- ordinary and hashed indexes ---- */
+
+/* Whether every match has one of the fields. A document without any would have only keys of null. */
+static bool suits_sparse(const struct search *search, const struct index_plan *plan)
 {
-    struct special_search *search = ctx;
-    struct doc_context *context = search->collection->context;
-    const struct collection_index *index = search->plan.index;
-    if (condition->path == NULL || has_number(condition->path) || !index_covers_path(index, condition->path)) return;
-    struct field_bounds bounds = {condition->path, .forbids_text = !has_collation_of_query(search->collection, index),
-                                  .type = INDEX_WILDCARD};
-    note_condition(&bounds, condition);
-    unsigned score = bounds.equal != NULL ? SCORE_EQUAL - 1 : score_of(&bounds);
-    if (score <= search->plan.score) return;
-    struct bytes prefix = stored_key(
-        context, index, INDEX_ENTRIES,
-        index_field_key(context, index, INDEX_WILDCARD, doc_string(context, bytes_str(condition->path))));
-    search->plan = (struct index_plan){index, prefix, .score = score};
-    if (bounds.equal == NULL) search->plan.next = bounds;
-    else
-        search->plan.prefix = doc_join(context, prefix,
-                                       index_field_key(context, index, INDEX_WILDCARD, condition->operand));
+    struct doc_context *context = search->context;
+    const struct plan_field *planned = plan->fields;
+    for (struct bson_field field = bson_fields(plan->index->pattern); bson_next(&field); planned++) {
+        struct bytes null = index_field_key(context, plan->index, index_field_type(field), BSON_NULL_VALUE);
+        if (!bounds_contain(context, planned->bounds, null) ||
+            implies(context, search->filter, &(struct filter){.kind = FILTER_EXISTS, .path = field.name}))
+            return true;
+    }
+    return search->planner.collection->hint != NULL; /* that asks for the index's documents only */
 }
 
-static struct index_plan plan_wildcard(struct collection *collection, const struct collection_index *index,
-                                       const struct filter *filter)
+/* Adds the order and the score to a plan that has the bounds of the pattern's fields. */
+static void complete_plan(struct search *search, struct index_plan plan)
 {
-    struct special_search search = {collection, filter, .plan.index = index};
-    filter_each_conjunct(filter, note_wildcard, &search);
-    return search.plan;
+    const struct collection_index *index = plan.index;
+    bool is_unique = index == search->planner.collection->indexes || index->unique, has_only_points = true;
+    if (index->sparse && !suits_sparse(search, &plan)) return;
+    for (size_t i = 0; i < plan.field_count && has_only_points; i++) {
+        plan.score += score_of(plan.fields[i].bounds);
+        has_only_points = bounds_are_points(plan.fields[i].bounds);
+    }
+    plan.is_whole_key = is_unique && has_only_points;
+    if (!is_unique) {
+        struct bounded_field id = {search->planner.arrays, 0, "_id"};
+        plan.fields[plan.field_count++] = (struct plan_field){id.path, has_only_points ? bounds_of(&id, search->filter)
+                                                                                       : bounds_all()};
+    }
+    plan.run_count = match_order(search, &plan);
+    for (size_t i = 0; plan.run_count == 0 && i < plan.field_count; i++)
+        plan.fields[i].is_sorted = plan.fields[i].descending = false;
+    if (plan.run_count != 0) plan.score += SCORE_ORDER;
+    if (plan.is_whole_key) plan.score += SCORE_WHOLE_KEY;
+    if (index->partial != NULL || (index->sparse && plan.score == 0)) plan.score += SCORE_SUBSET;
+    if (plan.score != 0) add_plan(search, plan);
 }
 
-/* ---- choosing ---- */
-
-static struct index_plan plan_index(struct collection *collection, const struct collection_index *index,
-                                    const struct filter *filter, struct bson order)
+/* Returns how many choices there are. */
+static size_t plan_index(struct search *search, size_t choice)
 {
-    struct doc_context *context = collection->context;
-    struct index_plan plan = {index, stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""))};
-    bool is_id = index == collection->indexes;
-    plan.is_whole_key = is_id || index->unique;
-    struct bson_field before = bson_fields(index->pattern);
-    for (struct bson_field field = before; bson_next(&field); before = field) {
-        struct field_bounds bounds = {field.name, is_id, !has_collation_of_query(collection, index),
-                                      index_field_type(field)};
-        if (bounds.type >= INDEX_TEXT) return plan_ranges(collection, plan, filter, field);
-        filter_each_conjunct(filter, note_condition, &bounds);
-        if (index->keys != KEYS_EXACT) { /* rounding can reverse the order of two documents, by making a field equal */
-            if (bounds.low != NULL && bounds.low->operand.type == BSON_DOCUMENT) bounds.low = NULL;
-            if (bounds.high != NULL && bounds.high->operand.type == BSON_DOCUMENT) bounds.high = NULL;
+    struct doc_context *context = search->context;
+    const struct collection_index *index = search->arrays->index;
+    struct bounded_field bounded = {search->arrays, .choice = choice};
+    struct index_plan plan = {index, .choice = choice};
+    for (struct bson_field field = bson_fields(index->pattern); bson_next(&field); bounded.position++) {
+        bounded.path = field.name;
+        bounded.type = index_field_type(field);
+        struct key_bounds bounds = bounded.type < INDEX_TEXT ? bounds_of(&bounded, search->filter)
+                                                             : (struct key_bounds){0};
+        if (plan.fields == NULL) {
+            if (bounds_are_all(bounds) && index->partial == NULL && !index->sparse &&
+                strcmp(bson_first(search->order).name, field.name) != 0)
+                break;
+            plan.prefix = stored_key(context, index, INDEX_ENTRIES, BYTES_LIT(""));
+            plan.fields = ARENA_ARRAY(&context->arena, struct plan_field, bson_count(index->pattern) + 1);
         }
-        if (bounds.equal == NULL || plan.prefix.n > DATA_KEY_MAX / 2) {
-            if (index->type >= INDEX_TEXT) return (struct index_plan){0};
-            plan.next = bounds;
-            plan.score += score_of(&bounds);
-            plan.is_whole_key &= bounds.among != NULL && field.rest.n == 0;
+        if (bounded.type >= INDEX_TEXT) {
+            plan_ranges(search, plan, field);
             break;
         }
-        plan.prefix = stored_key_join(context, plan.prefix,
-                                      index_field_key(context, index, bounds.type, bounds.equal->operand));
-        plan.score += SCORE_EQUAL;
+        plan.fields[plan.field_count++] = (struct plan_field){field.name, bounds};
+        if (field.rest.n == 0) complete_plan(search, plan);
     }
-    plan.gives_order = !plan.is_whole_key && plan.next.among == NULL && (plan.score != 0 || !index->sparse) &&
-                       index->type == INDEX_ORDINARY && has_collation_of_query(collection, index) &&
-                       gives_order(index, before, order);
-    plan.score += (plan.is_whole_key ? SCORE_WHOLE_KEY : 0) + (plan.gives_order ? SCORE_ORDER : 0);
-    return plan;
+    return MIN(bounded.choice_count, (size_t)CHOICES_MAX);
 }
 
-struct index_plan plan_choose(struct collection *collection, const struct filter *filter, struct bson order)
+static bool may_use(const struct collection *collection, const struct collection_index *index,
+                    const struct filter *filter)
 {
-    struct index_plan best = {0};
-    for (size_t i = 0; i < collection->index_count; i++) {
-        const struct collection_index *index = &collection->indexes[i];
-        if ((collection->hint != NULL ? collection->hint != index : index->hidden) || collection->natural_order != 0 ||
-            index_is_outdated(index))
-            continue;
-        if (index->partial != NULL && !has_collation_of_query(collection, index) &&
-            collation_matters(index->partial->operand))
-            continue;
-        /* Its filter was judged by rounded numbers when some of its entries were left out. */
-        if (index->partial != NULL && index->keys == KEYS_STAY_ROUNDED) continue;
-        if (index->partial != NULL && !implies(collection->context, filter, index->partial)) continue;
-        struct index_plan plan = index->type == INDEX_WILDCARD ? plan_wildcard(collection, index, filter)
-                                                               : plan_index(collection, index, filter, order);
-        if (index->partial != NULL && !index->sparse && index->type < INDEX_TEXT)
-            plan.score++; /* it has fewer entries than there are documents */
-        if (plan.score > best.score) best = plan;
-        if (i == 0 && plan.is_whole_key) break;
+    if ((collection->hint != NULL ? collection->hint != index : index->hidden) || collection->natural_order != 0 ||
+        index_is_outdated(index))
+        return false;
+    if (index->partial == NULL) return true;
+    /* Its filter was judged by rounded numbers when some of its entries were left out. */
+    if (index->keys == KEYS_STAY_ROUNDED) return false;
+    if (collection->hint != NULL) return true; /* that asks for the index's documents only */
+    return (has_collation_of_query(collection, index) || !collation_matters(index->partial->operand)) &&
+           implies(collection->context, filter, index->partial);
+}
+
+struct plan_list plans_for(struct planner planner, const struct filter *filter, struct bson order)
+{
+    struct search search = {planner, planner.collection->context, filter, order};
+    for (size_t i = 0; i < planner.collection->index_count && doc_ok(search.context); i++) {
+        search.arrays = &planner.arrays[i];
+        search.wildcard_paths = 0;
+        if (!may_use(planner.collection, search.arrays->index, filter)) continue;
+        if (search.arrays->index->type == INDEX_WILDCARD) filter_each_conjunct(filter, plan_wildcard, &search);
+        else
+            for (size_t choice = 0, count = 1; choice < count; choice++) count = plan_index(&search, choice);
+        if (search.count != 0 && plan_is_one_key(search.plans)) {
+            search.count = 1;
+            break;
+        }
     }
-    return best;
+    return (struct plan_list){arena_copy(&search.context->arena, search.plans, search.count * sizeof *search.plans),
+                              search.count};
 }
 
-struct union_search {
-    struct collection *collection;
-    const struct filter *found;
-};
-
-static void note_union(void *ctx, const struct filter *condition)
-{
-    struct union_search *search = ctx;
-    struct doc_context *context = search->collection->context;
-    bool served = condition->kind == FILTER_OR && search->found == NULL;
-    struct arena_mark mark = arena_mark(&context->arena);
-    for (const struct filter *branch = condition->children; served && branch != NULL; branch = branch->next)
-        served = plan_choose(search->collection, branch, BSON_NONE).index != NULL && doc_poll(context);
-    arena_release(&context->arena, mark);
-    if (served) search->found = condition;
-}
-
-const struct filter *plan_union(struct collection *collection, const struct filter *filter)
-{
-    struct union_search search = {collection};
-    filter_each_conjunct(filter, note_union, &search);
-    return search.found;
-}
+/* ---- hints ---- */
 
 void collection_hint(struct collection *collection, struct bson hint)
 {

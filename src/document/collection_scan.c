@@ -1,4 +1,4 @@
-/* collection_scan.c - reads the documents that match a filter, by the plan of collection_plan.c.
+/* collection_scan.c - reads the documents that match a filter, by the plan that wins its trial (plan_trial.h).
  * SPDX-License-Identifier: Apache-2.0
  *
  * An index only narrows the candidates; the whole filter is applied to each of them. */
@@ -6,9 +6,17 @@
 
 #include "document/aggregate.h"
 #include "document/geo_query.h"
+#include "document/plan_trial.h"
 #include "document/spool.h"
 
-enum { FETCH_BATCH = 64, CHANGE_PAGE_BYTES = 4 << 20, NEAR_TRIES = 5, NEAR_GROWTH = 8 };
+enum {
+    DISTINCT_PAGE_ROWS = 4,
+    DISTINCT_FETCHES_MIN = 64,
+    DISTINCT_FETCHES_MAX = 2000,
+    CHANGE_PAGE_BYTES = 4 << 20,
+    NEAR_TRIES = 5,
+    NEAR_GROWTH = 8
+};
 
 struct scan {
     struct collection *collection;
@@ -21,70 +29,52 @@ struct scan {
     bool in_natural_order;    /* a scan of all documents need not follow _id */
     bool has_locked;          /* the scan has done that itself */
     struct scan_place *place; /* gets the candidates if the scan stops early; may be NULL */
-    struct spool *candidates; /* the keys of their _ids, while they are gathered */
+    struct spool *candidates; /* the keys of their _ids */
 };
 
-/* ---- ranges ---- */
-
-static bool stop_at_once(void *ctx, const struct data_row *row) { return false; }
-
-/* Whether some document has several entries in the index. */
-static bool is_multikey(struct collection *collection, const struct collection_index *index)
-{
-    struct doc_context *context = collection->context;
-    struct data_range marks = stored_range(context, stored_key(context, index, INDEX_MULTIKEY_MARKS, BYTES_LIT("")));
-    return index != collection->indexes &&
-           !stored_each(context, collection->table, marks, DATA_KEYS_ONLY, stop_at_once, NULL);
-}
-
-/* Both ends are included. With arrays, two bounds may be met by different elements, so only one can be used. */
-static struct data_range plan_range(struct collection *collection, const struct index_plan *plan, bool may_be_multikey)
-{
-    struct doc_context *context = collection->context;
-    const struct filter *low = plan->next.low, *high = plan->next.high;
-    if (low == NULL && high == NULL) return stored_range(context, plan->prefix);
-    if (low != NULL && high != NULL && may_be_multikey && is_multikey(collection, plan->index)) high = NULL;
-    uint8_t rank = bson_rank((low != NULL ? low : high)->operand), next_rank = rank + 1;
-    struct bytes from = low != NULL ? index_field_key(context, plan->index, plan->next.type, low->operand)
-                                    : bytes_of(&rank, 1);
-    struct bytes to =
-        high != NULL ? stored_range(context, index_field_key(context, plan->index, plan->next.type, high->operand)).hi
-                     : bytes_of(&next_rank, 1);
-    return (struct data_range){stored_key_join(context, plan->prefix, from),
-                               stored_key_join(context, plan->prefix, to)};
-}
-
 /* ---- reading documents ---- */
+
+bool collection_examine(struct collection *collection, const struct filter *filter, struct bson document)
+{
+    const struct collection_index *hint = collection->hint;
+    collection->documents_examined++;
+    if (hint != NULL &&
+        (!index_holds(collection->context, hint, document) || !plan_is_within_bounds(collection, document)))
+        return false;
+    return filter_match(collection->context, filter, document);
+}
 
 static bool offer_document(void *ctx, const struct data_row *row)
 {
     struct scan *scan = ctx;
     struct bson document = {BSON_DOCUMENT, row->value};
-    scan->collection->documents_examined++;
-    const struct collection_index *hint = scan->collection->hint;
-    if (hint != NULL &&
-        (!index_holds(scan->collection->context, hint, document) || !plan_is_within_bounds(scan->collection, document)))
-        return true;
-    return !filter_match(scan->collection->context, scan->filter, document) || scan->visit(scan->ctx, document);
+    return !collection_examine(scan->collection, scan->filter, document) || scan->visit(scan->ctx, document);
 }
 
-/* Returns false if `visit` did, or after an error. Visitors do not read through the session, so the values stay valid. */
-static bool fetch(struct scan *scan, struct doc_list list, bool (*visit)(void *ctx, const struct data_row *row))
+bool collection_fetch(struct collection *collection, struct bytes ids,
+                      bool (*visit)(void *ctx, const struct data_row *row), void *ctx)
 {
-    struct doc_context *context = scan->collection->context;
+    struct doc_context *context = collection->context, page = {0}; /* only its arena is used */
     struct bytes keys[FETCH_BATCH];
     struct data_value values[FETCH_BATCH];
     struct error err;
-    for (size_t done = 0; done < list.count && doc_poll(context);) {
-        size_t count = 0;
-        for (; count < FETCH_BATCH && done < list.count; count++, done++) keys[count] = list.entries[done].key;
-        enum status st = data_get(context->session, scan->collection->table, keys, count, DATA_NO_LOCK, 0, values,
-                                  &err);
-        if (!doc_check_status(context, st, &err)) return false;
-        for (size_t i = 0; i < count; i++)
-            if (values[i].found && !visit(scan, &(struct data_row){keys[i], values[i].value})) return false;
+    size_t count = 0;
+    if (ids.n == 0 || !doc_poll(context)) return doc_ok(context);
+    for (struct reader in = reader_of(ids); reader_left(&in) != 0; count++) {
+        ASSERT(count < FETCH_BATCH);
+        keys[count] = stored_key(&page, collection->indexes, INDEX_ENTRIES, reader_lp(&in));
     }
-    return doc_ok(context);
+    bool going = doc_check_status(
+        context, data_get(context->session, collection->table, keys, count, DATA_NO_LOCK, 0, values, &err), &err);
+    for (size_t i = 0; going && i < count; i++)
+        if (values[i].found) going = visit(ctx, &(struct data_row){keys[i], values[i].value});
+    arena_deinit(&page.arena);
+    return going && doc_ok(context);
+}
+
+static bool fetch_ids(struct scan *scan, struct bytes ids)
+{
+    return collection_fetch(scan->collection, ids, offer_document, scan);
 }
 
 /* A statement on one _id needs no snapshot, and can lock as it reads. */
@@ -111,86 +101,27 @@ static void read_in_index_order(struct scan *scan, const struct collection_index
                                            scan->expected != 0 ? scan->expected : 128);
     const struct data_row *rows = NULL;
     struct error err;
+    struct buf ids = {0};
     bool going = true;
     for (size_t count = 1; going && count != 0;) {
-        struct doc_context page = {0}; /* only its arena is used */
-        struct doc_list keys = {0};
         going = doc_check_status(context, data_next(cursor, &rows, &count, &err), &err);
+        if (going && index != collection->indexes) collection->keys_examined += count;
         for (size_t i = 0; going && i < count; i++) {
-            if (index == collection->indexes) going = offer_document(scan, &rows[i]) && doc_poll(context);
-            else
-                doc_list_add(&page, &keys, BSON_NONE)->key = stored_key(&page, collection->indexes, INDEX_ENTRIES,
-                                                                        rows[i].value);
+            if (index == collection->indexes) {
+                going = offer_document(scan, &rows[i]) && doc_poll(context);
+                continue;
+            }
+            buf_put_lp(&ids, rows[i].value);
+            if (i + 1 < count && (i + 1) % FETCH_BATCH != 0) continue;
+            going = fetch_ids(scan, buf_view(&ids));
+            buf_clear(&ids);
         }
-        collection->keys_examined += keys.count;
-        going = going && fetch(scan, keys, offer_document);
-        arena_deinit(&page.arena);
     }
+    buf_deinit(&ids);
     data_cursor_close(cursor);
 }
 
-/* ---- gathering candidates, to read them in the order of _id ---- */
-
-static void add_candidate(struct scan *scan, struct bytes id_key)
-{
-    scan->collection->keys_examined++;
-    if (bytes_compare(id_key, scan->after) > 0)
-        spool_add(scan->collection->context, scan->candidates, id_key, (struct bytes){0});
-}
-
-static bool add_by_entry(void *scan, const struct data_row *entry)
-{
-    add_candidate(scan, entry->value);
-    return true;
-}
-
-static bool add_by_key(void *scan, const struct data_row *document)
-{
-    add_candidate(scan, bytes_of(document->key.p + STORED_PREFIX_BYTES, document->key.n - STORED_PREFIX_BYTES));
-    return true;
-}
-
-static void gather(struct scan *scan, const struct index_plan *plan)
-{
-    struct collection *collection = scan->collection;
-    struct doc_context *context = collection->context;
-    const struct filter *among = plan->next.among;
-    bool is_id = plan->index == collection->indexes;
-    struct doc_list unique_keys = {0};
-    for (size_t i = 0; i < plan->ranges.count && doc_poll(context); i++)
-        stored_each(context, collection->table,
-                    (struct data_range){plan->ranges.entries[i].key, plan->ranges.entries[i].value.data}, 0,
-                    add_by_entry, scan);
-    for (size_t i = 0; !plan->has_ranges && i < (among != NULL ? among->set.count : 1) && doc_poll(context); i++) {
-        struct bytes key = plan->prefix;
-        if (among != NULL)
-            key = stored_key_join(context, key,
-                                  index_field_key(context, plan->index, plan->next.type, among->set.entries[i].value));
-        if (plan->is_whole_key) {
-            if (is_id) add_by_key(scan, &(struct data_row){key});
-            else doc_list_add(context, &unique_keys, BSON_NONE)->key = key;
-            continue;
-        }
-        struct data_range range = among != NULL ? stored_range(context, key) : plan_range(collection, plan, true);
-        if (bytes_compare(range.lo, range.hi) < 0)
-            stored_each(context, collection->table, range, is_id ? DATA_KEYS_ONLY : 0,
-                        is_id ? add_by_key : add_by_entry, scan);
-    }
-    fetch(scan, unique_keys, add_by_entry);
-}
-
-/* Reads the documents of up to FETCH_BATCH keys of _ids, each lp. Returns what fetch does. */
-static bool fetch_ids(struct scan *scan, struct bytes ids)
-{
-    struct doc_context page = {0}; /* only its arena is used */
-    struct doc_list keys = {0};
-    for (struct reader in = reader_of(ids); reader_left(&in) != 0;)
-        doc_list_add(&page, &keys, BSON_NONE)->key = stored_key(&page, scan->collection->indexes, INDEX_ENTRIES,
-                                                                reader_lp(&in));
-    bool going = fetch(scan, keys, offer_document);
-    arena_deinit(&page.arena);
-    return going;
-}
+/* ---- reading gathered candidates, in the order of _id ---- */
 
 /* Appends the next candidates, each once, until there are so many more or `ids` is so large. False: none is left. */
 static bool take_candidates(struct scan *scan, size_t count_max, size_t bytes_max, struct buf *ids)
@@ -255,51 +186,62 @@ static bool read_packed_candidates(struct scan *scan)
     return going && is_cut;
 }
 
-/* A range of the index on _id, or of equal keys of another index, is already in the order of _id. */
-static bool is_in_id_order(const struct collection *collection, const struct index_plan *plan)
+/* Reads the keys that consist of the prefix and an _id in the interval. */
+static void read_id_range(struct scan *scan, const struct collection_index *index, struct bytes prefix,
+                          struct key_interval ids, bool descending)
 {
-    return !plan->is_whole_key && (plan->index == collection->indexes || plan->next.path == NULL);
+    struct doc_context *context = scan->collection->context;
+    struct data_range range = {doc_join(context, prefix, ids.lo), doc_join(context, prefix, ids.hi)};
+    if (scan->after.n != 0 && bytes_compare(ids.lo, scan->after) <= 0)
+        range.lo = stored_range(context, doc_join(context, prefix, scan->after)).hi;
+    if (index == scan->collection->indexes && ids.is_point && scan->after.n == 0) read_by_id(scan, range.lo);
+    else read_in_index_order(scan, index, range, descending ? DATA_REVERSE : 0);
 }
 
-static void read_in_id_order(struct scan *scan, struct index_plan plan)
+static void read_all(struct scan *scan)
 {
     struct collection *collection = scan->collection;
-    struct doc_context *context = collection->context;
-    const struct filter *branches = plan.index == NULL ? plan_union(collection, scan->filter) : NULL;
-    bool is_natural = plan.index == NULL && branches == NULL && scan->in_natural_order;
-    if (plan.index == NULL)
-        plan = (struct index_plan){collection->indexes,
-                                   stored_key(context, collection->indexes, INDEX_ENTRIES, BYTES_LIT(""))};
-    if (is_natural && collection->is_capped) {
-        capped_each(collection, collection->natural_order < 0, &(uint64_t){0}, offer_document, scan);
-    } else if (plan.index == collection->indexes && plan.is_whole_key && plan.next.among == NULL &&
-               scan->after.n == 0) {
-        read_by_id(scan, plan.prefix);
-    } else if (branches == NULL && is_in_id_order(collection, &plan)) {
-        struct data_range range = plan_range(collection, &plan, false);
-        if (scan->after.n != 0) {
-            struct bytes next = stored_range(context, stored_key_join(context, plan.prefix, scan->after)).hi;
-            if (bytes_compare(range.lo, next) < 0) range.lo = next;
-        }
-        read_in_index_order(scan, plan.index, range, is_natural && collection->natural_order < 0 ? DATA_REVERSE : 0);
+    bool descending = scan->in_natural_order && collection->natural_order < 0;
+    if (scan->in_natural_order && collection->is_capped)
+        capped_each(collection, descending, &(uint64_t){0}, offer_document, scan);
+    else
+        read_id_range(scan, collection->indexes,
+                      stored_key(collection->context, collection->indexes, INDEX_ENTRIES, BYTES_LIT("")),
+                      *bounds_all().intervals, descending);
+}
+
+/* Unless the winner streams, the documents come in the order of _id. This ends the trial. */
+static void read_winner(struct scan *scan, struct trial *trial)
+{
+    const struct contender *winner = trial->winner;
+    struct bytes prefix;
+    if (winner == NULL) {
+        read_all(scan);
+    } else if (winner->reader == NULL && winner->plans.count == 1 &&
+               plan_is_id_range(scan->collection, winner->plans.plans, &prefix)) {
+        const struct index_plan *plan = winner->plans.plans;
+        const struct plan_field *id = &plan->fields[plan->field_count - 1];
+        read_id_range(scan, plan->index, prefix, *id->bounds.intervals, id->descending);
+    } else if (winner->streams) {
+        trial_stream(trial, scan->visit, scan->ctx);
     } else {
-        scan->candidates = spool_new(context, 0);
-        if (branches == NULL) gather(scan, &plan);
-        for (const struct filter *branch = branches != NULL ? branches->children : NULL;
-             branch != NULL && doc_poll(context); branch = branch->next) {
-            plan = plan_choose(collection, branch, BSON_NONE);
-            if (plan.index != NULL) gather(scan, &plan);
-        }
+        scan->candidates = trial_gather(trial);
         read_candidates(scan);
-        spool_free(scan->candidates);
     }
+    trial_end(trial);
+}
+
+static void read_in_id_order(struct scan *scan)
+{
+    struct trial trial = {scan->collection, {scan->filter}, scan->after};
+    trial_run(&trial);
+    read_winner(scan, &trial);
 }
 
 static void read_from_place(struct scan *scan)
 {
     if (scan->place != NULL) scan->place->has_new_candidates = false;
-    if (scan->place == NULL || scan->place->candidates.n == 0 || read_packed_candidates(scan))
-        read_in_id_order(scan, plan_choose(scan->collection, scan->filter, BSON_NONE));
+    if (scan->place == NULL || scan->place->candidates.n == 0 || read_packed_candidates(scan)) read_in_id_order(scan);
 }
 
 void scan_place_keep(struct scan_place *place, struct buf *memory)
@@ -376,23 +318,66 @@ void collection_tail(struct collection *collection, const struct filter *filter,
         capped_each(collection, false, place, offer_document, &(struct scan){collection, filter, visit, ctx});
 }
 
-/* ---- selecting ---- */
+/* ---- distinct values ---- */
 
-/* With a limit, a range of an index is read in its own order, and no further than needed. That takes an index in which
- * no document has two entries. */
-static struct index_plan plan_selection(struct collection *collection, const struct selection *selection,
-                                        bool *out_in_index_order)
+struct distinct_scan {
+    struct scan scan;
+    const char *path;
+    struct bytes key; /* of the value in the current entry */
+    bool has_shown;   /* a document with that value has been visited */
+};
+
+/* A key of null or undefined may also stand for a missing field or an empty array, which show no value. */
+static bool show_value(void *ctx, const struct data_row *row)
 {
-    bool sorts = bson_count(selection->order) != 0;
-    struct index_plan plan = plan_choose(collection, selection->filter,
-                                         selection->limit != 0 ? selection->order : BSON_NONE);
-    bool is_range = plan.index != NULL && !plan.is_whole_key && plan.next.among == NULL && !plan.has_ranges &&
-                    filter_near(selection->filter) == NULL;
-    *out_in_index_order = selection->limit != 0 && (sorts ? plan.gives_order : is_range) &&
-                          (plan.next.path == NULL || !is_multikey(collection, plan.index));
-    if (plan.gives_order && !*out_in_index_order) return plan_choose(collection, selection->filter, BSON_NONE);
-    return plan;
+    struct distinct_scan *distinct = ctx;
+    struct bson document = {BSON_DOCUMENT, row->value}, value = doc_path_get(document, distinct->path);
+    if (!collection_examine(distinct->scan.collection, distinct->scan.filter, document)) return true;
+    distinct->has_shown = distinct->key.p[0] > bson_rank(BSON_NULL_VALUE) || value.type == BSON_NULL;
+    return distinct->scan.visit(distinct->scan.ctx, document);
 }
+
+/* Reads one match for each key of the plan's sorted field. It fetches documents singly, so it gives up and returns false
+ * if they are many, or if it finds little to skip. */
+static bool skip_through(struct distinct_scan *distinct, struct index_plan *plan)
+{
+    struct collection *collection = distinct->scan.collection;
+    struct index_reader *reader = index_reader_new(collection, (struct plan_list){plan, 1}, false, DISTINCT_PAGE_ROWS);
+    struct buf ids = {0};
+    struct bytes id = {0};
+    size_t field = 0, fetches = 0;
+    bool pays = true;
+    while (!plan->fields[field].is_sorted) field++;
+    for (enum reader_step step; pays && (step = index_reader_step(reader, &id)) != READER_END;) {
+        if (step != READER_ENTRY) continue;
+        distinct->key = index_reader_key(reader, field);
+        distinct->has_shown = false;
+        buf_clear(&ids);
+        buf_put_lp(&ids, id);
+        if (!collection_fetch(collection, buf_view(&ids), show_value, distinct)) break;
+        if (distinct->has_shown) index_reader_skip(reader, field);
+        pays = ++fetches < DISTINCT_FETCHES_MIN ||
+               (fetches < DISTINCT_FETCHES_MAX && collection->keys_examined >= (DISTINCT_PAGE_ROWS - 1) * fetches);
+    }
+    buf_deinit(&ids);
+    index_reader_free(reader);
+    return pays;
+}
+
+/* An index that could sort the matches by the path has all their values within its bounds. */
+void collection_scan_distinct(struct collection *collection, const struct filter *filter, const char *path,
+                              bool (*visit)(void *ctx, struct bson document), void *ctx)
+{
+    struct doc_context *context = collection->context;
+    struct plan_list plans = {0};
+    if (!collection->is_view && strcmp(path, "_id") != 0 && prepare(collection, filter))
+        plans = plans_for(planner_of(collection), filter, doc_of(context, path, doc_integer(context, 1)));
+    bool can_skip = plans.count == 1 && plans.plans->run_count != 0 && plans.plans->index->keys == KEYS_EXACT;
+    if (!can_skip || !skip_through(&(struct distinct_scan){{collection, filter, visit, ctx}, path}, plans.plans))
+        collection_scan(collection, filter, NULL, visit, ctx);
+}
+
+/* ---- selecting ---- */
 
 struct window {
     size_t skip, left;
@@ -449,14 +434,14 @@ static void visit_nearest(struct collection *collection, const struct filter *fi
     for (int tries = 0; wanted != 0 && tries < NEAR_TRIES && query->least + step < most; tries++) {
         struct counting counting = {0, wanted};
         query->most = query->least + step;
-        struct index_plan plan = plan_choose(collection, filter, BSON_NONE);
-        if (plan.has_ranges) read_in_id_order(&(struct scan){collection, filter, count_one, &counting}, plan);
+        struct plan_list plans = plans_for(planner_of(collection), filter, BSON_NONE);
+        if (plans.count != 0 && plans.plans->index->type == INDEX_GEO)
+            read_in_id_order(&(struct scan){collection, filter, count_one, &counting});
         if (counting.count == wanted) break;
         step *= NEAR_GROWTH;
         query->most = most;
     }
-    read_in_id_order(&(struct scan){collection, filter, add_by_distance, &nearness},
-                     plan_choose(collection, filter, BSON_NONE));
+    read_in_id_order(&(struct scan){collection, filter, add_by_distance, &nearness});
     query->most = most;
     spool_drain(context, nearness.spool, visit_in_window, window);
 }
@@ -466,23 +451,23 @@ static bool visit_selected(struct collection *collection, struct selection selec
                            bool (*visit)(void *ctx, struct bson document), void *ctx)
 {
     struct doc_context *context = collection->context;
-    bool in_index_order = false;
-    struct index_plan plan = plan_selection(collection, &selection, &in_index_order);
+    bool sorts = bson_count(selection.order) != 0;
     size_t wanted = selection.limit == 0 ? 0 : selection.skip + selection.limit;
     struct window window = {selection.skip, selection.limit != 0 ? selection.limit : SIZE_MAX, visit, ctx};
     struct scan scan = {collection, selection.filter, visit_in_window, &window, wanted, .wants_locks = selection.locks};
-    if (in_index_order) {
-        read_in_index_order(&scan, plan.index, plan_range(collection, &plan, false),
-                            bson_number(bson_first(selection.order).value) < 0 ? DATA_REVERSE : 0);
-    } else if (bson_count(selection.order) == 0 && filter_near(selection.filter) != NULL) {
+    if (!sorts && filter_near(selection.filter) != NULL) {
         visit_nearest(collection, selection.filter, wanted, &window);
-    } else if (bson_count(selection.order) == 0) {
+        return false;
+    }
+    struct trial trial = {collection, selection};
+    trial_run(&trial);
+    if (!sorts || (trial.winner != NULL && trial.winner->merges)) {
         scan.in_natural_order = true;
-        read_in_id_order(&scan, plan);
+        read_winner(&scan, &trial);
     } else {
         struct sorting sorting = {context, selection.order, spool_new(context, wanted)};
         scan = (struct scan){collection, selection.filter, add_to_sort, &sorting, .wants_locks = selection.locks};
-        read_in_id_order(&scan, plan);
+        read_winner(&scan, &trial);
         spool_drain(context, sorting.spool, visit_in_window, &window);
     }
     return scan.has_locked;
@@ -572,15 +557,13 @@ struct doc_list collection_explain(struct collection *collection, struct selecti
 {
     struct doc_list definitions = {0};
     if (collection->is_view || !prepare(collection, selection.filter)) return definitions;
-    bool in_index_order = false;
-    struct index_plan plan = plan_selection(collection, &selection, &in_index_order);
-    const struct filter *branches = plan.index == NULL ? plan_union(collection, selection.filter) : NULL;
-    if (plan.index != NULL) doc_list_add(collection->context, &definitions, plan.index->definition);
-    for (const struct filter *branch = branches != NULL ? branches->children : NULL; branch != NULL;
-         branch = branch->next) {
-        plan = plan_choose(collection, branch, BSON_NONE);
-        if (plan.index != NULL) doc_list_add(collection->context, &definitions, plan.index->definition);
-    }
-    *out_sorts = (bson_count(selection.order) != 0 || filter_near(selection.filter) != NULL) && !in_index_order;
+    struct trial trial = {collection, selection};
+    trial_run(&trial);
+    for (size_t i = 0; trial.winner != NULL && i < trial.winner->plans.count; i++)
+        doc_list_add(collection->context, &definitions, trial.winner->plans.plans[i].index->definition);
+    *out_sorts = (bson_count(selection.order) != 0 || filter_near(selection.filter) != NULL) &&
+                 (trial.winner == NULL || !trial.winner->merges);
+    trial_end(&trial);
+    collection->keys_examined = collection->documents_examined = 0;
     return definitions;
 }

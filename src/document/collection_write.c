@@ -4,8 +4,9 @@
 #include "data/changes/changes.h"
 #include "data/changes/journal.h"
 #include "document/collection_internal.h"
+#include "document/index_marks.h"
 
-enum { ENTRIES_PER_DOCUMENT_MAX = 100000, INDEX_KEY_BYTES_MAX = 16 << 10, LOCK_BATCH = 256, BULK_DOCUMENTS_MIN = 5000 };
+enum { ENTRIES_PER_DOCUMENT_MAX = 100000, LOCK_BATCH = 256, BULK_DOCUMENTS_MIN = 5000 };
 
 struct bson collection_prepare(struct doc_context *context, struct bson document)
 {
@@ -160,10 +161,11 @@ static void add_index_writes(struct doc_context *context, const struct collectio
     struct entry_list fresh = collection_entries(context, index, after, id_key);
     entry_list_change(old, fresh,
                       (struct entry_writer){remove_entry, add_entry, &(struct index_change){context, index, writes}});
-    if ((old.count > 1) != (fresh.count > 1))
-        add_write(context, writes,
-                  (struct key_write){stored_key(context, index, INDEX_MULTIKEY_MARKS, id_key),
-                                     fresh.count > 1 ? id_key : (struct bytes){0}});
+    struct bytes old_mark = index_mark(context, index, before, old.count, id_key);
+    struct bytes new_mark = index_mark(context, index, after, fresh.count, id_key);
+    if (bytes_equal(old_mark, new_mark)) return;
+    if (old_mark.n != 0) add_write(context, writes, (struct key_write){old_mark});
+    if (new_mark.n != 0) add_write(context, writes, (struct key_write){new_mark, id_key});
 }
 
 static void fail_duplicate(struct collection *collection, const struct key_write *write)

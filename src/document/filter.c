@@ -1,6 +1,7 @@
 /* filter.c - parses queries, and matches documents against them.
  * SPDX-License-Identifier: Apache-2.0 */
 #define PCRE2_CODE_UNIT_WIDTH 8
+#include <ctype.h>
 #include <math.h>
 #include <pcre2.h>
 
@@ -94,6 +95,50 @@ bool doc_regex_find(struct doc_context *context, const void *regex, struct bytes
     pcre2_match_data_free(match);
     if (result < PCRE2_ERROR_NOMATCH) doc_fail(context, DOC_BAD_VALUE, "the regular expression takes too many steps");
     return result >= 0;
+}
+
+static bool is_among(uint8_t c, const char *characters) { return c != 0 && strchr(characters, c) != NULL; }
+
+/* Whether a | may lie outside all groups. After syntax in which a parenthesis need not be one, any | counts. */
+static bool may_alternate(struct bytes pattern)
+{
+    bool is_plain = true;
+    for (size_t i = 0, depth = 0; i < pattern.n; i++) {
+        uint8_t c = pattern.p[i], next = i + 1 < pattern.n ? pattern.p[i + 1] : 0;
+        if (c == '|' && (depth == 0 || !is_plain)) return true;
+        if (c == '[' || (c == '\\' && is_among(next, "Qc")) || (c == '(' && is_among(next, "?*"))) is_plain = false;
+        if (c == '\\' && is_plain) i++;
+        if (c == '(') depth++;
+        if (c == ')') depth--;
+    }
+    return false;
+}
+
+struct bytes filter_regex_prefix(struct doc_context *context, const struct filter *regex)
+{
+    struct bson operand = regex->operand;
+    struct bytes pattern = operand.type == BSON_REGEX ? bytes_str((const char *)operand.data.p) : bson_string(operand);
+    const char *at = (const char *)pattern.p;
+    uint32_t options = 0;
+    pcre2_pattern_info(regex->compiled, PCRE2_INFO_ARGOPTIONS, &options);
+    size_t anchor = strncmp(at, "\\A", 2) == 0 ? 2 : *at == '^' && (options & PCRE2_MULTILINE) == 0;
+    if (anchor == 0 || (options & (PCRE2_CASELESS | PCRE2_EXTENDED)) != 0 || may_alternate(pattern))
+        return BYTES_LIT("");
+    char *prefix = arena_alloc(&context->arena, pattern.n);
+    size_t size = 0, last = 0; /* where its last character begins */
+    bool is_quoted = false;
+    for (at += anchor; *at != 0; at++) {
+        if (at[0] == '\\' && (at[1] == 'E' || (at[1] == 'Q' && !is_quoted))) {
+            is_quoted = *++at == 'Q';
+            continue;
+        }
+        if (!is_quoted && at[0] == '\\' && at[1] != 0 && !isalnum((uint8_t)at[1])) at++;
+        else if (!is_quoted && is_among((uint8_t)*at, "\\^$.[()?*+{")) break;
+        if (((uint8_t)*at & 0xc0) != 0x80) last = size;
+        prefix[size++] = *at;
+    }
+    /* A quantifier can make the last character optional, even from behind a comment. */
+    return bytes_of(prefix, is_among((uint8_t)*at, "?*{") || strncmp(at, "(?#", 3) == 0 ? last : size);
 }
 
 /* ---- parsing ---- */

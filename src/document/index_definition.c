@@ -15,9 +15,10 @@
 #include "document/collation.h"
 #include "document/collection_internal.h"
 #include "document/geo_query.h"
+#include "document/index_marks.h"
 #include "document/text_query.h"
 
-enum { INDEX_FIELDS_MAX = 32, WEIGHT_MAX = 99999, WILDCARD_KEY_BYTES_MAX = 4096 };
+enum { WEIGHT_MAX = 99999, WILDCARD_KEY_BYTES_MAX = 4096 };
 
 /* The length of the path before "$**", with its dot. SIZE_MAX if it does not end so. */
 static size_t wildcard_prefix(const char *path)

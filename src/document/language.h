@@ -67,6 +67,8 @@ const struct filter *filter_near(const struct filter *filter); /* its $near, or 
 /* Tells each $text the definition of the text index, without which it can't match. A scan does this. */
 void filter_bind_text(struct doc_context *context, const struct filter *filter, struct bson index);
 
+/* Text with which every match of a FILTER_REGEX begins. It may be empty, and has no zero byte. */
+struct bytes filter_regex_prefix(struct doc_context *context, const struct filter *regex);
 void *doc_regex_compile(struct doc_context *context, struct bytes pattern,
                         const char *letters); /* NULL after an error */
 /* The keys of `out_groups`, which may be NULL, are the match and then each group; that of an unused one points at NULL. */

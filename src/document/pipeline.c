@@ -7,6 +7,7 @@
  * only keeps the documents for the next segment. */
 #include "base/mem.h"
 #include "document/group.h"
+#include "document/oplog_diff.h"
 #include "document/spool.h"
 #include "document/stages.h"
 
@@ -89,6 +90,14 @@ static void run_project(struct stage *stage)
         stage->context, fields, doc_name_in(stage->name, "$set $addFields") ? PROJECT_ADD_FIELDS : PROJECT_STAGE);
     for (size_t i = 0; has_input(stage, i); i++)
         emit_new(stage, projection_apply(stage->context, projection, stage->input.entries[i].value));
+}
+
+static void run_oplog_update(struct stage *stage)
+{
+    struct bson update = bson_get(stage->operand, "oplogUpdate");
+    doc_check_fields(stage->context, stage->operand, stage->name, "oplogUpdate");
+    for (size_t i = 0; has_input(stage, i); i++)
+        emit_new(stage, oplog_diff_apply(stage->context, update, stage->input.entries[i].value));
 }
 
 static void run_replace(struct stage *stage)
@@ -326,6 +335,7 @@ static const struct {
     {"$match", run_match},
     {"$project $set $addFields $unset", run_project},
     {"$replaceRoot $replaceWith", run_replace},
+    {OPLOG_UPDATE_STAGE, run_oplog_update},
     {"$skip $limit", run_window},
     {"$unwind", run_unwind},
     {"$lookup", run_lookup},

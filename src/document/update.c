@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "document/collation.h"
 #include "document/language.h"
+#include "document/oplog_diff.h"
 
 #define OPERATORS \
     "$set $setOnInsert $unset $inc $mul $min $max $currentDate $rename $push $addToSet $pop $pull $pullAll $bit"
@@ -196,7 +197,7 @@ struct update *update_parse(struct doc_context *context, struct bson change, str
     if (change.type == BSON_ARRAY) {
         for (struct bson_field stage = bson_fields(change); bson_next(&stage);)
             doc_check_fields(context, stage.value, "an update pipeline",
-                             "$set $addFields $unset $project $replaceRoot $replaceWith");
+                             "$set $addFields $unset $project $replaceRoot $replaceWith " OPLOG_UPDATE_STAGE);
         pipeline_check(context, change);
     } else if (update_is_replacement(update)) {
         for (struct bson_field field = bson_fields(change); bson_next(&field);)

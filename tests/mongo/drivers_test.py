@@ -72,7 +72,26 @@ def check_plans(db):
     same(plan({"a": {"$gt": 1}, "p": 7}, hint="a_1_b_1"), "SORT FETCH a_1_b_1")  # into the order of the index
     fails(2, db.c.find_one, {}, hint="absent")
     db.c.insert_one({"a": 1, "b": [1, 2]})
-    same(plan({"a": 1}, sort=[("b", -1)], limit=5), "SORT FETCH a_1_b_1")
+    same(plan({"a": 1}, sort=[("b", -1)], limit=5), "FETCH a_1_b_1")
+    same(plan({"a": 1, "b": {"$lt": 2}}, sort=[("b", -1)], limit=5), "SORT FETCH a_1_b_1")
+
+
+def check_oplog(db):
+    def apply(*entries):
+        return db.client.admin.command("applyOps", [{"ns": db.c.full_name, **each} for each in entries])["applied"]
+
+    def update(diff, which=1):
+        return {"op": "u", "o2": {"_id": which}, "o": {"$v": 2, "diff": diff}}
+
+    insert = {"op": "i", "o": {"_id": 1, "a": 1, "b": [1, {"x": 1}], "c": 1}}
+    diff = {"d": {"c": False}, "i": {"a": 2}, "sb": {"a": True, "s1": {"u": {"x": 2}}, "u3": 4}}
+    same(apply(insert, insert, update(diff), update(diff, 2), {"op": "d", "o": {"_id": 3}}, {"op": "n"}), 6)
+    same([list(each.items()) for each in db.c.find()], [[("_id", 1), ("b", [1, {"x": 2}, None, 4]), ("a", 2)]])
+    for malformed in ({"x": {}}, {"u": 1}, {"sb": {"a": True, "u1": 0, "u0": 0}}, {"sb": {"a": True, "l": 2**40}}):
+        fails(9, apply, update(malformed))
+    fails(2, apply, {"op": "d", "o": {}})
+    fails(238, apply, {"op": "c", "o": {"createUser": "x"}})
+    fails(238, apply, insert | {"ns": "admin.system.users"})
 
 
 def check_monitoring(db):
@@ -153,7 +172,8 @@ def main():
     # Two shards on any machine, so that clients meet on different ones.
     with Cluster(sys.argv[1], nodes=3, options=["--shards", "2"]) as cluster:
         clients = [connect(node) for node in cluster.nodes]
-        for i, check in enumerate([*CHECKS, *CHECKS_WITHOUT_MONGOD, check_refusals, check_plans, check_monitoring]):
+        own_checks = [check_refusals, check_plans, check_oplog, check_monitoring]
+        for i, check in enumerate([*CHECKS, *CHECKS_WITHOUT_MONGOD, *own_checks]):
             check(clients[i % 3][check.__name__])
             assert check.__name__ in clients[0].list_database_names()
             clients[1].drop_database(check.__name__)

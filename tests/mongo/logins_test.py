@@ -38,6 +38,9 @@ with Cluster(sys.argv[1]) as cluster:
     fails(13, reader.shop.items.insert_one, {})
     fails(13, reader.shop.items.delete_many, {})
     fails(13, reader.shop.items.drop)
+    for entry in ({"op": "i", "ns": "shop.items", "o": {"_id": 9}},
+                  {"op": "c", "ns": "shop.$cmd", "o": {"drop": "items"}}):
+        fails(13, reader.admin.command, "applyOps", [entry])
     fails(13, reader.admin.command, "renameCollection", "private.items", to="shop.stolen")
     connect("root:root-secret@").private.items.drop()
 

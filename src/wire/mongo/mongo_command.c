@@ -60,6 +60,7 @@ static const struct command_kind {
      "query sort remove update new fields upsert arrayFilters hint bypassDocumentValidation bypassEmptyTsReplacement collation let"},
     {"bulkWrite", mongo_bulk_write, WRITE, 0,
      "ops nsInfo errorsOnly ordered bypassDocumentValidation bypassEmptyTsReplacement let cursor"},
+    {"applyOps", mongo_apply_ops, 0, 0, "bypassDocumentValidation"},
     {"getMore", mongo_get_more, READ, MAY_READ, "collection batchSize"},
     {"killCursors", mongo_kill_cursors, TRANSACTIONAL, 0, "cursors"},
     {"aggregate", mongo_aggregate, READ, MAY_READ, AGGREGATE_FIELDS},

@@ -344,6 +344,8 @@ static void read_at_once(struct mongo_command *command, struct spool *results)
     collection_each(collection, selection, add_projected, &projecting);
 }
 
+enum { READ_AT_ONCE_MAX = 1000 }; /* up to this limit, a find stops within its index instead of gathering _ids */
+
 void mongo_find(struct mongo_command *command)
 {
     struct doc_context *context = &command->context;
@@ -357,7 +359,7 @@ void mongo_find(struct mongo_command *command)
         doc_fail(context, DOC_FAILED_TO_PARSE, "Cannot set 'awaitData' without also setting 'tailable'");
     if (is_tailable && command->in_transaction)
         doc_fail(context, DOC_NOT_IN_TRANSACTION, "a transaction can't have a tailable cursor");
-    if (is_tailable || (!sorts && !mongo_reads_snapshot(command) && (limit == 0 || limit > FIRST_BATCH_COUNT))) {
+    if (is_tailable || (!sorts && !mongo_reads_snapshot(command) && (limit == 0 || limit > READ_AT_ONCE_MAX))) {
         struct cursor *cursor = cursor_new(command);
         cursor->remaining = limit != 0 ? limit : SIZE_MAX;
         cursor->is_tailable = is_tailable;

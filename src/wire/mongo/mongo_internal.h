@@ -204,7 +204,7 @@ void mongo_roles_info(struct mongo_command *command);
 void mongo_change_user(struct mongo_command *command);
 void mongo_change_role(struct mongo_command *command);
 
-/* ---- mongo_read.c, mongo_write.c, mongo_bulk.c, mongo_schema.c, mongo_login.c ---- */
+/* ---- mongo_read.c, mongo_write.c, mongo_bulk.c, mongo_oplog.c, mongo_schema.c, mongo_login.c ---- */
 
 void mongo_aggregate(struct mongo_command *command);
 bool mongo_pipeline_writes(const struct mongo_command *command); /* whether it ends in $out or $merge */
@@ -217,6 +217,7 @@ void mongo_insert(struct mongo_command *command);
 void mongo_update(struct mongo_command *command);
 void mongo_delete(struct mongo_command *command);
 void mongo_find_and_modify(struct mongo_command *command);
+void mongo_apply_ops(struct mongo_command *command);
 void mongo_bulk_write(struct mongo_command *command);
 
 bool mongo_require_existing(const struct collection *collection);

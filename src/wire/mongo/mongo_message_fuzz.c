@@ -2,7 +2,9 @@
  * SPDX-License-Identifier: Apache-2.0 */
 #include "document/collation.h"
 #include "document/geo_query.h"
+#include "document/key_size.h"
 #include "document/language.h"
+#include "document/oplog_diff.h"
 #include "document/spool.h"
 #include "wire/mongo/mongo_message.h"
 
@@ -14,11 +16,26 @@ static void check_result(struct doc_context *context, struct bson result)
     doc_clear_error(context);
 }
 
+static void check_key_size(struct doc_context *context, struct bson value)
+{
+    struct bytes key = doc_key(context, value);
+    ASSERT(!doc_ok(context) || !bson_check(value.data, BSON_DEPTH_MAX) ||
+           key_size(doc_join(context, key, key), true) == key.n);
+    ASSERT(key_size(value.data, true) <= value.data.n);
+}
+
+static void take_prefix(void *context, const struct filter *condition)
+{
+    if (condition->kind == FILTER_REGEX) filter_regex_prefix(context, condition);
+}
+
 static void run_language(struct doc_context *context, struct bson body)
 {
     struct bson document = bson_get(body, "d");
     if (document.type != BSON_DOCUMENT) return;
     context->collation = collation_of(context, bson_get(body, "c"));
+    check_key_size(context, document);
+    check_result(context, oplog_diff_apply(context, bson_get(body, "o"), document));
     geo_cells(context, BSON_EMPTY, document, "at");
     doc_clear_error(context);
     const struct filter *filter = filter_parse(context, bson_get(body, "q"));
@@ -26,6 +43,7 @@ static void run_language(struct doc_context *context, struct bson body)
         filter_bind_text(context, filter, bson_get(body, "i"));
     if (!doc_ok(context)) return;
     filter_match(context, filter, document);
+    filter_each_conjunct(filter, take_prefix, context);
 
     const struct update *update = update_parse(context, bson_get(body, "u"), bson_get(body, "f"));
     if (doc_ok(context)) update_make_upsert(context, update, filter);

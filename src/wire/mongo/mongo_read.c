@@ -212,7 +212,7 @@ static void read_distinct(struct mongo_command *command, void *ctx)
     struct collection *collection = mongo_open_target(command, false);
     const struct filter *filter = filter_parse(&command->context, command_field(command, "query"));
     doc_check_path(&command->context, distinct.path);
-    collection_scan(collection, filter, NULL, visit_distinct, &distinct);
+    collection_scan_distinct(collection, filter, distinct.path, visit_distinct, &distinct);
     map_deinit(&distinct.seen);
     *(struct doc_list *)ctx = doc_set_of(&command->context, distinct.values);
 }
