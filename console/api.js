@@ -31,3 +31,12 @@ export async function query(sql, database) {
   const rows = result.rows.map(row => Object.fromEntries(row.map((value, index) => [result.columns[index].name, value])));
   return { rows, total: result.row_count };
 }
+
+/** Runs it in one database after the other. Gives the `name` of each, with its `rows` or an `error`. */
+export async function queryEachDatabase(sql) {
+  const results = [];
+  for (const { datname: name } of (await query('SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1')).rows) {
+    results.push({ name, ...await query(sql, name).catch(error => ({ error })) });
+  }
+  return results;
+}

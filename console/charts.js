@@ -8,7 +8,7 @@ import { STEP_MS } from './history.js';
 
 const TICKS = 4;
 const LINES_MAX = 6;
-const TIME_STEPS_MS = [15000, 30000, 60000, 120000, 300000, 600000, 900000];
+const TIME_STEPS_MS = [15000, 30000, 60000, 120000, 300000, 600000, 900000, 21600000];
 const color = name => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 const clock = (time, timeStyle) => new Date(time).toLocaleTimeString([], { hourCycle: 'h23', timeStyle });
 
@@ -22,13 +22,15 @@ export const UNITS = {
   bytes: { format: bytes, step: least => 2 ** Math.ceil(Math.log2(Math.max(least, 1))) },
 };
 
+/** No line would show such a point. */
+const isAlone = ({ dataset, dataIndex }) => dataset?.data[dataIndex - 1]?.y == null && dataset?.data[dataIndex + 1]?.y == null;
+
 function options(format) {
   return {
     animation: false,
     maintainAspectRatio: false,
-    spanGaps: 1.5 * STEP_MS,
     interaction: { mode: 'index', intersect: false },
-    elements: { point: { radius: 0 }, line: { borderWidth: 1.5 } },
+    elements: { point: { radius: context => isAlone(context) ? 2.5 : 0 }, line: { borderWidth: 1.5 } },
     color: () => color('muted'),
     scales: {
       x: { type: 'linear', grid: { display: false, drawBorder: false }, ticks: { color: () => color('muted'), maxRotation: 0 } },
@@ -53,9 +55,9 @@ export const nodeLines = field => () => cluster.nodes.length <= LINES_MAX
   : [['Highest', Math.max], ['Lowest', Math.min]].map(([label, extreme], index) =>
     ({ label, color: index, value: sample => extreme(...[...sample.nodes.values()].map(node => node[field])) }));
 
-function setScales({ x, y }, datasets, unit) {
-  x.max = cluster.samples.at(-1)?.time ?? Date.now();
-  x.min = Math.min(cluster.samples[0]?.time ?? x.max, x.max - 2 * TIME_STEPS_MS[0]);
+function setScales({ x, y }, datasets, unit, samples) {
+  x.max = samples.at(-1)?.time ?? Date.now();
+  x.min = Math.min(samples[0]?.time ?? x.max, x.max - 2 * TIME_STEPS_MS[0]);
   const step = TIME_STEPS_MS.find(each => TICKS * each >= x.max - x.min) ?? TIME_STEPS_MS.at(-1);
   x.afterBuildTicks = axis => { // at round times
     axis.ticks = [];
@@ -67,8 +69,8 @@ function setScales({ x, y }, datasets, unit) {
   y.max = (Math.floor(highest / y.ticks.stepSize) + 1) * y.ticks.stepSize;
 }
 
-/** Call `update` once the element is in the document. */
-export function lineChart(listLines, unit) {
+/** Call `update` once the element is in the document. The source has `samples`, and may have their distance `stepMs`. */
+export function lineChart(listLines, unit, source = cluster) {
   const canvas = h('canvas', { role: 'img' });
   let chart;
   for (const old of Object.values(Chart.instances)) if (!old.canvas.isConnected) old.destroy();
@@ -79,13 +81,14 @@ export function lineChart(listLines, unit) {
     chart ??= new Chart(canvas, { type: 'line', data: { datasets: [] }, options: options(unit.format) });
     chart.data.datasets = listLines().map((line, index) => {
       const borderColor = color(`series-${line.color % 6}`);
-      const data = cluster.samples.map(sample => ({ x: sample.time, y: line.value(sample) }));
+      const data = source.samples.map(sample => ({ x: sample.time, y: line.value(sample) }));
       // The same object, so that a line that the user has hidden stays hidden.
       return Object.assign(chart.data.datasets[index] ?? {},
         { label: line.label, data, borderColor, backgroundColor: `${borderColor}18`, fill: line.filled ? 'origin' : false });
     });
     chart.options.plugins.legend.labels.color = color('muted');
-    setScales(chart.options.scales, chart.data.datasets, unit);
+    chart.options.spanGaps = 1.5 * (source.stepMs ?? STEP_MS);
+    setScales(chart.options.scales, chart.data.datasets, unit, source.samples);
     chart.update();
     const spoken = ({ label, data }) => `${label}: ${data.at(-1)?.y == null ? 'not measured' : unit.format(data.at(-1).y)}`;
     canvas.setAttribute('aria-label', chart.data.datasets.map(spoken).join(', '));

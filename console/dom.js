@@ -45,6 +45,8 @@ export const notice = (tone, title, ...text) => h(`p.notice.${tone}`, {}, h('str
 export const empty = text => h('p.empty', {}, text);
 export const failure = error => notice('bad', 'Not available.', error.message);
 
+export const numbers = (...titles) => titles.map(title => [title, 'number']);
+
 /** A column is its title, or [title, class]. */
 export function table(columns, rows, whenEmpty = 'Nothing to show.') {
   if (rows.length === 0) return empty(whenEmpty);
@@ -78,5 +80,15 @@ export function loader(parent) {
     if (own < shown) return;
     shown = own;
     fill(parent, content);
+  };
+}
+
+/** Returns a function that starts the task, unless it still runs or ended less than a second ago. */
+export function oneAtATime(task) {
+  let idleSince = -Infinity;
+  return () => {
+    if (performance.now() < idleSince + 1000) return;
+    idleSince = Infinity;
+    task().finally(() => { idleSince = performance.now(); });
   };
 }

@@ -21,3 +21,5 @@ export function duration(milliseconds) {
   const [name, size] = units.find(([, size]) => milliseconds >= 2 * size) ?? ['ms', 1];
   return `${short.format(milliseconds / size)} ${name}`;
 }
+
+export const durationOrDash = milliseconds => milliseconds == null ? '–' : duration(milliseconds);

@@ -16,10 +16,13 @@ import { onNewNames } from './names.js';
 import { overviewPage } from './overview.js';
 import { partitionsPage } from './partitions.js';
 import { sessionsPage } from './sessions.js';
+import { sizesPage } from './sizes.js';
 import { sqlPage } from './sql.js';
 import { statementsPage } from './statements.js';
 import { tablesPage } from './tables.js';
+import { topicsPage } from './topics.js';
 import { usersPage } from './users.js';
+import { viewsPage } from './views.js';
 
 const PAGES = new Map(Object.entries({
   overview: { title: 'Overview', show: overviewPage, icon: 'M3 12h4l3-8 4 16 3-8h4' },
@@ -32,7 +35,10 @@ const PAGES = new Map(Object.entries({
   statements: { title: 'Statements', show: statementsPage, icon: 'M4 6h16M4 12h11M4 18h6' },
   tables: { title: 'Tables', show: tablesPage, icon: 'M4 5h16v14H4zM4 10h16M10 10v9' },
   keys: { title: 'Keys', show: keysPage, icon: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3' },
+  views: { title: 'Views', show: viewsPage, icon: 'M3 5h18l-7 8v6l-4-2v-4z' },
+  topics: { title: 'Topics', show: topicsPage, icon: 'M3 8h13v8H3zM7.5 8v8M12 8v8M19 9l3 3-3 3' },
   files: { title: 'Files', show: filesPage, icon: 'M3 5h6l2 3h10v11H3z' },
+  sizes: { title: 'Sizes', show: sizesPage, icon: 'M21 12a9 9 0 1 1-9-9v9zM16 3a9 9 0 0 1 5 5h-5z' },
   users: { title: 'Users', show: usersPage, icon: 'M12 3 5 6v6c0 4 3 7 7 9 4-2 7-5 7-9V6z' },
   backups: { title: 'Backups', show: backupsPage, icon: 'M3 4h18v5H3zM5 9v11h14V9M10 13h4' },
   branches: { title: 'Branches', show: branchesPage, icon: 'M7 3v18M7 16c0-6 10-3 10-10V3' },

@@ -17,7 +17,7 @@ function figures(step, milliseconds) {
     milliseconds != null && duration(milliseconds)].filter(Boolean).join(' · ');
 }
 
-export function planCard({ Plan: root, 'Execution Time': took, 'Time Spent': spent }) {
+export function planCard({ Plan: root, 'Execution Time': took, 'Time Spent': spent }, origin) {
   const timed = 'Actual Total Time' in root;
   const weight = step => timed ? step['Actual Total Time'] * step['Actual Loops'] : step['Total Cost'] ?? 0;
   // Inputs that ran on several nodes at once can have taken longer than the step that waited for them.
@@ -41,5 +41,5 @@ export function planCard({ Plan: root, 'Execution Time': took, 'Time Spent': spe
   const remark = `${took != null ? `ran for ${duration(took)} · ` : ''}a bar is the step's own share of the ${timed ? 'time' : 'estimated cost'}`;
   const parts = Object.entries(spent ?? {}).filter(([, time]) => time >= took / 100).sort((a, b) => b[1] - a[1]);
   const where = parts.length > 0 && h('p.muted', {}, `Time spent: ${parts.map(([kind, time]) => `${kind} ${duration(time)}`).join(', ')}`);
-  return card('Plan', remark, where, h('div.plan', {}, h('ul', {}, draw(root))));
+  return card('Plan', [origin && `${origin} · `, remark], where, h('div.plan', {}, h('ul', {}, draw(root))));
 }

@@ -1,15 +1,15 @@
 // The kinds of statement and request that have taken the most time, and what each user's share uses, on all nodes.
 // SPDX-License-Identifier: Apache-2.0
 import { OWN_MARK, query } from './api.js';
-import { bar, card, h, loader, table } from './dom.js';
-import { bytes, count, duration } from './format.js';
+import { bar, card, h, loader, numbers, oneAtATime, table } from './dom.js';
+import { bytes, count, duration, durationOrDash } from './format.js';
+import { statementPage } from './statement.js';
+import { spanChoice, statementHistory, summary } from './statement_times.js';
 
-// Without the statements of the console's own pages, which would soon lead the list of a quiet cluster.
-const STATEMENTS = `SELECT query, protocol, datname, calls, rows, total_exec_time AS total, mean_exec_time AS mean, max_exec_time AS longest,
-    total_exec_time / nullif(sum(total_exec_time) OVER (), 0) AS share
-  FROM pg_stat_statements LEFT JOIN pg_database d ON d.oid = dbid
-  WHERE NOT starts_with(query, '${OWN_MARK}') AND (protocol <> 'http' OR query NOT LIKE '% /api/console')
-  ORDER BY total_exec_time DESC LIMIT 50`;
+const STATEMENTS_SHOWN = 50;
+
+// The requests of the console's own pages would soon lead the list of a quiet cluster.
+const isOwn = ({ text, protocol }) => text.startsWith(OWN_MARK) || (protocol === 'http' && text.endsWith(' /api/console'));
 
 const SHARES = 'SELECT * FROM cairn.shares() ORDER BY running_ms DESC LIMIT 50';
 
@@ -24,18 +24,21 @@ async function shares() {
 }
 
 async function statements() {
-  const { rows } = await query(STATEMENTS);
+  const history = await statementHistory();
+  const all = history.statements.filter(each => !isOwn(each)).map(each => ({ ...each, ...summary(each.periods) })).sort((a, b) => b.total - a.total);
+  const whole = all.reduce((sum, each) => sum + each.total, 0) || 1;
   const share = part => h('div.row', {}, bar(`${count(100 * part)} %`, [[part, 1]]), `${count(100 * part)} %`);
-  return card('Statements', 'by total time, since each node started', table(
-    [['Statement', 'mono'], 'Protocol', 'Database',
-      ...['Calls', 'Rows', 'Mean', 'Longest', 'Total'].map(title => [title, 'number']), 'Share of all time'],
-    rows.map(row => [row.query, row.protocol, row.datname, count(row.calls), row.rows && count(row.rows),
-      ...[row.mean, row.longest, row.total].map(duration), share(Number(row.share))]), 'No statement has run.'));
+  return card('Statements', `by total time · ${history.covered}`, table(
+    [['Statement', 'mono'], 'Protocol', 'Database', ...numbers('Calls', 'Rows', 'Median', '99th', 'Total'), 'Share of all time'],
+    all.slice(0, STATEMENTS_SHOWN).map(each => [h('a', { id: `statement-${each.path}`, href: `#statements/${each.path}` }, each.text),
+      each.protocol, each.database, count(each.calls), each.protocol === 'postgresql' && count(each.rows),
+      ...[each.quantile(0.5), each.quantile(0.99), each.total].map(durationOrDash), share(each.total / whole)]), 'No statement has run.'));
 }
 
-const report = () => Promise.all([statements(), shares()]);
-
-export function statementsPage(root) {
-  const load = loader(root.appendChild(h('div.stack')));
-  return () => load(report);
+export function statementsPage(root, path) {
+  if (/^\d+\/\d+$/.test(path)) return statementPage(root, path);
+  const list = h('div.stack'), load = loader(list);
+  const show = () => load(() => Promise.all([statements(), shares()]));
+  root.append(spanChoice(show), list);
+  return oneAtATime(show);
 }

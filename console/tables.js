@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import { literal, query } from './api.js';
 import { cluster } from './cluster.js';
-import { badge, bar, card, empty, h, loader, setOptions, table } from './dom.js';
+import { badge, bar, card, empty, h, loader, numbers, setOptions, table } from './dom.js';
 import { bytes, count, counted } from './format.js';
 
 const TABLES_SHOWN = 200;
@@ -40,7 +40,6 @@ const definitionQueries = oid => [
 ];
 
 const countOrBlank = number => number && count(number);
-const numbers = (...titles) => titles.map(title => [title, 'number']);
 const link = (database, oid, text) => h('a', { href: `#tables/${encodeURIComponent(database)}/${oid}` }, text);
 
 function shownOf(rows, noun) {

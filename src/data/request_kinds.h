@@ -11,8 +11,9 @@
 #include "base/latency.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/run_times.h"
 
-enum { REQUEST_KINDS_MAX = 2000 };
+enum { REQUEST_KINDS_MAX = 2000, SAMPLED_PLANS_BYTES_MAX = 1 << 20 };
 
 struct counted_kind {
     struct link in_by_use;
@@ -23,12 +24,17 @@ struct counted_kind {
     char user[64];     /* empty: none */
     uint64_t calls, rows, total_ns, min_ns, max_ns;
     double squares_ms; /* the sum of the squares of the times */
+    /* The console's history takes these two away every few seconds. */
+    struct run_times recent;
+    struct buf plan;
+    uint64_t next_plan_ns; /* when a plan is to be sampled again */
     char text[];
 };
 
 struct request_kinds {
     struct map by_key;
-    struct list by_use; /* the least recently used first */
+    struct list by_use;     /* the least recently used first */
+    size_t plan_bytes_left; /* for sampled plans; whoever takes them away renews it */
 };
 
 void request_kinds_init(struct request_kinds *kinds);

@@ -56,6 +56,52 @@ enum status group_offset_decode(struct bytes value, uint64_t topic_id, struct gr
     return ST_OK;
 }
 
+static const char *read_name(struct reader *in)
+{
+    const char *name = (const char *)in->p;
+    while (reader_u8(in) != 0) continue;
+    return name;
+}
+
+static enum status decode_row(const struct data_row *row, struct listed_offset *out, struct error *err)
+{
+    struct reader key = reader_of(bytes_of(row->key.p + 1, row->key.n - 1)), value = reader_of(row->value);
+    uint8_t format = reader_u8(&value);
+    out->group = read_name(&key);
+    out->topic = read_name(&key);
+    out->partition = reader_be32(&key);
+    out->topic_id = reader_u64(&value);
+    out->offset = (int64_t)reader_u64(&value);
+    return key.failed || value.failed || format != TOPIC_FORMAT
+               ? error_set(err, ST_CORRUPT, "a committed offset can't be read")
+               : ST_OK;
+}
+
+enum status group_offset_each(struct data_session *s, bool (*each)(void *ctx, const struct listed_offset *listed),
+                              void *ctx, struct error *err)
+{
+    static const uint8_t bounds[] = {TOPIC_ROW_OFFSET, TOPIC_ROW_OFFSET + 1};
+    uint32_t table;
+    enum status st = data_authorize(s, (struct access_object){ON_CLUSTER}, 0, err);
+    if (st == ST_OK) st = topic_table(s, false, &table, err);
+    if (st != ST_OK) return st == ST_NOT_FOUND ? ST_OK : st;
+    struct data_cursor *cursor = data_scan(s, table, (struct data_range){{bounds, 1}, {bounds + 1, 1}}, 0, 0);
+    const struct data_row *rows = NULL;
+    bool goes_on = true;
+    for (size_t count = 1; goes_on && st == ST_OK && count != 0;) {
+        st = data_next(cursor, &rows, &count, err);
+        for (size_t i = 0; goes_on && st == ST_OK && i < count; i++) {
+            struct listed_offset listed;
+            st = decode_row(&rows[i], &listed, err);
+            if (st == ST_OK && group_authorize(s, bytes_str(listed.group), MAY_READ, err) == ST_OK &&
+                topic_authorize(s, bytes_str(listed.topic), MAY_READ, err) == ST_OK)
+                goes_on = each(ctx, &listed);
+        }
+    }
+    data_cursor_close(cursor);
+    return st;
+}
+
 /* The first read is outside the transaction, which would otherwise conflict with the heartbeats of the members. */
 enum status group_ensure_exists(struct data_session *s, uint32_t table, struct bytes id, struct error *err)
 {

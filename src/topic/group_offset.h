@@ -26,6 +26,16 @@ struct bytes group_offset_key(struct buf *key, struct bytes group_id, struct byt
 struct bytes group_offset_encode(struct buf *value, uint64_t topic_id, struct group_offset offset);
 enum status group_offset_decode(struct bytes value, uint64_t topic_id, struct group_offset *out, struct error *err);
 
+struct listed_offset {
+    const char *group, *topic;
+    uint64_t topic_id; /* it may be that of a deleted topic */
+    uint32_t partition;
+    int64_t offset;
+};
+/* For each offset whose group and topic the session may read, until `each` returns false. */
+enum status group_offset_each(struct data_session *s, bool (*each)(void *ctx, const struct listed_offset *listed),
+                              void *ctx, struct error *err);
+
 /* In a transaction: gives the group a row if it has none, so that it can be listed and deleted. One that exists is not locked. */
 enum status group_ensure_exists(struct data_session *s, uint32_t table, struct bytes id, struct error *err);
 

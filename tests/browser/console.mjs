@@ -221,6 +221,27 @@ async function sessions() {
   await row('UPDATE stock SET n = $1 WHERE id = $2').waitFor();
   assert.doesNotMatch(await page.locator('main').innerText(), /pg_stat_activity|describe_key/);
   await done('statements');
+  await page.getByRole('link', { name: 'SELECT name FROM customer WHERE id = $1' }).click();
+  await sees('95th percentile');
+  await sees('customer using customer_pkey');
+  await done('statement');
+  await page.getByLabel('Period').selectOption('The last day');
+  await sees('in each hour');
+}
+
+async function topicsViewsAndSizes() {
+  await go('Topics');
+  await sees(/^380$/, row(MARKUP));
+  await page.getByRole('link', { name: 'orders' }).first().click();
+  await sees(`Lag of ${MARKUP}`);
+  await done('topic');
+  await go('Views');
+  await sees(/^[\d.]+ (ms|s)$/, row('public.revenue'));
+  await done('views');
+  await go('Sizes');
+  await sees(/^32\d KiB$/, row('texts'));
+  for (const database of ['shop', 'crm']) await sees(/^[1-9][\d.]* (Ki)?B$/, row(database));
+  await done('sizes');
 }
 
 async function jobs() {
@@ -284,7 +305,8 @@ async function logins() {
 
 try {
   await open();
-  for (const step of [overview, partitions, sqlByKeyboard, csvAndPlans, tables, sessions, keysAndFiles, jobs, backups, branches, cut, logins]) await step();
+  for (const step of [overview, partitions, sqlByKeyboard, csvAndPlans, tables, sessions, topicsViewsAndSizes, keysAndFiles, jobs,
+    backups, branches, cut, logins]) await step();
 } catch (error) {
   console.error(problems, await page?.locator('main').innerText());
   throw error;

@@ -4,11 +4,16 @@
 import base64
 import http.client
 import json
+import os
 import re
 import subprocess
 import sys
+from pathlib import Path
 
 from cluster import PATIENCE_SECONDS, Cluster, wait_until
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "upgrade"))
+from steps import must_run  # noqa: E402
 
 JSON = {"Content-Type": "application/json"}
 
@@ -33,9 +38,9 @@ def post(name, expected=200, user=None, **body):
     return json.loads(answer)
 
 
-def cairn(*words):
+def cairn(*words, **variables):
     subprocess.run([node.binary, words[0], "--address", node.address, *words[1:]], check=True,
-                   stdout=subprocess.DEVNULL)
+                   stdout=subprocess.DEVNULL, env=os.environ | variables)
 
 
 def every_file_is_served():
@@ -93,6 +98,52 @@ def history_is_kept(user):
     assert all(later[0] > time for later in samples(time))
 
 
+def statements(which=0, user=None):
+    status, _, body = request("GET", f"/api/console/statements/3600000/{which}", user=user)
+    assert status == 200, body
+    return json.loads(body)["statements"]
+
+
+def run_statements():
+    for number in ("1", "-1", " -1.5e-3", "- .5"):
+        assert "error" not in post("sql", sql=f"SELECT n +{number}, n -1 FROM t WHERE s = 'secret'")
+    found = post("sql", sql="SELECT query, calls FROM pg_stat_statements WHERE query LIKE 'SELECT n +%'")
+    [[text, calls]] = found["results"][0]["rows"]
+    assert (text.replace("+ ", "+"), calls) == ("SELECT n +$1, n -$2 FROM t WHERE s = $3", "4"), found
+
+
+def history_survives_a_restart():
+    def recorded():
+        return [each["id"] for each in statements() if "n +" in each["text"] and each["periods"][0]["calls"] == 4]
+
+    def samples():
+        return json.loads(request("GET", "/api/console/history/0")[2])["samples"]
+
+    [which] = wait_until(recorded, "the statement is in the history")
+    [before], first_sample = statements(which), samples()[0]
+    assert sum(count for period in before["periods"] for _, count in period["buckets"]) == 4
+    assert json.loads(before["plan"])[0]["Plan"]
+    assert "s = ?" in before["plan"] and "secret" not in before["plan"], before
+    node.stop()
+    node.start()
+    node.wait_ready()
+    cluster.wait_healthy()
+    wait_until(lambda: statements(which) == [before] and samples()[0] == first_sample, "the history is back")
+
+
+def topics_are_listed():
+    assert post("topics") == {"offsets": [], "topics": [], "cut": False}
+    must_run(node, "kafka create orders")
+    made = post("sql", sql="""SELECT cairn.produce('orders', NULL, 'x', partition => 0) FROM generate_series(1, 5);
+                              SELECT cairn.commit_offset('billing', 'orders', 0, 0, 2)""")
+    assert "error" not in made, made
+    listed = post("topics", search="rder")
+    [topic] = listed["topics"]
+    assert (topic["name"], topic["partitions"][0]["end"]) == ("orders", 5), listed
+    assert listed["offsets"] == [{"group": "billing", "topic_id": topic["topic_id"], "partition": 0, "offset": 2}]
+    assert post("topics", search="other")["topics"] == []
+
+
 def keys_are_listed():
     def all_keys(table, prefix):
         page, keys = {"next": ""}, []
@@ -148,8 +199,13 @@ def grants_apply():
     post("keys", 403, "guest", table="default")
     post("value", 403, "guest", table="default", key=b"key:1".hex())
     post("backups", 403, "guest")
-    for path in ("nodes/2/hot.json", "history/0"):
+    for path in ("nodes/2/hot.json", "history/0", "statements/1/0"):
         assert request("GET", f"/api/console/{path}", user="guest")[0] == 403
+    assert post("topics", user="guest") == {"offsets": [], "topics": [], "cut": False}
+    cairn("user", "grant", "guest", "--role", "monitor", CAIRN_USER="root", CAIRN_PASSWORD="a password")
+    wait_until(lambda: request("GET", "/api/console/history/0", user="guest")[0] == 200, "the grant applies")
+    assert {each["user"] for each in statements(user="guest")} <= {"guest"}
+    assert any("n +" in each["text"] for each in statements(user="root"))
     history_is_kept("root")
     other_nodes_report("root")
 
@@ -158,9 +214,12 @@ with Cluster(sys.argv[1], 2) as cluster:
     node = cluster.nodes[0]
     every_file_is_served()
     sql_runs()
+    run_statements()
+    topics_are_listed()
     a_trial_changes_nothing()
     backups_are_reported()
     keys_are_listed()
     other_sites_are_refused()
     other_nodes_report()
+    history_survives_a_restart()
     grants_apply()

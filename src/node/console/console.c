@@ -3,8 +3,9 @@
  *
  * GET  /console/FILE                 the embedded files
  * GET  /api/console/history/TIME     this node's samples after that time, in milliseconds
- * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json or api/console/history/TIME
- * POST /api/console/sql, /api/console/keys, /api/console/value, /api/console/backups */
+ * GET  /api/console/statements/MS/ID its statements of the last milliseconds: one in detail, or with the id 0 all
+ * GET  /api/console/nodes/ID/PAGE    another node's hot.json, moves.json or one of the two pages above
+ * POST /api/console/sql, /api/console/keys, /api/console/value, /api/console/backups, /api/console/topics */
 #include <stdio.h>
 
 #include "backup/http_wait.h"
@@ -77,19 +78,30 @@ static void serve_file(struct shard *s, struct http_transfer *t, const char *pee
 
 /* ---- history ---- */
 
-static bool is_history(const char *path, uint64_t *out_after_ms)
+static bool is_history(const char *path, struct history_page *out)
 {
-    const char *time = after(path, API_ROUTE "history/");
-    return time != NULL && bytes_to_u64(bytes_str(time), out_after_ms);
+    const char *time = after(path, API_ROUTE "history/"), *span = after(path, API_ROUTE "statements/");
+    const char *slash = span != NULL ? strchr(span, '/') : NULL;
+    *out = (struct history_page){.of_statements = slash != NULL};
+    if (slash == NULL) return time != NULL && bytes_to_u64(bytes_str(time), &out->after_ms);
+    return bytes_to_u64(bytes_of(span, (size_t)(slash - span)), &out->span_ms) &&
+           bytes_to_u64(bytes_str(slash + 1), &out->query_id);
 }
 
-static void serve_history(struct shard *s, struct http_transfer *t, const char *peer, uint64_t after_ms)
+static void serve_history(struct shard *s, struct http_transfer *t, const char *peer, struct history_page *wanted)
 {
     struct principal principal;
     struct error err = {0};
     struct buf page = {0};
     int status = transfer_admit(s, t, peer, MAY_MONITOR, &principal, &err);
-    if (status == 200 && console_history(s, after_ms, &page, &err) != ST_OK) status = 503;
+    if (status == 200) { /* other users' statements are for administrators alone */
+        const char *user = access_name(s->access, principal);
+        snprintf(wanted->user, sizeof wanted->user, "%s", user != NULL ? user : "");
+        wanted->of_all_users = wanted->of_statements &&
+                               access_check(s->access, principal, (struct access_object){ON_CLUSTER}, MAY_ADMINISTER,
+                                            &err) == ST_OK;
+        if (console_history(s, wanted, &page, &err) != ST_OK) status = 503;
+    }
     transfer_finish(t, status, JSON_TYPE, buf_view(&page), &err);
     buf_deinit(&page);
 }
@@ -102,8 +114,9 @@ static int fetch_page(struct shard *s, const struct http_head *head, const char 
 {
     const char *page = route + strcspn(route, "/"), *authorization = pairs_get(head->headers, "authorization");
     char address[CATALOG_NAME_MAX + 1], header[HTTP_FIELD_MAX + 32] = "";
-    uint64_t id = 0, after_ms;
-    bool is_page = is_history(page, &after_ms) || strcmp(page, "/hot.json") == 0 || strcmp(page, "/moves.json") == 0;
+    uint64_t id = 0;
+    bool is_page = is_history(page, &(struct history_page){0}) || strcmp(page, "/hot.json") == 0 ||
+                   strcmp(page, "/moves.json") == 0;
     bool is_id = bytes_to_u64(bytes_of(route, (size_t)(page - route)), &id);
     const struct catalog_node *node = is_id && s->catalog != NULL ? catalog_node(s->catalog, id) : NULL;
     if (!reads(head) || !is_page || node == NULL || node->state == NODE_REMOVED) {
@@ -154,6 +167,7 @@ static enum status answer(struct console_request *r, const char *name)
     if (strcmp(name, "keys") == 0) return console_keys(r);
     if (strcmp(name, "value") == 0) return console_value(r);
     if (strcmp(name, "backups") == 0) return console_backups(r);
+    if (strcmp(name, "topics") == 0) return console_topics(r);
     return error_set(&r->err, ST_NOT_FOUND, "there is no such route");
 }
 
@@ -177,7 +191,7 @@ static void serve_request(struct shard *s, struct http_transfer *t, const char *
 void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
 {
     const char *path = http_transfer_head(t)->path, *rest;
-    uint64_t after_ms;
+    struct history_page history;
     http_transfer_header(t, "Content-Security-Policy", SECURITY_POLICY);
     http_transfer_header(t, "X-Content-Type-Options", "nosniff");
     http_transfer_header(t, "Cache-Control", "no-store");
@@ -185,8 +199,8 @@ void console_serve(struct shard *s, struct http_transfer *t, const char *peer)
         serve_file(s, t, peer, rest);
     } else if ((rest = after(path, API_ROUTE "nodes/")) != NULL) {
         serve_peer_page(s, t, peer, rest);
-    } else if (is_history(path, &after_ms) && reads(http_transfer_head(t))) {
-        serve_history(s, t, peer, after_ms);
+    } else if (is_history(path, &history) && reads(http_transfer_head(t))) {
+        serve_history(s, t, peer, &history);
     } else if ((rest = after(path, API_ROUTE)) != NULL) {
         serve_request(s, t, peer, rest);
     } else {

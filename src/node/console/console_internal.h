@@ -27,8 +27,16 @@ enum status console_sql(struct console_request *r);
 enum status console_keys(struct console_request *r);
 enum status console_value(struct console_request *r);
 enum status console_backups(struct console_request *r);
+enum status console_topics(struct console_request *r);
 
-/* Appends the samples that were taken after this time, as JSON. */
-enum status console_history(struct shard *s, uint64_t after_ms, struct buf *out, struct error *err);
+struct history_page {
+    bool of_statements;
+    uint64_t after_ms;          /* of the samples */
+    uint64_t span_ms, query_id; /* of the statements; see struct statement_choice */
+    bool of_all_users;
+    char user[ROLE_NAME_MAX + 1];
+};
+enum status console_history(struct shard *s, const struct history_page *page, struct buf *out,
+                            struct error *err); /* as JSON */
 
 #endif

@@ -129,6 +129,34 @@ static void put_parameter(uint32_t number, struct buf *out)
     buf_put(out, first, (size_t)(text + sizeof text - first));
 }
 
+/* Whether a minus after this token is a sign, and no subtraction. */
+static bool precedes_operand(struct sql_token token)
+{
+    static const char *const words[] = {
+        "select", "where",  "and",    "or", "not", "case",    "when",      "then",     "else", "between", "symmetric",
+        "limit",  "offset", "having", "on", "by",  "default", "returning", "distinct", "from", "for",     "to"};
+    if (token.kind == SQL_SYMBOL) return token.text.n == 0 || (token.text.p[0] != ')' && token.text.p[0] != ']');
+    for (size_t i = 0; token.kind == SQL_WORD && i < ARRAY_COUNT(words); i++)
+        if (strlen(words[i]) == token.text.n && strncasecmp(words[i], (const char *)token.text.p, token.text.n) == 0)
+            return true;
+    return false;
+}
+
+/* Extends a token that begins a number to all of it, with its sign and its exponent. */
+static void complete_number(struct bytes text, size_t *at, struct sql_token last, struct sql_token *token)
+{
+    size_t start = *at - token->text.n, end = start;
+    if (text.p[end] == '-' && precedes_operand(last))
+        for (end++; end < text.n && is_space(text.p[end]);) end++;
+    if (end < text.n && text.p[end] == '.') end++;
+    if (end == text.n || !is_digit(text.p[end])) return;
+    while (end < text.n && (is_digit(text.p[end]) || text.p[end] == '.' || is_letter(text.p[end]) ||
+                            ((text.p[end] == '-' || text.p[end] == '+') && (text.p[end - 1] | 0x20) == 'e')))
+        end++;
+    *token = (struct sql_token){SQL_NUMBER, bytes_of(text.p + start, end - start)};
+    *at = end;
+}
+
 void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out)
 {
     uint32_t parameters = highest_parameter(text);
@@ -136,7 +164,7 @@ void sql_normalize(struct bytes text, size_t bytes_max, struct buf *out)
     struct sql_token token, last = {SQL_SYMBOL};
     for (size_t at = 0; out->n - start < bytes_max && sql_next_token(text, &at, &token); last = token) {
         bool adjoins = last.text.n == 0 || last.text.p + last.text.n == token.text.p;
-        if (adjoins && last.kind == SQL_NUMBER && token.kind == SQL_WORD) continue; /* an exponent */
+        complete_number(text, &at, last, &token);
         if (token.kind == SQL_SYMBOL && token.text.p[0] == ';' && at == text.n) break;
         if (!adjoins) buf_put_u8(out, ' ');
         if (token.kind == SQL_NUMBER || token.kind == SQL_STRING) put_parameter(++parameters, out);

@@ -6,9 +6,11 @@
 #include "env/fiber.h"
 #include "env/fiber_times.h"
 #include "sql/bind/bind.h"
+#include "sql/bind/tokens.h"
 #include "sql/catalog/txn.h"
 #include "sql/exec/distribution.h"
 #include "sql/exec/operator.h"
+#include "sql/exec/query_sample.h"
 #include "sql/exec/reach.h"
 
 #define PREPARE_BYTES_MAX ((size_t)1 << 30)
@@ -289,6 +291,30 @@ static bool explain(struct query_cursor *cursor, struct sql_error *err)
     }
     buf_deinit(&text);
     buf_deinit(&reach);
+    return ok;
+}
+
+static void mask_constants(struct bytes expression, struct buf *out)
+{
+    struct sql_token token, last = {SQL_SYMBOL};
+    for (size_t at = 0, end = 0; sql_next_token(expression, &at, &token); end = at, last = token) {
+        bool is_label = bytes_equal(last.text, BYTES_LIT("SubPlan")) || bytes_equal(last.text, BYTES_LIT("@"));
+        if (token.text.p != expression.p + end) buf_put_u8(out, ' ');
+        buf_put_bytes(out, token.kind == SQL_STRING || (token.kind == SQL_NUMBER && !is_label) ? BYTES_LIT("?")
+                                                                                               : token.text);
+    }
+}
+
+bool query_sample_plan(struct sql_txn *txn, const struct query *query, struct buf *out, struct sql_error *err)
+{
+    struct arena arena = {0};
+    struct builder builder;
+    builder_init(&builder, &txn->context, &arena, err);
+    builder.columns = query->columns;
+    builder.column_count = query->column_count;
+    struct explain_options options = {.costs = true, .json = true, .mask = mask_constants};
+    bool ok = plan_explain(&builder, &query->plan, &options, NULL, 0, out);
+    arena_deinit(&arena);
     return ok;
 }
 

@@ -45,10 +45,19 @@ static void end_property(struct printer *printer, const char *label)
     buf_clear(&printer->text);
 }
 
+static void add_expression(struct printer *printer, const struct expr *expr)
+{
+    struct buf whole = {0};
+    expr_print(printer->builder, expr, &whole);
+    if (printer->options->mask != NULL) printer->options->mask(buf_view(&whole), &printer->text);
+    else buf_put_bytes(&printer->text, buf_view(&whole));
+    buf_deinit(&whole);
+}
+
 static void add_item(struct printer *printer, const char *separator, const struct expr *expr)
 {
     if (printer->text.n != 0) buf_printf(&printer->text, "%s", separator);
-    if (expr != NULL) expr_print(printer->builder, expr, &printer->text);
+    if (expr != NULL) add_expression(printer, expr);
 }
 
 static void print_keys(struct printer *printer, const char *label, const struct sort_key *keys, size_t count)
@@ -75,7 +84,7 @@ static void add_index_condition(struct printer *printer, const struct plan *plan
                  scan->index_exprs[index - scan->relation->indexes].keys[index == scan->index ? key : 0]);
     }
     buf_printf(&printer->text, " %s", relation);
-    if (value != NULL) expr_print(printer->builder, value, &printer->text);
+    if (value != NULL) add_expression(printer, value);
     buf_printf(&printer->text, "%s", end);
 }
 
@@ -124,7 +133,7 @@ static void print_calls(struct printer *printer, const struct plan *plan)
         if (plan->phase == AGGREGATE_FINAL && call->argument_count != 0) buf_printf(&printer->text, "partial");
         for (size_t i = 0; i < call->argument_count && plan->phase != AGGREGATE_FINAL; i++) {
             if (i != 0) buf_printf(&printer->text, ", ");
-            expr_print(printer->builder, call->args.items[i], &printer->text);
+            add_expression(printer, call->args.items[i]);
         }
         buf_put_u8(&printer->text, ')');
     }

@@ -9,8 +9,9 @@ struct fiber_times;
 
 struct explain_options {
     bool analyze, costs, timing, summary, verbose, json;
-    struct bytes leaves_region;      /* see exec/reach.h; empty: it is not shown */
-    const struct fiber_times *times; /* of the run, for the summary; may be NULL */
+    struct bytes leaves_region;                             /* see exec/reach.h; empty: it is not shown */
+    const struct fiber_times *times;                        /* of the run, for the summary; may be NULL */
+    void (*mask)(struct bytes expression, struct buf *out); /* rewrites what is shown of it; may be NULL */
 };
 
 /* What one operator did while the statement ran, in all its runs together. */

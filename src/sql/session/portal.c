@@ -367,10 +367,11 @@ bool portal_start(struct sql_session *session, struct portal *portal, struct sql
     if (!portal_query(session, portal, variables, &query, err)) return false;
     portal->row_buffer = ARENA_ARRAY(&portal->arena, struct value, description->column_count + 1);
     portal->cursor = query_open(session->txn, query, portal->parameters);
+    bool sampled = statement_stats_sample_plan(session, query, err);
     query_unref(query);
     if (portal->first_row_only) query_limit(portal->cursor, 1);
     portal->state = PORTAL_RUNNING;
-    if (!next_batch(portal, err)) return false;
+    if (!sampled || !next_batch(portal, err)) return false;
     bool changes_rows = (description->writes && description->kind != QUERY_SELECT) || description->calls_volatile;
     if ((changes_rows || portal->scroll || (description->writes && session->txn->run->alone)) &&
         !portal_store(session, portal, err))

@@ -7,6 +7,7 @@
 #include "data/backends.h"
 #include "scalar/func/support.h"
 #include "sql/bind/tokens.h"
+#include "sql/exec/query_sample.h"
 #include "sql/session/answers.h"
 #include "sql/session/audit_ddl.h"
 #include "sql/session/session_internal.h"
@@ -15,7 +16,10 @@ enum {
     READ_BYTES_MAX = 64 << 10, /* of a statement's text; the rest does not tell kinds apart */
     KIND_BYTES_MAX = 16 << 10, /* the same, without the constants */
     SHOWN_BYTES_MAX = 2048,
+    SAMPLED_QUERY_BYTES_MAX = 1 << 20,
+    SAMPLED_PLAN_BYTES_MAX = 32 << 10,
 };
+#define SAMPLE_EVERY_NS (60 * NS_PER_S)
 
 /* The part of a text that one of its statements takes. */
 static struct bytes text_of(const struct statement *statement)
@@ -33,12 +37,22 @@ static struct bytes normalized(struct statement_stats *stats, const struct state
     return buf_view(&stats->text);
 }
 
+/* A space before a constant does not count, because drivers put one before a negative number. */
+static uint64_t query_id_of(struct statement_stats *stats, const struct statement *statement)
+{
+    struct bytes text = normalized(stats, statement);
+    size_t kept = 0;
+    for (size_t i = 0; i < text.n; i++)
+        if (text.p[i] != ' ' || i + 1 == text.n || text.p[i + 1] != '$') stats->text.p[kept++] = text.p[i];
+    return hash64(bytes_of(text.p, kept), 0) | 1;
+}
+
 void statement_stats_begin(struct sql_session *session, struct statement *statement)
 {
     struct statement_stats *stats = &session->engine->registry->statement_stats;
     const char *user = sql_txn_user(session->txn);
     uint32_t database = session->txn->database->oid;
-    if (statement->query_id == 0) statement->query_id = hash64(normalized(stats, statement), 0) | 1;
+    if (statement->query_id == 0) statement->query_id = query_id_of(stats, statement);
     session->last_query_id = statement->query_id;
     uint64_t key = session->last_stats_key = hash64(bytes_str(user), statement->query_id + database);
     struct counted_kind *kind = request_kinds_use(&stats->kinds, key);
@@ -62,7 +76,39 @@ void statement_stats_count(struct sql_session *session, bool is_first_part, uint
     struct counted_kind *kind = last_kind(session);
     if (kind == NULL) return;
     kind->rows += rows;
+    kind->recent.rows += rows;
     counted_kind_count(kind, is_first_part, took_ns);
+}
+
+struct request_kinds *statement_stats_kinds(struct sql_engine *engine)
+{
+    return &engine->registry->statement_stats.kinds;
+}
+
+bool statement_stats_sample_plan(struct sql_session *session, const struct query *query, struct sql_error *err)
+{
+    struct request_kinds *kinds = statement_stats_kinds(session->engine);
+    struct counted_kind *kind = kinds->plan_bytes_left != 0 && session->txn->run == &session->txn->bottom
+                                    ? last_kind(session)
+                                    : NULL;
+    /* Only the first runs after each collection look at the clock. */
+    if (kind == NULL || kind->recent.calls != 0 || sql_txn_clock_ns(session->txn) < kind->next_plan_ns ||
+        query_size_bytes(query) > SAMPLED_QUERY_BYTES_MAX)
+        return true;
+    kind->next_plan_ns = sql_txn_clock_ns(session->txn) + SAMPLE_EVERY_NS;
+    struct buf plan = {0};
+    struct sql_error error;
+    bool ok = query_sample_plan(session->txn, query, &plan, &error);
+    kinds->plan_bytes_left -= MIN(kinds->plan_bytes_left, plan.n);
+    kind = last_kind(session);
+    if (ok && kind != NULL && plan.n <= SAMPLED_PLAN_BYTES_MAX) {
+        buf_clear(&kind->plan);
+        buf_put_bytes(&kind->plan, buf_view(&plan));
+    }
+    buf_deinit(&plan);
+    if (ok || strncmp(error.sqlstate, "57", 2) != 0) return true;
+    *err = error;
+    return false;
 }
 
 void statement_stats_deinit(struct statement_stats *stats)

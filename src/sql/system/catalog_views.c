@@ -290,10 +290,11 @@ QUERY(12400, pg_stat_statements, pg_stat_statements_columns,
     "SELECT *, (SELECT oid FROM pg_roles WHERE rolname = usename) userid, true toplevel, 0::int8 plans, "
     "0::float8 total_plan_time, total_exec_time / calls mean_exec_time, "
     "sqrt(greatest(squares / calls - (total_exec_time / calls) ^ 2, 0)) stddev_exec_time "
-    "FROM (SELECT dbid, usename, queryid, query, protocol, sum(calls)::int8 calls, sum(rows)::int8 AS rows, "
+    "FROM (SELECT dbid, usename, queryid, protocol, min(query) query, sum(calls)::int8 calls, "
+    "sum(rows)::int8 AS rows, "
     "sum(total_ns)::float8 / 1e6 total_exec_time, min(min_ns)::float8 / 1e6 min_exec_time, "
     "max(max_ns)::float8 / 1e6 max_exec_time, sum(squares_ms) squares FROM pg_stat_get_statements() "
-    "GROUP BY 1, 2, 3, 4, 5) s");
+    "GROUP BY 1, 2, 3, 4) s");
 
 QUERY(12243, pg_stat_sys_indexes, pg_stat_all_indexes_columns,
     "SELECT * FROM pg_stat_all_indexes WHERE schemaname IN ('pg_catalog', 'information_schema')");

@@ -58,6 +58,15 @@ def fill_shop():
     pymongo.MongoClient(node.host, node.port).crm.notes.insert_one({"_id": "first", "n": 0})
 
 
+def fill_topic_and_view():
+    must_run(node, "kafka create orders")
+    sql(f"""SELECT cairn.produce('orders', NULL, 'x', partition => 0) FROM generate_series(1, 500);
+        SELECT cairn.commit_offset('{MARKUP}', 'orders', 0, 0, 120)""")
+    sql("CREATE DATABASE till")
+    sql("CREATE TABLE receipt (id int PRIMARY KEY); INSERT INTO receipt SELECT generate_series(1, 50)", "till")
+    sql("CREATE MATERIALIZED VIEW revenue WITH (continuous) AS SELECT count(*) FROM receipt", "till")
+
+
 def fill_cql_and_dynamodb():
     must_run(node, "cql \"CREATE KEYSPACE plant WITH replication = "
                    "{'class': 'SimpleStrategy', 'replication_factor': 1}\"")
@@ -103,6 +112,7 @@ def fill():
               {"name": "kept", "input": "clean", "stream": "kept"}]
     (cluster.directory / "topology.json").write_text(json.dumps({"name": "clicks", "stages": stages}))
     cairn("job", "run", cluster.directory / "topology.json")
+    fill_topic_and_view()
 
 
 def make_load(at):
@@ -167,7 +177,7 @@ ACTIONS = {"stop the load": load_stops.set, "split": split, "try the tables": tr
            "pause this node": lambda: send(signal.SIGSTOP, [node]),
            "resume all nodes": lambda: send(signal.SIGCONT, cluster.nodes)}
 
-with Cluster(sys.argv[1], 0, ["--job-programs"]) as cluster:
+with Cluster(sys.argv[1], 0, ["--job-programs", "--partitions", "4"]) as cluster:
     for zone in ("rack-a", "rack-b", "rack-c"):
         added = cluster.new_node()
         added.options += ["--zone", zone]
