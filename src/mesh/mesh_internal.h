@@ -28,6 +28,8 @@ enum {
 #define MESH_BACKOFF_MIN_NS   (100 * NS_PER_MS) /* the delay is random between half of it and all of it */
 #define MESH_BACKOFF_MAX_NS   (2 * NS_PER_S)
 #define MESH_MISMATCH_WAIT_NS (30 * NS_PER_S)
+#define MESH_MISDIRECTED_MAX  40u /* attempts, about a minute: a name may lead to another member while DNS is stale */
+#define MESH_OTHER_NODE       " wants node "  /* in the refusal of such a member (mesh_hello_check) */
 #define MESH_UNUSED_NS        (30 * NS_PER_S) /* an outgoing connection without a message is closed … */
 #define MESH_IDLE_NS          (60 * NS_PER_S) /* … so an incoming one without a byte is dead */
 
@@ -82,14 +84,15 @@ struct mesh_link {
     uint64_t out_frames;
     struct link dirty; /* in mesh.dirty: to be written at the end of the turn */
     uint64_t backoff_ns;
-    unsigned failures;  /* in a row */
-    uint64_t tick_ns;   /* last tick of the ping timer */
-    uint64_t alive_ns;  /* last sign of life: hello, pong; bulk: the queue shrank */
-    uint64_t ready_ns;  /* when it became READY */
-    uint64_t ping_ns;   /* when a ping was sent while none was out */
-    unsigned pings_out; /* unanswered */
-    bool used;          /* since the last ping */
-    uint64_t used_ns;   /* last message */
+    unsigned failures;    /* in a row */
+    unsigned misdirected; /* of these, the attempts that reached another member */
+    uint64_t tick_ns;     /* last tick of the ping timer */
+    uint64_t alive_ns;    /* last sign of life: hello, pong; bulk: the queue shrank */
+    uint64_t ready_ns;    /* when it became READY */
+    uint64_t ping_ns;     /* when a ping was sent while none was out */
+    unsigned pings_out;   /* unanswered */
+    bool used;            /* since the last ping */
+    uint64_t used_ns;     /* last message */
     size_t tick_queued;
 };
 

@@ -166,7 +166,9 @@ static void link_fail(struct mesh_link *l, bool mismatch, const char *why)
     struct mesh *m = l->peer->mesh;
     bool was_ready = l->state == LINK_READY;
     ASSERT(l->state == LINK_CONNECTING || l->state == LINK_GREETING || was_ready);
-    if (mismatch || was_ready || l->failures == 0) /* not for each further attempt */
+    bool maybe_stale = mismatch && strstr(why, MESH_OTHER_NODE) != NULL && l->misdirected++ < MESH_MISDIRECTED_MAX;
+    if (maybe_stale ? l->misdirected == 1
+                    : mismatch || was_ready || l->failures == 0) /* not for each further attempt */
         diag(mismatch ? DIAG_ERROR : DIAG_WARN,
              "mesh.%s node=%" PRIu64 " shard=%u peer=%" PRIu64 " lane=%s address=%s why=\"%s\"",
              mismatch    ? "refused"
@@ -177,7 +179,7 @@ static void link_fail(struct mesh_link *l, bool mismatch, const char *why)
     link_close(l, LINK_WAITING);
     l->failures = was_ready ? 1 : l->failures + 1;
     l->backoff_ns = l->failures == 1 ? MESH_BACKOFF_MIN_NS : MIN(2 * l->backoff_ns, MESH_BACKOFF_MAX_NS);
-    uint64_t wait = mismatch ? MESH_MISMATCH_WAIT_NS : l->backoff_ns;
+    uint64_t wait = mismatch && !maybe_stale ? MESH_MISMATCH_WAIT_NS : l->backoff_ns;
     uint64_t jitter = env_random_u64(env_loop_env(m->o.loop)) % (wait / 2);
     env_timer_start(&l->timer, wait / 2 + jitter);
 }
@@ -194,7 +196,7 @@ static void link_ready(struct mesh_link *l)
     }
     l->state = LINK_READY;
     l->peer->other_cluster = false;
-    l->failures = 0;
+    l->failures = l->misdirected = 0;
     l->ready_ns = l->tick_ns = l->alive_ns = now_ns(l);
     l->pings_out = 0;
     l->tick_queued = 0;
@@ -386,7 +388,7 @@ void mesh_peer_reset(struct mesh_peer *p, const char *why)
                  "mesh.disconnected node=%" PRIu64 " shard=%u peer=%" PRIu64 " lane=%s address=%s why=\"%s\"",
                  p->mesh->o.node_id, p->mesh->o.shard, p->node_id, lane_name(l), p->address, why);
         link_close(l, LINK_IDLE);
-        l->failures = 0;
+        l->failures = l->misdirected = 0;
     }
 }
 

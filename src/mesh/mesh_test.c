@@ -672,6 +672,20 @@ static void test_wrong_semantics(void **state)
     world_free(w);
 }
 
+static void test_a_stale_name_is_soon_tried_again(void **state)
+{
+    struct world *w = world_of(3);
+    struct shard *a = shard(w, 1, 0);
+    mesh_set_peer(a->mesh, 2, w->nodes[3].address);
+    for (unsigned second = 1; second <= 200; second++) {
+        assert_int_equal(send_number(a, 2, 0, MESH_URGENT, 0, 8), ST_OK);
+        fake_advance(w->f, NS_PER_S);
+        if (second == 30) assert_true(w->f->connects >= 15);
+    }
+    assert_in_range(w->f->connects, MESH_MISDIRECTED_MAX, MESH_MISDIRECTED_MAX + 12); /* but not for ever */
+    world_free(w);
+}
+
 static void test_another_node_at_the_address(void **state)
 {
     struct world *w = world_of(3);
@@ -1138,6 +1152,7 @@ int main(void)
         cmocka_unit_test(test_a_peer_that_accepts_but_never_greets),
         cmocka_unit_test(test_wrong_cluster),
         cmocka_unit_test(test_wrong_semantics),
+        cmocka_unit_test(test_a_stale_name_is_soon_tried_again),
         cmocka_unit_test(test_another_node_at_the_address),
         cmocka_unit_test(test_another_format),
         cmocka_unit_test(test_a_damaged_frame_closes),
